@@ -75,7 +75,7 @@ func (v *ints[T]) skim(bound int64) {
 	for v.decode == nil && v.length-v.read > blockLength && v.r.Err() == nil {
 		switch {
 		case v.width == 4:
-			bits := intcodec.Bits(v.r.Peek(4 * blockLength))
+			bits := intcodec.BitUnion(v.r.Peek(4 * blockLength))
 			if bits >= uint64(bound) {
 				return
 			}

@@ -29,7 +29,7 @@ func (u *Update) Bytes() int {
 		}
 	}
 	if f.coded {
-		return entropy.Class(n)
+		return entropy.PaddedSize(n)
 	}
 	return n
 }

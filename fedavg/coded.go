@@ -31,7 +31,7 @@ func readCoded(r *canon.Reader, most int) []int64 {
 
 // readBlocks fills dst with the next integers of a coded list: whole blocks, or all that are left.
 func readBlocks[T int32 | int64](r *canon.Reader, dst []T) {
-	b := r.Peek(entropy.Bound[T](len(dst)))
+	b := r.Peek(entropy.MaxEncodedLen[T](len(dst)))
 	if rest, err := entropy.Decode(dst, b); err != nil {
 		r.Fail("%v", err)
 	} else {
@@ -41,12 +41,12 @@ func readBlocks[T int32 | int64](r *canon.Reader, dst []T) {
 
 // writePadding fills a payload up to its size class.
 func writePadding(w *canon.Writer) {
-	w.Buf = append(w.Buf, make([]byte, entropy.Class(len(w.Buf))-len(w.Buf))...)
+	w.Buf = append(w.Buf, make([]byte, entropy.PaddedSize(len(w.Buf))-len(w.Buf))...)
 }
 
 // readPadding reads what writePadding wrote after the first size bytes of a payload.
 func readPadding(r *canon.Reader, size int) {
-	for left := entropy.Class(size) - size; left > 0 && r.Err() == nil; left -= 4096 {
+	for left := entropy.PaddedSize(size) - size; left > 0 && r.Err() == nil; left -= 4096 {
 		if slices.ContainsFunc(r.Next(min(left, 4096)), func(b byte) bool { return b != 0 }) {
 			r.Fail("the padding is not zero")
 		}

@@ -73,7 +73,7 @@ func TestFormatsKeepTheNumbers(t *testing.T) {
 		if err != nil || !sameNumbers(p, got) || !bytes.Equal(got.Encode(), b) {
 			t.Fatalf("%+v: other numbers came back: %v", p.format(), err)
 		}
-		if p.Coded && len(b) != entropy.Class(len(b)) {
+		if p.Coded && len(b) != entropy.PaddedSize(len(b)) {
 			t.Fatalf("%d bytes are no size class", len(b))
 		}
 		p.Evaluations, p.Cut = nil, Cut{}
@@ -81,7 +81,7 @@ func TestFormatsKeepTheNumbers(t *testing.T) {
 		least, size := p.Bytes(), len(p.Encode())
 		most := least + 82
 		if p.Coded {
-			most = entropy.Class(most)
+			most = entropy.PaddedSize(most)
 		} else {
 			least += 79
 		}

@@ -52,7 +52,7 @@ func TestPutGivesEachColumnItsEncodersVector(t *testing.T) {
 		textvalue.PutVector(want[from:to], vector)
 	}
 	for _, wantCut := range []int{1, 0} { // the second call finds only vectors
-		cut, err := set.Put(s, rows)
+		cut, err := set.EncodeRows(s, rows)
 		if err != nil || cut != wantCut || !slices.Equal(rows[0], want) || s.Check(rows[1]) != nil ||
 			textvalue.FormOf(rows[1][1:]) != textvalue.Missing {
 			t.Errorf("%d texts are cut, want %d; %v; the row begins %v", cut, wantCut, err, rows[0][:4])
@@ -69,7 +69,7 @@ func TestPutRefusesWhatItCannotEncode(t *testing.T) {
 		s, set := pair(t)
 		row := rowOf(s, "late", "")
 		change(&s.Columns[1], row[1:])
-		if _, err := set.Put(s, []schemas.Row{row}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := set.EncodeRows(s, []schemas.Row{row}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

@@ -44,7 +44,7 @@ type Architecture struct {
 	// With start they replace the release's, so [] trains all again
 	Frozen []string `json:"frozen,omitempty" yaml:"frozen"`
 
-	rows *schemas.Schema // that wide-deep reads, see For
+	schema *schemas.Schema // that wide-deep reads, see For
 }
 
 // WideDeepName names the architecture that reads numbers, categories, ids, texts and sequences
@@ -93,7 +93,7 @@ func DefaultArchitecture(s *schemas.Schema) Architecture {
 // Trees get their layer, and wide-deep its columns.
 func (a Architecture) For(s *schemas.Schema) Architecture {
 	if a = a.withTrees(s); a.Name == WideDeepName {
-		a.rows = s
+		a.schema = s
 	}
 	if a.Loss == "" && s != nil && s.LabelColumn().Kind == schemas.Numeric {
 		a.Loss = "squared"
@@ -133,8 +133,8 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	}
 	if a.Hidden != nil && a.Name == "mlp" { // Named rejects unknown names below
 		spec.Layers, spec.Loss = nn.HiddenLayers(len(input) > 1, a.Hidden, outputs)
-	} else if a.Name == WideDeepName && (a.rows != nil || a.Hidden != nil) {
-		spec = Spec(catalogue.WideDeepFor(a.rows, input, a.Hidden, outputs))
+	} else if a.Name == WideDeepName && (a.schema != nil || a.Hidden != nil) {
+		spec = Spec(catalogue.WideDeepFor(a.schema, input, a.Hidden, outputs))
 	} else if a.Name != "" {
 		var err error
 		if spec, err = Named(a.Name, input, outputs, ids...); err != nil {
@@ -157,11 +157,11 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 
 // freeze marks the layers of spec that the architecture's patterns name.
 func (a Architecture) freeze(spec Spec, compiled *Network) (Spec, error) {
-	switch net := compiled.c.Net; {
+	switch net := compiled.compiled.Net; {
 	case len(a.Frozen) == 0:
 	case net == nil:
 		return spec, setting.Errorf("architecture.frozen",
-			" is for the layers of a neural network, not for %s; leave it out", compiled.c.Part.Name)
+			" is for the layers of a neural network, not for %s; leave it out", compiled.compiled.Part.Name)
 	default:
 		layers, err := net.Freeze(a.Frozen)
 		if err != nil {

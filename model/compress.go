@@ -28,7 +28,7 @@ func (n *Network) Distilling() (*Network, error) {
 // Soften turns outputs for any number of examples into soft targets, in place: logits become
 // probabilities, real numbers stay.
 func (n *Network) Soften(out []float32) {
-	switch n.c.Spec.Loss {
+	switch n.compiled.Spec.Loss {
 	case "softmax", "soft-labels":
 		shape := n.OutputShape()
 		k := shape[len(shape)-1]
@@ -73,21 +73,21 @@ func (n *Network) pruned(params []float32, share float64, x []float32) []float32
 	by := func(rule func(flat.Layout, []float32, float64)) []float32 {
 		pruned := slices.Clone(params)
 		// counts beside a network stay: their magnitudes do not compare with its weights
-		rule(cmp.Or(n.trained, n).c.Tensors, pruned, share)
-		if net := n.c.Net; net != nil && len(x) > 0 {
+		rule(cmp.Or(n.trained, n).compiled.Tensors, pruned, share)
+		if net := n.compiled.Net; net != nil && len(x) > 0 {
 			net.CorrectBiases(params, pruned, x)
 		}
 		return pruned
 	}
-	if len(x) == 0 && slices.ContainsFunc(n.c.Tensors, func(t Tensor) bool { return t.Frozen }) {
+	if len(x) == 0 && slices.ContainsFunc(n.compiled.Tensors, func(t Tensor) bool { return t.Frozen }) {
 		return by(flat.Layout.PruneRelative)
 	}
 	absolute := by(flat.Layout.Prune)
-	if len(x) == 0 || !slices.ContainsFunc(n.c.Layers, isConvolution) {
+	if len(x) == 0 || !slices.ContainsFunc(n.compiled.Layers, isConvolution) {
 		return absolute
 	}
 	relative, some := by(flat.Layout.PruneRelative), x[:min(len(x), 200*n.Inputs())]
-	if 2*n.squaredChange(params, relative, some) < n.squaredChange(params, absolute, some) {
+	if 2*n.outputSquaredError(params, relative, some) < n.outputSquaredError(params, absolute, some) {
 		return relative
 	}
 	return absolute
@@ -95,8 +95,8 @@ func (n *Network) pruned(params []float32, share float64, x []float32) []float32
 
 func isConvolution(l LayerInfo) bool { return l.Kind == "conv" }
 
-// squaredChange sums the squared differences between the outputs of two sets of parameters.
-func (n *Network) squaredChange(a, b, x []float32) (sum float64) {
+// outputSquaredError sums the squared differences between the outputs of two sets of parameters.
+func (n *Network) outputSquaredError(a, b, x []float32) (sum float64) {
 	before := make([]float32, len(x)/n.Inputs()*n.Outputs())
 	after := slices.Clone(before)
 	NewPredictor(n, a).Predict(x, before)
@@ -113,4 +113,4 @@ func (n *Network) squaredChange(a, b, x []float32) (sum float64) {
 type Int8Tensor = flat.Int8Tensor
 
 // Quantise rounds a network's finite weights to int8.
-func Quantise(n *Network, params []float32) ([]Int8Tensor, error) { return n.c.Quantise(params) }
+func Quantise(n *Network, params []float32) ([]Int8Tensor, error) { return n.compiled.Quantise(params) }

@@ -22,13 +22,13 @@ func TestDistilling(t *testing.T) {
 			t.Fatalf("%s: %v", c.loss, err)
 		}
 		x := reals(4 * 60)
-		answers := func(params []float32) []float32 {
+		predictions := func(params []float32) []float32 {
 			out := make([]float32, 60*c.units)
 			NewPredictor(n, params).Predict(x, out)
 			n.Soften(out)
 			return out
 		}
-		want, params := answers(n.Initial(1)), n.Initial(2)
+		want, params := predictions(n.Initial(1)), n.Initial(2)
 		trainer, err := NewTrainer(student, 10)
 		if err != nil {
 			t.Fatal(err)
@@ -37,7 +37,7 @@ func TestDistilling(t *testing.T) {
 			TrainConfig{Epochs: 400, Rate: .3}); err != nil {
 			t.Fatal(err)
 		}
-		for i, p := range answers(params) {
+		for i, p := range predictions(params) {
 			if math.Abs(float64(p-want[i])) > .02 {
 				t.Errorf("%s: answer %d is %v, want %v", c.loss, i, p, want[i])
 			}

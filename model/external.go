@@ -74,7 +74,7 @@ func (a Architecture) ReadExternal(
 type trainerFormat struct{ *Model }
 
 func (m trainerFormat) predictor() *Predictor {
-	return &Predictor{families.Asking(m.External.Predict)}
+	return &Predictor{families.RemotePredictor(m.External.Predict)}
 }
 
 func (m trainerFormat) encode() ([]byte, error) {
@@ -87,7 +87,7 @@ func (m trainerFormat) encode() ([]byte, error) {
 func (m *Model) ExternalFile() ([][]byte, error) { return m.format().externalFile() }
 
 func (m trainerFormat) externalFile() ([][]byte, error) {
-	if err := m.Network.offers(trainerFile); err != nil {
+	if err := m.Network.checkSupports(trainerFormatNeeds); err != nil {
 		return nil, err
 	}
 	if len(m.Params) != m.Network.Size() {
@@ -112,7 +112,7 @@ func decodeExternal(f *safetensors.File) (m *Model, err error) {
 	if f.Metadata[safetensors.Key] == "" {
 		return nil, errors.New("a trainer saved it; name it as architecture.model in a job")
 	}
-	if m, err = describedBy(f.Metadata[safetensors.Key]); err != nil {
+	if m, err = modelFromFile(f.Metadata[safetensors.Key]); err != nil {
 		return nil, err
 	}
 	if m.External, m.Params, err = external.Decode(f); err != nil {
@@ -129,7 +129,7 @@ func (m trainerFormat) export() ([]byte, error) {
 	if len(m.External.Types) == 0 {
 		return m.encode()
 	}
-	all := external.InOwnTypes(m.External, m.Params)
+	all := external.InOriginalTypes(m.External, m.Params)
 	safetensors.Align(all)
 	parts, err := safetensors.Parts(map[string]string{"format": "pt"}, all)
 	return bytes.Join(parts, nil), err
@@ -171,10 +171,10 @@ func (m trainerFormat) compile(layers []LayerSpec) (*Network, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case n.c.Net == nil || !slices.Equal(n.OutputShape(), m.Network.OutputShape()):
+	case n.compiled.Net == nil || !slices.Equal(n.OutputShape(), m.Network.OutputShape()):
 		return nil, fmt.Errorf("its layers have outputs of shape %v", n.OutputShape())
 	case m.Schema != nil:
-		err = n.c.CheckTables(m.Schema)
+		err = n.compiled.CheckTables(m.Schema)
 	}
 	return n, err
 }
@@ -185,22 +185,22 @@ func (m trainerFormat) fromLayers() (*Network, []float32, error) {
 		return nil, nil, err
 	}
 	file := safetensors.ByName(external.Trained(m.External, m.Params))
-	if err := n.c.Net.ChannelsLast(file); err != nil {
+	if err := n.compiled.Net.ChannelsLast(file); err != nil {
 		return nil, nil, err
 	}
-	params, _, err := n.c.Tensors.FromFile(file)
+	params, _, err := n.compiled.Tensors.FromFile(file)
 	return n, params, err
 }
 
 // onnx returns the trainer's graph with the model's tensors, or else choir's own graph.
 func (m trainerFormat) onnx(o ONNXOptions) ([]byte, error) {
 	if m.External.Graph != nil {
-		file := onnx.Fill(m.External.Graph, external.InOwnTypes(m.External, m.Params))
+		file := onnx.FillInitializers(m.External.Graph, external.InOriginalTypes(m.External, m.Params))
 		if m.Schema == nil || m.Statistics == nil {
 			return file, nil
 		}
 		description, err := m.description()
-		return onnx.Described(file, description), err
+		return onnx.AppendDescription(file, description), err
 	}
 	native, err := m.native()
 	if err != nil {

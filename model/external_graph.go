@@ -13,16 +13,16 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// graphAnswers is the property by which a trainer says that its graph gives the same answers as it
+// graphParityProperty is the property by which a trainer says that its graph gives the same answers as it
 // does itself. A graph knows nothing of a predictor function, for example.
-const graphAnswers = "choir.answers"
+const graphParityProperty = "choir.answers"
 
 // fromGraph imports the trainer's graph. It reads the job's features and gives the job's outputs.
 func (m trainerFormat) fromGraph() (*Network, []float32, error) {
 	if m.Schema == nil {
 		return nil, nil, errors.New("it has no schema")
 	}
-	g, err := onnxfile.Read(onnx.Fill(m.External.Graph, external.All(m.External, m.Params)), nil)
+	g, err := onnxfile.Read(onnx.FillInitializers(m.External.Graph, external.All(m.External, m.Params)), nil)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -30,7 +30,7 @@ func (m trainerFormat) fromGraph() (*Network, []float32, error) {
 }
 
 func (m trainerFormat) importGraph(g *onnxfile.Graph) (*Network, []float32, error) {
-	if g.Metadata[graphAnswers] != "true" {
+	if g.Metadata[graphParityProperty] != "true" {
 		return nil, nil, errors.New("its graph may not give the trainer's answers: it has a predictor, " +
 			"hooks or branches, or an earlier choir.py saved it")
 	}

@@ -57,8 +57,8 @@ func TestATrainersGraphAnswersLikePyTorch(t *testing.T) {
 
 func TestWhyOnlyItsTrainerRunsAModel(t *testing.T) {
 	unmarked, graphless := savedResidual(t, Architecture{}), savedResidual(t, Architecture{})
-	unmarked.External.Graph = bytes.Replace(unmarked.External.Graph, []byte(graphAnswers),
-		[]byte(strings.ToUpper(graphAnswers)), 1)
+	unmarked.External.Graph = bytes.Replace(unmarked.External.Graph, []byte(graphParityProperty),
+		[]byte(strings.ToUpper(graphParityProperty)), 1)
 	graphless.External.Graph = nil
 	for want, m := range map[string]*Model{
 		"personal tensors": savedResidual(t, Architecture{Personal: []string{"fc.*"}}),

@@ -25,9 +25,9 @@ type format interface {
 
 // What each format needs of a model's family.
 var (
-	ownFile = capability.Part{Name: "a file without the names of a trainer's tensors",
+	nativeFormatNeeds = capability.Part{Name: "a file without the names of a trainer's tensors",
 		Needs: capability.Native, Instead: "take the file of a release"}
-	trainerFile = capability.Part{Name: "a file of a trainer's tensors",
+	trainerFormatNeeds = capability.Part{Name: "a file of a trainer's tensors",
 		Needs: capability.Trainer, Instead: "encode it without them"}
 )
 
@@ -35,7 +35,7 @@ func (m *Model) format() format {
 	if m.External != nil {
 		return trainerFormat{m}
 	}
-	return ownFormat{m}
+	return nativeFormat{m}
 }
 
 // Encode returns the model as a safetensors file, always the same bytes for the same model. A
@@ -84,19 +84,19 @@ func decode(b []byte) (*Model, error) {
 	if _, named := f.Metadata[external.Key]; named {
 		return decodeExternal(f)
 	}
-	m, err := describedBy(f.Metadata[safetensors.Key])
+	m, err := modelFromFile(f.Metadata[safetensors.Key])
 	if err != nil {
 		return nil, cmp.Or(f.CheckCanonical(), err)
 	}
-	if err := f.CheckCanonical(m.Network.c.Tensors.Frozen().Names()...); err != nil {
+	if err := f.CheckCanonical(m.Network.compiled.Tensors.Frozen().Names()...); err != nil {
 		return nil, err
 	}
-	if err := m.Network.offers(ownFile); err != nil {
+	if err := m.Network.checkSupports(nativeFormatNeeds); err != nil {
 		return nil, err
 	}
-	m.Params, m.Quantised, err = m.Network.c.Tensors.FromFile(safetensors.ByName(f.Tensors))
+	m.Params, m.Quantised, err = m.Network.compiled.Tensors.FromFile(safetensors.ByName(f.Tensors))
 	if err == nil {
-		err = m.Network.c.CheckParams(m.Params)
+		err = m.Network.compiled.CheckParams(m.Params)
 	}
 	if err == nil && m.Schema != nil {
 		err = checkVariant(m.Variant, m.Quantised != nil)
@@ -120,34 +120,34 @@ func CheckFile(b []byte) error {
 	return err
 }
 
-// offers returns an error unless the network's family has what a format needs. The error is about
+// checkSupports returns an error unless the network's family has what a format needs. The error is about
 // a file, so it names no key of a job.
-func (n *Network) offers(format capability.Part) error {
-	return errors.Unwrap(capability.Check(format, n.c.Part))
+func (n *Network) checkSupports(format capability.Part) error {
+	return errors.Unwrap(capability.Check(format, n.compiled.Part))
 }
 
-// ownFormat is the format of models that choir runs by itself.
-type ownFormat struct{ *Model }
+// nativeFormat is the format of models that choir runs by itself.
+type nativeFormat struct{ *Model }
 
-func (m ownFormat) native() (*Model, error) { return m.Model, nil }
-func (m ownFormat) export() ([]byte, error) { return m.encode() }
+func (m nativeFormat) native() (*Model, error) { return m.Model, nil }
+func (m nativeFormat) export() ([]byte, error) { return m.encode() }
 
-func (m ownFormat) externalFile() ([][]byte, error) {
+func (m nativeFormat) externalFile() ([][]byte, error) {
 	return nil, errors.New("the model has no tensors of a trainer")
 }
 
-func (m ownFormat) predictor() *Predictor {
+func (m nativeFormat) predictor() *Predictor {
 	if m.Quantised != nil {
 		return NewInt8Predictor(m.Network, m.Quantised)
 	}
 	p := NewPredictor(m.Network, m.Params)
-	if packer, ok := p.of.(interface{ Pack() }); ok {
+	if packer, ok := p.impl.(interface{ Pack() }); ok {
 		packer.Pack()
 	}
 	return p
 }
 
-func (m ownFormat) encode() ([]byte, error) {
+func (m nativeFormat) encode() ([]byte, error) {
 	what, check := "model "+m.Name, m.check
 	if m.Schema == nil && m.Statistics == nil && m.Name == "" {
 		what, check = "network", m.checkParameters
@@ -159,5 +159,5 @@ func (m ownFormat) encode() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode %s: %w", what, err)
 	}
-	return m.Network.c.Tensors.Encode(description, m.Params, m.Quantised)
+	return m.Network.compiled.Tensors.Encode(description, m.Params, m.Quantised)
 }

@@ -21,9 +21,9 @@ var cities = []string{"ulm", "bonn", "jena", "kiel"}
 // classicCase is a graph of package classic with a label, and for each of the label's outputs the
 // place of onnxruntime's answer.
 type classicCase struct {
-	graph   string
-	label   schemas.Column
-	answers []int
+	graph       string
+	label       schemas.Column
+	predictions []int
 }
 
 func classicCases() []classicCase {
@@ -51,7 +51,7 @@ func classicCases() []classicCase {
 }
 
 // load returns the imported model, its rows, and onnxruntime's answers.
-func (c classicCase) load(t *testing.T) (m *Model, rows []schemas.Row, answers [][]float64) {
+func (c classicCase) load(t *testing.T) (m *Model, rows []schemas.Row, predictions [][]float64) {
 	t.Helper()
 	var sample struct {
 		Rows    [][]*float64
@@ -87,8 +87,8 @@ func (c classicCase) load(t *testing.T) (m *Model, rows []schemas.Row, answers [
 	return m, rows, sample.Answers
 }
 
-// answersOf returns a model's probabilities or numbers.
-func answersOf(m *Model, rows []schemas.Row) []float32 {
+// predictionsOf returns a model's probabilities or numbers.
+func predictionsOf(m *Model, rows []schemas.Row) []float32 {
 	x, _ := m.Statistics.Matrix(rows)
 	out := make([]float32, len(rows)*m.Network.Outputs())
 	m.Predictor().Predict(x, out)
@@ -104,14 +104,14 @@ func answersOf(m *Model, rows []schemas.Row) []float32 {
 
 func TestForestsAndLinearModelsFitTheirLabels(t *testing.T) {
 	for _, c := range classicCases() {
-		m, rows, answers := c.load(t)
+		m, rows, predictions := c.load(t)
 		var want []float64
-		for _, row := range answers {
-			for _, at := range c.answers {
+		for _, row := range predictions {
+			for _, at := range c.predictions {
 				want = append(want, row[at])
 			}
 		}
-		if off := distance(want, answersOf(m, rows)); !(off <= 1e-4) {
+		if off := distance(want, predictionsOf(m, rows)); !(off <= 1e-4) {
 			t.Errorf("%s: off by %v", c.graph, off)
 		}
 		checkComesBack(t, c.graph, exportOf(t, m), m)
@@ -140,7 +140,7 @@ func TestONNXOfForests(t *testing.T) {
 		}
 		feeds["x3"] = onnxFeed{"string", []int{len(rows), 1}, names}
 		runs = append(runs, newRun(t, exportOf(t, m), nil, feeds))
-		wants = append(wants, answersOf(m, rows))
+		wants = append(wants, predictionsOf(m, rows))
 	}
 	for i, ran := range runONNX(t, runs) {
 		got := slices.Concat(ran.Outputs["probability"].Data, ran.Outputs["value"].Data)
@@ -166,7 +166,7 @@ func TestDamagedForestsAreRefused(t *testing.T) {
 	if _, err := m.Network.ONNX(m.Params); err == nil {
 		t.Error("ONNX took a cycle")
 	}
-	if p := answersOf(m, rows)[0]; p == p {
+	if p := predictionsOf(m, rows)[0]; p == p {
 		t.Errorf("it predicts %v, want NaN", p)
 	}
 }

@@ -47,8 +47,8 @@ const (
 var recommenders = map[string]string{RecommendCounts: families.CountsKind,
 	RecommendBoth: families.MixedKind}
 
-// keptNeighbours is how many neighbours of an item a model of counts keeps.
-const keptNeighbours = 64
+// maxNeighbours is how many neighbours of an item a model of counts keeps.
+const maxNeighbours = 64
 
 // CheckLabel returns an error for settings that do not suit a kind of label.
 func (h Head) CheckLabel(kind schemas.Kind) error {
@@ -67,7 +67,7 @@ func (h Head) CheckLabel(kind schemas.Kind) error {
 
 // Family returns the family of an architecture with this head. It checks and compiles nothing.
 func (h Head) Family(a Architecture) Family {
-	named := []LayerSpec{a.named(), {Kind: recommenders[h.Recommend]}}
+	named := []LayerSpec{a.familyLayer(), {Kind: recommenders[h.Recommend]}}
 	return family.Wrap(families.Part(slices.Concat(named[:1], a.Layers, named[1:])), nil)
 }
 
@@ -126,7 +126,7 @@ func (h Head) checkInit(spec Spec) error {
 // of its rows; nil if it has no schema.
 func (h Head) Initial(n *Network, t *schemas.Statistics, seed uint64) []float32 {
 	params := n.Initial(seed)
-	if net := n.c.Net; h.Init == InitBaseRate && t != nil && net != nil && net.CheckBaseRate() == nil {
+	if net := n.compiled.Net; h.Init == InitBaseRate && t != nil && net != nil && net.CheckBaseRate() == nil {
 		net.StartAtBaseRate(params, t)
 	}
 	return params
@@ -138,7 +138,7 @@ func (h Head) withCounts(spec Spec, items int) (Spec, error) {
 		return spec, err
 	}
 	last := LayerSpec{Name: "counts", Kind: recommenders[h.Recommend], Units: items,
-		Dim: min(keptNeighbours, items), Recency: cmp.Or(h.Recency, catalogue.UsualRecency),
+		Dim: min(maxNeighbours, items), Recency: cmp.Or(h.Recency, catalogue.DefaultRecency),
 		Repeats: nn.Spec(spec).Repeats()}
 	var layers []LayerSpec
 	if last.Kind == families.MixedKind {

@@ -58,14 +58,14 @@ func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
 		if err != nil {
 			return nil, err
 		}
-		from.warn(func() []string { return boosters.Untested(file) })
+		from.warn(func() []string { return boosters.CompatibilityWarnings(file) })
 		return from.model(g)
 	}
 	g, err := onnxfile.Read(file, from.Dir)
 	if err != nil {
 		return nil, err
 	}
-	from.warn(func() []string { return importer.Untested(g) })
+	from.warn(func() []string { return importer.CompatibilityWarnings(g) })
 	m, err := from.model(g)
 	if err != nil {
 		return nil, fmt.Errorf("import ONNX graph: %w", err)
@@ -88,16 +88,16 @@ func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
 	case len(from.Codes) > 0 && (own || from.Schema == nil):
 		return nil, errors.New("codes are for another program's model, with a schema")
 	case own:
-		return from.exported(g)
+		return from.reimportExported(g)
 	case from.Schema == nil:
-		return imported(importer.Alone(g))
+		return networkFromImport(importer.WithoutSchema(g))
 	}
 	t, err := from.statistics(g)
 	if err != nil {
 		return nil, err
 	}
 	r, err := importer.ForSchema(g, t, from.Positive, from.Codes...)
-	m, err := imported(r, err)
+	m, err := networkFromImport(r, err)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
 			from.Unmatched(u.Column, u.Model, u.Schema)
 		}
 	}
-	m.Name, m.Schema, m.Statistics = t.Schema().Name, t.Schema(), schemas.WithGaps(t, r.Gaps)
+	m.Name, m.Schema, m.Statistics = t.Schema().Name, t.Schema(), schemas.WithGaps(t, r.MissingInputs)
 	return m, m.check()
 }
 
@@ -123,15 +123,15 @@ func (from ONNXSource) statistics(g *onnxfile.Graph) (*schemas.Statistics, error
 			return nil, fmt.Errorf("row %d: %w", i+1, err)
 		}
 	}
-	view, err := importer.View(g, from.Schema)
+	view, err := importer.RawInputSchema(g, from.Schema)
 	if err != nil {
 		return nil, err
 	}
 	return schemas.NewStatistics(view, schemas.Collect(view, from.Rows))
 }
 
-// imported returns the importer's result as a network alone.
-func imported(r importer.Result, err error) (*Model, error) {
+// networkFromImport returns the importer's result as a network alone.
+func networkFromImport(r importer.Result, err error) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}

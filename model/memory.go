@@ -14,8 +14,8 @@ type Memory struct {
 	Workspace int64 // buffers of each prediction that runs
 }
 
-// parsedHeader is how many times larger schema and statistics are than their text in a file.
-const parsedHeader = 8
+// headerExpansion is how many times larger schema and statistics are than their text in a file.
+const headerExpansion = 8
 
 // MemoryOf estimates the memory of the model in a file, without reading its parameters. An external
 // model counts as its native form if it may have one.
@@ -32,7 +32,7 @@ func memoryOf(file []byte) (need Memory, _ error) {
 	if err != nil {
 		return need, err
 	}
-	m, err := describedBy(f.Metadata[safetensors.Key])
+	m, err := modelFromFile(f.Metadata[safetensors.Key])
 	if err != nil {
 		return need, err
 	}
@@ -43,7 +43,7 @@ func memoryOf(file []byte) (need Memory, _ error) {
 	} else {
 		need = m.Network.memory(checkVariant(m.Variant, true) == nil)
 	}
-	need.Model += parsedHeader * int64(len(f.Header))
+	need.Model += headerExpansion * int64(len(f.Header))
 	return need, nil
 }
 
@@ -53,7 +53,7 @@ func (n *Network) memory(int8 bool) (need Memory) {
 		_, bytes := n.Bytes()
 		need.Model = int64(bytes)
 	}
-	need.Predictor, need.Workspace = n.c.PredictorBytes(int8)
+	need.Predictor, need.Workspace = n.compiled.PredictorBytes(int8)
 	return need
 }
 

@@ -50,9 +50,9 @@ func TestMemoryOfIsCloseToTheHeap(t *testing.T) {
 		check(err)
 		p := read.Predictor()
 		p.Predict(make([]float32, schema.Features()), make([]float32, read.Network.Outputs()))
-		took, said := liveBytes()-before, need.Model+need.Predictor+need.Workspace
+		took, printed := liveBytes()-before, need.Model+need.Predictor+need.Workspace
 		runtime.KeepAlive([]any{file, read, p, m})
-		if took > said || took < said/2 {
+		if took > printed || took < printed/2 {
 			t.Errorf("%s takes %d bytes, and the estimate is %+v", m.Variant, took, need)
 		}
 	}

@@ -26,7 +26,7 @@ func checkOutputs(outputs []float32, classes int, targets []float32) error {
 		return fmt.Errorf("%d outputs of %d classes for %d targets",
 			len(outputs), classes, len(targets))
 	}
-	if i := flat.NotFinite(outputs); i >= 0 {
+	if i := flat.IndexNonFinite(outputs); i >= 0 {
 		return fmt.Errorf("example %d: output %d is %v: %w", i/classes, i%classes, outputs[i], ErrNaN)
 	}
 	top := float32(max(classes, 2) - 1)
@@ -56,7 +56,7 @@ func checkRegression(predictions, targets []float32) error {
 	case len(predictions) != len(targets):
 		return fmt.Errorf("%d predictions for %d targets", len(predictions), len(targets))
 	}
-	if i := max(flat.NotFinite(predictions), flat.NotFinite(targets)); i >= 0 {
+	if i := max(flat.IndexNonFinite(predictions), flat.IndexNonFinite(targets)); i >= 0 {
 		return fmt.Errorf("example %d: prediction %v, target %v: %w",
 			i, predictions[i], targets[i], ErrNaN)
 	}
@@ -67,7 +67,7 @@ func checkRank(scores []float32, target int, seen []int32) error {
 	if len(scores) == 0 {
 		return ErrEmpty
 	}
-	if i := flat.NotFinite(scores); i >= 0 {
+	if i := flat.IndexNonFinite(scores); i >= 0 {
 		return fmt.Errorf("score of item %d is %v: %w", i, scores[i], ErrNaN)
 	}
 	if target < 0 || target >= len(scores) {

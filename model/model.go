@@ -102,17 +102,17 @@ func (m *Model) check() error {
 }
 
 func (m *Model) checkParameters() error {
-	layout := m.Network.c.Tensors
+	layout := m.Network.compiled.Tensors
 	if m.Quantised != nil {
 		return layout.CheckInt8(m.Quantised)
 	}
 	if len(m.Params) != m.Network.Size() {
 		return fmt.Errorf("%d parameters, want %d", len(m.Params), m.Network.Size())
 	}
-	if i := flat.NotFinite(m.Params); i >= 0 {
+	if i := flat.IndexNonFinite(m.Params); i >= 0 {
 		return fmt.Errorf("%s is %v: %w", layout.Parameter(i), m.Params[i], ErrNaN)
 	}
-	return m.Network.c.CheckParams(m.Params)
+	return m.Network.compiled.CheckParams(m.Params)
 }
 
 // Variants of a model. Those whose names end in int8 have int8 weights.
@@ -151,14 +151,14 @@ func (m *Model) checkShape() error {
 	if m.Network == nil {
 		return fmt.Errorf("it has no architecture")
 	}
-	if want, shape := m.Schema.Input(), m.Network.c.Spec.Input; !slices.Equal(shape, want) {
+	if want, shape := m.Schema.Input(), m.Network.compiled.Spec.Input; !slices.Equal(shape, want) {
 		return fmt.Errorf("%s inputs for %s features", strings.Trim(fmt.Sprint(shape), "[]"),
 			strings.Trim(fmt.Sprint(want), "[]"))
 	}
 	if n, want := m.Network.Outputs(), m.Network.outputsFor(m.Schema); n != want {
 		return fmt.Errorf("%d outputs for label %s, want %d", n, m.Schema.Label, want)
 	}
-	return m.Network.c.CheckTables(m.Schema)
+	return m.Network.compiled.CheckTables(m.Schema)
 }
 
 // outputsFor is the number of outputs that the network needs for a schema's label.

@@ -44,13 +44,13 @@ func NextItem(history, rows, dim, items int) Spec {
 
 // RecommendMLP predicts whether a user takes an item: embeddings of both, a hidden layer, and one
 // logit for each answer.
-func RecommendMLP(users, items, dim, hidden, answers int) Spec {
-	return Spec(catalogue.RecommendMLP(users, items, dim, hidden, answers))
+func RecommendMLP(users, items, dim, hidden, predictions int) Spec {
+	return Spec(catalogue.RecommendMLP(users, items, dim, hidden, predictions))
 }
 
 // RecommendLSTM predicts the same from a sequence of users and items.
-func RecommendLSTM(steps, users, items, dim, units, answers int) Spec {
-	return Spec(catalogue.RecommendLSTM(steps, users, items, dim, units, answers))
+func RecommendLSTM(steps, users, items, dim, units, predictions int) Spec {
+	return Spec(catalogue.RecommendLSTM(steps, users, items, dim, units, predictions))
 }
 
 // Factorisation scores items for a user by matrix factorisation with biases. An example is a user

@@ -47,7 +47,7 @@ func (n *Network) ONNXInt8(tensors []Int8Tensor) ([]byte, error) {
 }
 
 func (n *Network) onnx(params []float32, tensors []Int8Tensor) (file []byte, err error) {
-	e, err := n.c.Export(params, tensors)
+	e, err := n.compiled.Export(params, tensors)
 	if err == nil {
 		file, err = e.Network("")
 	}
@@ -57,7 +57,7 @@ func (n *Network) onnx(params []float32, tensors []Int8Tensor) (file []byte, err
 	return file, nil
 }
 
-func (m ownFormat) onnx(o ONNXOptions) ([]byte, error) {
+func (m nativeFormat) onnx(o ONNXOptions) ([]byte, error) {
 	check := m.check
 	if m.Schema == nil {
 		check = m.checkParameters
@@ -66,7 +66,7 @@ func (m ownFormat) onnx(o ONNXOptions) ([]byte, error) {
 		return nil, fmt.Errorf("export model %s to ONNX: %w", m.Name, err)
 	}
 	description, err := m.description()
-	e, unable := m.Network.c.Export(m.Params, m.Quantised)
+	e, unable := m.Network.compiled.Export(m.Params, m.Quantised)
 	if err := cmp.Or(err, unable); err != nil {
 		return nil, fmt.Errorf("export model %s to ONNX: %w", m.Name, err)
 	}

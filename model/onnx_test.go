@@ -542,7 +542,7 @@ func TestONNXIsDeterministic(t *testing.T) {
 	}
 }
 
-func readsIDs(n *Network) bool { return n.c.Net == nil || n.c.Net.ReadsIDs() }
+func readsIDs(n *Network) bool { return n.compiled.Net == nil || n.compiled.Net.ReadsIDs() }
 
 // Wire types of protocol buffers.
 const wireVarint, wireBytes, wireFixed = 0, 2, 5

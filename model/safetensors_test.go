@@ -161,7 +161,7 @@ func FuzzSafetensors(f *testing.F) {
 		var list []safetensors.Tensor
 		size := 0
 		for _, x := range ts {
-			if size := map[string]int{"F32": 4, "I8": 1, "U8": 1}[x.DType]; len(x.Body) != flat.Values(x.Shape)*size {
+			if size := map[string]int{"F32": 4, "I8": 1, "U8": 1}[x.DType]; len(x.Body) != flat.NumElements(x.Shape)*size {
 				t.Fatalf("%s: %d bytes of shape %v", x.Name, len(x.Body), x.Shape)
 			}
 			size += len(x.Body)

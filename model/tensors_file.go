@@ -25,11 +25,11 @@ func (n *Network) ReadTensors(file []byte) ([]float32, error) {
 				t.Name, t.DType)
 		}
 	}
-	given, layout := safetensors.ByName(f.Tensors), n.c.Tensors
+	given, layout := safetensors.ByName(f.Tensors), n.compiled.Tensors
 	named, err := layout.Match(given, flat.FileShape)
 	if f.Metadata[safetensors.Key] == "" && slices.ContainsFunc(layout, isFilter) {
 		if theirs, unfit := layout.Match(given, torchShape); unfit == nil && n.hasTorchShapes(theirs) {
-			named, err = theirs, n.c.Net.ChannelsLast(theirs)
+			named, err = theirs, n.compiled.Net.ChannelsLast(theirs)
 		} else if err != nil {
 			err = cmp.Or(unfit, err)
 		}

@@ -96,7 +96,7 @@ func TestReadTensors(t *testing.T) {
 // tensorsOf returns the tensors of a network's file, in the network's order.
 func tensorsOf(t *testing.T, n *Network, params []float32, q []Int8Tensor) []safetensors.Tensor {
 	t.Helper()
-	file, err := n.c.Tensors.Encode("", params, q)
+	file, err := n.compiled.Tensors.Encode("", params, q)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -73,9 +73,9 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 	if err := network.CheckBatch(batch); err != nil {
 		return nil, fmt.Errorf("trainer: %w", err)
 	}
-	t := &Trainer{network: network, tally: network.c.Tally(1, 0), seed: maphash.MakeSeed()}
+	t := &Trainer{network: network, tally: network.compiled.Tally(1, 0), seed: maphash.MakeSeed()}
 	var err error
-	if net := network.c.Net; net != nil {
+	if net := network.compiled.Net; net != nil {
 		t.gradients, err = nn.NewTrainer(net, batch)
 	} else if t.tally == nil {
 		return nil, ErrExternal
@@ -95,13 +95,13 @@ func (t *Trainer) Train(
 	if t.tally == nil {
 		return t.gradients.Train(ctx, params, x, y, cfg)
 	}
-	if t.takesRounds() {
+	if t.trainsInRounds() {
 		digest := 31*maphash.Bytes(t.seed, raw.Bytes(x)) + maphash.Bytes(t.seed, raw.Bytes(y))
 		if digest != t.digest {
 			t.cache, t.digest = family.Cache{}, digest
 		}
 	}
-	return t.count(ctx, params, cfg,
+	return t.trainWithTally(ctx, params, cfg,
 		func() ([]int32, error) { return t.tally.Contribute(params, x, y, &t.cache) },
 		func(trained []float32) (Training, error) { return t.gradients.Train(ctx, trained, x, y, cfg) })
 }
@@ -117,15 +117,17 @@ func (t *Trainer) TrainFrom(
 	if t.tally == nil {
 		return train(params)
 	}
-	return t.count(ctx, params, cfg,
+	return t.trainWithTally(ctx, params, cfg,
 		func() ([]int32, error) { return t.tally.ContributeFrom(params, from, &t.cache) }, train)
 }
 
-// takesRounds reports whether each epoch is a round of the tally.
-func (t *Trainer) takesRounds() bool { return t.gradients == nil && t.network.c.Part.Rounds != 1 }
+// trainsInRounds reports whether each epoch is a round of the tally.
+func (t *Trainer) trainsInRounds() bool {
+	return t.gradients == nil && t.network.compiled.Part.Rounds != 1
+}
 
-// count trains a model that has a tally.
-func (t *Trainer) count(
+// trainWithTally trains a model that has a tally.
+func (t *Trainer) trainWithTally(
 	ctx context.Context, params []float32, cfg TrainConfig,
 	contribute func() ([]int32, error), train func(trained []float32) (Training, error),
 ) (done Training, err error) {
@@ -135,8 +137,8 @@ func (t *Trainer) count(
 	if cfg.Private != nil {
 		return done, fmt.Errorf("train: %w", t.network.CheckPrivate())
 	}
-	if t.takesRounds() {
-		return t.rounds(ctx, params, cfg, contribute)
+	if t.trainsInRounds() {
+		return t.runTallyRounds(ctx, params, cfg, contribute)
 	}
 	vector, err := contribute()
 	if err == nil && t.gradients != nil {
@@ -148,8 +150,8 @@ func (t *Trainer) count(
 	return done, err
 }
 
-// rounds takes a round of the tally for each epoch.
-func (t *Trainer) rounds(
+// runTallyRounds takes a round of the tally for each epoch.
+func (t *Trainer) runTallyRounds(
 	ctx context.Context, params []float32, cfg TrainConfig, contribute func() ([]int32, error),
 ) (done Training, err error) {
 	before := slices.Clone(params)
@@ -207,26 +209,26 @@ func (t *Trainer) Reset(params, global []float32) {
 
 // CheckBatch returns an error if a Trainer would need too much memory for batches of this size.
 func (n *Network) CheckBatch(rows int) error {
-	if n.c.Net == nil {
+	if n.compiled.Net == nil {
 		return nn.CheckRows(rows, max(n.Inputs(), n.Outputs()))
 	}
-	return n.c.Net.CheckBatch(rows)
+	return n.compiled.Net.CheckBatch(rows)
 }
 
 // CheckLogitAdjustment returns an error if the network's loss has no class for each output.
-func (n *Network) CheckLogitAdjustment() error { return n.c.Spec.CheckLogitAdjustment() }
+func (n *Network) CheckLogitAdjustment() error { return n.compiled.Spec.CheckLogitAdjustment() }
 
 // CheckNegatives returns an error if the network cannot train with TrainConfig.Negatives.
 func (n *Network) CheckNegatives() error {
-	if n.c.Net == nil || n.trained != n {
+	if n.compiled.Net == nil || n.trained != n {
 		return nn.ErrNegatives
 	}
-	return n.c.Net.CheckNegatives()
+	return n.compiled.Net.CheckNegatives()
 }
 
 // CheckPrivate returns an error that names the first layer that private training does not support.
 func (n *Network) CheckPrivate() error {
-	return capability.Check(n.c.Part, capability.Part{Name: "private training", Needs: capability.ExampleGradients,
+	return capability.Check(n.compiled.Part, capability.Part{Name: "private training", Needs: capability.ExampleGradients,
 		Instead: "train without it"})
 }
 

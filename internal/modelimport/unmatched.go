@@ -15,22 +15,22 @@ type UnmatchedCategories struct {
 func (c UnmatchedCategories) String() string {
 	var parts []string
 	if c.Model != nil {
-		parts = append(parts, "only the model knows "+quoted(c.Model))
+		parts = append(parts, "only the model knows "+quoteList(c.Model))
 	}
 	if c.Schema != nil {
-		parts = append(parts, "only the schema lists "+quoted(c.Schema))
+		parts = append(parts, "only the schema lists "+quoteList(c.Schema))
 	}
-	cure := "the model takes such values for unknown ones"
+	hint := "the model takes such values for unknown ones"
 	if c.Model != nil {
-		cure = "list the model's categories in the schema, and spell them so in the rows"
+		hint = "list the model's categories in the schema, and spell them so in the rows"
 	}
-	return strings.Join(parts, ", and ") + "; " + cure
+	return strings.Join(parts, ", and ") + "; " + hint
 }
 
-func quoted(names []string) string {
-	const most = 8
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", quoted(names[:most]), len(names)-most)
+func quoteList(names []string) string {
+	const maxListed = 8
+	if len(names) > maxListed {
+		return fmt.Sprintf("%s and %d more", quoteList(names[:maxListed]), len(names)-maxListed)
 	}
 	return fmt.Sprintf("%.40q", names)
 }

@@ -17,7 +17,7 @@ import (
 // Convert reads a folder of sentence-transformers, and returns choir's file of it. The same folder
 // gives the same bytes on every machine. An error names what the folder has that is not supported.
 func Convert(folder fs.FS, p Precision) ([]byte, error) {
-	d, err := describe(folder)
+	d, err := readConfig(folder)
 	if err != nil {
 		return nil, err
 	}
@@ -39,16 +39,16 @@ func Convert(folder fs.FS, p Precision) ([]byte, error) {
 	return w.file()
 }
 
-// writer turns the tensors of transformers' BertModel into those of a file. It keeps the first
+// weightConverter turns the tensors of transformers' BertModel into those of a file. It keeps the first
 // error.
-type writer struct {
-	*description
+type weightConverter struct {
+	*encoderConfig
 	from map[string]safetensors.Tensor
 	to   []safetensors.Tensor
 	err  error
 }
 
-func convertWeights(folder fs.FS, d *description) (*writer, error) {
+func convertWeights(folder fs.FS, d *encoderConfig) (*weightConverter, error) {
 	body, err := readFile(folder, "model.safetensors", maxWeightBytes)
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func convertWeights(folder fs.FS, d *description) (*writer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("model.safetensors: %w", err)
 	}
-	w := &writer{description: d, from: safetensors.ByName(f.Tensors)}
+	w := &weightConverter{encoderConfig: d, from: safetensors.ByName(f.Tensors)}
 	w.embeddings()
 	for i := 0; i < d.Layers && w.err == nil; i++ {
 		name, from := fmt.Sprint(i, "."), fmt.Sprint("encoder.layer.", i, ".")
@@ -77,12 +77,12 @@ func convertWeights(folder fs.FS, d *description) (*writer, error) {
 
 // get returns the first rows of a tensor, whose further axes have that shape. It is nil after an
 // error.
-func (w *writer) get(name string, rows int, shape ...int) []float32 {
+func (w *weightConverter) get(name string, rows int, shape ...int) []float32 {
 	t, has := w.from[name]
 	if !has {
 		t = w.from["bert."+name]
 	}
-	widen := safetensors.Widens[t.DType]
+	widen := safetensors.ToFloat32[t.DType]
 	if widen == nil || len(t.Shape) == 0 || t.Shape[0] < rows || !slices.Equal(t.Shape[1:], shape) {
 		w.err = cmp.Or(w.err, fmt.Errorf("tensor %s is %s %v, want floats of %v", name,
 			cmp.Or(t.DType, "missing"), t.Shape, append([]int{rows}, shape...)))
@@ -97,11 +97,11 @@ func (w *writer) get(name string, rows int, shape ...int) []float32 {
 	return values
 }
 
-func (w *writer) put(name, dtype string, body []byte, shape ...int) {
+func (w *weightConverter) put(name, dtype string, body []byte, shape ...int) {
 	w.to = append(w.to, safetensors.Tensor{Name: name, DType: dtype, Shape: shape, Body: body})
 }
 
-func (w *writer) embeddings() {
+func (w *weightConverter) embeddings() {
 	const from = "embeddings."
 	words := w.get(from+"word_embeddings.weight", w.IDs, w.Dim)
 	positions := w.get(from+"position_embeddings.weight", w.Tokens, w.Dim)
@@ -118,19 +118,19 @@ func (w *writer) embeddings() {
 		w.put("words.weight", "F32", raw.Bytes(words), w.IDs, w.Dim)
 		return
 	}
-	ints, scales := roundRows(words, w.Dim, kernel.QuantiseRow)
+	ints, scales := quantiseRows(words, w.Dim, kernel.QuantiseRow)
 	w.put("words.weight", "I8", raw.Bytes(ints), w.IDs, w.Dim)
 	w.put("words.scale", "F32", raw.Bytes(scales), w.IDs)
 }
 
-func (w *writer) norm(name, from string) {
+func (w *weightConverter) norm(name, from string) {
 	for _, part := range []string{".weight", ".bias"} {
 		w.put(name+part, "F32", raw.Bytes(w.get(from+part, w.Dim)), w.Dim)
 	}
 }
 
 // dense writes one layer whose outputs are those of all these.
-func (w *writer) dense(name string, inputs, outputs int, from ...string) {
+func (w *weightConverter) dense(name string, inputs, outputs int, from ...string) {
 	var weights, bias []float32
 	for _, one := range from {
 		weights = append(weights, w.get(one+".weight", outputs, inputs)...)
@@ -147,15 +147,15 @@ func (w *writer) dense(name string, inputs, outputs int, from ...string) {
 		w.put(name+".weight", "F32", raw.Bytes(turned), inputs, outputs)
 		return
 	}
-	ints, scales := roundRows(weights, inputs, kernel.QuantiseNarrow)
+	ints, scales := quantiseRows(weights, inputs, kernel.QuantiseNarrow)
 	packed := make([]float32, kernel.PackedInt8(outputs, inputs))
 	kernel.PackInt8(raw.Ints(packed), ints, outputs, inputs)
 	w.put(name+".panels", "I32", raw.Bytes(packed), len(packed))
 	w.put(name+".scale", "F32", raw.Bytes(scales), outputs)
 }
 
-// roundRows rounds each row of a matrix by its own scale.
-func roundRows(
+// quantiseRows rounds each row of a matrix by its own scale.
+func quantiseRows(
 	values []float32, width int, round func([]int8, []float32) float32,
 ) (ints []int8, scales []float32) {
 	ints = make([]int8, len(values))
@@ -165,8 +165,8 @@ func roundRows(
 	return ints, scales
 }
 
-func (w *writer) file() ([]byte, error) {
-	text, err := json.Marshal(w.description)
+func (w *weightConverter) file() ([]byte, error) {
+	text, err := json.Marshal(w.encoderConfig)
 	if err != nil {
 		return nil, err
 	}

@@ -36,8 +36,8 @@ const (
 	maxPrompt = 1024
 )
 
-// description is the part of a file beside its tensors.
-type description struct {
+// encoderConfig is the part of a file beside its tensors.
+type encoderConfig struct {
 	Version int       `json:"version"`
 	Weights Precision `json:"weights"`
 	IDs     int       `json:"ids"` // rows in the table of tokens
@@ -71,15 +71,15 @@ const maxVersion = 2
 // minVersion returns the oldest version that can describe the encoder. Earlier programs ignore keys
 // that they do not know, so only the version makes them refuse a file that they would misread.
 // Other files keep their version, and so their digest.
-func (d *description) minVersion() int {
+func (d *encoderConfig) minVersion() int {
 	if d.Tokeniser.Spaces != (tokens.Spaces{}) {
 		return 2
 	}
 	return 1
 }
 
-func (d *description) check() error {
-	within := func(n, most int) bool { return n >= 1 && n <= most }
+func (d *encoderConfig) check() error {
+	within := func(n, limit int) bool { return n >= 1 && n <= limit }
 	switch {
 	case !within(d.Version, maxVersion) || d.Weights != Int8 && d.Weights != Float32:
 		return fmt.Errorf("version %d with weights in %.20q is not known; upgrade choir",
@@ -103,11 +103,11 @@ func (d *description) check() error {
 
 // Encoder is safe for concurrent use.
 type Encoder struct {
-	description
+	encoderConfig
 	tokeniser *tokens.Tokeniser
 	network   network
 	skipped   int // tokens that pooling leaves out
-	scratch   scratches
+	scratch   scratchPool
 }
 
 // Open reads a file of Convert. It keeps the bytes, and only reads them. It copies no weights if
@@ -126,14 +126,14 @@ func open(file []byte) (*Encoder, error) {
 		return nil, err
 	}
 	e := &Encoder{}
-	if err := json.Unmarshal([]byte(f.Metadata[metadataKey]), &e.description); err != nil {
+	if err := json.Unmarshal([]byte(f.Metadata[metadataKey]), &e.encoderConfig); err != nil {
 		return nil, errors.New("the file is no encoder of choir's")
 	}
 	if err := e.check(); err != nil {
 		return nil, err
 	}
 	named := safetensors.ByName(f.Tensors)
-	e.tokeniser, err = tokens.New(e.tokenising(), tokens.Tables{Pieces: named["tokens.pieces"].Body,
+	e.tokeniser, err = tokens.New(e.tokeniserConfig(), tokens.Tables{Pieces: named["tokens.pieces"].Body,
 		Entries: named["tokens.entries"].Body, Charsmap: named["tokens.charsmap"].Body}, e.IDs)
 	if err != nil {
 		return nil, err
@@ -142,20 +142,20 @@ func open(file []byte) (*Encoder, error) {
 		ids, _ := e.Tokenise("")
 		e.skipped = len(ids) - 1
 	}
-	e.network, err = readNetwork(&e.description, named)
+	e.network, err = readNetwork(&e.encoderConfig, named)
 	return e, err
 }
 
 // Width is the length of a vector.
 func (e *Encoder) Width() int { return e.Dim }
 
-// Length is the largest number of tokens that the encoder reads of a text.
-func (e *Encoder) Length() int { return e.Tokens }
+// MaxTokens is the largest number of tokens that the encoder reads of a text.
+func (e *Encoder) MaxTokens() int { return e.Tokens }
 
-// Memory is the most that one call of Encode takes, in bytes, beside the file. The encoder keeps
+// MemoryBytes is the most that one call of Encode takes, in bytes, beside the file. The encoder keeps
 // that memory for as many calls as have run at once.
-func (e *Encoder) Memory() int64 {
-	return scratchBytes(&e.description, max(e.Tokens, chunk)) + tokeniserBytes
+func (e *Encoder) MemoryBytes() int64 {
+	return scratchBytes(&e.encoderConfig, max(e.Tokens, chunkTokens)) + tokeniserBytes
 }
 
 // tokeniserBytes bounds what a text that a row can hold takes on its way to tokens.
@@ -170,9 +170,9 @@ func (e *Encoder) Tokenise(text string) (ids []int32, cut bool) {
 // text was cut.
 func (e *Encoder) Encode(text string, vector []float32) (cut bool) {
 	ids, cut := e.Tokenise(text)
-	s := e.scratch.take()
-	e.pool(e.network.run(&e.description, ids, s), vector[:e.Dim])
-	e.scratch.giveBack(s)
+	s := e.scratch.get()
+	e.pool(e.network.run(&e.encoderConfig, ids, s), vector[:e.Dim])
+	e.scratch.put(s)
 	return cut
 }
 

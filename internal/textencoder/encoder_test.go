@@ -114,7 +114,7 @@ func TestFoldersAreReadAsBySentenceTransformers(t *testing.T) {
 func TestCutTextsAreReported(t *testing.T) {
 	for _, name := range []string{"wordpiece", "unigram"} {
 		e := converted(t, tiny(name), Int8)
-		full := strings.Repeat("my ", e.Length()-2)
+		full := strings.Repeat("my ", e.MaxTokens()-2)
 		for text, want := range map[string]bool{"": false, full: false, full + "\u200b ": false,
 			full + "my": true, full + "paylater": true, full + "[SEP]</s>": true,
 			full[3:] + "parcels": true, "my" + strings.Repeat(" ", textvalue.MaxBytes-2): true} {

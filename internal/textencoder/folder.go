@@ -26,7 +26,7 @@ const (
 // Check returns the error that Convert would, as far as a folder's small files tell. So nobody
 // needs to fetch the weights of an encoder that is not supported.
 func Check(folder fs.FS) error {
-	d, err := describe(folder)
+	d, err := readConfig(folder)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func Check(folder fs.FS) error {
 // CheckTokeniser returns the error that Convert would for a folder's tokeniser, and reads no
 // weights. It takes a second for a large vocabulary, so Check leaves it out.
 func CheckTokeniser(folder fs.FS) error {
-	d, err := describe(folder)
+	d, err := readConfig(folder)
 	if err != nil {
 		return err
 	}
@@ -45,12 +45,12 @@ func CheckTokeniser(folder fs.FS) error {
 	if err != nil {
 		return err
 	}
-	_, err = tokens.New(d.tokenising(), tables, d.IDs)
+	_, err = tokens.New(d.tokeniserConfig(), tables, d.IDs)
 	return err
 }
 
-// describe reads all of a folder but its weights and its tokeniser.
-func describe(folder fs.FS) (d description, err error) {
+// readConfig reads all of a folder but its weights and its tokeniser.
+func readConfig(folder fs.FS) (d encoderConfig, err error) {
 	for _, read := range []func(fs.FS) error{d.readModel, d.readModules, d.readTransformer,
 		d.readPrompt} {
 		if err := read(folder); err != nil {
@@ -61,7 +61,7 @@ func describe(folder fs.FS) (d description, err error) {
 }
 
 // readTransformer reads how texts become tokens, apart from the tokeniser itself.
-func (d *description) readTransformer(folder fs.FS) error {
+func (d *encoderConfig) readTransformer(folder fs.FS) error {
 	const name = "sentence_bert_config.json"
 	var c struct {
 		Length int    `json:"max_seq_length"`
@@ -70,8 +70,8 @@ func (d *description) readTransformer(folder fs.FS) error {
 	}
 	var all map[string]any
 	t, err := readTokenizerConfig(folder)
-	if err := cmp.Or(err, optional(readJSON(folder, name, &c)),
-		optional(readJSON(folder, name, &all))); err != nil {
+	if err := cmp.Or(err, ignoreNotExist(readJSON(folder, name, &c)),
+		ignoreNotExist(readJSON(folder, name, &all))); err != nil {
 		return err
 	}
 	if c.Task != "" && c.Task != "feature-extraction" {
@@ -89,13 +89,13 @@ func (d *description) readTransformer(folder fs.FS) error {
 }
 
 // readPrompt reads the prompt that sentence-transformers uses if its caller names none.
-func (d *description) readPrompt(folder fs.FS) error {
+func (d *encoderConfig) readPrompt(folder fs.FS) error {
 	var c struct {
 		Prompts map[string]string
 		Default string `json:"default_prompt_name"`
 		Dim     int    `json:"truncate_dim"`
 	}
-	if err := optional(readJSON(folder, "config_sentence_transformers.json", &c)); err != nil {
+	if err := ignoreNotExist(readJSON(folder, "config_sentence_transformers.json", &c)); err != nil {
 		return err
 	}
 	prompt, has := c.Prompts[c.Default]
@@ -109,7 +109,7 @@ func (d *description) readPrompt(folder fs.FS) error {
 	return nil
 }
 
-func (d *description) readModel(folder fs.FS) error {
+func (d *encoderConfig) readModel(folder fs.FS) error {
 	var c struct {
 		Type       string  `json:"model_type"`
 		Activation string  `json:"hidden_act"`
@@ -142,7 +142,7 @@ func (d *description) readModel(folder fs.FS) error {
 
 // readModules reads the pooling. Normalize changes nothing, as models read only a vector's
 // direction.
-func (d *description) readModules(folder fs.FS) error {
+func (d *encoderConfig) readModules(folder fs.FS) error {
 	var modules []struct{ Path, Type string }
 	if err := readJSON(folder, "modules.json", &modules); errors.Is(err, fs.ErrNotExist) {
 		return errors.New("it has no modules.json, so it is no model of sentence-transformers")
@@ -156,8 +156,8 @@ func (d *description) readModules(folder fs.FS) error {
 		}
 		kinds = append(kinds, strings.Trim(strconv.Quote(m.Type), `"`)) // it may reach a terminal
 	}
-	usual := []string{"Transformer", "Pooling", "Normalize"}
-	if !slices.Equal(kinds, usual) && !slices.Equal(kinds, usual[:2]) || modules[0].Path != "" {
+	defaults := []string{"Transformer", "Pooling", "Normalize"}
+	if !slices.Equal(kinds, defaults) && !slices.Equal(kinds, defaults[:2]) || modules[0].Path != "" {
 		return fmt.Errorf("its modules are %.100s; want Transformer in the folder itself, Pooling, "+
 			"and perhaps Normalize", strings.Join(kinds, ", "))
 	}
@@ -185,7 +185,7 @@ func (d *description) readModules(folder fs.FS) error {
 	return nil
 }
 
-func optional(err error) error {
+func ignoreNotExist(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -205,7 +205,7 @@ func readJSON(folder fs.FS, name string, v any) error {
 
 // readFile reads a regular file of at most so many bytes. As in transformers, a vocab.txt stands in
 // for a missing tokenizer.json.
-func readFile(folder fs.FS, name string, most int64) ([]byte, error) {
+func readFile(folder fs.FS, name string, limit int64) ([]byte, error) {
 	info, err := fs.Stat(folder, name)
 	if name == "tokenizer.json" && errors.Is(err, fs.ErrNotExist) {
 		return fromVocabulary(folder)
@@ -213,8 +213,8 @@ func readFile(folder fs.FS, name string, most int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !info.Mode().IsRegular() || info.Size() > most {
-		return nil, fmt.Errorf("%s: want a file of at most %d MiB", name, most>>20)
+	if !info.Mode().IsRegular() || info.Size() > limit {
+		return nil, fmt.Errorf("%s: want a file of at most %d MiB", name, limit>>20)
 	}
 	f, err := folder.Open(name)
 	if err != nil {

@@ -9,19 +9,19 @@ import (
 
 // network has the weights of BERT, in the memory of its file.
 type network struct {
-	words     table
+	words     embeddingTable
 	positions []float32 // with the embedding of the first segment
 	norm      norm
 	blocks    []block
 }
 
 type block struct {
-	attend, mix, up, down dense // attend gives queries, keys and values
-	mixNorm, downNorm     norm
+	qkv, attentionOut, up, down dense // attend gives queries, keys and values
+	attentionNorm, outputNorm   norm
 }
 
-// table has a vector for each token: floats, or else ints with a scale for each token.
-type table struct {
+// embeddingTable has a vector for each token: floats, or else ints with a scale for each token.
+type embeddingTable struct {
 	floats, scales []float32
 	ints           []int8
 }
@@ -35,8 +35,8 @@ type dense struct {
 }
 
 // run returns the last layer's vector for each token. They lie in s.
-func (n *network) run(d *description, ids []int32, s *scratch) []float32 {
-	s.fit(d, len(ids))
+func (n *network) run(d *encoderConfig, ids []int32, s *scratch) []float32 {
+	s.reserve(d, len(ids))
 	x := s.x[:len(ids)*d.Dim]
 	copy(x, n.positions)
 	for t, id := range ids {
@@ -45,33 +45,33 @@ func (n *network) run(d *description, ids []int32, s *scratch) []float32 {
 	n.norm.apply(x, d.Epsilon)
 	for i := range n.blocks {
 		b := &n.blocks[i]
-		for t := 0; t < len(ids); t += chunk {
-			b.attend.apply(s.qkv[3*t*d.Dim:], matrix(x[t*d.Dim:], d.Dim), min(chunk, len(ids)-t), s)
+		for t := 0; t < len(ids); t += chunkTokens {
+			b.qkv.apply(s.qkv[3*t*d.Dim:], matrix(x[t*d.Dim:], d.Dim), min(chunkTokens, len(ids)-t), s)
 		}
-		attend(len(ids), d, s)
-		for t := 0; t < len(ids); t += chunk {
-			b.finish(x[t*d.Dim:min(t+chunk, len(ids))*d.Dim], matrix(s.qkv[3*t*d.Dim:], 3*d.Dim), d, s)
+		selfAttention(len(ids), d, s)
+		for t := 0; t < len(ids); t += chunkTokens {
+			b.feedForward(x[t*d.Dim:min(t+chunkTokens, len(ids))*d.Dim], matrix(s.qkv[3*t*d.Dim:], 3*d.Dim), d, s)
 		}
 	}
 	return x
 }
 
-// finish updates the vectors x of a chunk with their attention, and then feeds them forward.
-func (b *block) finish(x []float32, attention kernel.Matrix, d *description, s *scratch) {
+// feedForward updates the vectors x of a chunk with their attention, and then feeds them forward.
+func (b *block) feedForward(x []float32, attention kernel.Matrix, d *encoderConfig, s *scratch) {
 	rows := len(x) / d.Dim
-	b.mix.apply(s.y, attention, rows, s)
+	b.attentionOut.apply(s.y, attention, rows, s)
 	kernel.Add(x, x, s.y)
-	b.mixNorm.apply(x, d.Epsilon)
+	b.attentionNorm.apply(x, d.Epsilon)
 
-	wide := s.wide[:rows*d.Inner]
+	wide := s.intermediate[:rows*d.Inner]
 	b.up.apply(wide, matrix(x, d.Dim), rows, s)
 	kernel.GELU(wide, wide)
 	b.down.apply(s.y, matrix(wide, d.Inner), rows, s)
 	kernel.Add(x, x, s.y)
-	b.downNorm.apply(x, d.Epsilon)
+	b.outputNorm.apply(x, d.Epsilon)
 }
 
-func (t *table) add(x []float32, id int) {
+func (t *embeddingTable) add(x []float32, id int) {
 	if t.floats != nil {
 		kernel.Add(x, x, t.floats[id*len(x):][:len(x)])
 		return
@@ -95,13 +95,13 @@ func (l *dense) apply(y []float32, x kernel.Matrix, rows int, s *scratch) {
 		return
 	}
 	for i := range rows {
-		s.scales[i] = kernel.QuantiseRow(s.rounded[i*kernel.Int8Stride(k):][:k], x.Data[i*x.Stride:][:k])
+		s.scales[i] = kernel.QuantiseRow(s.quantised[i*kernel.Int8Stride(k):][:k], x.Data[i*x.Stride:][:k])
 	}
-	l.Apply(matrix(y, n), s.rounded, s.scales[:rows], kernel.Identity)
+	l.Apply(matrix(y, n), s.quantised, s.scales[:rows], kernel.Identity)
 }
 
-// attend replaces the queries of n tokens by their attention.
-func attend(n int, d *description, s *scratch) {
+// selfAttention replaces the queries of n tokens by their attention.
+func selfAttention(n int, d *encoderConfig, s *scratch) {
 	size, stride := d.Dim/d.Heads, 3*d.Dim
 	width := paddedTokens(n) // whole vectors are faster
 	keys := s.keys[:size*width]
@@ -110,11 +110,11 @@ func attend(n int, d *description, s *scratch) {
 		kernel.Transpose(matrix(keys, width), matrix(s.qkv[d.Dim+at:], stride), n, size)
 		kernel.Scale(keys, float32(1/math.Sqrt(float64(size))))
 		values := matrix(s.qkv[2*d.Dim+at:], stride)
-		for t := 0; t < n; t += chunk {
-			rows, queries := min(chunk, n-t), matrix(s.qkv[t*stride+at:], stride)
-			scores := matrix(s.wide, width)
+		for t := 0; t < n; t += chunkTokens {
+			rows, queries := min(chunkTokens, n-t), matrix(s.qkv[t*stride+at:], stride)
+			scores := matrix(s.intermediate, width)
 			kernel.NN(scores, queries, matrix(keys, width), rows, width, size,
-				kernel.Epilogue{Bias: padding[maxTokens-n:][:width]})
+				kernel.Epilogue{Bias: paddingMask[maxTokens-n:][:width]})
 			kernel.SoftmaxRows(scores.Data[:rows*width], width)
 			kernel.NN(queries, scores, values, rows, size, n, kernel.Epilogue{})
 		}
@@ -123,8 +123,8 @@ func attend(n int, d *description, s *scratch) {
 
 func paddedTokens(n int) int { return (n + 7) &^ 7 }
 
-// padding has the scores to add for tokens, and then for the places after the last one.
-var padding = func() (p [maxTokens + 8]float32) {
+// paddingMask has the scores to add for tokens, and then for the places after the last one.
+var paddingMask = func() (p [maxTokens + 8]float32) {
 	for i := maxTokens; i < len(p); i++ {
 		p[i] = float32(math.Inf(-1))
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // unplaced returns a random int8 network of one block, whose tokens do not know their positions.
-func unplaced(d *description) *network {
+func unplaced(d *encoderConfig) *network {
 	rng := rand.New(rand.NewPCG(3, 3))
 	floats := func(n int) []float32 {
 		x := make([]float32, n)
@@ -21,14 +21,14 @@ func unplaced(d *description) *network {
 		return x
 	}
 	layer := func(k, n int) dense {
-		ints, scales := roundRows(floats(n*k), k, kernel.QuantiseNarrow)
+		ints, scales := quantiseRows(floats(n*k), k, kernel.QuantiseNarrow)
 		packed := make([]int32, kernel.PackedInt8(n, k))
 		kernel.PackInt8(packed, ints, n, k)
 		return dense{Int8Layer: kernel.Int8Layer{Inputs: k, Outputs: n, Packed: packed, Scales: scales,
 			Bias: floats(n), Narrow: true}}
 	}
 	all := norm{floats(d.Dim), floats(d.Dim)}
-	return &network{words: table{floats: floats(d.IDs * d.Dim)}, norm: all,
+	return &network{words: embeddingTable{floats: floats(d.IDs * d.Dim)}, norm: all,
 		positions: make([]float32, d.Tokens*d.Dim),
 		blocks: []block{{layer(d.Dim, 3*d.Dim), layer(d.Dim, d.Dim), layer(d.Dim, d.Inner),
 			layer(d.Inner, d.Dim), all, all}}}
@@ -37,7 +37,7 @@ func unplaced(d *description) *network {
 // Without positions, a token's vector depends only on the proportions of the text's tokens. So a
 // text that repeats itself over several chunks has the vectors of its beginning.
 func TestChunksAndPaddingChangeNoVector(t *testing.T) {
-	d := &description{IDs: 5, Dim: 18, Inner: 37, Heads: 3, Tokens: 511, Epsilon: 1e-5}
+	d := &encoderConfig{IDs: 5, Dim: 18, Inner: 37, Heads: 3, Tokens: 511, Epsilon: 1e-5}
 	n, s, ids := unplaced(d), &scratch{}, []int32{0, 1, 2, 3, 4, 1, 1}
 	want := slices.Clone(n.run(d, ids, s))
 	for _, times := range []int{8, 10, 73, 2} {
@@ -50,7 +50,7 @@ func TestChunksAndPaddingChangeNoVector(t *testing.T) {
 }
 
 func TestScratchBytesAreWhatTheLongestTextTakes(t *testing.T) {
-	d := &description{IDs: 1, Dim: 384, Inner: 1536, Heads: 12, Tokens: 512, Epsilon: 1e-5}
+	d := &encoderConfig{IDs: 1, Dim: 384, Inner: 1536, Heads: 12, Tokens: 512, Epsilon: 1e-5}
 	n, ids := unplaced(d), make([]int32, d.Tokens)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

@@ -23,7 +23,7 @@ func TestPublishedEncoders(t *testing.T) {
 	}
 	for _, want := range r.Encoders {
 		t.Run(want.Name, func(t *testing.T) {
-			if warnings := Untested(os.DirFS(want.Folder)); warnings != nil {
+			if warnings := CompatibilityWarnings(os.DirFS(want.Folder)); warnings != nil {
 				t.Errorf("warnings: %q", warnings)
 			}
 			exact := converted(t, os.DirFS(want.Folder), Float32)

@@ -6,8 +6,8 @@ import (
 	"choir.example/model/kernel"
 )
 
-// chunk is the number of tokens that are computed together, once all have their keys and values.
-const chunk = 64
+// chunkTokens is the number of tokens that are computed together, once all have their keys and values.
+const chunkTokens = 64
 
 // scratch is the memory for one text of up to so many tokens.
 type scratch struct {
@@ -16,54 +16,56 @@ type scratch struct {
 	qkv    []float32 // a query, a key and a value for each token; attention replaces the query
 	keys   []float32 // of one head, transposed
 
-	y, wide, scales []float32 // for a chunk
-	rounded         []int8
+	y, intermediate, scales []float32 // for a chunk
+	quantised               []int8
 }
 
-// floatBuffers returns the lengths of a scratch's x, qkv, keys, y, wide and scales.
-func floatBuffers(d *description, tokens int) [6]int {
+// floatBufferLens returns the lengths of a scratch's x, qkv, keys, y, wide and scales.
+func floatBufferLens(d *encoderConfig, tokens int) [6]int {
 	return [...]int{tokens * d.Dim, 3 * tokens * d.Dim, paddedTokens(tokens) * d.Dim / d.Heads,
-		chunk * d.Dim, chunk * max(d.Inner, paddedTokens(tokens)), chunk}
+		chunkTokens * d.Dim, chunkTokens * max(d.Inner, paddedTokens(tokens)), chunkTokens}
 }
 
-func roundedBuffer(d *description) int { return chunk * kernel.Int8Stride(max(d.Dim, d.Inner)) }
+func quantisedBufferLen(d *encoderConfig) int {
+	return chunkTokens * kernel.Int8Stride(max(d.Dim, d.Inner))
+}
 
-func scratchBytes(d *description, tokens int) int64 {
-	bytes := roundedBuffer(d)
-	for _, n := range floatBuffers(d, tokens) {
+func scratchBytes(d *encoderConfig, tokens int) int64 {
+	bytes := quantisedBufferLen(d)
+	for _, n := range floatBufferLens(d, tokens) {
 		bytes += 4 * n
 	}
 	return int64(bytes)
 }
 
-// fit makes room for n tokens. There are only two sizes, so that growing leaves little garbage.
-func (s *scratch) fit(d *description, n int) {
+// reserve makes room for n tokens. There are only two sizes, so that growing leaves little garbage.
+func (s *scratch) reserve(d *encoderConfig, n int) {
 	if n <= s.tokens {
 		return
 	}
-	s.tokens = chunk
-	if n > chunk {
+	s.tokens = chunkTokens
+	if n > chunkTokens {
 		s.tokens = d.Tokens
 	}
-	lengths := floatBuffers(d, s.tokens)
-	for i, b := range []*[]float32{&s.x, &s.qkv, &s.keys, &s.y, &s.wide, &s.scales} {
+	lengths := floatBufferLens(d, s.tokens)
+	for i, b := range []*[]float32{&s.x, &s.qkv, &s.keys, &s.y, &s.intermediate, &s.scales} {
 		if len(*b) < lengths[i] {
 			*b = make([]float32, lengths[i])
 		}
 	}
-	if s.rounded == nil {
-		s.rounded = make([]int8, roundedBuffer(d))
+	if s.quantised == nil {
+		s.quantised = make([]int8, quantisedBufferLen(d))
 	}
 }
 
-// scratches keeps the scratches that are not in use. A sync.Pool would keep one for each processor,
+// scratchPool keeps the scratches that are not in use. A sync.Pool would keep one for each processor,
 // even for a single caller.
-type scratches struct {
+type scratchPool struct {
 	mu   sync.Mutex // guards free
 	free []*scratch
 }
 
-func (all *scratches) take() *scratch {
+func (all *scratchPool) get() *scratch {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if len(all.free) == 0 {
@@ -74,7 +76,7 @@ func (all *scratches) take() *scratch {
 	return s
 }
 
-func (all *scratches) giveBack(s *scratch) {
+func (all *scratchPool) put(s *scratch) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.free = append(all.free, s)

@@ -10,15 +10,15 @@ import (
 	"choir.example/model/kernel"
 )
 
-// reader takes tensors from a converted file, and keeps the first error.
-type reader struct {
-	*description
+// tensorReader takes tensors from a converted file, and keeps the first error.
+type tensorReader struct {
+	*encoderConfig
 	named map[string]safetensors.Tensor
 	err   error
 }
 
-func readNetwork(d *description, named map[string]safetensors.Tensor) (network, error) {
-	r := &reader{description: d, named: named}
+func readNetwork(d *encoderConfig, named map[string]safetensors.Tensor) (network, error) {
+	r := &tensorReader{encoderConfig: d, named: named}
 	n := network{positions: r.floats("positions", d.Tokens, d.Dim), norm: r.norm("norm")}
 	if d.Weights == Float32 {
 		n.words.floats = r.floats("words.weight", d.IDs, d.Dim)
@@ -30,28 +30,28 @@ func readNetwork(d *description, named map[string]safetensors.Tensor) (network, 
 	for i := range d.Layers {
 		name := fmt.Sprint(i, ".")
 		n.blocks = append(n.blocks, block{
-			attend: r.dense(name+"attend", d.Dim, 3*d.Dim), mix: r.dense(name+"mix", d.Dim, d.Dim),
+			qkv: r.dense(name+"attend", d.Dim, 3*d.Dim), attentionOut: r.dense(name+"mix", d.Dim, d.Dim),
 			up: r.dense(name+"up", d.Dim, d.Inner), down: r.dense(name+"down", d.Inner, d.Dim),
-			mixNorm: r.norm(name + "mix.norm"), downNorm: r.norm(name + "down.norm")})
+			attentionNorm: r.norm(name + "mix.norm"), outputNorm: r.norm(name + "down.norm")})
 	}
 	return n, r.err
 }
 
-func (r *reader) take(name, dtype string, shape ...int) []byte {
-	b, err := safetensors.Take(r.named, name, dtype, shape...)
+func (r *tensorReader) take(name, dtype string, shape ...int) []byte {
+	b, err := safetensors.TensorBytes(r.named, name, dtype, shape...)
 	r.err = cmp.Or(r.err, err)
 	return b
 }
 
-func (r *reader) floats(name string, shape ...int) []float32 {
+func (r *tensorReader) floats(name string, shape ...int) []float32 {
 	return raw.Floats(r.take(name, "F32", shape...))
 }
 
-func (r *reader) norm(name string) norm {
+func (r *tensorReader) norm(name string) norm {
 	return norm{r.floats(name+".weight", r.Dim), r.floats(name+".bias", r.Dim)}
 }
 
-func (r *reader) dense(name string, inputs, outputs int) dense {
+func (r *tensorReader) dense(name string, inputs, outputs int) dense {
 	var l dense
 	l.Inputs, l.Outputs, l.Bias = inputs, outputs, r.floats(name+".bias", outputs)
 	if r.Weights == Float32 {

@@ -29,7 +29,7 @@ type bertSettings struct {
 
 func readTokenizerConfig(folder fs.FS) (tokenizerConfig, error) {
 	c := tokenizerConfig{bertSettings: bertSettings{Lower: true, Chinese: true}}
-	err := optional(readJSON(folder, "tokenizer_config.json", &c))
+	err := ignoreNotExist(readJSON(folder, "tokenizer_config.json", &c))
 	if err == nil && c.Side != "" && c.Side != "right" {
 		err = fmt.Errorf("its truncation_side is %.30q, want right", c.Side)
 	}
@@ -45,7 +45,7 @@ func (c tokenizerConfig) bert() *bertSettings {
 }
 
 // readTokeniser reads the tokeniser's settings, and returns its tables.
-func (d *description) readTokeniser(folder fs.FS) (tables tokens.Tables, _ error) {
+func (d *encoderConfig) readTokeniser(folder fs.FS) (tables tokens.Tables, _ error) {
 	file, err := readFile(folder, "tokenizer.json", maxTokenizerBytes)
 	if err != nil {
 		return tables, err
@@ -58,8 +58,8 @@ func (d *description) readTokeniser(folder fs.FS) (tables tokens.Tables, _ error
 	return tables, nil
 }
 
-// tokenising returns the tokeniser's settings, with those of the other files that override them.
-func (d *description) tokenising() tokens.Config {
+// tokeniserConfig returns the tokeniser's settings, with those of the other files that override them.
+func (d *encoderConfig) tokeniserConfig() tokens.Config {
 	c := d.Tokeniser
 	c.LowerFirst = d.Lower
 	if b := d.Bert; b != nil && !c.Unigram {
@@ -114,8 +114,8 @@ func fromVocabulary(folder fs.FS) ([]byte, error) {
 // before and after a text.
 func specialTokens(folder fs.FS, ids map[string]int) (special []string, _ error) {
 	var c, added map[string]any
-	if err := cmp.Or(optional(readJSON(folder, "tokenizer_config.json", &c)),
-		optional(readJSON(folder, "added_tokens.json", &added))); err != nil {
+	if err := cmp.Or(ignoreNotExist(readJSON(folder, "tokenizer_config.json", &c)),
+		ignoreNotExist(readJSON(folder, "added_tokens.json", &added))); err != nil {
 		return nil, err
 	}
 	listed, _ := c["added_tokens_decoder"].(map[string]any)

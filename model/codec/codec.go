@@ -103,11 +103,11 @@ func check(x []float32, q []int32) error {
 	if top := kernel.MaxAbs(x); top-top == 0 {
 		return nil
 	}
-	return notFinite(x)
+	return nonFiniteError(x)
 }
 
-// notFinite names the first coordinate that is NaN or infinite.
-func notFinite(x []float32) error {
+// nonFiniteError names the first coordinate that is NaN or infinite.
+func nonFiniteError(x []float32) error {
 	i := slices.IndexFunc(x, func(v float32) bool { return v-v != 0 })
 	return fmt.Errorf("quantise: coordinate %d is %v", i, x[i])
 }

@@ -17,7 +17,7 @@ import (
 // quantised row by row during predictions. The result shares the model's schema and statistics. If
 // its inputs are raw, it has further layers that standardise them before they are rounded.
 func Int8(m *model.Model) (*model.Model, error) {
-	network, params, err := balanced(m)
+	network, params, err := withStandardisedInputs(m)
 	var tensors []model.Int8Tensor
 	if err == nil {
 		tensors, err = model.Quantise(network, params)
@@ -38,9 +38,9 @@ func Int8(m *model.Model) (*model.Model, error) {
 // nil stands for synthetic rows, or for none if they cannot be drawn.
 func Prune(m *model.Model, share float64, x []float32) (*model.Model, error) {
 	if x == nil && m.Schema != nil && correctsOnSynthetic(m) {
-		x = m.Statistics.Synthetic(min(pruningRows, 1+pruningValues/m.Network.Inputs()), 0)
+		x = m.Statistics.Synthetic(min(biasCorrectionRows, 1+biasCorrectionValues/m.Network.Inputs()), 0)
 	}
-	network, params, err := balanced(m)
+	network, params, err := withStandardisedInputs(m)
 	var tensors []model.Int8Tensor
 	if err == nil {
 		tensors, err = model.PruneInt8(network, params, share, x)
@@ -57,22 +57,22 @@ func Prune(m *model.Model, share float64, x []float32) (*model.Model, error) {
 // says nothing about what an imported network, which has frozen layers, makes of images.
 func correctsOnSynthetic(m *model.Model) bool {
 	imported := slices.ContainsFunc(m.Network.Tensors(), func(t model.Tensor) bool { return t.Frozen })
-	return !hasTexts(m.Schema) && (m.Schema.Image == nil || !imported)
+	return !hasTextOrSequence(m.Schema) && (m.Schema.Image == nil || !imported)
 }
 
 // So many synthetic rows correct biases, or fewer if they have more than so many features.
 const (
-	pruningRows   = 1000
-	pruningValues = 1 << 24
+	biasCorrectionRows   = 1000
+	biasCorrectionValues = 1 << 24
 )
 
 // Synthesises reports whether synthetic rows of a schema resemble real ones enough to teach a
 // student. Texts, histories and images do not: their words, items and pixels are drawn
 // independently of each other.
-func Synthesises(s *schemas.Schema) bool { return s.Image == nil && !hasTexts(s) }
+func Synthesises(s *schemas.Schema) bool { return s.Image == nil && !hasTextOrSequence(s) }
 
-// hasTexts reports whether a column holds several words or items.
-func hasTexts(s *schemas.Schema) bool {
+// hasTextOrSequence reports whether a column holds several words or items.
+func hasTextOrSequence(s *schemas.Schema) bool {
 	return slices.ContainsFunc(s.Columns,
 		func(c schemas.Column) bool { return c.Kind == schemas.Text || c.Kind == schemas.Sequence })
 }

@@ -51,9 +51,9 @@ func statistics(t *testing.T, schema string, sums ...int64) *schemas.Statistics 
 
 const visits = `{"name":"visits","columns":[{"name":"age","kind":"numeric","min":0,"max":100},{"name":"day","kind":"category","categories":["Mon","Tue"]},{"name":"member","kind":"boolean"},{"name":"bought","kind":"boolean"}],"label":"bought","unit":"visit"}`
 
-// usual returns the statistics of 100 visits: ages around 50 with deviation 20, six out of ten on a
+// defaults returns the statistics of 100 visits: ages around 50 with deviation 20, six out of ten on a
 // Monday, thirty by members, twenty with a purchase.
-func usual(t *testing.T) *schemas.Statistics {
+func defaults(t *testing.T) *schemas.Statistics {
 	t.Helper()
 	const g = schemas.StatGrid
 	return statistics(t, visits, 100, 0, 50*g, 29*g, 60, 40, 100, 30, 100, 20)
@@ -62,7 +62,7 @@ func usual(t *testing.T) *schemas.Statistics {
 // TestInt8Error checks that each weight is off by at most half a step of its channel, that the
 // largest weight of a channel is at the end of the scale, and that biases do not change.
 func TestInt8Error(t *testing.T) {
-	m := random(t, usual(t), []int{40, 7}, 1)
+	m := random(t, defaults(t), []int{40, 7}, 1)
 	for i := range 4 { // weights of 4 inputs × 40 outputs come first
 		m.Params[40*i] = 0 // a channel of zeros
 		m.Params[40*i+5] *= 1e-30
@@ -111,7 +111,7 @@ func TestInt8Error(t *testing.T) {
 }
 
 func TestInt8Refuses(t *testing.T) {
-	m := random(t, usual(t), []int{3}, 1)
+	m := random(t, defaults(t), []int{3}, 1)
 	q, err := Int8(m)
 	if err != nil {
 		t.Fatal(err)
@@ -154,7 +154,7 @@ func encode(t *testing.T, m *model.Model) []byte {
 // and sums. The student has the requested width and agrees with the teacher. The same file and seed
 // give the same bits.
 func TestDistilWithoutRows(t *testing.T) {
-	teacher := random(t, usual(t), []int{16}, 1)
+	teacher := random(t, defaults(t), []int{16}, 1)
 	far, err := model.Decode(encode(t, teacher))
 	if err != nil {
 		t.Fatal(err)
@@ -197,7 +197,7 @@ func correlation(a, b []float32) float64 {
 // TestTemperature checks that the student's logits are as large as the teacher's at any temperature
 // of the distillation.
 func TestTemperature(t *testing.T) {
-	teacher := random(t, usual(t), []int{16}, .5)
+	teacher := random(t, defaults(t), []int{16}, .5)
 	x := teacher.Statistics.Synthetic(1000, 99)
 	size := func(m *model.Model) float64 {
 		z, squares := make([]float32, 1000), 0.0
@@ -268,8 +268,8 @@ func TestDistilFromMeagreStatistics(t *testing.T) {
 }
 
 func TestDistilRefuses(t *testing.T) {
-	m := random(t, usual(t), []int{4}, 1)
-	wild := random(t, usual(t), []int{400}, 1e38)
+	m := random(t, defaults(t), []int{4}, 1)
+	wild := random(t, defaults(t), []int{400}, 1e38)
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := Distil(cancelled, m, quick()); !errors.Is(err, context.Canceled) {

@@ -30,13 +30,13 @@ type DistilConfig struct {
 	Clip      float64         // largest L2 norm of a batch's gradient; 0 for no clipping
 	Progress  Progress        // may be nil
 
-	numeric bool // the label is a number, so an output is no logit
+	regression bool // the label is a number, so an output is no logit
 }
 
 // Progress is told each stage of a distillation, in words for people.
 type Progress interface{ Begin(stage string) }
 
-func (cfg DistilConfig) begin(format string, args ...any) {
+func (cfg DistilConfig) reportStage(format string, args ...any) {
 	if cfg.Progress != nil {
 		cfg.Progress.Begin(fmt.Sprintf(format, args...))
 	}
@@ -105,29 +105,29 @@ func distilledFrom(
 func distil(
 	ctx context.Context, teacher *model.Model, cfg DistilConfig, x, y []float32,
 ) (*model.Model, error) {
-	student, input, err := pupilOf(teacher)
+	student, input, err := studentTemplate(teacher)
 	if err != nil {
 		return nil, err
 	}
-	cfg.numeric = teacher.Schema != nil && teacher.Schema.LabelColumn().Kind == schemas.Numeric
-	if err := cfg.check(max(values(input), teacher.Network.Outputs())); err != nil {
+	cfg.regression = teacher.Schema != nil && teacher.Schema.LabelColumn().Kind == schemas.Numeric
+	if err := cfg.check(max(numElements(input), teacher.Network.Outputs())); err != nil {
 		return nil, err
 	}
 	network, learning, err := cfg.student(teacher.Network, input)
 	if err != nil {
 		return nil, err
 	}
-	if !sharpens(network) {
+	if !canUndoTemperature(network) {
 		cfg.Temperature = 1
 	}
-	if x, y, err = cfg.lessons(ctx, teacher, x, y); err != nil {
+	if x, y, err = cfg.trainingSet(ctx, teacher, x, y); err != nil {
 		return nil, err
 	}
-	params, err := cfg.teach(ctx, learning, x, y)
+	params, err := cfg.trainStudent(ctx, learning, x, y)
 	if err != nil {
 		return nil, err
 	}
-	sharpen(network, params, float32(cfg.Temperature))
+	undoTemperature(network, params, float32(cfg.Temperature))
 	if !model.Finite(params) {
 		return nil, fmt.Errorf("the student's parameters are not finite at temperature %v",
 			cfg.Temperature)
@@ -136,8 +136,8 @@ func distil(
 	return student, nil
 }
 
-// pupilOf returns a teacher's student without network and parameters, and the shape of its input.
-func pupilOf(teacher *model.Model) (_ *model.Model, input []int, err error) {
+// studentTemplate returns a teacher's student without network and parameters, and the shape of its input.
+func studentTemplate(teacher *model.Model) (_ *model.Model, input []int, err error) {
 	m := *teacher
 	m.Quantised, m.Variant = nil, model.VariantStudent
 	if m.Statistics != nil {
@@ -152,8 +152,8 @@ func pupilOf(teacher *model.Model) (_ *model.Model, input []int, err error) {
 	return &m, m.Schema.Input(), nil
 }
 
-// values is the number of values in a shape.
-func values(shape []int) int {
+// numElements is the number of values in a shape.
+func numElements(shape []int) int {
 	n := 1
 	for _, axis := range shape {
 		n *= axis
@@ -161,15 +161,15 @@ func values(shape []int) int {
 	return n
 }
 
-// lessons returns rows as the student reads them, and the teacher's outputs for them.
-func (cfg DistilConfig) lessons(
+// trainingSet returns rows as the student reads them, and the teacher's outputs for them.
+func (cfg DistilConfig) trainingSet(
 	ctx context.Context, teacher *model.Model, x, y []float32,
 ) (_, _ []float32, err error) {
 	if x == nil {
 		x = teacher.Statistics.Synthetic(cfg.Rows, cfg.Seed)
 	}
 	if y == nil {
-		if y, err = cfg.ask(ctx, teacher, x); err != nil {
+		if y, err = cfg.teacherOutputs(ctx, teacher, x); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -182,23 +182,23 @@ func (cfg DistilConfig) lessons(
 	return x, y, err
 }
 
-// ask returns the teacher's outputs for the rows x.
-func (cfg DistilConfig) ask(
+// teacherOutputs returns the teacher's outputs for the rows x.
+func (cfg DistilConfig) teacherOutputs(
 	ctx context.Context, teacher *model.Model, x []float32,
 ) ([]float32, error) {
 	const atOnce = 3 << 10
 	p, inputs, outputs := teacher.Predictor(), teacher.Network.Inputs(), teacher.Network.Outputs()
 	y := make([]float32, cfg.Rows*outputs)
 	for from := 0; from < cfg.Rows && ctx.Err() == nil; from += atOnce {
-		cfg.begin("the teacher has answered %d of %d rows", from, cfg.Rows)
+		cfg.reportStage("the teacher has answered %d of %d rows", from, cfg.Rows)
 		to := min(from+atOnce, cfg.Rows)
 		p.Predict(x[from*inputs:to*inputs], y[from*outputs:to*outputs])
 	}
 	return y, ctx.Err()
 }
 
-// teach returns the parameters of a student that has learnt the softened outputs y for x.
-func (cfg DistilConfig) teach(
+// trainStudent returns the parameters of a student that has learnt the softened outputs y for x.
+func (cfg DistilConfig) trainStudent(
 	ctx context.Context, student *model.Network, x, y []float32,
 ) ([]float32, error) {
 	trainer, err := model.NewTrainer(student, cfg.Batch)
@@ -211,7 +211,7 @@ func (cfg DistilConfig) teach(
 	student.Soften(y)
 	params := student.Initial(cfg.Seed)
 	for epoch := range cfg.Epochs {
-		cfg.begin("student, epoch %d of %d", epoch+1, cfg.Epochs)
+		cfg.reportStage("student, epoch %d of %d", epoch+1, cfg.Epochs)
 		rate := cfg.Rate * float64(cfg.Epochs-epoch) / float64(cfg.Epochs) // falls linearly to settle
 		if _, err := trainer.Train(ctx, params, x, y, model.TrainConfig{Epochs: 1, Rate: rate,
 			Seed: cfg.Seed + uint64(epoch), Optimiser: cfg.Optimiser, Clip: cfg.Clip}); err != nil {
@@ -254,19 +254,19 @@ func (cfg DistilConfig) architecture(
 ) (spec model.Spec, err error) {
 	if cfg.Student != nil {
 		spec = *cfg.Student
-	} else if spec, err = cfg.perceptron(teacher, input); err != nil {
+	} else if spec, err = cfg.defaultStudent(teacher, input); err != nil {
 		return spec, err
 	}
 	spec.Loss = teacher.Spec().Loss
-	if teacher.Outputs() == 1 && !cfg.numeric {
+	if teacher.Outputs() == 1 && !cfg.regression {
 		spec.Loss = "logistic" // a single output is a logit
 	}
 	return spec, nil
 }
 
-// perceptron returns the usual student, which has one hidden layer.
-func (cfg DistilConfig) perceptron(teacher *model.Network, input []int) (model.Spec, error) {
-	if err := model.CheckMLP(values(input), []int{cfg.Hidden}); err != nil {
+// defaultStudent returns the usual student, which has one hidden layer.
+func (cfg DistilConfig) defaultStudent(teacher *model.Network, input []int) (model.Spec, error) {
+	if err := model.CheckMLP(numElements(input), []int{cfg.Hidden}); err != nil {
 		return model.Spec{}, err
 	}
 	spec := teacher.Spec()
@@ -278,16 +278,16 @@ func (cfg DistilConfig) perceptron(teacher *model.Network, input []int) (model.S
 	return model.Architecture{Name: "mlp", Hidden: []int{cfg.Hidden}}.Spec(input, teacher.Outputs())
 }
 
-// sharpens reports whether the outputs are a multiple of the last layer's parameters.
-func sharpens(network *model.Network) bool {
+// canUndoTemperature reports whether the outputs are a multiple of the last layer's parameters.
+func canUndoTemperature(network *model.Network) bool {
 	layers := network.Spec().Layers
 	last := layers[len(layers)-1]
 	return last.Kind == "dense" && last.Activation == ""
 }
 
-// sharpen undoes the temperature: the student learnt logits that were divided by it, so its output
+// undoTemperature undoes the temperature: the student learnt logits that were divided by it, so its output
 // layer is multiplied by it.
-func sharpen(network *model.Network, params []float32, temperature float32) {
+func undoTemperature(network *model.Network, params []float32, temperature float32) {
 	if temperature == 1 {
 		return
 	}

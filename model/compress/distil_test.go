@@ -98,7 +98,7 @@ func accuracy(t *testing.T, m *model.Model, of datasets.Set) float64 {
 
 // A student with the usual architecture spelt out is the usual student.
 func TestDistilNamedArchitecture(t *testing.T) {
-	teacher := random(t, usual(t), []int{16}, 1)
+	teacher := random(t, defaults(t), []int{16}, 1)
 	cfg := quick()
 	want := encode(t, distilled(t, teacher, cfg))
 	spec := model.MLP(teacher.Network.Inputs(), cfg.Hidden)
@@ -150,7 +150,7 @@ func TestDistilRowsOfIDs(t *testing.T) {
 }
 
 func TestDistilRefusesAnotherShape(t *testing.T) {
-	teacher := random(t, usual(t), []int{4}, 1)
+	teacher := random(t, defaults(t), []int{4}, 1)
 	for want, spec := range map[string]model.Spec{
 		"the student turns [3] into [1], and the model [4] into [1]": model.MLP(3, 2),
 		"layer dense1: units 0": {Input: []int{4}, Layers: []model.LayerSpec{{Kind: "dense"}}},

@@ -21,7 +21,7 @@ type publicCase struct {
 	how      model.TrainConfig
 	batch    int
 	student  model.Architecture
-	taught   DistilConfig
+	trained  DistilConfig
 	accuracy float64 // at least
 }
 
@@ -102,8 +102,8 @@ func (c publicCase) run(t *testing.T) {
 	if spec, err = c.student.Spec(c.train.Input, c.train.Classes, c.ids...); err != nil {
 		t.Fatal(err)
 	}
-	c.taught.Student = &spec
-	student, err := DistilRows(t.Context(), float, c.taught, c.train.X)
+	c.trained.Student = &spec
+	student, err := DistilRows(t.Context(), float, c.trained, c.train.X)
 	if err != nil {
 		t.Fatal(err)
 	}

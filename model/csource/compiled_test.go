@@ -184,7 +184,7 @@ func writeProgram(f folder, all map[string]*model.Model) (sources string, trials
 			code += "$report(&in);\n"
 			trials = append(trials, trial{name, values, expected(f.T, release, values, lacking)})
 		}
-		text.Write(named(code+"}\n", prefix))
+		text.Write(withPrefix(code+"}\n", prefix))
 		fmt.Fprintf(&calls, "%s_rows();\n", prefix)
 		sources += " " + name + ".c"
 	}
@@ -198,7 +198,7 @@ func compare(t *testing.T, out string, trials []trial) {
 	if len(lines) != len(trials) {
 		t.Fatalf("%d lines for %d rows: %.300s", len(lines), len(trials), out)
 	}
-	worst, answered, statuses := 0.0, map[string]int{}, map[float64]int{}
+	worst, predicted, statuses := 0.0, map[string]int{}, map[float64]int{}
 	for i, trial := range trials {
 		var got []float64
 		for word := range strings.FieldsSeq(lines[i]) {
@@ -213,14 +213,14 @@ func compare(t *testing.T, out string, trials []trial) {
 				fmt.Sprint(trial.values))
 		}
 		statuses[got[0]]++
-		answered[trial.model] += min(len(got)-1, 1)
+		predicted[trial.model] += min(len(got)-1, 1)
 	}
-	for name, n := range answered {
+	for name, n := range predicted {
 		if n < 10 {
 			t.Errorf("%s answered only %d rows", name, n)
 		}
 	}
-	t.Logf("%d models, rows by status %v, largest difference %.2g", len(answered), statuses, worst)
+	t.Logf("%d models, rows by status %v, largest difference %.2g", len(predicted), statuses, worst)
 }
 
 func TestCompiledAnswersAsPredict(t *testing.T) {

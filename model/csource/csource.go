@@ -58,17 +58,17 @@ func generate(m *model.Model, prefix string) (Files, error) {
 	}
 	p, fields := &program{}, fieldsOf(m.Schema)
 	x := p.features(m, fields)
-	y, err := p.outputs(m, x)
+	y, err := p.emitModel(m, x)
 	if err != nil {
 		return Files{}, err
 	}
-	p.answer(m, y)
+	p.emitOutputs(m, y)
 	if p.overflow {
 		return Files{}, errors.New("the range of a column is too narrow or too wide; " +
 			"change its unit in the schema, and train again")
 	}
 	header := declarations(m, fields, p.stack)
-	return Files{Source: named(header+p.definitions(), prefix), Header: named(header, prefix)}, nil
+	return Files{Source: withPrefix(header+p.definitions(), prefix), Header: withPrefix(header, prefix)}, nil
 }
 
 // unsupported returns the error for a model that has no C form.
@@ -94,8 +94,8 @@ func checkTable(s *schemas.Schema) error {
 	return nil
 }
 
-// outputs adds the model itself, from its features x to its logits or numbers.
-func (p *program) outputs(m *model.Model, x vector) (vector, error) {
+// emitModel adds the model itself, from its features x to its logits or numbers.
+func (p *program) emitModel(m *model.Model, x vector) (vector, error) {
 	layers := m.Network.Layers()
 	switch layers[len(layers)-1].Kind {
 	case families.TreesKind:

@@ -31,7 +31,7 @@ func TestModelsUseEachRoutine(t *testing.T) {
 		all = append(all, must(Generate(m, "m")).Source...)
 	}
 	for _, name := range routineName.FindAllStringSubmatch(routines, -1) {
-		if !bytes.Contains(all, named(name[1], "m")) {
+		if !bytes.Contains(all, withPrefix(name[1], "m")) {
 			t.Errorf("no model calls %s", name[1])
 		}
 	}

@@ -65,7 +65,7 @@ func declarations(m *model.Model, fields []field, stack int) string {
 	if m.Schema.LabelColumn().Kind == schemas.Category {
 		more = labelDeclaration
 	}
-	return fmt.Sprintf(header, quoted(m.Name), m.Variant, stack, &members, answerMembers(m), more)
+	return fmt.Sprintf(header, quoted(m.Name), m.Variant, stack, &members, outputMembers(m), more)
 }
 
 // representation returns a member's C type, its missing value, and its values in words.
@@ -74,7 +74,7 @@ func (f field) representation() (ctype, missing, values string) {
 	case f.Hashed:
 		return "const char *", "0", "any id; NULL if missing"
 	case f.isText():
-		return "const char *", "0", listed(f.Categories) + "; NULL if missing"
+		return "const char *", "0", categoryComment(f.Categories) + "; NULL if missing"
 	case f.Kind == schemas.Boolean:
 		return "int ", "-1", "0 or 1; -1 if missing"
 	case f.Kind == schemas.ID:
@@ -83,15 +83,15 @@ func (f field) representation() (ctype, missing, values string) {
 	return "double ", "$nan()", fmt.Sprintf("%v to %v; NaN if missing", f.Min, f.Max)
 }
 
-// listed returns the first categories for a comment.
-func listed(categories []string) string {
-	const most = 12
+// categoryComment returns the first categories for a comment.
+func categoryComment(categories []string) string {
+	const maxListed = 12
 	var names []string
-	for _, name := range categories[:min(len(categories), most)] {
+	for _, name := range categories[:min(len(categories), maxListed)] {
 		names = append(names, quoted(name))
 	}
-	if len(categories) > most {
-		names = append(names, fmt.Sprintf("and %d more", len(categories)-most))
+	if len(categories) > maxListed {
+		names = append(names, fmt.Sprintf("and %d more", len(categories)-maxListed))
 	}
 	return strings.Join(names, ", ")
 }

@@ -14,28 +14,28 @@ func (p *program) dense(l layer) vector {
 			used[i] = 1
 		}
 	}
-	y, inputs, bias := p.vector(l.outputs), p.bytes(packed(used)), p.floats(l.tensors[1].Floats)
+	y, inputs, bias := p.vector(l.outputs), p.bytes(packBits(used)), p.floats(l.tensors[1].Floats)
 	if w.Weights == nil {
-		kept := keep(w.Floats, func(at int) bool { return !x.isZero(at / l.Units) })
-		p.atEach(positions, y, x, func(y, x vector) {
-			p.do("$dense(%s, %d, %s, %d, %s, %s, %s);", y.name, y.len, x.name, x.len, inputs,
+		kept := selectIndices(w.Floats, func(at int) bool { return !x.isZero(at / l.Units) })
+		p.forEachPosition(positions, y, x, func(y, x vector) {
+			p.emit("$dense(%s, %d, %s, %d, %s, %s, %s);", y.name, y.len, x.name, x.len, inputs,
 				p.floats(kept), bias)
 		})
 		return y
 	}
-	weights, mask := p.sparse(keep(w.Weights, func(at int) bool { return !x.isZero(at % len(used)) }))
+	weights, mask := p.sparse(selectIndices(w.Weights, func(at int) bool { return !x.isZero(at % len(used)) }))
 	p.stack += len(used)
 	rounded := y.name + "_rounded"
-	p.do("int8_t %s[%d];", rounded, len(used))
-	p.atEach(positions, y, x, func(y, x vector) {
-		p.do("$dense_int8(%s, %d, %s, %d, %s, %s, %s, %s, %s, %s);",
+	p.emit("int8_t %s[%d];", rounded, len(used))
+	p.forEachPosition(positions, y, x, func(y, x vector) {
+		p.emit("$dense_int8(%s, %d, %s, %d, %s, %s, %s, %s, %s, %s);",
 			y.name, y.len, x.name, x.len, inputs, rounded, weights, mask, p.floats(w.Scales), bias)
 	})
 	return y
 }
 
-// keep returns the values at some places.
-func keep[T any](values []T, wanted func(at int) bool) (kept []T) {
+// selectIndices returns the values at some places.
+func selectIndices[T any](values []T, wanted func(at int) bool) (kept []T) {
 	for at, v := range values {
 		if wanted(at) {
 			kept = append(kept, v)
@@ -47,7 +47,7 @@ func keep[T any](values []T, wanted func(at int) bool) (kept []T) {
 // sparse adds weights without their zeros, and a bit for each, if that is smaller. Otherwise the
 // mask is a null pointer.
 func (p *program) sparse(all []int8) (weights, mask string) {
-	bits := packed(all)
+	bits := packBits(all)
 	others := slices.DeleteFunc(slices.Clone(all), func(w int8) bool { return w == 0 })
 	if len(others)+len(bits) >= len(all) {
 		return p.int8s(all), "0"

@@ -13,7 +13,7 @@ import (
 // Statistics.RowFeatures does. It also adds the function clear.
 func (p *program) features(m *model.Model, fields []field) vector {
 	p.functions.WriteString("void $clear($input *in) {\n")
-	p.do("$notes notes;\nnotes.missing = notes.replaced = notes.refused = 0;")
+	p.emit("$notes notes;\nnotes.missing = notes.replaced = notes.refused = 0;")
 	x, at := p.zeros(m.Schema.Features()), 0
 	x.zero = make([]bool, x.len)
 	for _, f := range fields {
@@ -24,9 +24,9 @@ func (p *program) features(m *model.Model, fields []field) vector {
 		case schemas.Numeric:
 			p.number(m.Statistics, f, to, x.zero[at:][:width])
 		case schemas.ID:
-			p.do("$index(%s, %s, 0);", to, p.id(f))
+			p.emit("$index(%s, %s, 0);", to, p.id(f))
 		default:
-			p.choice(m.Statistics, f, to)
+			p.oneHot(m.Statistics, f, to)
 		}
 		at += width
 	}
@@ -35,8 +35,8 @@ func (p *program) features(m *model.Model, fields []field) vector {
 	if m.Unseen == model.UnseenRefuse {
 		refused += " || notes.replaced"
 	}
-	p.do("answer->warnings = notes.replaced;\nif (notes.missing) return $missing;")
-	p.do("if (%s) return $unknown;", refused)
+	p.emit("answer->warnings = notes.replaced;\nif (notes.missing) return $missing;")
+	p.emit("if (%s) return $unknown;", refused)
 	return x
 }
 
@@ -61,9 +61,9 @@ func (p *program) number(t *schemas.Statistics, f field, to string, zero []bool)
 		if f.LongTail {
 			value = "$log1p(" + value + ")"
 		}
-		p.do("$standard(%s, %s, %s);", to, value, p.doubles(t.Standardisation(f.index)))
+		p.emit("$standard(%s, %s, %s);", to, value, p.doubles(t.Standardisation(f.index)))
 	case schemas.InputsBins:
-		p.do("$bin(%s, %s, %s, %d);", to, value, p.floats(pieces.Edges), len(pieces.Edges))
+		p.emit("$bin(%s, %s, %s, %d);", to, value, p.floats(pieces.Edges), len(pieces.Edges))
 	case schemas.InputsPiecewise:
 		ramps, flag := len(pieces.Slopes), len(zero)-1
 		for i := ramps; i < len(zero); i++ {
@@ -72,47 +72,47 @@ func (p *program) number(t *schemas.Statistics, f field, to string, zero []bool)
 		if zero[flag] {
 			flag = -1
 		}
-		p.do("$ramps(%s, %s, %s, %d, %d);", to, value,
+		p.emit("$ramps(%s, %s, %s, %d, %d);", to, value,
 			p.floats(slices.Concat(pieces.Edges, pieces.Centres, pieces.Slopes)), ramps, flag)
 	default:
-		p.do("$raw(%s, %s, %s);", to, value, p.standIn(t, f))
+		p.emit("$raw(%s, %s, %s);", to, value, p.missingInput(t, f))
 	}
 }
 
-// standIn returns the raw input for a missing value.
-func (p *program) standIn(t *schemas.Statistics, f field) string {
+// missingInput returns the raw input for a missing value.
+func (p *program) missingInput(t *schemas.Statistics, f field) string {
 	if v := schemas.MissingOf(t, f.index); !math.IsNaN(float64(v)) {
 		return p.float(v)
 	}
 	return "(float)$nan()"
 }
 
-// choice writes the features of a boolean or a category.
-func (p *program) choice(t *schemas.Statistics, f field, to string) {
+// oneHot writes the features of a boolean or a category.
+func (p *program) oneHot(t *schemas.Statistics, f field, to string) {
 	index := f.read("boolean", "")
 	if f.Kind == schemas.Category {
-		index = p.listed(f)
+		index = p.categoryIndex(f)
 	}
 	switch s := t.Schema(); {
 	case schemas.IsRaw(s):
-		p.do("$index(%s, %s, %s);", to, index, p.standIn(t, f))
+		p.emit("$index(%s, %s, %s);", to, index, p.missingInput(t, f))
 	case s.Inputs() == schemas.InputsBins:
-		p.do("$index(%s, %s + 1, 0);", to, index)
+		p.emit("$index(%s, %s + 1, 0);", to, index)
 	case s.Inputs() == schemas.InputsStandard && f.Kind == schemas.Boolean:
-		p.do("$index(%s, %s, 0);", to, index)
+		p.emit("$index(%s, %s, 0);", to, index)
 	default:
-		p.do("$one_hot(%s, %s);", to, index)
+		p.emit("$one_hot(%s, %s);", to, index)
 	}
 }
 
-// listed returns an expression for the index of a text among the categories, or -1.
-func (p *program) listed(f field) string {
+// categoryIndex returns an expression for the index of a text among the categories, or -1.
+func (p *program) categoryIndex(f field) string {
 	warns := 1
 	if f.Open {
 		warns = 0
 	}
 	return f.read("listed",
-		fmt.Sprintf(", %s, %d, %d", p.words(f.Categories), len(f.Categories), warns))
+		fmt.Sprintf(", %s, %d, %d", p.stringTable(f.Categories), len(f.Categories), warns))
 }
 
 // id returns an expression for the number of an id, which is 0 if the id is missing.
@@ -122,7 +122,7 @@ func (p *program) id(f field) string {
 	case f.Hashed:
 		return f.read("hashed", bounds)
 	case f.isText():
-		return p.listed(f) + " + 1"
+		return p.categoryIndex(f) + " + 1"
 	}
 	return f.read("id", bounds)
 }

@@ -10,13 +10,13 @@ import (
 // A schema may come from anybody. Its names enter the C text in three ways only: by identifier, by
 // quoted in comments, and as numbers by program.words. There are no string literals.
 
-// longestName is the number of a name's bytes that identifiers and comments keep.
-const longestName = 48
+// maxNameLen is the number of a name's bytes that identifiers and comments keep.
+const maxNameLen = 48
 
 // identifier returns first and the ASCII words of a name, in lower case and joined by underscores.
 // first keeps it apart from keywords and from the macros of headers.
 func identifier(first, name string) string {
-	words := strings.FieldsFunc(name[:min(len(name), longestName)],
+	words := strings.FieldsFunc(name[:min(len(name), maxNameLen)],
 		func(r rune) bool { return !isAlphanumeric(r) })
 	return strings.ToLower(strings.Join(append([]string{first}, words...), "_"))
 }
@@ -29,21 +29,21 @@ func isAlphanumeric(r rune) bool {
 // lines are written in hexadecimal, as are all others that are not known to be harmless.
 func quoted(name string) string {
 	var b strings.Builder
-	for _, c := range []byte(name[:min(len(name), longestName)]) {
+	for _, c := range []byte(name[:min(len(name), maxNameLen)]) {
 		if isAlphanumeric(rune(c)) || strings.IndexByte(" _-+.,:()", c) >= 0 {
 			b.WriteByte(c)
 		} else {
 			fmt.Fprintf(&b, `\x%02x`, c)
 		}
 	}
-	if len(name) > longestName {
+	if len(name) > maxNameLen {
 		return `"` + b.String() + `"...`
 	}
 	return `"` + b.String() + `"`
 }
 
-// named puts the prefix in place of each $.
-func named(text, prefix string) []byte {
+// withPrefix puts the prefix in place of each $.
+func withPrefix(text, prefix string) []byte {
 	return []byte(strings.ReplaceAll(text, "$", prefix+"_"))
 }
 

@@ -30,9 +30,9 @@ var layerKinds = map[string]func(p *program, l layer) vector{
 	"gather":     (*program).gather,
 	"sum":        (*program).sum,
 	"where":      (*program).where,
-	"dropout":    unchanged,
+	"dropout":    identityLayer,
 	"embedding":  (*program).embedding,
-	"flatten":    unchanged,
+	"flatten":    identityLayer,
 	"layernorm":  func(p *program, l layer) vector { return p.affine(l, "layernorm") },
 	"multiply":   func(p *program, l layer) vector { return p.elementwise(l, "multiply") },
 	"scale":      func(p *program, l layer) vector { return p.affine(l, "scale") },
@@ -42,9 +42,9 @@ var layerKinds = map[string]func(p *program, l layer) vector{
 // channels returns the length of the last axis of input i.
 func (l layer) channels(i int) int { return l.shapes[i][len(l.shapes[i])-1] }
 
-// atEach calls add once, inside a loop over the positions of x if it has several. add gets the
+// forEachPosition calls add once, inside a loop over the positions of x if it has several. add gets the
 // parts of y and x at one position.
-func (p *program) atEach(positions int, y, x vector, add func(y, x vector)) {
+func (p *program) forEachPosition(positions int, y, x vector, add func(y, x vector)) {
 	if positions == 1 {
 		add(y, x)
 		return
@@ -52,7 +52,7 @@ func (p *program) atEach(positions int, y, x vector, add func(y, x vector)) {
 	part := func(v vector) vector {
 		return vector{name: fmt.Sprintf("%s + at * %d", v.name, v.len/positions), len: v.len / positions}
 	}
-	p.do("for (long at = 0; at < %d; at++)", positions)
+	p.emit("for (long at = 0; at < %d; at++)", positions)
 	add(part(y), part(x))
 }
 
@@ -76,10 +76,10 @@ func (p *program) network(m *model.Model, x vector) (y vector, _ error) {
 			l.tensors = append(l.tensors, tensors[0])
 			left -= len(tensors[0].Floats) + len(tensors[0].Weights)
 		}
-		p.do("/* %s */", quoted(info.Name))
+		p.emit("/* %s */", quoted(info.Name))
 		y = add(p, l)
 		if l.Activation != "" {
-			p.do("for (long i = 0; i < %[1]d; i++) %[2]s[i] = $act_%[3]s(%[2]s[i]);", y.len, y.name,
+			p.emit("for (long i = 0; i < %[1]d; i++) %[2]s[i] = $act_%[3]s(%[2]s[i]);", y.len, y.name,
 				strings.ReplaceAll(l.Activation, "-", "_"))
 			y.zero = nil
 		}
@@ -98,11 +98,11 @@ func tensorsOf(m *model.Model) (all []model.Int8Tensor) {
 	return all
 }
 
-func unchanged(_ *program, l layer) vector { return l.in[0] }
+func identityLayer(_ *program, l layer) vector { return l.in[0] }
 
 // appendTo copies a part of x behind those that y has got so far.
 func (p *program) appendTo(y *vector, x vector, from, to int) {
-	p.do("$copy(%s + %d, %s + %d, %d);", y.name, len(y.zero), x.name, from, to-from)
+	p.emit("$copy(%s + %d, %s + %d, %d);", y.name, len(y.zero), x.name, from, to-from)
 	for i := from; i < to; i++ {
 		y.zero = append(y.zero, x.isZero(i))
 	}
@@ -134,10 +134,10 @@ func (p *program) selection(l layer) vector {
 
 func (p *program) elementwise(l layer, routine string) vector {
 	y := p.vector(l.outputs)
-	p.do("$copy(%s, %s, %d);", y.name, l.in[0].name, y.len)
+	p.emit("$copy(%s, %s, %d);", y.name, l.in[0].name, y.len)
 	for _, x := range l.in[1:] {
-		p.atEach(y.len/x.len, y, y, func(y, _ vector) { // x may have a factor for each channel
-			p.do("$%s(%s, %s, %d);", routine, y.name, x.name, y.len)
+		p.forEachPosition(y.len/x.len, y, y, func(y, _ vector) { // x may have a factor for each channel
+			p.emit("$%s(%s, %s, %d);", routine, y.name, x.name, y.len)
 		})
 	}
 	return y
@@ -146,8 +146,8 @@ func (p *program) elementwise(l layer, routine string) vector {
 // affine adds a layer that has a factor and a bias for each value.
 func (p *program) affine(l layer, routine string) vector {
 	y := p.vector(l.outputs)
-	p.atEach(y.len/l.channels(0), y, l.in[0], func(y, x vector) {
-		p.do("$%s(%s, %s, %d, %s, %s);", routine, y.name, x.name, y.len,
+	p.forEachPosition(y.len/l.channels(0), y, l.in[0], func(y, x vector) {
+		p.emit("$%s(%s, %s, %d, %s, %s);", routine, y.name, x.name, y.len,
 			p.floats(l.tensors[0].Floats), p.floats(l.tensors[1].Floats))
 	})
 	return y
@@ -155,28 +155,28 @@ func (p *program) affine(l layer, routine string) vector {
 
 func (p *program) gather(l layer) vector {
 	y := p.vector(l.outputs)
-	p.do("for (long i = 0; i < %d; i++) %s[i] = %s[%s[i]];", y.len, y.name, l.in[0].name,
-		indices(p, nn.PlacesOf(l.Runs)))
+	p.emit("for (long i = 0; i < %d; i++) %s[i] = %s[%s[i]];", y.len, y.name, l.in[0].name,
+		indices(p, nn.IndicesOf(l.Runs)))
 	return y
 }
 
 func (p *program) sum(l layer) vector {
 	y := p.zeros(l.outputs)
-	p.do("for (long i = 0; i < %d; i++) %s[i / %d] += %s[i];", l.in[0].len, y.name, l.channels(0),
+	p.emit("for (long i = 0; i < %d; i++) %s[i / %d] += %s[i];", l.in[0].len, y.name, l.channels(0),
 		l.in[0].name)
 	return y
 }
 
 func (p *program) dot(l layer) vector {
 	y := p.vector(l.outputs)
-	p.do("$dots(%s, %d, %s, %d, %s, %d, %d);", y.name, y.len, l.in[0].name, l.shapes[0][1],
+	p.emit("$dots(%s, %d, %s, %d, %s, %d, %d);", y.name, y.len, l.in[0].name, l.shapes[0][1],
 		l.in[1].name, l.shapes[1][1], l.channels(0))
 	return y
 }
 
 func (p *program) where(l layer) vector {
 	y := p.vector(l.outputs)
-	p.do("for (long i = 0; i < %d; i++) %s[i] = %s[i] > 0 ? %s[i] : %s[i];", y.len, y.name,
+	p.emit("for (long i = 0; i < %d; i++) %s[i] = %s[i] > 0 ? %s[i] : %s[i];", y.len, y.name,
 		l.in[0].name, l.in[1].name, l.in[2].name)
 	return y
 }
@@ -196,7 +196,7 @@ func (p *program) embedding(l layer) vector {
 		if l.Columns != nil {
 			column = l.Columns[i]
 		}
-		p.do("$%s(%s + %d, %s[%d], %d, %d, %s);", routine, y.name, i*l.Dim, l.in[0].name, column,
+		p.emit("$%s(%s + %d, %s[%d], %d, %d, %s);", routine, y.name, i*l.Dim, l.in[0].name, column,
 			l.Rows[k], l.Dim, tables[k])
 	}
 	return y

@@ -47,8 +47,8 @@ func runPython(t *testing.T, needs, script string, in, out any) {
 	}
 }
 
-// askedValue returns what a caller may say of a column: often nothing, or something unknown.
-func askedValue(c *schemas.Column, rng *rand.Rand) any {
+// requestValue returns what a caller may say of a column: often nothing, or something unknown.
+func requestValue(c *schemas.Column, rng *rand.Rand) any {
 	either := func(values ...any) any { return values[rng.IntN(len(values))] }
 	switch {
 	case c.Kind == schemas.Time || c.Min > 1e9 || !c.Required && rng.IntN(5) == 0:
@@ -105,7 +105,7 @@ func TestPythonFeedsExports(t *testing.T) {
 		for range 60 {
 			row := map[string]any{}
 			for _, c := range m.Schema.Columns[1:] {
-				row[c.Name] = askedValue(&c, rng)
+				row[c.Name] = requestValue(&c, rng)
 			}
 			r.Rows = append(r.Rows, row)
 		}

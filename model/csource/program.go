@@ -36,8 +36,8 @@ type vector struct {
 // isZero reports whether a place is known to be always 0.
 func (v vector) isZero(i int) bool { return v.zero != nil && v.zero[i] }
 
-// do adds a statement to predict.
-func (p *program) do(format string, args ...any) {
+// emit adds a statement to predict.
+func (p *program) emit(format string, args ...any) {
 	for line := range strings.SplitSeq(fmt.Sprintf(format, args...), "\n") {
 		p.body.WriteString("  " + line + "\n")
 	}
@@ -48,14 +48,14 @@ func (p *program) vector(n int) vector {
 	p.count++
 	p.stack += 4 * n
 	v := vector{name: fmt.Sprint("v", p.count), len: n}
-	p.do("float %s[%d];", v.name, n)
+	p.emit("float %s[%d];", v.name, n)
 	return v
 }
 
 // zeros declares an array of zeros. An initialiser would make compilers call memset.
 func (p *program) zeros(n int) vector {
 	v := p.vector(n)
-	p.do("$zero(%s, %d);", v.name, n)
+	p.emit("$zero(%s, %d);", v.name, n)
 	return v
 }
 
@@ -95,8 +95,8 @@ func indices[T int | float32](p *program, v []T) string {
 	return table(p, ctype, v, decimal)
 }
 
-// words adds texts, each behind its length. They may have any bytes, also 0.
-func (p *program) words(texts []string) string {
+// stringTable adds texts, each behind its length. They may have any bytes, also 0.
+func (p *program) stringTable(texts []string) string {
 	var all []byte
 	for _, text := range texts {
 		all = append(all, slices.Repeat([]byte{255}, len(text)/255)...)
@@ -105,8 +105,8 @@ func (p *program) words(texts []string) string {
 	return p.bytes(all)
 }
 
-// packed returns flags as bits, the lowest bit of a byte first.
-func packed[T int8 | byte](flags []T) []byte {
+// packBits returns flags as bits, the lowest bit of a byte first.
+func packBits[T int8 | byte](flags []T) []byte {
 	bits := make([]byte, (len(flags)+7)/8)
 	for i, flag := range flags {
 		if flag != 0 {

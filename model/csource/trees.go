@@ -10,42 +10,42 @@ import (
 	"choir.example/model/internal/trees"
 )
 
-// grove holds boosted trees node by node, each left child behind its parent.
-type grove struct {
-	skips []int // distance to the right child; 0 for a leaf
-	reads []int // twice the input, plus 1 if a missing value goes right
+// flatTrees holds boosted trees node by node, each left child behind its parent.
+type flatTrees struct {
+	rightOffsets []int // distance to the right child; 0 for a leaf
+	inputs       []int // twice the input, plus 1 if a missing value goes right
 	// the last bin that goes left; or firstSet plus the place in sets; for a leaf its row in values
-	tests  []int
-	values []float32
-	sets   []byte         // a bit for each bin that goes right
-	places map[string]int // of each distinct set
+	conditions []int
+	values     []float32
+	sets       []byte         // a bit for each bin that goes right
+	setOffsets map[string]int // of each distinct set
 }
 
 const firstSet = trees.MaxBins + 1
 
-func (g *grove) add(n *trees.Node) {
-	at, read, test := len(g.skips), 2*n.Input, n.Threshold
+func (g *flatTrees) add(n *trees.Node) {
+	at, read, test := len(g.rightOffsets), 2*n.Input, n.Threshold
 	switch {
 	case n.Left == nil:
 		test, g.values = len(g.values)/len(n.Values), append(g.values, n.Values...)
 	case n.Set != nil:
-		test = firstSet + g.place(packed(n.Set))
+		test = firstSet + g.setOffset(packBits(n.Set))
 	case n.MissingRight:
 		read++
 	}
-	g.skips, g.reads, g.tests = append(g.skips, 0), append(g.reads, read), append(g.tests, test)
+	g.rightOffsets, g.inputs, g.conditions = append(g.rightOffsets, 0), append(g.inputs, read), append(g.conditions, test)
 	if n.Left != nil {
 		g.add(n.Left)
-		g.skips[at] = len(g.skips) - at
+		g.rightOffsets[at] = len(g.rightOffsets) - at
 		g.add(n.Right)
 	}
 }
 
-func (g *grove) place(set []byte) int {
-	if _, ok := g.places[string(set)]; !ok {
-		g.places[string(set)], g.sets = len(g.sets), append(g.sets, set...)
+func (g *flatTrees) setOffset(set []byte) int {
+	if _, ok := g.setOffsets[string(set)]; !ok {
+		g.setOffsets[string(set)], g.sets = len(g.sets), append(g.sets, set...)
 	}
-	return g.places[string(set)]
+	return g.setOffsets[string(set)]
 }
 
 // paramsOf returns the parameters of trees. A file may call them int8, but they stay floats.
@@ -73,15 +73,15 @@ func (p *program) boosted(m *model.Model, x vector) (vector, error) {
 	if err != nil {
 		return vector{}, err
 	}
-	g, roots := grove{places: map[string]int{}}, []int{}
+	g, roots := flatTrees{setOffsets: map[string]int{}}, []int{}
 	ensemble := c.Family.(interface{ Roots([]float32) []*trees.Node })
 	for _, root := range ensemble.Roots(paramsOf(m)) {
-		roots = append(roots, len(g.skips))
+		roots = append(roots, len(g.rightOffsets))
 		g.add(root)
 	}
 	y := p.zeros(m.Network.Outputs())
-	p.do(walkBoosted, len(roots), indices(p, roots), indices(p, g.skips), indices(p, g.reads),
-		indices(p, g.tests), x.name, firstSet, p.bytes(g.sets), y.name, p.floats(g.values), y.len)
+	p.emit(walkBoosted, len(roots), indices(p, roots), indices(p, g.rightOffsets), indices(p, g.inputs),
+		indices(p, g.conditions), x.name, firstSet, p.bytes(g.sets), y.name, p.floats(g.values), y.len)
 	return y, nil
 }
 
@@ -96,24 +96,24 @@ const walkForest = `for (long tree = 0; tree < %[1]d; tree++) {
 
 // forest adds imported trees. The type forest.Forest explains the tables.
 func (p *program) forest(m *model.Model, x vector) (vector, error) {
-	f := families.ForestShape(nn.Spec(m.Network.Spec())).Of(paramsOf(m))
+	f := families.ForestShape(nn.Spec(m.Network.Spec())).View(paramsOf(m))
 	if _, err := f.Depths(); err != nil { // the C code trusts all indices
 		return vector{}, err
 	}
 	p.stack += 8 * f.Sums
-	p.do("double sums[%d];", f.Sums)
-	p.do("for (long i = 0; i < %d; i++) sums[i] = %s[i];", f.Sums, p.floats(f.Base))
-	p.do(walkForest, f.Trees, indices(p, f.Roots), indices(p, f.Children), x.name, indices(p, f.Reads),
+	p.emit("double sums[%d];", f.Sums)
+	p.emit("for (long i = 0; i < %d; i++) sums[i] = %s[i];", f.Sums, p.floats(f.Base))
+	p.emit(walkForest, f.Trees, indices(p, f.Roots), indices(p, f.Children), x.name, indices(p, f.SplitInputs),
 		p.floats(f.Thresholds), f.Width, indices(p, f.Targets), p.floats(f.Values))
 	if f.Link == forest.MeanLogit {
-		p.do("double mean = 0;")
-		p.do("for (long i = 0; i < %[1]d; i++) mean += $sigmoid(sums[i]) / %[1]d;", f.Sums)
-		p.do("for (long i = 0; i < %d; i++) sums[i] = $link_logit(mean);", f.Sums)
+		p.emit("double mean = 0;")
+		p.emit("for (long i = 0; i < %[1]d; i++) mean += $sigmoid(sums[i]) / %[1]d;", f.Sums)
+		p.emit("for (long i = 0; i < %d; i++) sums[i] = $link_logit(mean);", f.Sums)
 	} else if f.Link != "" {
-		p.do("for (long i = 0; i < %d; i++) sums[i] = $link_%s(sums[i]);", f.Sums,
+		p.emit("for (long i = 0; i < %d; i++) sums[i] = $link_%s(sums[i]);", f.Sums,
 			strings.ReplaceAll(f.Link, "-", "_"))
 	}
 	y := p.vector(f.Outputs)
-	p.do("$mix(%s, %d, sums, %d, %s, %s);", y.name, y.len, f.Sums, p.floats(f.Mix), p.floats(f.Shift))
+	p.emit("$mix(%s, %d, sums, %d, %s, %s);", y.name, y.len, f.Sums, p.floats(f.Mix), p.floats(f.Shift))
 	return y, nil
 }

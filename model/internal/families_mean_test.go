@@ -22,7 +22,7 @@ type mean struct{}
 func compileMean(s nn.Spec) (*families.Compiled, error) {
 	c := &families.Compiled{Family: mean{}}
 	c.AddLast(s, []int{1}, 0, flat.Tensor{Name: "logit", Shape: []int{1}})
-	return c, s.LayerError(len(s.Layers)-1, families.CheckAlone(s))
+	return c, s.LayerError(len(s.Layers)-1, families.CheckSingleLayer(s))
 }
 
 func (mean) Init(params []float32, _ uint64)             { clear(params) }

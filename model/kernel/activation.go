@@ -9,15 +9,15 @@ func Activate(dst, x []float32, act Activation) {
 		d, x := dst[lo:hi], x[lo:hi]
 		switch act {
 		case ReLU:
-			use.relu(d, x)
+			active.relu(d, x)
 		case Sigmoid:
-			use.sigmoid(d, x)
+			active.sigmoid(d, x)
 		case Tanh:
-			use.tanh(d, x)
+			active.tanh(d, x)
 		case ReLU6:
-			use.relu6(d, x)
+			active.relu6(d, x)
 		case HardSigmoid:
-			use.hardSigmoid(d, x)
+			active.hardSigmoid(d, x)
 		default:
 			copy(d, x)
 		}
@@ -43,11 +43,11 @@ func ActivationGrad(grad, y []float32, act Activation) {
 		g, y := grad[lo:hi], y[lo:hi]
 		switch act {
 		case ReLU:
-			use.reluGrad(g, y)
+			active.reluGrad(g, y)
 		case Sigmoid:
-			use.sigmoidGrad(g, y)
+			active.sigmoidGrad(g, y)
 		case Tanh:
-			use.tanhGrad(g, y)
+			active.tanhGrad(g, y)
 		case ReLU6:
 			clampGrad(g, y, 6, 1)
 		case HardSigmoid:
@@ -60,7 +60,7 @@ func ActivationGrad(grad, y []float32, act Activation) {
 // is below 1e-6·max(1, |x|), and below 1e-5 for any negative x.
 func GELU(dst, x []float32) {
 	for lo, hi := range blocks(len(dst)) {
-		use.gelu(dst[lo:hi], x[lo:hi])
+		active.gelu(dst[lo:hi], x[lo:hi])
 	}
 }
 
@@ -68,7 +68,7 @@ func GELU(dst, x []float32) {
 // float32 may be zero.
 func Exp(dst, x []float32) {
 	for lo, hi := range blocks(len(dst)) {
-		use.expSum(dst[lo:hi], x[lo:hi], 0)
+		active.expSum(dst[lo:hi], x[lo:hi], 0)
 	}
 }
 
@@ -80,7 +80,7 @@ func Softmax(dst, x []float32) (logSum float32) {
 	}
 	top, sum := Max(x), 0.0
 	for lo, hi := range blocks(len(x)) {
-		sum += float64(use.expSum(dst[lo:hi], x[lo:hi], top))
+		sum += float64(active.expSum(dst[lo:hi], x[lo:hi], top))
 	}
 	Scale(dst[:len(x)], float32(1/sum))
 	return top + float32(math.Log(sum))

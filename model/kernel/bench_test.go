@@ -10,7 +10,7 @@ import (
 
 // peaks are loops that only multiply and add, for each path. A call with n processes n·12 vectors.
 func BenchmarkPeak(b *testing.B) {
-	peak, width := peakOf(use)
+	peak, width := peakOf(active)
 	if peak == nil {
 		tier.Unsupported(b, "plain Go has no loop of only multiplications and additions")
 	}

@@ -33,7 +33,7 @@ func clampGrad(grad, y []float32, top, slope float32) {
 // does not follow from its result.
 func HardSwish(dst, x []float32) {
 	for lo, hi := range blocks(len(dst)) {
-		use.hardSwish(dst[lo:hi], x[lo:hi])
+		active.hardSwish(dst[lo:hi], x[lo:hi])
 	}
 }
 

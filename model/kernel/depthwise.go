@@ -17,16 +17,16 @@ type Taps struct {
 func Depthwise(dst, src, weights, bias []float32, t Taps, act Activation) {
 	t.check(len(dst), len(src), len(weights), len(bias))
 	dst = dst[:t.Windows*t.Channels]
-	if use.depthwise == nil {
+	if active.depthwise == nil {
 		depthwiseByTaps(dst, src, weights, bias, t)
 		Activate(dst, dst, act)
 		return
 	}
 	low, high, act := asClamp(act)
-	most := max(1, block/(t.Rows*t.Columns*t.Channels)) // as assembly is not preempted
-	for i, part := 0, t; i < t.Windows; i += most {
-		part.Windows = min(most, t.Windows-i)
-		use.depthwise(dst[i*t.Channels:], src[i*t.Step:], weights, bias, part, low, high)
+	limit := max(1, block/(t.Rows*t.Columns*t.Channels)) // as assembly is not preempted
+	for i, part := 0, t; i < t.Windows; i += limit {
+		part.Windows = min(limit, t.Windows-i)
+		active.depthwise(dst[i*t.Channels:], src[i*t.Step:], weights, bias, part, low, high)
 	}
 	if act != Identity {
 		Activate(dst, dst, act)

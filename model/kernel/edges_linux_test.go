@@ -10,10 +10,10 @@ import (
 // on slices that end at forbidden memory. Small integers make the sums exact. Unlike TestShapes it
 // is fast enough for an emulator.
 func TestEveryEdgeOfATile(t *testing.T) {
-	const most = 200
+	const limit = 200
 	var a, b, dst, bias []float32
 	for i, x := range []*[]float32{&a, &b, &dst, &bias} {
-		*x = atEnd[float32](t, most)
+		*x = atEnd[float32](t, limit)
 		for j := range *x {
 			(*x)[j] = float32((j*j+i)%11 - 5)
 		}
@@ -22,17 +22,17 @@ func TestEveryEdgeOfATile(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		for at := range 5 * 20 * 9 * 4 {
 			m, n, k, variant := 1+at%5, 1+at/5%20, 1+at/100%9, at/900
-			left, right := Strided{a[most-m*k:], k, 1, k, 0}, b[most-k*n:]
+			left, right := Strided{a[limit-m*k:], k, 1, k, 0}, b[limit-k*n:]
 			if variant&1 != 0 {
 				left.Row, left.Column = 1, m
 			}
 			e := Epilogue{Beta: 1}
 			if variant&2 != 0 {
-				e.Bias, e.Activation = bias[most-n:], ReLU
+				e.Bias, e.Activation = bias[limit-n:], ReLU
 			}
 			want := slices.Clone(before)
 			for at := range m * n {
-				i, j, sum := at/n, at%n, &want[most-m*n+at]
+				i, j, sum := at/n, at%n, &want[limit-m*n+at]
 				for l := range k {
 					*sum -= 2 * left.Data[i*left.Row+l*left.Column] * right[l*n+j]
 				}
@@ -41,7 +41,7 @@ func TestEveryEdgeOfATile(t *testing.T) {
 				}
 			}
 			copy(dst, before)
-			Products(Repeat{Times: 1}, Matrix{dst[most-m*n:], n}, left, Matrix{right, n}, m, n, k, -2, e)
+			Products(Repeat{Times: 1}, Matrix{dst[limit-m*n:], n}, left, Matrix{right, n}, m, n, k, -2, e)
 			if !slices.Equal(dst, want) {
 				t.Fatalf("%d×%d×%d, variant %d: got %v, want %v", m, n, k, variant, dst, want)
 			}

@@ -30,14 +30,14 @@ func AddDots(dst []int64, x [][]int32, scratch []float64) {
 			panic("kernel: rows of several lengths")
 		}
 	}
-	use.addDots(dst, x, scratch)
+	active.addDots(dst, x, scratch)
 }
 
 // AddScaled is acc += w·q, modulo 2^64.
 func AddScaled(acc []int64, q []int32, w int32) {
 	q = q[:len(acc)]
 	for lo, hi := range blocks(len(acc)) {
-		use.addScaled(acc[lo:hi], q[lo:hi], w)
+		active.addScaled(acc[lo:hi], q[lo:hi], w)
 	}
 }
 
@@ -46,7 +46,7 @@ func AddScaled(acc []int64, q []int32, w int32) {
 func AddFixed(acc []int64, x []float32, inverse, limit float64, w int32) (saturated int) {
 	x = x[:len(acc)]
 	for i, v := range x {
-		s, outside := clamped(float64(v)*inverse, limit)
+		s, outside := clampFinite(float64(v)*inverse, limit)
 		if outside {
 			saturated++
 		}
@@ -60,6 +60,6 @@ func AddFixed(acc []int64, x []float32, inverse, limit float64, w int32) (satura
 func AddScaledDouble(acc []float64, q []int32, w float64) {
 	q = q[:len(acc)]
 	for lo, hi := range blocks(len(acc)) {
-		use.addScaledDouble(acc[lo:hi], q[lo:hi], w)
+		active.addScaledDouble(acc[lo:hi], q[lo:hi], w)
 	}
 }

@@ -122,18 +122,18 @@ const (
 func (p int8Product) inBands(act Activation) {
 	stride, m := Int8Stride(p.k), p.m
 	_, _, _ = p.dst[(m-1)*p.dstStride+p.n-1], p.a[m*stride-1], p.packed[PackedInt8(p.n, p.k)-1]
-	if use.rescalesInt8 {
+	if active.rescalesInt8 {
 		p.low, p.high, act = asClamp(act)
 	}
-	most := max(bandBytes/(stride+4*p.n), min(bandRows, 4*bandBytes/stride)) &^ 3
-	for first, band := 0, p; first < m; first += most {
-		band.m = min(most, m-first)
+	limit := max(bandBytes/(stride+4*p.n), min(bandRows, 4*bandBytes/stride)) &^ 3
+	for first, band := 0, p; first < m; first += limit {
+		band.m = min(limit, m-first)
 		band.dst, band.a = p.dst[first*p.dstStride:], p.a[first*stride:][:band.m*stride]
 		if p.scales != nil {
 			band.rowScales = p.rowScales[first:]
 		}
-		use.productInt8(band)
-		if p.scales != nil && (!use.rescalesInt8 || act != Identity) {
+		active.productInt8(band)
+		if p.scales != nil && (!active.rescalesInt8 || act != Identity) {
 			band.finish(act)
 		}
 	}
@@ -144,7 +144,7 @@ func (p *int8Product) finish(act Activation) {
 	for i := range p.m {
 		sums := p.dst[i*p.dstStride:][:p.n]
 		row := unsafe.Slice((*float32)(unsafe.Pointer(&sums[0])), p.n)
-		if use.rescalesInt8 {
+		if active.rescalesInt8 {
 			Activate(row, row, act)
 		} else {
 			Rescale(row, sums, p.scales, p.bias, p.rowScales[i], act)

@@ -7,7 +7,7 @@ import "math"
 // and becomes 0.
 func ToFixed(q []int32, x []float32, inverse, limit float64) (saturated int) {
 	for lo, hi := range blocks(len(q)) {
-		saturated += use.toFixed(q[lo:hi], x[lo:hi], inverse, limit)
+		saturated += active.toFixed(q[lo:hi], x[lo:hi], inverse, limit)
 	}
 	return saturated
 }
@@ -19,7 +19,7 @@ func ToFixedRandomly(
 	q []int32, x []float32, random []uint32, inverse, limit float64,
 ) (saturated int) {
 	for lo, hi := range blocks(len(q)) {
-		saturated += use.toFixedRandomly(q[lo:hi], x[lo:hi], random[lo:hi], inverse, limit)
+		saturated += active.toFixedRandomly(q[lo:hi], x[lo:hi], random[lo:hi], inverse, limit)
 	}
 	return saturated
 }
@@ -27,7 +27,7 @@ func ToFixedRandomly(
 // FromFixed is dst = step·q, computed in float64 and rounded once.
 func FromFixed(dst []float32, q []int32, step float64) {
 	for lo, hi := range blocks(len(dst)) {
-		use.fromFixed(dst[lo:hi], q[lo:hi], step)
+		active.fromFixed(dst[lo:hi], q[lo:hi], step)
 	}
 }
 
@@ -42,7 +42,7 @@ func AddUint32(dst, x []uint32) {
 // Quantise is q = round(x·inverse), half to even, clamped to ±127. NaN becomes 0.
 func Quantise(q []int8, x []float32, inverse float32) {
 	for lo, hi := range blocks(len(q)) {
-		use.quantise(q[lo:hi], x[lo:hi], inverse)
+		active.quantise(q[lo:hi], x[lo:hi], inverse)
 	}
 }
 
@@ -68,7 +68,7 @@ const smallestNormal = 0x1p-126
 // AxpyInt8 is dst += a·q, for a quantised vector q with scale a.
 func AxpyInt8(dst []float32, a float32, q []int8) {
 	for lo, hi := range blocks(len(dst)) {
-		use.axpyInt8(dst[lo:hi], q[lo:hi], a)
+		active.axpyInt8(dst[lo:hi], q[lo:hi], a)
 	}
 }
 
@@ -86,7 +86,7 @@ func DotInt8(a, b []int8) (sum int32) {
 // the activation. The row has one scale, and each output has its own scale and bias.
 func Rescale(dst []float32, q []int32, scales, bias []float32, scale float32, act Activation) {
 	for lo, hi := range blocks(len(dst)) {
-		use.rescale(dst[lo:hi], q[lo:hi], scales[lo:hi], bias[lo:hi], scale)
+		active.rescale(dst[lo:hi], q[lo:hi], scales[lo:hi], bias[lo:hi], scale)
 	}
 	if act != Identity {
 		Activate(dst, dst, act)

@@ -282,9 +282,9 @@ func FuzzProductInt8(f *testing.F) {
 	f.Add(uint64(1), uint8(1), uint8(33), uint16(5))
 	f.Add(uint64(2), uint8(5), uint8(64), uint16(784))
 	f.Fuzz(func(t *testing.T, seed uint64, m, n uint8, k uint16) {
-		defer func(p *path) { use = p }(use)
+		defer func(p *path) { active = p }(active)
 		for _, p := range tested() {
-			use = p
+			active = p
 			checkInt8(t, rand.New(rand.NewPCG(seed, 6)), int(m)%20, int(n), int(k)%2000)
 		}
 	})

@@ -110,12 +110,12 @@ type path struct {
 	addScaledDouble func(acc []float64, q []int32, w float64)
 }
 
-// use is the path of this process. Only tests change it.
-var use, errPath = choose(os.Getenv("CHOIR_KERNEL"), available())
+// active is the path of this process. Only tests change it.
+var active, errPath = choosePath(os.Getenv("CHOIR_KERNEL"), available())
 
-// choose returns the named path, or else the last and fastest. If the name is not available, it
+// choosePath returns the named path, or else the last and fastest. If the name is not available, it
 // returns the fastest and an error.
-func choose(name string, paths []*path) (*path, error) {
+func choosePath(name string, paths []*path) (*path, error) {
 	fastest := paths[len(paths)-1]
 	if name == "" {
 		return fastest, nil
@@ -132,10 +132,10 @@ func choose(name string, paths []*path) (*path, error) {
 }
 
 // Path is the name of the path in use: go, avx2, avx512 or neon.
-func Path() string { return use.name }
+func Path() string { return active.name }
 
 // Width is the number of float32s in a vector of the path in use: 1, 4, 8 or 16.
-func Width() int { return use.width }
+func Width() int { return active.width }
 
 // Check returns an error if CHOIR_KERNEL names a path that this processor does not have. Programs
 // should call it once at the start; without it they silently use the fastest path.

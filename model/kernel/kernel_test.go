@@ -16,9 +16,9 @@ import (
 // onPaths runs the test on each path of this processor. The tests of this package are not parallel,
 // because they change which path is in use.
 func onPaths(t *testing.T, test func(t *testing.T)) {
-	defer func(p *path) { use = p }(use)
+	defer func(p *path) { active = p }(active)
 	for _, p := range tested() {
-		use = p
+		active = p
 		t.Run(p.name, test)
 	}
 }
@@ -89,7 +89,7 @@ func TestChoose(t *testing.T) {
 		{"AVX2", "avx2", `CHOIR_KERNEL is "AVX2", and this processor has go, avx2`},
 		{strings.Repeat("x", 100), "avx2", `CHOIR_KERNEL is "xxxxxxxxxxxxxxxxxxxx", and`},
 	} {
-		p, err := choose(c.name, paths)
+		p, err := choosePath(c.name, paths)
 		if p.name != c.want || (err == nil) != (c.err == "") || err != nil &&
 			!strings.HasPrefix(err.Error(), c.err) {
 			t.Errorf("%q chooses %s, %v", c.name, p.name, err)
@@ -516,12 +516,12 @@ func FuzzPaths(f *testing.F) {
 		}
 		all := append(elementwise[:len(elementwise):len(elementwise)], compared...)
 		k := all[int(which)%len(all)]
-		defer func(p *path) { use = p }(use)
-		use = portable
+		defer func(p *path) { active = p }(active)
+		active = portable
 		want := slices.Clone(v[0])
 		k.run(want, v[1], slices.Clone(v[2]))
 		for _, p := range tested() {
-			use = p
+			active = p
 			got := newGuarded(n, 1, float32(5))
 			copy(got.x, v[0])
 			k.run(got.x, v[1], v[2])
@@ -555,9 +555,9 @@ func FuzzReductions(f *testing.F) {
 			sum, size = sum+float64(v), size+math.Abs(float64(v))
 			top, magnitude = max(top, v), max(magnitude, float32(math.Abs(float64(v))))
 		}
-		defer func(p *path) { use = p }(use)
+		defer func(p *path) { active = p }(active)
 		for _, p := range tested() {
-			use = p
+			active = p
 			for _, c := range []struct {
 				name             string
 				got, want, slack float64
@@ -592,9 +592,9 @@ func floatsOf(b []byte) []float32 {
 // If one class is likely and a hundred thousand others are not, the others still count, although
 // each is smaller than the last digit of their sum.
 func TestSoftmaxOfManyClasses(t *testing.T) {
-	defer func(p *path) { use = p }(use)
+	defer func(p *path) { active = p }(active)
 	for _, p := range tested() {
-		use = p
+		active = p
 		for _, n := range []int{1_000, 100_000} {
 			for low := -14.0; low > -17; low -= .37 {
 				x := slices.Repeat([]float32{float32(low)}, n)
@@ -619,9 +619,9 @@ func FuzzSoftmax(f *testing.F) {
 		for _, v := range x {
 			sum += math.Exp(float64(v - top))
 		}
-		defer func(p *path) { use = p }(use)
+		defer func(p *path) { active = p }(active)
 		for _, p := range tested() {
-			use = p
+			active = p
 			dst := newGuarded(len(x), 1, float32(9))
 			Softmax(dst.x, x)
 			dst.check(t, p.name)

@@ -9,29 +9,29 @@ func LSTMGrad(gates, tanhC, lastC, dh, dc, spare []float32) {
 	h := len(dc)
 	in, out, forget, g := gates[:h], gates[h:2*h], gates[2*h:3*h], gates[3*h:4*h]
 	tanhC, dh, spare = tanhC[:h], dh[:h], spare[:h]
-	if use.lstmGrad != nil && lastC != nil {
-		use.lstmGrad(in, out, forget, g, tanhC, lastC[:h], dh, dc)
+	if active.lstmGrad != nil && lastC != nil {
+		active.lstmGrad(in, out, forget, g, tanhC, lastC[:h], dh, dc)
 		return
 	}
-	through(spare, dh, tanhC, out, Sigmoid)
-	through(dh, dh, out, tanhC, Tanh)
+	mulActivationGrad(spare, dh, tanhC, out, Sigmoid)
+	mulActivationGrad(dh, dh, out, tanhC, Tanh)
 	copy(out, spare)
 	Add(dc, dc, dh)
-	through(spare, dc, g, in, Sigmoid)
-	through(dh, dc, in, g, Tanh)
+	mulActivationGrad(spare, dc, g, in, Sigmoid)
+	mulActivationGrad(dh, dc, in, g, Tanh)
 	copy(in, spare)
 	copy(g, dh)
 	if lastC == nil {
 		clear(forget)
 		return
 	}
-	through(spare, dc, lastC, forget, Sigmoid)
+	mulActivationGrad(spare, dc, lastC, forget, Sigmoid)
 	Multiply(dc, dc, forget)
 	copy(forget, spare)
 }
 
-// through writes x·y times the derivative of the activation whose result is a.
-func through(dst, x, y, a []float32, act Activation) {
+// mulActivationGrad writes x·y times the derivative of the activation whose result is a.
+func mulActivationGrad(dst, x, y, a []float32, act Activation) {
 	Multiply(dst, x, y)
 	ActivationGrad(dst, a, act)
 }

@@ -31,10 +31,10 @@ func TestLSTMGrad(t *testing.T) {
 					t.Fatalf("%d units: value %d is %v, want %v", h, j, got[j], want[j])
 				}
 			}
-			fused := use.lstmGrad
-			use.lstmGrad = nil
+			fused := active.lstmGrad
+			active.lstmGrad = nil
 			single := run()
-			use.lstmGrad = fused
+			active.lstmGrad = fused
 			if !slices.Equal(got, single) {
 				t.Errorf("%d units: one kernel gives %v, and the single ones %v", h, got, single)
 			}

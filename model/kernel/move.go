@@ -17,10 +17,10 @@ func Move(dst, src Grid, rows, cols, n int, add bool) {
 	}
 	dst.checkLength("dst", rows, cols, n)
 	src.checkLength("src", rows, cols, n)
-	most := max(1, block/(cols*n)) // rows in a call, as assembly is not preempted
-	for i := 0; i < rows; i += most {
-		use.move(Grid{dst.Data[i*dst.Row:], dst.Row, dst.Column},
-			Grid{src.Data[i*src.Row:], src.Row, src.Column}, min(most, rows-i), cols, n, add)
+	limit := max(1, block/(cols*n)) // rows in a call, as assembly is not preempted
+	for i := 0; i < rows; i += limit {
+		active.move(Grid{dst.Data[i*dst.Row:], dst.Row, dst.Column},
+			Grid{src.Data[i*src.Row:], src.Row, src.Column}, min(limit, rows-i), cols, n, add)
 	}
 }
 

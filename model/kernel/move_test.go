@@ -22,7 +22,7 @@ func checkMove(t *testing.T, rng *rand.Rand, rows, cols, n int, add, turned bool
 	copy(dst.x, before)
 	to.Data = dst.x
 	Move(to, src, rows, cols, n, add)
-	what := fmt.Sprintf("%d×%d×%d, add %v, turned %v on %s", rows, cols, n, add, turned, use.name)
+	what := fmt.Sprintf("%d×%d×%d, add %v, turned %v on %s", rows, cols, n, add, turned, active.name)
 	dst.check(t, what)
 	for i := range rows {
 		for j := range cols {
@@ -84,9 +84,9 @@ func FuzzMove(f *testing.F) {
 	f.Add(uint64(1), uint8(3), uint8(4), uint8(6), uint8(0))
 	f.Add(uint64(2), uint8(12), uint8(1), uint8(33), uint8(3))
 	f.Fuzz(func(t *testing.T, seed uint64, rows, cols, n, how uint8) {
-		defer func(p *path) { use = p }(use)
+		defer func(p *path) { active = p }(active)
 		for _, p := range tested() {
-			use = p
+			active = p
 			checkMove(t, rand.New(rand.NewPCG(seed, 3)), int(rows%20), int(cols%20), int(n%100), how&1 != 0,
 				how&2 != 0)
 		}

@@ -90,7 +90,7 @@ func (n *Network) Sort(tile []int32) {
 	tile = tile[:n.rows*Lanes]
 	for pairs := n.pairs; len(pairs) > 0; {
 		part := pairs[:min(len(pairs), 2*pairsInCall)]
-		use.exchange(tile, part)
+		active.exchange(tile, part)
 		pairs = pairs[len(part):]
 	}
 }
@@ -99,7 +99,7 @@ func (n *Network) Sort(tile []int32) {
 func AddRows(sum *[Lanes]int64, tile []int32) {
 	for len(tile) > 0 {
 		part := tile[:min(len(tile), block)]
-		use.addRows(sum, part)
+		active.addRows(sum, part)
 		tile = tile[len(part):]
 	}
 }

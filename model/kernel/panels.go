@@ -19,10 +19,10 @@ func (b Panels) Reversed() Panels {
 // panelWidth is the number of columns in a panel: those of the tallest tile. Plain Go has no tiles,
 // and needs long rows.
 func panelWidth() int {
-	if use.width == 1 {
+	if active.width == 1 {
 		return 256
 	}
-	return max(16, 2*use.width)
+	return max(16, 2*active.width)
 }
 
 // panelRows is the least number of rows that make two stripes of at least four.
@@ -82,10 +82,10 @@ func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
 			if e.Bias != nil {
 				p.bias = e.Bias[j:][:p.n]
 			}
-			if use.panel != nil && p.n == width && p.m >= panelRows && p.k > 0 {
-				use.panel(p, b.data[next*b.k:])
+			if active.panel != nil && p.n == width && p.m >= panelRows && p.k > 0 {
+				active.panel(p, b.data[next*b.k:])
 			} else {
-				use.product(p)
+				active.product(p)
 			}
 		}
 	}
@@ -116,8 +116,8 @@ func DeepTN(dst, a, b Matrix, m, n, k int, alpha, beta float32, scratch []float3
 	a.checkLength("a", k, m)
 	b.checkLength("b", k, n)
 	parts := (k + panelDepth - 1) / panelDepth
-	for l, most := 0, (k+parts-1)/parts; l < k; l += most {
-		depth := min(most, k-l)
+	for l, limit := 0, (k+parts-1)/parts; l < k; l += limit {
+		depth := min(limit, k-l)
 		at := Matrix{scratch[n*depth:][:m*depth], depth}
 		Transpose(at, Matrix{a.Data[l*a.Stride:], a.Stride}, depth, m)
 		panels := PanelsOf(scratch, Matrix{b.Data[l*b.Stride:], b.Stride}, depth, n)

@@ -11,15 +11,15 @@ type panelTile func(dst *float32, dstStride int, a *float32, aRow int, b, ahead 
 func panelAVX2(p product, next []float32) {
 	const width, lowest, highest = 16, 4, 6
 	parts := (p.k + maxDepth - 1) / maxDepth
-	most := (p.k + parts - 1) / parts
+	limit := (p.k + parts - 1) / parts
 	stripes := (p.m + highest - 1) / highest
 	low, higher := p.m/stripes, p.m%stripes
 	var bias *float32
 	if p.bias != nil {
 		bias = &p.bias[0]
 	}
-	for l := 0; l < p.k; l += most {
-		depth, flags, ahead := min(most, p.k-l), p.flags(), next
+	for l := 0; l < p.k; l += limit {
+		depth, flags, ahead := min(limit, p.k-l), p.flags(), next
 		if l > 0 {
 			flags |= flagAdd
 		}
@@ -28,7 +28,7 @@ func panelAVX2(p product, next []float32) {
 			ahead = p.b[(l+depth)*width:]
 		}
 		for s, i := 0, 0; s < stripes; s++ {
-			rows, fetch := low+number(s < higher), &p.b[l*width]
+			rows, fetch := low+boolToInt(s < higher), &p.b[l*width]
 			if at := s * depth * width / 2; s < 2 && at < len(ahead) {
 				fetch = &ahead[at]
 			}

@@ -80,11 +80,11 @@ func TestFewRowsOfLargeWeights(t *testing.T) {
 // TestPanelTiles compares a path's own tiles for panels with its general ones, bit by bit.
 func TestPanelTiles(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
-		own := use.panel
+		own := active.panel
 		if own == nil {
 			tier.Unsupported(t, "the path has none")
 		}
-		defer func() { use.panel = own }()
+		defer func() { active.panel = own }()
 		const n = 35
 		rng := rand.New(rand.NewPCG(1, 1))
 		for _, k := range []int{1, 3, 4, 7, 256, 257, 601} {
@@ -93,9 +93,9 @@ func TestPanelTiles(t *testing.T) {
 				a, before := Matrix{random(rng, m*(k+1)), k + 1}, random(rng, m*(n+1))
 				for i, e := range []Epilogue{{}, {Beta: 1}, {Bias: random(rng, n), Activation: ReLU}} {
 					got, want, alpha := slices.Clone(before), slices.Clone(before), float32(1+i)
-					p, use.panel = p.Reversed(), own
+					p, active.panel = p.Reversed(), own
 					p.Product(Matrix{got, n + 1}, a, m, alpha, e)
-					use.panel = nil
+					active.panel = nil
 					p.Product(Matrix{want, n + 1}, a, m, alpha, e)
 					if !slices.Equal(got, want) {
 						t.Fatalf("%d rows, depth %d, epilogue %d: the results differ", m, k, i)

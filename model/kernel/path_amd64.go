@@ -41,13 +41,13 @@ var avx2 = &path{
 	max:        maxAVX2,
 	move: func(dst, src Grid, rows, cols, n int, add bool) {
 		moveAVX2(&dst.Data[0], 4*dst.Row, 4*dst.Column, &src.Data[0], 4*src.Row, 4*src.Column, rows, cols,
-			n, number(add))
+			n, boolToInt(add))
 	},
 	maxPool: func(dst, src []float32, p Pool) {
 		maxPoolAVX2(&dst[0], &src[0], p.Columns, p.Channels, p.Kernel, 4*p.Step, 4*p.Width)
 	},
 	routePool: func(dst, grad, src, top []float32, p Pool, add bool) {
-		routePoolAVX2(&dst[0], &grad[0], &src[0], &top[0], number(add), p.Columns, p.Channels, p.Kernel,
+		routePoolAVX2(&dst[0], &grad[0], &src[0], &top[0], boolToInt(add), p.Columns, p.Channels, p.Kernel,
 			4*p.Step, 4*p.Width)
 	},
 	relu:        reluAVX2,
@@ -122,13 +122,13 @@ func avx512(vnni bool) *path {
 		max:        maxAVX512,
 		move: func(dst, src Grid, rows, cols, n int, add bool) {
 			moveAVX512(&dst.Data[0], 4*dst.Row, 4*dst.Column, &src.Data[0], 4*src.Row, 4*src.Column, rows,
-				cols, n, number(add))
+				cols, n, boolToInt(add))
 		},
 		maxPool: func(dst, src []float32, p Pool) {
 			maxPoolAVX512(&dst[0], &src[0], p.Columns, p.Channels, p.Kernel, 4*p.Step, 4*p.Width)
 		},
 		routePool: func(dst, grad, src, top []float32, p Pool, add bool) {
-			routePoolAVX512(&dst[0], &grad[0], &src[0], &top[0], number(add), p.Columns, p.Channels,
+			routePoolAVX512(&dst[0], &grad[0], &src[0], &top[0], boolToInt(add), p.Columns, p.Channels,
 				p.Kernel, 4*p.Step, 4*p.Width)
 		},
 		relu:        reluAVX512,

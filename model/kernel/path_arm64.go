@@ -13,7 +13,7 @@ func newNEON() *path {
 	p.transpose = transposeInSquares
 	p.move = func(dst, src Grid, rows, cols, n int, add bool) {
 		moveNEON(&dst.Data[0], 4*dst.Row, 4*dst.Column, &src.Data[0], 4*src.Row, 4*src.Column,
-			rows, cols, n, number(add))
+			rows, cols, n, boolToInt(add))
 	}
 	p.setLoopsNEON()
 	return &p

@@ -17,7 +17,7 @@ func MaxPool(dst, src []float32, p Pool) {
 	p.check(len(dst), len(src))
 	for lo, part := 0, p.part(); lo < p.Columns; lo += part.Columns {
 		part.Columns = min(part.Columns, p.Columns-lo)
-		use.maxPool(dst[lo*p.Channels:], src[lo*p.Step:], part)
+		active.maxPool(dst[lo*p.Channels:], src[lo*p.Step:], part)
 	}
 }
 
@@ -30,7 +30,7 @@ func RoutePool(dst, grad, src, top []float32, p Pool, add bool) {
 	p.check(len(top), len(dst))
 	for lo, part := 0, p.part(); lo < p.Columns; lo += part.Columns {
 		part.Columns = min(part.Columns, p.Columns-lo)
-		use.routePool(dst[lo*p.Step:], grad[lo*p.Channels:], src[lo*p.Step:], top[lo*p.Channels:], part,
+		active.routePool(dst[lo*p.Step:], grad[lo*p.Channels:], src[lo*p.Step:], top[lo*p.Channels:], part,
 			add)
 	}
 }

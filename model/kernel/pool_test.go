@@ -72,7 +72,7 @@ func (c *poolCase) check(t *testing.T) {
 
 func (c *poolCase) checkRoute(t *testing.T, add bool) {
 	t.Helper()
-	what := fmt.Sprintf("%+v on %s", c.Pool, use.name)
+	what := fmt.Sprintf("%+v on %s", c.Pool, active.name)
 	want, wantDst := c.naive(add)
 	top, dst, grad := newGuarded(len(want), 1, float32(7)), newGuarded(len(c.src), 2, float32(7)),
 		newGuarded(len(want), 3, float32(7))
@@ -147,9 +147,9 @@ func FuzzPool(f *testing.F) {
 	f.Fuzz(func(t *testing.T, seed uint64, columns, channels, kernel, stride uint8) {
 		c := newPoolCase(rand.New(rand.NewPCG(seed, 2)), 1+int(columns%20), 1+int(channels%80),
 			1+int(kernel%6), int(stride%8))
-		defer func(p *path) { use = p }(use)
+		defer func(p *path) { active = p }(active)
 		for _, p := range tested() {
-			use = p
+			active = p
 			c.check(t)
 		}
 	})

@@ -6,8 +6,8 @@ import (
 	"unsafe"
 )
 
-// clamped returns s within ±limit, and 0 for NaN, and whether it was outside.
-func clamped(s, limit float64) (clamped float64, outside bool) {
+// clampFinite returns s within ±limit, and 0 for NaN, and whether it was outside.
+func clampFinite(s, limit float64) (clamped float64, outside bool) {
 	switch {
 	case s > limit:
 		return limit, true
@@ -22,11 +22,11 @@ func clamped(s, limit float64) (clamped float64, outside bool) {
 func toFixedGo(q []int32, x []float32, inverse, limit float64) (saturated int) {
 	x = x[:len(q)]
 	for i, v := range x {
-		s, outside := clamped(float64(float64(v)*inverse), limit)
+		s, outside := clampFinite(float64(float64(v)*inverse), limit)
 		if outside {
 			saturated++
 		}
-		q[i] = int32(math.Float64bits(s + nearest))
+		q[i] = int32(math.Float64bits(s + roundingMagic))
 	}
 	return saturated
 }
@@ -36,25 +36,25 @@ func toFixedRandomlyGo(
 ) (saturated int) {
 	x, random = x[:len(q)], random[:len(q)]
 	for i, v := range x {
-		s, outside := clamped(float64(float64(v)*inverse), limit)
+		s, outside := clampFinite(float64(float64(v)*inverse), limit)
 		if outside {
 			saturated++
 		}
-		whole := float64(s+nearest) - nearest
-		below := negative(s - whole)
+		whole := float64(s+roundingMagic) - roundingMagic
+		below := signBit(s - whole)
 		fraction := s - (whole - float64(below))
-		up := negative(float64(float64(random[i])*0x1p-32) - fraction)
+		up := signBit(float64(float64(random[i])*0x1p-32) - fraction)
 		q[i] = int32(whole) - below + up
 	}
 	return saturated
 }
 
-// nearest is a float64 whose neighbours are whole numbers. Adding it rounds half to even, and
+// roundingMagic is a float64 whose neighbours are whole numbers. Adding it rounds half to even, and
 // leaves the result in its lower bits.
-const nearest = 0x1.8p52
+const roundingMagic = 0x1.8p52
 
-// negative is 1 for a negative number and 0 otherwise, without a jump.
-func negative(x float64) int32 { return int32(math.Float64bits(x) >> 63) }
+// signBit is 1 for a negative number and 0 otherwise, without a jump.
+func signBit(x float64) int32 { return int32(math.Float64bits(x) >> 63) }
 
 func fromFixedGo(dst []float32, q []int32, step float64) {
 	q = q[:len(dst)]
@@ -66,8 +66,8 @@ func fromFixedGo(dst []float32, q []int32, step float64) {
 func quantiseGo(q []int8, x []float32, inverse float32) {
 	x = x[:len(q)]
 	for i, v := range x {
-		s, _ := clamped(float64(v*inverse), 127)
-		q[i] = int8(math.Float64bits(s + nearest))
+		s, _ := clampFinite(float64(v*inverse), 127)
+		q[i] = int8(math.Float64bits(s + roundingMagic))
 	}
 }
 

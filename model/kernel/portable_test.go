@@ -14,8 +14,8 @@ import (
 // processor nor on the compiler. On some processors the compiler computes x·y + z in one step,
 // without rounding the product, unless a conversion in the code forbids it.
 func TestPlainGoIsTheSameEverywhere(t *testing.T) {
-	defer func(p *path) { use = p }(use)
-	use = portable
+	defer func(p *path) { active = p }(active)
+	active = portable
 	rng := rand.New(rand.NewPCG(7, 7))
 	const m, n, k = 13, 35, 18
 	sum := fnv.New64a()

@@ -93,7 +93,7 @@ func NN(dst, a, b Matrix, m, n, k int, e Epilogue) {
 	if n == 1 && b.Stride == 1 {
 		p.dots()
 	} else {
-		use.product(p)
+		active.product(p)
 	}
 	dst.activate(m, n, e.Activation)
 }
@@ -123,14 +123,14 @@ func Products(r Repeat, dst Matrix, a Strided, b Matrix, m, n, k int, alpha floa
 		p.bias = e.Bias[:n]
 	}
 	if e.Activation <= ReLU && (e.Beta == 0 || e.Beta == 1) {
-		use.product(p)
+		active.product(p)
 		return
 	}
 	for i := range r.Times {
 		p.dst, p.a, p.repeat.Times = dst.Data[i*r.Dst:], a.Data[i*r.A:], 1
 		one := Matrix{p.dst, dst.Stride}
 		one.scale(m, n, e.Beta)
-		use.product(p)
+		active.product(p)
 		one.activate(m, n, e.Activation)
 	}
 }
@@ -152,7 +152,7 @@ func TN(dst, a, b Matrix, m, n, k int, alpha, beta float32) {
 		p.a, p.aRow, p.aCol, p.b, p.bStride = b.Data, 1, b.Stride, a.Data, a.Stride
 		p.m, p.n, p.dstStride = 1, m, m
 	}
-	use.product(p)
+	active.product(p)
 }
 
 // NT is dst = beta·dst + a·bᵀ for dst of m×n, a of m×k, b of n×k: the gradient with respect to a
@@ -174,9 +174,9 @@ func NT(dst, a, b Matrix, m, n, k int, beta float32, scratch []float32) {
 				m: n, k: k, add: add}
 			p.dots()
 		}
-	case len(use.tilesNT) > 0 && m < 2*use.width && n%4 == 0 && k%use.width == 0 &&
+	case len(active.tilesNT) > 0 && m < 2*active.width && n%4 == 0 && k%active.width == 0 &&
 		k >= panel && k <= 4*panelDepth:
-		alongRows(dst, a, b, m, n, k, add)
+		productByDots(dst, a, b, m, n, k, add)
 	case m*(n+k) < n*k:
 		transposedLeft(dst, a, b, m, n, k, add, scratch)
 	default:
@@ -189,19 +189,19 @@ func NT(dst, a, b Matrix, m, n, k int, beta float32, scratch []float32) {
 type tileNT func(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride, k,
 	count int)
 
-// alongRows computes dst = a·bᵀ as dot products, and transposes nothing. This is best if a has too
+// productByDots computes dst = a·bᵀ as dot products, and transposes nothing. This is best if a has too
 // few rows to fill the vectors of transposedLeft.
-func alongRows(dst, a, b Matrix, m, n, k int, add bool) {
+func productByDots(dst, a, b Matrix, m, n, k int, add bool) {
 	for i := 0; i < m && !add; i++ {
 		clear(dst.Data[i*dst.Stride:][:n])
 	}
 	const near = 1 << 12 // floats of b that stay in the innermost cache
-	tiles, most := use.tilesNT, max(1, near/k/4)
-	for j := 0; j < n; j += 4 * most {
+	tiles, limit := active.tilesNT, max(1, near/k/4)
+	for j := 0; j < n; j += 4 * limit {
 		for i, stripes := 0, (m+len(tiles)-1)/len(tiles); i < m; stripes-- {
 			rows := (m - i + stripes - 1) / stripes
 			tiles[rows-1](&dst.Data[i*dst.Stride+j], 4*dst.Stride, &a.Data[i*a.Stride], 4*a.Stride,
-				&b.Data[j*b.Stride], 4*b.Stride, k, min(most, (n-j)/4))
+				&b.Data[j*b.Stride], 4*b.Stride, k, min(limit, (n-j)/4))
 			i += rows
 		}
 	}
@@ -215,17 +215,17 @@ func transposedLeft(dst, a, b Matrix, m, n, k int, add bool, scratch []float32) 
 		depth := min(panelDepth, k-l)
 		for i := 0; i < m; i += panel {
 			rows := min(panel, m-i)
-			use.transpose(at, rows, a.Data[i*a.Stride+l:], a.Stride, rows, depth)
+			active.transpose(at, rows, a.Data[i*a.Stride+l:], a.Stride, rows, depth)
 			for j := 0; j < n; j += panelDepth {
 				cols := min(panelDepth, n-j)
 				block := dst.Data[i*dst.Stride+j:]
 				if add {
-					use.transpose(out, rows, block, dst.Stride, rows, cols)
+					active.transpose(out, rows, block, dst.Stride, rows, cols)
 				}
-				use.product(product{dst: out, dstStride: rows, a: b.Data[j*b.Stride+l:], aRow: b.Stride,
+				active.product(product{dst: out, dstStride: rows, a: b.Data[j*b.Stride+l:], aRow: b.Stride,
 					aCol: 1, b: at,
 					bStride: rows, m: cols, n: rows, k: depth, alpha: 1, add: add})
-				use.transpose(block, dst.Stride, out, rows, cols, rows)
+				active.transpose(block, dst.Stride, out, rows, cols, rows)
 			}
 		}
 		add = true
@@ -239,8 +239,8 @@ func transposedRight(dst, a, b Matrix, m, n, k int, add bool, scratch []float32)
 		depth := min(panelDepth, k-l)
 		for j := 0; j < n; j += panel {
 			cols := min(panel, n-j)
-			use.transpose(scratch, cols, b.Data[j*b.Stride+l:], b.Stride, cols, depth)
-			use.product(product{dst: dst.Data[j:], dstStride: dst.Stride, a: a.Data[l:], aRow: a.Stride,
+			active.transpose(scratch, cols, b.Data[j*b.Stride+l:], b.Stride, cols, depth)
+			active.product(product{dst: dst.Data[j:], dstStride: dst.Stride, a: a.Data[l:], aRow: a.Stride,
 				aCol: 1, b: scratch,
 				bStride: cols, m: m, n: cols, k: depth, alpha: 1, add: add})
 		}
@@ -255,7 +255,7 @@ func Transpose(dst, src Matrix, rows, cols int) {
 	const tall = 256 // rows in a call, as assembly is not preempted
 	for i := 0; i < rows; i += tall {
 		for j := 0; j < cols; j += tall {
-			use.transpose(dst.Data[j*dst.Stride+i:], dst.Stride, src.Data[i*src.Stride+j:], src.Stride,
+			active.transpose(dst.Data[j*dst.Stride+i:], dst.Stride, src.Data[i*src.Stride+j:], src.Stride,
 				min(tall, rows-i), min(tall, cols-j))
 		}
 	}
@@ -268,12 +268,12 @@ func AddColumnSums(dst, x []float32, m, n int, alpha float32) {
 		return
 	}
 	Matrix{x, n}.checkLength("x", m, n)
-	use.product(product{dst: dst[:n], dstStride: n, a: one[:], b: x, bStride: n, m: 1, n: n, k: m,
+	active.product(product{dst: dst[:n], dstStride: n, a: onesRow[:], b: x, bStride: n, m: 1, n: n, k: m,
 		alpha: alpha, add: true})
 }
 
-// one is a row of ones when read with strides of 0.
-var one = [1]float32{1}
+// onesRow is a row of ones when read with strides of 0.
+var onesRow = [1]float32{1}
 
 // blocks returns the number of columns of a in a block, and the number of blocks.
 func (p *product) blocks() (block, blocks int) {

@@ -95,7 +95,7 @@ func TestShapes(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	a, b := random(rng, edge*edge), random(rng, edge*edge)
 	onPaths(t, func(t *testing.T) {
-		if use.name == "avx512 without VNNI" {
+		if active.name == "avx512 without VNNI" {
 			return // it shares the float products of avx512
 		}
 		sums, want := make([]float64, edge*edge), make([]float32, edge*edge)
@@ -121,7 +121,7 @@ func TestShapes(t *testing.T) {
 // sparsely reports whether to leave out some shapes, because plain Go is slow. Its code does not
 // depend on the number of rows, or on the depth except for its remainder by 4. If plain Go itself
 // is to be tested, all shapes are.
-func sparsely() bool { return use == portable && os.Getenv("CHOIR_KERNEL") != "go" }
+func sparsely() bool { return active == portable && os.Getenv("CHOIR_KERNEL") != "go" }
 
 // allOfDepth tests all m and n with one k. Most of the time of this package's tests is spent here,
 // so it checks each element only once.
@@ -456,9 +456,9 @@ func FuzzProduct(f *testing.F) {
 			}
 			return float32(v)
 		}
-		defer func(p *path) { use = p }(use)
+		defer func(p *path) { active = p }(active)
 		for _, p := range tested() {
-			use = p
+			active = p
 			d := newDestination(m, n)
 			for i := range m {
 				if beta != 0 {

@@ -6,9 +6,9 @@ import "math"
 // bias. The row has from 1 to 2^16 elements.
 func Normalise(x, weight, bias []float32, epsilon float32) {
 	n := float32(len(x))
-	use.shift(x, -use.sum(x)/n)
-	variance := use.dot(x, x) / n
-	use.affine(x, weight[:len(x)], bias[:len(x)], float32(1/math.Sqrt(float64(variance+epsilon))))
+	active.shift(x, -active.sum(x)/n)
+	variance := active.dot(x, x) / n
+	active.affine(x, weight[:len(x)], bias[:len(x)], float32(1/math.Sqrt(float64(variance+epsilon))))
 }
 
 // SoftmaxRows is Softmax in place for each row of x. Their width is a multiple of 8, and at most
@@ -17,15 +17,15 @@ func SoftmaxRows(x []float32, width int) {
 	if width < 8 || width > 1<<12 || width%8 != 0 || len(x)%width != 0 {
 		panic("kernel: no such rows for a softmax")
 	}
-	for most := block / width * width; len(x) > 0; x = x[min(most, len(x)):] {
-		part := x[:min(most, len(x))]
-		if use.softmaxRows != nil {
-			use.softmaxRows(part, width)
+	for limit := block / width * width; len(x) > 0; x = x[min(limit, len(x)):] {
+		part := x[:min(limit, len(x))]
+		if active.softmaxRows != nil {
+			active.softmaxRows(part, width)
 			continue
 		}
 		for ; len(part) > 0; part = part[width:] {
 			row := part[:width]
-			use.scale(row, 1/use.expSum(row, row, use.max(row)))
+			active.scale(row, 1/active.expSum(row, row, active.max(row)))
 		}
 	}
 }

@@ -30,7 +30,7 @@ type strip struct {
 func SparseScratch(windows, filters int) int { return 2 * (windows + 1) * (filters + 1) }
 
 // SparseBlock reports whether the sparse products can be fast for blocks of this length.
-func SparseBlock(n int) bool { return len(use.strips) > 0 && n >= 64 && n%use.width == 0 }
+func SparseBlock(n int) bool { return len(active.strips) > 0 && n >= 64 && n%active.width == 0 }
 
 // MostlyZero reports whether x has enough zeros for the sparse products to be the faster ones.
 func MostlyZero(x []float32) bool {
@@ -104,7 +104,7 @@ func closeRow(list []float32, at, end, offset int) int {
 // addSparse adds the rows of a list for n columns: by the widest strips, and the rest in plain Go.
 func addSparse(dst, b, list []float32, rows, n int) {
 	j := 0
-	for _, s := range use.strips {
+	for _, s := range active.strips {
 		for ; j+s.columns <= n; j += s.columns {
 			s.add(&dst[j], &b[j], &list[0], rows)
 		}

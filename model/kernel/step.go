@@ -12,7 +12,7 @@ type MomentumStep struct {
 // w and v are written.
 func Momentum(w, v, g []float32, s MomentumStep) {
 	for lo, hi := range blocks(len(w)) {
-		use.momentum(w[lo:hi], v[lo:hi], g[lo:hi], s.Keep, s.Decay, s.FromV, s.FromG)
+		active.momentum(w[lo:hi], v[lo:hi], g[lo:hi], s.Keep, s.Decay, s.FromV, s.FromG)
 	}
 }
 
@@ -36,6 +36,6 @@ type AdaptiveStep struct {
 // Rate·m/(Root·√v + Epsilon). Only w, m and v are written. With KeepM 0 and AddM 1, m may be g.
 func Adaptive(w, m, v, g []float32, s AdaptiveStep) {
 	for lo, hi := range blocks(len(w)) {
-		use.adaptive(w[lo:hi], m[lo:hi], v[lo:hi], g[lo:hi], s)
+		active.adaptive(w[lo:hi], m[lo:hi], v[lo:hi], g[lo:hi], s)
 	}
 }

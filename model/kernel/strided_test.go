@@ -59,7 +59,7 @@ func (c *stridedCase) want() []float64 {
 func (c *stridedCase) check(t *testing.T) {
 	t.Helper()
 	what := fmt.Sprintf("%d×%d×%d·%d, %+v, rows %d, columns %d, blocks %d apart, beta %v, on %s",
-		c.m, c.n, c.blocks, c.block, c.Repeat, c.a.Row, c.a.Column, c.a.Jump, c.beta, use.name)
+		c.m, c.n, c.blocks, c.block, c.Repeat, c.a.Row, c.a.Column, c.a.Jump, c.beta, active.name)
 	dst := newGuarded(len(c.before), c.n%3, float32(guard))
 	copy(dst.x, c.before)
 	Products(c.Repeat, Matrix{dst.x, c.n + gap}, c.a, Matrix{c.b, c.n}, c.m, c.n, c.block*c.blocks,
@@ -122,9 +122,9 @@ func FuzzStrided(f *testing.F) {
 	f.Fuzz(func(t *testing.T, seed uint64, m, n, block, blocks, times uint8) {
 		c := newStridedCase(rand.New(rand.NewPCG(seed, 4)), 1+int(m%40), 1+int(n%80), 1+int(block%40),
 			1+int(blocks%9), 1+int(times%5))
-		defer func(p *path) { use = p }(use)
+		defer func(p *path) { active = p }(active)
 		for _, p := range tested() {
-			use = p
+			active = p
 			c.check(t)
 		}
 	})

@@ -2,8 +2,8 @@
 
 package kernel
 
-// number converts a flag for assembly.
-func number(flag bool) int {
+// boolToInt converts a flag for assembly.
+func boolToInt(flag bool) int {
 	if flag {
 		return 1
 	}
@@ -94,9 +94,9 @@ func (p *product) flags() int {
 	return flags
 }
 
-// whole is the number of whole vectors in the tiles at each index of a table's row. Those at 0 and
+// fullVectors is the number of whole vectors in the tiles at each index of a table's row. Those at 0 and
 // 2 have an additional vector with a mask.
-var whole = [6]int{0, 1, 1, 2, 4, 8}
+var fullVectors = [6]int{0, 1, 1, 2, 4, 8}
 
 // masked reports whether the tile at index w has a masked vector.
 func masked(w int) bool { return w == 0 || w == 2 }
@@ -147,11 +147,11 @@ func (p *product) cut(tiles [][6]tile, width int) {
 	if blocks > 1 {
 		unit = block
 	}
-	most := maxDepth
+	limit := maxDepth
 	if blocks == 1 && p.m > 2 && p.m <= MaxEvenRows && p.k*p.n > 4*maxBlock && p.n >= 256 {
-		most = 16 // b comes from far memory, which is fetched ahead for only a few rows at a time
+		limit = 16 // b comes from far memory, which is fetched ahead for only a few rows at a time
 	}
-	parts := (p.k + most - 1) / most
+	parts := (p.k + limit - 1) / limit
 	depth := (p.k/unit + parts - 1) / parts * unit
 	cols := max(maxBlock/depth&^63, 64)
 	for l := 0; l < p.k; l += depth {
@@ -173,7 +173,7 @@ func (p *product) cut(tiles [][6]tile, width int) {
 
 // In a product of at most this depth, such as the gradient of a small batch, choosing a stripe's
 // tiles would take a tenth of its time. So several stripes share one choice.
-const shallow = 64
+const shallowDepth = 64
 
 // rows divides the product into as few stripes as possible, with similar numbers of rows.
 func (p *product) rows(tiles [][6]tile, width int) {
@@ -185,7 +185,7 @@ func (p *product) rows(tiles [][6]tile, width int) {
 	for i := 0; i < p.m; {
 		rows := (p.m - i + stripes - 1) / stripes
 		times := 1
-		if p.k <= shallow {
+		if p.k <= shallowDepth {
 			times = min(8, p.m-i-(rows-1)*stripes) // at most all that are as high
 		}
 		p.stripes(&tiles[rows-1], width, i, rows, times)
@@ -201,7 +201,7 @@ func (p *product) stripes(tiles *[6]tile, width, first, height, times int) {
 	var bias *float32
 	block, blocks := p.blocks()
 	for j, w := 0, len(tiles)-1; j < p.n; {
-		left, lanes := p.n-j, whole[w]*width
+		left, lanes := p.n-j, fullVectors[w]*width
 		if left < lanes || masked(w) && left == lanes || tiles[w] == nil {
 			w--
 			continue

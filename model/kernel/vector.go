@@ -5,7 +5,7 @@ import "math"
 // Axpy is dst += a·x.
 func Axpy(dst []float32, a float32, x []float32) {
 	for lo, hi := range blocks(len(dst)) {
-		use.axpy(dst[lo:hi], x[lo:hi], a)
+		active.axpy(dst[lo:hi], x[lo:hi], a)
 	}
 }
 
@@ -13,35 +13,35 @@ func Axpy(dst []float32, a float32, x []float32) {
 // decay.
 func Axpby(dst []float32, a float32, x []float32, b float32) {
 	for lo, hi := range blocks(len(dst)) {
-		use.axpby(dst[lo:hi], x[lo:hi], a, b)
+		active.axpby(dst[lo:hi], x[lo:hi], a, b)
 	}
 }
 
 // Scale is x *= a.
 func Scale(x []float32, a float32) {
 	for lo, hi := range blocks(len(x)) {
-		use.scale(x[lo:hi], a)
+		active.scale(x[lo:hi], a)
 	}
 }
 
 // Add is dst = x + y; dst may be either.
 func Add(dst, x, y []float32) {
 	for lo, hi := range blocks(len(dst)) {
-		use.add(dst[lo:hi], x[lo:hi], y[lo:hi])
+		active.add(dst[lo:hi], x[lo:hi], y[lo:hi])
 	}
 }
 
 // Multiply is dst = x·y, element by element; dst may be either.
 func Multiply(dst, x, y []float32) {
 	for lo, hi := range blocks(len(dst)) {
-		use.multiply(dst[lo:hi], x[lo:hi], y[lo:hi])
+		active.multiply(dst[lo:hi], x[lo:hi], y[lo:hi])
 	}
 }
 
 // AddProduct is dst += x·y, element by element.
 func AddProduct(dst, x, y []float32) {
 	for lo, hi := range blocks(len(dst)) {
-		use.multiplyTo(dst[lo:hi], x[lo:hi], y[lo:hi])
+		active.multiplyTo(dst[lo:hi], x[lo:hi], y[lo:hi])
 	}
 }
 
@@ -56,11 +56,11 @@ func Fold(dst []float32, inputs [][]float32, weights []float32) {
 // Dot is Σ x·y.
 func Dot(x, y []float32) float32 {
 	if len(x) <= block {
-		return use.dot(x, y[:len(x)])
+		return active.dot(x, y[:len(x)])
 	}
 	var s float64
 	for lo, hi := range blocks(len(x)) {
-		s += float64(use.dot(x[lo:hi], y[lo:hi]))
+		s += float64(active.dot(x[lo:hi], y[lo:hi]))
 	}
 	return float32(s)
 }
@@ -69,7 +69,7 @@ func Dot(x, y []float32) float32 {
 func Sum(x []float32) float32 {
 	var s float64
 	for lo, hi := range blocks(len(x)) {
-		s += float64(use.sum(x[lo:hi]))
+		s += float64(active.sum(x[lo:hi]))
 	}
 	return float32(s)
 }
@@ -80,7 +80,7 @@ func Sum(x []float32) float32 {
 func SumSquares(x []float32) float64 {
 	var s float64
 	for lo, hi := range blocks(len(x)) {
-		s += float64(use.dot(x[lo:hi], x[lo:hi]))
+		s += float64(active.dot(x[lo:hi], x[lo:hi]))
 	}
 	return s
 }
@@ -89,7 +89,7 @@ func SumSquares(x []float32) float64 {
 func MaxAbs(x []float32) float32 {
 	var top float32
 	for lo, hi := range blocks(len(x)) {
-		top = max(top, use.maxAbs(x[lo:hi]))
+		top = max(top, active.maxAbs(x[lo:hi]))
 	}
 	return top
 }
@@ -98,7 +98,7 @@ func MaxAbs(x []float32) float32 {
 func Max(x []float32) float32 {
 	top := float32(math.Inf(-1))
 	for lo, hi := range blocks(len(x)) {
-		top = max(top, use.max(x[lo:hi]))
+		top = max(top, active.max(x[lo:hi]))
 	}
 	return top
 }

@@ -25,22 +25,22 @@ func Winograd(dst, src Grid, rows, outputs, n int) {
 	}
 	dst.checkLength("dst", rows, outputs, n)
 	src.checkLength("src", rows, 6, n)
-	transform := use.winograd
+	transform := active.winograd
 	if transform == nil {
 		transform = winogradByProducts
 	}
 	for lo, hi := range blocks(n) {
-		most := block / (hi - lo) // rows in a call, as assembly is not preempted
-		for i := 0; i < rows; i += most {
+		limit := block / (hi - lo) // rows in a call, as assembly is not preempted
+		for i := 0; i < rows; i += limit {
 			transform(Grid{dst.Data[i*dst.Row+lo:], dst.Row, dst.Column},
-				Grid{src.Data[i*src.Row+lo:], src.Row, src.Column}, min(most, rows-i), outputs, hi-lo)
+				Grid{src.Data[i*src.Row+lo:], src.Row, src.Column}, min(limit, rows-i), outputs, hi-lo)
 		}
 	}
 }
 
 func winogradByProducts(dst, src Grid, rows, outputs, n int) {
 	for i := range rows {
-		use.product(product{dst: dst.Data[i*dst.Row:], dstStride: dst.Column,
+		active.product(product{dst: dst.Data[i*dst.Row:], dstStride: dst.Column,
 			a: winogradMatrices[outputs], aRow: 6, aCol: 1, b: src.Data[i*src.Row:],
 			bStride: src.Column, m: outputs, n: n, k: 6, alpha: 1})
 	}

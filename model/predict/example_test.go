@@ -20,14 +20,14 @@ func Example() {
 	}
 	fmt.Println(release.Name, release.Inputs)
 
-	answer, err := release.Predict(map[string]any{"pages": 14, "city": "Bonn"}, predict.Options{})
+	prediction, err := release.Predict(map[string]any{"pages": 14, "city": "Bonn"}, predict.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}
-	probability, alert := answer.Outputs[0], answer.Outputs[1]
+	probability, alert := prediction.Outputs[0], prediction.Outputs[1]
 	fmt.Printf("%s %.2f, %s %v\n", probability.Name, probability.Numbers[0],
 		alert.Name, alert.Flags[0])
-	fmt.Println(answer.Warnings[0])
+	fmt.Println(prediction.Warnings[0])
 	// Output:
 	// visits [pages city]
 	// probability 0.88, alert true

@@ -31,10 +31,10 @@ type Release struct {
 	Labels  []string // the label's categories, in the order of the output "probabilities"
 	Image   string   // name of the input that takes a PNG or JPEG file; empty if there is none
 
-	model   *model.Model
-	answers *predictor.Release
-	nobody  *schemas.Holdings // empty; nil unless the model reads the histories of owners
-	texts   []encodedColumn
+	model      *model.Model
+	release    *predictor.Release
+	noHoldings *schemas.Holdings // empty; nil unless the model reads the histories of owners
+	texts      []encodedColumn
 }
 
 // Load reads a file of choir model pull or choir train. The caller must not change the bytes
@@ -55,9 +55,9 @@ func Load(file []byte) (*Release, error) {
 	if m, err = m.Native(); err != nil {
 		return nil, err
 	}
-	r := &Release{Name: m.Name, Variant: m.Variant, model: m, nobody: schemas.NewHoldings(m.Schema, nil),
+	r := &Release{Name: m.Name, Variant: m.Variant, model: m, noHoldings: schemas.NewHoldings(m.Schema, nil),
 		Labels: slices.Clone(m.Schema.LabelColumn().Categories), Image: m.Schema.ImageInput()}
-	if r.answers, err = predictor.New(m); err != nil {
+	if r.release, err = predictor.New(m); err != nil {
 		return nil, err
 	}
 	if r.texts, err = encodedColumns(m.Schema, encoders); err != nil {
@@ -116,15 +116,15 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	for i := range r.texts {
 		r.texts[i].encode(rows[0], &warnings)
 	}
-	q := predictor.Question{Features: make([]float32, r.model.Network.Inputs()), Reasons: o.Reasons}
+	q := predictor.Request{Features: make([]float32, r.model.Network.Inputs()), Reasons: o.Reasons}
 	r.model.Statistics.RowFeatures(rows, q.Features)
 	if o.Items != 0 {
 		q.Items = o.Items
 	}
 	if f := o.Filter; f != nil {
-		q.Exclude, q.Candidates = predictor.List(f.Exclude), predictor.List(f.Candidates)
+		q.Exclude, q.Candidates = predictor.EncodeItems(f.Exclude), predictor.EncodeItems(f.Candidates)
 	}
-	outputs, err := r.answers.Answer(q, &warnings, new([]float32))
+	outputs, err := r.release.Predict(q, &warnings, new([]float32))
 	if err != nil {
 		return Answer{}, err
 	}
@@ -157,12 +157,12 @@ func (r *Release) read(values map[string]any, w *predictor.Warnings) ([]schemas.
 				return
 			}
 		}
-	}, r.answers.Unseen(w), &schemas.RowBuffer{})
-	if err != nil || r.nobody == nil {
+	}, r.release.UnseenHandler(w), &schemas.RowBuffer{})
+	if err != nil || r.noHoldings == nil {
 		return rows, err
 	}
-	if _, stranger := r.nobody.Complete(rows[0], 0); stranger {
-		w.Add(r.nobody.Owner, 0, "a model file has no histories", "give one, or ask a node")
+	if _, stranger := r.noHoldings.Complete(rows[0], 0); stranger {
+		w.Add(r.noHoldings.Owner, 0, "a model file has no histories", "give one, or ask a node")
 	}
 	return rows, nil
 }

@@ -37,7 +37,7 @@ func TestFileThatCarriesItsEncoder(t *testing.T) {
 		rows := must(m.Schema.RowsFromInputs(1, func(yield func(string, []any) bool) {
 			yield("text", []any{text})
 		}))
-		must(vectors.Set{digest: e}.Put(m.Schema, rows))
+		must(vectors.Set{digest: e}.EncodeRows(m.Schema, rows))
 		x, logit := make([]float32, m.Network.Inputs()), make([]float32, 1)
 		m.Statistics.RowFeatures(rows, x)
 		m.Predictor().Predict(x, logit)

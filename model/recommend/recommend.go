@@ -72,7 +72,7 @@ func WithUsers(s *datasets.Set, users []int32) {
 
 // Pairs has examples of a user and an item: those that the user has, and negatives.
 func Pairs(h *datasets.Histories, seed uint64) *Examples {
-	e := byUser(h, &Scorer{pairs: true, items: h.MaxItem + 1})
+	e := userQueries(h, &Scorer{pairs: true, items: h.MaxItem + 1})
 	e.Train = h.Pairs(Negatives, seed)
 	e.Redraw = func(epoch int) {
 		copy(e.Train.X, h.Pairs(Negatives,
@@ -85,7 +85,7 @@ func Pairs(h *datasets.Histories, seed uint64) *Examples {
 // is to be ranked highest. items is the number of items in an example. Redraw must be called before
 // the first epoch.
 func Ranked(h *datasets.Histories, items int, seed uint64) *Examples {
-	e := byUser(h, &Scorer{items: h.MaxItem + 1})
+	e := userQueries(h, &Scorer{items: h.MaxItem + 1})
 	width := 1 + items
 	e.Train = datasets.Set{Input: []int{width}, Classes: items}
 	for u, bought := range h.Train {
@@ -102,8 +102,8 @@ func Ranked(h *datasets.Histories, items int, seed uint64) *Examples {
 	return e
 }
 
-// byUser has queries that name a user and nothing else.
-func byUser(h *datasets.Histories, scorer *Scorer) *Examples {
+// userQueries has queries that name a user and nothing else.
+func userQueries(h *datasets.Histories, scorer *Scorer) *Examples {
 	e := &Examples{Scorer: scorer}
 	e.Validation.Set, e.Validation.Seen = h.Queries(1, false)
 	e.Test.Set, e.Test.Seen = h.Queries(1, true)

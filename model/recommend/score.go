@@ -26,7 +26,7 @@ func (s *Scorer) Compile(spec model.Spec, network *model.Network) error {
 	if s.pairs {
 		return nil
 	}
-	learnt, all := columns(spec.Input[0]-1), columns(s.items)
+	learnt, all := oneToN(spec.Input[0]-1), oneToN(s.items)
 	wide := model.Spec{Input: []int{1 + s.items}, Layers: slices.Clone(spec.Layers), Loss: spec.Loss}
 	for i := range wide.Layers {
 		if slices.Equal(wide.Layers[i].Columns, learnt) {
@@ -43,8 +43,8 @@ func (s *Scorer) Compile(spec model.Spec, network *model.Network) error {
 	return nil
 }
 
-// columns are the numbers 1 to n.
-func columns(n int) []int {
+// oneToN are the numbers 1 to n.
+func oneToN(n int) []int {
 	all := make([]int, n)
 	for i := range all {
 		all[i] = 1 + i

@@ -7,19 +7,19 @@ import (
 	"choir.example/model"
 )
 
-// boolean is the task of a yes-or-no label. A model has one output, the logit of yes.
-type boolean struct{}
+// binaryTask is the task of a yes-or-no label. A model has one output, the logit of yes.
+type binaryTask struct{}
 
-func booleanOf(*schemas.Schema, *schemas.Statistics) (Task, error) { return boolean{}, nil }
+func newBinaryTask(*schemas.Schema, *schemas.Statistics) (Task, error) { return binaryTask{}, nil }
 
 // Measure counts scores in histograms, from which AUC and average precision follow.
-func (boolean) Measure(outputs, y []float32) model.Evaluation {
+func (binaryTask) Measure(outputs, y []float32) model.Evaluation {
 	return model.Measure(outputs, 1, y)
 }
 
 // Check compares the histograms with the number of examples.
-func (boolean) Check(e *model.Evaluation, most int64) error {
-	if err := CheckCounts(e, most); err != nil {
+func (binaryTask) Check(e *model.Evaluation, limit int64) error {
+	if err := CheckCounts(e, limit); err != nil {
 		return err
 	}
 	if len(e.Sums) > 0 {
@@ -47,9 +47,9 @@ func (boolean) Check(e *model.Evaluation, most int64) error {
 }
 
 // CheckCounts is the part of Check that all tasks have in common.
-func CheckCounts(e *model.Evaluation, most int64) error {
-	if e.Examples < 0 || e.Examples > most {
-		return fmt.Errorf("%d examples is outside [0, %d]", e.Examples, most)
+func CheckCounts(e *model.Evaluation, limit int64) error {
+	if e.Examples < 0 || e.Examples > limit {
+		return fmt.Errorf("%d examples is outside [0, %d]", e.Examples, limit)
 	}
 	if e.Correct < 0 || e.Correct > e.Examples {
 		return fmt.Errorf("%d correct of %d examples", e.Correct, e.Examples)
@@ -61,19 +61,19 @@ func CheckCounts(e *model.Evaluation, most int64) error {
 }
 
 // Figures begins with the area under the ROC curve.
-func (boolean) Figures() []Figure {
+func (binaryTask) Figures() []Figure {
 	return []Figure{{"auc", "AUC", false, auc},
 		{"average_precision", "average precision", false, averagePrecision}, accuracy, loss}
 }
 
 // Score also has the F1 of yes, and the calibration error.
-func (boolean) Score(outputs, y []float32) ([]Value, error) {
+func (binaryTask) Score(outputs, y []float32) ([]Value, error) {
 	return score(outputs, 1, y, "accuracy", "f1", "auc", "average_precision", "log_loss",
 		"calibration_error")
 }
 
 // Within compares the areas under the ROC curves.
-func (boolean) Within(reference, variant *model.Evaluation, ppm int64) bool {
+func (binaryTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	return model.LossOfAUCWithin(*reference, *variant, ppm)
 }
 
@@ -110,7 +110,7 @@ func all(counts []int64) (sum int64) {
 
 // Answer returns the probability of yes, and whether it reaches the threshold of an alert, if there
 // is one.
-func (boolean) Answer(t model.Thresholds, outputs []float32) []Tensor {
+func (binaryTask) Answer(t model.Thresholds, outputs []float32) []Tensor {
 	probability := Tensor{Name: "probability", Numbers: make([]float64, len(outputs))}
 	for i, z := range outputs {
 		probability.Numbers[i] = model.Probability(z)

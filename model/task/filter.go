@@ -20,11 +20,11 @@ func (f Filter) Apply(outputs []float32, width int) {
 	for ; len(outputs) > 0; outputs = outputs[width:] {
 		for id, yes := range wanted {
 			if !yes {
-				outputs[id] = leftOut
+				outputs[id] = excludedScore
 			}
 		}
 		for _, id := range f.Exclude {
-			outputs[id] = leftOut
+			outputs[id] = excludedScore
 		}
 	}
 }
@@ -34,7 +34,7 @@ type Catalogue = schemas.Catalogue
 
 // CatalogueOf indexes the items of a recommender's task. It returns nil for any other task.
 func CatalogueOf(t Task) *Catalogue {
-	if recommender, ok := t.(item); ok {
+	if recommender, ok := t.(nextItemTask); ok {
 		return schemas.NewCatalogue(recommender.label)
 	}
 	return nil

@@ -38,15 +38,15 @@ func (s same) Predict(_, outputs []float32) {
 // By hand: the scores put the items in the order 5, 4, 3, 2, 1, and each history leaves out its
 // own.
 func TestItemsByHand(t *testing.T) {
-	asked, err := Of(baskets(t, basket))
+	taskUnderTest, err := Of(baskets(t, basket))
 	if err != nil {
 		t.Fatal(err)
 	}
 	scores := same{9, 1, 2, 3, 4, 5}
 	x := []float32{0, 0, 0, 5, 5, 4, 5, 3}
 	// ranks 2, 1 and 3; the last has 3 already
-	e := Evaluate(asked, scores, 6, x, []float32{4, 4, 1, 3})
-	if err := asked.Check(&e, 4); err != nil {
+	e := Evaluate(taskUnderTest, scores, 6, x, []float32{4, 4, 1, 3})
+	if err := taskUnderTest.Check(&e, 4); err != nil {
 		t.Fatal(err)
 	}
 	if want := []int64{1, 1, 1, 0, 0, 0, 0, 0, 0, 0}; e.Examples != 3 || e.Correct != 1 ||
@@ -54,31 +54,31 @@ func TestItemsByHand(t *testing.T) {
 		t.Errorf("%+v", e)
 	}
 	want := (1 + 1/math.Log2(3) + 1/math.Log2(4)) / 3
-	if got := figure(t, asked, &e, "ndcg@10"); math.Abs(got-want) > 1e-6 {
+	if got := metric(t, taskUnderTest, &e, "ndcg@10"); math.Abs(got-want) > 1e-6 {
 		t.Errorf("NDCG is %v, want %v", got, want)
 	}
-	if got := figure(t, asked, &e, "hr@10"); got != 1 {
+	if got := metric(t, taskUnderTest, &e, "hr@10"); got != 1 {
 		t.Errorf("hit rate is %v, want 1", got)
 	}
 	out := make([]float32, 6)
-	Outputs(asked, scores).Predict([]float32{5, 2}, out)
-	answer := asked.Answer(model.Thresholds{}, out)
-	if got := strings.Join(answer[0].Texts, " "); got != "4 3 1  " {
+	Outputs(taskUnderTest, scores).Predict([]float32{5, 2}, out)
+	prediction := taskUnderTest.Answer(model.Thresholds{}, out)
+	if got := strings.Join(prediction[0].Texts, " "); got != "4 3 1  " {
 		t.Errorf("items %q, want 4 3 1 and two empty ones", got)
 	}
-	two, _ := WithItems(asked, 2) // the items that are not offered keep their share
-	if p, all := two.Answer(model.Thresholds{}, out)[1].Numbers, answer[1].Numbers; math.Abs(
+	two, _ := WithItems(taskUnderTest, 2) // the items that are not offered keep their share
+	if p, all := two.Answer(model.Thresholds{}, out)[1].Numbers, prediction[1].Numbers; math.Abs(
 		p[0]-all[0])+math.Abs(p[1]-all[1]) > 1e-7 {
 		t.Errorf("scores %v of two items, %v of all", p, all)
 	}
-	if p := answer[1].Numbers; math.Abs(p[0]+p[1]+p[2]-1) > 1e-9 || p[0] <= p[1] || p[3] != 0 {
+	if p := prediction[1].Numbers; math.Abs(p[0]+p[1]+p[2]-1) > 1e-9 || p[0] <= p[1] || p[3] != 0 {
 		t.Errorf("scores %v", p)
 	}
 }
 
 // The gains are those of the definition.
 func TestGains(t *testing.T) {
-	for i, g := range gains {
+	for i, g := range ndcgDiscounts {
 		if want := math.Round(1e6 / math.Log2(float64(2+i))); float64(g) != want {
 			t.Errorf("the gain of rank %d is %d, want %v", i+1, g, want)
 		}
@@ -87,18 +87,18 @@ func TestGains(t *testing.T) {
 
 // A model whose scores are no numbers, or equal, gets no hits for it.
 func TestNonsenseItems(t *testing.T) {
-	asked, nan := ByKind(schemas.ID), float32(math.NaN())
+	taskUnderTest, nan := ByKind(schemas.ID), float32(math.NaN())
 	long := make([]float32, 20)
 	for _, z := range []float32{0, nan} {
 		for i := range long {
 			long[i] = z
 		}
-		e := asked.Measure(long, []float32{3})
-		if err := asked.Check(&e, 1); err != nil || figure(t, asked, &e, "hr@10") != 0 {
+		e := taskUnderTest.Measure(long, []float32{3})
+		if err := taskUnderTest.Check(&e, 1); err != nil || metric(t, taskUnderTest, &e, "hr@10") != 0 {
 			t.Errorf("scores of %v: %+v, %v", z, e, err)
 		}
 	}
-	hides := Evaluate(Task(item{label: &schemas.Column{Min: 1, Max: 2}}),
+	hides := Evaluate(Task(nextItemTask{label: &schemas.Column{Min: 1, Max: 2}}),
 		same{0, 1, float32(math.Inf(-1))}, 3, []float32{0}, []float32{2})
 	if hides.Examples != 1 || hides.Correct != 0 {
 		t.Errorf("a model that leaves out the truth was not measured: %+v", hides)
@@ -107,26 +107,26 @@ func TestNonsenseItems(t *testing.T) {
 
 // The gate bounds the loss of NDCG@10.
 func TestGateOfItems(t *testing.T) {
-	asked := ByKind(schemas.ID)
+	taskUnderTest := ByKind(schemas.ID)
 	of := func(first, second int64) *model.Evaluation {
 		return &model.Evaluation{Examples: 1000, Correct: first,
 			Sums: []int64{first, second, 0, 0, 0, 0, 0, 0, 0, 0}}
 	}
 	// a hit on the second rank in place of the first costs .369070 of 1000
-	if !asked.Within(of(500, 0), of(490, 10), 3691) || asked.Within(of(500, 0), of(490, 10), 3690) {
+	if !taskUnderTest.Within(of(500, 0), of(490, 10), 3691) || taskUnderTest.Within(of(500, 0), of(490, 10), 3690) {
 		t.Error("a loss of .0036907 is not where the gate is")
 	}
-	if asked.Within(of(1, 0), &model.Evaluation{}, 1e6) {
+	if taskUnderTest.Within(of(1, 0), &model.Evaluation{}, 1e6) {
 		t.Error("a variant without examples passed")
 	}
 }
 
 // Sums that no model gives are refused.
 func TestSumsOfItems(t *testing.T) {
-	asked := ByKind(schemas.ID)
+	taskUnderTest := ByKind(schemas.ID)
 	noHit := &model.Evaluation{Examples: 2}
-	if err := asked.Check(noHit, 2); err != nil || Values(asked, noHit)[0] != 0 {
-		t.Errorf("without a hit: %v, %v", Values(asked, noHit), err)
+	if err := taskUnderTest.Check(noHit, 2); err != nil || Values(taskUnderTest, noHit)[0] != 0 {
+		t.Errorf("without a hit: %v, %v", Values(taskUnderTest, noHit), err)
 	}
 	for _, e := range []model.Evaluation{
 		{Examples: 2, Sums: []int64{1}},
@@ -136,7 +136,7 @@ func TestSumsOfItems(t *testing.T) {
 		{Examples: 2, Positives: make([]int64, model.Bins)},
 		{Examples: 3, Sums: make([]int64, 10)},
 	} {
-		if asked.Check(&e, 2) == nil {
+		if taskUnderTest.Check(&e, 2) == nil {
 			t.Errorf("%+v passed", e)
 		}
 	}

@@ -10,27 +10,27 @@ import (
 	"choir.example/model"
 )
 
-// number is the task of a numeric label. A model's output is the label, standardised by the
+// regressionTask is the task of a numeric label. A model's output is the label, standardised by the
 // federated statistics.
-type number struct {
-	stats  *schemas.Statistics // nil if only sums are judged
-	window bool                // whether the ends of a window follow each value
+type regressionTask struct {
+	stats       *schemas.Statistics // nil if only sums are judged
+	hasInterval bool                // whether the ends of a window follow each value
 }
 
-func numberOf(_ *schemas.Schema, stats *schemas.Statistics) (Task, error) {
-	return number{stats: stats}, nil
+func newRegressionTask(_ *schemas.Schema, stats *schemas.Statistics) (Task, error) {
+	return regressionTask{stats: stats}, nil
 }
 
 // width is the number of outputs for a row.
-func (n number) width() int {
-	if n.window {
+func (n regressionTask) width() int {
+	if n.hasInterval {
 		return model.WindowOutputs
 	}
 	return 1
 }
 
-// ends returns the window of a row's outputs. Its ends are learnt apart, so they may cross.
-func (n number) ends(row []float32) (low, high float64) {
+// interval returns the window of a row's outputs. Its ends are learnt apart, so they may cross.
+func (n regressionTask) interval(row []float32) (low, high float64) {
 	return n.stats.Value(min(row[1], row[2])), n.stats.Value(max(row[1], row[2]))
 }
 
@@ -41,28 +41,28 @@ func (n number) ends(row []float32) (low, high float64) {
 // hold their label, and their widths. The number of windows shares its place with the remainders of
 // the squared errors; see remainders.go.
 const (
-	sumErrors = iota
+	sumAbsErrors = iota
 	sumSquares
 	sumLabels
 	sumLabelSquares
 	sumExponents
-	sumWindows
-	sumInside
+	sumIntervals
+	sumCovered
 	sumWidths
 	numberSums
 )
 
 const (
-	errorGrid  = 1 << 20 // errors and labels are sums in units of 2^-20
-	squareGrid = 1 << 14 // squares in units of 2^-14
-	farthest   = 1 << 6  // the largest error that counts, in deviations
-	noExponent = 1 << 10 // added to exponents, so that they are positive
-	near       = .2      // a value is correct if it misses the label by at most this share
+	errorGrid        = 1 << 20 // errors and labels are sums in units of 2^-20
+	squareGrid       = 1 << 14 // squares in units of 2^-14
+	maxError         = 1 << 6  // the largest error that counts, in deviations
+	exponentBias     = 1 << 10 // added to exponents, so that they are positive
+	correctTolerance = .2      // a value is correct if it misses the label by at most this share
 )
 
 // Measure sums up errors in the label's own unit. The loss is the squared error of standardised
 // labels.
-func (n number) Measure(outputs, y []float32) (e model.Evaluation) {
+func (n regressionTask) Measure(outputs, y []float32) (e model.Evaluation) {
 	if len(y) == 0 {
 		return e
 	}
@@ -73,42 +73,42 @@ func (n number) Measure(outputs, y []float32) (e model.Evaluation) {
 	for i, truth := range y {
 		label, row := n.stats.Value(truth), outputs[i*n.width():]
 		off := math.Abs(n.stats.Value(row[0]) - label)
-		if off <= near*math.Abs(label) {
+		if off <= correctTolerance*math.Abs(label) {
 			e.Correct++
 		}
-		off = bounded(off / unit)
-		e.Loss += int64(bounded(float64(row[0]-truth)*float64(row[0]-truth)) * errorGrid)
-		far := min(max((label-mean)/unit, -farthest), farthest)
-		add(sumErrors, off, errorGrid)
+		off = clampError(off / unit)
+		e.Loss += int64(clampError(float64(row[0]-truth)*float64(row[0]-truth)) * errorGrid)
+		far := min(max((label-mean)/unit, -maxError), maxError)
+		add(sumAbsErrors, off, errorGrid)
 		addSquare(e.Sums, off*off)
 		add(sumLabels, far, errorGrid)
 		add(sumLabelSquares, far*far, squareGrid)
-		e.Sums[sumExponents] += int64(exponent + noExponent)
-		if n.window {
-			low, high := n.ends(row)
+		e.Sums[sumExponents] += int64(exponent + exponentBias)
+		if n.hasInterval {
+			low, high := n.interval(row)
 			if low <= label && label <= high {
-				e.Sums[sumInside]++
+				e.Sums[sumCovered]++
 			}
-			add(sumWidths, bounded((high-low)/unit), errorGrid)
+			add(sumWidths, clampError((high-low)/unit), errorGrid)
 		}
 	}
 	return e
 }
 
-// bounded returns at most farthest, also for NaN.
-func bounded(x float64) float64 { return eval.CapLoss(x, farthest) }
+// clampError returns at most farthest, also for NaN.
+func clampError(x float64) float64 { return eval.CapLoss(x, maxError) }
 
 // unit returns the exponent of the power of two that the label's deviation is rounded up to, and
 // the label's mean.
-func (n number) unit() (exponent int, mean float64) {
+func (n regressionTask) unit() (exponent int, mean float64) {
 	mean, deviation := eval.LabelScale(n.stats)
 	_, exponent = math.Frexp(deviation)
-	return min(max(exponent, 1-noExponent), noExponent), mean
+	return min(max(exponent, 1-exponentBias), exponentBias), mean
 }
 
 // Check compares the sums with each other.
-func (number) Check(e *model.Evaluation, most int64) error {
-	if err := CheckCounts(e, most); err != nil {
+func (regressionTask) Check(e *model.Evaluation, limit int64) error {
+	if err := CheckCounts(e, limit); err != nil {
 		return err
 	}
 	switch n := e.Examples; {
@@ -118,13 +118,13 @@ func (number) Check(e *model.Evaluation, most int64) error {
 		return nil
 	case len(e.Sums) != numberSums:
 		return fmt.Errorf("%d further sums, want %d", len(e.Sums), numberSums)
-	case e.Sums[sumErrors] < 0 || e.Sums[sumSquares] < 0 || e.Sums[sumLabelSquares] < 0:
+	case e.Sums[sumAbsErrors] < 0 || e.Sums[sumSquares] < 0 || e.Sums[sumLabelSquares] < 0:
 		return fmt.Errorf("errors or squares below 0")
 	case n == 0:
 		return fmt.Errorf("further sums without examples")
-	case e.Sums[sumInside] < 0 || e.Sums[sumInside] > windows(e) || e.Sums[sumWidths] < 0:
+	case e.Sums[sumCovered] < 0 || e.Sums[sumCovered] > numIntervals(e) || e.Sums[sumWidths] < 0:
 		return fmt.Errorf("windows that do not fit %d examples", n)
-	case e.Sums[sumExponents]%n != 0 || e.Sums[sumExponents]/n > 2*noExponent ||
+	case e.Sums[sumExponents]%n != 0 || e.Sums[sumExponents]/n > 2*exponentBias ||
 		e.Sums[sumExponents] < 0:
 		return fmt.Errorf("nodes measured in different units")
 	}
@@ -132,27 +132,27 @@ func (number) Check(e *model.Evaluation, most int64) error {
 }
 
 // Figures begins with the root of the mean squared error, in the label's unit.
-func (number) Figures() []Figure {
+func (regressionTask) Figures() []Figure {
 	return []Figure{
 		{"rmse", "RMSE", true, func(e *model.Evaluation) int64 {
-			return inUnit(e, math.Sqrt(meanSquare(e)))
+			return toLabelUnit(e, math.Sqrt(meanSquaredError(e)))
 		}},
 		{"mae", "MAE", true, func(e *model.Evaluation) int64 {
-			return inUnit(e, meanOf(e, sumErrors)/errorGrid)
+			return toLabelUnit(e, meanOf(e, sumAbsErrors)/errorGrid)
 		}},
 		{"in_window", "in the window", false, func(e *model.Evaluation) int64 {
 			if len(e.Sums) != numberSums {
 				return Unknown
 			}
-			return ratio(e.Sums[sumInside], windows(e))
+			return ratio(e.Sums[sumCovered], numIntervals(e))
 		}},
 		{"window_width", "window width", true, func(e *model.Evaluation) int64 {
-			if windows(e) == 0 {
+			if numIntervals(e) == 0 {
 				return Unknown
 			}
-			return inUnit(e, meanOf(e, sumWidths)/errorGrid)
+			return toLabelUnit(e, meanOf(e, sumWidths)/errorGrid)
 		}},
-		{"r2", "R²", false, explained},
+		{"r2", "R²", false, rSquared},
 	}
 }
 
@@ -163,20 +163,20 @@ func meanOf(e *model.Evaluation, sum int) float64 {
 	return float64(e.Sums[sum]) / float64(e.Examples)
 }
 
-// inUnit converts deviations to millionths of the label's unit.
-func inUnit(e *model.Evaluation, x float64) int64 {
+// toLabelUnit converts deviations to millionths of the label's unit.
+func toLabelUnit(e *model.Evaluation, x float64) int64 {
 	if len(e.Sums) != numberSums || e.Examples == 0 {
 		return Unknown
 	}
-	exponent := int(e.Sums[sumExponents]/e.Examples) - noExponent
+	exponent := int(e.Sums[sumExponents]/e.Examples) - exponentBias
 	if x = math.Ldexp(x, exponent) * 1e6; x > math.MaxInt64/2 {
 		return Unknown
 	}
 	return int64(math.RoundToEven(x))
 }
 
-// explained is R²: the share of the labels' variance that the model explains.
-func explained(e *model.Evaluation) int64 {
+// rSquared is R²: the share of the labels' variance that the model explains.
+func rSquared(e *model.Evaluation) int64 {
 	if len(e.Sums) != numberSums || e.Examples == 0 {
 		return Unknown
 	}
@@ -186,16 +186,16 @@ func explained(e *model.Evaluation) int64 {
 	if variance <= 0 {
 		return Unknown
 	}
-	share := meanSquare(e) / variance
+	share := meanSquaredError(e) / variance
 	return int64(math.RoundToEven(max(1-share, -1e6) * 1e6))
 }
 
 // Score computes the same figures.
-func (n number) Score(outputs, y []float32) ([]Value, error) { return fromSums(n, outputs, y) }
+func (n regressionTask) Score(outputs, y []float32) ([]Value, error) { return fromSums(n, outputs, y) }
 
 // Within compares the roots of the mean squared errors: that of the variant may be larger by ppm
 // millionths of the reference's.
-func (number) Within(reference, variant *model.Evaluation, ppm int64) bool {
+func (regressionTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	if len(reference.Sums) != numberSums || len(variant.Sums) != numberSums {
 		return false
 	}
@@ -212,18 +212,18 @@ func (number) Within(reference, variant *model.Evaluation, ppm int64) bool {
 }
 
 // Answer returns the label in its own unit, and its window if the model has one.
-func (n number) Answer(_ model.Thresholds, outputs []float32) []Tensor {
+func (n regressionTask) Answer(_ model.Thresholds, outputs []float32) []Tensor {
 	rows := len(outputs) / n.width()
 	value := Tensor{Name: "value", Numbers: make([]float64, rows)}
 	for i := range rows {
 		value.Numbers[i] = n.stats.Value(outputs[i*n.width()])
 	}
-	if !n.window {
+	if !n.hasInterval {
 		return []Tensor{value}
 	}
 	window := Tensor{Name: "window", Width: 2, Numbers: make([]float64, 2*rows)}
 	for i := range rows {
-		window.Numbers[2*i], window.Numbers[2*i+1] = n.ends(outputs[i*n.width():])
+		window.Numbers[2*i], window.Numbers[2*i+1] = n.interval(outputs[i*n.width():])
 	}
 	return []Tensor{value, window}
 }

@@ -10,43 +10,43 @@ import (
 
 // missed returns the sums of answers that all miss four labels by a share of their deviation.
 func missed(t *testing.T, share float32) (Task, model.Evaluation, float64) {
-	asked, stats, rows := minutes(t, "", 10, 20, 30, 40)
+	taskUnderTest, stats, rows := minutes(t, "", 10, 20, 30, 40)
 	_, y := stats.Matrix(rows)
 	outputs := slices.Clone(y)
 	for i := range outputs {
 		outputs[i] += share
 	}
-	return asked, asked.Measure(outputs, y), stats.Value(share) - stats.Value(0)
+	return taskUnderTest, taskUnderTest.Measure(outputs, y), stats.Value(share) - stats.Value(0)
 }
 
 func TestSmallErrorsKeepTheirPrecision(t *testing.T) {
 	for _, share := range []float32{.3, 1e-2, 1e-3, 1e-4} {
-		asked, e, want := missed(t, share)
-		if err := asked.Check(&e, 4); err != nil {
+		taskUnderTest, e, want := missed(t, share)
+		if err := taskUnderTest.Check(&e, 4); err != nil {
 			t.Fatal(err)
 		}
-		if got := figure(t, asked, &e, "rmse"); math.Abs(got/want-1) > .005 {
+		if got := metric(t, taskUnderTest, &e, "rmse"); math.Abs(got/want-1) > .005 {
 			t.Errorf("RMSE %v, want %v", got, want)
 		}
 		_, worse, _ := missed(t, share*1.05)
-		if asked.Within(&e, &worse, 20_000) || !asked.Within(&e, &worse, 80_000) {
+		if taskUnderTest.Within(&e, &worse, 20_000) || !taskUnderTest.Within(&e, &worse, 80_000) {
 			t.Errorf("at %v, the gate does not see 5 %% more error", share)
 		}
-		if windows(&e) != 0 {
+		if numIntervals(&e) != 0 {
 			t.Errorf("at %v, remainders count as windows", share)
 		}
 	}
 }
 
 func TestRemaindersAddToSumsOfOlderNodes(t *testing.T) {
-	asked, newer, want := missed(t, .3)
+	taskUnderTest, newer, want := missed(t, .3)
 	_, older, _ := missed(t, .3)
-	number{}.Coarsen(&older)
-	if older.Sums[sumWindows] != 0 {
-		t.Errorf("an older coordinator would read %d windows", older.Sums[sumWindows])
+	regressionTask{}.Coarsen(&older)
+	if older.Sums[sumIntervals] != 0 {
+		t.Errorf("an older coordinator would read %d windows", older.Sums[sumIntervals])
 	}
 	newer.Add(older)
-	if got := figure(t, asked, &newer, "rmse"); math.Abs(got/want-1) > .001 || windows(&newer) != 0 {
-		t.Errorf("RMSE %v with %d windows, want %v", got, windows(&newer), want)
+	if got := metric(t, taskUnderTest, &newer, "rmse"); math.Abs(got/want-1) > .001 || numIntervals(&newer) != 0 {
+		t.Errorf("RMSE %v with %d windows, want %v", got, numIntervals(&newer), want)
 	}
 }

@@ -71,10 +71,10 @@ func fromSums(t Task, outputs, y []float32) ([]Value, error) {
 
 // Known returns the figures that follow from the sums.
 func Known(t Task, e *model.Evaluation) (values []Value) {
-	figures := t.Figures()
+	metrics := t.Figures()
 	for i, v := range Values(t, e) {
 		if v != Unknown {
-			values = append(values, Value{figures[i].Key, float64(v) / 1e6, figures[i].Key == loss.Key})
+			values = append(values, Value{metrics[i].Key, float64(v) / 1e6, metrics[i].Key == loss.Key})
 		}
 	}
 	return values

@@ -27,7 +27,7 @@ type Task interface {
 	// Measure returns the sums over examples with a row of outputs each.
 	Measure(outputs, y []float32) model.Evaluation
 	// Check returns an error for sums that no model gives on up to most examples.
-	Check(e *model.Evaluation, most int64) error
+	Check(e *model.Evaluation, limit int64) error
 	// Figures lists what follows from the sums. The first figure is the one that a gate bounds.
 	Figures() []Figure
 	// Score returns the figures of outputs that are all in one place, exactly.
@@ -40,8 +40,8 @@ type Task interface {
 	Answer(t model.Thresholds, outputs []float32) []Tensor
 }
 
-// kind is a row of the table of tasks.
-type kind struct {
+// taskKind is a row of the table of tasks.
+type taskKind struct {
 	sums Task // judges sums, whatever the label's values are
 	// of returns the task that also measures and answers, or says what the schema lacks. Only a
 	// numeric label needs the statistics.
@@ -49,11 +49,11 @@ type kind struct {
 }
 
 // tasks is the table of tasks by the kind of the label.
-var tasks = map[schemas.Kind]kind{
-	schemas.Boolean:  {boolean{}, booleanOf},
-	schemas.Category: {category{}, categoryOf},
-	schemas.Numeric:  {number{}, numberOf},
-	schemas.ID:       {item{}, itemOf},
+var tasks = map[schemas.Kind]taskKind{
+	schemas.Boolean:  {binaryTask{}, newBinaryTask},
+	schemas.Category: {multiclassTask{}, newMulticlassTask},
+	schemas.Numeric:  {regressionTask{}, newRegressionTask},
+	schemas.ID:       {nextItemTask{}, newNextItemTask},
 }
 
 // For returns the task of models of a schema, with the federated statistics that they learnt with.
@@ -73,10 +73,10 @@ func For(s *schemas.Schema, stats *schemas.Statistics) (Task, error) {
 func OfModel(m *model.Model) (Task, error) {
 	t, err := For(m.Schema, m.Statistics)
 	switch t := t.(type) {
-	case number:
-		t.window = m.Network.HasWindow()
+	case regressionTask:
+		t.hasInterval = m.Network.HasWindow()
 		return t, nil
-	case item:
+	case nextItemTask:
 		t.repeats = m.Network.Repeats()
 		return t, nil
 	}
@@ -112,16 +112,16 @@ func ByKind(kind schemas.Kind) Task {
 	if k, ok := tasks[kind]; ok {
 		return k.sums
 	}
-	return boolean{}
+	return binaryTask{}
 }
 
 // ForClasses returns the task that judges sums of models with one output for each of several
 // classes, or with a single one for yes and no.
 func ForClasses(classes int) Task {
 	if classes > 1 {
-		return category{}
+		return multiclassTask{}
 	}
-	return boolean{}
+	return binaryTask{}
 }
 
 // A Predictor writes the outputs of each row, as model.Predictor does.
@@ -164,8 +164,8 @@ func Outputs(t Task, p Predictor) Predictor {
 	return p
 }
 
-// evaluated is how many outputs are measured at a time: 16 MiB.
-const evaluated = 1 << 22
+// maxOutputsPerBatch is how many outputs are measured at a time: 16 MiB.
+const maxOutputsPerBatch = 1 << 22
 
 // Evaluate returns the sums of a model with a number of outputs, over the examples x with labels y.
 // For has see LeaveOut.
@@ -176,7 +176,7 @@ func Evaluate(
 		return sum
 	}
 	p, has = Outputs(t, p), RuledOut(t, has)
-	width, rows := len(x)/len(y), min(len(y), max(1, evaluated/outputs))
+	width, rows := len(x)/len(y), min(len(y), max(1, maxOutputsPerBatch/outputs))
 	out := make([]float32, rows*outputs)
 	for len(y) > 0 {
 		n := min(len(y), rows)

@@ -29,18 +29,18 @@ const (
 
 func of(t *testing.T, label string) Task {
 	t.Helper()
-	asked, err := Of(schema(t, label))
+	taskUnderTest, err := Of(schema(t, label))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return asked
+	return taskUnderTest
 }
 
-func figure(t *testing.T, asked Task, e *model.Evaluation, key string) float64 {
+func metric(t *testing.T, taskUnderTest Task, e *model.Evaluation, key string) float64 {
 	t.Helper()
-	for i, f := range asked.Figures() {
+	for i, f := range taskUnderTest.Figures() {
 		if f.Key == key {
-			return float64(Values(asked, e)[i]) / 1e6
+			return float64(Values(taskUnderTest, e)[i]) / 1e6
 		}
 	}
 	t.Fatalf("there is no figure %s", key)
@@ -70,7 +70,7 @@ func TestFiguresFollowFromSums(t *testing.T) {
 	for _, c := range []struct {
 		label            string
 		outputs, classes int
-		figures          map[string]func(out, y []float32) (float64, error)
+		metrics          map[string]func(out, y []float32) (float64, error)
 		within           float64
 	}{
 		{yesNo, 1, 2, map[string]func(out, y []float32) (float64, error){
@@ -87,23 +87,23 @@ func TestFiguresFollowFromSums(t *testing.T) {
 			},
 		}, 1e-5},
 	} {
-		asked, seed := of(t, c.label), testseed.Of(t)
+		taskUnderTest, seed := of(t, c.label), testseed.Of(t)
 		out, y := randomly(seed, 3000, c.outputs, c.classes)
 		var sum model.Evaluation
 		for from := 0; from < len(y); from += 700 {
 			to := min(from+700, len(y))
-			e := asked.Measure(out[from*c.outputs:to*c.outputs], y[from:to])
-			if err := asked.Check(&e, 700); err != nil {
+			e := taskUnderTest.Measure(out[from*c.outputs:to*c.outputs], y[from:to])
+			if err := taskUnderTest.Check(&e, 700); err != nil {
 				t.Fatal(err)
 			}
 			sum.Add(e)
 		}
-		if err := asked.Check(&sum, int64(len(y))); err != nil {
+		if err := taskUnderTest.Check(&sum, int64(len(y))); err != nil {
 			t.Fatal(err)
 		}
-		for key, exact := range c.figures {
+		for key, exact := range c.metrics {
 			want, err := exact(out, y)
-			if got := figure(t, asked, &sum, key); err != nil || math.Abs(got-want) > c.within {
+			if got := metric(t, taskUnderTest, &sum, key); err != nil || math.Abs(got-want) > c.within {
 				t.Errorf("seed %d: %s is %v, want %v, %v", seed, key, got, want, err)
 			}
 		}
@@ -113,7 +113,7 @@ func TestFiguresFollowFromSums(t *testing.T) {
 // By hand: of ten answers the eight surest are right in seven cases. The eighth has the sureness
 // .6.
 func TestSurestAnswers(t *testing.T) {
-	asked := of(t, colour)
+	taskUnderTest := of(t, colour)
 	var out, y []float32
 	for i, sure := range []float64{.995, .995, .995, .995, .995, .995, .8, .605, .5, .4} {
 		rest := math.Log((1 - sure) / 2)
@@ -123,11 +123,11 @@ func TestSurestAnswers(t *testing.T) {
 			y[i] = 1 // a wrong answer
 		}
 	}
-	e := asked.Measure(out, y)
-	if got := figure(t, asked, &e, "surest_80"); got != .875 {
+	e := taskUnderTest.Measure(out, y)
+	if got := metric(t, taskUnderTest, &e, "surest_80"); got != .875 {
 		t.Errorf("%v of the surest are right, want .875", got)
 	}
-	if got := figure(t, asked, &e, "unsure_80"); got != .6 {
+	if got := metric(t, taskUnderTest, &e, "unsure_80"); got != .6 {
 		t.Errorf("80 %% reach %v, want .6", got)
 	}
 }
@@ -137,16 +137,16 @@ func TestNonsense(t *testing.T) {
 	nan, inf := float32(math.NaN()), float32(math.Inf(1))
 	for label, out := range map[string][]float32{yesNo: {nan, inf, -inf},
 		colour: {nan, 0, 0, inf, inf, 0, -inf, -inf, -inf}} {
-		asked := of(t, label)
-		e := asked.Measure(out, []float32{0, 0, 1})
-		if err := asked.Check(&e, 3); err != nil || e.Correct > 0 {
+		taskUnderTest := of(t, label)
+		e := taskUnderTest.Measure(out, []float32{0, 0, 1})
+		if err := taskUnderTest.Check(&e, 3); err != nil || e.Correct > 0 {
 			t.Errorf("%+v, %v", e, err)
 		}
 	}
 }
 
 func TestCheckRefusesSumsOfACategory(t *testing.T) {
-	asked := of(t, colour)
+	taskUnderTest := of(t, colour)
 	out, y := randomly(1, 100, 3, 3)
 	for want, change := range map[string]func(e *model.Evaluation){
 		"further sums, want two for each class": func(e *model.Evaluation) { e.Sums = e.Sums[1:] },
@@ -157,16 +157,16 @@ func TestCheckRefusesSumsOfACategory(t *testing.T) {
 				0
 		},
 		"in an evaluation of 101 and":      func(e *model.Evaluation) { e.Sums[3]++ },
-		"bin 1 of 100: 0 answers, 1 right": func(e *model.Evaluation) { e.Sums[6+steps]++ },
+		"bin 1 of 100: 0 answers, 1 right": func(e *model.Evaluation) { e.Sums[6+confidenceBins]++ },
 		"102 examples is outside":          func(e *model.Evaluation) { e.Examples = 102 },
 	} {
-		e := asked.Measure(out, y)
+		e := taskUnderTest.Measure(out, y)
 		e.Examples++
-		if asked.Check(&e, 101) != nil {
+		if taskUnderTest.Check(&e, 101) != nil {
 			t.Fatal("an example without sums, as older nodes send it, is refused")
 		}
 		change(&e)
-		if err := asked.Check(&e, 101); err == nil || !strings.Contains(err.Error(), want) {
+		if err := taskUnderTest.Check(&e, 101); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
@@ -174,19 +174,19 @@ func TestCheckRefusesSumsOfACategory(t *testing.T) {
 
 // The gate is exact: one right answer more or less decides.
 func TestGates(t *testing.T) {
-	asked := ByKind(schemas.Category)
+	taskUnderTest := ByKind(schemas.Category)
 	of := func(correct int64) *model.Evaluation {
 		return &model.Evaluation{Examples: 1000,
 			Correct: correct}
 	}
-	if !asked.Within(of(900), of(898), 2000) || asked.Within(of(900), of(897), 2000) ||
-		!asked.Within(of(900), of(950), 0) || asked.Within(of(900), &model.Evaluation{}, 1e6) {
+	if !taskUnderTest.Within(of(900), of(898), 2000) || taskUnderTest.Within(of(900), of(897), 2000) ||
+		!taskUnderTest.Within(of(900), of(950), 0) || taskUnderTest.Within(of(900), &model.Evaluation{}, 1e6) {
 		t.Error("the gate of a category is not exact")
 	}
 }
 
 func TestBetter(t *testing.T) {
-	asked := ByKind(schemas.Boolean)
+	taskUnderTest := ByKind(schemas.Boolean)
 	for _, c := range []struct {
 		name string
 		a, b []int64
@@ -199,7 +199,7 @@ func TestBetter(t *testing.T) {
 		{"something and nothing", []int64{0, 0, 0, 9}, nil, true},
 		{"nothing and something", nil, []int64{0, 0, 0, 9}, false},
 	} {
-		if Better(asked, c.a, c.b) != c.want {
+		if Better(taskUnderTest, c.a, c.b) != c.want {
 			t.Errorf("%s: want %v", c.name, c.want)
 		}
 	}
@@ -253,34 +253,34 @@ func minutes(t *testing.T, tail string, labels ...float64) (Task, *schemas.Stati
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked, err := For(s, stats)
+	taskUnderTest, err := For(s, stats)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return asked, stats, rows
+	return taskUnderTest, stats, rows
 }
 
 // By hand: labels 10, 20, 30 and 40, all predicted as 25. The errors are 15, 5, 5 and 15, so the
 // mean error is 10, the mean square 125, and the model explains nothing.
 func TestNumbersByHand(t *testing.T) {
 	for _, tail := range []string{"", `,"longTail":true`} {
-		asked, stats, rows := minutes(t, tail, 10, 20, 30, 40)
+		taskUnderTest, stats, rows := minutes(t, tail, 10, 20, 30, 40)
 		_, y := stats.Matrix(rows)
 		outputs := make([]float32, 4)
 		at := sort.Search(1<<20, func(i int) bool { return stats.Value(float32(i)/1e5-5) >= 25 })
 		for i := range outputs {
 			outputs[i] = float32(at)/1e5 - 5
 		}
-		e := asked.Measure(outputs, y)
-		if err := asked.Check(&e, 4); err != nil {
+		e := taskUnderTest.Measure(outputs, y)
+		if err := taskUnderTest.Check(&e, 4); err != nil {
 			t.Fatal(err)
 		}
 		for key, want := range map[string]float64{"rmse": math.Sqrt(125), "mae": 10, "r2": 0} {
-			if got := figure(t, asked, &e, key); math.Abs(got-want) > .01 {
+			if got := metric(t, taskUnderTest, &e, key); math.Abs(got-want) > .01 {
 				t.Errorf("%s is %v, want %v", key, got, want)
 			}
 		}
-		if got := asked.Answer(model.Thresholds{}, outputs)[0].Numbers[0]; math.Abs(got-25) > .001 {
+		if got := taskUnderTest.Answer(model.Thresholds{}, outputs)[0].Numbers[0]; math.Abs(got-25) > .001 {
 			t.Errorf("the answer is %v, want 25", got)
 		}
 	}
@@ -288,27 +288,27 @@ func TestNumbersByHand(t *testing.T) {
 
 // The gate bounds how much the error may grow, as a share.
 func TestGateOfNumbers(t *testing.T) {
-	asked, stats, rows := minutes(t, "", 10, 20, 30, 40)
+	taskUnderTest, stats, rows := minutes(t, "", 10, 20, 30, 40)
 	_, y := stats.Matrix(rows)
 	off := func(by float32) *model.Evaluation {
 		outputs := slices.Clone(y)
 		for i := range outputs {
 			outputs[i] += by
 		}
-		e := asked.Measure(outputs, y)
+		e := taskUnderTest.Measure(outputs, y)
 		return &e
 	}
-	if !asked.Within(off(.1), off(.101), 20_000) || asked.Within(off(.1), off(.103), 20_000) {
+	if !taskUnderTest.Within(off(.1), off(.101), 20_000) || taskUnderTest.Within(off(.1), off(.103), 20_000) {
 		t.Error("2 % more error is not where the gate is")
 	}
 }
 
 // Predictions that are no numbers count as far off.
 func TestNonsenseNumbers(t *testing.T) {
-	asked, stats, rows := minutes(t, "", 10, 20)
+	taskUnderTest, stats, rows := minutes(t, "", 10, 20)
 	_, y := stats.Matrix(rows)
-	e := asked.Measure([]float32{float32(math.NaN()), 0}, y)
-	if err := asked.Check(&e, 2); err != nil || figure(t, asked, &e, "mae") < 100 {
+	e := taskUnderTest.Measure([]float32{float32(math.NaN()), 0}, y)
+	if err := taskUnderTest.Check(&e, 2); err != nil || metric(t, taskUnderTest, &e, "mae") < 100 {
 		t.Errorf("%+v, %v", e, err)
 	}
 }

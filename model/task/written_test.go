@@ -8,12 +8,12 @@ import (
 
 func TestAWrittenHistoryIsTheSequenceWithTheLabelsMax(t *testing.T) {
 	const label = `{"name":"y","kind":"id","min":1,"max":9}`
-	sequence := func(name string, most int) string {
-		return fmt.Sprintf(`{"name":%q,"kind":"sequence","length":2,"max":%d},`, name, most)
+	sequence := func(name string, limit int) string {
+		return fmt.Sprintf(`{"name":%q,"kind":"sequence","length":2,"max":%d},`, name, limit)
 	}
-	asked, err := Of(schema(t, sequence("pages", 20)+sequence("bought", 9)+label))
-	if got, _ := asked.(item); err != nil || got.from != 3 || got.to != 5 {
-		t.Errorf("%+v, %v; want the features 3 and 4", asked, err)
+	taskUnderTest, err := Of(schema(t, sequence("pages", 20)+sequence("bought", 9)+label))
+	if got, _ := taskUnderTest.(nextItemTask); err != nil || got.from != 3 || got.to != 5 {
+		t.Errorf("%+v, %v; want the features 3 and 4", taskUnderTest, err)
 	}
 	for want, columns := range map[string]string{
 		"or one with max: 9": sequence("a", 20) + label,

@@ -317,7 +317,7 @@ func (q *fastParser) value() (any, bool) {
 	}
 	before := q.text
 	x, ok := q.number()
-	if ok && jsonvalue.Large(x) {
+	if ok && jsonvalue.IsInexactInteger(x) {
 		return jsonvalue.Number(before[:len(before)-len(q.text)]), true
 	}
 	return x, ok

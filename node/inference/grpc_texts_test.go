@@ -26,7 +26,7 @@ func TestAnEncoderAnswersOverGRPC(t *testing.T) {
 		if e.Gone.Load() {
 			return 0, fs.ErrNotExist
 		}
-		return e.Set.Put(schema, rows)
+		return e.Set.EncodeRows(schema, rows)
 	}
 	s.Swap(texttest.Model(t, e.Schema), 8, [32]byte{})
 	var reply struct {

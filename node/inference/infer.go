@@ -175,7 +175,7 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 	p.rows, p.count = rows, n
 	p.zoneless = rows != nil && hasZonelessTime(m.model.Schema, in, space)
 	if err := s.readExtended(&p, m, all, in, &warnings, space); err != nil { // it must not fail a prediction
-		warnings.Note(err.Error() + "; feedback will have no key and no owner")
+		warnings.AddNote(err.Error() + "; feedback will have no key and no owner")
 	}
 	if _, err := io.ReadFull(s.deps.Rand, p.id[copy(p.id[:], m.idPrefix[:]):]); err != nil {
 		return nil, err
@@ -248,7 +248,7 @@ func (r *release) features(
 		return nil, nil, 0, err
 	}
 	if cut > 0 {
-		warnings.Note(truncationWarning(cut))
+		warnings.AddNote(truncationWarning(cut))
 	}
 	space.x = resize(space.x, len(rows)*m.Network.Inputs())
 	m.Statistics.RowFeatures(space.read, space.x)
@@ -258,7 +258,7 @@ func (r *release) features(
 // rows converts inputs named after columns to rows in scratch memory. Values that the schema does
 // not know become warnings, or an error if the model wants that.
 func (r *release) rows(in inputs, warnings *predictor.Warnings, space *scratch) ([]schemas.Row, error) {
-	return readRows(r.model.Schema, in, r.predictor.Unseen(warnings), space)
+	return readRows(r.model.Schema, in, r.predictor.UnseenHandler(warnings), space)
 }
 
 // readRows is release.rows for any schema.

@@ -43,7 +43,7 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 		return in
 	}
 	in = withoutIgnored(in, table.Schema(), m.model.Schema)
-	name, folds := table.Schema().Zone(), scoring.FoldsAll(table.Schema())
+	name, folds := table.Schema().Zone(), scoring.FoldsAllCategories(table.Schema())
 	in.format = m.format.Load()
 	if in.format == nil || in.format.name != name || in.format.foldsCategories != folds {
 		in.format = &inputFormat{name: name, foldsCategories: folds}

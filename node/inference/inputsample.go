@@ -129,7 +129,7 @@ func (o *unseenCounter) add(at time.Time, rows int, w *predictor.Warnings) {
 		*d = unseenDay{number: number, byColumn: map[string]int{}}
 	}
 	o.hasRequests, d.rows = true, d.rows+rows
-	w.Count(d.byColumn)
+	w.AddCounts(d.byColumn)
 }
 
 func (o *unseenCounter) shares(since time.Time) map[string]float64 {

@@ -24,8 +24,8 @@ func preserveIntegers(body []byte, decoded any) (err error) {
 	case *Feedback:
 		inputs, outcome = v.Inputs, &v.Outcome
 	}
-	rounded := func(t Tensor) bool { return slices.ContainsFunc(t.Data, jsonvalue.Rounded) }
-	if !jsonvalue.Rounded(*outcome) && !slices.ContainsFunc(inputs, rounded) || err != nil {
+	rounded := func(t Tensor) bool { return slices.ContainsFunc(t.Data, jsonvalue.MayBeRounded) }
+	if !jsonvalue.MayBeRounded(*outcome) && !slices.ContainsFunc(inputs, rounded) || err != nil {
 		return err
 	}
 	var raw struct {
@@ -44,7 +44,7 @@ func preserveIntegers(body []byte, decoded any) (err error) {
 			inputs[i].Data, _ = v.([]any)
 		}
 	}
-	if jsonvalue.Rounded(*outcome) {
+	if jsonvalue.MayBeRounded(*outcome) {
 		*outcome, err = jsonvalue.Value(raw.Outcome)
 	}
 	return err
@@ -53,7 +53,7 @@ func preserveIntegers(body []byte, decoded any) (err error) {
 // preserveItemIntegers is preserveIntegers for the lists of items among a request's parameters.
 func preserveItemIntegers(body []byte, parameters any) (err error) {
 	for _, name := range []string{predictor.Exclude, predictor.Candidates} {
-		if !jsonvalue.Rounded(parameter(parameters, name)) {
+		if !jsonvalue.MayBeRounded(parameter(parameters, name)) {
 			continue
 		}
 		var raw struct{ Parameters map[string]json.RawMessage }
@@ -72,7 +72,7 @@ func integers[T int64 | uint64](x []float64, at func(i int) T) schemas.Values {
 	for i := range x {
 		x[i] = float64(at(i))
 	}
-	if !slices.ContainsFunc(x, jsonvalue.Large) || len(x) > maxRows { // too many are refused later
+	if !slices.ContainsFunc(x, jsonvalue.IsInexactInteger) || len(x) > maxRows { // too many are refused later
 		return schemas.Values{Numbers: x}
 	}
 	mixed := make([]any, len(x))

@@ -19,7 +19,7 @@ func TestFeedbackStoresTextsAsItsTableSays(t *testing.T) {
 		"encoder, hashes": {e.Schema, hashed},
 	} {
 		s := answeringServer(t)
-		s.deps.Encode, s.deps.Store = e.Set.Put, storetest.Open(t, t.TempDir())
+		s.deps.Encode, s.deps.Store = e.Set.EncodeRows, storetest.Open(t, t.TempDir())
 		if err := s.deps.Store.SetSchema(c.table); err != nil {
 			t.Fatal(err)
 		}

@@ -115,7 +115,7 @@ func costOf(m *model.Model) batchCost {
 		output = 4 // the reply has only the best items
 	}
 	copies := int64(2) // of a row: as it is read, and as it is remembered
-	if vectors.Needed(m.Schema) {
+	if vectors.NeedsEncoder(m.Schema) {
 		copies++
 	}
 	const reply = 512 // the other outputs of a row

@@ -77,12 +77,12 @@ func listOutputNames(known []task.Tensor) string {
 
 // outputs answers a question with the chosen outputs. Only requests that name reasons get them.
 func (m *release) outputs(
-	q predictor.Question, chosen []outputChoice, warnings *predictor.Warnings, space *scratch,
+	q predictor.Request, chosen []outputChoice, warnings *predictor.Warnings, space *scratch,
 ) ([]output, error) {
 	q.Reasons = slices.ContainsFunc(chosen,
 		func(c outputChoice) bool { return c.name == predictor.Reasons })
-	answer, err := m.predictor.Answer(q, warnings, &space.logits)
-	if errors.Is(err, predictor.ErrQuestion) {
+	answer, err := m.predictor.Predict(q, warnings, &space.logits)
+	if errors.Is(err, predictor.ErrRequest) {
 		return nil, newRequestError(failedOutputs, err)
 	} else if err != nil {
 		return nil, err

@@ -14,8 +14,8 @@ var knownParameters = []string{"k", predictor.Exclude, predictor.Candidates, ans
 	"binary_data_output", "content_type", "headers"}
 
 // question returns what a request's parameters ask of a model.
-func (r *inferRequest) question() predictor.Question {
-	return predictor.Question{Items: parameter(r.Parameters, "k"),
+func (r *inferRequest) question() predictor.Request {
+	return predictor.Request{Items: parameter(r.Parameters, "k"),
 		Exclude:    parameter(r.Parameters, predictor.Exclude),
 		Candidates: parameter(r.Parameters, predictor.Candidates)}
 }
@@ -25,7 +25,7 @@ func (r *inferRequest) question() predictor.Question {
 func (r *inferRequest) warnUnknownParameters(w *predictor.Warnings) {
 	object, ok := r.Parameters.(map[string]any)
 	if list, isList := r.Parameters.([]any); !ok && r.Parameters != nil && (!isList || len(list) > 0) {
-		w.Note("parameters: not an object; ignored")
+		w.AddNote("parameters: not an object; ignored")
 	}
 	var unknown []string
 	for name, value := range object {
@@ -44,5 +44,5 @@ func (r *inferRequest) warnUnknownParameters(w *predictor.Warnings) {
 	if suggestion := nearest.Word(name, knownParameters); suggestion != "" {
 		line += "; did you mean " + suggestion + "?"
 	}
-	w.Note(line)
+	w.AddNote(line)
 }

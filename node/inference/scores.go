@@ -27,7 +27,7 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 	_, about.Personal = s.personalModel(m)
 	table, err := s.deps.table(m.model.Schema)
 	if table != nil && table.Schema() != nil {
-		about.Schema, about.Dialect = scoring.AsTable(about.Schema, table.Schema()), new(dialects.Dialect)
+		about.Schema, about.Dialect = scoring.WithTableOptions(about.Schema, table.Schema()), new(dialects.Dialect)
 		*about.Dialect, err = table.Dialect()
 	}
 	if err != nil {
@@ -76,7 +76,7 @@ func (s *Server) score(w http.ResponseWriter, r *http.Request, m *release) {
 // scoreExclusive waits for its turn before the body takes memory that predictions may wait for.
 func (s *Server) scoreExclusive(
 	w http.ResponseWriter, r *http.Request, m *release,
-) (answers scoring.Answers, err error) {
+) (answers scoring.Predictions, err error) {
 	s.scoring.Lock()
 	defer s.scoring.Unlock() // net/http goes on after a panic
 	err = s.readBody(w, r, func(body []byte) (err error) {
@@ -86,8 +86,8 @@ func (s *Server) scoreExclusive(
 	return answers, err
 }
 
-func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Answers, err error) {
-	q, values, err := scoring.DecodeQuestion(body)
+func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err error) {
+	q, values, err := scoring.DecodeRequest(body)
 	if err != nil {
 		return a, newRequestError(failedBody, fmt.Errorf("body: %w", err))
 	}
@@ -109,7 +109,7 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Answers, err err
 		return a, err
 	}
 	cut := 0
-	for i := 0; i < len(rows) && vectors.Needed(m.model.Schema); i++ {
+	for i := 0; i < len(rows) && vectors.NeedsEncoder(m.model.Schema); i++ {
 		scorer.Pause()
 		n, err := m.putVectors(rows[i : i+1])
 		if err != nil {
@@ -119,13 +119,13 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Answers, err err
 	}
 	a, err = scorer.Score(q, rows, owned)
 	a.Cut = cut
-	if errors.Is(err, predictor.ErrQuestion) {
+	if errors.Is(err, predictor.ErrRequest) {
 		return a, newRequestError(failedOutputs, err)
 	} else if err != nil {
 		return a, err
 	}
 	byOwner := map[string]int{}
-	warnings.Count(byOwner)
+	warnings.AddCounts(byOwner)
 	for _, n := range byOwner {
 		a.Strangers += n
 	}

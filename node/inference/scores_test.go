@@ -27,11 +27,11 @@ func describedScoring(t *testing.T, s *Server) (about scoring.Model) {
 }
 
 // scores asks a model about rows. The answers are empty unless the code is 200.
-func scores(t *testing.T, s *Server, id string, rows ...schemas.Row) (scoring.Answers, int) {
+func scores(t *testing.T, s *Server, id string, rows ...schemas.Row) (scoring.Predictions, int) {
 	t.Helper()
-	body := scoring.EncodeRequest(scoring.Question{Model: id, Items: 3}, rows)
+	body := scoring.EncodeRequest(scoring.Request{Model: id, Items: 3}, rows)
 	w := ask(s.handler(), "POST", scoresPath, string(body), nil)
-	a, err := scoring.DecodeAnswers(w.Body.Bytes(), len(rows))
+	a, err := scoring.DecodePredictions(w.Body.Bytes(), len(rows))
 	if w.Code == http.StatusOK && err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func TestScoringRefusesRowsOutsideTheSchema(t *testing.T) {
 		"short":    {good[:4]},
 		"category": {{30, 100, 3, 1, 0}},
 		"infinite": {{30, math.Inf(1), 0, 1, 0}},
-		"many":     slices.Repeat([]schemas.Row{good}, scoring.BatchRows(m.Schema)+1),
+		"many":     slices.Repeat([]schemas.Row{good}, scoring.MaxBatchRows(m.Schema)+1),
 	} {
 		if _, code := scores(t, s, s.models()["toy"].digest, rows...); code != http.StatusBadRequest {
 			t.Errorf("%s: code %d", name, code)

@@ -15,7 +15,7 @@ import (
 // schema has an encoder. The rows themselves keep their texts, for feedback. cut counts the texts
 // of which the encoder read only the beginning.
 func (r *release) encoded(rows []schemas.Row) (_ []schemas.Row, cut int, err error) {
-	if !vectors.Needed(r.model.Schema) {
+	if !vectors.NeedsEncoder(r.model.Schema) {
 		return rows, 0, nil
 	}
 	rows = slices.Clone(rows)
@@ -29,7 +29,7 @@ func (r *release) encoded(rows []schemas.Row) (_ []schemas.Row, cut int, err err
 // putVectors replaces the texts in rows by their vectors.
 func (r *release) putVectors(rows []schemas.Row) (cut int, err error) {
 	if r.encode == nil {
-		return vectors.Set{}.Put(r.model.Schema, rows)
+		return vectors.Set{}.EncodeRows(r.model.Schema, rows)
 	}
 	cut, err = r.encode(r.model.Schema, rows)
 	if errors.Is(err, fs.ErrNotExist) {

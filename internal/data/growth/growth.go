@@ -176,7 +176,7 @@ func wordIn(v any) (text string, ok bool) {
 		}
 		text = string(v)
 	case float64:
-		if !jsonvalue.Large(v) {
+		if !jsonvalue.IsInexactInteger(v) {
 			text = strconv.FormatFloat(v, 'f', -1, 64)
 		}
 	}

@@ -72,7 +72,7 @@ func (d *drafter) member(name string, v any) error {
 		p.numbers = true
 		return p.observe(string(x))
 	case float64:
-		p.numbers, p.rounded = true, p.rounded || jsonvalue.Large(x)
+		p.numbers, p.rounded = true, p.rounded || jsonvalue.IsInexactInteger(x)
 		return p.observe(strconv.FormatFloat(x, 'f', -1, 64))
 	case bool:
 		p.booleans = true

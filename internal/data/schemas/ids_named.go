@@ -106,8 +106,8 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 	}
 	of, out := &s.Columns[s.column(c.Of)], &Values{}
 	for k := range v.Len() {
-		if v.Mixed != nil && jsonvalue.Rounded(v.Mixed[k]) ||
-			v.Numbers != nil && jsonvalue.Large(v.Numbers[k]) {
+		if v.Mixed != nil && jsonvalue.MayBeRounded(v.Mixed[k]) ||
+			v.Numbers != nil && jsonvalue.IsInexactInteger(v.Numbers[k]) {
 			return nil, fmt.Errorf("row %d: input %s: an id %w", k+1, c.Name, errRounded)
 		}
 		names, err := v.names(k, of)

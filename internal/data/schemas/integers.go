@@ -30,7 +30,7 @@ var errRounded = errors.New("may have lost digits as a float; give it as an inte
 
 // nameOf returns the id or category that a number stands for.
 func nameOf(x float64) (string, error) {
-	if jsonvalue.Large(x) {
+	if jsonvalue.IsInexactInteger(x) {
 		return "", fmt.Errorf("%v %w", x, errRounded)
 	}
 	return strconv.FormatFloat(x, 'f', -1, 64), nil

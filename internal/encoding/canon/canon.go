@@ -136,10 +136,10 @@ func (r *Reader) String() string { return string(r.Bytes()) }
 
 // Fixed reads n bytes. The result is a part of the input, not a copy.
 func (r *Reader) Fixed(n int) []byte {
-	if r.from == nil {
+	if r.source == nil {
 		return r.Next(n)
 	}
-	if r.keep -= n; r.keep < 0 && n <= r.Left() {
+	if r.retainable -= n; r.retainable < 0 && n <= r.Left() {
 		r.Fail("a value of %d bytes is too long", n)
 	}
 	return bytes.Clone(r.Next(n))

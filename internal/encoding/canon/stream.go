@@ -12,17 +12,17 @@ const windowBytes = 64 << 10
 
 // stream is the input of a Reader beyond its buffer.
 type stream struct {
-	from   io.Reader
-	left   int    // bytes that from has not given yet
-	window []byte // holds the Reader's buffer
-	keep   int    // bytes that Fixed may still return
+	source     io.Reader
+	remaining  int    // bytes that from has not given yet
+	window     []byte // holds the Reader's buffer
+	retainable int    // bytes that Fixed may still return
 }
 
 // NewStream reads size bytes, and never more, from a source whose errors become the Reader's. The
 // results of Bytes, String and Fixed are copies, of at most keep bytes in all. Bulk is read with
 // Next. A *bytes.Buffer is read in place.
 func NewStream(from io.Reader, size int64, keep int) *Reader {
-	r := &Reader{stream: stream{from: from, keep: keep}}
+	r := &Reader{stream: stream{source: from, retainable: keep}}
 	if size < 0 || size > math.MaxInt32 {
 		r.Fail("%d bytes are too many", size)
 		return r
@@ -30,17 +30,17 @@ func NewStream(from io.Reader, size int64, keep int) *Reader {
 	if b, ok := from.(*bytes.Buffer); ok {
 		r.buf = b.Next(int(size))
 	}
-	r.left = int(size) - len(r.buf)
+	r.remaining = int(size) - len(r.buf)
 	return r
 }
 
 // Left is the number of bytes that are not read yet.
-func (r *Reader) Left() int { return len(r.buf) + r.left }
+func (r *Reader) Left() int { return len(r.buf) + r.remaining }
 
 // Peek returns the next n bytes without reading them, or fewer at the end and after an error. The
 // result is valid until the next call of the Reader.
 func (r *Reader) Peek(n int) []byte {
-	if n > len(r.buf) && r.left > 0 && r.err == nil {
+	if n > len(r.buf) && r.remaining > 0 && r.err == nil {
 		r.fill(min(n, r.Left()))
 	}
 	if r.err != nil {
@@ -70,7 +70,7 @@ func (r *Reader) Read(p []byte) (n int, err error) {
 	if len(r.buf) > 0 || r.err != nil {
 		n = copy(p, r.Next(min(len(p), len(r.buf))))
 	} else {
-		n = r.take(p, min(len(p), 1))
+		n = r.readAtLeast(p, min(len(p), 1))
 	}
 	return n, r.err
 }
@@ -81,13 +81,13 @@ func (r *Reader) fill(n int) {
 		r.window = make([]byte, min(n+windowBytes, r.Left()))
 	}
 	have := copy(r.window, r.buf)
-	r.buf = r.window[:have+r.take(r.window[have:], n-have)]
+	r.buf = r.window[:have+r.readAtLeast(r.window[have:], n-have)]
 }
 
-// take reads at least so many bytes from the source into p, and returns their number.
-func (r *Reader) take(p []byte, least int) int {
-	got, err := io.ReadAtLeast(r.from, p[:min(len(p), r.left)], least)
-	r.left -= got
+// readAtLeast reads at least so many bytes from the source into p, and returns their number.
+func (r *Reader) readAtLeast(p []byte, minBytes int) int {
+	got, err := io.ReadAtLeast(r.source, p[:min(len(p), r.remaining)], minBytes)
+	r.remaining -= got
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		r.Fail("truncated")
 	} else {

@@ -28,8 +28,8 @@ const Block = 2048
 // ErrCorrupt is the error for bytes that do not begin with a vector of the length and type.
 var ErrCorrupt = errors.New("coded integers are corrupt or truncated")
 
-// Bound is the most bytes that Append writes, and that Decode reads, for n integers of type T.
-func Bound[T int32 | int64](n int) int {
+// MaxEncodedLen is the most bytes that Append writes, and that Decode reads, for n integers of type T.
+func MaxEncodedLen[T int32 | int64](n int) int {
 	// An integer costs at most its own bits, and 11 more for the run before it.
 	return n*(bitsOf[T]()/8+2) + 8*((n+Block-1)/Block)
 }
@@ -68,34 +68,34 @@ func Size[T int32 | int64](v []T) (n int) {
 }
 
 func appendBlock[T int32 | int64](dst []byte, v []T, s *scratch) []byte {
-	n := gather(v, s.runs[:], s.values[:])
+	n := splitRuns(v, s.runs[:], s.values[:])
 	dst = binary.AppendUvarint(dst, uint64(n))
 	if n == 0 {
 		return dst
 	}
-	dst = slices.Grow(dst, Bound[T](len(v))+8)
-	w := writer{buf: dst[:cap(dst)], at: len(dst)}
+	dst = slices.Grow(dst, MaxEncodedLen[T](len(v))+8)
+	w := writer{buf: dst[:cap(dst)], offset: len(dst)}
 	w.list(s.runs[:n], s.nested[:])
 	w.signs(s.values[:n])
 	w.list(s.values[:n], s.nested[:])
 	return w.close()
 }
 
-// gather finds the non-zero integers of v and the run of zeros before each, and returns their
+// splitRuns finds the non-zero integers of v and the run of zeros before each, and returns their
 // number. It may write to one more place than that, if v has it.
-func gather[T int32 | int64 | uint64](v []T, runs, values []uint64) (n int) {
+func splitRuns[T int32 | int64 | uint64](v []T, runs, values []uint64) (n int) {
 	i := 0
 	for ; i+4 <= len(v) && n+4 <= len(runs); i += 4 { // no jumps, which could not be predicted
 		four, places, at := v[i:i+4:i+4], runs[n:n+4:n+4], uint64(i)
-		a := oneIf(four[0] != 0)
-		b := a + oneIf(four[1] != 0)
-		c := b + oneIf(four[2] != 0)
+		a := boolToInt(four[0] != 0)
+		b := a + boolToInt(four[1] != 0)
+		c := b + boolToInt(four[2] != 0)
 		places[0], places[a&3], places[b&3], places[c&3] = at, at+1, at+2, at+3
-		n += c + oneIf(four[3] != 0)
+		n += c + boolToInt(four[3] != 0)
 	}
 	for ; i < len(v); i++ {
 		runs[n] = uint64(i)
-		n += oneIf(v[i] != 0)
+		n += boolToInt(v[i] != 0)
 	}
 	next := uint64(0)
 	for i, at := range runs[:n] {
@@ -104,7 +104,7 @@ func gather[T int32 | int64 | uint64](v []T, runs, values []uint64) (n int) {
 	return n
 }
 
-func oneIf(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}
@@ -117,7 +117,7 @@ func Decode[T int32 | int64](dst []T, b []byte) (rest []byte, err error) {
 	var s scratch
 	for ; len(dst) > 0; dst = dst[min(Block, len(dst)):] {
 		block := dst[:min(Block, len(dst))]
-		size, ok := decodeBlock(block, b[:min(len(b), Bound[T](len(block)))], &s)
+		size, ok := decodeBlock(block, b[:min(len(b), MaxEncodedLen[T](len(block)))], &s)
 		if !ok {
 			return nil, ErrCorrupt
 		}
@@ -135,18 +135,18 @@ func decodeBlock[T int32 | int64](dst []T, b []byte, s *scratch) (size int, ok b
 	if n == 0 {
 		return size, true
 	}
-	r := reader{buf: b, at: 8 * uint(size)}
+	r := reader{buf: b, bitOffset: 8 * uint(size)}
 	runs, values := s.runs[:n], s.values[:n]
 	r.list(runs, s.nested[:])
 	var signs [Block / 32]uint32
 	r.signs(signs[:], len(values))
 	r.list(values, s.nested[:])
 	size, ok = r.close()
-	return size, ok && scatter(dst, runs, values, &signs)
+	return size, ok && joinRuns(dst, runs, values, &signs)
 }
 
-// scatter puts the non-zero integers in their places. It reports whether they fit dst and T.
-func scatter[T int32 | int64](dst []T, runs, values []uint64, signs *[Block / 32]uint32) bool {
+// joinRuns puts the non-zero integers in their places. It reports whether they fit dst and T.
+func joinRuns[T int32 | int64](dst []T, runs, values []uint64, signs *[Block / 32]uint32) bool {
 	var at, union uint64
 	values = values[:len(runs)]
 	for i, run := range runs {
@@ -162,10 +162,10 @@ func scatter[T int32 | int64](dst []T, runs, values []uint64, signs *[Block / 32
 	return bits.Len64(union) < bitsOf[T]()
 }
 
-// Class returns the size class that n bytes are padded to: n rounded up to four significant bits,
+// PaddedSize returns the size class that n bytes are padded to: n rounded up to four significant bits,
 // and to a multiple of 32. So there are eight classes to an octave, and padding adds 4 % on
 // average and at most an eighth to more than 256 bytes.
-func Class(n int) int {
+func PaddedSize(n int) int {
 	unit := 1 << max(5, bits.Len(uint(n))-4)
 	return (n + unit - 1) &^ (unit - 1)
 }

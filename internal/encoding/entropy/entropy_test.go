@@ -14,8 +14,8 @@ import (
 func roundTrip[T int32 | int64](t *testing.T, v []T) []byte {
 	t.Helper()
 	b := Append([]byte("before"), v)[len("before"):]
-	if len(b) > Bound[T](len(v)) || len(b) != Size(v) {
-		t.Fatalf("%d bytes, but Size is %d and Bound %d", len(b), Size(v), Bound[T](len(v)))
+	if len(b) > MaxEncodedLen[T](len(v)) || len(b) != Size(v) {
+		t.Fatalf("%d bytes, but Size is %d and Bound %d", len(b), Size(v), MaxEncodedLen[T](len(v)))
 	}
 	for _, after := range []string{"", "\xff\xff\xff\xff\xff\xff\xff\xff\xff"} {
 		got := slices.Repeat([]T{7}, len(v))
@@ -60,7 +60,7 @@ func TestVectorsComeBack(t *testing.T) {
 	tier.Long.Require(t)
 	roundTrip(t, []int32{math.MinInt32, math.MaxInt32, 0, -1, 1})
 	roundTrip(t, []int64{math.MinInt64, math.MaxInt64, 0, -1, 1})
-	roundTrip(t, []int64{1 << widest, 1 << widest, 1<<widest + 1})
+	roundTrip(t, []int64{1 << maxCodeBits, 1 << maxCodeBits, 1<<maxCodeBits + 1})
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 2000 {
 		v := mixed(r)
@@ -100,7 +100,7 @@ func TestPiecesAreTheWhole(t *testing.T) {
 		t.Fatal("the pieces are written as other bytes")
 	}
 	for piece := range slices.Chunk(v, 2*Block) {
-		got, window := make([]int64, len(piece)), b[:min(len(b), Bound[int64](len(piece)))]
+		got, window := make([]int64, len(piece)), b[:min(len(b), MaxEncodedLen[int64](len(piece)))]
 		rest, err := Decode(got, window)
 		if err != nil || !slices.Equal(got, piece) {
 			t.Fatalf("a piece comes back as other integers: %v", err)
@@ -129,9 +129,9 @@ func TestNoiseTakesLittleMoreThanItsWidth(t *testing.T) {
 func TestDecodeRefuses(t *testing.T) {
 	// block has n non-zero integers, all positive.
 	block := func(n byte, runs, values func(*writer)) []byte {
-		w := writer{buf: append([]byte{n}, make([]byte, 9000)...), at: 1}
+		w := writer{buf: append([]byte{n}, make([]byte, 9000)...), offset: 1}
 		runs(&w)
-		w.put(0, 1)
+		w.writeBits(0, 1)
 		values(&w)
 		return w.close()
 	}
@@ -140,16 +140,16 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 	raw := func(code uint64, numbers ...uint64) func(*writer) {
 		return func(w *writer) {
-			w.put(code, 2)
+			w.writeBits(code, 2)
 			for _, n := range numbers {
 				w.unary(n)
 			}
-			w.put(0, word)
+			w.writeBits(0, maxBitsPerCall)
 		}
 	}
 	nested := func(n uint64, runs ...uint64) func(*writer) {
 		return func(w *writer) {
-			w.put(sparse|n<<2, 2+3)
+			w.writeBits(sparse|n<<2, 2+3)
 			list(runs...)(w)
 			list(make([]uint64, n)...)(w)
 		}
@@ -166,7 +166,7 @@ func TestDecodeRefuses(t *testing.T) {
 		"a run beyond the block":      block(1, list(20), list(0)),
 		"a huge run":                  block(2, list(1, 1<<63-1), list(0, 0)),
 		"beyond 32 bits":              block(1, list(0), list(1<<31-1)),
-		"a large Rice parameter":      block(1, list(0), raw(rice, widest+1, 0)),
+		"a large Rice parameter":      block(1, list(0), raw(rice, maxCodeBits+1, 0)),
 		"a long gamma code":           block(1, list(0), raw(gamma, 0, 64)),
 		"longer than the bound":       block(1, list(0), raw(rice, 0, 60_000)),
 		"a short sparse list":         block(1, list(0), nested(1, 0)),
@@ -191,8 +191,8 @@ func TestDecodeAllocatesNothing(t *testing.T) {
 func TestClass(t *testing.T) {
 	classes := map[int]bool{}
 	for n := range 1 << 16 {
-		c := Class(n)
-		if c < n || c > n+max(31, n/8) || Class(c) != c || n > 0 && c < Class(n-1) {
+		c := PaddedSize(n)
+		if c < n || c > n+max(31, n/8) || PaddedSize(c) != c || n > 0 && c < PaddedSize(n-1) {
 			t.Fatalf("%d bytes are padded to %d", n, c)
 		}
 		if n > 1<<15 {

@@ -25,9 +25,9 @@ func FixedSize(n, width int) int { return int((int64(n)*int64(width) + 7) / 8) }
 // have a multiple of 8 integers.
 func AppendFixed(dst []byte, v []int32, width int) []byte {
 	dst = slices.Grow(dst, FixedSize(len(v), width)+8)
-	w, mask := writer{buf: dst[:cap(dst)], at: len(dst)}, uint64(1)<<width-1
+	w, mask := writer{buf: dst[:cap(dst)], offset: len(dst)}, uint64(1)<<width-1
 	for _, x := range v {
-		w.put(uint64(x)&mask, uint(width))
+		w.writeBits(uint64(x)&mask, uint(width))
 	}
 	return w.close()
 }
@@ -37,7 +37,7 @@ func DecodeFixed(dst []int32, b []byte, width int) error {
 	r, shift := reader{buf: b}, uint(64-width)&63
 	for i := range dst {
 		dst[i] = int32(int64(r.peek()<<shift) >> shift)
-		r.at += uint(width)
+		r.bitOffset += uint(width)
 	}
 	if size, ok := r.close(); !ok || size != len(b) {
 		return ErrCorrupt

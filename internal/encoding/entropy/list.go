@@ -15,11 +15,11 @@ const (
 )
 
 const (
-	// widest is the most bits of a number in the codes rice and gamma. No sum of them overflows.
-	widest = 40
-	// A list may be sparse if it has leastSparse numbers, and at most a third are not zero. That
+	// maxCodeBits is the most bits of a number in the codes rice and gamma. No sum of them overflows.
+	maxCodeBits = 40
+	// A list may be sparse if it has minSparseLen numbers, and at most a third are not zero. That
 	// bounds the depth of lists in lists.
-	leastSparse = 16
+	minSparseLen = 16
 )
 
 // list writes u in the shortest code that it finds. It uses up nested.
@@ -27,18 +27,18 @@ func (w *writer) list(u, nested []uint64) {
 	var sum, union uint64
 	var nonZero int
 	for _, x := range u {
-		sum, union, nonZero = sum+x, union|x, nonZero+oneIf(x != 0)
+		sum, union, nonZero = sum+x, union|x, nonZero+boolToInt(x != 0)
 	}
 	width := uint(bits.Len64(union))
-	if nonZero > 0 && len(u) >= leastSparse && nonZero <= len(u)/3 {
+	if nonZero > 0 && len(u) >= minSparseLen && nonZero <= len(u)/3 {
 		w.sparse(u, nonZero, nested)
 		return
 	}
 	code, k := packed, width
-	if width > 0 && width <= widest {
-		code, k = choose(u, sum, width)
+	if width > 0 && width <= maxCodeBits {
+		code, k = chooseCode(u, sum, width)
 	}
-	w.put(uint64(code), 2)
+	w.writeBits(uint64(code), 2)
 	switch code {
 	case packed:
 		w.packed(u, k)
@@ -49,8 +49,8 @@ func (w *writer) list(u, nested []uint64) {
 	}
 }
 
-// choose returns the shortest code for u, and its parameter.
-func choose(u []uint64, sum uint64, width uint) (code int, k uint) {
+// chooseCode returns the shortest code for u, and its parameter.
+func chooseCode(u []uint64, sum uint64, width uint) (code int, k uint) {
 	n := uint64(len(u))
 	// Rice codes suit a geometric distribution best if 2^k is about 0.7 times the mean plus 0.4.
 	riceK := uint(bits.Len64((sum + n/2) * 33 / 32 / n >> 1))
@@ -78,16 +78,16 @@ func choose(u []uint64, sum uint64, width uint) (code int, k uint) {
 }
 
 func (w *writer) packed(u []uint64, width uint) {
-	w.put(uint64(width), 6)
+	w.writeBits(uint64(width), 6)
 	if width == 0 {
 		return
 	}
 	for _, x := range u {
-		if width <= word {
-			w.put(x, width)
+		if width <= maxBitsPerCall {
+			w.writeBits(x, width)
 		} else {
-			w.put(x&(1<<32-1), 32)
-			w.put(x>>32, width-32)
+			w.writeBits(x&(1<<32-1), 32)
+			w.writeBits(x>>32, width-32)
 		}
 	}
 }
@@ -101,18 +101,18 @@ func (w *writer) rice(u []uint64, k uint) {
 	mask := uint64(1)<<k - 1
 	for _, x := range u {
 		q, low := uint(x>>(k&63)), x&mask
-		if used+q+1+k > word {
-			w.put(codes, used)
+		if used+q+1+k > maxBitsPerCall {
+			w.writeBits(codes, used)
 			codes, used = 0, 0
-			if q+1+k > word {
+			if q+1+k > maxBitsPerCall {
 				w.unary(uint64(q))
-				w.put(low, k)
+				w.writeBits(low, k)
 				continue
 			}
 		}
 		codes, used = codes|(2*low+1)<<((used+q)&63), used+q+1+k
 	}
-	w.put(codes, used)
+	w.writeBits(codes, used)
 }
 
 func (w *writer) gamma(u []uint64, k uint) {
@@ -123,18 +123,18 @@ func (w *writer) gamma(u []uint64, k uint) {
 	for _, x := range u {
 		top := log2(x + offset)
 		q, low := top-k, (x+offset)^1<<(top&63)
-		if used+q+1+top > word {
-			w.put(codes, used)
+		if used+q+1+top > maxBitsPerCall {
+			w.writeBits(codes, used)
 			codes, used = 0, 0
-			if q+1+top > word {
+			if q+1+top > maxBitsPerCall {
 				w.unary(uint64(q))
-				w.put(low, top)
+				w.writeBits(low, top)
 				continue
 			}
 		}
 		codes, used = codes|(2*low+1)<<((used+q)&63), used+q+1+top
 	}
-	w.put(codes, used)
+	w.writeBits(codes, used)
 }
 
 // log2 returns the place of the highest bit of x, from 1 to 2^53. A float's exponent gives it
@@ -143,19 +143,19 @@ func log2(x uint64) uint { return uint(math.Float64bits(float64(int64(x)))>>52) 
 
 func (w *writer) sparse(u []uint64, n int, nested []uint64) {
 	runs, values, nested := nested[:n+4], nested[n+4:2*n+4], nested[2*n+4:]
-	gather(u, runs, values)
+	splitRuns(u, runs, values)
 	for i := range values {
 		values[i]--
 	}
-	w.put(sparse, 2)
-	w.put(uint64(n), uint(bits.Len(uint(len(u)/3))))
+	w.writeBits(sparse, 2)
+	w.writeBits(uint64(n), uint(bits.Len(uint(len(u)/3))))
 	w.list(runs[:n], nested)
 	w.list(values, nested)
 }
 
 // list fills u with numbers that are at most a few above 2^63, whatever the bytes are.
 func (r *reader) list(u, nested []uint64) {
-	switch r.take(2) {
+	switch r.readBits(2) {
 	case packed:
 		r.packed(u)
 	case rice:
@@ -168,16 +168,16 @@ func (r *reader) list(u, nested []uint64) {
 }
 
 func (r *reader) packed(u []uint64) {
-	width := uint(r.take(6))
+	width := uint(r.readBits(6))
 	if width == 0 {
 		clear(u)
 		return
 	}
 	for i := range u {
-		if width <= word {
-			u[i] = r.take(width)
+		if width <= maxBitsPerCall {
+			u[i] = r.readBits(width)
 		} else {
-			u[i] = r.take(32) | r.take(width-32)<<32
+			u[i] = r.readBits(32) | r.readBits(width-32)<<32
 		}
 	}
 }
@@ -185,8 +185,8 @@ func (r *reader) packed(u []uint64) {
 // parameter reads the k of a code.
 func (r *reader) parameter() uint {
 	k := r.unary()
-	if k > widest {
-		r.bad = true
+	if k > maxCodeBits {
+		r.corrupt = true
 		return 0
 	}
 	return uint(k)
@@ -196,18 +196,18 @@ func (r *reader) rice(u []uint64) {
 	k := r.parameter() & 63
 	mask := uint64(1)<<k - 1
 	for i := 0; i < len(u); {
-		codes, left := r.peek(), uint(word)
+		codes, left := r.peek(), uint(maxBitsPerCall)
 		for ; i < len(u); i++ {
-			q := uint(bits.TrailingZeros64(codes | 1<<word))
+			q := uint(bits.TrailingZeros64(codes | 1<<maxBitsPerCall))
 			if q+1+k > left {
 				break
 			}
 			codes >>= (q + 1) & 63
 			u[i], codes, left = uint64(q)<<k|codes&mask, codes>>k, left-(q+1+k)
 		}
-		r.at += word - left
-		if left == word {
-			u[i] = r.unary()<<k | r.take(k) // a block has fewer than 2^18 bits
+		r.bitOffset += maxBitsPerCall - left
+		if left == maxBitsPerCall {
+			u[i] = r.unary()<<k | r.readBits(k) // a block has fewer than 2^18 bits
 			i++
 		}
 	}
@@ -217,9 +217,9 @@ func (r *reader) gamma(u []uint64) {
 	k := r.parameter()
 	offset := uint64(1) << k
 	for i := 0; i < len(u); {
-		codes, left := r.peek(), uint(word)
+		codes, left := r.peek(), uint(maxBitsPerCall)
 		for ; i < len(u); i++ {
-			q := uint(bits.TrailingZeros64(codes | 1<<word))
+			q := uint(bits.TrailingZeros64(codes | 1<<maxBitsPerCall))
 			n := 2*q + 1 + k
 			if n > left {
 				break
@@ -227,23 +227,23 @@ func (r *reader) gamma(u []uint64) {
 			high := offset << (q & 63)
 			u[i], codes, left = codes>>((q+1)&63)&(high-1)+high-offset, codes>>(n&63), left-n
 		}
-		r.at += word - left
-		if left == word {
+		r.bitOffset += maxBitsPerCall - left
+		if left == maxBitsPerCall {
 			top := uint(r.unary()) + k
-			if top > word {
-				r.bad = true
+			if top > maxBitsPerCall {
+				r.corrupt = true
 				return
 			}
-			u[i] = r.take(top) + 1<<top - offset
+			u[i] = r.readBits(top) + 1<<top - offset
 			i++
 		}
 	}
 }
 
 func (r *reader) sparse(u, nested []uint64) {
-	n := int(r.take(uint(bits.Len(uint(len(u) / 3)))))
-	if len(u) < leastSparse || n == 0 || n > len(u)/3 {
-		r.bad = true
+	n := int(r.readBits(uint(bits.Len(uint(len(u) / 3)))))
+	if len(u) < minSparseLen || n == 0 || n > len(u)/3 {
+		r.corrupt = true
 		return
 	}
 	runs, values, nested := nested[:n], nested[n:2*n], nested[2*n:]
@@ -253,7 +253,7 @@ func (r *reader) sparse(u, nested []uint64) {
 	at := uint64(0)
 	for i, run := range runs {
 		if at += run; at >= uint64(len(u)) {
-			r.bad = true
+			r.corrupt = true
 			return
 		}
 		u[at] = values[i] + 1

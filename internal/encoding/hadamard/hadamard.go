@@ -18,17 +18,17 @@ import (
 // Rotate rotates v in place. The seed chooses the rotation.
 func Rotate(v []float32, seed uint64) {
 	for i, block := range blocks(v) {
-		flip(block, rand.NewPCG(seed, uint64(i)))
+		flipSigns(block, rand.NewPCG(seed, uint64(i)))
 		transform(block)
 	}
 }
 
-// Restore undoes Rotate, up to an error of about a millionth of the vector's length.
-func Restore(v []float32, seed uint64) {
+// Unrotate undoes Rotate, up to an error of about a millionth of the vector's length.
+func Unrotate(v []float32, seed uint64) {
 	all := blocks(v)
 	for i := len(all) - 1; i >= 0; i-- {
 		transform(all[i])
-		flip(all[i], rand.NewPCG(seed, uint64(i)))
+		flipSigns(all[i], rand.NewPCG(seed, uint64(i)))
 	}
 }
 
@@ -40,8 +40,8 @@ func blocks(v []float32) [][]float32 {
 	return [][]float32{v[:n], v[len(v)-n:]}
 }
 
-// flip gives the coordinates random signs, and scales them so that transform keeps the length.
-func flip(v []float32, random *rand.PCG) {
+// flipSigns gives the coordinates random signs, and scales them so that transform keeps the length.
+func flipSigns(v []float32, random *rand.PCG) {
 	scale := math.Float32bits(float32(1 / math.Sqrt(float64(len(v)))))
 	var signs uint64
 	for i := range v {

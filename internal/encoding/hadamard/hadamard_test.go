@@ -45,7 +45,7 @@ func TestRestoreUndoesRotate(t *testing.T) {
 		if math.Abs(squares(v)-squares(want)) > 1e-5*squares(want) {
 			t.Errorf("length %d: squared norm %g, want %g", n, squares(v), squares(want))
 		}
-		Restore(v, 5)
+		Unrotate(v, 5)
 		for i, x := range v {
 			if math.Abs(float64(x-want[i])) > .01 {
 				t.Fatalf("length %d: coordinate %d is %v, want %v", n, i, x, want[i])

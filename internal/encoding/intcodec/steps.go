@@ -30,11 +30,11 @@ const (
 	MaxStepFall = 4 * StepsPerOctave
 )
 
-// fractions are 2^(i/4), cut to 16 bits, so that their products with a grid's integers are exact.
-var fractions = [StepsPerOctave]float64{1, 38968.0 / 32768, 46341.0 / 32768, 55109.0 / 32768}
+// stepMantissas are 2^(i/4), cut to 16 bits, so that their products with a grid's integers are exact.
+var stepMantissas = [StepsPerOctave]float64{1, 38968.0 / 32768, 46341.0 / 32768, 55109.0 / 32768}
 
 // StepSize returns the size of a step.
-func StepSize(e int32) float64 { return math.Ldexp(fractions[e&(StepsPerOctave-1)], int(e>>2)) }
+func StepSize(e int32) float64 { return math.Ldexp(stepMantissas[e&(StepsPerOctave-1)], int(e>>2)) }
 
 // StepAtMost returns the coarsest step that is no larger than size, or Finest if there is none.
 func StepAtMost(size float64) int32 {

@@ -12,25 +12,25 @@ import (
 	"strings"
 )
 
-// Large reports whether several integers round to x.
-func Large(x float64) bool { return math.Abs(x) >= 1<<53 }
+// IsInexactInteger reports whether several integers round to x.
+func IsInexactInteger(x float64) bool { return math.Abs(x) >= 1<<53 }
 
 // Number returns the value of a JSON number. One that no float64 holds stays a json.Number.
 func Number(text string) any {
 	x, err := strconv.ParseFloat(text, 64)
-	if err != nil || Large(x) && !strings.ContainsAny(text, ".eE") {
+	if err != nil || IsInexactInteger(x) && !strings.ContainsAny(text, ".eE") {
 		return json.Number(text)
 	}
 	return x
 }
 
-// Rounded reports whether encoding/json may have rounded an integer in a value or nested list.
-func Rounded(v any) bool {
+// MayBeRounded reports whether encoding/json may have rounded an integer in a value or nested list.
+func MayBeRounded(v any) bool {
 	if list, ok := v.([]any); ok {
-		return slices.ContainsFunc(list, Rounded)
+		return slices.ContainsFunc(list, MayBeRounded)
 	}
 	x, _ := v.(float64)
-	return Large(x)
+	return IsInexactInteger(x)
 }
 
 // Value decodes a JSON value or nested list.
@@ -38,17 +38,17 @@ func Value(text []byte) (v any, err error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	err = d.Decode(&v)
-	return narrow(v), err
+	return convertNumbers(v), err
 }
 
-// narrow applies Number to all numbers. It writes into lists.
-func narrow(v any) any {
+// convertNumbers applies Number to all numbers. It writes into lists.
+func convertNumbers(v any) any {
 	switch v := v.(type) {
 	case json.Number:
 		return Number(string(v))
 	case []any:
 		for i := range v {
-			v[i] = narrow(v[i])
+			v[i] = convertNumbers(v[i])
 		}
 	}
 	return v
@@ -57,7 +57,7 @@ func narrow(v any) any {
 // Next decodes the value after a key. d reads text from its start.
 func Next(d *json.Decoder, text []byte) (v any, err error) {
 	from := d.InputOffset()
-	if err := d.Decode(&v); err != nil || !Rounded(v) {
+	if err := d.Decode(&v); err != nil || !MayBeRounded(v) {
 		return v, err
 	}
 	return Value(bytes.TrimLeft(text[from:d.InputOffset()], ": \t\r\n"))

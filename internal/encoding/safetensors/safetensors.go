@@ -59,7 +59,7 @@ func Read(b []byte) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("header: %w", err)
 	}
-	var places []place
+	var places []byteRange
 	for _, name := range slices.Sorted(maps.Keys(heads)) {
 		h, err := readTensor(heads[name], len(f.Body))
 		if err != nil {
@@ -68,10 +68,10 @@ func Read(b []byte) (*File, error) {
 		from, to := h.Offsets[0], h.Offsets[1]
 		f.Tensors = append(f.Tensors, Tensor{name, h.DType, h.Shape, f.Body[from:to]})
 		if to > from {
-			places = append(places, place{name, from, to})
+			places = append(places, byteRange{name, from, to})
 		}
 	}
-	return f, checkPlaces(places, len(f.Body))
+	return f, checkRanges(places, len(f.Body))
 }
 
 // readHeader reads the metadata, and returns the description of each tensor.
@@ -116,9 +116,9 @@ func readTensor(text json.RawMessage, body int) (h tensorHeader, err error) {
 	if err := json.Unmarshal(text, &h); err != nil {
 		return h, err
 	}
-	size := sizes[h.DType]
+	size := dtypeSizes[h.DType]
 	if size == 0 {
-		return h, fmt.Errorf("type %.20q, want one of %v", h.DType, slices.Sorted(maps.Keys(sizes)))
+		return h, fmt.Errorf("type %.20q, want one of %v", h.DType, slices.Sorted(maps.Keys(dtypeSizes)))
 	}
 	if len(h.Shape) > maxDimensions {
 		return h, fmt.Errorf("%d dimensions, want at most %d", len(h.Shape), maxDimensions)
@@ -135,16 +135,16 @@ func readTensor(text json.RawMessage, body int) (h tensorHeader, err error) {
 	return h, nil
 }
 
-// place is the range of a tensor's bytes.
-type place struct {
+// byteRange is the range of a tensor's bytes.
+type byteRange struct {
 	Name     string
 	from, to int
 }
 
-// checkPlaces returns an error unless the tensors lie one after the other and fill all size bytes.
-func checkPlaces(places []place, size int) error {
-	slices.SortStableFunc(places, func(a, b place) int { return cmp.Compare(a.from, b.from) })
-	at := place{}
+// checkRanges returns an error unless the tensors lie one after the other and fill all size bytes.
+func checkRanges(places []byteRange, size int) error {
+	slices.SortStableFunc(places, func(a, b byteRange) int { return cmp.Compare(a.from, b.from) })
+	at := byteRange{}
 	for _, p := range places {
 		switch {
 		case p.from < at.to:
@@ -171,7 +171,7 @@ func ByName(all []Tensor) map[string]Tensor {
 
 // Align moves wider types to the front, so that each tensor begins at a multiple of its width.
 func Align(all []Tensor) {
-	slices.SortStableFunc(all, func(a, b Tensor) int { return sizes[b.DType] - sizes[a.DType] })
+	slices.SortStableFunc(all, func(a, b Tensor) int { return dtypeSizes[b.DType] - dtypeSizes[a.DType] })
 }
 
 // Parts returns the header and the bodies of a file that has the tensors in this order. The header

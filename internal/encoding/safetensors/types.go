@@ -10,25 +10,25 @@ import (
 	"choir.example/internal/encoding/raw"
 )
 
-// sizes has the number of bytes in a value of each type.
-var sizes = map[string]int{"F64": 8, "F32": 4, "F16": 2, "BF16": 2,
+// dtypeSizes has the number of bytes in a value of each type.
+var dtypeSizes = map[string]int{"F64": 8, "F32": 4, "F16": 2, "BF16": 2,
 	"I64": 8, "I32": 4, "I16": 2, "I8": 1, "U8": 1, "BOOL": 1}
 
-// Widens has, for each type of floats, a function that appends a tensor's values as float32.
-var Widens = map[string]func(to []float32, body []byte) []float32{
+// ToFloat32 has, for each type of floats, a function that appends a tensor's values as float32.
+var ToFloat32 = map[string]func(to []float32, body []byte) []float32{
 	"F32": func(to []float32, body []byte) []float32 { return append(to, raw.Floats(body)...) },
-	"F64": widenEach(8, func(b []byte) float32 {
+	"F64": decoderOf(8, func(b []byte) float32 {
 		return float32(math.Float64frombits(binary.LittleEndian.Uint64(b)))
 	}),
-	"F16": widenEach(2, func(b []byte) float32 {
+	"F16": decoderOf(2, func(b []byte) float32 {
 		return float32(float16.Decode(binary.LittleEndian.Uint16(b)))
 	}),
-	"BF16": widenEach(2, func(b []byte) float32 {
+	"BF16": decoderOf(2, func(b []byte) float32 {
 		return math.Float32frombits(uint32(binary.LittleEndian.Uint16(b)) << 16)
 	}),
 }
 
-func widenEach(size int, read func([]byte) float32) func([]float32, []byte) []float32 {
+func decoderOf(size int, read func([]byte) float32) func([]float32, []byte) []float32 {
 	return func(to []float32, body []byte) []float32 {
 		to = slices.Grow(to, len(body)/size)
 		for b := range slices.Chunk(body, size) {
@@ -38,8 +38,8 @@ func widenEach(size int, read func([]byte) float32) func([]float32, []byte) []fl
 	}
 }
 
-// Narrows has the way back for a finite value. It rounds to the nearest, ties to even.
-var Narrows = map[string]func(to []byte, v float32) []byte{
+// FromFloat32 has the way back for a finite value. It rounds to the nearest, ties to even.
+var FromFloat32 = map[string]func(to []byte, v float32) []byte{
 	"F64": func(to []byte, v float32) []byte {
 		return binary.LittleEndian.AppendUint64(to, math.Float64bits(float64(v)))
 	},
@@ -52,8 +52,8 @@ var Narrows = map[string]func(to []byte, v float32) []byte{
 	},
 }
 
-// Take returns a tensor's bytes if it has the given type and shape.
-func Take(ts map[string]Tensor, name, dtype string, shape ...int) ([]byte, error) {
+// TensorBytes returns a tensor's bytes if it has the given type and shape.
+func TensorBytes(ts map[string]Tensor, name, dtype string, shape ...int) ([]byte, error) {
 	t, ok := ts[name]
 	if !ok || t.DType != dtype || !slices.Equal(t.Shape, shape) {
 		return nil, fmt.Errorf("tensor %s is %s %v, want %s %v", name, t.DType, t.Shape, dtype, shape)

@@ -107,7 +107,7 @@ func restore(sum []int64, seed uint64, step, most float64) {
 	for k, x := range sum {
 		v[k] = float32(x)
 	}
-	hadamard.Restore(v, seed)
+	hadamard.Unrotate(v, seed)
 	for k, x := range v {
 		sum[k] = int64(min(max(math.RoundToEven(float64(x)*step), -most), most))
 	}

@@ -14,7 +14,7 @@ const (
 
 // filter reads a question's lists of items. Unknown items are never an error, not even with
 // "unseen: refuse": a shop's stock is often newer than its model, which cannot offer them anyway.
-func (r *Release) filter(q Question, w *Warnings) (f task.Filter, err error) {
+func (r *Release) filter(q Request, w *Warnings) (f task.Filter, err error) {
 	if f.Exclude, err = r.items(Exclude, q.Exclude, w); err != nil {
 		return f, err
 	}
@@ -28,7 +28,7 @@ func (r *Release) items(parameter string, list any, w *Warnings) ([]int32, error
 		return nil, nil
 	}
 	if r.catalogue == nil {
-		w.Note(fmt.Sprintf("parameter %s: the model is no recommender; ignored", parameter))
+		w.AddNote(fmt.Sprintf("parameter %s: the model is no recommender; ignored", parameter))
 		return nil, nil
 	}
 	ids, unknown, err := r.catalogue.Find(list)
@@ -41,7 +41,7 @@ func (r *Release) items(parameter string, list any, w *Warnings) ([]int32, error
 		if len(unknown) > 1 {
 			line += fmt.Sprintf(" (%d such items)", len(unknown))
 		}
-		w.Note(line)
+		w.AddNote(line)
 	}
 	return ids, nil
 }

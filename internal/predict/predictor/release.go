@@ -44,9 +44,9 @@ func (r *Release) SelfTest() error { return r.runner.selfTest(r) }
 // Outputs returns the tensors of an answer without data, and without Reasons.
 func (r *Release) Outputs() []task.Tensor { return r.task.Answer(r.model.Thresholds, nil) }
 
-// Unseen returns what Schema.ReadInputs shall call for values that the schema does not know. They
+// UnseenHandler returns what Schema.ReadInputs shall call for values that the schema does not know. They
 // become warnings, or errors if the model wants that.
-func (r *Release) Unseen(w *Warnings) func(column string, row int, why, taken string) {
+func (r *Release) UnseenHandler(w *Warnings) func(column string, row int, why, taken string) {
 	if r.model.Unseen == model.UnseenRefuse {
 		return nil
 	}
@@ -59,8 +59,8 @@ const Reasons = "reasons"
 // maxReasons is the largest number of rows with reasons, because they take a prediction a column.
 const maxReasons = 64
 
-// Question is what a release is asked.
-type Question struct {
+// Request is what a release is asked.
+type Request struct {
 	Features []float32 // row after row
 	Owned    [][]int32 // for a recommender, the items of each row's owner; may be nil
 	Items    any       // number of items that a recommender offers; nil for the default
@@ -72,8 +72,8 @@ type Question struct {
 	Adjust func(outputs []float32)
 }
 
-// List returns names as a question's JSON has them. A nil slice is no list.
-func List(names []string) any {
+// EncodeItems returns names as a question's JSON has them. A nil slice is no list.
+func EncodeItems(names []string) any {
 	if names == nil {
 		return nil
 	}
@@ -84,22 +84,22 @@ func List(names []string) any {
 	return list
 }
 
-// ErrQuestion is wrapped by errors about a question that asks for too much. All other errors of
+// ErrRequest is wrapped by errors about a question that asks for too much. All other errors of
 // Answer are a trainer's.
-var ErrQuestion = errors.New("the question cannot be answered")
+var ErrRequest = errors.New("the question cannot be answered")
 
-// Answer returns the outputs for a question. It reuses and may grow *logits, to which the result
+// Predict returns the outputs for a question. It reuses and may grow *logits, to which the result
 // does not refer. It adds warnings to w.
-func (r *Release) Answer(q Question, w *Warnings, logits *[]float32) ([]task.Tensor, error) {
+func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Tensor, error) {
 	m := r.model
 	rows, width := len(q.Features)/m.Network.Inputs(), m.Network.Outputs()
-	asked, err := task.WithItems(r.task, q.Items)
+	requested, err := task.WithItems(r.task, q.Items)
 	if err == nil && q.Reasons && rows > maxReasons {
 		err = fmt.Errorf("output %s: %d rows, want at most %d", Reasons, rows, maxReasons)
 	}
 	filter, unreadable := r.filter(q, w)
 	if err = cmp.Or(err, unreadable); err != nil {
-		return nil, usererr.WithKind(err, ErrQuestion)
+		return nil, usererr.WithKind(err, ErrRequest)
 	}
 	*logits = slices.Grow((*logits)[:0], rows*width)[:rows*width]
 	p, failure := r.runner.begin(r)
@@ -109,14 +109,14 @@ func (r *Release) Answer(q Question, w *Warnings, logits *[]float32) ([]task.Ten
 	}
 	task.LeaveOut(*logits, task.RuledOut(r.task, q.Owned))
 	filter.Apply(*logits, width)
-	answer := asked.Answer(m.Thresholds, *logits)
+	prediction := requested.Answer(m.Thresholds, *logits)
 	if q.Reasons {
-		answer = append(answer, task.ReasonsOfModel(p, m, q.Features))
+		prediction = append(prediction, task.ReasonsOfModel(p, m, q.Features))
 	}
 	if err := failure(); err != nil {
 		return nil, err
 	}
-	return answer, nil
+	return prediction, nil
 }
 
 // Evaluate returns the sums of the release's task over the examples x with labels y.

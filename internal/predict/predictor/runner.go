@@ -16,15 +16,15 @@ type runner interface {
 
 func runnerOf(r *Release) runner {
 	if e := r.model.External; e != nil {
-		return trainer{e}
+		return trainerRunner{e}
 	}
-	return local{task.Outputs(r.task, r.predictor)}
+	return localRunner{task.Outputs(r.task, r.predictor)}
 }
 
-// local runs a model in this program.
-type local struct{ predictor task.Predictor }
+// localRunner runs a model in this program.
+type localRunner struct{ predictor task.Predictor }
 
-func (l local) begin(*Release) (task.Predictor, func() error) {
+func (l localRunner) begin(*Release) (task.Predictor, func() error) {
 	return l.predictor, func() error { return nil }
 }
 
@@ -35,7 +35,7 @@ const (
 	selfTestFeatures = 1 << 20
 )
 
-func (local) selfTest(r *Release) error {
+func (localRunner) selfTest(r *Release) error {
 	rows := min(selfTestRows, max(selfTestFeatures/r.model.Network.Inputs(), 1))
 	logits := make([]float32, rows*r.model.Network.Outputs())
 	r.predictor.Predict(r.model.Statistics.Synthetic(rows, 1), logits)
@@ -45,13 +45,13 @@ func (local) selfTest(r *Release) error {
 	return nil
 }
 
-// trainer asks the program that trains a model.
-type trainer struct{ external *model.External }
+// trainerRunner asks the program that trains a model.
+type trainerRunner struct{ external *model.External }
 
-func (t trainer) begin(r *Release) (task.Predictor, func() error) {
-	asking := &task.Asking{Ask: t.external.Predict}
-	return task.Outputs(r.task, asking), asking.Err
+func (t trainerRunner) begin(r *Release) (task.Predictor, func() error) {
+	remote := &task.Asking{Ask: t.external.Predict}
+	return task.Outputs(r.task, remote), remote.Err
 }
 
 // selfTest asks nothing, because a trainer that is down now says nothing about the release.
-func (trainer) selfTest(*Release) error { return nil }
+func (trainerRunner) selfTest(*Release) error { return nil }

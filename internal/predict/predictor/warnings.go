@@ -27,15 +27,15 @@ func (u *Warnings) Add(column string, row int, why, taken string) {
 		columnWarning{column, fmt.Sprintf("row %d: input %s: %s; %s", row+1, column, why, taken), 1})
 }
 
-// Count adds the number of unknown values of each column.
-func (u *Warnings) Count(byColumn map[string]int) {
+// AddCounts adds the number of unknown values of each column.
+func (u *Warnings) AddCounts(byColumn map[string]int) {
 	for _, c := range u.columns {
 		byColumn[c.name] += c.values
 	}
 }
 
-// Note adds a warning that is about no column.
-func (u *Warnings) Note(line string) { u.notes = append(u.notes, line) }
+// AddNote adds a warning that is about no column.
+func (u *Warnings) AddNote(line string) { u.notes = append(u.notes, line) }
 
 // maxWarnings is the maximum number of columns in a reply's warnings.
 const maxWarnings = 16

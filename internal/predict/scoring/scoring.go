@@ -19,7 +19,7 @@ type Model struct {
 	Name    string            `json:"name"`
 	Version uint64            `json:"version"` // 0 for a model file
 	Variant string            `json:"variant"`
-	Schema  *schemas.Schema   `json:"schema"`  // see AsTable
+	Schema  *schemas.Schema   `json:"schema"`  // see WithTableOptions
 	Dialect *dialects.Dialect `json:"dialect"` // of the node's table; nil if there is none
 	Refuses bool              `json:"refuses"` // whether unknown values are errors
 	// identify the models that answer; Personal is empty if there is no personal model
@@ -33,12 +33,12 @@ func Describe(m *model.Model) Model {
 		Refuses: m.Unseen == model.UnseenRefuse}
 }
 
-// AsTable returns a release's schema that reads files as a table does: with its zone, its other
+// WithTableOptions returns a release's schema that reads files as a table does: with its zone, its other
 // names of columns, and Grow if it takes all spellings of a category as one. It has none of the
 // table's values.
-func AsTable(release, table *schemas.Schema) *schemas.Schema {
+func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 	s := *release.WithZone(table.Zone())
-	s.Grow, s.Columns, s.Ignore = FoldsAll(table), slices.Clone(s.Columns), nil
+	s.Grow, s.Columns, s.Ignore = FoldsAllCategories(table), slices.Clone(s.Columns), nil
 	others := slices.Concat(release.Ignore, table.Ignore)
 	named := func(name string) int {
 		return slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Name == name })
@@ -62,9 +62,9 @@ func AsTable(release, table *schemas.Schema) *schemas.Schema {
 	return &s
 }
 
-// FoldsAll reports whether a table takes all spellings of any category as one. That of a key must
+// FoldsAllCategories reports whether a table takes all spellings of any category as one. That of a key must
 // stay as it was sent, and a release does not know which columns are keys.
-func FoldsAll(table *schemas.Schema) bool {
+func FoldsAllCategories(table *schemas.Schema) bool {
 	for i := 0; table.Grow && i < len(table.Columns); i++ {
 		if c := &table.Columns[i]; c.Key && c.Kind == schemas.Category {
 			return false
@@ -73,18 +73,18 @@ func FoldsAll(table *schemas.Schema) bool {
 	return table.Grow
 }
 
-// BatchRows is the largest number of rows in a batch. Rows and answers then have about 256 KiB.
-func BatchRows(s *schemas.Schema) int {
-	const values, mostRows, mostItems = 1 << 15, 2048, 100
-	answers := s.Classes()
+// MaxBatchRows is the largest number of rows in a batch. Rows and answers then have about 256 KiB.
+func MaxBatchRows(s *schemas.Schema) int {
+	const values, maxRows, maxItems = 1 << 15, 2048, 100
+	predictions := s.Classes()
 	if s.LabelColumn().Kind == schemas.ID {
-		answers = 2 * mostItems
+		predictions = 2 * maxItems
 	}
-	return min(max(values/max(s.Values(), answers), 1), mostRows)
+	return min(max(values/max(s.Values(), predictions), 1), maxRows)
 }
 
-// Question is what is asked about each row of a file.
-type Question struct {
+// Request is what is asked about each row of a file.
+type Request struct {
 	Model      string   `json:"model"` // Model.Shared or Model.Personal; no other may answer
 	Items      int      `json:"items"`
 	Reasons    bool     `json:"reasons"`
@@ -92,8 +92,8 @@ type Question struct {
 	Candidates []string `json:"candidates"`
 }
 
-// Answers are those for a batch.
-type Answers struct {
+// Predictions are those for a batch.
+type Predictions struct {
 	Outputs   []task.Tensor
 	Strangers int      // rows whose owner has no history
 	Cut       int      `json:",omitempty"` // texts of which the encoder read only the beginning
@@ -110,17 +110,17 @@ type Scorer struct {
 
 // StepRows is the number of rows that a model predicts at once.
 func StepRows(m *model.Model) int {
-	const values, mostRows = 1 << 18, 64 // more rows get no reasons
-	return min(max(values/max(m.Network.Inputs(), m.Network.Outputs()), 1), mostRows)
+	const values, maxRows = 1 << 18, 64 // more rows get no reasons
+	return min(max(values/max(m.Network.Inputs(), m.Network.Outputs()), 1), maxRows)
 }
 
 // Score answers rows. owned has the items of each row's owner, or is nil. Without rows, the outputs
 // still have their names and widths.
-func (s Scorer) Score(q Question, rows []schemas.Row, owned [][]int32) (a Answers, err error) {
+func (s Scorer) Score(q Request, rows []schemas.Row, owned [][]int32) (a Predictions, err error) {
 	step, width := StepRows(s.Model), s.Model.Network.Inputs()
 	x, logits := make([]float32, min(step, len(rows))*width), []float32(nil)
-	one := predictor.Question{Items: q.Items, Reasons: q.Reasons,
-		Exclude: predictor.List(q.Exclude), Candidates: predictor.List(q.Candidates)}
+	one := predictor.Request{Items: q.Items, Reasons: q.Reasons,
+		Exclude: predictor.EncodeItems(q.Exclude), Candidates: predictor.EncodeItems(q.Candidates)}
 	for from := 0; from == 0 || from < len(rows); from += step {
 		if s.Pause != nil {
 			s.Pause()
@@ -135,7 +135,7 @@ func (s Scorer) Score(q Question, rows []schemas.Row, owned [][]int32) (a Answer
 			one.Adjust = func(outputs []float32) { s.Adjust(part, outputs) }
 		}
 		var notes predictor.Warnings
-		outputs, err := s.Release.Answer(one, &notes, &logits)
+		outputs, err := s.Release.Predict(one, &notes, &logits)
 		if err != nil {
 			return a, err
 		}
@@ -148,7 +148,7 @@ func (s Scorer) Score(q Question, rows []schemas.Row, owned [][]int32) (a Answer
 }
 
 // add appends the outputs for further rows.
-func (a *Answers) add(outputs []task.Tensor) error {
+func (a *Predictions) add(outputs []task.Tensor) error {
 	for i, t := range outputs {
 		if slices.ContainsFunc(t.Numbers, func(x float64) bool { return math.IsNaN(x - x) }) {
 			return fmt.Errorf("output %s is not a number", t.Name)

@@ -16,7 +16,7 @@ import (
 // of the rows, or the numbers of the outputs.
 
 // EncodeRequest returns the request for a batch.
-func EncodeRequest(q Question, rows []schemas.Row) []byte {
+func EncodeRequest(q Request, rows []schemas.Row) []byte {
 	b, _ := json.Marshal(q) // its fields always encode
 	b = append(b, '\n')
 	if len(rows) > 0 {
@@ -28,8 +28,8 @@ func EncodeRequest(q Question, rows []schemas.Row) []byte {
 	return b
 }
 
-// DecodeQuestion returns the question of a request, and its rows for DecodeRows.
-func DecodeQuestion(body []byte) (q Question, rows []byte, err error) {
+// DecodeRequest returns the question of a request, and its rows for DecodeRows.
+func DecodeRequest(body []byte) (q Request, rows []byte, err error) {
 	head, rows, _ := bytes.Cut(body, []byte("\n"))
 	err = json.Unmarshal(head, &q)
 	return q, rows, err
@@ -38,9 +38,9 @@ func DecodeQuestion(body []byte) (q Question, rows []byte, err error) {
 // DecodeRows returns rows that a model of the schema can read. Any value may be missing, as an
 // unknown one is in a request.
 func DecodeRows(b []byte, s *schemas.Schema) ([]schemas.Row, error) {
-	width, most := s.Values(), BatchRows(s)
-	if len(b)%(8*width) != 0 || len(b) > 8*width*most {
-		return nil, fmt.Errorf("%d bytes of rows, want up to %d rows of %d", len(b), most, 8*width)
+	width, limit := s.Values(), MaxBatchRows(s)
+	if len(b)%(8*width) != 0 || len(b) > 8*width*limit {
+		return nil, fmt.Errorf("%d bytes of rows, want up to %d rows of %d", len(b), limit, 8*width)
 	}
 	lenient := *s
 	lenient.Columns = slices.Clone(s.Columns)
@@ -49,7 +49,7 @@ func DecodeRows(b []byte, s *schemas.Schema) ([]schemas.Row, error) {
 	}
 	rows := make([]schemas.Row, 0, len(b)/8/width)
 	label, anyLabel := s.LabelPlace(), s.LabelColumn().Min
-	for row := range slices.Chunk(numbers(b), width) {
+	for row := range slices.Chunk(parseNumbers(b), width) {
 		row[label] = anyLabel
 		if err := lenient.Check(row); err != nil {
 			return nil, fmt.Errorf("row %d: %w", len(rows)+1, err)
@@ -61,13 +61,13 @@ func DecodeRows(b []byte, s *schemas.Schema) ([]schemas.Row, error) {
 
 // reply is the JSON of Answers. The outputs are without their numbers.
 type reply struct {
-	Answers
+	Predictions
 	Numbers []int // by output: how many it has
 }
 
 // Encode returns the reply to a request.
-func (a Answers) Encode() []byte {
-	r := reply{Answers: a}
+func (a Predictions) Encode() []byte {
+	r := reply{Predictions: a}
 	r.Outputs = slices.Clone(a.Outputs)
 	for i := range r.Outputs {
 		t := &r.Outputs[i]
@@ -83,28 +83,28 @@ func (a Answers) Encode() []byte {
 
 var errReply = errors.New("the reply does not have an answer for each row")
 
-// DecodeAnswers reads the reply to a request of so many rows.
-func DecodeAnswers(body []byte, rows int) (Answers, error) {
+// DecodePredictions reads the reply to a request of so many rows.
+func DecodePredictions(body []byte, rows int) (Predictions, error) {
 	head, rest, _ := bytes.Cut(body, []byte("\n"))
 	var r reply
 	if json.Unmarshal(head, &r) != nil || len(r.Outputs) == 0 || len(r.Numbers) != len(r.Outputs) {
-		return Answers{}, errReply
+		return Predictions{}, errReply
 	}
 	for i, n := range r.Numbers {
 		t := &r.Outputs[i]
 		if n < 0 || n > len(rest)/8 {
-			return Answers{}, errReply
+			return Predictions{}, errReply
 		}
 		if n > 0 {
-			t.Numbers, rest = numbers(rest[:8*n]), rest[8*n:]
+			t.Numbers, rest = parseNumbers(rest[:8*n]), rest[8*n:]
 		}
 		longest := max(len(t.Numbers), len(t.Flags), len(t.Texts))
 		if t.Width < 0 || t.Width > schemas.MaxFeatures || t.Len() != rows*max(t.Width, 1) ||
 			longest != t.Len() {
-			return Answers{}, errReply
+			return Predictions{}, errReply
 		}
 	}
-	return r.Answers, nil
+	return r.Predictions, nil
 }
 
 func appendNumbers(b []byte, values []float64) []byte {
@@ -114,7 +114,7 @@ func appendNumbers(b []byte, values []float64) []byte {
 	return b
 }
 
-func numbers(b []byte) []float64 {
+func parseNumbers(b []byte) []float64 {
 	values := make([]float64, len(b)/8)
 	for i := range values {
 		values[i] = math.Float64frombits(binary.LittleEndian.Uint64(b[8*i:]))

@@ -17,14 +17,14 @@ import (
 	"choir.example/internal/textencoder"
 )
 
-// model is one model in the cache:
+// cachedModel is one model in the cache:
 //
 //	models--OWNER--MODEL/refs/REVISION          the commit of a branch or tag
 //	models--OWNER--MODEL/blobs/HASH             a file, or a link into the store of all models
 //	models--OWNER--MODEL/snapshots/COMMIT/FILE  a link to the blob
 //	models--OWNER--MODEL/.no_exist/COMMIT/FILE  empty: the model has no such file
 //	.locks/models--OWNER--MODEL/HASH.lock
-type model struct {
+type cachedModel struct {
 	Config
 	name     string // without the revision
 	revision string
@@ -35,31 +35,31 @@ type model struct {
 	waited   time.Duration // for a busy hub
 }
 
-func newModel(c Config, name string, progress func(done, total uint64)) *model {
-	c.Patience = cmp.Or(c.Patience, time.Minute)
+func newCachedModel(c Config, name string, progress func(done, total uint64)) *cachedModel {
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, time.Minute)
 	if c.Wait == nil {
 		c.Wait = func(ctx context.Context, d time.Duration, _ error) error { return pause.For(ctx, d) }
 	}
 	name, revision, _ := strings.Cut(name, "@")
-	return &model{Config: c, name: name, revision: cmp.Or(revision, "main"), progress: progress,
+	return &cachedModel{Config: c, name: name, revision: cmp.Or(revision, "main"), progress: progress,
 		dir:    filepath.Join(c.Cache, "models--"+strings.Replace(name, "/", "--", 1)),
 		client: newClient()}
 }
 
-func (m *model) ref() string { return filepath.Join(m.dir, "refs", m.revision) }
+func (m *cachedModel) ref() string { return filepath.Join(m.dir, "refs", m.revision) }
 
-func (m *model) snapshot() string { return filepath.Join(m.dir, "snapshots", m.commit) }
+func (m *cachedModel) snapshot() string { return filepath.Join(m.dir, "snapshots", m.commit) }
 
-func (m *model) hasSnapshot() bool { return m.has(".") }
+func (m *cachedModel) hasSnapshot() bool { return m.hasFile(".") }
 
-// has reports whether the snapshot has a file.
-func (m *model) has(file string) bool {
+// hasFile reports whether the snapshot has a file.
+func (m *cachedModel) hasFile(file string) bool {
 	return m.commit != "" && exists(filepath.Join(m.snapshot(), file))
 }
 
 // readRef takes the commit from the name or the cache, if one of them has it. An incomplete model
 // keeps its commit, too: with another, Python would no longer find the files that it has fetched.
-func (m *model) readRef() error {
+func (m *cachedModel) readRef() error {
 	if commitPattern.MatchString(m.revision) {
 		m.commit = m.revision
 		return nil
@@ -76,24 +76,24 @@ func (m *model) readRef() error {
 }
 
 // isUsable reports whether the cache has the files that no model lacks.
-func (m *model) isUsable() bool {
-	hasTokeniser := m.has(tokenizerFile) ||
-		m.has(vocabularyFile) && !isBrokenLink(filepath.Join(m.snapshot(), tokenizerFile))
+func (m *cachedModel) isUsable() bool {
+	hasTokeniser := m.hasFile(tokenizerFile) ||
+		m.hasFile(vocabularyFile) && !isBrokenLink(filepath.Join(m.snapshot(), tokenizerFile))
 	// sentence-transformers fetches the pooling last, so an interrupted download lacks only that.
-	return hasTokeniser && m.has("config.json") && m.has("modules.json") && m.has(weightsFile) &&
+	return hasTokeniser && m.hasFile("config.json") && m.hasFile("modules.json") && m.hasFile(weightsFile) &&
 		!errors.Is(textencoder.Check(os.DirFS(m.snapshot())), fs.ErrNotExist)
 }
 
-// remember makes the commit the meaning of a branch or tag that has none in the cache.
-func (m *model) remember() error {
+// writeRef makes the commit the meaning of a branch or tag that has none in the cache.
+func (m *cachedModel) writeRef() error {
 	if m.revision == m.commit {
 		return nil
 	}
-	return create(m.ref(), m.commit)
+	return createIfAbsent(m.ref(), m.commit)
 }
 
-// create writes a file unless it exists.
-func create(path, content string) error {
+// createIfAbsent writes a file unless it exists.
+func createIfAbsent(path, content string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
 		return err
 	}
@@ -107,31 +107,31 @@ func create(path, content string) error {
 	return cmp.Or(err, f.Close())
 }
 
-// needIfAny is need for a file that a model may lack. The cache remembers if it does.
-func (m *model) needIfAny(ctx context.Context, file string) error {
+// ensureOptionalFile is need for a file that a model may lack. The cache remembers if it does.
+func (m *cachedModel) ensureOptionalFile(ctx context.Context, file string) error {
 	mark := filepath.Join(m.dir, ".no_exist", m.commit, file)
-	if filepath.IsLocal(file) && exists(mark) && !m.has(file) {
+	if filepath.IsLocal(file) && exists(mark) && !m.hasFile(file) {
 		return &fs.PathError{Op: "fetch", Path: file, Err: fs.ErrNotExist}
 	}
-	err := m.need(ctx, file)
+	err := m.ensureFile(ctx, file)
 	if errors.Is(err, fs.ErrNotExist) {
-		_ = create(mark, "") // without it, the hub is asked again
+		_ = createIfAbsent(mark, "") // without it, the hub is asked again
 	}
 	return err
 }
 
-// need brings a file into the snapshot. The error is fs.ErrNotExist if the model has no such file.
-func (m *model) need(ctx context.Context, file string) error {
+// ensureFile brings a file into the snapshot. The error is fs.ErrNotExist if the model has no such file.
+func (m *cachedModel) ensureFile(ctx context.Context, file string) error {
 	if !fs.ValidPath(file) || !filepath.IsLocal(file) {
 		return fmt.Errorf("it names the file %.60q, which is outside its folder", file)
 	}
-	if m.has(file) {
+	if m.hasFile(file) {
 		return nil
 	}
 	if m.Offline {
 		return fmt.Errorf("%w of %s: HF_HUB_OFFLINE is set", ErrUnreachable, file)
 	}
-	e, err := m.ask(ctx, file)
+	e, err := m.stat(ctx, file)
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (m *model) need(ctx context.Context, file string) error {
 }
 
 // store links a file to its blob, which it fetches unless the cache has it.
-func (m *model) store(ctx context.Context, e entry) error {
+func (m *cachedModel) store(ctx context.Context, e fileInfo) error {
 	blob, link := filepath.Join(m.dir, "blobs", e.hash), filepath.Join(m.snapshot(), e.file)
 	lock := filepath.Join(m.Cache, ".locks", filepath.Base(m.dir), e.hash+".lock")
 	for _, path := range []string{blob, link, lock} {

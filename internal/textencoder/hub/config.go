@@ -21,7 +21,7 @@ type Config struct {
 	Cache     string // directory; empty if the user has no home
 	Offline   bool   // whether only the cache is read
 	// time without an answer after which a download stops; 0 means a minute
-	Patience time.Duration
+	IdleTimeout time.Duration
 	// waits before a request is repeated, or returns the error of ctx; nil waits silently
 	Wait func(ctx context.Context, d time.Duration, cause error) error
 }
@@ -44,7 +44,7 @@ func FromEnvironment(getenv func(string) string) Config {
 		c.TokenFile = expand(cmp.Or(getenv("HF_TOKEN_PATH"), home+"/token"), getenv)
 	}
 	if seconds, err := strconv.ParseUint(getenv("HF_HUB_DOWNLOAD_TIMEOUT"), 10, 16); err == nil {
-		c.Patience = time.Duration(seconds) * time.Second
+		c.IdleTimeout = time.Duration(seconds) * time.Second
 	}
 	return c
 }

@@ -14,7 +14,7 @@ import (
 
 // download fetches a file to a path. It goes on after a broken connection as long as each try
 // brings it further. What has come stays for the next call, unless the hash is wrong.
-func (m *model) download(ctx context.Context, e entry, path string) error {
+func (m *cachedModel) download(ctx context.Context, e fileInfo, path string) error {
 	// HASH.incomplete belongs to Python.
 	partial := filepath.Join(m.dir, "blobs", e.hash+".choir.incomplete")
 	isComplete := func() bool { return exists(partial) && sizeOf(partial) == e.size }
@@ -39,45 +39,45 @@ func (m *model) download(ctx context.Context, e entry, path string) error {
 }
 
 // resume appends to a partial file what one request brings. It sets an unknown size.
-func (m *model) resume(ctx context.Context, e *entry, partial string) error {
+func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(m.Patience, func() { cancel(fmt.Errorf("no answer in %v", m.Patience)) })
+	silence := time.AfterFunc(m.IdleTimeout, func() { cancel(fmt.Errorf("no answer in %v", m.IdleTimeout)) })
 	defer silence.Stop()
 	have := sizeOf(partial)
 	if e.size >= 0 && have > e.size {
 		have = 0
 	}
-	answer, err := m.request(ctx, http.MethodGet, e.file, have)
+	resp, err := m.request(ctx, http.MethodGet, e.file, have)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	switch code := answer.StatusCode; {
+	defer resp.Body.Close()
+	switch code := resp.StatusCode; {
 	case code == http.StatusOK:
 		have = 0 // this server knows no ranges
 	case code == http.StatusRequestedRangeNotSatisfiable && e.size < 0:
 		e.size = have // nothing is missing, if the hash agrees
 		return nil
 	case code != http.StatusPartialContent:
-		return &statusError{code, answer.Header}
+		return &statusError{code, resp.Header}
 	}
-	if e.size < 0 && answer.ContentLength >= 0 {
-		if err := cmp.Or(e.checkSize(answer.ContentLength), // the sum could overflow
-			e.checkSize(have+answer.ContentLength)); err != nil {
+	if e.size < 0 && resp.ContentLength >= 0 {
+		if err := cmp.Or(e.checkSize(resp.ContentLength), // the sum could overflow
+			e.checkSize(have+resp.ContentLength)); err != nil {
 			return err
 		}
-		e.size = have + answer.ContentLength
+		e.size = have + resp.ContentLength
 	}
-	return e.receive(answer.Body, partial, have, func(have int64) {
-		silence.Reset(m.Patience)
+	return e.receive(resp.Body, partial, have, func(have int64) {
+		silence.Reset(m.IdleTimeout)
 		m.progress(uint64(have), uint64(max(e.size, 0)))
 	})
 }
 
 // receive writes a body to a partial file, after the bytes that it has. A file of unknown size ends
 // with the body.
-func (e *entry) receive(body io.Reader, partial string, have int64, progress func(int64)) error {
+func (e *fileInfo) receive(body io.Reader, partial string, have int64, progress func(int64)) error {
 	f, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE, 0o666)
 	if err != nil {
 		return err

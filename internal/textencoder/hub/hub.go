@@ -48,8 +48,8 @@ const (
 	weightsFile    = "model.safetensors"
 )
 
-// limitOf returns the most bytes that are fetched of a file, as package encoder reads no more.
-func limitOf(file string) int64 {
+// maxBytesOf returns the most bytes that are fetched of a file, as package encoder reads no more.
+func maxBytesOf(file string) int64 {
 	switch file {
 	case weightsFile:
 		return 1 << 30
@@ -74,7 +74,7 @@ func Fetch(
 	case c.Cache == "":
 		return "", fmt.Errorf("%w: there is no directory for it; set HF_HOME", ErrUnreachable)
 	}
-	m := newModel(c, name, progress)
+	m := newCachedModel(c, name, progress)
 	if err := m.readRef(); err != nil {
 		return "", err
 	}
@@ -88,16 +88,16 @@ func Fetch(
 		if failure != nil {
 			return failure
 		}
-		err := m.needIfAny(ctx, file)
+		err := m.ensureOptionalFile(ctx, file)
 		if !errors.Is(err, fs.ErrNotExist) {
 			failure = err
 		}
 		return err
 	}
-	err := textencoder.Check(lazy{m, need})
+	err := textencoder.Check(lazyFS{m, need})
 	// Compiling a large tokenizer.json takes a second, which a complete model should not cost.
-	if err == nil && !(usable && m.has(tokenizerFile)) {
-		err = textencoder.CheckTokeniser(lazy{m, need})
+	if err == nil && !(usable && m.hasFile(tokenizerFile)) {
+		err = textencoder.CheckTokeniser(lazyFS{m, need})
 	}
 	if usable && ctx.Err() == nil {
 		return m.snapshot(), failure // a refusal comes again when the folder is read
@@ -108,25 +108,25 @@ func Fetch(
 	if err = cmp.Or(failure, err); err != nil {
 		return "", err
 	}
-	if err := m.need(ctx, weightsFile); errors.Is(err, fs.ErrNotExist) {
+	if err := m.ensureFile(ctx, weightsFile); errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("it has no %s in revision %.12s", weightsFile, m.commit)
 	} else if err != nil {
 		return "", err
 	}
-	if err := m.remember(); err != nil {
+	if err := m.writeRef(); err != nil {
 		return "", err
 	}
 	return m.snapshot(), nil
 }
 
-// lazy is a model's folder that fetches a file when it is opened.
-type lazy struct {
-	model *model
-	need  func(file string) error
+// lazyFS is a model's folder that fetches a file when it is opened.
+type lazyFS struct {
+	model      *cachedModel
+	ensureFile func(file string) error
 }
 
-func (l lazy) Open(name string) (fs.File, error) {
-	if err := l.need(name); err != nil {
+func (l lazyFS) Open(name string) (fs.File, error) {
+	if err := l.ensureFile(name); err != nil {
 		return nil, err
 	}
 	return os.DirFS(l.model.snapshot()).Open(name)

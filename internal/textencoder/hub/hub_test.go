@@ -61,7 +61,7 @@ func newMirror(t *testing.T) *mirror {
 	}))
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if m.intercept == nil || !m.intercept(w, r) {
-			m.answer(w, r, storage.URL)
+			m.resp(w, r, storage.URL)
 		}
 	}))
 	t.Cleanup(storage.Close)
@@ -84,7 +84,7 @@ func (m *mirror) whole(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(m.files[weights].Data))
 }
 
-func (m *mirror) answer(w http.ResponseWriter, r *http.Request, storage string) {
+func (m *mirror) resp(w http.ResponseWriter, r *http.Request, storage string) {
 	rest, known := strings.CutPrefix(r.URL.EscapedPath(), "/"+name+"/resolve/")
 	_, file, _ := strings.Cut(rest, "/")
 	m.note(&m.asked, file)

@@ -13,16 +13,16 @@ import (
 	"strings"
 )
 
-// entry is what the hub says of a file.
-type entry struct {
+// fileInfo is what the hub says of a file.
+type fileInfo struct {
 	file, commit, hash string
 	size               int64 // negative while it is not known
 }
 
 var errTooLarge = errors.New("is too large")
 
-func (e *entry) checkSize(size int64) error {
-	if limit := limitOf(e.file); size > limit {
+func (e *fileInfo) checkSize(size int64) error {
+	if limit := maxBytesOf(e.file); size > limit {
 		return fmt.Errorf("its %s %w, want at most %d MiB", e.file, errTooLarge, limit>>20)
 	}
 	return nil
@@ -45,7 +45,7 @@ func newClient() *http.Client {
 	}}
 }
 
-func (m *model) request(
+func (m *cachedModel) request(
 	ctx context.Context, method, file string, from int64,
 ) (*http.Response, error) {
 	revision := url.PathEscape(cmp.Or(m.commit, m.revision))
@@ -65,35 +65,35 @@ func (m *model) request(
 	if from > 0 {
 		r.Header.Set("Range", fmt.Sprintf("bytes=%d-", from))
 	}
-	answer, err := m.client.Do(r)
+	resp, err := m.client.Do(r)
 	var failed *url.Error
 	if errors.As(err, &failed) {
 		err = failed.Err // the address of a redirect may be signed, and is long
 	}
-	return answer, err
+	return resp, err
 }
 
-// ask returns a file's entry. The error is fs.ErrNotExist if the model has no such file.
-func (m *model) ask(ctx context.Context, file string) (entry, error) {
-	var answer *http.Response
+// stat returns a file's entry. The error is fs.ErrNotExist if the model has no such file.
+func (m *cachedModel) stat(ctx context.Context, file string) (fileInfo, error) {
+	var resp *http.Response
 	err := m.retry(ctx, func() (err error) {
-		answer, err = m.head(ctx, file)
+		resp, err = m.head(ctx, file)
 		return err
 	})
 	if err != nil {
-		return entry{}, fmt.Errorf("%w of %s: %w", ErrUnreachable, file, err)
+		return fileInfo{}, fmt.Errorf("%w of %s: %w", ErrUnreachable, file, err)
 	}
-	switch code := answer.StatusCode; {
+	switch code := resp.StatusCode; {
 	case code == http.StatusNotFound && m.hasSnapshot() && // and not the revision or the model
-		cmp.Or(answer.Header.Get("X-Error-Code"), "EntryNotFound") == "EntryNotFound":
-		return entry{}, &fs.PathError{Op: "fetch", Path: file, Err: fs.ErrNotExist}
+		cmp.Or(resp.Header.Get("X-Error-Code"), "EntryNotFound") == "EntryNotFound":
+		return fileInfo{}, &fs.PathError{Op: "fetch", Path: file, Err: fs.ErrNotExist}
 	case code >= 400:
-		if err := m.logIn(code); err != nil {
-			return entry{}, err
+		if err := m.loadToken(code); err != nil {
+			return fileInfo{}, err
 		}
-		return m.ask(ctx, file)
+		return m.stat(ctx, file)
 	}
-	e, err := readEntry(file, answer)
+	e, err := parseFileInfo(file, resp)
 	if err == nil && m.commit != "" && e.commit != m.commit {
 		err = fmt.Errorf("%w of %s: the hub answers with revision %.12s, want %.12s", ErrUnreachable,
 			file, e.commit, m.commit)
@@ -102,26 +102,26 @@ func (m *model) ask(ctx context.Context, file string) (entry, error) {
 }
 
 // head returns an answer that describes a file, or says that it is missing or private.
-func (m *model) head(ctx context.Context, file string) (*http.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, m.Patience)
+func (m *cachedModel) head(ctx context.Context, file string) (*http.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, m.IdleTimeout)
 	defer cancel()
-	answer, err := m.request(ctx, http.MethodHead, file, 0)
+	resp, err := m.request(ctx, http.MethodHead, file, 0)
 	if err != nil {
 		return nil, err
 	}
-	answer.Body.Close()
-	switch code := answer.StatusCode; {
+	resp.Body.Close()
+	switch code := resp.StatusCode; {
 	case code == http.StatusNotFound, code == http.StatusUnauthorized, code == http.StatusForbidden:
 	case code >= 400:
-		return nil, &statusError{code, answer.Header}
+		return nil, &statusError{code, resp.Header}
 	}
-	return answer, nil
+	return resp, nil
 }
 
-// logIn takes the token from its file after the hub has refused a request, or else returns the
+// loadToken takes the token from its file after the hub has refused a request, or else returns the
 // refusal. So a mirror of public models never sees that token, and an expired one does not block
 // them.
-func (m *model) logIn(code int) error {
+func (m *cachedModel) loadToken(code int) error {
 	if m.Token == "" && m.TokenFile != "" {
 		token, err := os.ReadFile(m.TokenFile)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -137,8 +137,8 @@ func (m *model) logIn(code int) error {
 		http.StatusText(code))
 }
 
-func readEntry(file string, answer *http.Response) (entry, error) {
-	e, h := entry{file: file, size: answer.ContentLength}, answer.Header
+func parseFileInfo(file string, resp *http.Response) (fileInfo, error) {
+	e, h := fileInfo{file: file, size: resp.ContentLength}, resp.Header
 	e.hash = strings.Trim(strings.TrimPrefix(cmp.Or(h.Get("X-Linked-Etag"), h.Get("Etag")), "W/"), `"`)
 	if linked, err := strconv.ParseInt(h.Get("X-Linked-Size"), 10, 64); err == nil {
 		e.size = linked
@@ -146,7 +146,7 @@ func readEntry(file string, answer *http.Response) (entry, error) {
 	if e.size == 0 { // a proxy's length of the empty body; no file of an encoder is empty
 		e.size = -1
 	}
-	for hop := answer; hop != nil && e.commit == ""; hop = hop.Request.Response {
+	for hop := resp; hop != nil && e.commit == ""; hop = hop.Request.Response {
 		e.commit = hop.Header.Get("X-Repo-Commit")
 	}
 	if !commitPattern.MatchString(e.commit) || !hashPattern.MatchString(e.hash) {

@@ -30,14 +30,14 @@ func (e *statusError) isTemporary() bool {
 	return e.code == http.StatusTooManyRequests || e.code >= 500
 }
 
-// exhaustedPattern finds the seconds until a limit without remaining requests is reset, as in
+// rateLimitPattern finds the seconds until a limit without remaining requests is reset, as in
 // RateLimit: "resolvers";r=0;t=55.
-var exhaustedPattern = regexp.MustCompile(`;\s*r=0\s*;\s*t=(\d+)`)
+var rateLimitPattern = regexp.MustCompile(`;\s*r=0\s*;\s*t=(\d+)`)
 
-// delay returns how long the hub asks its clients to wait. It is not positive if it does not ask.
-func (e *statusError) delay() time.Duration {
+// retryAfter returns how long the hub asks its clients to wait. It is not positive if it does not ask.
+func (e *statusError) retryAfter() time.Duration {
 	after := e.header.Get("Retry-After")
-	match := exhaustedPattern.FindStringSubmatch(e.header.Get("RateLimit"))
+	match := rateLimitPattern.FindStringSubmatch(e.header.Get("RateLimit"))
 	if after == "" && match != nil {
 		after = match[1]
 	}
@@ -50,14 +50,14 @@ func (e *statusError) delay() time.Duration {
 
 // retry repeats a request while the hub is busy. It waits as long as the hub asks, and at least 1,
 // 2, 4, 8 and 16 seconds.
-func (m *model) retry(ctx context.Context, request func() error) error {
+func (m *cachedModel) retry(ctx context.Context, request func() error) error {
 	for retries := 0; ; retries++ {
 		err := request()
-		status, answered := errors.AsType[*statusError](err)
-		if !answered || !status.isTemporary() || retries == maxRetries {
+		status, responded := errors.AsType[*statusError](err)
+		if !responded || !status.isTemporary() || retries == maxRetries {
 			return err
 		}
-		wait := max(status.delay(), time.Second<<retries)
+		wait := max(status.retryAfter(), time.Second<<retries)
 		if wait > maxWait-m.waited {
 			return fmt.Errorf("%w; try again in %v", err, wait)
 		}

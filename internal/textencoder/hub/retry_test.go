@@ -15,7 +15,7 @@ func TestCancellingEndsAWait(t *testing.T) {
 		defer cancel()
 		time.AfterFunc(3*time.Second, cancel)
 		start, requests := time.Now(), 0
-		err := newModel(Config{}, "a/b", nil).retry(ctx, func() error {
+		err := newCachedModel(Config{}, "a/b", nil).retry(ctx, func() error {
 			requests++
 			return &statusError{http.StatusTooManyRequests, http.Header{"Retry-After": {"500"}}}
 		})

@@ -44,7 +44,7 @@ func Verify(folder string) error {
 		}
 		damaged.Files = append(damaged.Files, filepath.Base(path))
 		damaged.Paths = append(damaged.Paths, blob)
-		if shared := targetOf(blob); shared != "" {
+		if shared := linkTarget(blob); shared != "" {
 			damaged.Paths = append(damaged.Paths, shared)
 		}
 		return nil
@@ -58,7 +58,7 @@ func Verify(folder string) error {
 // blobOf returns the blob to which a snapshot's file links, or nothing. It follows only one link: a
 // blob may itself link to the store that all models share, whose names are hashes of another kind.
 func blobOf(path string) string {
-	blob := targetOf(path)
+	blob := linkTarget(path)
 	dir, hash := filepath.Split(blob)
 	if filepath.Base(dir) != "blobs" || !hashPattern.MatchString(hash) || !exists(path) {
 		return ""
@@ -66,8 +66,8 @@ func blobOf(path string) string {
 	return blob
 }
 
-// targetOf returns the path to which a link points, or nothing if it is no link.
-func targetOf(link string) string {
+// linkTarget returns the path to which a link points, or nothing if it is no link.
+func linkTarget(link string) string {
 	target, err := os.Readlink(link)
 	if err != nil || filepath.IsAbs(target) {
 		return target

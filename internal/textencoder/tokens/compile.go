@@ -13,8 +13,8 @@ import (
 
 const maxAdded = 256
 
-// file is what this package reads of a tokenizer.json.
-type file struct {
+// tokenizerJSON is what this package reads of a tokenizer.json.
+type tokenizerJSON struct {
 	Added []struct {
 		ID                         int32
 		Content                    string
@@ -22,8 +22,8 @@ type file struct {
 		SingleWord                 bool `json:"single_word"`
 	} `json:"added_tokens"`
 	Normalizer normalizer
-	Splitter   splitter `json:"pre_tokenizer"`
-	Template   template `json:"post_processor"`
+	Splitter   preTokenizer `json:"pre_tokenizer"`
+	Template   template     `json:"post_processor"`
 	Model      struct {
 		Type         string
 		Vocab        json.RawMessage
@@ -53,7 +53,7 @@ type entry struct {
 
 // Compile reads a tokenizer.json. The error names what it does not support.
 func Compile(tokenizer []byte) (c Config, t Tables, err error) {
-	var f file
+	var f tokenizerJSON
 	if err := json.Unmarshal(tokenizer, &f); err != nil {
 		return c, t, err
 	}
@@ -66,7 +66,7 @@ func Compile(tokenizer []byte) (c Config, t Tables, err error) {
 	default:
 		err = fmt.Errorf("the model is %.30q, want WordPiece or Unigram", m.Type)
 	}
-	if err := cmp.Or(err, f.special(&c)); err != nil {
+	if err := cmp.Or(err, f.readSpecialTokens(&c)); err != nil {
 		return c, t, err
 	}
 	delete(pieces, "")
@@ -79,8 +79,8 @@ func Compile(tokenizer []byte) (c Config, t Tables, err error) {
 	return c, t, nil
 }
 
-func (f *file) wordPiece(c *Config) (map[string]entry, error) {
-	if err := f.beforeWordPiece(c); err != nil {
+func (f *tokenizerJSON) wordPiece(c *Config) (map[string]entry, error) {
+	if err := f.readWordPieceNormalizers(c); err != nil {
 		return nil, err
 	}
 	var ids map[string]int32
@@ -99,8 +99,8 @@ func (f *file) wordPiece(c *Config) (map[string]entry, error) {
 	return pieces, nil
 }
 
-func (f *file) unigram(c *Config, t *Tables) (map[string]entry, error) {
-	if err := f.beforeUnigram(c, t); err != nil {
+func (f *tokenizerJSON) unigram(c *Config, t *Tables) (map[string]entry, error) {
+	if err := f.readUnigramNormalizers(c, t); err != nil {
 		return nil, err
 	}
 	if f.Model.ByteFallback || f.Model.UnknownID == nil {
@@ -123,8 +123,8 @@ func (f *file) unigram(c *Config, t *Tables) (map[string]entry, error) {
 	return pieces, nil
 }
 
-// special reads the tokens around a text, and the added ones.
-func (f *file) special(c *Config) error {
+// readSpecialTokens reads the tokens around a text, and the added ones.
+func (f *tokenizerJSON) readSpecialTokens(c *Config) error {
 	t := f.Template
 	if t.Type != "TemplateProcessing" || len(t.Single) != 3 || t.Single[1].Sequence.ID == "" ||
 		t.Single[1].Sequence.TypeID != 0 {

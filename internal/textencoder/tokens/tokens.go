@@ -74,7 +74,7 @@ func New(c Config, t Tables, ids int) (*Tokeniser, error) {
 	if slices.Min(named) < 0 || int(slices.Max(named)) >= ids || len(c.Added) > maxAdded {
 		return nil, fmt.Errorf("the special tokens are not among the model's %d", ids)
 	}
-	if !slices.Contains([]string{"", " ", blank}, c.Spaces.Repeated) {
+	if !slices.Contains([]string{"", " ", metaspace}, c.Spaces.Repeated) {
 		return nil, errors.New("repeated spaces are not replaced by one")
 	}
 	v := vocabulary{t.Pieces, t.Entries}
@@ -108,28 +108,28 @@ func (t *Tokeniser) normalise(text string) string {
 
 // Append appends the tokens of a text in UTF-8 to ids, between First and Last. It appends at most
 // so many, which must be 2 or more, and reports whether the text has lost its end.
-func (t *Tokeniser) Append(ids []int32, text string, most int) (_ []int32, cut bool) {
-	end := len(ids) + most - 1
-	ids = appendAround(append(ids, t.First), text, end, t.raw, t.appendRaw)
+func (t *Tokeniser) Append(ids []int32, text string, maxTokens int) (_ []int32, cut bool) {
+	end := len(ids) + maxTokens - 1
+	ids = splitOnAdded(append(ids, t.First), text, end, t.raw, t.appendRaw)
 	return append(ids[:min(len(ids), end)], t.Last), len(ids) > end
 }
 
 // appendRaw appends the tokens of a text without raw added tokens, until ids is longer than most.
-func (t *Tokeniser) appendRaw(ids []int32, text string, most int) []int32 {
+func (t *Tokeniser) appendRaw(ids []int32, text string, maxTokens int) []int32 {
 	pieces := t.appendWordPieces
 	if t.Unigram {
 		pieces = t.appendUnigrams
 	}
-	return appendAround(ids, t.normalise(text), most, t.normalised, pieces)
+	return splitOnAdded(ids, t.normalise(text), maxTokens, t.normalised, pieces)
 }
 
-// appendAround appends a text's added tokens, and lets between append the text around them.
-func appendAround(
-	ids []int32, text string, most int, all []Added, between func([]int32, string, int) []int32,
+// splitOnAdded appends a text's added tokens, and lets between append the text around them.
+func splitOnAdded(
+	ids []int32, text string, maxTokens int, all []Added, between func([]int32, string, int) []int32,
 ) []int32 {
-	for text != "" && len(ids) <= most {
+	for text != "" && len(ids) <= maxTokens {
 		before, added, after := cutAdded(text, all)
-		ids = between(ids, before, most)
+		ids = between(ids, before, maxTokens)
 		if added != nil {
 			ids = append(ids, added.ID)
 		}

@@ -21,7 +21,7 @@ func FuzzCompile(f *testing.F) {
 		f.Add(compact.Bytes(), "Where is ｍｙ cafe\u0301? [SEP] <mask> paylater 我")
 	}
 	f.Fuzz(func(t *testing.T, file []byte, text string) {
-		const known, most = 100, 8
+		const known, maxTokens = 100, 8
 		c, tables, err := Compile(file)
 		if err != nil {
 			return
@@ -35,9 +35,9 @@ func FuzzCompile(f *testing.F) {
 		if slices.Min(all) < 0 || slices.Max(all) >= known {
 			t.Errorf("the model lacks some of %v", all)
 		}
-		some, cut := tokeniser.Append(nil, text, most)
-		want := append(slices.Clone(all[:min(len(all), most)-1]), c.Last)
-		if !slices.Equal(some, want) || cut != (len(all) > most) {
+		some, cut := tokeniser.Append(nil, text, maxTokens)
+		want := append(slices.Clone(all[:min(len(all), maxTokens)-1]), c.Last)
+		if !slices.Equal(some, want) || cut != (len(all) > maxTokens) {
 			t.Errorf("%v is cut to %v: %v", all, some, cut)
 		}
 	})

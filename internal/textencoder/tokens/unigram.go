@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// blank marks the beginning of a word.
-const blank = "▁"
+// metaspace marks the beginning of a word.
+const metaspace = "▁"
 
 // Spaces says how Unigram treats white space. With the zero value, it only separates words.
 type Spaces struct {
@@ -43,25 +43,25 @@ func (s Spaces) fields(text string) iter.Seq[string] {
 	if !s.Keep || text == "" {
 		return strings.FieldsSeq(text)
 	}
-	return slices.Values([]string{strings.ReplaceAll(text, " ", blank)})
+	return slices.Values([]string{strings.ReplaceAll(text, " ", metaspace)})
 }
 
 // appendUnigrams appends the pieces of a text's words, until ids is longer than most.
-func (t *Tokeniser) appendUnigrams(ids []int32, text string, most int) []int32 {
+func (t *Tokeniser) appendUnigrams(ids []int32, text string, maxTokens int) []int32 {
 	for field := range t.Spaces.fields(text) {
-		for word := range strings.SplitSeq(strings.TrimPrefix(field, blank), blank) {
-			if len(ids) > most {
+		for word := range strings.SplitSeq(strings.TrimPrefix(field, metaspace), metaspace) {
+			if len(ids) > maxTokens {
 				return ids
 			}
-			ids = t.appendLikeliest(ids, blank+word)
+			ids = t.appendViterbi(ids, metaspace+word)
 		}
 	}
 	return ids
 }
 
-// appendLikeliest finds the pieces with the highest sum of scores by Viterbi's algorithm (Kudo
+// appendViterbi finds the pieces with the highest sum of scores by Viterbi's algorithm (Kudo
 // 2018). Unknown characters in a row become one token.
-func (t *Tokeniser) appendLikeliest(ids []int32, word string) []int32 {
+func (t *Tokeniser) appendViterbi(ids []int32, word string) []int32 {
 	type step struct {
 		score  float64
 		length int // 0 until a path ends here

@@ -10,9 +10,9 @@ import (
 )
 
 // appendWordPieces appends the pieces of a text's words, until ids is longer than most.
-func (t *Tokeniser) appendWordPieces(ids []int32, text string, most int) []int32 {
+func (t *Tokeniser) appendWordPieces(ids []int32, text string, maxTokens int) []int32 {
 	for word := range words(text) {
-		if len(ids) > most {
+		if len(ids) > maxTokens {
 			break
 		}
 		ids = t.appendWord(ids, word)
@@ -68,8 +68,8 @@ func (t *Tokeniser) normaliseAsBert(text string) string {
 func lower(text string) string { return strings.ToLower(strings.ReplaceAll(text, "İ", "i\u0307")) }
 
 func withoutAccent(r rune) rune {
-	accent := unicode.Is(unicode.Mn, r) && !isNewer(r) && !unicode.Is(formerPunctuation, r)
-	if accent || unicode.Is(formerAccents, r) {
+	accent := unicode.Is(unicode.Mn, r) && !addedAfterUnicode8(r) && !unicode.Is(unicode8Punctuation, r)
+	if accent || unicode.Is(unicode8Accents, r) {
 		return -1
 	}
 	return r
@@ -99,14 +99,14 @@ func isControl(r rune) bool {
 	if r == '\t' || r == '\n' || r == '\r' {
 		return false
 	}
-	return r == utf8.RuneError || unicode.In(r, unicode.Cc, unicode.Cf, unicode.Co) && !isNewer(r)
+	return r == utf8.RuneError || unicode.In(r, unicode.Cc, unicode.Cf, unicode.Co) && !addedAfterUnicode8(r)
 }
 
 func isPunctuation(r rune) bool {
 	if r < utf8.RuneSelf {
 		return unicode.IsPunct(r) || unicode.IsSymbol(r)
 	}
-	return unicode.IsPunct(r) && !isNewer(r) || unicode.Is(formerPunctuation, r)
+	return unicode.IsPunct(r) && !addedAfterUnicode8(r) || unicode.Is(unicode8Punctuation, r)
 }
 
 func isChinese(r rune) bool {

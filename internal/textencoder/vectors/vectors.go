@@ -38,17 +38,17 @@ func Columns(s *schemas.Schema) iter.Seq[*schemas.Column] {
 	}
 }
 
-// Needed reports whether a column names an encoder. The schema may be nil.
-func Needed(s *schemas.Schema) bool {
+// NeedsEncoder reports whether a column names an encoder. The schema may be nil.
+func NeedsEncoder(s *schemas.Schema) bool {
 	for range Columns(s) {
 		return true
 	}
 	return false
 }
 
-// Put replaces the texts in rows by their vectors, and returns how many texts were cut. Missing
+// EncodeRows replaces the texts in rows by their vectors, and returns how many texts were cut. Missing
 // texts and vectors stay.
-func (set Set) Put(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
+func (set Set) EncodeRows(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
 	for c := range Columns(s) {
 		from, to := s.Place(c.Name)
 		for _, row := range rows {
@@ -56,7 +56,7 @@ func (set Set) Put(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
 			case textvalue.Hashes:
 				return cut, fmt.Errorf("column %s has hashes, and its encoder needs the text", c.Name)
 			case textvalue.Text:
-				short, err := set.put(c, values)
+				short, err := set.encodeRow(c, values)
 				if err != nil {
 					return cut, err
 				}
@@ -69,7 +69,7 @@ func (set Set) Put(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
 	return cut, nil
 }
 
-func (set Set) put(c *schemas.Column, values []float64) (cut bool, _ error) {
+func (set Set) encodeRow(c *schemas.Column, values []float64) (cut bool, _ error) {
 	e := set[c.Digest]
 	if e == nil {
 		return false, fmt.Errorf("column %s needs the encoder %s, which is not here", c.Name, c.Encoder)

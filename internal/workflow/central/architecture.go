@@ -61,7 +61,7 @@ func (a Architecture) spec(d *Dataset) (model.Spec, error) {
 	case a.Name == model.WideDeepName && d.Schema != nil:
 		wideDeep := model.Architecture{Name: a.Name}
 		return wideDeep.For(d.Schema).Spec(d.Train.Input, d.Train.Classes)
-	case a.Name == "text" && vectors.Needed(d.Schema): // a linear layer on the vectors
+	case a.Name == "text" && vectors.NeedsEncoder(d.Schema): // a linear layer on the vectors
 		linear := model.Architecture{Name: model.WideDeepName, Hidden: []int{}}
 		return linear.For(d.Schema).Spec(d.Train.Input, d.Train.Classes)
 	case d.hasIDs && !readsIDs(a.Name):

@@ -23,7 +23,7 @@ func (e encoderSet) Encode(
 	for _, row := range rows {
 		copies = append(copies, slices.Clone(row))
 	}
-	_, err = vectors.Set(e).Put(s, copies)
+	_, err = vectors.Set(e).EncodeRows(s, copies)
 	return copies, err
 }
 

@@ -79,7 +79,7 @@ func (b planner) fromModel(ctx context.Context) (*Plan, error) {
 		b.Prune = 0
 	}
 	public, validation := b.studentRows()
-	if vectors.Needed(m.Schema) {
+	if vectors.NeedsEncoder(m.Schema) {
 		return b.withEncoders(ctx, m, public, validation)
 	}
 	p, err := releasePlan(m, b.Prune, b.Student, public)
@@ -134,7 +134,7 @@ func (b planner) note(line string) {
 func (b planner) encode(
 	ctx context.Context, s *schemas.Schema, rows []schemas.Row,
 ) ([]schemas.Row, error) {
-	if !vectors.Needed(s) {
+	if !vectors.NeedsEncoder(s) {
 		return rows, nil
 	}
 	return b.encoders.Encode(ctx, s, rows)

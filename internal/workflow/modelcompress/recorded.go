@@ -34,7 +34,7 @@ func (b planner) fromRecorded(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if vectors.Needed(s) {
+	if vectors.NeedsEncoder(s) {
 		p.encoders, p.texts = b.encoders, b.Public
 	}
 	if b.Validation == nil {

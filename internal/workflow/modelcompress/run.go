@@ -58,7 +58,7 @@ func (p *Plan) measure(m *model.Model, save SaveFunc) (v Variant, err error) {
 		return v, err
 	}
 	file, err := m.Encode()
-	if err == nil && vectors.Needed(m.Schema) {
+	if err == nil && vectors.NeedsEncoder(m.Schema) {
 		file, err = p.encoders.Attach(file, m.Schema)
 	}
 	if err != nil {

@@ -57,7 +57,7 @@ func newComparison(cfg Config) (c *comparison, differing []int, _ error) {
 
 // predict returns the imported model's predictions.
 func (c *comparison) predict(rows []schemas.Row) (all [][]float64, _ error) {
-	scored, err := c.scorer.Score(scoring.Question{Items: 1}, rows, nil)
+	scored, err := c.scorer.Score(scoring.Request{Items: 1}, rows, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -146,7 +146,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 		return nil, err
 	}
 	var hashed *fleet
-	if vectors.Needed(c.Schema) {
+	if vectors.NeedsEncoder(c.Schema) {
 		if hashed, err = c.encode(f); err != nil {
 			return nil, err
 		}

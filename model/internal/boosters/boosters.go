@@ -35,10 +35,10 @@ func Read(file []byte, columns []classic.Column) (*onnxfile.Graph, error) {
 
 // booster is a model of either library.
 type booster struct {
-	features []feature
-	trees    ensemble
-	base     []float32 // is added to each score
-	ending   string    // the operator behind the scores; empty for none
+	features  []feature
+	trees     ensemble
+	baseScore []float32 // is added to each score
+	link      string    // the operator behind the scores; empty for none
 }
 
 // feature is a column as the model knows it.
@@ -47,23 +47,23 @@ type feature struct {
 	categories []string // by their codes; nil if the file does not name them
 }
 
-const distil = "distil a student from its answers with --teacher-outputs"
+const distilHint = "distil a student from its answers with --teacher-outputs"
 
-func damaged(library, what string) error {
+func malformed(library, what string) error {
 	return fmt.Errorf("the file of %s is damaged: %s; save the model again", library, what)
 }
 
 func unsupported(library, what string) error {
-	return fmt.Errorf("%s with %.80s is not supported; %s", library, what, distil)
+	return fmt.Errorf("%s with %.80s is not supported; %s", library, what, distilHint)
 }
 
-// bind returns each feature's column: by name if the model has names, and otherwise in order.
-func bind(features []feature, columns []classic.Column) ([]classic.Column, error) {
+// bindFeatures returns each feature's column: by name if the model has names, and otherwise in order.
+func bindFeatures(features []feature, columns []classic.Column) ([]classic.Column, error) {
 	if !slices.ContainsFunc(features, func(f feature) bool { return f.name != "" }) {
 		if len(features) != len(columns) {
 			return nil, fmt.Errorf("the model reads %d values, and the schema has %d beside the label; "+
 				"list the model's columns in its order, and others under ignore. If they were encoded "+
-				"before the model, %s", len(features), len(columns), distil)
+				"before the model, %s", len(features), len(columns), distilHint)
 		}
 		return columns, nil
 	}
@@ -84,7 +84,7 @@ func bind(features []feature, columns []classic.Column) ([]classic.Column, error
 		}
 	}
 	if lacking != nil {
-		return nil, classic.Lacking(lacking, columns)
+		return nil, classic.MissingColumnsError(lacking, columns)
 	}
 	return bound, nil
 }

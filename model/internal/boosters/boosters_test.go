@@ -186,7 +186,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, file string, i int) {
 		s := all[uint(i)%uint(len(all))]
 		s.File = file
-		boosters.Untested([]byte(file))
+		boosters.CompatibilityWarnings([]byte(file))
 		if release, err := s.release(); err == nil {
 			_, _ = release.Predict(s.Rows[0], predict.Options{}) // it must only not panic
 		}

@@ -11,51 +11,51 @@ import (
 
 // The tests of a split, as ONNX's TreeEnsemble numbers them.
 const (
-	atMost = 0
-	less   = 1
-	equal  = 4
-	member = 6
+	modeLEQ    = 0
+	modeLT     = 1
+	modeEQ     = 4
+	modeMember = 6
 )
 
 // split sends the rows that pass its test one way, and the others another.
 type split struct {
-	feature int64
-	test    int64
-	value   float32   // the threshold
-	members []float32 // of the test member
-	missing bool      // whether a missing value passes
-	yes, no branch
+	feature                 int64
+	mode                    int64
+	threshold               float32   // the threshold
+	members                 []float32 // of the test member
+	missingGoesTrue         bool      // whether a missing value passes
+	trueBranch, falseBranch nodeRef
 }
 
-// branch is the place of a split or of a leaf.
-type branch struct {
-	at   int64
-	leaf bool
+// nodeRef is the place of a split or of a leaf.
+type nodeRef struct {
+	index int64
+	leaf  bool
 }
 
 // ensemble has the splits and leaves of all trees.
 type ensemble struct {
-	splits []split
-	values []float32 // of the leaves
-	scores []int64   // that they add to
-	roots  []int64
+	splits  []split
+	values  []float32 // of the leaves
+	targets []int64   // that they add to
+	roots   []int64
 }
 
-func (e *ensemble) addSplit(s split) branch {
+func (e *ensemble) addSplit(s split) nodeRef {
 	e.splits = append(e.splits, s)
-	return branch{at: int64(len(e.splits) - 1)}
+	return nodeRef{index: int64(len(e.splits) - 1)}
 }
 
-func (e *ensemble) addLeaf(score int, value float64) branch {
-	e.values, e.scores = append(e.values, float32(value)), append(e.scores, int64(score))
-	return branch{int64(len(e.values) - 1), true}
+func (e *ensemble) addLeaf(score int, value float64) nodeRef {
+	e.values, e.targets = append(e.values, float32(value)), append(e.targets, int64(score))
+	return nodeRef{int64(len(e.values) - 1), true}
 }
 
-func (e *ensemble) addTree(root branch) {
+func (e *ensemble) addTree(root nodeRef) {
 	if root.leaf { // the operator's trees begin with a split
-		root = e.addSplit(split{yes: root, no: root})
+		root = e.addSplit(split{trueBranch: root, falseBranch: root})
 	}
-	e.roots = append(e.roots, root.at)
+	e.roots = append(e.roots, root.index)
 }
 
 const domain = "ai.onnx.ml"
@@ -66,15 +66,15 @@ const Producer = "choir's reader of boosters"
 var missing = float32(math.NaN())
 
 func ints(list ...int64) onnxfile.Attribute {
-	return onnxfile.Attribute{Kind: onnxfile.AnInts, Ints: list}
+	return onnxfile.Attribute{Kind: onnxfile.KindInts, Ints: list}
 }
 
 func oneInt(n int) onnxfile.Attribute {
-	return onnxfile.Attribute{Kind: onnxfile.AnInt, Ints: []int64{int64(n)}}
+	return onnxfile.Attribute{Kind: onnxfile.KindInt, Ints: []int64{int64(n)}}
 }
 
 func floats(list []float32) onnxfile.Attribute {
-	return onnxfile.Attribute{Kind: onnxfile.AFloats, Floats: list}
+	return onnxfile.Attribute{Kind: onnxfile.KindFloats, Floats: list}
 }
 
 // attributes returns those of TreeEnsemble.
@@ -84,27 +84,27 @@ func (e *ensemble) attributes(scores int) map[string]onnxfile.Attribute {
 	var values, members []float32
 	for _, s := range e.splits {
 		for name, v := range map[string]int64{"nodes_featureids": s.feature,
-			"nodes_truenodeids": s.yes.at, "nodes_trueleafs": flag(s.yes.leaf),
-			"nodes_falsenodeids": s.no.at, "nodes_falseleafs": flag(s.no.leaf),
-			"nodes_missing_value_tracks_true": flag(s.missing)} {
+			"nodes_truenodeids": s.trueBranch.index, "nodes_trueleafs": boolToInt(s.trueBranch.leaf),
+			"nodes_falsenodeids": s.falseBranch.index, "nodes_falseleafs": boolToInt(s.falseBranch.leaf),
+			"nodes_missing_value_tracks_true": boolToInt(s.missingGoesTrue)} {
 			lists[name] = append(lists[name], v)
 		}
-		tests, values = append(tests, s.test), append(values, s.value)
-		if s.test == member {
+		tests, values = append(tests, s.mode), append(values, s.threshold)
+		if s.mode == modeMember {
 			members = append(append(members, s.members...), missing)
 		}
 	}
 	all := map[string]onnxfile.Attribute{"n_targets": oneInt(scores), "tree_roots": ints(e.roots...),
-		"nodes_modes":  {Kind: onnxfile.ATensor, Tensor: &onnxfile.Tensor{Ints: tests}},
+		"nodes_modes":  {Kind: onnxfile.KindTensor, Tensor: &onnxfile.Tensor{Ints: tests}},
 		"nodes_splits": floats(values), "membership_values": floats(members),
-		"leaf_weights": floats(e.values), "leaf_targetids": ints(e.scores...)}
+		"leaf_weights": floats(e.values), "leaf_targetids": ints(e.targets...)}
 	for name, list := range lists {
 		all[name] = ints(list...)
 	}
 	return all
 }
 
-func flag(b bool) int64 {
+func boolToInt(b bool) int64 {
 	if b {
 		return 1
 	}
@@ -116,20 +116,20 @@ func (b *booster) graph(columns []classic.Column) (*onnxfile.Graph, error) {
 	// No column has a name that begins with a line break.
 	name := func(node int) string { return "\n" + strconv.Itoa(node) }
 	g := &onnxfile.Graph{Producer: Producer, Constants: map[string]*onnxfile.Tensor{
-		name(-1): {Type: onnxfile.Float, Shape: []int{len(b.base)}, Floats: b.base}}}
+		name(-1): {Type: onnxfile.Float, Shape: []int{len(b.baseScore)}, Floats: b.baseScore}}}
 	add := func(n onnxfile.Node) string {
 		n.Outputs = []string{name(len(g.Nodes))}
 		g.Nodes = append(g.Nodes, n)
 		return n.Outputs[0]
 	}
-	bound, err := bind(b.features, columns)
+	bound, err := bindFeatures(b.features, columns)
 	if columns != nil && err != nil {
 		return nil, err
 	}
 	var features []string
 	for i, f := range b.features {
 		in := onnxfile.Value{Name: fmt.Sprint("x", i), Type: onnxfile.Float,
-			Shape: []int{onnxfile.Unknown, 1}}
+			Shape: []int{onnxfile.DynamicDim, 1}}
 		if columns != nil {
 			in.Name = bound[i].Name
 		}
@@ -142,10 +142,10 @@ func (b *booster) graph(columns []classic.Column) (*onnxfile.Graph, error) {
 	x := add(onnxfile.Node{Op: "Concat", Name: "features", Inputs: features,
 		Attributes: map[string]onnxfile.Attribute{"axis": oneInt(1)}})
 	x = add(onnxfile.Node{Op: "TreeEnsemble", Name: "trees", Domain: domain, Inputs: []string{x},
-		Attributes: b.trees.attributes(len(b.base))})
+		Attributes: b.trees.attributes(len(b.baseScore))})
 	x = add(onnxfile.Node{Op: "Add", Name: "base", Inputs: []string{x, name(-1)}})
-	if b.ending != "" {
-		x = add(onnxfile.Node{Op: b.ending, Name: "link", Inputs: []string{x}})
+	if b.link != "" {
+		x = add(onnxfile.Node{Op: b.link, Name: "link", Inputs: []string{x}})
 	}
 	g.Outputs = []onnxfile.Value{{Name: x, Type: onnxfile.Float}}
 	return g, nil
@@ -159,7 +159,7 @@ func (f feature) encoder(column string) onnxfile.Node {
 	}
 	return onnxfile.Node{Op: "LabelEncoder", Name: column, Domain: domain, Inputs: []string{column},
 		Attributes: map[string]onnxfile.Attribute{
-			"keys_strings":  {Kind: onnxfile.AStrings, Strings: f.categories},
+			"keys_strings":  {Kind: onnxfile.KindStrings, Strings: f.categories},
 			"values_floats": floats(codes),
-			"default_float": {Kind: onnxfile.AFloat, Floats: []float32{missing}}}}
+			"default_float": {Kind: onnxfile.KindFloat, Floats: []float32{missing}}}}
 }

@@ -35,7 +35,7 @@ func (s section) numbers(key string) (list []float64) {
 func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 	text, rest, whole := strings.Cut(string(file), "\nend of trees")
 	if !whole {
-		return nil, damaged(lightGBM, "it is cut off")
+		return nil, malformed(lightGBM, "it is cut off")
 	}
 	sections := []section{{}}
 	for line := range strings.Lines(text) {
@@ -44,17 +44,17 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 			sections = append(sections, section{})
 		}
 		last := sections[len(sections)-1]
-		if len(last) > mostKeys || len(sections) > 2+len(text)/leastTree {
-			return nil, damaged(lightGBM, "it has empty trees, or unknown lines")
+		if len(last) > maxKeys || len(sections) > 2+len(text)/minTreeBytes {
+			return nil, malformed(lightGBM, "it has empty trees, or unknown lines")
 		}
 		last[key] = value
 	}
 	head, trees := sections[0], sections[1:]
 	scores, err := strconv.Atoi(head["num_tree_per_iteration"])
 	if err != nil || scores < 1 || len(trees) == 0 || len(trees)%scores != 0 {
-		return nil, damaged(lightGBM, "it lacks trees")
+		return nil, malformed(lightGBM, "it lacks trees")
 	}
-	b := &booster{base: make([]float32, scores)}
+	b := &booster{baseScore: make([]float32, scores)}
 	factor, err := b.readObjective(strings.Fields(head["objective"]))
 	if err := cmp.Or(err, b.readFeatures(head, rest, columns)); err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 	if _, averages := head["average_output"]; averages {
 		factor /= float64(len(trees) / scores)
 	}
-	if members(trees) > min(mostMembers, freeMembers+int64(len(text))/2) {
+	if members(trees) > min(maxMembers, baseMembers+int64(len(text))/2) {
 		return nil, unsupported(lightGBM, "so many categories in its splits")
 	}
 	for i, tree := range trees {
@@ -77,11 +77,11 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 const (
 	// The categories of all splits. Each can become four of a forest's 2^24 nodes, and takes only a
 	// bit of the file. By default a split has at most 32, and more than twice as many bytes.
-	mostMembers = 1 << 22
-	freeMembers = 1 << 18 // in a file of any size
+	maxMembers  = 1 << 22
+	baseMembers = 1 << 18 // in a file of any size
 
-	mostKeys  = 64 // of a section
-	leastTree = 64 // bytes
+	maxKeys      = 64 // of a section
+	minTreeBytes = 64 // bytes
 )
 
 func members(trees []section) (n int64) {
@@ -99,17 +99,17 @@ func (b *booster) readObjective(words []string) (factor float64, err error) {
 	case slices.Contains([]string{"regression", "regression_l1", "huber", "fair", "quantile", "mape"},
 		objective):
 	case slices.Contains([]string{"poisson", "gamma", "tweedie"}, objective):
-		b.ending = "Exp"
+		b.link = "Exp"
 	case objective == "cross_entropy":
-		b.ending = "Sigmoid"
+		b.link = "Sigmoid"
 	case strings.HasPrefix(objective, "binary sigmoid:"):
-		b.ending = "Sigmoid"
+		b.link = "Sigmoid"
 		if factor, err = strconv.ParseFloat(strings.TrimPrefix(words[1], "sigmoid:"), 64); err != nil {
-			return 0, damaged(lightGBM, "its objective")
+			return 0, malformed(lightGBM, "its objective")
 		}
 		return factor, nil
 	case strings.HasPrefix(objective, "multiclass "):
-		b.ending = "Softmax"
+		b.link = "Softmax"
 	default:
 		return 0, unsupported(lightGBM, "the objective "+cmp.Or(objective, "custom"))
 	}
@@ -119,8 +119,8 @@ func (b *booster) readObjective(words []string) (factor float64, err error) {
 // readFeatures reads their names, and the categories of pandas from the file's last line.
 func (b *booster) readFeatures(head section, rest string, columns []classic.Column) error {
 	names, ranges := strings.Split(head["feature_names"], " "), strings.Fields(head["feature_infos"])
-	if len(names) != len(ranges) || len(names) > mostFeatures {
-		return damaged(lightGBM, "it does not describe its features")
+	if len(names) != len(ranges) || len(names) > maxFeatures {
+		return malformed(lightGBM, "it does not describe its features")
 	}
 	for i, name := range names {
 		if name == fmt.Sprint("Column_", i) {
@@ -136,9 +136,9 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 	decoder := json.NewDecoder(strings.NewReader(listed))
 	decoder.UseNumber()
 	if err := decoder.Decode(&lists); err != nil {
-		return damaged(lightGBM, "its pandas_categorical")
+		return malformed(lightGBM, "its pandas_categorical")
 	}
-	bound, err := bind(b.features, columns)
+	bound, err := bindFeatures(b.features, columns)
 	if err != nil {
 		return err
 	}
@@ -187,16 +187,16 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 
 // The bits of a split's decision_type.
 const (
-	onCategories = 1
-	defaultLeft  = 2
-	zeroMissing  = 4 // 0 and NaN go the default way
-	nanMissing   = 8 // NaN does; with neither bit, NaN counts as 0
+	categoricalSplit = 1
+	defaultLeft      = 2
+	zeroMissing      = 4 // 0 and NaN go the default way
+	nanMissing       = 8 // NaN does; with neither bit, NaN counts as 0
 )
 
 // lgbTree has a value for each split, or for each leaf. A child below 0 is the leaf ^child.
 type lgbTree struct {
-	features, thresholds, kinds, left, right, leaves []float64
-	setEnds, setBits                                 []float64
+	features, thresholds, decisionTypes, left, right, leaves []float64
+	setEnds, setBits                                         []float64
 }
 
 func (s section) addTo(e *ensemble, score int, factor float64) error {
@@ -207,31 +207,31 @@ func (s section) addTo(e *ensemble, score int, factor float64) error {
 		s.numbers("left_child"), s.numbers("right_child"), s.numbers("leaf_value"),
 		s.numbers("cat_boundaries"), s.numbers("cat_threshold")}
 	n := len(t.features)
-	all := slices.Concat(t.features, t.thresholds, t.kinds, t.left, t.right, t.setEnds, t.setBits)
-	if len(t.thresholds) != n || len(t.kinds) != n || len(t.left) != n || len(t.right) != n ||
+	all := slices.Concat(t.features, t.thresholds, t.decisionTypes, t.left, t.right, t.setEnds, t.setBits)
+	if len(t.thresholds) != n || len(t.decisionTypes) != n || len(t.left) != n || len(t.right) != n ||
 		len(t.leaves) != n+1 || slices.ContainsFunc(all, math.IsNaN) || !slices.IsSorted(t.setEnds) {
-		return damaged(lightGBM, "a tree's lists do not fit each other")
+		return malformed(lightGBM, "a tree's lists do not fit each other")
 	}
 	seen, usedSets, whole := make([]bool, n), map[float64]bool{}, true
-	var add func(node, depth int) branch
-	add = func(node, depth int) branch {
+	var add func(node, depth int) nodeRef
+	add = func(node, depth int) nodeRef {
 		switch {
 		case node < 0 && ^node <= n:
 			return e.addLeaf(score, factor*t.leaves[^node])
 		case node < 0 || node >= n || seen[node] || depth > forest.MaxDepth:
 			whole = false
-			return branch{}
+			return nodeRef{}
 		}
 		seen[node] = true
-		s := split{feature: int64(t.features[node]), yes: add(int(t.left[node]), depth+1),
-			no: add(int(t.right[node]), depth+1)}
-		kind, threshold := int(t.kinds[node]), t.thresholds[node]
-		if kind&onCategories == 0 {
+		s := split{feature: int64(t.features[node]), trueBranch: add(int(t.left[node]), depth+1),
+			falseBranch: add(int(t.right[node]), depth+1)}
+		kind, threshold := int(t.decisionTypes[node]), t.thresholds[node]
+		if kind&categoricalSplit == 0 {
 			return e.addComparison(s, kind, threshold)
 		}
 		whole = whole && !usedSets[threshold] && t.hasSet(threshold)
 		if whole {
-			s.test, s.members, usedSets[threshold] = member, t.set(int(threshold)), true
+			s.mode, s.members, usedSets[threshold] = modeMember, t.leftCategories(int(threshold)), true
 		}
 		return e.addSplit(s)
 	}
@@ -241,31 +241,31 @@ func (s section) addTo(e *ensemble, score int, factor float64) error {
 	}
 	e.addTree(add(root, 0))
 	if !whole {
-		return damaged(lightGBM, "its nodes make no tree, or a very deep one")
+		return malformed(lightGBM, "its nodes make no tree, or a very deep one")
 	}
 	return nil
 }
 
 // addComparison completes a split on a number.
-func (e *ensemble) addComparison(s split, kind int, threshold float64) branch {
-	s.test, s.value, s.missing = atMost, narrowed(threshold), threshold >= 0
+func (e *ensemble) addComparison(s split, kind int, threshold float64) nodeRef {
+	s.mode, s.threshold, s.missingGoesTrue = modeLEQ, float32Threshold(threshold), threshold >= 0
 	if kind&(zeroMissing|nanMissing) != 0 {
-		s.missing = kind&defaultLeft != 0
+		s.missingGoesTrue = kind&defaultLeft != 0
 	}
 	if kind&zeroMissing == 0 {
 		return e.addSplit(s)
 	}
-	zero := split{feature: s.feature, test: equal, missing: true, yes: s.no, no: e.addSplit(s)}
-	if s.missing {
-		zero.yes = s.yes
+	zero := split{feature: s.feature, mode: modeEQ, missingGoesTrue: true, trueBranch: s.falseBranch, falseBranch: e.addSplit(s)}
+	if s.missingGoesTrue {
+		zero.trueBranch = s.trueBranch
 	}
 	return e.addSplit(zero)
 }
 
-// narrowed returns the float32 threshold that divides values as a float64 one does. Only the
+// float32Threshold returns the float32 threshold that divides values as a float64 one does. Only the
 // nearest float32 is in doubt. It stands for itself if the model has learnt from float32, whose
 // thresholds lie just above the middle of two such values, and else for its shortest decimal.
-func narrowed(threshold float64) float32 {
+func float32Threshold(threshold float64) float32 {
 	const spareBits = 22 // of a float64, beyond those of most sums of two float32
 	threshold = min(max(threshold, -math.MaxFloat32), math.MaxFloat32)
 	near := float32(threshold)
@@ -284,8 +284,8 @@ func (t *lgbTree) hasSet(i float64) bool {
 		t.setEnds[int(i)+1] <= float64(len(t.setBits))
 }
 
-// set returns the categories that go left. The file has them as the bits of 32-bit words.
-func (t *lgbTree) set(i int) (members []float32) {
+// leftCategories returns the categories that go left. The file has them as the bits of 32-bit words.
+func (t *lgbTree) leftCategories(i int) (members []float32) {
 	for at, word := range t.setBits[int(t.setEnds[i]):int(t.setEnds[i+1])] {
 		for left := uint32(int64(word)); left != 0; left &= left - 1 {
 			members = append(members, float32(32*at+bits.TrailingZeros32(left)))

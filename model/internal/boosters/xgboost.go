@@ -77,13 +77,13 @@ type xgbCategories struct {
 }
 
 func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
-	const leastBytes = 16 // for each object of a real file; an empty tree takes far more in memory
-	if bytes.Count(file, []byte("{")) > len(file)/leastBytes {
-		return nil, damaged(xgboost, "it has empty parts")
+	const minBytes = 16 // for each object of a real file; an empty tree takes far more in memory
+	if bytes.Count(file, []byte("{")) > len(file)/minBytes {
+		return nil, malformed(xgboost, "it has empty parts")
 	}
 	var whole struct{ Learner xgbLearner }
-	if err := json.Unmarshal(strictJSON(file), &whole); err != nil {
-		return nil, damaged(xgboost, err.Error())
+	if err := json.Unmarshal(replaceNonFinite(file), &whole); err != nil {
+		return nil, malformed(xgboost, err.Error())
 	}
 	l, b := &whole.Learner, &booster{}
 	m := &l.Booster.Model
@@ -98,7 +98,7 @@ func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
 	case l.Parameters.Targets > 1:
 		return nil, unsupported(xgboost, "several targets")
 	case n == 0 || len(m.Scores) != n || len(weights) > 0 && len(weights) != n:
-		return nil, damaged(xgboost, "it has no trees, or does not describe each")
+		return nil, malformed(xgboost, "it has no trees, or does not describe each")
 	}
 	if err := cmp.Or(l.readFeatures(b, m, columns), l.readObjective(b)); err != nil {
 		return nil, err
@@ -115,8 +115,8 @@ func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
 	return b, nil
 }
 
-// strictJSON replaces the words NaN and Infinity, which XGBoost writes outside of texts.
-func strictJSON(file []byte) []byte {
+// replaceNonFinite replaces the words NaN and Infinity, which XGBoost writes outside of texts.
+func replaceNonFinite(file []byte) []byte {
 	out, quoted := make([]byte, 0, len(file)), false
 	for i := 0; i < len(file); i++ {
 		switch c := file[i]; {
@@ -147,13 +147,13 @@ func (l *xgbLearner) usedTrees(m *xgbModel) int {
 	return min((best+1)*perRound, len(m.Trees))
 }
 
-// mostFeatures is far more than a schema has.
-const mostFeatures = 1 << 16
+// maxFeatures is far more than a schema has.
+const maxFeatures = 1 << 16
 
 func (l *xgbLearner) readFeatures(b *booster, m *xgbModel, columns []classic.Column) error {
 	n, names, sets := l.Parameters.Features, l.FeatureNames, m.Cats.Enc
-	if n < 1 || n > mostFeatures || len(names) > 0 && len(names) != n || len(sets) > n {
-		return damaged(xgboost, fmt.Sprintf("it does not describe its %d features", n))
+	if n < 1 || n > maxFeatures || len(names) > 0 && len(names) != n || len(sets) > n {
+		return malformed(xgboost, fmt.Sprintf("it does not describe its %d features", n))
 	}
 	b.features = make([]feature, n)
 	for i, name := range names {
@@ -162,7 +162,7 @@ func (l *xgbLearner) readFeatures(b *booster, m *xgbModel, columns []classic.Col
 	if columns == nil {
 		return nil
 	}
-	bound, err := bind(b.features, columns)
+	bound, err := bindFeatures(b.features, columns)
 	for i := 0; err == nil && i < len(sets); i++ {
 		b.features[i].categories, err = sets[i].names(bound[i])
 	}
@@ -181,7 +181,7 @@ func (c xgbCategories) names(column classic.Column) (names []string, _ error) {
 	for i := 1; i < len(c.Offsets); i++ {
 		from, to := c.Offsets[i-1], c.Offsets[i]
 		if from < 0 || to < from || to > len(text) {
-			return nil, damaged(xgboost, "the categories of "+column.Name)
+			return nil, malformed(xgboost, "the categories of "+column.Name)
 		}
 		names = append(names, string(text[from:to]))
 	}
@@ -209,27 +209,27 @@ func (l *xgbLearner) readObjective(b *booster) error {
 	case "reg:squarederror", "reg:absoluteerror", "reg:pseudohubererror", "reg:quantileerror",
 		"reg:squaredlogerror", "binary:logitraw":
 	case "binary:logistic", "reg:logistic":
-		b.ending, toScore = "Sigmoid", func(p float64) float64 { return math.Log(p / (1 - p)) }
+		b.link, toScore = "Sigmoid", func(p float64) float64 { return math.Log(p / (1 - p)) }
 	case "count:poisson", "reg:gamma", "reg:tweedie":
-		b.ending, toScore = "Exp", math.Log
+		b.link, toScore = "Exp", math.Log
 	case "multi:softprob", "multi:softmax":
-		b.ending = "Softmax"
+		b.link = "Softmax"
 	default:
 		return unsupported(xgboost, "the objective "+l.Objective.Name)
 	}
 	for text := range strings.SplitSeq(strings.Trim(l.Parameters.Base, "[]"), ",") {
 		x, err := strconv.ParseFloat(text, 32)
 		if err != nil {
-			return damaged(xgboost, "its base_score")
+			return malformed(xgboost, "its base_score")
 		}
-		b.base = append(b.base, float32(toScore(x)))
+		b.baseScore = append(b.baseScore, float32(toScore(x)))
 	}
 	scores := max(l.Parameters.Classes, 1)
-	if len(b.base) == 1 && scores <= forest.MaxSums {
-		b.base = slices.Repeat(b.base, scores)
+	if len(b.baseScore) == 1 && scores <= forest.MaxSums {
+		b.baseScore = slices.Repeat(b.baseScore, scores)
 	}
-	if len(b.base) != scores {
-		return damaged(xgboost, fmt.Sprintf("%d base scores for %d classes", len(b.base), scores))
+	if len(b.baseScore) != scores {
+		return malformed(xgboost, fmt.Sprintf("%d base scores for %d classes", len(b.baseScore), scores))
 	}
 	return nil
 }
@@ -242,30 +242,30 @@ func (t *xgbTree) addTo(e *ensemble, score int, weight float32) error {
 	}
 	sets, ok := t.sets()
 	if !ok || len(t.Right) != n || len(t.Features) != n || len(t.Values) != n || len(t.GoesLeft) != n {
-		return damaged(xgboost, "a tree's lists differ in length")
+		return malformed(xgboost, "a tree's lists differ in length")
 	}
 	seen, whole := make([]bool, n), true
-	var add func(node, depth int) branch
-	add = func(node, depth int) branch {
+	var add func(node, depth int) nodeRef
+	add = func(node, depth int) nodeRef {
 		if node < 0 || node >= n || seen[node] || depth > forest.MaxDepth {
 			whole = false
-			return branch{}
+			return nodeRef{}
 		}
 		seen[node] = true
 		if t.Left[node] == -1 {
 			return e.addLeaf(score, float64(t.Values[node]*weight))
 		}
-		s := split{feature: t.Features[node], test: less, value: t.Values[node],
-			missing: bool(t.GoesLeft[node]), yes: add(t.Left[node], depth+1),
-			no: add(t.Right[node], depth+1)}
+		s := split{feature: t.Features[node], mode: modeLT, threshold: t.Values[node],
+			missingGoesTrue: bool(t.GoesLeft[node]), trueBranch: add(t.Left[node], depth+1),
+			falseBranch: add(t.Right[node], depth+1)}
 		if members, has := sets[node]; has {
-			s.test, s.members, s.missing, s.yes, s.no = member, members, !s.missing, s.no, s.yes
+			s.mode, s.members, s.missingGoesTrue, s.trueBranch, s.falseBranch = modeMember, members, !s.missingGoesTrue, s.falseBranch, s.trueBranch
 		}
 		return e.addSplit(s)
 	}
 	e.addTree(add(0, 0))
 	if !whole {
-		return damaged(xgboost, "its nodes make no tree, or a very deep one")
+		return malformed(xgboost, "its nodes make no tree, or a very deep one")
 	}
 	return nil
 }

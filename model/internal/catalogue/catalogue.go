@@ -27,8 +27,8 @@ type architecture struct {
 var architectures = map[string]architecture{
 	"linear":   {[]int{16}, 1, nil, linear},
 	"logistic": {[]int{16}, 1, nil, logisticRegression},
-	"svm":      {[]int{16}, 1, nil, supportVector},
-	"mlp":      {[]int{784}, 10, nil, twoHidden},
+	"svm":      {[]int{16}, 1, nil, linearSVM},
+	"mlp":      {[]int{784}, 10, nil, mcMahan2NN},
 	WideDeep:   {[]int{16}, 1, nil, wideDeep},
 	"cnn":      {[]int{28, 28, 1}, 10, nil, mcMahanCNN},
 	"mobile":   {[]int{28, 28, 1}, 10, nil, mobileNet},
@@ -41,7 +41,7 @@ var architectures = map[string]architecture{
 	"next-item":            {[]int{20}, 1001, []int{1001}, nextItem},
 	"recommend-mlp":        {[]int{2}, 1, []int{1000, 1000}, recommendMLP},
 	"recommend-lstm":       {[]int{1, 2}, 1, []int{1000, 1000}, recommendLSTM},
-	"matrix-factorisation": {[]int{2}, 1, []int{1000, 1000}, factors},
+	"matrix-factorisation": {[]int{2}, 1, []int{1000, 1000}, matrixFactorisation},
 }
 
 // Architectures lists the names of all architectures.
@@ -95,8 +95,8 @@ type builder struct {
 
 func (b *builder) add(l nn.LayerSpec) { b.spec.Layers = append(b.spec.Layers, l) }
 
-// mark names the last layer, so that others can read it.
-func (b *builder) mark(name string) string {
+// nameLast names the last layer, so that others can read it.
+func (b *builder) nameLast(name string) string {
 	b.spec.Layers[len(b.spec.Layers)-1].Name = name
 	return name
 }
@@ -105,8 +105,8 @@ func (b *builder) dense(units int, activation string) {
 	b.add(nn.LayerSpec{Kind: "dense", Units: units, Activation: activation})
 }
 
-// flat flattens an input with several axes.
-func (b *builder) flat() {
+// flatten flattens an input with several axes.
+func (b *builder) flatten() {
 	if len(b.spec.Input) > 1 {
 		b.add(nn.LayerSpec{Kind: "flatten"})
 	}
@@ -122,8 +122,8 @@ func (b *builder) conv(filters, kernel, stride, groups, norms int, relu bool) {
 	}
 }
 
-// classify adds the last layer, logits, and the cross entropy that fits their number.
-func (b *builder) classify(outputs int) {
+// addClassifier adds the last layer, logits, and the cross entropy that fits their number.
+func (b *builder) addClassifier(outputs int) {
 	b.dense(outputs, "")
 	b.spec.Loss = "softmax"
 	if outputs == 1 {
@@ -132,30 +132,30 @@ func (b *builder) classify(outputs int) {
 }
 
 func linear(b *builder, outputs int) {
-	b.flat()
+	b.flatten()
 	b.dense(outputs, "")
 	b.spec.Loss = "squared"
 }
 
 func logisticRegression(b *builder, outputs int) {
-	b.flat()
-	b.classify(outputs)
+	b.flatten()
+	b.addClassifier(outputs)
 }
 
-// supportVector uses the squared hinge, which has no kink at the margin (see hinge). For the plain
+// linearSVM uses the squared hinge, which has no kink at the margin (see hinge). For the plain
 // one, write the same layer with loss hinge in a file.
-func supportVector(b *builder, outputs int) {
-	b.flat()
+func linearSVM(b *builder, outputs int) {
+	b.flatten()
 	b.dense(outputs, "")
 	b.spec.Loss = "squared-hinge"
 }
 
-// twoHidden is the 2NN of McMahan et al. 2017, §3.
-func twoHidden(b *builder, outputs int) {
-	b.flat()
+// mcMahan2NN is the 2NN of McMahan et al. 2017, §3.
+func mcMahan2NN(b *builder, outputs int) {
+	b.flatten()
 	b.dense(200, "relu")
 	b.dense(200, "relu")
-	b.classify(outputs)
+	b.addClassifier(outputs)
 }
 
 // mcMahanCNN is the CNN of McMahan et al. 2017, §3.
@@ -166,7 +166,7 @@ func mcMahanCNN(b *builder, outputs int) {
 	}
 	b.add(nn.LayerSpec{Kind: "flatten"})
 	b.dense(512, "relu")
-	b.classify(outputs)
+	b.addClassifier(outputs)
 }
 
 // Strided names the network for images of any size.
@@ -190,7 +190,7 @@ func stridedCNN(b *builder, outputs int) {
 		b.conv(filters, 3, 2, 1, norms, true)
 	}
 	b.add(nn.LayerSpec{Kind: "flatten"})
-	b.classify(outputs)
+	b.addClassifier(outputs)
 }
 
 // mobileNet consists of depthwise-separable blocks (Howard et al. 2017, MobileNets, §3.1), narrow
@@ -205,7 +205,7 @@ func mobileNet(b *builder, outputs int) {
 		from = block[0]
 	}
 	b.add(nn.LayerSpec{Kind: "globalpool"})
-	b.classify(outputs)
+	b.addClassifier(outputs)
 }
 
 // shuffleNet consists of grouped 1×1 convolutions with shuffled channels (Zhang et al. 2018,
@@ -221,13 +221,13 @@ func shuffleNet(b *builder, outputs int) {
 		}
 	}
 	b.add(nn.LayerSpec{Kind: "globalpool"})
-	b.classify(outputs)
+	b.addClassifier(outputs)
 }
 
 // shuffleUnit adds a bottleneck beside the identity, or beside a pool if it halves the image and
 // widens it.
 func (b *builder) shuffleUnit(name string, from, to, groups int) {
-	input, stride, made := b.mark(name+".in"), 1, to
+	input, stride, made := b.nameLast(name+".in"), 1, to
 	if from != to {
 		stride, made = 2, to-from
 	}
@@ -235,7 +235,7 @@ func (b *builder) shuffleUnit(name string, from, to, groups int) {
 	b.add(nn.LayerSpec{Kind: "shuffle", Groups: groups})
 	b.conv(to/4, 3, stride, to/4, groups, false)
 	b.conv(made, 1, 1, groups, groups, false)
-	output := b.mark(name + ".out")
+	output := b.nameLast(name + ".out")
 	if stride == 1 {
 		b.add(nn.LayerSpec{Kind: "add", From: []string{input, output}})
 	} else {

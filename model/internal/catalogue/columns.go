@@ -8,7 +8,7 @@ import (
 // CheckNamed returns an error if a named architecture cannot read the schema's columns.
 func CheckNamed(name string, s *schemas.Schema) error {
 	named, ok := architectures[name]
-	if !ok || name == WideDeep || named.reads(s) {
+	if !ok || name == WideDeep || named.supportsColumns(s) {
 		return nil // Spec reports an unknown name, and CheckColumns of a Network what layers cannot read
 	}
 	ids, plain := s.IDColumn()
@@ -17,12 +17,12 @@ func CheckNamed(name string, s *schemas.Schema) error {
 		unread = plain
 	}
 	return setting.Errorf("architecture.name", " is %s, which does not read column %s of kind %s; %s",
-		name, s.Columns[unread].Name, s.Columns[unread].Kind, readerOf(s))
+		name, s.Columns[unread].Name, s.Columns[unread].Kind, suggestArchitecture(s))
 }
 
-// reads reports whether the architecture reads all columns: only plain ones, or as many of ids and
+// supportsColumns reports whether the architecture reads all columns: only plain ones, or as many of ids and
 // texts as it has tables.
-func (a architecture) reads(s *schemas.Schema) bool {
+func (a architecture) supportsColumns(s *schemas.Schema) bool {
 	ids, plain := s.IDColumn()
 	if len(a.ids) == 0 {
 		return ids < 0
@@ -30,14 +30,14 @@ func (a architecture) reads(s *schemas.Schema) bool {
 	return plain < 0 && len(a.ids) == len(s.Tables())
 }
 
-// readerOf says which architecture reads a schema's columns.
-func readerOf(s *schemas.Schema) string {
+// suggestArchitecture says which architecture reads a schema's columns.
+func suggestArchitecture(s *schemas.Schema) string {
 	ids, _ := s.IDColumn()
 	for _, name := range []string{"mlp", "next-item", "text", "recommend-mlp"} {
 		if name == "next-item" && s.Columns[max(ids, 0)].Kind != schemas.Sequence {
 			continue // it reads a history
 		}
-		if architectures[name].reads(s) {
+		if architectures[name].supportsColumns(s) {
 			return "want " + name
 		}
 	}

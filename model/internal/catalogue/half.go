@@ -16,7 +16,7 @@ func Half(s nn.Spec) nn.Spec {
 	half := s
 	half.Layers = slices.Clone(s.Layers)
 	if n, err := s.Compile(); err == nil && protocol.ExtendedLayers.In(nn.Protocol(s.Layers)) {
-		newHalving(n.Layers(), half).narrow()
+		newHalver(n.Layers(), half).narrow()
 		return half
 	}
 	for i := range half.Layers[:max(len(half.Layers)-1, 0)] {
@@ -29,46 +29,46 @@ func halve(l *nn.LayerSpec) {
 	l.Units, l.Filters, l.Dim, l.Frozen = (l.Units+1)/2, (l.Filters+1)/2, (l.Dim+1)/2, false
 }
 
-// halving narrows the layers of spec in place. Its maps are by a layer's name, or "input".
-type halving struct {
-	spec   nn.Spec
-	layers []nn.LayerInfo  // before narrowing
-	before map[string]int  // length of the last axis before narrowing
-	kept   map[string]bool // whether that length must stay
+// halver narrows the layers of spec in place. Its maps are by a layer's name, or "input".
+type halver struct {
+	spec       nn.Spec
+	layers     []nn.LayerInfo  // before narrowing
+	oldWidth   map[string]int  // length of the last axis before narrowing
+	fixedWidth map[string]bool // whether that length must stay
 }
 
-func newHalving(layers []nn.LayerInfo, s nn.Spec) halving {
-	h := halving{s, layers, map[string]int{"input": s.Input[len(s.Input)-1]}, map[string]bool{}}
+func newHalver(layers []nn.LayerInfo, s nn.Spec) halver {
+	h := halver{s, layers, map[string]int{"input": s.Input[len(s.Input)-1]}, map[string]bool{}}
 	given := map[string]bool{"input": true} // whether the input alone decides the width
 	for i, l := range layers {
-		h.before[l.Name] = l.Output[len(l.Output)-1]
+		h.oldWidth[l.Name] = l.Output[len(l.Output)-1]
 		given[l.Name] = !h.setsWidth(i) &&
 			!slices.ContainsFunc(l.From, func(from string) bool { return !given[from] })
 	}
-	h.kept[layers[len(layers)-1].Name] = true
+	h.fixedWidth[layers[len(layers)-1].Name] = true
 	for i, l := range slices.Backward(layers) {
 		besideInput := (l.Kind == "add" || l.Kind == "multiply") &&
 			slices.ContainsFunc(l.From, func(from string) bool { return given[from] })
 		for _, from := range l.From {
-			h.kept[from] = h.kept[from] || besideInput || h.kept[l.Name] && !h.setsWidth(i)
+			h.fixedWidth[from] = h.fixedWidth[from] || besideInput || h.fixedWidth[l.Name] && !h.setsWidth(i)
 		}
 	}
 	return h
 }
 
 // setsWidth reports whether the width of layer i is independent of what it reads.
-func (h halving) setsWidth(i int) bool {
+func (h halver) setsWidth(i int) bool {
 	l := h.spec.Layers[i]
 	return (l.Units+l.Filters+l.Dim > 0 || l.Kind == "factorisation") && !h.depthwise(i)
 }
 
-func (h halving) depthwise(i int) bool {
+func (h halver) depthwise(i int) bool {
 	l := h.spec.Layers[i]
-	return l.Kind == "conv" && l.Groups > 1 && l.Groups == h.before[h.layers[i].From[0]]
+	return l.Kind == "conv" && l.Groups > 1 && l.Groups == h.oldWidth[h.layers[i].From[0]]
 }
 
 // narrow changes layer after layer. It stops at one that does not fit, which Compile then names.
-func (h halving) narrow() {
+func (h halver) narrow() {
 	shapes := map[string][]int{"input": h.spec.Input}
 	for i, info := range h.layers {
 		var in [][]int
@@ -84,14 +84,14 @@ func (h halving) narrow() {
 }
 
 // narrowLayer changes layer i, whose first input now has so many channels.
-func (h halving) narrowLayer(i, channels int) {
+func (h halver) narrowLayer(i, channels int) {
 	l, info := &h.spec.Layers[i], h.layers[i]
 	l.Frozen = false
 	if h.depthwise(i) {
 		l.Filters, l.Groups = l.Filters/l.Groups*channels, channels
 		return
 	}
-	if !h.kept[info.Name] {
+	if !h.fixedWidth[info.Name] {
 		halve(l)
 	}
 	for l.Groups > 1 && (channels%l.Groups != 0 || l.Filters%l.Groups != 0) {
@@ -100,7 +100,7 @@ func (h halving) narrowLayer(i, channels int) {
 	if l.Kind == "shuffle" && l.Groups == 1 {
 		l.Groups = channels // leaves the order as it is
 	}
-	before := h.before[info.From[0]]
+	before := h.oldWidth[info.From[0]]
 	if l.Spans != nil {
 		var spans [][]int
 		for _, s := range l.Spans {

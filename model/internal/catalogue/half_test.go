@@ -20,7 +20,7 @@ func newVision() *vision {
 func (v *vision) then(l nn.LayerSpec, from ...string) string {
 	l.From = from
 	v.add(l)
-	return v.mark(fmt.Sprint("l", len(v.spec.Layers)))
+	return v.nameLast(fmt.Sprint("l", len(v.spec.Layers)))
 }
 
 func (v *vision) conv(filters, kernel, stride, groups int, act string, from ...string) string {
@@ -40,7 +40,7 @@ func (v *vision) pool() string {
 
 func (v *vision) end() nn.Spec {
 	v.add(nn.LayerSpec{Kind: "globalpool"})
-	v.classify(1000)
+	v.addClassifier(1000)
 	return v.spec
 }
 

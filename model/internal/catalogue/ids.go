@@ -4,33 +4,33 @@ import "choir.example/model/internal/nn"
 
 // charRNN and charLSTM are language models of characters; the LSTM is that of McMahan et al. 2017,
 // §3.
-func charRNN(b *builder, outputs int)  { b.take(CharLM("rnn", 0, outputs, 256, 1)) }
-func charLSTM(b *builder, outputs int) { b.take(CharLM("lstm", 0, outputs, 256, 2)) }
+func charRNN(b *builder, outputs int)  { b.useSpec(CharLM("rnn", 0, outputs, 256, 1)) }
+func charLSTM(b *builder, outputs int) { b.useSpec(CharLM("lstm", 0, outputs, 256, 2)) }
 
-// take uses the layers and the loss of s, but keeps the input.
-func (b *builder) take(s nn.Spec) { b.spec.Layers, b.spec.Loss = s.Layers, s.Loss }
+// useSpec uses the layers and the loss of s, but keeps the input.
+func (b *builder) useSpec(s nn.Spec) { b.spec.Layers, b.spec.Loss = s.Layers, s.Loss }
 
-func textBag(b *builder, outputs int) { b.take(Text(0, b.ids[0], 64, nil, outputs)) }
+func textBag(b *builder, outputs int) { b.useSpec(Text(0, b.ids[0], 64, nil, outputs)) }
 
 func nextItem(b *builder, outputs int) {
-	b.take(NextItem(b.spec.Input[0], b.ids[0], 64, outputs))
+	b.useSpec(NextItem(b.spec.Input[0], b.ids[0], 64, outputs))
 }
 
 func recommendMLP(b *builder, outputs int) {
-	b.take(RecommendMLP(b.ids[0], b.ids[1], 64, 128, outputs))
+	b.useSpec(RecommendMLP(b.ids[0], b.ids[1], 64, 128, outputs))
 }
 
 func recommendLSTM(b *builder, outputs int) {
-	b.take(RecommendLSTM(0, b.ids[0], b.ids[1], 64, 128, outputs))
+	b.useSpec(RecommendLSTM(0, b.ids[0], b.ids[1], 64, 128, outputs))
 }
 
-// factors scores one item, or ranks the chosen item above others.
-func factors(b *builder, outputs int) {
+// matrixFactorisation scores one item, or ranks the chosen item above others.
+func matrixFactorisation(b *builder, outputs int) {
 	loss := "bpr"
 	if outputs == 1 {
 		loss = "logistic"
 	}
-	b.take(Factorisation(b.ids[0], b.ids[1], 32, outputs, loss))
+	b.useSpec(Factorisation(b.ids[0], b.ids[1], 32, outputs, loss))
 }
 
 func CharLM(kind string, steps, classes, units, depth int) nn.Spec {
@@ -55,12 +55,12 @@ func Text(bag, rows, dim int, hidden []int, classes int) nn.Spec {
 	return s
 }
 
-// UsualRecency is the recency of histories, see nn.LayerSpec.
-const UsualRecency = 1.5
+// DefaultRecency is the recency of histories, see nn.LayerSpec.
+const DefaultRecency = 1.5
 
 func NextItem(history, rows, dim, items int) nn.Spec {
 	return nn.Spec{Input: []int{history}, Layers: []nn.LayerSpec{
-		{Name: "history", Kind: "embedding-bag", Rows: []int{rows}, Dim: dim, Recency: UsualRecency},
+		{Name: "history", Kind: "embedding-bag", Rows: []int{rows}, Dim: dim, Recency: DefaultRecency},
 		{Kind: "dropout", Rate: .3},
 		{Name: "out", Kind: "dense", Units: items},
 	}, Loss: "softmax"}

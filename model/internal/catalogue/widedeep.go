@@ -19,10 +19,10 @@ import (
 const WideDeep = "wide-deep"
 
 const (
-	wideDeepHidden = 64
-	idTables       = 256 // tables in one embedding layer
+	wideDeepHidden    = 64
+	maxTablesPerLayer = 256 // tables in one embedding layer
 	// Embeddings get shorter as their tables get longer, to keep models within so many values.
-	idValues, textValues = 1 << 19, 1 << 21
+	idParamBudget, textParamBudget = 1 << 19, 1 << 21
 )
 
 // wideDeep is the architecture for examples without a schema, which are plain numbers.
@@ -43,16 +43,16 @@ func (b *builder) wideDeep(s *schemas.Schema, hidden []int, outputs int) {
 	var tables []string
 	plain := []string{"input"}
 	if s != nil && len(s.Tables()) > 0 {
-		tables, plain = b.readColumns(s.FeatureColumns(), s.Classes())
+		tables, plain = b.embedColumns(s.FeatureColumns(), s.Classes())
 	} else {
-		b.flat()
+		b.flatten()
 		if len(b.spec.Layers) > 0 {
-			plain = []string{b.mark("plain")}
+			plain = []string{b.nameLast("plain")}
 		}
 	}
 	wide := slices.Concat(tables, plain)
 	if len(hidden) > 0 {
-		from := b.join("columns", wide)
+		from := b.concat("columns", wide)
 		for i, units := range hidden {
 			name := fmt.Sprint("hidden", i+1)
 			b.add(nn.LayerSpec{Name: name, Kind: "dense", From: from, Units: units, Activation: "relu"})
@@ -65,14 +65,14 @@ func (b *builder) wideDeep(s *schemas.Schema, hidden []int, outputs int) {
 		}
 		wide = slices.Concat(wide, from)
 	}
-	from := b.join("both", wide)
-	b.classify(outputs)
+	from := b.concat("both", wide)
+	b.addClassifier(outputs)
 	b.spec.Layers[len(b.spec.Layers)-1].From = from
-	b.mark("out")
+	b.nameLast("out")
 }
 
-// join returns the one layer that has the outputs of all these.
-func (b *builder) join(name string, layers []string) []string {
+// concat returns the one layer that has the outputs of all these.
+func (b *builder) concat(name string, layers []string) []string {
 	if len(layers) == 1 {
 		return layers
 	}
@@ -80,9 +80,9 @@ func (b *builder) join(name string, layers []string) []string {
 	return []string{name}
 }
 
-// readColumns adds the layers that read the input, of which columns has the column at each place.
+// embedColumns adds the layers that read the input, of which columns has the column at each place.
 // It returns their names: those of embeddings, and that of the plain inputs if there are any.
-func (b *builder) readColumns(columns []schemas.Column, classes int) (tables, plain []string) {
+func (b *builder) embedColumns(columns []schemas.Column, classes int) (tables, plain []string) {
 	var ids []int
 	var spans [][]int
 	for at := 0; at < len(columns); at++ {
@@ -90,7 +90,7 @@ func (b *builder) readColumns(columns []schemas.Column, classes int) (tables, pl
 		case c.Kind == schemas.ID:
 			ids = append(ids, at)
 		case nn.HoldsIDs(c):
-			tables = append(tables, b.readBag(c, at, classes))
+			tables = append(tables, b.embedBag(c, at, classes))
 			at += c.Length - 1
 		case last >= 0 && spans[last][1] == at:
 			spans[last][1]++
@@ -98,36 +98,36 @@ func (b *builder) readColumns(columns []schemas.Column, classes int) (tables, pl
 			spans = append(spans, []int{at, at + 1})
 		}
 	}
-	for some := range slices.Chunk(ids, idTables) {
-		tables = append(tables, b.readIDs(columns, some))
+	for some := range slices.Chunk(ids, maxTablesPerLayer) {
+		tables = append(tables, b.embedIDs(columns, some))
 	}
 	if spans != nil {
 		b.add(nn.LayerSpec{Kind: "select", From: []string{"input"}, Spans: spans})
-		plain = []string{b.mark("plain")}
+		plain = []string{b.nameLast("plain")}
 	}
 	return tables, plain
 }
 
-// readBag adds the embeddings of a text or sequence. An n-gram gets a small part of the gradient,
+// embedBag adds the embeddings of a text or sequence. An n-gram gets a small part of the gradient,
 // and a smaller one among many classes. The gain makes up for that, so that one learning rate suits
 // texts and numbers.
-func (b *builder) readBag(c *schemas.Column, at, classes int) string {
-	greatest, _ := nn.GreatestID(c)
+func (b *builder) embedBag(c *schemas.Column, at, classes int) string {
+	greatest, _ := nn.MaxID(c)
 	l := nn.LayerSpec{Name: fmt.Sprint(c.Kind, len(b.spec.Layers)+1), Kind: "embedding-bag",
 		From: []string{"input"}, Spans: [][]int{{at, at + c.Length}}, Rows: []int{greatest + 1},
-		Dim: min(max(classes, 8), 48, max(textValues/greatest, 4)), Pool: "sqrt", Zeros: true,
+		Dim: min(max(classes, 8), 48, max(textParamBudget/greatest, 4)), Pool: "sqrt", Zeros: true,
 		Gain: min(math.Round(3*math.Sqrt(float64(classes))), 16)}
 	if c.Of != "" { // a history, and not a set
-		l.Recency = UsualRecency
+		l.Recency = DefaultRecency
 	}
 	b.add(l)
 	b.add(nn.LayerSpec{Kind: "dropout", Rate: .3})
-	return b.mark(l.Name + ".kept")
+	return b.nameLast(l.Name + ".kept")
 }
 
-// readIDs adds the embeddings of the id columns at these places. They start as zeros and have no
+// embedIDs adds the embeddings of the id columns at these places. They start as zeros and have no
 // gain, so an id says only as much as its rows have taught, and a rare one nearly nothing.
-func (b *builder) readIDs(columns []schemas.Column, at []int) string {
+func (b *builder) embedIDs(columns []schemas.Column, at []int) string {
 	l := nn.LayerSpec{Name: fmt.Sprint("ids", len(b.spec.Layers)+1), Kind: "embedding",
 		From: []string{"input"}, Columns: at, Zeros: true}
 	rows := int64(0)
@@ -135,8 +135,8 @@ func (b *builder) readIDs(columns []schemas.Column, at []int) string {
 		n := int(columns[place].Max) + 1
 		l.Rows, rows = append(l.Rows, n), rows+int64(n)
 	}
-	l.Dim = int(min(max(idValues/rows, 1), 8))
+	l.Dim = int(min(max(idParamBudget/rows, 1), 8))
 	b.add(l)
 	b.add(nn.LayerSpec{Kind: "flatten"})
-	return b.mark(l.Name + ".flat")
+	return b.nameLast(l.Name + ".flat")
 }

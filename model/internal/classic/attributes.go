@@ -45,13 +45,13 @@ var attributes = map[string]string{
 
 // UnknownAttributes returns a warning about the attributes that Import ignores, if there are any.
 func UnknownAttributes(g *onnxfile.Graph) []string {
-	answer, err := answerOf(g)
+	output, err := predictionOutput(g)
 	if err != nil {
 		return nil // Import refuses the graph
 	}
 	var unknown modelimport.UnknownKeys
-	for _, n := range needed(g, answer) {
-		if operators[n.Op] == nil && !slices.Contains(endingOperators, n.Op) {
+	for _, n := range dependencies(g, output) {
+		if operators[n.Op] == nil && !slices.Contains(postOperators, n.Op) {
 			continue // likewise
 		}
 		known := strings.Fields(attributes[n.Op])

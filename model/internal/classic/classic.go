@@ -28,7 +28,7 @@ const domain = "ai.onnx.ml"
 const (
 	maxFeatures = 1 << 21 // of all values together
 	maxSteps    = 16      // from a column to a feature
-	maxForm     = 1000    // characters that describe a graph's ending
+	maxExprLen  = 1000    // characters that describe a graph's ending
 )
 
 // Column is a place in a row of raw inputs.
@@ -47,13 +47,13 @@ type Model struct {
 	Params  []float32
 	Classes []string // the graph's own labels, if it has any
 	// by column: the input that layers take for a missing value, if the graph says what one means
-	Gaps map[string]float32
+	MissingInputs map[string]float32
 
 	Unmatched []modelimport.UnmatchedCategories
 }
 
-// Reads reports whether a graph is for this package.
-func Reads(g *onnxfile.Graph) bool {
+// Supports reports whether a graph is for this package.
+func Supports(g *onnxfile.Graph) bool {
 	return slices.ContainsFunc(g.Nodes, func(n onnxfile.Node) bool { return n.Domain == domain })
 }
 
@@ -62,7 +62,7 @@ type value struct {
 	features []feature
 	rank     int // axes, with that of the rows; all but the first and the last have length 1
 
-	form   string    // such as Sigmoid(z), where z are the scores
+	expr   string    // such as Sigmoid(z), where z are the scores
 	scorer scorer    // computes z
 	bias   []float32 // is part of z
 }
@@ -73,13 +73,13 @@ type scorer interface {
 	build(bias []float32, link string) (Model, error)
 	// scaled returns the model with a factor for each score, and how many numbers it has copied.
 	scaled(by []float32) (scorer, int)
-	// beside returns a model that has the single score of another behind its own scores; nil if
+	// concatScores returns a model that has the single score of another behind its own scores; nil if
 	// they are of different kinds.
-	beside(other scorer, scores int) (scorer, int)
+	concatScores(other scorer, scores int) (scorer, int)
 }
 
-// reader follows a graph from its inputs to its answer.
-type reader struct {
+// graphReader follows a graph from its inputs to its answer.
+type graphReader struct {
 	graph    *onnxfile.Graph
 	columns  []Column
 	values   map[string]value
@@ -90,42 +90,42 @@ type reader struct {
 }
 
 // operator computes a node's value from that of its first input that is no constant.
-type operator func(r *reader, n *onnxfile.Node, x value) (value, error)
+type operator func(r *graphReader, n *onnxfile.Node, x value) (value, error)
 
 // operators has what may come before a model, and the models. Endings have a table of their own.
 var operators = map[string]operator{
-	"Identity": (*reader).same, "Cast": (*reader).cast, "Reshape": (*reader).reshape,
-	"Concat": (*reader).concat, "Gather": (*reader).gather, "ArrayFeatureExtractor": (*reader).gather,
-	"Add": (*reader).arithmetic, "Sub": (*reader).arithmetic, "Mul": (*reader).arithmetic,
-	"Div": (*reader).arithmetic, "Scaler": (*reader).scaler, "Imputer": (*reader).imputer,
-	"OneHotEncoder": (*reader).oneHot, "LabelEncoder": (*reader).labelEncoder,
-	"Where": (*reader).where,
+	"Identity": (*graphReader).identity, "Cast": (*graphReader).cast, "Reshape": (*graphReader).reshape,
+	"Concat": (*graphReader).concat, "Gather": (*graphReader).gather, "ArrayFeatureExtractor": (*graphReader).gather,
+	"Add": (*graphReader).arithmetic, "Sub": (*graphReader).arithmetic, "Mul": (*graphReader).arithmetic,
+	"Div": (*graphReader).arithmetic, "Scaler": (*graphReader).scaler, "Imputer": (*graphReader).imputer,
+	"OneHotEncoder": (*graphReader).oneHot, "LabelEncoder": (*graphReader).labelEncoder,
+	"Where": (*graphReader).where,
 
-	"MatMul": (*reader).matMul, "LinearClassifier": (*reader).linearClassifier,
-	"LinearRegressor": (*reader).linearRegressor, "TreeEnsemble": (*reader).treeEnsemble,
-	"TreeEnsembleClassifier": (*reader).treeClassifier,
-	"TreeEnsembleRegressor":  (*reader).treeRegressor,
+	"MatMul": (*graphReader).matMul, "LinearClassifier": (*graphReader).linearClassifier,
+	"LinearRegressor": (*graphReader).linearRegressor, "TreeEnsemble": (*graphReader).treeEnsemble,
+	"TreeEnsembleClassifier": (*graphReader).treeClassifier,
+	"TreeEnsembleRegressor":  (*graphReader).treeRegressor,
 }
 
 // Import converts a graph that reads the columns, by name or else in order. If numbers is true, its
 // answers are no probabilities, and a final sigmoid stays.
 func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
-	answer, err := answerOf(g)
+	output, err := predictionOutput(g)
 	if err != nil {
 		return Model{}, err
 	}
-	r := &reader{graph: g, columns: columns, values: map[string]value{},
+	r := &graphReader{graph: g, columns: columns, values: map[string]value{},
 		folded: map[string]*onnxfile.Tensor{}}
-	nodes := needed(g, answer)
+	nodes := dependencies(g, output)
 	if err := errors.Join(checkOperators(nodes), r.bind()); err != nil {
 		return Model{}, err
 	}
 	for _, n := range nodes {
-		if err := r.follow(n); err != nil {
+		if err := r.evalNode(n); err != nil {
 			return Model{}, fmt.Errorf("%s %.80q: %w", n.Op, cmp.Or(n.Name, n.Outputs[0]), err)
 		}
 	}
-	v := r.values[answer]
+	v := r.values[output]
 	link, err := v.link(numbers)
 	if err != nil {
 		return Model{}, err
@@ -141,8 +141,8 @@ func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 	return m, err
 }
 
-// answerOf names the output with probabilities or numbers. A classifier's label comes before it.
-func answerOf(g *onnxfile.Graph) (string, error) {
+// predictionOutput names the output with probabilities or numbers. A classifier's label comes before it.
+func predictionOutput(g *onnxfile.Graph) (string, error) {
 	for _, out := range g.Outputs {
 		if out.Type == 0 || out.Type.IsFloat() { // ZipMap's is no tensor
 			return out.Name, nil
@@ -151,8 +151,8 @@ func answerOf(g *onnxfile.Graph) (string, error) {
 	return "", errors.New("the graph gives only labels; convert the model with its probabilities")
 }
 
-// needed returns the nodes that a value depends on, in order.
-func needed(g *onnxfile.Graph, name string) (nodes []*onnxfile.Node) {
+// dependencies returns the nodes that a value depends on, in order.
+func dependencies(g *onnxfile.Graph, name string) (nodes []*onnxfile.Node) {
 	wanted := map[string]bool{name: true}
 	for i, n := range slices.Backward(g.Nodes) {
 		if slices.ContainsFunc(n.Outputs, func(out string) bool { return wanted[out] }) {
@@ -172,7 +172,7 @@ func checkOperators(nodes []*onnxfile.Node) error {
 	for _, n := range nodes {
 		if n.Domain != "" && n.Domain != domain {
 			counts[n.Domain+"."+n.Op]++
-		} else if operators[n.Op] == nil && !slices.Contains(endingOperators, n.Op) {
+		} else if operators[n.Op] == nil && !slices.Contains(postOperators, n.Op) {
 			counts[n.Op]++
 		}
 	}
@@ -183,7 +183,7 @@ func checkOperators(nodes []*onnxfile.Node) error {
 	if names == nil {
 		return nil
 	}
-	way := cure
+	way := unsupportedHint
 	if counts["TfIdfVectorizer"] > 0 {
 		way = "choir hashes words and keeps no vocabulary, so give the column kind text, and distil a " +
 			"student from the model's answers with --teacher-outputs"
@@ -192,23 +192,23 @@ func checkOperators(nodes []*onnxfile.Node) error {
 		way)
 }
 
-const cure = "leave them out of the pipeline, or distil a student from the model's answers with " +
+const unsupportedHint = "leave them out of the pipeline, or distil a student from the model's answers with " +
 	"--teacher-outputs"
 
-// follow computes a node's value. A classifier's scores are its last output.
-func (r *reader) follow(n *onnxfile.Node) (err error) {
+// evalNode computes a node's value. A classifier's scores are its last output.
+func (r *graphReader) evalNode(n *onnxfile.Node) (err error) {
 	i := slices.IndexFunc(n.Inputs, func(name string) bool { return r.tensor(name) == nil })
 	if i < 0 {
-		return r.fold(n)
+		return r.foldConstant(n)
 	}
 	x, ok := r.values[n.Inputs[i]]
 	switch {
 	case !ok:
 		return fmt.Errorf("%.80q is no feature and no score", n.Inputs[i])
 	case x.scorer != nil:
-		x, err = r.ending(n, x)
+		x, err = r.applyPostOp(n, x)
 	case operators[n.Op] == nil || i > 0 && n.Op != "Add" && n.Op != "Mul":
-		return errors.New("such steps before the model are not supported; " + cure)
+		return errors.New("such steps before the model are not supported; " + unsupportedHint)
 	default:
 		x, err = operators[n.Op](r, n, x)
 	}
@@ -222,20 +222,20 @@ func (r *reader) follow(n *onnxfile.Node) (err error) {
 var errTooWide = errors.New("the graph has too many features; convert a smaller model")
 
 // constant returns the node's input i if it is a constant, and otherwise an empty tensor.
-func (r *reader) constant(n *onnxfile.Node, i int) *onnxfile.Tensor {
+func (r *graphReader) constant(n *onnxfile.Node, i int) *onnxfile.Tensor {
 	if i < len(n.Inputs) && r.tensor(n.Inputs[i]) != nil {
 		return r.tensor(n.Inputs[i])
 	}
 	return &onnxfile.Tensor{}
 }
 
-func (r *reader) tensor(name string) *onnxfile.Tensor {
+func (r *graphReader) tensor(name string) *onnxfile.Tensor {
 	return cmp.Or(r.graph.Constants[name], r.folded[name])
 }
 
-// fold computes the constants that skl2onnx leaves to the runtime: the deviations of a PCA, and the
+// foldConstant computes the constants that skl2onnx leaves to the runtime: the deviations of a PCA, and the
 // word that an imputer fills in.
-func (r *reader) fold(n *onnxfile.Node) error {
+func (r *graphReader) foldConstant(n *onnxfile.Node) error {
 	t, words := *r.constant(n, 0), n.Strings("values_strings")
 	if r.features += len(t.Floats); r.features > maxFeatures {
 		return errTooWide
@@ -262,7 +262,7 @@ func classesOf(g *onnxfile.Graph) []string {
 		labels := labelsOf(&n)
 		if n.Op == "ArrayFeatureExtractor" && len(n.Inputs) > 0 && g.Constants[n.Inputs[0]] != nil {
 			t := g.Constants[n.Inputs[0]]
-			labels = spelled(t.Strings, t.Ints)
+			labels = withNumberTexts(t.Strings, t.Ints)
 		}
 		if labels != nil {
 			return labels
@@ -272,11 +272,11 @@ func classesOf(g *onnxfile.Graph) []string {
 }
 
 func labelsOf(n *onnxfile.Node) []string {
-	return spelled(n.Strings("classlabels_strings"),
+	return withNumberTexts(n.Strings("classlabels_strings"),
 		slices.Concat(n.Ints("classlabels_int64s"), n.Ints("classlabels_ints")))
 }
 
-func spelled(texts []string, numbers []int64) []string {
+func withNumberTexts(texts []string, numbers []int64) []string {
 	texts = slices.Clone(texts)
 	for _, v := range numbers {
 		texts = append(texts, strconv.FormatInt(v, 10))

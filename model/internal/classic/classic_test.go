@@ -158,7 +158,7 @@ func agree(t *testing.T, dir string) {
 			out := make([]float32, len(s.Rows)*outputs)
 			x := s.inputs()
 			for i, v := range x {
-				gap, ok := m.Gaps[fmt.Sprint("x", i%len(s.Rows[0]))]
+				gap, ok := m.MissingInputs[fmt.Sprint("x", i%len(s.Rows[0]))]
 				if ok && v != v {
 					x[i] = gap
 				}
@@ -183,7 +183,7 @@ func TestRefusals(t *testing.T) {
 		return func(g *onnxfile.Graph, _ []Column) { g.Nodes[0].Attributes[name] = a }
 	}
 	text := func(s string) onnxfile.Attribute {
-		return onnxfile.Attribute{Kind: onnxfile.AString, Strings: []string{s}}
+		return onnxfile.Attribute{Kind: onnxfile.KindString, Strings: []string{s}}
 	}
 	first := func(name string, v int64) func(*onnxfile.Graph, []Column) {
 		return func(g *onnxfile.Graph, _ []Column) { g.Nodes[0].Ints(name)[0] = v }
@@ -225,9 +225,9 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestInputsHaveTheNamesThatSkl2onnxGivesToColumns(t *testing.T) {
-	r := reader{columns: []Column{{Name: "Unit Price"}, {Name: "1st größe (€)"}, {Name: "a b"},
+	r := graphReader{columns: []Column{{Name: "Unit Price"}, {Name: "1st größe (€)"}, {Name: "a b"},
 		{Name: "a-b"}, {Name: "c d"}, {Name: "c_d"}}}
-	places := r.placesByName()
+	places := r.offsetsByName()
 	wanted := map[string]int{"Unit_Price": 0, "_1st_größe____": 1, "a_b": -1, "c_d": 5}
 	for name, want := range wanted {
 		if at, ok := places[name]; ok != (want >= 0) || ok && at != want {
@@ -242,10 +242,10 @@ func TestCutsAreExact(t *testing.T) {
 	random := func() float32 { return float32(rng.NormFloat64() * math.Pow(10, 8*rng.Float64()-4)) }
 	for range 500 {
 		f := feature{steps: []step{{"Sub", random()}, {"Mul", random()}}}
-		v := f.of(random())
-		below, upTo := f.cuts(v)
+		v := f.eval(random())
+		below, upTo := f.breakpoints(v)
 		after := func(x float32) float32 { return math.Nextafter32(x, math.MaxFloat32) }
-		if f.of(below) == v || f.of(after(below)) != v || f.of(upTo) != v || f.of(after(upTo)) == v {
+		if f.eval(below) == v || f.eval(after(below)) != v || f.eval(upTo) != v || f.eval(after(upTo)) == v {
 			t.Fatalf("%v is %v between %v and %v", f.steps, v, below, upTo)
 		}
 	}

@@ -13,18 +13,18 @@ import (
 // The operators that read categories.
 
 // oneHot gives zeros for a category that the graph does not know.
-func (r *reader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
+func (r *graphReader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 	if len(x.features) != 1 {
 		return x, errors.New("it encodes several columns at once; convert the model with skl2onnx")
 	}
-	f, texts, numbers := x.features[0], n.Strings("cats_strings"), widened(n.Ints("cats_int64s"))
-	column, hot := r.columns[f.at], value{rank: x.rank + 1}
+	f, texts, numbers := x.features[0], n.Strings("cats_strings"), toFloat64s(n.Ints("cats_int64s"))
+	column, hot := r.columns[f.column], value{rank: x.rank + 1}
 	var codes []float32
-	r.noteKeys(f, texts, numbers)
+	r.recordUnmatchedKeys(f, texts, numbers)
 	switch {
-	case f.text && f.fill == "" && !sharesKeys(column.Match(texts)):
+	case f.text && f.fill == "" && !hasDuplicateKeys(column.Match(texts)):
 		codes, err = codesOf(texts, column)
-	case f.text || namesCategories(numbers, f, column):
+	case f.text || keysAreCategories(numbers, f, column):
 		count := len(numbers)
 		if f.text {
 			count = len(texts)
@@ -34,10 +34,10 @@ func (r *reader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 		}
 		f, err = r.lookUp(f, texts, numbers, codes, -1)
 	default:
-		codes = narrowed(numbers)
-		x, err = x.then(truncate, []float32{0})
+		codes = toFloat32s(numbers)
+		x, err = x.appendStep(opTruncate, []float32{0})
 		f = x.features[0]
-		f.strict = f.find(impute) < 0 && (f.table == nil || f.gap != f.gap)
+		f.strict = f.find(opImpute) < 0 && (f.table == nil || f.missingValue != f.missingValue)
 	}
 	if len(codes) == 0 || len(codes) > maxFeatures {
 		return x, errors.Join(err, fmt.Errorf("it has %d categories of its input's type", len(codes)))
@@ -46,26 +46,26 @@ func (r *reader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 		f.strict = !slices.ContainsFunc(codes, func(code float32) bool { return code != code })
 	}
 	for _, code := range codes {
-		hot.features = append(hot.features, feature{at: f.at, table: f.table, gap: f.gap,
+		hot.features = append(hot.features, feature{column: f.column, table: f.table, missingValue: f.missingValue,
 			strict: f.strict && n.Int("zeros", 1) == 0,
-			steps:  append(slices.Clip(f.steps), step{equals, code})})
+			steps:  append(slices.Clip(f.steps), step{opEquals, code})})
 	}
 	return hot, err
 }
 
 // labelEncoder gives each category a number, as an OrdinalEncoder does.
-func (r *reader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
-	texts, keys := n.Strings("keys_strings"), widened(n.Ints("keys_int64s"))
-	keys = append(keys, widened(n.Floats("keys_floats"))...)
+func (r *graphReader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
+	texts, keys := n.Strings("keys_strings"), toFloat64s(n.Ints("keys_int64s"))
+	keys = append(keys, toFloat64s(n.Floats("keys_floats"))...)
 	values, other := n.Floats("values_floats"), n.Float("default_float", 0)
 	if values == nil {
-		values, other = narrowed(widened(n.Ints("values_int64s"))), float32(n.Int("default_int64", -1))
+		values, other = toFloat32s(toFloat64s(n.Ints("values_int64s"))), float32(n.Int("default_int64", -1))
 	}
 	if len(x.features) != 1 || len(values) == 0 || len(values) != len(texts)+len(keys) ||
 		x.features[0].text != (len(keys) == 0) || len(texts) > 0 && len(keys) > 0 {
-		return x, errors.New("only one column can be encoded, and only as numbers; " + cure)
+		return x, errors.New("only one column can be encoded, and only as numbers; " + unsupportedHint)
 	}
-	r.noteKeys(x.features[0], texts, keys)
+	r.recordUnmatchedKeys(x.features[0], texts, keys)
 	f, err := r.lookUp(x.features[0], texts, keys, values, other)
 	_, hasInt := n.Attributes["default_int64"]
 	_, hasFloat := n.Attributes["default_float"]
@@ -75,10 +75,10 @@ func (r *reader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
 
 // lookUp returns the feature that has the value of a category's key, or other. The keys are texts
 // or numbers, as f is. The feature is strict if a missing category has no key.
-func (r *reader) lookUp(
+func (r *graphReader) lookUp(
 	f feature, texts []string, keys []float64, values []float32, other float32,
 ) (_ feature, err error) {
-	c := r.columns[f.at]
+	c := r.columns[f.column]
 	if c.Categories == nil {
 		return f, fmt.Errorf("it encodes the values of column %s one by one; make it a category", c.Name)
 	}
@@ -87,9 +87,9 @@ func (r *reader) lookUp(
 	}
 	var found []int
 	if f.text {
-		found, err = f.placesOfWords(texts, c)
+		found, err = f.stringKeyIndices(texts, c)
 	} else {
-		found = f.placesOfNumbers(keys, c)
+		found = f.numberKeyIndices(keys, c)
 	}
 	table := slices.Repeat([]float32{other}, len(found))
 	for i, key := range found {
@@ -98,11 +98,11 @@ func (r *reader) lookUp(
 		}
 	}
 	last := len(c.Categories)
-	return feature{at: f.at, table: table[:last], gap: table[last], strict: found[last] < 0}, err
+	return feature{column: f.column, table: table[:last], missingValue: table[last], strict: found[last] < 0}, err
 }
 
-// placesOfWords returns the place among the keys of each category, and then of a gap; -1 for none.
-func (f feature) placesOfWords(keys []string, c Column) ([]int, error) {
+// stringKeyIndices returns the place among the keys of each category, and then of a gap; -1 for none.
+func (f feature) stringKeyIndices(keys []string, c Column) ([]int, error) {
 	codes, err := codesOf(keys, c)
 	found := append(c.Match(keys), slices.IndexFunc(codes, func(code float32) bool {
 		return code != code
@@ -120,17 +120,17 @@ func (f feature) placesOfWords(keys []string, c Column) ([]int, error) {
 	return found, err
 }
 
-// placesOfNumbers is placesOfWords for keys that are numbers.
-func (f feature) placesOfNumbers(keys []float64, c Column) (found []int) {
-	places, gap := map[float64]int{}, float64(f.of(missing)) // places count from 1
+// numberKeyIndices is stringKeyIndices for keys that are numbers.
+func (f feature) numberKeyIndices(keys []float64, c Column) (found []int) {
+	places, gap := map[float64]int{}, float64(f.eval(missing)) // places count from 1
 	for i, key := range keys {
 		places[key] = i + 1
 	}
-	named := namesCategories(keys, f, c)
+	named := keysAreCategories(keys, f, c)
 	for place, name := range c.Categories {
-		key := float64(f.of(float32(place)))
+		key := float64(f.eval(float32(place)))
 		if named {
-			key = numberOf(name)
+			key = parseCategory(name)
 		}
 		found = append(found, places[key]-1)
 	}
@@ -140,25 +140,25 @@ func (f feature) placesOfNumbers(keys []float64, c Column) (found []int) {
 	return append(found, places[gap]-1)
 }
 
-// namesCategories reports whether an encoder's keys are the numbers that a column's categories
+// keysAreCategories reports whether an encoder's keys are the numbers that a column's categories
 // spell. It is false if they may be places as well, which is the documented reading.
-func namesCategories(keys []float64, f feature, c Column) bool {
-	changes := func(s step) bool { return s.op != truncate && s.op != impute }
+func keysAreCategories(keys []float64, f feature, c Column) bool {
+	changes := func(s step) bool { return s.op != opTruncate && s.op != opImpute }
 	if f.table != nil || slices.ContainsFunc(f.steps, changes) {
 		return false
 	}
 	spelled := map[float64]bool{}
 	for _, name := range c.Categories {
-		spelled[numberOf(name)] = true
+		spelled[parseCategory(name)] = true
 	}
 	return slices.ContainsFunc(keys, func(key float64) bool {
 		return spelled[key] && (key < 0 || key >= float64(len(c.Categories)) || key != math.Trunc(key))
 	})
 }
 
-// numberOf returns the number that a category spells, or NaN. A graph holds a fraction as a
+// parseCategory returns the number that a category spells, or NaN. A graph holds a fraction as a
 // float32, so it is rounded alike.
-func numberOf(name string) float64 {
+func parseCategory(name string) float64 {
 	x, err := strconv.ParseFloat(name, 64)
 	if err != nil {
 		return math.NaN()
@@ -169,23 +169,23 @@ func numberOf(name string) float64 {
 	return x
 }
 
-func widened[T int64 | float32](list []T) (wide []float64) {
+func toFloat64s[T int64 | float32](list []T) (wide []float64) {
 	for _, v := range list {
 		wide = append(wide, float64(v))
 	}
 	return wide
 }
 
-// isFlag reports whether the feature is 0 or 1 for each category and for a gap.
-func (f feature) isFlag() bool {
+// isBinary reports whether the feature is 0 or 1 for each category and for a gap.
+func (f feature) isBinary() bool {
 	other := func(v float32) bool { return v != 0 && v != 1 }
-	return f.table != nil && f.steps == nil && !other(f.gap) && !slices.ContainsFunc(f.table, other)
+	return f.table != nil && f.steps == nil && !other(f.missingValue) && !slices.ContainsFunc(f.table, other)
 }
 
 // where reads an imputer of words, which replaces the word that stands for a gap. In choir's rows
 // an empty field is a gap as well.
-func (r *reader) where(n *onnxfile.Node, x value) (value, error) {
-	refusal := errors.New("only the gaps of one column of strings can be replaced; " + cure)
+func (r *graphReader) where(n *onnxfile.Node, x value) (value, error) {
+	refusal := errors.New("only the gaps of one column of strings can be replaced; " + unsupportedHint)
 	if len(n.Inputs) != 3 {
 		return x, refusal
 	}
@@ -195,25 +195,25 @@ func (r *reader) where(n *onnxfile.Node, x value) (value, error) {
 	}
 	flag, f := x.features[0], text.features[0]
 	at := slices.Index(flag.table, 1)
-	if !flag.isFlag() || !f.text || f.fill != "" || f.at != flag.at ||
+	if !flag.isBinary() || !f.text || f.fill != "" || f.column != flag.column ||
 		slices.Contains(flag.table[at+1:], 1) {
 		return x, refusal
 	}
 	f.fill = words[0]
 	if at >= 0 {
-		f.replaced = r.columns[f.at].Categories[at]
+		f.replaced = r.columns[f.column].Categories[at]
 	}
 	return value{features: []feature{f}, rank: text.rank}, nil
 }
 
-// gapWords are how skl2onnx writes pandas' gaps.
-var gapWords = []string{"", "nan", "None", "<NA>"}
+// missingTokens are how skl2onnx writes pandas' gaps.
+var missingTokens = []string{"", "nan", "None", "<NA>"}
 
 // codesOf returns the raw value of each text: its index among the column's categories, missing for
 // the text that stands for a gap, and -1, which no row has, for others.
 func codesOf(texts []string, c Column) (codes []float32, err error) {
 	places := map[string]float32{}
-	for _, gap := range gapWords {
+	for _, gap := range missingTokens {
 		if slices.Contains(texts, gap) && !slices.Contains(c.Categories, gap) {
 			places[gap] = missing
 			break

@@ -22,16 +22,16 @@ type ensemble struct {
 
 // treeNode is a split on a feature, or a leaf.
 type treeNode struct {
-	mode    mode
-	feature int
-	values  []float32 // the threshold, or the members of a set
-	missing bool      // whether a missing value passes the test
-	yes, no int
-	votes   []vote // of a leaf
+	mode                    mode
+	feature                 int
+	values                  []float32 // the threshold, or the members of a set
+	missingGoesTrue         bool      // whether a missing value passes the test
+	trueBranch, falseBranch int
+	weights                 []leafWeight // of a leaf
 }
 
-type vote struct {
-	score  int
+type leafWeight struct {
+	target int
 	weight float32
 }
 
@@ -39,14 +39,14 @@ type vote struct {
 type mode int
 
 const (
-	atMost mode = iota
-	less
-	atLeast
-	greater
-	equal
-	unequal
-	member
-	leaf
+	modeLEQ mode = iota
+	modeLT
+	modeGTE
+	modeGT
+	modeEQ
+	modeNEQ
+	modeMember
+	modeLeaf
 )
 
 var modeNames = []string{"BRANCH_LEQ", "BRANCH_LT", "BRANCH_GTE", "BRANCH_GT", "BRANCH_EQ",
@@ -57,9 +57,9 @@ var errTrees = errors.New("its trees are damaged; convert the model again")
 // passes applies the test to a feature's value. A set's members are sorted.
 func (n *treeNode) passes(x float32) bool {
 	if x != x {
-		return n.missing || n.mode == unequal
+		return n.missingGoesTrue || n.mode == modeNEQ
 	}
-	if n.mode == member {
+	if n.mode == modeMember {
 		_, found := slices.BinarySearch(n.values, x)
 		return found
 	}
@@ -67,9 +67,9 @@ func (n *treeNode) passes(x float32) bool {
 	return [...]bool{x <= v, x < v, x >= v, x > v, x == v, x != v}[n.mode]
 }
 
-func (r *reader) treeRegressor(n *onnxfile.Node, x value) (value, error) {
+func (r *graphReader) treeRegressor(n *onnxfile.Node, x value) (value, error) {
 	count := n.Int("n_targets", 1)
-	e, err := r.listed(n, x, "target", count)
+	e, err := r.readLegacyEnsemble(n, x, "target", count)
 	if err != nil {
 		return x, err
 	}
@@ -80,9 +80,9 @@ func (r *reader) treeRegressor(n *onnxfile.Node, x value) (value, error) {
 // treeClassifier reads two classes as onnxruntime does, where the standard says nothing: if all
 // votes are for class 0, their sum is the score of class 1. Without a transform it is a probability
 // if no vote is negative.
-func (r *reader) treeClassifier(n *onnxfile.Node, x value) (value, error) {
+func (r *graphReader) treeClassifier(n *onnxfile.Node, x value) (value, error) {
 	count, ids, base := len(labelsOf(n)), n.Ints("class_ids"), floats(n, "base_values")
-	e, err := r.listed(n, x, "class", int64(count))
+	e, err := r.readLegacyEnsemble(n, x, "class", int64(count))
 	if err != nil {
 		return x, err
 	}
@@ -96,12 +96,12 @@ func (r *reader) treeClassifier(n *onnxfile.Node, x value) (value, error) {
 	}
 	v, err := e.scores(1, base, "SUM", transform)
 	switch {
-	case v.form == sigmoid:
-		v.form = pairSigmoid
+	case v.expr == sigmoid:
+		v.expr = pairSigmoid
 	case slices.ContainsFunc(floats(n, "class_weights"), func(w float32) bool { return w < 0 }):
-		v.form = pairScores
+		v.expr = pairScores
 	default:
-		v.form = pairShares
+		v.expr = pairProbabilities
 	}
 	return v, err
 }
@@ -115,44 +115,44 @@ func floats(n *onnxfile.Node, name string) []float32 {
 }
 
 // splitsOf reads what the operators have in common. modes and values have an entry for each node.
-func (r *reader) splitsOf(n *onnxfile.Node, x value, modes []int64, values []float32) (
+func (r *graphReader) splitsOf(n *onnxfile.Node, x value, modes []int64, values []float32) (
 	*ensemble, error,
 ) {
 	e := &ensemble{inputs: len(r.columns), features: x.features}
 	features, tracks := n.Ints("nodes_featureids"), n.Ints("nodes_missing_value_tracks_true")
-	if !allLong(len(modes), features, n.Ints("nodes_truenodeids"), n.Ints("nodes_falsenodeids")) ||
+	if !allHaveLen(len(modes), features, n.Ints("nodes_truenodeids"), n.Ints("nodes_falsenodeids")) ||
 		len(values) != len(modes) || len(tracks) > 0 && len(tracks) != len(modes) {
 		return nil, errTrees
 	}
 	e.nodes = make([]treeNode, len(modes))
 	for i, m := range modes {
-		if m < 0 || m > int64(leaf) || m < int64(member) && values[i] != values[i] {
+		if m < 0 || m > int64(modeLeaf) || m < int64(modeMember) && values[i] != values[i] {
 			return nil, errTrees
 		}
-		if mode(m) != leaf && (features[i] < 0 || features[i] >= int64(len(x.features))) {
+		if mode(m) != modeLeaf && (features[i] < 0 || features[i] >= int64(len(x.features))) {
 			return nil, fmt.Errorf("a tree reads feature %d of %d; list all the model's columns in the "+
 				"schema", features[i], len(x.features))
 		}
 		e.nodes[i] = treeNode{mode: mode(m), feature: int(features[i]), values: values[i : i+1],
-			missing: len(tracks) > 0 && tracks[i] != 0}
+			missingGoesTrue: len(tracks) > 0 && tracks[i] != 0}
 	}
 	return e, x.checkNumbers()
 }
 
-func allLong(n int, lists ...[]int64) bool {
+func allHaveLen(n int, lists ...[]int64) bool {
 	return !slices.ContainsFunc(lists, func(list []int64) bool { return len(list) != n })
 }
 
-// listed reads the older operators, whose nodes are named by a tree's id and their own. A tree's
+// readLegacyEnsemble reads the older operators, whose nodes are named by a tree's id and their own. A tree's
 // first node is its root. The attributes of votes begin with prefix.
-func (r *reader) listed(n *onnxfile.Node, x value, prefix string, count int64) (*ensemble, error) {
+func (r *graphReader) readLegacyEnsemble(n *onnxfile.Node, x value, prefix string, count int64) (*ensemble, error) {
 	var modes []int64
 	for _, name := range n.Strings("nodes_modes") {
 		modes = append(modes, int64(slices.Index(modeNames, name)))
 	}
 	e, err := r.splitsOf(n, x, modes, floats(n, "nodes_values"))
 	trees, ids := n.Ints("nodes_treeids"), n.Ints("nodes_nodeids")
-	if err != nil || !allLong(len(modes), trees, ids) || slices.Contains(modes, int64(member)) {
+	if err != nil || !allHaveLen(len(modes), trees, ids) || slices.Contains(modes, int64(modeMember)) {
 		return nil, cmp.Or(err, errTrees)
 	}
 	places := make(map[[2]int64]int, len(ids)) // from 1
@@ -165,11 +165,11 @@ func (r *reader) listed(n *onnxfile.Node, x value, prefix string, count int64) (
 	place := func(tree, id int64) int { return places[[2]int64{tree, id}] - 1 }
 	yes, no := n.Ints("nodes_truenodeids"), n.Ints("nodes_falsenodeids")
 	for i, tree := range trees {
-		e.nodes[i].yes, e.nodes[i].no = place(tree, yes[i]), place(tree, no[i])
+		e.nodes[i].trueBranch, e.nodes[i].falseBranch = place(tree, yes[i]), place(tree, no[i])
 	}
 	weights, scores := floats(n, prefix+"_weights"), n.Ints(prefix+"_ids")
 	trees, ids = n.Ints(prefix+"_treeids"), n.Ints(prefix+"_nodeids")
-	if len(places) < len(modes) || !allLong(len(weights), scores, trees, ids) {
+	if len(places) < len(modes) || !allHaveLen(len(weights), scores, trees, ids) {
 		return nil, errTrees
 	}
 	for i, w := range weights {
@@ -177,7 +177,7 @@ func (r *reader) listed(n *onnxfile.Node, x value, prefix string, count int64) (
 		if at < 0 || scores[i] < 0 || scores[i] >= count {
 			return nil, errTrees
 		}
-		e.nodes[at].votes = append(e.nodes[at].votes, vote{int(scores[i]), w})
+		e.nodes[at].weights = append(e.nodes[at].weights, leafWeight{int(scores[i]), w})
 	}
 	return e, checkCount(count)
 }
@@ -190,7 +190,7 @@ func checkCount(scores int64) error {
 }
 
 // treeEnsemble reads the operator of version 5, which lists splits and leaves apart.
-func (r *reader) treeEnsemble(n *onnxfile.Node, x value) (value, error) {
+func (r *graphReader) treeEnsemble(n *onnxfile.Node, x value) (value, error) {
 	modes, count := cmp.Or(n.Tensor("nodes_modes"), &onnxfile.Tensor{}).Ints, n.Int("n_targets", 1)
 	e, err := r.splitsOf(n, x, modes, floats(n, "nodes_splits"))
 	if err := cmp.Or(err, checkCount(count)); err != nil {
@@ -198,7 +198,7 @@ func (r *reader) treeEnsemble(n *onnxfile.Node, x value) (value, error) {
 	}
 	weights, targets := floats(n, "leaf_weights"), n.Ints("leaf_targetids")
 	yesLeaf, noLeaf := n.Ints("nodes_trueleafs"), n.Ints("nodes_falseleafs")
-	if !allLong(len(modes), yesLeaf, noLeaf) || len(targets) != len(weights) ||
+	if !allHaveLen(len(modes), yesLeaf, noLeaf) || len(targets) != len(weights) ||
 		slices.ContainsFunc(targets, func(t int64) bool { return t < 0 || t >= count }) ||
 		!e.readSets(floats(n, "membership_values")) {
 		return x, errTrees
@@ -213,11 +213,11 @@ func (r *reader) treeEnsemble(n *onnxfile.Node, x value) (value, error) {
 		return -1
 	}
 	for i, yes := range n.Ints("nodes_truenodeids") {
-		e.nodes[i].yes = place(yes, yesLeaf[i])
-		e.nodes[i].no = place(n.Ints("nodes_falsenodeids")[i], noLeaf[i])
+		e.nodes[i].trueBranch = place(yes, yesLeaf[i])
+		e.nodes[i].falseBranch = place(n.Ints("nodes_falsenodeids")[i], noLeaf[i])
 	}
 	for i, w := range weights {
-		e.nodes = append(e.nodes, treeNode{mode: leaf, votes: []vote{{int(targets[i]), w}}})
+		e.nodes = append(e.nodes, treeNode{mode: modeLeaf, weights: []leafWeight{{int(targets[i]), w}}})
 	}
 	for _, root := range n.Ints("tree_roots") {
 		e.roots = append(e.roots, place(root, 0))
@@ -232,7 +232,7 @@ func (r *reader) treeEnsemble(n *onnxfile.Node, x value) (value, error) {
 // readSets gives each test of membership its set. A NaN ends a set.
 func (e *ensemble) readSets(sets []float32) (ok bool) {
 	for i := range e.nodes {
-		if n := &e.nodes[i]; n.mode == member {
+		if n := &e.nodes[i]; n.mode == modeMember {
 			end := slices.IndexFunc(sets, func(v float32) bool { return v != v })
 			if end < 0 {
 				return false
@@ -254,34 +254,34 @@ func (e *ensemble) scores(count int, base []float32, aggregate, transform string
 	if len(base) != count || len(e.roots) == 0 {
 		return value{}, errTrees
 	}
-	v, err := transformed(e, base, transform)
+	v, err := applyPostTransform(e, base, transform)
 	unbiased := slices.Max(base) == 0 && slices.Min(base) == 0
-	if v.form == scores && count > 1 && unbiased && e.sharesOne() {
-		v.form = shares
+	if v.expr == scores && count > 1 && unbiased && e.outputsProbabilities() {
+		v.expr = probabilities
 	}
 	return v, err
 }
 
-// share is the factor of each vote.
-func (e *ensemble) share() float64 {
+// treeWeight is the factor of each vote.
+func (e *ensemble) treeWeight() float64 {
 	if e.average {
 		return 1 / float64(len(e.roots))
 	}
 	return 1
 }
 
-// sharesOne reports whether the scores are probabilities, as those of a random forest are: no vote
+// outputsProbabilities reports whether the scores are probabilities, as those of a random forest are: no vote
 // is negative, and the votes of each leaf add up to an equal share of 1.
-func (e *ensemble) sharesOne() bool {
+func (e *ensemble) outputsProbabilities() bool {
 	for _, n := range e.nodes {
 		var sum float64
-		for _, v := range n.votes {
+		for _, v := range n.weights {
 			sum += float64(v.weight)
 			if v.weight < 0 {
 				return false
 			}
 		}
-		if n.mode == leaf && !(math.Abs(sum*e.share()*float64(len(e.roots))-1) < 1e-4) {
+		if n.mode == modeLeaf && !(math.Abs(sum*e.treeWeight()*float64(len(e.roots))-1) < 1e-4) {
 			return false
 		}
 	}

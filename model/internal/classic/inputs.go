@@ -10,18 +10,18 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// notInName is what skl2onnx replaces by an underscore in the name of an input.
-var notInName = regexp.MustCompile(`[^\pL\pN_+]`)
+// invalidNameChars is what skl2onnx replaces by an underscore in the name of an input.
+var invalidNameChars = regexp.MustCompile(`[^\pL\pN_+]`)
 
-// placesByName returns the first place of each column, also under the name that skl2onnx gives it
+// offsetsByName returns the first place of each column, also under the name that skl2onnx gives it
 // if no other column has that.
-func (r *reader) placesByName() map[string]int {
+func (r *graphReader) offsetsByName() map[string]int {
 	first, converted := map[string]int{}, map[string][]int{}
 	for at, c := range slices.Backward(r.columns) {
 		first[c.Name] = at
 	}
 	for name, at := range first {
-		name = notInName.ReplaceAllString(name, "_")
+		name = invalidNameChars.ReplaceAllString(name, "_")
 		if name != "" && name[0] >= '0' && name[0] <= '9' {
 			name = "_" + name
 		}
@@ -36,8 +36,8 @@ func (r *reader) placesByName() map[string]int {
 }
 
 // bind gives the graph's inputs their columns: by name if all have that of a column, else in order.
-func (r *reader) bind() error {
-	first, inputs := r.placesByName(), r.graph.Inputs
+func (r *graphReader) bind() error {
+	first, inputs := r.offsetsByName(), r.graph.Inputs
 	var strangers []string
 	for _, in := range inputs {
 		if _, known := first[in.Name]; !known {
@@ -46,35 +46,35 @@ func (r *reader) bind() error {
 	}
 	named := strangers == nil
 	if !named && len(strangers) < len(inputs) {
-		return Lacking(strangers, r.columns)
+		return MissingColumnsError(strangers, r.columns)
 	}
 	if n := r.width(); !named && n != int64(len(r.columns)) {
 		return fmt.Errorf("the graph reads %d values, and the schema has %d beside the label; list the "+
 			"model's columns in its order, and others under ignore", n, len(r.columns))
 	}
 	at := 0
-	var faults []string
+	var problems []string
 	for _, in := range inputs {
 		if named {
 			at = first[in.Name]
 		}
 		v, err := r.input(in, at, named)
 		if err != nil {
-			faults = append(faults, fmt.Sprintf("input %.80q: %v", in.Name, err))
+			problems = append(problems, fmt.Sprintf("input %.80q: %v", in.Name, err))
 		}
-		if len(faults) == 20 || r.features > maxFeatures {
+		if len(problems) == 20 || r.features > maxFeatures {
 			break
 		}
 		r.values[in.Name], at = v, at+r.widthOf(in)
 	}
-	if faults != nil {
-		return errors.New(strings.Join(faults, "; "))
+	if problems != nil {
+		return errors.New(strings.Join(problems, "; "))
 	}
 	return nil
 }
 
-// Lacking returns the error for a model's inputs that are none of the columns.
-func Lacking(inputs []string, columns []Column) error {
+// MissingColumnsError returns the error for a model's inputs that are none of the columns.
+func MissingColumnsError(inputs []string, columns []Column) error {
 	inputs = inputs[:min(len(inputs), 20)]
 	advice := "give it columns of these names"
 	for _, c := range columns {
@@ -91,14 +91,14 @@ func Lacking(inputs []string, columns []Column) error {
 }
 
 // width counts the values of all inputs.
-func (r *reader) width() (n int64) {
+func (r *graphReader) width() (n int64) {
 	for _, in := range r.graph.Inputs {
 		n += int64(r.widthOf(in))
 	}
 	return n
 }
 
-func (r *reader) widthOf(in onnxfile.Value) int {
+func (r *graphReader) widthOf(in onnxfile.Value) int {
 	switch {
 	case len(in.Shape) > 1 && in.Shape[1] > 0:
 		return in.Shape[1]
@@ -109,7 +109,7 @@ func (r *reader) widthOf(in onnxfile.Value) int {
 }
 
 // input returns the columns from at on, as an input reads them.
-func (r *reader) input(in onnxfile.Value, at int, byName bool) (value, error) {
+func (r *graphReader) input(in onnxfile.Value, at int, byName bool) (value, error) {
 	v, end := value{rank: 2}, at+r.widthOf(in)
 	if len(in.Shape) > 2 || end > len(r.columns) ||
 		byName && r.columns[end-1].Name != r.columns[at].Name {
@@ -122,9 +122,9 @@ func (r *reader) input(in onnxfile.Value, at int, byName bool) (value, error) {
 		if c := r.columns[at]; in.Type == onnxfile.String && c.Categories == nil {
 			return v, fmt.Errorf("it holds strings; make column %s a category", c.Name)
 		}
-		f := feature{at: at, text: in.Type == onnxfile.String}
+		f := feature{column: at, text: in.Type == onnxfile.String}
 		if !f.text {
-			f.table, f.gap = r.columns[at].Numbers, missing
+			f.table, f.missingValue = r.columns[at].Numbers, missing
 		}
 		v.features = append(v.features, f)
 	}

@@ -10,18 +10,18 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// layers is the first sums of a model on their way into layers. A frozen scale holds the pipeline's
+// layerBuilder is the first sums of a model on their way into layers. A frozen scale holds the pipeline's
 // scaling, so that the dense layer behind it can be trained and quantised. An embedding holds what
 // each category adds to the sums.
-type layers struct {
-	count        int       // of scores
-	gains, shift []float32 // by column
-	scaled       bool
-	weights      []float64 // columns × scores
-	bias         []float64
-	tables       [][]float32 // by column: categories × scores, or nil
+type layerBuilder struct {
+	count         int       // of scores
+	scales, shift []float32 // by column
+	scaled        bool
+	weights       []float64 // columns × scores
+	bias          []float64
+	tables        [][]float32 // by column: categories × scores, or nil
 	// by column: the input for a missing value, or NaN. For a category it is one more row of its table
-	gaps []float32
+	missingInputs []float32
 }
 
 func (l *linear) build(bias []float32, link string) (Model, error) {
@@ -29,7 +29,7 @@ func (l *linear) build(bias []float32, link string) (Model, error) {
 	first := all[0]
 	width, count, cells := len(l.columns), len(first.bias), int64(len(l.columns))
 	for _, f := range l.features {
-		cells += int64(len(l.columns[f.at].Categories) + count)
+		cells += int64(len(l.columns[f.column].Categories) + count)
 	}
 	switch {
 	case link == forest.Log || link == forest.Logit:
@@ -38,20 +38,20 @@ func (l *linear) build(bias []float32, link string) (Model, error) {
 	case cells > 64*maxWeights/int64(count) || width > maxWeights/count:
 		return Model{}, errTooWide
 	}
-	to := &layers{count: count, gains: make([]float32, width), shift: make([]float32, width),
+	to := &layerBuilder{count: count, scales: make([]float32, width), shift: make([]float32, width),
 		weights: make([]float64, width*count), tables: make([][]float32, width)}
-	gaps, err := l.gaps()
+	gaps, err := l.missingInputs()
 	if err != nil {
 		return Model{}, err
 	}
-	to.gaps = gaps
+	to.missingInputs = gaps
 	for _, b := range first.bias {
 		to.bias = append(to.bias, float64(b))
 	}
 	for i, f := range l.features {
 		weight := func(score int) float32 { return first.weights[score*len(l.features)+i] }
-		if err := to.add(f, l.columns[f.at], weight); err != nil {
-			return Model{}, fmt.Errorf("column %s: %w", l.columns[f.at].Name, err)
+		if err := to.add(f, l.columns[f.column], weight); err != nil {
+			return Model{}, fmt.Errorf("column %s: %w", l.columns[f.column].Name, err)
 		}
 	}
 	m, err := to.model(first.activation)
@@ -59,10 +59,10 @@ func (l *linear) build(bias []float32, link string) (Model, error) {
 		return m, err
 	}
 	m.finish(all[1:], link, len(bias))
-	m.Gaps = map[string]float32{}
+	m.MissingInputs = map[string]float32{}
 	for at, gap := range gaps {
 		if gap == gap {
-			m.Gaps[l.columns[at].Name] = gap
+			m.MissingInputs[l.columns[at].Name] = gap
 		}
 	}
 	if !flat.Finite(m.Params) {
@@ -71,25 +71,25 @@ func (l *linear) build(bias []float32, link string) (Model, error) {
 	return m, err
 }
 
-// gaps returns for each column the input that gives its features what a missing value gives them
+// missingInputs returns for each column the input that gives its features what a missing value gives them
 // in the graph. It is NaN if the graph has no answer then, so that the column keeps its stand-in.
-func (l *linear) gaps() ([]float32, error) {
+func (l *linear) missingInputs() ([]float32, error) {
 	gaps, lost := slices.Repeat([]float32{missing}, len(l.columns)), make([]bool, len(l.columns))
 	for _, f := range l.features {
-		c, gap := l.columns[f.at], f.imputed()
-		if v := f.of(missing); c.Categories != nil && v == v && !f.strict {
+		c, gap := l.columns[f.column], f.imputed()
+		if v := f.eval(missing); c.Categories != nil && v == v && !f.strict {
 			gap = float32(len(c.Categories))
 		}
-		switch before := gaps[f.at]; {
+		switch before := gaps[f.column]; {
 		case gap != gap:
-			lost[f.at] = true
+			lost[f.column] = true
 		case before == before && before != gap && c.Categories == nil:
 			return nil, fmt.Errorf("column %s: its gaps are filled with both %v and %v; put one imputer "+
 				"first, or distil a student with --teacher-outputs", c.Name, before, gap)
 		case c.Categories != nil:
-			gaps[f.at] = float32(len(c.Categories))
+			gaps[f.column] = float32(len(c.Categories))
 		default:
-			gaps[f.at] = gap
+			gaps[f.column] = gap
 		}
 	}
 	for at := range gaps {
@@ -101,39 +101,39 @@ func (l *linear) gaps() ([]float32, error) {
 }
 
 // add adds a feature with its weight in each score.
-func (l *layers) add(f feature, c Column, weight func(score int) float32) error {
+func (l *layerBuilder) add(f feature, c Column, weight func(score int) float32) error {
 	gain, shift, ok := f.affine()
 	values := len(c.Categories)
-	if gap := l.gaps[f.at]; c.Categories != nil && gap == gap {
+	if gap := l.missingInputs[f.column]; c.Categories != nil && gap == gap {
 		values, ok = values+1, false
 	}
 	switch {
 	case !ok && c.Categories == nil:
 		return errors.New("the model encodes its values one by one; make it a category")
 	case !ok:
-		if l.tables[f.at] == nil {
-			l.tables[f.at] = make([]float32, values*l.count)
+		if l.tables[f.column] == nil {
+			l.tables[f.column] = make([]float32, values*l.count)
 		}
 		for place := range values {
-			x := f.of(float32(place))
+			x := f.eval(float32(place))
 			if place == len(c.Categories) {
-				x = f.of(missing)
+				x = f.eval(missing)
 			}
 			for s := 0; s < l.count && x != 0; s++ {
-				l.tables[f.at][place*l.count+s] += x * weight(s)
+				l.tables[f.column][place*l.count+s] += x * weight(s)
 			}
 		}
 		return nil
-	case l.gains[f.at] == 0:
-		l.gains[f.at], l.shift[f.at] = float32(gain), float32(shift)
+	case l.scales[f.column] == 0:
+		l.scales[f.column], l.shift[f.column] = float32(gain), float32(shift)
 		l.scaled = l.scaled || len(f.steps) > 0
 	}
 	if gain != 0 { // express the feature by the scaled column
-		gain /= float64(l.gains[f.at])
-		shift -= gain * float64(l.shift[f.at])
+		gain /= float64(l.scales[f.column])
+		shift -= gain * float64(l.shift[f.column])
 	}
 	for s := range l.count {
-		l.weights[f.at*l.count+s] += gain * float64(weight(s))
+		l.weights[f.column*l.count+s] += gain * float64(weight(s))
 		l.bias[s] += shift * float64(weight(s))
 	}
 	return nil
@@ -144,12 +144,12 @@ func (m *Model) add(layer nn.LayerSpec, params ...[]float32) {
 	m.Params = append(m.Params, slices.Concat(params...)...)
 }
 
-func (l *layers) model(activation string) (m Model, err error) {
-	m.Spec.Input = []int{len(l.gains)}
+func (l *layerBuilder) model(activation string) (m Model, err error) {
+	m.Spec.Input = []int{len(l.scales)}
 	add, numbers := m.add, "input"
 	if l.scaled {
 		numbers = "scaler"
-		add(nn.LayerSpec{Name: numbers, Kind: "scale", Frozen: true}, l.gains, l.shift)
+		add(nn.LayerSpec{Name: numbers, Kind: "scale", Frozen: true}, l.scales, l.shift)
 	}
 	table := nn.LayerSpec{Name: "categories", Kind: "embedding", From: []string{"input"}, Dim: l.count}
 	for at, t := range l.tables {
@@ -166,8 +166,8 @@ func (l *layers) model(activation string) (m Model, err error) {
 		add(nn.LayerSpec{Name: "features", Kind: "concat", From: []string{numbers, "terms"}})
 	}
 	add(nn.LayerSpec{Name: "linear", Kind: "dense", Units: l.count, Activation: activation},
-		narrowed(l.weights),
-		slices.Repeat(identity(l.count*min(len(table.Rows), 1)), len(table.Rows)), narrowed(l.bias))
+		toFloat32s(l.weights),
+		slices.Repeat(identity(l.count*min(len(table.Rows), 1)), len(table.Rows)), toFloat32s(l.bias))
 	return m, nil
 }
 
@@ -196,7 +196,7 @@ func identity(n int) []float32 {
 	return matrix
 }
 
-func narrowed(x []float64) (y []float32) {
+func toFloat32s(x []float64) (y []float32) {
 	for _, v := range x {
 		y = append(y, float32(v))
 	}

@@ -37,7 +37,7 @@ var activations = map[string]string{scores: "", sigmoid: "sigmoid", "Relu(z)": "
 // width is the number of features or scores.
 func (x value) width() int { return len(x.features) + len(x.bias) }
 
-func (r *reader) linear(x value, weights, bias []float32, transform string) (value, error) {
+func (r *graphReader) linear(x value, weights, bias []float32, transform string) (value, error) {
 	count := len(weights) / x.width()
 	if count == 0 || count*x.width() != len(weights) || bias != nil && len(bias) != count {
 		return x, fmt.Errorf("%d coefficients and %d intercepts for %d features", len(weights),
@@ -49,19 +49,19 @@ func (r *reader) linear(x value, weights, bias []float32, transform string) (val
 	l := &linear{columns: r.columns, features: x.features, weights: weights}
 	if x.scorer != nil {
 		before, isLinear := x.scorer.(*linear)
-		activation, known := activations[x.form]
+		activation, known := activations[x.expr]
 		if !isLinear || !known || len(before.hidden) >= maxHidden {
-			return x, errors.New("it reads the answers of another model; " + cure)
+			return x, errors.New("it reads the answers of another model; " + unsupportedHint)
 		}
 		l.features = before.features
 		l.hidden = append(slices.Clip(before.hidden), dense{before.weights, x.bias, activation})
 	}
-	r.copy(len(weights))
-	v, err := transformed(l, bias, transform)
+	r.chargeCopy(len(weights))
+	v, err := applyPostTransform(l, bias, transform)
 	return v, cmp.Or(err, x.checkNumbers())
 }
 
-func (r *reader) matMul(n *onnxfile.Node, x value) (value, error) {
+func (r *graphReader) matMul(n *onnxfile.Node, x value) (value, error) {
 	t := r.constant(n, 1)
 	if len(t.Shape) == 0 || len(t.Shape) > 2 || t.Shape[0] != x.width() {
 		return x, fmt.Errorf("weights of shape %v for %d features", t.Shape, x.width())
@@ -78,15 +78,15 @@ func transposed(matrix []float32, rows int) []float32 {
 	return out
 }
 
-func (r *reader) linearRegressor(n *onnxfile.Node, x value) (value, error) {
+func (r *graphReader) linearRegressor(n *onnxfile.Node, x value) (value, error) {
 	return r.linear(x, n.Floats("coefficients"), n.Floats("intercepts"),
 		n.Text("post_transform", "NONE"))
 }
 
 // linearClassifier keeps one score of two that are opposite, as those for two classes are.
-func (r *reader) linearClassifier(n *onnxfile.Node, x value) (value, error) {
+func (r *graphReader) linearClassifier(n *onnxfile.Node, x value) (value, error) {
 	v, err := r.linearRegressor(n, x)
-	if err != nil || len(v.bias) != 2 || v.form == softmax {
+	if err != nil || len(v.bias) != 2 || v.expr == softmax {
 		return v, err
 	}
 	l := v.scorer.(*linear)
@@ -94,7 +94,7 @@ func (r *reader) linearClassifier(n *onnxfile.Node, x value) (value, error) {
 	opposite := func(a, b float32) bool { return a == -b }
 	if opposite(v.bias[0], v.bias[1]) && slices.EqualFunc(no, yes, opposite) {
 		l.weights, v.bias = yes, v.bias[1:]
-		v.form = map[string]string{scores: pairScores, sigmoid: pairSigmoid}[v.form]
+		v.expr = map[string]string{scores: pairScores, sigmoid: pairSigmoid}[v.expr]
 	}
 	return v, nil
 }

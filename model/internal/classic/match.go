@@ -21,7 +21,7 @@ func (c Column) Match(keys []string) []int {
 	for i := range open {
 		open[i] = i
 	}
-	for _, form := range []func(string) string{func(s string) string { return s }, tidy, byValue} {
+	for _, form := range []func(string) string{func(s string) string { return s }, normaliseName, canonicalValue} {
 		places := map[string]int{}
 		for at, key := range keys {
 			name := form(key)
@@ -44,68 +44,68 @@ func (c Column) Match(keys []string) []int {
 	return found
 }
 
-func tidy(text string) string { return schemas.Composed(strings.TrimSpace(text)) }
+func normaliseName(text string) string { return schemas.Composed(strings.TrimSpace(text)) }
 
 var (
 	wholeNumber = regexp.MustCompile(`^(?:\+|(-))?0*(\d+)(?:\.0*)?$`)
 	anyNumber   = regexp.MustCompile(`^[-+.\deE]+$`)
 )
 
-// byValue spells all forms of a number alike, and Python's True and False as JSON does. Whole
+// canonicalValue spells all forms of a number alike, and Python's True and False as JSON does. Whole
 // numbers keep digits that a float64 would lose.
-func byValue(text string) string {
-	text = tidy(text)
+func canonicalValue(text string) string {
+	text = normaliseName(text)
 	if strings.EqualFold(text, "true") || strings.EqualFold(text, "false") {
 		return strings.ToLower(text)
 	}
 	if parts := wholeNumber.FindStringSubmatch(text); parts != nil {
 		return parts[1] + parts[2]
 	}
-	if x := numberOf(text); anyNumber.MatchString(text) && !math.IsNaN(x) {
+	if x := parseCategory(text); anyNumber.MatchString(text) && !math.IsNaN(x) {
 		return strconv.FormatFloat(x, 'f', -1, 64)
 	}
 	return text
 }
 
-// sharesKeys reports whether several categories have one key.
-func sharesKeys(found []int) bool {
+// hasDuplicateKeys reports whether several categories have one key.
+func hasDuplicateKeys(found []int) bool {
 	keys := slices.DeleteFunc(slices.Sorted(slices.Values(found)), func(at int) bool { return at < 0 })
 	return len(slices.Compact(keys)) < len(keys)
 }
 
-// noteKeys notes the keys of an encoder and the categories that have no partner.
-func (r *reader) noteKeys(f feature, texts []string, numbers []float64) {
+// recordUnmatchedKeys notes the keys of an encoder and the categories that have no partner.
+func (r *graphReader) recordUnmatchedKeys(f feature, texts []string, numbers []float64) {
 	if f.text {
-		r.noteWords(f, texts)
+		r.recordUnmatchedStrings(f, texts)
 	} else {
-		r.noteNumbers(f, numbers)
+		r.recordUnmatchedNumbers(f, numbers)
 	}
 }
 
-func (r *reader) noteWords(f feature, keys []string) {
+func (r *graphReader) recordUnmatchedStrings(f feature, keys []string) {
 	if len(keys) > 1 || f.fill != "" { // an imputer asks for one word
-		found, _ := f.placesOfWords(keys, r.columns[f.at]) // the encoder reports the error
-		r.note(r.columns[f.at], keys, found, func(key string) bool {
-			return slices.Contains(gapWords, key)
+		found, _ := f.stringKeyIndices(keys, r.columns[f.column]) // the encoder reports the error
+		r.recordUnmatched(r.columns[f.column], keys, found, func(key string) bool {
+			return slices.Contains(missingTokens, key)
 		})
 	}
 }
 
-// noteNumbers leaves out numbers that are places in the schema's list.
-func (r *reader) noteNumbers(f feature, keys []float64) {
-	c := r.columns[f.at]
-	if len(keys) < 2 || c.Numbers == nil && !namesCategories(keys, f, c) {
+// recordUnmatchedNumbers leaves out numbers that are places in the schema's list.
+func (r *graphReader) recordUnmatchedNumbers(f feature, keys []float64) {
+	c := r.columns[f.column]
+	if len(keys) < 2 || c.Numbers == nil && !keysAreCategories(keys, f, c) {
 		return
 	}
 	var names []string
 	for _, key := range keys {
 		names = append(names, strconv.FormatFloat(key, 'f', -1, 64))
 	}
-	r.note(c, names, f.placesOfNumbers(keys, c), func(key string) bool { return key == "NaN" })
+	r.recordUnmatched(c, names, f.numberKeyIndices(keys, c), func(key string) bool { return key == "NaN" })
 }
 
-// note keeps a column's first finding. found has the key of each category, and then that of a gap.
-func (r *reader) note(c Column, keys []string, found []int, isGap func(string) bool) {
+// recordUnmatched keeps a column's first finding. found has the key of each category, and then that of a gap.
+func (r *graphReader) recordUnmatched(c Column, keys []string, found []int, isGap func(string) bool) {
 	u, used := modelimport.UnmatchedCategories{Column: c.Name}, make([]bool, len(keys))
 	for i, key := range found {
 		if key >= 0 {

@@ -28,15 +28,15 @@ func TestCategoriesMatchBySpellingAndElseByValue(t *testing.T) {
 }
 
 func TestOneHotSharesAKeyAndNotesTheUnmatched(t *testing.T) {
-	r := &reader{columns: []Column{{Name: "store", Categories: []string{"17", "017", "e-mail"}}}}
+	r := &graphReader{columns: []Column{{Name: "store", Categories: []string{"17", "017", "e-mail"}}}}
 	hot, err := r.oneHot(&onnxfile.Node{Attributes: map[string]onnxfile.Attribute{"cats_strings": {
-		Kind: onnxfile.AStrings, Strings: []string{"17", "mail", "nan"}}}},
+		Kind: onnxfile.KindStrings, Strings: []string{"17", "mail", "nan"}}}},
 		value{features: []feature{{text: true}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := hot.features[0]
-	if got := fmt.Sprint(f.of(0), f.of(1), f.of(2), hot.features[2].of(missing)); got != "1 1 0 1" {
+	if got := fmt.Sprint(f.eval(0), f.eval(1), f.eval(2), hot.features[2].eval(missing)); got != "1 1 0 1" {
 		t.Errorf("17, 017, e-mail and a gap get %s", got)
 	}
 	const want = `only the model knows ["mail"], and only the schema lists ["e-mail"]`

@@ -12,20 +12,20 @@ import (
 // The operators that come before a model.
 
 var (
-	errAxis    = errors.New("only columns can be picked, joined and reshaped; " + cure)
+	errAxis    = errors.New("only columns can be picked, joined and reshaped; " + unsupportedHint)
 	errStrings = errors.New("it reads strings as numbers; put a OneHotEncoder before it")
 )
 
-func (*reader) same(_ *onnxfile.Node, x value) (value, error) { return x, nil }
+func (*graphReader) identity(_ *onnxfile.Node, x value) (value, error) { return x, nil }
 
-func (*reader) cast(n *onnxfile.Node, x value) (value, error) {
+func (*graphReader) cast(n *onnxfile.Node, x value) (value, error) {
 	switch to := onnxfile.Type(n.Int("to", 0)); to {
 	case onnxfile.Float, onnxfile.Double:
 		return x, x.checkNumbers()
 	case onnxfile.Int32, onnxfile.Int64:
-		return x.then(truncate, []float32{0})
+		return x.appendStep(opTruncate, []float32{0})
 	case onnxfile.Bool:
-		if len(x.features) == 1 && x.features[0].isFlag() {
+		if len(x.features) == 1 && x.features[0].isBinary() {
 			return x, nil
 		}
 		fallthrough
@@ -34,7 +34,7 @@ func (*reader) cast(n *onnxfile.Node, x value) (value, error) {
 	}
 }
 
-func (r *reader) reshape(n *onnxfile.Node, x value) (value, error) {
+func (r *graphReader) reshape(n *onnxfile.Node, x value) (value, error) {
 	shape := r.constant(n, 1).Ints
 	if !keepsRows(shape, len(x.features)) {
 		return x, errAxis
@@ -53,16 +53,16 @@ func keepsRows(shape []int64, width int) bool {
 		!slices.ContainsFunc(shape[1:len(shape)-1], func(n int64) bool { return n != 1 })
 }
 
-// alongColumns reports whether an axis is the last, and not that of the rows.
-func (x value) alongColumns(axis int64) bool {
+// isLastAxis reports whether an axis is the last, and not that of the rows.
+func (x value) isLastAxis(axis int64) bool {
 	return x.rank > 1 && (axis == -1 || axis == int64(x.rank-1))
 }
 
-func (r *reader) concat(n *onnxfile.Node, x value) (value, error) {
+func (r *graphReader) concat(n *onnxfile.Node, x value) (value, error) {
 	all := value{rank: x.rank}
 	for _, name := range n.Inputs {
 		part := r.values[name]
-		if part.features == nil || !part.alongColumns(n.Int("axis", 0)) {
+		if part.features == nil || !part.isLastAxis(n.Int("axis", 0)) {
 			return x, errAxis
 		}
 		if all.features = append(all.features, part.features...); len(all.features) > maxFeatures {
@@ -72,10 +72,10 @@ func (r *reader) concat(n *onnxfile.Node, x value) (value, error) {
 	return all, nil
 }
 
-func (r *reader) gather(n *onnxfile.Node, x value) (value, error) {
+func (r *graphReader) gather(n *onnxfile.Node, x value) (value, error) {
 	picked, indices := value{rank: x.rank}, r.constant(n, 1)
 	if len(indices.Ints) == 0 ||
-		n.Op == "Gather" && (len(indices.Shape) > 1 || !x.alongColumns(n.Int("axis", 0))) {
+		n.Op == "Gather" && (len(indices.Shape) > 1 || !x.isLastAxis(n.Int("axis", 0))) {
 		return x, errAxis
 	}
 	if n.Op == "Gather" && len(indices.Shape) == 0 {
@@ -93,34 +93,34 @@ func (r *reader) gather(n *onnxfile.Node, x value) (value, error) {
 	return picked, nil
 }
 
-func (r *reader) arithmetic(n *onnxfile.Node, x value) (value, error) {
+func (r *graphReader) arithmetic(n *onnxfile.Node, x value) (value, error) {
 	by := r.constant(n, 1)
 	if by.Floats == nil {
 		by = r.constant(n, 0)
 	}
 	if by.Floats == nil || len(by.Shape) > 0 && by.Shape[len(by.Shape)-1] != by.Len() {
-		return x, errors.New("it combines columns with each other; " + cure)
+		return x, errors.New("it combines columns with each other; " + unsupportedHint)
 	}
-	return x.then(n.Op, by.Floats)
+	return x.appendStep(n.Op, by.Floats)
 }
 
-func (*reader) scaler(n *onnxfile.Node, x value) (value, error) {
-	x, err := x.then("Sub", n.Floats("offset"))
+func (*graphReader) scaler(n *onnxfile.Node, x value) (value, error) {
+	x, err := x.appendStep("Sub", n.Floats("offset"))
 	if err != nil {
 		return x, err
 	}
-	return x.then("Mul", n.Floats("scale"))
+	return x.appendStep("Mul", n.Floats("scale"))
 }
 
-func (*reader) imputer(n *onnxfile.Node, x value) (value, error) {
+func (*graphReader) imputer(n *onnxfile.Node, x value) (value, error) {
 	if old := n.Float("replaced_value_float", 0); old == old {
 		return x, errors.New("it replaces other values than NaN; impute with missing_values=nan")
 	}
-	return x.then(impute, n.Floats("imputed_value_floats"))
+	return x.appendStep(opImpute, n.Floats("imputed_value_floats"))
 }
 
-// then adds a step to each feature, with one constant for all or one for each.
-func (x value) then(op string, by []float32) (value, error) {
+// appendStep adds a step to each feature, with one constant for all or one for each.
+func (x value) appendStep(op string, by []float32) (value, error) {
 	if len(by) != 1 && len(by) != len(x.features) || !flat.Finite(by) {
 		return x, fmt.Errorf("it has %d constants for %d features, or some are not finite", len(by),
 			len(x.features))
@@ -129,7 +129,7 @@ func (x value) then(op string, by []float32) (value, error) {
 	for i := range x.features {
 		f := &x.features[i]
 		if f.steps = append(slices.Clip(f.steps), step{op, by[i%len(by)]}); len(f.steps) > maxSteps {
-			return x, fmt.Errorf("a feature takes more than %d steps; %s", maxSteps, cure)
+			return x, fmt.Errorf("a feature takes more than %d steps; %s", maxSteps, unsupportedHint)
 		}
 	}
 	return x, x.checkNumbers()

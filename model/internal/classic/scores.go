@@ -13,7 +13,7 @@ import (
 
 // rescaled folds arithmetic with constants into the scores, if the node is such. A factor that is
 // part of an ending's form, such as -1, stays.
-func (r *reader) rescaled(n *onnxfile.Node, x value) (_ value, ok bool) {
+func (r *graphReader) rescaled(n *onnxfile.Node, x value) (_ value, ok bool) {
 	by := r.constant(n, 1).Floats
 	if by == nil && (n.Op == "Add" || n.Op == "Mul") {
 		by = r.constant(n, 0).Floats
@@ -21,7 +21,7 @@ func (r *reader) rescaled(n *onnxfile.Node, x value) (_ value, ok bool) {
 	if n.Op == "Scaler" {
 		by = n.Floats("scale")
 	}
-	switch plain := x.form == scores; {
+	switch plain := x.expr == scores; {
 	case len(by) != len(x.bias):
 		return x, false
 	case plain && n.Op == "Add":
@@ -38,10 +38,10 @@ func (r *reader) rescaled(n *onnxfile.Node, x value) (_ value, ok bool) {
 		return r.scaled(x, by), true
 	case n.Op != "Mul":
 		return x, false
-	case plain && (len(by) > 1 || by[0] != -1), x.form == secondScore, x.form == secondShare:
-		x.form = scores
+	case plain && (len(by) > 1 || by[0] != -1), x.expr == secondScore, x.expr == secondProbability:
+		x.expr = scores
 		return r.scaled(x, by), true
-	case x.form == "Exp(z)" && len(by) == 1 && by[0] > 0: // XGBoost's base score
+	case x.expr == "Exp(z)" && len(by) == 1 && by[0] > 0: // XGBoost's base score
 		return x.shifted([]float32{float32(math.Log(float64(by[0])))}, 1), true
 	}
 	return x, false
@@ -55,7 +55,7 @@ func (x value) shifted(by []float32, sign float32) value {
 	return x
 }
 
-func (r *reader) scaled(x value, by []float32) value {
+func (r *graphReader) scaled(x value, by []float32) value {
 	if slices.Min(by) == 1 && slices.Max(by) == 1 {
 		return x
 	}
@@ -65,25 +65,25 @@ func (r *reader) scaled(x value, by []float32) value {
 	}
 	var copied int
 	x.scorer, copied = x.scorer.scaled(by)
-	r.copy(copied)
+	r.chargeCopy(copied)
 	return x
 }
 
-// copy counts numbers of a model against the limit on features. They are much smaller.
-func (r *reader) copy(numbers int) { r.features += 1 + numbers/256 }
+// chargeCopy counts numbers of a model against the limit on features. They are much smaller.
+func (r *graphReader) chargeCopy(numbers int) { r.features += 1 + numbers/256 }
 
 // sumOfCalibrated joins the folds of a CalibratedClassifierCV. Each gives one score, its logit.
-func (r *reader) sumOfCalibrated(n *onnxfile.Node) (all value, _ error) {
+func (r *graphReader) sumOfCalibrated(n *onnxfile.Node) (all value, _ error) {
 	for _, name := range n.Inputs {
 		fold := r.values[name]
-		if fold.form != calibrated || len(fold.bias) != 1 || len(n.Inputs) > forest.MaxSums {
+		if fold.expr != calibrated || len(fold.bias) != 1 || len(n.Inputs) > forest.MaxSums {
 			return all, errFolds
 		}
 		fold = r.scaled(fold, []float32{-1})
 		if all.scorer != nil {
 			var copied int
-			fold.scorer, copied = all.scorer.beside(fold.scorer, len(all.bias))
-			r.copy(copied)
+			fold.scorer, copied = all.scorer.concatScores(fold.scorer, len(all.bias))
+			r.chargeCopy(copied)
 		}
 		switch {
 		case fold.scorer == nil:
@@ -91,7 +91,7 @@ func (r *reader) sumOfCalibrated(n *onnxfile.Node) (all value, _ error) {
 		case r.features > maxFeatures:
 			return all, errTooWide
 		}
-		all = value{scorer: fold.scorer, bias: append(all.bias, fold.bias...), form: sumCalibrated}
+		all = value{scorer: fold.scorer, bias: append(all.bias, fold.bias...), expr: sumCalibrated}
 	}
 	return all, nil
 }
@@ -104,16 +104,16 @@ func (e *ensemble) scaled(by []float32) (scorer, int) {
 	out.nodes = slices.Clone(e.nodes)
 	copied := len(e.nodes)
 	for i := range out.nodes {
-		votes := slices.Clone(out.nodes[i].votes)
+		votes := slices.Clone(out.nodes[i].weights)
 		for k, v := range votes {
-			votes[k].weight *= by[v.score]
+			votes[k].weight *= by[v.target]
 		}
-		out.nodes[i].votes, copied = votes, copied+len(votes)
+		out.nodes[i].weights, copied = votes, copied+len(votes)
 	}
 	return &out, copied
 }
 
-func (e *ensemble) beside(other scorer, scores int) (scorer, int) {
+func (e *ensemble) concatScores(other scorer, scores int) (scorer, int) {
 	o, ok := other.(*ensemble)
 	if !ok || e.average || o.average {
 		return nil, 0
@@ -131,10 +131,10 @@ func (e *ensemble) beside(other scorer, scores int) (scorer, int) {
 	}
 	for i := len(e.nodes); i < len(out.nodes); i++ {
 		n := &out.nodes[i]
-		n.feature, n.yes, n.no = n.feature+len(e.features), moved(n.yes), moved(n.no)
-		n.votes = slices.Clone(n.votes)
-		for k := range n.votes {
-			n.votes[k].score = scores
+		n.feature, n.trueBranch, n.falseBranch = n.feature+len(e.features), moved(n.trueBranch), moved(n.falseBranch)
+		n.weights = slices.Clone(n.weights)
+		for k := range n.weights {
+			n.weights[k].target = scores
 		}
 	}
 	return out, len(out.nodes) + len(out.features)
@@ -149,7 +149,7 @@ func (l *linear) scaled(by []float32) (scorer, int) {
 	return &out, len(out.weights)
 }
 
-func (l *linear) beside(other scorer, scores int) (scorer, int) {
+func (l *linear) concatScores(other scorer, scores int) (scorer, int) {
 	o, ok := other.(*linear)
 	if !ok || l.hidden != nil || o.hidden != nil ||
 		len(l.features)+len(o.features) > maxWeights/(scores+1) {

@@ -36,10 +36,10 @@ type External struct {
 	fixed   []safetensors.Tensor // first values of personal tensors, and integers
 }
 
-// divide sorts tensors into frozen, personal and trained ones, and returns the parameters. The
+// partition sorts tensors into frozen, personal and trained ones, and returns the parameters. The
 // tensors in untrained are frozen without a pattern, unless they are personal.
-func (e *External) divide(
-	all []safetensors.Tensor, tied ties, untrained map[string]bool, personal, frozen []string,
+func (e *External) partition(
+	all []safetensors.Tensor, tied tiedTensors, untrained map[string]bool, personal, frozen []string,
 ) (params []float32, err error) {
 	if err := cmp.Or(checkPatterns("personal", personal, all, tied),
 		checkPatterns("frozen", frozen, all, tied)); err != nil {
@@ -47,7 +47,7 @@ func (e *External) divide(
 	}
 	e.Personal = nil
 	for _, t := range all {
-		widen, float := safetensors.Widens[t.DType]
+		widen, float := safetensors.ToFloat32[t.DType]
 		switch own := tied.matches(personal, t.Name); {
 		case own && tied.matches(frozen, t.Name):
 			return nil, setting.Errorf("architecture.personal", " and frozen both name tensor %s", t.Name)
@@ -85,7 +85,7 @@ func matches(patterns []string, name string) bool {
 
 // checkPatterns refuses a pattern that names nothing: a typing error must not send a private
 // tensor.
-func checkPatterns(key string, patterns []string, all []safetensors.Tensor, tied ties) error {
+func checkPatterns(key string, patterns []string, all []safetensors.Tensor, tied tiedTensors) error {
 	for i, p := range patterns {
 		fits := func(t safetensors.Tensor) bool { return tied.matches(patterns[i:i+1], t.Name) }
 		if !slices.ContainsFunc(all, fits) {
@@ -98,16 +98,16 @@ func checkPatterns(key string, patterns []string, all []safetensors.Tensor, tied
 
 // CheckFinite names the tensor of the first value that is not finite, among parameters from at on.
 func (e *External) CheckFinite(at int, params []float32) error {
-	i := flat.NotFinite(params)
+	i := flat.IndexNonFinite(params)
 	if i < 0 {
 		return nil
 	}
 	at += i
 	for _, t := range e.trained {
-		if at < flat.Values(t.Shape) {
+		if at < flat.NumElements(t.Shape) {
 			return fmt.Errorf("value %d of tensor %s is %v", at, t.Name, params[i])
 		}
-		at -= flat.Values(t.Shape)
+		at -= flat.NumElements(t.Shape)
 	}
 	return flat.ErrNaN
 }
@@ -116,16 +116,16 @@ func (e *External) CheckFinite(at int, params []float32) error {
 func (e *External) tensors(params []float32) []safetensors.Tensor {
 	all := slices.Concat(e.trained, e.fixed)
 	for i, t := range e.trained {
-		all[i].Body, params = raw.Bytes(params[:flat.Values(t.Shape)]), params[flat.Values(t.Shape):]
+		all[i].Body, params = raw.Bytes(params[:flat.NumElements(t.Shape)]), params[flat.NumElements(t.Shape):]
 	}
 	return all
 }
 
-// InOwnTypes returns all tensors in the types that they began with.
-func InOwnTypes(e *External, params []float32) []safetensors.Tensor {
+// InOriginalTypes returns all tensors in the types that they began with.
+func InOriginalTypes(e *External, params []float32) []safetensors.Tensor {
 	all := e.tensors(params)
 	for i, t := range all[:len(e.trained)] {
-		if narrow := safetensors.Narrows[e.Types[t.Name]]; narrow != nil {
+		if narrow := safetensors.FromFloat32[e.Types[t.Name]]; narrow != nil {
 			all[i].DType, all[i].Body = e.Types[t.Name], nil
 			for _, v := range raw.Floats(t.Body) {
 				all[i].Body = narrow(all[i].Body, v)

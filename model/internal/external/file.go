@@ -18,7 +18,7 @@ import (
 // Key is where a file's metadata have an External, beside the model's description.
 const Key = "choir.external"
 
-func describedIn(f *safetensors.File) (*External, error) {
+func parseDescription(f *safetensors.File) (*External, error) {
 	e := &External{}
 	if err := safetensors.StrictJSON([]byte(cmp.Or(f.Metadata[Key], "{}")), e); err != nil {
 		return nil, fmt.Errorf("header: %w", err)
@@ -32,16 +32,16 @@ func describedIn(f *safetensors.File) (*External, error) {
 func Import(file []byte, personal, frozen []string) (e *External, params []float32, err error) {
 	f, err := safetensors.Read(file)
 	if err == nil {
-		e, err = describedIn(f)
+		e, err = parseDescription(f)
 	}
 	if err != nil {
 		return nil, nil, setting.Errorf("architecture.model", ": not a safetensors file: %w", err)
 	}
-	untrained, err := untrainedIn(f)
+	untrained, err := parseUntrained(f)
 	if err != nil {
 		return nil, nil, setting.In("architecture.model", err)
 	}
-	params, err = e.divide(f.Tensors, tiesOf(f), untrained, personal, frozen)
+	params, err = e.partition(f.Tensors, tiesOf(f), untrained, personal, frozen)
 	return e, params, err
 }
 
@@ -49,7 +49,7 @@ func Import(file []byte, personal, frozen []string) (e *External, params []float
 // such as PyTorch's parameters without requires_grad.
 const untrainedKey = "choir.frozen"
 
-func untrainedIn(f *safetensors.File) (map[string]bool, error) {
+func parseUntrained(f *safetensors.File) (map[string]bool, error) {
 	var names []string
 	if err := json.Unmarshal([]byte(cmp.Or(f.Metadata[untrainedKey], "[]")), &names); err != nil {
 		return nil, fmt.Errorf("metadata %s: want a JSON list of tensors' names: %w", untrainedKey, err)
@@ -67,7 +67,7 @@ func untrainedIn(f *safetensors.File) (map[string]bool, error) {
 
 // Decode reads what Encode wrote. The parameters share the file's memory.
 func Decode(f *safetensors.File) (e *External, params []float32, err error) {
-	if e, err = describedIn(f); err != nil {
+	if e, err = parseDescription(f); err != nil {
 		return nil, nil, err
 	}
 	size := 0

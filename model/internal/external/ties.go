@@ -6,17 +6,17 @@ import (
 	"choir.example/internal/encoding/safetensors"
 )
 
-// ties has all names of each tensor that has several, such as an embedding that is also the head.
-type ties map[string][]string
+// tiedTensors has all names of each tensor that has several, such as an embedding that is also the head.
+type tiedTensors map[string][]string
 
 // tiesOf reads the ties of a file. choir.py and save_model of safetensors note each in the
 // metadata, as a further name whose value is the name of a tensor in the file.
-func tiesOf(f *safetensors.File) ties {
+func tiesOf(f *safetensors.File) tiedTensors {
 	further := map[string][]string{}
 	for alias, name := range f.Metadata {
 		further[name] = append(further[name], alias)
 	}
-	tied := ties{}
+	tied := tiedTensors{}
 	for _, t := range f.Tensors {
 		if aliases := further[t.Name]; aliases != nil {
 			names := slices.Concat(aliases, []string{t.Name})
@@ -29,7 +29,7 @@ func tiesOf(f *safetensors.File) ties {
 }
 
 // matches reports whether a pattern matches any name of a tensor.
-func (t ties) matches(patterns []string, name string) bool {
+func (t tiedTensors) matches(patterns []string, name string) bool {
 	return matches(patterns, name) ||
 		slices.ContainsFunc(t[name], func(alias string) bool { return matches(patterns, alias) })
 }

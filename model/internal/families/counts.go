@@ -31,13 +31,13 @@ const (
 // One round counts, see pairs. If there is a network, the other rounds train it as if there were no
 // counts: it would trust counts too much that contain its own examples.
 type counts struct {
-	name        string
-	items, kept int
-	votes       []float32   // weight of each place of the history
-	repeats     bool        // whether an item may be its own neighbour
-	base        *nn.Network // nil: popularity
-	at          int         // index of the first counted parameter
-	tensors     flat.Layout // of the counted parameters
+	name                 string
+	items, maxNeighbours int
+	positionWeights      []float32   // weight of each place of the history
+	repeats              bool        // whether an item may be its own neighbour
+	base                 *nn.Network // nil: popularity
+	offset               int         // index of the first counted parameter
+	tensors              flat.Layout // of the counted parameters
 }
 
 var (
@@ -53,10 +53,10 @@ const (
 	// MaxCountedItems bounds the ids of a model of counts. Nodes send a count for each pair of them.
 	MaxCountedItems = 5000
 	// Largest share of the probability that the votes get, alone and beside a network.
-	aloneShare = .99
-	mixedShare = .75
-	// rarest is the least probability of the base, which keeps logarithms finite.
-	rarest = 1e-30
+	standaloneWeight = .99
+	mixedWeight      = .75
+	// minProbability is the least probability of the base, which keeps logarithms finite.
+	minProbability = 1e-30
 )
 
 func compileCounts(s nn.Spec) (*Compiled, error) {
@@ -68,7 +68,7 @@ func compileCounts(s nn.Spec) (*Compiled, error) {
 	c := &Compiled{Family: f}
 	if last > 0 {
 		before := nn.Spec{Input: s.Input, Layers: s.Layers[:last], Loss: s.Loss}
-		if c.Trained, err = networkRow.build(before); err != nil {
+		if c.Trained, err = networkDef.build(before); err != nil {
 			return nil, err
 		}
 		if !slices.Equal(c.Trained.Output, []int{f.items}) {
@@ -76,12 +76,12 @@ func compileCounts(s nn.Spec) (*Compiled, error) {
 				fmt.Errorf("scores of shape %v, want one for each of %d ids", c.Trained.Output, f.items))
 		}
 		c.Net, c.Tensors, c.Layers = c.Trained.Net, c.Trained.Tensors, c.Trained.Layers
-		f.base, f.at = c.Net, c.Trained.Size
+		f.base, f.offset = c.Net, c.Trained.Size
 	}
-	table := []int{f.items, f.kept}
+	table := []int{f.items, f.maxNeighbours}
 	f.tensors = flat.Layout{{Name: "weight", Shape: table, Table: true},
 		{Name: "neighbours", Shape: table}, {Name: "popularity", Shape: []int{f.items}}}
-	c.AddLast(s, []int{f.items}, int64(2*len(f.votes)*f.kept+4*f.items), f.tensors...)
+	c.AddLast(s, []int{f.items}, int64(2*len(f.positionWeights)*f.maxNeighbours+4*f.items), f.tensors...)
 	if size := c.Tensors.Size(); size > nn.MaxParameters {
 		return nil, s.LayerError(last, fmt.Errorf("%d parameters up to here, at most 2^28", size))
 	}
@@ -91,7 +91,7 @@ func compileCounts(s nn.Spec) (*Compiled, error) {
 // newCounts checks the last layer.
 func newCounts(s nn.Spec) (*counts, error) {
 	last := len(s.Layers) - 1
-	l, placed := s.Layers[last], CheckAlone(s) == nil
+	l, placed := s.Layers[last], CheckSingleLayer(s) == nil
 	if l.Kind == MixedKind {
 		placed = last > 0 && slices.Equal(l.From, []string{"input", s.LayerName(last - 1)})
 	}
@@ -105,8 +105,8 @@ func newCounts(s nn.Spec) (*counts, error) {
 		return nil, errors.New("counts must read the input, mix-counts also the layer before, " +
 			"and both need the loss softmax")
 	}
-	votes, err := nn.RecencyVotes(s.Input[0], l.Recency)
-	return &counts{name: s.LayerName(last), items: l.Units, kept: l.Dim, votes: votes,
+	votes, err := nn.RecencyWeights(s.Input[0], l.Recency)
+	return &counts{name: s.LayerName(last), items: l.Units, maxNeighbours: l.Dim, positionWeights: votes,
 			repeats: l.Repeats},
 		cmp.Or(nn.CheckRange("units", l.Units, 2, nn.MaxWidth),
 			nn.CheckRange("dim", l.Dim, 1, l.Units), err)
@@ -122,7 +122,7 @@ func (c *counts) Init(params []float32, seed uint64) {
 // Tally counts in the first round of each period, or in all if there is no network.
 func (c *counts) Tally(round, period uint64) family.Tally {
 	if c.base == nil || family.Recounts(round, period) {
-		return pairs{c}
+		return pairTally{c}
 	}
 	return nil
 }
@@ -142,19 +142,19 @@ func (c *counts) checkTables(s *schemas.Schema) error {
 
 // split divides the counted parameters into their tensors.
 func (c *counts) split(counted []float32) (shares, neighbours, popularity []float32) {
-	n := c.items * c.kept
+	n := c.items * c.maxNeighbours
 	return counted[:n], counted[n : 2*n], counted[2*n:][:c.items]
 }
 
-func (c *counts) share() float32 {
+func (c *counts) mixWeight() float32 {
 	if c.base != nil {
-		return mixedShare
+		return mixedWeight
 	}
-	return aloneShare
+	return standaloneWeight
 }
 
 func (c *counts) Predictor(params []float32) family.Predictor {
-	p := &voter{counts: c, counted: params[c.at:]}
+	p := &countsPredictor{counts: c, counted: params[c.offset:]}
 	if c.base != nil {
 		p.scores = nn.NewPredictor(c.base, params)
 	}
@@ -162,22 +162,22 @@ func (c *counts) Predictor(params []float32) family.Predictor {
 }
 
 func (c *counts) int8Predictor(tensors []flat.Int8Tensor) family.Predictor {
-	p := &voter{counts: c, counted: dequantised(c.tensors, tensors[len(tensors)-len(c.tensors):])}
+	p := &countsPredictor{counts: c, counted: dequantised(c.tensors, tensors[len(tensors)-len(c.tensors):])}
 	if c.base != nil {
 		p.scores = nn.NewInt8Predictor(c.base, tensors)
 	}
 	return p
 }
 
-// voter is the predictor of counts.
-type voter struct {
+// countsPredictor is the predictor of counts.
+type countsPredictor struct {
 	*counts
 	counted []float32
 	scores  *nn.Predictor // nil without a network
 	free    sync.Pool     // of *[]float32, for the softmax of one example's scores
 }
 
-func (p *voter) Predict(x, out []float32) {
+func (p *countsPredictor) Predict(x, out []float32) {
 	_, _, base := p.split(p.counted)
 	if p.scores != nil {
 		buffer, ok := p.free.Get().(*[]float32)
@@ -193,28 +193,28 @@ func (p *voter) Predict(x, out []float32) {
 		if p.scores != nil {
 			kernel.Softmax(base, row)
 		}
-		p.vote(row, x[i*len(p.votes):][:len(p.votes)])
+		p.vote(row, x[i*len(p.positionWeights):][:len(p.positionWeights)])
 		kernel.Axpy(row, 1-kernel.Sum(row), base)
-		logarithms(row)
+		logInPlace(row)
 	}
 }
 
 // vote writes the probability that the items of a history give to each item.
-func (p *voter) vote(out, history []float32) {
+func (p *countsPredictor) vote(out, history []float32) {
 	shares, neighbours, _ := p.split(p.counted)
 	clear(out)
-	all := float32(rarest)
+	all := float32(minProbability)
 	for place, v := range history {
 		item := nn.ID(v, p.items)
 		if item <= 0 {
 			continue
 		}
-		all += p.votes[place]
-		for k := item * p.kept; k < (item+1)*p.kept; k++ {
+		all += p.positionWeights[place]
+		for k := item * p.maxNeighbours; k < (item+1)*p.maxNeighbours; k++ {
 			if next := nn.ID(neighbours[k], p.items); next >= 0 {
-				out[next] += p.votes[place] * shares[k]
+				out[next] += p.positionWeights[place] * shares[k]
 			}
 		}
 	}
-	kernel.Scale(out, p.share()/all)
+	kernel.Scale(out, p.mixWeight()/all)
 }

@@ -9,29 +9,29 @@ func (c *counts) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) on
 	if c.base != nil {
 		scores = c.base.ONNX(g, weights, input)
 	}
-	g.Layer, g.Own = c.name, weights[len(weights)-len(c.tensors):]
-	places := len(c.votes)
-	ids := g.IDs(input)
-	there := g.Float(g.Binary("Greater", ids, g.Ints(0)))
+	g.Layer, g.LayerWeights = c.name, weights[len(weights)-len(c.tensors):]
+	places := len(c.positionWeights)
+	ids := g.CastIDs(input)
+	there := g.CastFloat(g.Binary("Greater", ids, g.Ints(0)))
 	zeros := g.Binary("Mul", g.Reshape(there, places, 1),
 		g.Floats("zeros", []int{c.items}, make([]float32, c.items)))
-	neighbours := g.IDs(onnx.Value{Name: g.Gather(g.Put(g.Own[1]), ids, 0)})
+	neighbours := g.CastIDs(onnx.Value{Name: g.Gather(g.AddWeight(g.LayerWeights[1]), ids, 0)})
 	spread := g.Op("ScatterElements",
-		[]string{zeros, neighbours, g.LookUp(g.Table(g.Own[0]), ids, places)}, onnx.IntAttribute("axis", 2))
+		[]string{zeros, neighbours, g.LookUp(g.Table(g.LayerWeights[0]), ids, places)}, onnx.IntAttribute("axis", 2))
 	sum := func(x string) string {
 		return g.Op("ReduceSum", []string{x, g.Ints(1)}, onnx.IntAttribute("keepdims", 1))
 	}
-	votes := g.Binary("Mul", there, g.Floats("votes", []int{places}, c.votes))
-	votes = g.Binary("Div", g.Binary("Mul", votes, g.Scalar(c.share())),
-		g.Binary("Add", sum(votes), g.Scalar(rarest)))
+	votes := g.Binary("Mul", there, g.Floats("votes", []int{places}, c.positionWeights))
+	votes = g.Binary("Div", g.Binary("Mul", votes, g.Scalar(c.mixWeight())),
+		g.Binary("Add", sum(votes), g.Scalar(minProbability)))
 	voted := g.Reshape(g.Binary("MatMul", g.Reshape(votes, 1, places), spread), c.items)
 	var base string
 	if c.base != nil {
 		base = g.Op("Softmax", []string{scores.Name}, onnx.IntAttribute("axis", -1))
 	} else {
-		base = g.Put(g.Own[2])
+		base = g.AddWeight(g.LayerWeights[2])
 	}
 	all := g.Binary("Add", voted, g.Binary("Mul", g.Binary("Sub", g.Scalar(1), sum(voted)), base))
-	logarithms := g.Unary("Log", g.Binary("Max", all, g.Scalar(rarest)))
+	logarithms := g.Unary("Log", g.Binary("Max", all, g.Scalar(minProbability)))
 	return onnx.Value{Name: logarithms, Shape: []int{c.items}}
 }

@@ -16,19 +16,19 @@ var pairWeights = [...]int32{12, 6, 4, 3, 2}
 const (
 	// maxPair is the largest count of one pair in one place. It fits an update.
 	maxPair = 1<<23 - 1
-	// doubt is added to the sum of an item's counts, about as much as ten purchases add. So a rare
+	// countSmoothing is added to the sum of an item's counts, about as much as ten purchases add. So a rare
 	// item has a weak vote.
-	doubt = 800
+	countSmoothing = 800
 )
 
-// pairs is the round of counts. Each node sends how often items followed each other, and the exact
+// pairTally is the round of counts. Each node sends how often items followed each other, and the exact
 // sum is the table of all rows in one place.
-type pairs struct{ *counts }
+type pairTally struct{ *counts }
 
-func (p pairs) Len() int { return p.items * p.items }
+func (p pairTally) Len() int { return p.items * p.items }
 
 // Bounds allows for examples whose history is one item, again and again.
-func (p pairs) Bounds(examples int64) []family.Span {
+func (p pairTally) Bounds(examples int64) []family.Span {
 	var each int64
 	for _, weight := range pairWeights {
 		each += int64(weight)
@@ -37,7 +37,7 @@ func (p pairs) Bounds(examples int64) []family.Span {
 }
 
 // Examples adds up row 0, which counts each example once.
-func (p pairs) Examples(table []int32) (examples int64) {
+func (p pairTally) Examples(table []int32) (examples int64) {
 	for _, n := range table[:p.items] {
 		examples += int64(n)
 	}
@@ -47,8 +47,8 @@ func (p pairs) Examples(table []int32) (examples int64) {
 // Contribute counts how often each item followed each other one closely, in histories x with the
 // next items y. Row a of the square table says what followed item a, and row 0 how often each item
 // came at all. The tables of several nodes add up exactly.
-func (p pairs) Contribute(_, x, y []float32, _ *family.Cache) ([]int32, error) {
-	width := len(p.votes)
+func (p pairTally) Contribute(_, x, y []float32, _ *family.Cache) ([]int32, error) {
+	width := len(p.positionWeights)
 	if len(y) == 0 {
 		return nil, flat.ErrEmpty
 	}
@@ -63,11 +63,11 @@ func (p pairs) Contribute(_, x, y []float32, _ *family.Cache) ([]int32, error) {
 	return table, nil
 }
 
-func (p pairs) ContributeFrom(_ []float32, from family.Source, _ *family.Cache) ([]int32, error) {
+func (p pairTally) ContributeFrom(_ []float32, from family.Source, _ *family.Cache) ([]int32, error) {
 	if from.Len() == 0 {
 		return nil, flat.ErrEmpty
 	}
-	table, counted, width := make([]int32, p.Len()), 0, len(p.votes)
+	table, counted, width := make([]int32, p.Len()), 0, len(p.positionWeights)
 	err := family.EachChunk(from, width, family.ChunkRows(width), func(x, y []float32) error {
 		counted += len(y)
 		return p.count(table, counted-len(y), x, y)
@@ -79,8 +79,8 @@ func (p pairs) ContributeFrom(_ []float32, from family.Source, _ *family.Cache) 
 }
 
 // count adds examples to the table. Errors number them from first on.
-func (p pairs) count(table []int32, first int, x, y []float32) error {
-	items, width := p.items, len(p.votes)
+func (p pairTally) count(table []int32, first int, x, y []float32) error {
+	items, width := p.items, len(p.positionWeights)
 	add := func(at int, weight int32) { table[at] = min(table[at]+weight, maxPair) }
 	for i, target := range y {
 		if nn.ID(target, items) < 0 || target != float32(int(target)) {
@@ -100,11 +100,11 @@ func (p pairs) count(table []int32, first int, x, y []float32) error {
 	return nil
 }
 
-func (p pairs) Advance(params []float32, table []int64) { setCounts(p, params, table) }
+func (p pairTally) Advance(params []float32, table []int64) { setCounts(p, params, table) }
 
 // Advance is t.Advance for a sum of either width. It spares the large table of pairs a copy.
 func Advance[T int32 | int64](t family.Tally, params []float32, sum []T) {
-	if p, ok := t.(pairs); ok {
+	if p, ok := t.(pairTally); ok {
 		setCounts(p, params, sum)
 		return
 	}
@@ -116,9 +116,9 @@ func Advance[T int32 | int64](t family.Tally, params []float32, sum []T) {
 }
 
 // setCounts replaces the counted parameters. Negative counts, which only a liar sends, count as 0.
-func setCounts[T int32 | int64](p pairs, params []float32, table []T) {
-	clear(params[p.at:])
-	shares, neighbours, popularity := p.split(params[p.at:])
+func setCounts[T int32 | int64](p pairTally, params []float32, table []T) {
+	clear(params[p.offset:])
+	shares, neighbours, popularity := p.split(params[p.offset:])
 	count := func(a, b int) int64 { return max(int64(table[a*p.items+b]), 0) }
 	var purchases int64
 	for b := range p.items {
@@ -130,7 +130,7 @@ func setCounts[T int32 | int64](p pairs, params []float32, table []T) {
 	var row []neighbour
 	for a := 1; a < p.items; a++ {
 		row = row[:0]
-		sum := int64(doubt)
+		sum := int64(countSmoothing)
 		for b := 1; b < p.items; b++ {
 			// what came before an item counts half as much as what followed it
 			if both := 2*count(a, b) + count(b, a); both > 0 && (a != b || p.repeats) {
@@ -138,9 +138,9 @@ func setCounts[T int32 | int64](p pairs, params []float32, table []T) {
 			}
 		}
 		slices.SortFunc(row, moreFrequent)
-		for k, b := range row[:min(len(row), p.kept)] {
-			neighbours[a*p.kept+k] = float32(b.item)
-			shares[a*p.kept+k] = float32(float64(b.count) / float64(sum))
+		for k, b := range row[:min(len(row), p.maxNeighbours)] {
+			neighbours[a*p.maxNeighbours+k] = float32(b.item)
+			shares[a*p.maxNeighbours+k] = float32(float64(b.count) / float64(sum))
 		}
 	}
 }

@@ -29,11 +29,11 @@ var externalPart = capability.Part{Role: capability.Family, Key: "architecture",
 func compileExternal(s nn.Spec) (*Compiled, error) {
 	last := len(s.Layers) - 1
 	l := s.Layers[last]
-	if err := cmp.Or(CheckAlone(s), nn.CheckRange("units", l.Units, 1, nn.MaxWidth),
+	if err := cmp.Or(CheckSingleLayer(s), nn.CheckRange("units", l.Units, 1, nn.MaxWidth),
 		nn.CheckRange("dim", l.Dim, 1, nn.MaxParameters)); err != nil {
 		return nil, s.LayerError(last, err)
 	}
-	c := &Compiled{Family: external{}, elsewhere: ErrExternal}
+	c := &Compiled{Family: external{}, runBy: ErrExternal}
 	c.AddLast(s, []int{l.Units}, 0, flat.Tensor{Name: "all", Shape: []int{l.Dim}})
 	c.Trained = c
 	return c, nil
@@ -41,13 +41,13 @@ func compileExternal(s nn.Spec) (*Compiled, error) {
 
 func (external) Init([]float32, uint64)               {} // the job's file has the first parameters
 func (external) Tally(_, _ uint64) family.Tally       { return nil }
-func (external) Predictor([]float32) family.Predictor { return Asking(nil) }
+func (external) Predictor([]float32) family.Predictor { return RemotePredictor(nil) }
 
-// Asking is the predictor of an external model: a function that asks its trainer, or nil.
-type Asking func(x, out []float32) error
+// RemotePredictor is the predictor of an external model: a function that asks its trainer, or nil.
+type RemotePredictor func(x, out []float32) error
 
 // Predict cannot return an error, so the outputs are NaN unless a trainer answers.
-func (ask Asking) Predict(x, out []float32) {
+func (ask RemotePredictor) Predict(x, out []float32) {
 	if ask == nil || ask(x, out) != nil {
 		for i := range out {
 			out[i] = float32(math.NaN())

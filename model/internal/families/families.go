@@ -24,16 +24,16 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// row is a family before any architecture is compiled.
-type row struct {
+// familyDef is a family before any architecture is compiled.
+type familyDef struct {
 	kind    string // of the last layer, by which architectures name the family
 	fields  string // fields of that layer beside name, kind and from
 	part    capability.Part
 	compile func(s nn.Spec) (*Compiled, error)
 }
 
-// table lists the families. An architecture that has none of these kinds is a network.
-var table = []row{
+// familyDefs lists the families. An architecture that has none of these kinds is a network.
+var familyDefs = []familyDef{
 	{CountsKind, "units dim recency", countsPart, compileCounts},
 	{MixedKind, "units dim recency", mixedPart, compileCounts},
 	{TreesKind, "units trees depth bins rate leaf_rows rows columns", treesPart, compileTrees},
@@ -44,24 +44,24 @@ var table = []row{
 // AddForTest adds a row to the table. Call it before any architecture is compiled. A test inside
 // this package could do without it, but Go would then compile most of choir again for that test.
 func AddForTest(kind string, part capability.Part, compile func(nn.Spec) (*Compiled, error)) {
-	table = append(table, row{kind: kind, part: part, compile: compile})
+	familyDefs = append(familyDefs, familyDef{kind: kind, part: part, compile: compile})
 }
 
-var networkRow = row{part: networkPart, compile: compileNetwork}
+var networkDef = familyDef{part: networkPart, compile: compileNetwork}
 
-// rowOf returns the family of an architecture, and the layer that names it; -1 for a network.
-func rowOf(layers []nn.LayerSpec) (r row, layer int) {
+// familyOf returns the family of an architecture, and the layer that names it; -1 for a network.
+func familyOf(layers []nn.LayerSpec) (r familyDef, layer int) {
 	for i, l := range layers {
-		if k := slices.IndexFunc(table, func(r row) bool { return r.kind == l.Kind }); k >= 0 {
-			return table[k], i
+		if k := slices.IndexFunc(familyDefs, func(r familyDef) bool { return r.kind == l.Kind }); k >= 0 {
+			return familyDefs[k], i
 		}
 	}
-	return networkRow, -1
+	return networkDef, -1
 }
 
 // Part returns what the family of an architecture offers at most.
 func Part(layers []nn.LayerSpec) capability.Part {
-	r, layer := rowOf(layers)
+	r, layer := familyOf(layers)
 	if layer >= 0 && layers[layer].Trees > 0 { // a round makes a tree
 		r.part.UsualRounds = uint64(layers[layer].Trees)
 	}
@@ -71,7 +71,7 @@ func Part(layers []nn.LayerSpec) capability.Part {
 // Kinds returns the fields that each kind of layer takes beside name, kind and from.
 func Kinds() map[string]string {
 	kinds := nn.Kinds()
-	for _, r := range table {
+	for _, r := range familyDefs {
 		kinds[r.kind] = r.fields
 	}
 	return kinds
@@ -85,9 +85,9 @@ type Compiled struct {
 	Layers  []nn.LayerInfo
 	// Trained is the part that learns by gradients, whose parameters come first. It may be this
 	// architecture itself, or nil.
-	Trained   *Compiled
-	Net       *nn.Network // the layers of Trained if choir runs them, or nil
-	elsewhere error       // says who runs the model, if choir does not
+	Trained *Compiled
+	Net     *nn.Network // the layers of Trained if choir runs them, or nil
+	runBy   error       // says who runs the model, if choir does not
 
 	// Compile sets the fields below.
 	Spec nn.Spec
@@ -108,7 +108,7 @@ func Compile(s nn.Spec) (*Compiled, error) {
 				&nearest.Unknown{Word: l.Kind, Known: slices.Sorted(maps.Keys(kinds))}))
 		}
 	}
-	r, layer := rowOf(s.Layers)
+	r, layer := familyOf(s.Layers)
 	if layer >= 0 {
 		err := s.CheckLayer(layer, r.fields)
 		if err == nil && layer < len(s.Layers)-1 {
@@ -121,14 +121,14 @@ func Compile(s nn.Spec) (*Compiled, error) {
 	return r.build(s)
 }
 
-func (r row) build(s nn.Spec) (*Compiled, error) {
+func (r familyDef) build(s nn.Spec) (*Compiled, error) {
 	c, err := r.compile(s)
 	if err != nil {
 		return nil, err
 	}
 	c.Spec, c.Size, c.Part = s, c.Tensors.Size(), r.part
 	if c.Net != nil {
-		c.Part = withLayers(c.Part, c.Net)
+		c.Part = restrictByLayers(c.Part, c.Net)
 	}
 	c.Loss, err = s.NewLoss(c.Output)
 	return c, err
@@ -151,8 +151,8 @@ func (c *Compiled) AddLast(s nn.Spec, output []int, flops int64, tensors ...flat
 		FLOPs: flops})
 }
 
-// CheckAlone refuses layers before the one that names the family.
-func CheckAlone(s nn.Spec) error {
+// CheckSingleLayer refuses layers before the one that names the family.
+func CheckSingleLayer(s nn.Spec) error {
 	if l := s.Layers[len(s.Layers)-1]; len(s.Layers) > 1 ||
 		l.From != nil && !slices.Equal(l.From, []string{"input"}) {
 		return fmt.Errorf("%s reads the input, and has no other layers", l.Kind)
@@ -166,16 +166,16 @@ type (
 	columnReader interface {
 		checkTables(s *schemas.Schema) error
 	}
-	// structured has parameters that are indices, so that not all finite values are valid.
-	structured interface {
+	// paramChecker has parameters that are indices, so that not all finite values are valid.
+	paramChecker interface {
 		checkParams(params []float32) error
 	}
-	// quantised predicts with int8 weights. A family that offers capability.Compression must.
-	quantised interface {
+	// int8Capable predicts with int8 weights. A family that offers capability.Compression must.
+	int8Capable interface {
 		int8Predictor(tensors []flat.Int8Tensor) family.Predictor
 	}
-	// exported adds itself to an ONNX graph, with all its tensors in order.
-	exported interface {
+	// onnxExporter adds itself to an ONNX graph, with all its tensors in order.
+	onnxExporter interface {
 		onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value
 	}
 )
@@ -196,7 +196,7 @@ func (c *Compiled) CheckTables(s *schemas.Schema) error {
 
 // CheckParams returns an error if Size finite parameters are no model of the family.
 func (c *Compiled) CheckParams(params []float32) error {
-	if f, ok := c.Family.(structured); ok {
+	if f, ok := c.Family.(paramChecker); ok {
 		return f.checkParams(params)
 	}
 	return nil
@@ -204,15 +204,15 @@ func (c *Compiled) CheckParams(params []float32) error {
 
 // Quantise rounds the finite weights to int8.
 func (c *Compiled) Quantise(params []float32) ([]flat.Int8Tensor, error) {
-	if _, ok := c.Family.(quantised); !ok {
-		return nil, c.unable("has no int8 form")
+	if _, ok := c.Family.(int8Capable); !ok {
+		return nil, c.unsupported("has no int8 form")
 	}
 	return c.Tensors.Quantise(params)
 }
 
 // Int8Predictor returns a predictor for what Quantise returned.
 func (c *Compiled) Int8Predictor(tensors []flat.Int8Tensor) family.Predictor {
-	if f, ok := c.Family.(quantised); ok {
+	if f, ok := c.Family.(int8Capable); ok {
 		return f.int8Predictor(tensors)
 	}
 	return c.Predictor(dequantised(c.Tensors, tensors))
@@ -229,10 +229,10 @@ func dequantised(l flat.Layout, tensors []flat.Int8Tensor) (params []float32) {
 
 // Export prepares an ONNX file of the quantised tensors if there are any, or else of params.
 func (c *Compiled) Export(params []float32, tensors []flat.Int8Tensor) (e onnx.Export, err error) {
-	f, ok := c.Family.(exported)
+	f, ok := c.Family.(onnxExporter)
 	switch {
 	case !ok:
-		return e, c.unable("has no ONNX form")
+		return e, c.unsupported("has no ONNX form")
 	case tensors != nil:
 		err = c.Tensors.CheckInt8(tensors)
 	case len(params) != c.Size:
@@ -240,7 +240,7 @@ func (c *Compiled) Export(params []float32, tensors []flat.Int8Tensor) (e onnx.E
 	default:
 		err = c.CheckParams(params)
 	}
-	_, numbers := f.(fixed)
+	_, numbers := f.(importedForest)
 	return onnx.Export{Input: c.Spec.Input, Loss: c.Spec.Loss, Quantised: tensors != nil,
 		IDs: c.Net == nil && !numbers || c.Net != nil && c.Net.ReadsIDs(),
 		Layers: func(g *onnx.Graph, input onnx.Value) onnx.Value {
@@ -248,9 +248,9 @@ func (c *Compiled) Export(params []float32, tensors []flat.Int8Tensor) (e onnx.E
 		}}, err
 }
 
-// unable returns the error for something that the family cannot do.
-func (c *Compiled) unable(what string) error {
-	return cmp.Or(c.elsewhere, fmt.Errorf("%s %s", c.Part.Name, what))
+// unsupported returns the error for something that the family cannot do.
+func (c *Compiled) unsupported(what string) error {
+	return cmp.Or(c.runBy, fmt.Errorf("%s %s", c.Part.Name, what))
 }
 
 // PredictorBytes estimates what a predictor copies of the parameters, and the buffers of each
@@ -261,7 +261,7 @@ func (c *Compiled) PredictorBytes(int8 bool) (copies, workspace int64) {
 		rest -= int64(c.Net.Size())
 		copies, workspace = c.Net.PredictorBytes(int8), c.Net.WorkspaceBytes()
 	}
-	if _, forest := c.Family.(fixed); forest || int8 {
+	if _, forest := c.Family.(importedForest); forest || int8 {
 		copies += 4 * rest
 	}
 	return copies, workspace

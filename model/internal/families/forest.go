@@ -23,8 +23,8 @@ var forestPart = capability.Part{Role: capability.Family, Key: "architecture", N
 	Offers: capability.Native, Protocol: protocol.Trees.Version(), Inputs: schemas.InputsRawNaN,
 	Instead: "grow new trees with architecture: {name: trees}"}
 
-// fixed is the family of such trees. No round changes them.
-type fixed struct{ forest.Shape }
+// importedForest is the family of such trees. No round changes them.
+type importedForest struct{ forest.Shape }
 
 // ForestSpec returns the architecture of a forest, without a loss.
 func ForestSpec(s forest.Shape) nn.Spec {
@@ -46,39 +46,39 @@ func compileForest(s nn.Spec) (*Compiled, error) {
 		return nil, s.LayerError(last, errors.New("a forest comes from choir model push, and reads "+
 			"a table; to grow trees, write architecture: {name: trees}"))
 	}
-	if err := CheckAlone(s); err != nil {
+	if err := CheckSingleLayer(s); err != nil {
 		return nil, s.LayerError(last, err)
 	}
 	shape := ForestShape(s)
 	if err := shape.Check(); err != nil {
 		return nil, s.LayerError(last, err)
 	}
-	c := &Compiled{Family: fixed{shape}}
+	c := &Compiled{Family: importedForest{shape}}
 	c.AddLast(s, []int{shape.Outputs}, int64(shape.Trees*(1+shape.Width)), shape.Tensors()...)
 	return c, nil
 }
 
-func (fixed) Init(params []float32, _ uint64) { clear(params) }
-func (fixed) Tally(_, _ uint64) family.Tally  { return nil }
+func (importedForest) Init(params []float32, _ uint64) { clear(params) }
+func (importedForest) Tally(_, _ uint64) family.Tally  { return nil }
 
 // Predictor answers NaN for parameters that checkParams refuses.
-func (f fixed) Predictor(params []float32) family.Predictor {
-	p, err := forest.NewPredictor(f.Of(params))
+func (f importedForest) Predictor(params []float32) family.Predictor {
+	p, err := forest.NewPredictor(f.View(params))
 	if err != nil {
-		return Asking(nil)
+		return RemotePredictor(nil)
 	}
 	return p
 }
 
-func (f fixed) checkParams(params []float32) error {
+func (f importedForest) checkParams(params []float32) error {
 	if !flat.Finite(params) {
 		return flat.ErrNaN
 	}
-	_, err := f.Of(params).Depths()
+	_, err := f.View(params).Depths()
 	return err
 }
 
-func (fixed) checkTables(s *schemas.Schema) error {
+func (importedForest) checkTables(s *schemas.Schema) error {
 	if s.LabelColumn().Kind == schemas.ID {
 		return fmt.Errorf("label %s is an id, and a forest does not recommend; make it a category",
 			s.Label)
@@ -86,14 +86,14 @@ func (fixed) checkTables(s *schemas.Schema) error {
 	return nil
 }
 
-func (f fixed) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
+func (f importedForest) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
 	var params []float32
 	var names []string
 	g.Layer = ForestKind
 	for _, w := range weights {
-		params, names = append(params, w.Floats...), append(names, g.Put(w))
+		params, names = append(params, w.Floats...), append(names, g.AddWeight(w))
 	}
-	depths, _ := f.Of(params).Depths() // Export has checked them
+	depths, _ := f.View(params).Depths() // Export has checked them
 	// At least one level, so that the graph uses every tensor.
 	return f.ONNX(g, names, int(cmp.Or(slices.Max(depths), 1)), input.Name)
 }

@@ -2,13 +2,13 @@ package families
 
 import "math"
 
-// logarithms replaces probabilities by their natural logarithms, of rarest at least. NaN and +Inf
+// logInPlace replaces probabilities by their natural logarithms, of rarest at least. NaN and +Inf
 // stay. In WebAssembly, math.Log and max would take a quarter of a recommender's time.
-func logarithms(row []float32) {
+func logInPlace(row []float32) {
 	const low = 0x3f3504f3 // the bits of √½
 	for k, v := range row {
-		if v < rarest {
-			v = rarest
+		if v < minProbability {
+			v = minProbability
 		} else if !(v <= math.MaxFloat32) {
 			continue
 		}

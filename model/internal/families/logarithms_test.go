@@ -13,9 +13,9 @@ func TestLogarithms(t *testing.T) {
 		values = append(values, math.Float32frombits(uint32(bits)))
 	}
 	got := slices.Clone(values)
-	logarithms(got)
+	logInPlace(got)
 	for i, v := range values {
-		want := float32(math.Log(float64(max(v, rarest))))
+		want := float32(math.Log(float64(max(v, minProbability))))
 		if math.Nextafter32(got[i], want) != want && (got[i] == got[i] || want == want) {
 			t.Fatalf("log %v = %v, want %v", v, got[i], want)
 		}

@@ -29,8 +29,8 @@ func compileNetwork(s nn.Spec) (*Compiled, error) {
 	return c, nil
 }
 
-// withLayers takes from a family's offers what the layers of a network rule out.
-func withLayers(p capability.Part, net *nn.Network) capability.Part {
+// restrictByLayers takes from a family's offers what the layers of a network rule out.
+func restrictByLayers(p capability.Part, net *nn.Network) capability.Part {
 	if l := net.Unclippable(); l != nil && p.Has(capability.ExampleGradients) {
 		p.Offers &^= capability.ExampleGradients
 		p.Name = fmt.Sprintf("layer %s of kind %s", l.Name, l.Kind)

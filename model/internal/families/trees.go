@@ -28,21 +28,21 @@ var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Na
 
 // Defaults and limits of trees. Room for trees costs memory, but nothing in files.
 const (
-	usualTrees  = 1000
-	usualDepth  = 6
-	usualBins   = 32
-	usualRate   = .12
-	maxTrees    = 10_000
-	usualLeaves = 1 << 22 // values in all leaves, which bounds the usual trees of many classes
-	maxLeaves   = 1 << 24
+	defaultTrees      = 1000
+	defaultDepth      = 6
+	defaultBins       = 32
+	defaultRate       = .12
+	maxTrees          = 10_000
+	defaultLeafValues = 1 << 22 // values in all leaves, which bounds the usual trees of many classes
+	maxLeaves         = 1 << 24
 )
 
 // TreesLayer completes the layer of trees for a schema whose inputs are bins, and returns its loss.
 func TreesLayer(l nn.LayerSpec, s *schemas.Schema) (_ nn.LayerSpec, loss string) {
 	l.Name, l.Kind, l.Units = TreesKind, TreesKind, s.Classes()
-	l.Depth, l.Bins = cmp.Or(l.Depth, usualDepth), cmp.Or(l.Bins, usualBins)
-	l.Trees = cmp.Or(l.Trees, min(usualTrees, usualLeaves>>l.Depth/l.Units))
-	l.Rate = cmp.Or(l.Rate, usualRate)
+	l.Depth, l.Bins = cmp.Or(l.Depth, defaultDepth), cmp.Or(l.Bins, defaultBins)
+	l.Trees = cmp.Or(l.Trees, min(defaultTrees, defaultLeafValues>>l.Depth/l.Units))
+	l.Rate = cmp.Or(l.Rate, defaultRate)
 	l.Rows, l.Columns = binsOf(s)
 	switch {
 	case s.LabelColumn().Kind == schemas.Numeric:
@@ -69,14 +69,14 @@ func CheckTrees(l nn.LayerSpec) error {
 	if !(l.Rate >= 0 && l.Rate <= 1) {
 		return setting.Errorf("rate", " %v, want above 0 and at most 1", l.Rate)
 	}
-	return cmp.Or(nn.CheckRange("trees", cmp.Or(l.Trees, usualTrees), 2, maxTrees),
-		nn.CheckRange("depth", cmp.Or(l.Depth, usualDepth), 1, trees.MaxDepth),
+	return cmp.Or(nn.CheckRange("trees", cmp.Or(l.Trees, defaultTrees), 2, maxTrees),
+		nn.CheckRange("depth", cmp.Or(l.Depth, defaultDepth), 1, trees.MaxDepth),
 		nn.CheckRange("leaf_rows", cmp.Or(l.LeafRows, 1), 1, 1_000_000),
-		nn.CheckRange("bins", cmp.Or(l.Bins, usualBins), 2, trees.MaxBins))
+		nn.CheckRange("bins", cmp.Or(l.Bins, defaultBins), 2, trees.MaxBins))
 }
 
-// boosted is the family of gradient-boosted trees. Every round is a step of package trees.
-type boosted struct {
+// boostedTrees is the family of gradient-boosted trees. Every round is a step of package trees.
+type boostedTrees struct {
 	*trees.Ensemble
 	layer  nn.LayerSpec
 	coarse *trees.Ensemble
@@ -89,7 +89,7 @@ func compileTrees(s nn.Spec) (*Compiled, error) {
 		return nil, s.LayerError(last, err)
 	}
 	exact := trees.New(shape)
-	f := boosted{exact, s.Layers[last], exact.Coarse()}
+	f := boostedTrees{exact, s.Layers[last], exact.Coarse()}
 	state, splits, leaves, sets := f.Sizes()
 	c, outputs := &Compiled{Family: f}, shape.Objective.Outputs()
 	c.AddLast(s, []int{outputs}, int64(shape.Trees*(shape.Depth+outputs)),
@@ -103,7 +103,7 @@ func compileTrees(s nn.Spec) (*Compiled, error) {
 func treesShape(s nn.Spec, l nn.LayerSpec) (shape trees.Shape, err error) {
 	shape = trees.Shape{Trees: l.Trees, Depth: l.Depth, Bins: l.Bins, Rate: l.Rate,
 		LeafRows: l.LeafRows}
-	if err := cmp.Or(CheckAlone(s), CheckTrees(l)); err != nil {
+	if err := cmp.Or(CheckSingleLayer(s), CheckTrees(l)); err != nil {
 		return shape, err
 	}
 	if l.Trees == 0 || l.Depth == 0 || l.Bins == 0 || l.Rate == 0 ||
@@ -113,9 +113,9 @@ func treesShape(s nn.Spec, l nn.LayerSpec) (shape trees.Shape, err error) {
 	if shape.Objective, err = treesObjective(s.Loss, l.Units); err != nil {
 		return shape, err
 	}
-	if most := maxLeaves >> l.Depth / shape.Objective.Outputs(); l.Trees > most {
+	if limit := maxLeaves >> l.Depth / shape.Objective.Outputs(); l.Trees > limit {
 		return shape, fmt.Errorf("%d trees of depth %d for %d classes, want at most %d or less depth",
-			l.Trees, l.Depth, l.Units, most)
+			l.Trees, l.Depth, l.Units, limit)
 	}
 	shape.Inputs, err = treesInputs(l)
 	return shape, err
@@ -134,7 +134,7 @@ func treesObjective(loss string, outputs int) (trees.Objective, error) {
 	case loss == "squared" && outputs == 1:
 		return trees.Squared{}, nil
 	case window && outputs == 1:
-		return trees.Window(q[0], q[1]), losses.CheckQuantiles(q)
+		return trees.Interval(q[0], q[1]), losses.CheckQuantiles(q)
 	}
 	return nil, fmt.Errorf("loss %.40q with %d outputs; leave loss out, it follows from the label",
 		loss, outputs)
@@ -150,16 +150,16 @@ func treesInputs(l nn.LayerSpec) (inputs []trees.Input, err error) {
 			"use a neural network")
 	}
 	for i, bins := range l.Rows {
-		in, most := trees.Input{Bins: bins, Ordered: true}, trees.MaxBins
+		in, limit := trees.Input{Bins: bins, Ordered: true}, trees.MaxBins
 		if slices.Contains(l.Columns, i) {
-			in.Ordered, most = false, trees.MaxCategories
+			in.Ordered, limit = false, trees.MaxCategories
 		}
-		inputs, err = append(inputs, in), cmp.Or(err, nn.CheckRange("rows", bins, 0, most))
+		inputs, err = append(inputs, in), cmp.Or(err, nn.CheckRange("rows", bins, 0, limit))
 	}
 	return inputs, err
 }
 
-func (b boosted) checkTables(s *schemas.Schema) error {
+func (b boostedTrees) checkTables(s *schemas.Schema) error {
 	counts, categories := binsOf(s)
 	switch {
 	case s.LabelColumn().Kind == schemas.ID:
@@ -172,22 +172,22 @@ func (b boosted) checkTables(s *schemas.Schema) error {
 }
 
 // UsualBytes counts a hundred trees, and two bytes for each sum.
-func (b boosted) UsualBytes() (model, update int64) {
+func (b boostedTrees) UsualBytes() (model, update int64) {
 	_, splits, leaves, _ := b.Sizes()
 	return 4 * int64((splits+leaves)/b.Trees*min(b.Trees, 100)), int64(b.Len())
 }
 
-func (b boosted) Tally(_, _ uint64) family.Tally { return b }
+func (b boostedTrees) Tally(_, _ uint64) family.Tally { return b }
 
-func (b boosted) Coarse() family.Family { return boosted{b.coarse, b.layer, b.coarse} }
+func (b boostedTrees) Coarse() family.Family { return boostedTrees{b.coarse, b.layer, b.coarse} }
 
-func (b boosted) Contribute(params, x, y []float32, cache *family.Cache) (_ []int32, err error) {
+func (b boostedTrees) Contribute(params, x, y []float32, cache *family.Cache) (_ []int32, err error) {
 	if len(y) == 0 {
 		return nil, flat.ErrEmpty
 	}
 	cache = cmp.Or(cache, &family.Cache{})
 	rows, ok := family.Kept(cache).(*trees.Rows)
-	if !ok || !rows.Of(b.Ensemble) {
+	if !ok || !rows.PreparedBy(b.Ensemble) {
 		if rows, err = b.Prepare(x, y); err != nil {
 			return nil, err
 		}
@@ -196,7 +196,7 @@ func (b boosted) Contribute(params, x, y []float32, cache *family.Cache) (_ []in
 	return b.Ensemble.Contribute(params, rows)
 }
 
-func (b boosted) ContributeFrom(
+func (b boostedTrees) ContributeFrom(
 	params []float32, from family.Source, cache *family.Cache,
 ) ([]int32, error) {
 	if from.Len() == 0 {
@@ -204,33 +204,35 @@ func (b boosted) ContributeFrom(
 	}
 	cache = cmp.Or(cache, &family.Cache{})
 	scores, ok := family.Kept(cache).(*trees.Scores)
-	if !ok || !scores.Of(b.Ensemble) {
+	if !ok || !scores.MadeBy(b.Ensemble) {
 		scores = b.NewScores()
 		family.Keep(cache, scores)
 	}
 	return scores.Contribute(params, from)
 }
 
-func (b boosted) Predictor(params []float32) family.Predictor { return summing{b.Ensemble, params} }
+func (b boostedTrees) Predictor(params []float32) family.Predictor {
+	return treesPredictor{b.Ensemble, params}
+}
 
-// summing is the predictor of trees.
-type summing struct {
+// treesPredictor is the predictor of trees.
+type treesPredictor struct {
 	trees  *trees.Ensemble
 	params []float32
 }
 
-func (s summing) Predict(x, out []float32) { s.trees.Predict(s.params, x, out) }
+func (s treesPredictor) Predict(x, out []float32) { s.trees.Predict(s.params, x, out) }
 
-func (b boosted) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
+func (b boostedTrees) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
 	var params []float32
 	for _, w := range weights {
 		params = append(params, w.Floats...)
 	}
 	// The graph has tables in place of the splits, so the metadata keep them for an import.
 	state, splits, leaves, sets := weights[0], weights[1], weights[2], weights[3]
-	g.Keep(state.Name, state.Floats)
-	g.Keep(splits.Name, flat.WithoutEnd(splits.Floats))
-	g.Keep(sets.Name, flat.WithoutEnd(sets.Floats))
+	g.StoreInMetadata(state.Name, state.Floats)
+	g.StoreInMetadata(splits.Name, flat.TrimTrailingZeros(splits.Floats))
+	g.StoreInMetadata(sets.Name, flat.TrimTrailingZeros(sets.Floats))
 	g.Layer = TreesKind
 	return b.ONNX(g, params, leaves.Name, input)
 }

@@ -20,7 +20,7 @@ import (
 func (l Layout) Encode(
 	description string, params []float32, quantised []Int8Tensor,
 ) ([]byte, error) {
-	ts := l.unturned(params, quantised)
+	ts := l.untransposed(params, quantised)
 	file, err := safetensors.Encode(description, ts, l.Frozen().Names()...)
 	if err != nil || quantised != nil {
 		return file, err
@@ -37,44 +37,44 @@ func (l Layout) Encode(
 	return file, nil
 }
 
-// unturned returns the tensors of that file, in the memory of the arguments. So float32 weights
+// untransposed returns the tensors of that file, in the memory of the arguments. So float32 weights
 // still have their inputs first.
-func (l Layout) unturned(params []float32, quantised []Int8Tensor) []safetensors.Tensor {
+func (l Layout) untransposed(params []float32, quantised []Int8Tensor) []safetensors.Tensor {
 	var ts []safetensors.Tensor
 	for i, t := range l {
 		switch {
 		case t.Grows:
-			used := WithoutEnd(params[t.Offset:][:t.Len()])
-			ts = append(ts, stored(t.Name, "F32", []int{len(used)}, raw.Bytes(used)))
+			used := TrimTrailingZeros(params[t.Offset:][:t.Len()])
+			ts = append(ts, storedTensor(t.Name, "F32", []int{len(used)}, raw.Bytes(used)))
 		case quantised == nil:
-			ts = append(ts, stored(t.Name, "F32", FileShape(t), raw.Bytes(params[t.Offset:][:t.Len()])))
-		case t.scales() > 0:
-			ts = append(ts, quantised[i].inFile(t)...)
+			ts = append(ts, storedTensor(t.Name, "F32", FileShape(t), raw.Bytes(params[t.Offset:][:t.Len()])))
+		case t.numScales() > 0:
+			ts = append(ts, quantised[i].fileTensors(t)...)
 		default:
-			ts = append(ts, stored(t.Name, "F32", FileShape(t), raw.Bytes(quantised[i].Floats)))
+			ts = append(ts, storedTensor(t.Name, "F32", FileShape(t), raw.Bytes(quantised[i].Floats)))
 		}
 	}
 	return ts
 }
 
-// WithoutEnd cuts off the zeros at the end, but keeps a value: some readers refuse an empty tensor.
-func WithoutEnd(x []float32) []float32 {
+// TrimTrailingZeros cuts off the zeros at the end, but keeps a value: some readers refuse an empty tensor.
+func TrimTrailingZeros(x []float32) []float32 {
 	for len(x) > 1 && math.Float32bits(x[len(x)-1]) == 0 {
 		x = x[:len(x)-1]
 	}
 	return x
 }
 
-// inFile returns the tensors of a file that hold the int8 weights and scales of t.
-func (q Int8Tensor) inFile(t Tensor) []safetensors.Tensor {
-	scales := stored(t.besideName("scale"), "F32", []int{t.scales()}, raw.Bytes(q.Scales))
+// fileTensors returns the tensors of a file that hold the int8 weights and scales of t.
+func (q Int8Tensor) fileTensors(t Tensor) []safetensors.Tensor {
+	scales := storedTensor(t.auxName("scale"), "F32", []int{t.numScales()}, raw.Bytes(q.Scales))
 	if q.Sparse {
-		if kept, mask := PackSparse(q.Weights); sparser(len(kept), t.Len()) {
-			return []safetensors.Tensor{scales, stored(t.Name, "I8", []int{len(kept)}, kept),
-				stored(t.besideName("mask"), "U8", []int{len(mask)}, mask)}
+		if kept, mask := PackSparse(q.Weights); sparseIsSmaller(len(kept), t.Len()) {
+			return []safetensors.Tensor{scales, storedTensor(t.Name, "I8", []int{len(kept)}, kept),
+				storedTensor(t.auxName("mask"), "U8", []int{len(mask)}, mask)}
 		}
 	}
-	return []safetensors.Tensor{scales, stored(t.Name, "I8", FileShape(t), raw.Bytes(q.Weights))}
+	return []safetensors.Tensor{scales, storedTensor(t.Name, "I8", FileShape(t), raw.Bytes(q.Weights))}
 }
 
 // FromFile reads the network's parameters from a file, floats or quantised ones. The file must hold
@@ -82,11 +82,11 @@ func (q Int8Tensor) inFile(t Tensor) []safetensors.Tensor {
 func (l Layout) FromFile(
 	file map[string]safetensors.Tensor,
 ) (params []float32, quantised []Int8Tensor, err error) {
-	i := slices.IndexFunc(l, func(t Tensor) bool { return t.scales() > 0 })
+	i := slices.IndexFunc(l, func(t Tensor) bool { return t.numScales() > 0 })
 	int8 := i >= 0 && file[l[i].Name].DType == "I8"
 	want := len(l)
 	for _, t := range l {
-		if int8 && t.scales() > 0 {
+		if int8 && t.numScales() > 0 {
 			want++
 			if t.isSparse(file) {
 				want++
@@ -99,7 +99,7 @@ func (l Layout) FromFile(
 	// If all tensors are there, a mask is the least of it: the memory allocated for them is at most
 	// eight times as long as the file, beside the room of tensors that grow.
 	for _, t := range l {
-		if err := t.checkFile(file, int8 && t.scales() > 0); err != nil {
+		if err := t.checkFile(file, int8 && t.numScales() > 0); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -121,7 +121,7 @@ func (l Layout) FromFile(
 
 // isSparse reports whether the file holds the tensor without its zeros.
 func (t Tensor) isSparse(file map[string]safetensors.Tensor) bool {
-	_, ok := file[t.besideName("mask")]
+	_, ok := file[t.auxName("mask")]
 	return ok
 }
 
@@ -133,15 +133,15 @@ func (t Tensor) checkFile(file map[string]safetensors.Tensor, int8 bool) error {
 	}
 	if t.Grows {
 		body := raw.Floats(file[t.Name].Body)
-		shape = []int{len(WithoutEnd(body[:min(len(body), t.Len())]))}
+		shape = []int{len(TrimTrailingZeros(body[:min(len(body), t.Len())]))}
 	}
 	if int8 && t.isSparse(file) {
-		if _, err := safetensors.Take(file, t.besideName("mask"), "U8", maskLen(t.Len())); err != nil {
+		if _, err := safetensors.TensorBytes(file, t.auxName("mask"), "U8", maskLen(t.Len())); err != nil {
 			return err
 		}
 		shape = []int{len(file[t.Name].Body)}
 	}
-	_, err := safetensors.Take(file, t.Name, dtype, shape...)
+	_, err := safetensors.TensorBytes(file, t.Name, dtype, shape...)
 	return err
 }
 
@@ -149,10 +149,10 @@ func int8FromFile(ts []Tensor, file map[string]safetensors.Tensor) ([]Int8Tensor
 	out := make([]Int8Tensor, len(ts))
 	for i, t := range ts {
 		q, floats, body := &out[i], t.Len(), file[t.Name].Body
-		scales := t.scales()
+		scales := t.numScales()
 		if scales > 0 {
 			var err error
-			if body, err = safetensors.Take(file, t.besideName("scale"), "F32", scales); err != nil {
+			if body, err = safetensors.TensorBytes(file, t.auxName("scale"), "F32", scales); err != nil {
 				return nil, err
 			}
 			if err = q.readWeights(t, file); err != nil {
@@ -181,7 +181,7 @@ func (q *Int8Tensor) readWeights(t Tensor, file map[string]safetensors.Tensor) (
 		copy(raw.Bytes(q.Weights), body)
 		return nil
 	}
-	q.Weights, err = unpackSparse(body, file[t.besideName("mask")].Body, t.Len())
+	q.Weights, err = unpackSparse(body, file[t.auxName("mask")].Body, t.Len())
 	return err
 }
 
@@ -193,8 +193,8 @@ func FileShape(t Tensor) []int {
 	return append([]int{t.Outputs()}, t.Shape[:len(t.Shape)-1]...)
 }
 
-// besideName is the name of a tensor that belongs to int8 weights: their scale or their mask.
-func (t Tensor) besideName(role string) string {
+// auxName is the name of a tensor that belongs to int8 weights: their scale or their mask.
+func (t Tensor) auxName(role string) string {
 	at := strings.LastIndex(t.Name, "weight")
 	return t.Name[:at] + role + t.Name[at+len("weight"):]
 }
@@ -237,6 +237,6 @@ func unpackFinite(dst []float32, body []byte) error {
 	return nil
 }
 
-func stored(name, dtype string, shape []int, body []byte) safetensors.Tensor {
+func storedTensor(name, dtype string, shape []int, body []byte) safetensors.Tensor {
 	return safetensors.Tensor{Name: name, DType: dtype, Shape: shape, Body: body}
 }

@@ -31,7 +31,7 @@ func (l Layout) Quantise(params []float32) ([]Int8Tensor, error) {
 	out := make([]Int8Tensor, len(l))
 	for i, t := range l {
 		body := ToFile(t, params)
-		scales := t.scales()
+		scales := t.numScales()
 		if scales == 0 {
 			out[i].Floats = body
 			continue
@@ -52,7 +52,7 @@ func (l Layout) CheckInt8(tensors []Int8Tensor) error {
 	}
 	for i, t := range l {
 		q := &tensors[i]
-		weights, scales, floats := 0, t.scales(), t.Len()
+		weights, scales, floats := 0, t.numScales(), t.Len()
 		if scales > 0 {
 			weights, floats = t.Len(), 0
 		}

@@ -17,7 +17,7 @@ func (l Layout) Match(
 	given map[string]safetensors.Tensor, shapeOf func(Tensor) []int,
 ) (map[string]safetensors.Tensor, error) {
 	byShape := map[string][]safetensors.Tensor{}
-	for _, name := range slices.SortedFunc(maps.Keys(given), byNumbers) {
+	for _, name := range slices.SortedFunc(maps.Keys(given), naturalCompare) {
 		shape := fmt.Sprint(given[name].Shape)
 		byShape[shape] = append(byShape[shape], given[name])
 	}
@@ -47,11 +47,11 @@ func (l Layout) Match(
 	return out, nil
 }
 
-var numberForm = regexp.MustCompile(`[0-9]+`)
+var digitsPattern = regexp.MustCompile(`[0-9]+`)
 
-// byNumbers compares names by the numbers in them, so that layer 10 comes after layer 9.
-func byNumbers(a, b string) int {
-	x, y := numberForm.FindAllString(a, -1), numberForm.FindAllString(b, -1)
+// naturalCompare compares names by the numbers in them, so that layer 10 comes after layer 9.
+func naturalCompare(a, b string) int {
+	x, y := digitsPattern.FindAllString(a, -1), digitsPattern.FindAllString(b, -1)
 	for i := range min(len(x), len(y)) {
 		if c := cmp.Or(cmp.Compare(len(x[i]), len(y[i])), cmp.Compare(x[i], y[i])); c != 0 {
 			return c
@@ -62,7 +62,7 @@ func byNumbers(a, b string) int {
 
 // differInNumbers reports whether names of tensors are equal but for their numbers.
 func differInNumbers(ts []safetensors.Tensor) bool {
-	form := func(t safetensors.Tensor) string { return numberForm.ReplaceAllString(t.Name, "0") }
+	form := func(t safetensors.Tensor) string { return digitsPattern.ReplaceAllString(t.Name, "0") }
 	return !slices.ContainsFunc(ts, func(t safetensors.Tensor) bool { return form(t) != form(ts[0]) })
 }
 

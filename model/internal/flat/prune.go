@@ -11,7 +11,7 @@ func (l Layout) Prune(params []float32, share float64) {
 	sizes := make([]float32, 0, len(params))
 	var weights [][]float32 // the parts that become int8
 	for _, t := range l {
-		if t.scales() > 0 {
+		if t.numScales() > 0 {
 			weights = append(weights, params[t.Offset:][:t.Len()])
 		}
 	}

@@ -13,9 +13,9 @@ import (
 // maskLen is the length in bytes of the mask of n weights.
 func maskLen(n int) int { return (n + 7) / 8 }
 
-// sparser reports whether a mask and the kept ones of n weights are smaller than all n. Without any
+// sparseIsSmaller reports whether a mask and the kept ones of n weights are smaller than all n. Without any
 // kept weight there would be an empty tensor, which some readers refuse.
-func sparser(kept, n int) bool { return kept > 0 && kept+maskLen(n) < n }
+func sparseIsSmaller(kept, n int) bool { return kept > 0 && kept+maskLen(n) < n }
 
 // PackSparse returns the weights that are not 0, and their mask.
 func PackSparse(weights []int8) (kept, mask []byte) {
@@ -39,7 +39,7 @@ func unpackSparse(kept, mask []byte, n int) ([]int8, error) {
 		return nil, fmt.Errorf("a mask of %d weights beside %d", ones, len(kept))
 	case n%8 != 0 && mask[len(mask)-1]>>(n%8) != 0:
 		return nil, fmt.Errorf("the mask has more bits than the %d weights", n)
-	case !sparser(len(kept), n):
+	case !sparseIsSmaller(len(kept), n):
 		return nil, fmt.Errorf("%d of %d weights beside a mask, which is no smaller", len(kept), n)
 	}
 	weights := make([]int8, n)

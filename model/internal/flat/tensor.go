@@ -27,10 +27,10 @@ type Tensor struct {
 }
 
 // Len is the number of values.
-func (t Tensor) Len() int { return Values(t.Shape) }
+func (t Tensor) Len() int { return NumElements(t.Shape) }
 
-// scales is the number of scales that the tensor has in int8; 0 if it stays float32.
-func (t Tensor) scales() int {
+// numScales is the number of scales that the tensor has in int8; 0 if it stays float32.
+func (t Tensor) numScales() int {
 	switch {
 	case t.Weight:
 		return t.Outputs()
@@ -46,8 +46,8 @@ func (t Tensor) Outputs() int { return t.Shape[len(t.Shape)-1] }
 // Range is a part of the flat parameters.
 type Range struct{ From, To int }
 
-// Values is the number of values of a shape.
-func Values(shape []int) int {
+// NumElements is the number of values of a shape.
+func NumElements(shape []int) int {
 	n := 1
 	for _, d := range shape {
 		n *= d
@@ -61,8 +61,8 @@ func Finite(x []float32) bool {
 	return top-top == 0
 }
 
-// NotFinite returns the index of the first value that is NaN or infinite, or -1.
-func NotFinite(x []float32) int {
+// IndexNonFinite returns the index of the first value that is NaN or infinite, or -1.
+func IndexNonFinite(x []float32) int {
 	if Finite(x) {
 		return -1
 	}
@@ -97,7 +97,7 @@ func (l Layout) Names() (names []string) {
 func (l Layout) Bytes() (float, int8 int) {
 	for _, t := range l {
 		float += 4 * t.Len()
-		if scales := t.scales(); scales > 0 {
+		if scales := t.numScales(); scales > 0 {
 			int8 += t.Len() + 4*scales
 		} else {
 			int8 += 4 * t.Len()

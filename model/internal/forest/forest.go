@@ -41,12 +41,12 @@ type Forest struct {
 	Children []float32
 	// By node: twice the input that it reads, plus 1 if a missing value (NaN) goes right. For a
 	// leaf, its row in Values.
-	Reads      []float32
-	Thresholds []float32 // by node: greater values go right
-	Values     []float32 // Leaves × Width
-	Base       []float32 // what the sums start with
-	Mix        []float32 // Sums × Outputs
-	Shift      []float32 // added to the outputs
+	SplitInputs []float32
+	Thresholds  []float32 // by node: greater values go right
+	Values      []float32 // Leaves × Width
+	Base        []float32 // what the sums start with
+	Mix         []float32 // Sums × Outputs
+	Shift       []float32 // added to the outputs
 }
 
 // Tensors describes the parameters, in the order of Forest's fields.
@@ -65,15 +65,15 @@ func (s Shape) Tensors() flat.Layout {
 }
 
 func (f *Forest) fields() []*[]float32 {
-	return []*[]float32{&f.Roots, &f.Targets, &f.Children, &f.Reads, &f.Thresholds, &f.Values,
+	return []*[]float32{&f.Roots, &f.Targets, &f.Children, &f.SplitInputs, &f.Thresholds, &f.Values,
 		&f.Base, &f.Mix, &f.Shift}
 }
 
 // Check returns an error for a shape beyond the limits.
 func (s Shape) Check() error {
-	within := func(what string, n, most int) error {
-		if n < 1 || n > most {
-			return fmt.Errorf("%d %s, want 1 to %d", n, what, most)
+	within := func(what string, n, limit int) error {
+		if n < 1 || n > limit {
+			return fmt.Errorf("%d %s, want 1 to %d", n, what, limit)
 		}
 		return nil
 	}
@@ -87,8 +87,8 @@ func (s Shape) Check() error {
 		within("leaves", s.Leaves, min(MaxNodes, 4*MaxNodes/width)))
 }
 
-// Of returns the forest in params, which are as many as the shape's tensors hold.
-func (s Shape) Of(params []float32) *Forest {
+// View returns the forest in params, which are as many as the shape's tensors hold.
+func (s Shape) View(params []float32) *Forest {
 	f := &Forest{Shape: s}
 	for i, t := range s.Tensors() {
 		*f.fields()[i], params = params[:t.Len():t.Len()], params[t.Len():]
@@ -110,8 +110,8 @@ func (f *Forest) Depths() ([]int32, error) {
 	below := make([]int32, f.Nodes)
 	for i, child := range slices.Backward(f.Children) {
 		switch {
-		case child == 0 && isIndex(f.Reads[i], f.Leaves):
-		case child != 0 && isIndex(child, f.Nodes-i-1) && isIndex(f.Reads[i], 2*f.Inputs):
+		case child == 0 && isIndex(f.SplitInputs[i], f.Leaves):
+		case child != 0 && isIndex(child, f.Nodes-i-1) && isIndex(f.SplitInputs[i], 2*f.Inputs):
 			below[i] = 1 + max(below[i+int(child)], below[i+int(child)+1])
 		default:
 			return nil, fmt.Errorf("node %d names a child, an input or a leaf that does not exist", i)
@@ -136,9 +136,9 @@ func isIndex(v float32, n int) bool {
 	return v >= 0 && float64(v) < float64(n) && v == float32(int(v))
 }
 
-// Map appends a dense layer to the forest. weights are the forest's outputs × len(bias). It does
+// AppendDense appends a dense layer to the forest. weights are the forest's outputs × len(bias). It does
 // not write to the parameters that the forest views.
-func (f *Forest) Map(weights, bias []float32) {
+func (f *Forest) AppendDense(weights, bias []float32) {
 	times := func(row []float32, o int) (sum float64) {
 		for k, v := range row {
 			sum += float64(v) * float64(weights[k*len(bias)+o])

@@ -15,19 +15,19 @@ func grown(rng *rand.Rand, trees, depth, width, sums int, stop float64) *Forest 
 	f := &Forest{Shape: Shape{Inputs: 20, Trees: trees, Width: width, Sums: sums, Outputs: sums}}
 	add := func(n int) int {
 		f.Children = append(f.Children, make([]float32, n)...)
-		f.Reads = append(f.Reads, make([]float32, n)...)
+		f.SplitInputs = append(f.SplitInputs, make([]float32, n)...)
 		f.Thresholds, f.Nodes = append(f.Thresholds, make([]float32, n)...), f.Nodes+n
 		return f.Nodes - n
 	}
 	var grow func(at, depth int)
 	grow = func(at, depth int) {
 		if depth == 0 || rng.Float64() < stop {
-			f.Reads[at], f.Leaves = float32(f.Leaves), f.Leaves+1
+			f.SplitInputs[at], f.Leaves = float32(f.Leaves), f.Leaves+1
 			f.Values = append(f.Values, values(rng, width, 0)...)
 			return
 		}
 		left := add(2)
-		f.Children[at], f.Reads[at] = float32(left-at), float32(rng.IntN(2*f.Inputs))
+		f.Children[at], f.SplitInputs[at] = float32(left-at), float32(rng.IntN(2*f.Inputs))
 		f.Thresholds[at] = values(rng, 1, 0)[0]
 		grow(left, depth-1)
 		grow(left+1, depth-1)
@@ -59,14 +59,14 @@ func plainly(f *Forest, row []float32) []float32 {
 	for t, root := range f.Roots {
 		at := int(root)
 		for f.Children[at] != 0 {
-			read, next := int(f.Reads[at]), at+int(f.Children[at])
+			read, next := int(f.SplitInputs[at]), at+int(f.Children[at])
 			if x := row[read/2]; x > f.Thresholds[at] || x != x && read%2 == 1 {
 				next++
 			}
 			at = next
 		}
 		for i := range f.Width {
-			sums[int(f.Targets[t])+i] += f.Values[int(f.Reads[at])*f.Width+i]
+			sums[int(f.Targets[t])+i] += f.Values[int(f.SplitInputs[at])*f.Width+i]
 		}
 	}
 	for i, w := range f.Mix {
@@ -76,7 +76,7 @@ func plainly(f *Forest, row []float32) []float32 {
 }
 
 func predicted(t testing.TB, f *Forest, x []float32) []float32 {
-	p, err := NewPredictor(f.Of(f.Params()))
+	p, err := NewPredictor(f.View(f.Params()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func TestMapIsADenseLayer(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	f, x := grown(rng, 5, 3, 1, 3, 0), values(rng, 20, 0)
 	y := predicted(t, f, x)
-	f.Map([]float32{0, -2, 1, 0, 0, 2}, []float32{0, 5})
+	f.AppendDense([]float32{0, -2, 1, 0, 0, 2}, []float32{0, 5})
 	if got, want := predicted(t, f, x), []float32{y[1], 2*(y[2]-y[0]) + 5}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
@@ -119,13 +119,13 @@ func TestBadIndicesAreRefused(t *testing.T) {
 		"half a child":   func(f *Forest) { f.Children[0] = .5 },
 		"no right child": func(f *Forest) { f.Children[0] = float32(f.Nodes - 1) },
 		"child is NaN":   func(f *Forest) { f.Children[0] = nan },
-		"input":          func(f *Forest) { f.Reads[0] = float32(2 * f.Inputs) },
-		"leaf":           func(f *Forest) { f.Reads[f.Nodes-1] = float32(f.Leaves) },
+		"input":          func(f *Forest) { f.SplitInputs[0] = float32(2 * f.Inputs) },
+		"leaf":           func(f *Forest) { f.SplitInputs[f.Nodes-1] = float32(f.Leaves) },
 		"root":           func(f *Forest) { f.Roots[0] = float32(f.Nodes) },
 		"sum":            func(f *Forest) { f.Targets[0] = 2 },
 		"a chain of 5000": func(f *Forest) {
 			copy(f.Children, slices.Repeat([]float32{1}, 5000))
-			clear(f.Reads)
+			clear(f.SplitInputs)
 		},
 	} {
 		f := grown(rand.New(rand.NewPCG(5, 6)), 1, 12, 2, 3, 0)
@@ -147,7 +147,7 @@ func FuzzParameters(f *testing.F) {
 		for ; len(edits) > 1; edits = edits[2:] {
 			params[int(edits[0])%len(params)] = float32(int8(edits[1])) / 2
 		}
-		edited := valid.Of(params)
+		edited := valid.View(params)
 		if _, err := NewPredictor(edited); err == nil &&
 			!slices.Equal(predicted(t, edited, x), plainly(edited, x)) {
 			t.Error("the answers differ")

@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	leastShare = 0x1p-24 // stands for a probability of 0, whose logarithm is not finite
-	mostPower  = 80      // keeps an exponential within float32
+	minProbability = 0x1p-24 // stands for a probability of 0, whose logarithm is not finite
+	maxExponent    = 80      // keeps an exponential within float32
 )
 
 // link has a function twice: for predictions, and for ONNX graphs.
@@ -36,33 +36,33 @@ var links = map[string]link{
 		}},
 	"":    {func(x float64) float64 { return x }, func(_ *onnx.Graph, x string) string { return x }},
 	Logit: {logit, onnxLogit},
-	Log:   {logShare, onnxLog},
+	Log:   {logProbability, onnxLog},
 	Sigmoid: {func(x float64) float64 { return 1 / (1 + math.Exp(-x)) },
 		func(g *onnx.Graph, x string) string { return g.Unary("Sigmoid", x) }},
 	LogSigmoid: {func(x float64) float64 { return -softplus(-x) },
 		func(g *onnx.Graph, x string) string {
 			return g.Unary("Neg", g.Unary("Softplus", g.Unary("Neg", x)))
 		}},
-	Exp: {func(x float64) float64 { return math.Exp(min(x, mostPower)) },
+	Exp: {func(x float64) float64 { return math.Exp(min(x, maxExponent)) },
 		func(g *onnx.Graph, x string) string {
-			return g.Unary("Exp", g.Binary("Min", x, g.Scalar(mostPower)))
+			return g.Unary("Exp", g.Binary("Min", x, g.Scalar(maxExponent)))
 		}},
 }
 
-func logit(p float64) float64    { return logShare(p) - logShare(1-p) }
-func logShare(p float64) float64 { return math.Log(max(p, leastShare)) }
-func softplus(x float64) float64 { return max(x, 0) + math.Log1p(math.Exp(-math.Abs(x))) }
+func logit(p float64) float64          { return logProbability(p) - logProbability(1-p) }
+func logProbability(p float64) float64 { return math.Log(max(p, minProbability)) }
+func softplus(x float64) float64       { return max(x, 0) + math.Log1p(math.Exp(-math.Abs(x))) }
 
 func onnxLog(g *onnx.Graph, p string) string {
-	return g.Unary("Log", g.Binary("Max", p, g.Scalar(leastShare)))
+	return g.Unary("Log", g.Binary("Max", p, g.Scalar(minProbability)))
 }
 
 func onnxLogit(g *onnx.Graph, p string) string {
 	return g.Binary("Sub", onnxLog(g, p), onnxLog(g, g.Binary("Sub", g.Scalar(1), p)))
 }
 
-// pool replaces each probability by the logit of their mean.
-func pool(shares []float64) {
+// meanLogit replaces each probability by the logit of their mean.
+func meanLogit(shares []float64) {
 	var sum float64
 	for _, p := range shares {
 		sum += p

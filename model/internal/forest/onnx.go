@@ -5,7 +5,7 @@ import "choir.example/model/internal/onnx"
 // ONNX adds a valid forest to a graph. tensors name its tensors there, in the order of Tensors. All
 // trees descend at once, level by level. TreeEnsembleRegressor cannot have nodes with two parents.
 func (s Shape) ONNX(g *onnx.Graph, tensors []string, depth int, input string) onnx.Value {
-	ids := func(name string) string { return g.IDs(onnx.Value{Name: name}) }
+	ids := func(name string) string { return g.CastIDs(onnx.Value{Name: name}) }
 	roots, targets, children, reads := ids(tensors[0]), ids(tensors[1]), ids(tensors[2]),
 		ids(tensors[3])
 	thresholds, values, base, mix, shift := tensors[4], tensors[5], tensors[6], tensors[7], tensors[8]
@@ -40,5 +40,5 @@ func (s Shape) onnxSums(g *onnx.Graph, leaves, targets string) string {
 	}
 	places := g.Reshape(g.Binary("Add", g.Reshape(targets, 1), g.Ints(upTo[:s.Width]...)), 1)
 	return g.Binary("MatMul", g.Reshape(leaves, s.Trees*s.Width),
-		g.Float(g.Binary("Equal", places, g.Ints(upTo...))))
+		g.CastFloat(g.Binary("Equal", places, g.Ints(upTo...))))
 }

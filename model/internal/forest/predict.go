@@ -12,10 +12,10 @@ import (
 // memory overlap.
 type Predictor struct {
 	*Forest
-	nodes  []node
-	groups []group
-	link   func(float64) float64
-	spaces sync.Pool // of *space
+	nodes      []node
+	groups     []treeGroup
+	link       func(float64) float64
+	workspaces sync.Pool // of *space
 }
 
 // node sends a row to left, or to the node after it if the row's key is above the threshold. A leaf
@@ -28,16 +28,16 @@ type node struct {
 // lanes is the number of trees that are walked at once.
 const lanes = 8
 
-// group is the trees of one walk. Spare lanes repeat the last tree, and add nothing.
-type group struct {
+// treeGroup is the trees of one walk. Spare lanes repeat the last tree, and add nothing.
+type treeGroup struct {
 	roots   [lanes]uint32
 	targets [lanes]uint16
 	trees   int32
 	depth   int32
 }
 
-// space is the memory of one prediction.
-type space struct {
+// workspace is the memory of one prediction.
+type workspace struct {
 	// the lowest key; then each input twice, as the lowest and the highest key if it is missing
 	keys []int32
 	sums []float64
@@ -50,15 +50,15 @@ func NewPredictor(f *Forest) (*Predictor, error) {
 		return nil, err
 	}
 	p := &Predictor{Forest: f, nodes: make([]node, f.Nodes), link: links[f.Link].apply}
-	p.spaces.New = func() any { return &space{make([]int32, 1+2*f.Inputs), make([]float64, f.Sums)} }
+	p.workspaces.New = func() any { return &workspace{make([]int32, 1+2*f.Inputs), make([]float64, f.Sums)} }
 	for i, child := range f.Children {
-		p.nodes[i] = node{Key(f.Thresholds[i]), 1 + uint32(f.Reads[i]), uint32(i + int(child))}
+		p.nodes[i] = node{SortKey(f.Thresholds[i]), 1 + uint32(f.SplitInputs[i]), uint32(i + int(child))}
 		if child == 0 {
-			p.nodes[i] = node{int32(int(f.Reads[i]) * f.Width), 0, uint32(i)}
+			p.nodes[i] = node{int32(int(f.SplitInputs[i]) * f.Width), 0, uint32(i)}
 		}
 	}
 	for first := 0; first < f.Trees; first += lanes {
-		g := group{trees: int32(min(lanes, f.Trees-first))}
+		g := treeGroup{trees: int32(min(lanes, f.Trees-first))}
 		for k := range lanes {
 			t := min(first+k, f.Trees-1)
 			g.roots[k], g.targets[k] = uint32(f.Roots[t]), uint16(f.Targets[t])
@@ -69,15 +69,15 @@ func NewPredictor(f *Forest) (*Predictor, error) {
 	return p, nil
 }
 
-// Key maps numbers to integers in the same order, without gaps. Both zeros give 0.
-func Key(x float32) int32 {
+// SortKey maps numbers to integers in the same order, without gaps. Both zeros give 0.
+func SortKey(x float32) int32 {
 	bits := int32(math.Float32bits(x))
 	sign := bits >> 31
 	return (bits&math.MaxInt32 ^ sign) - sign
 }
 
-// Number is the inverse of Key.
-func Number(key int32) float32 {
+// FromSortKey is the inverse of Key.
+func FromSortKey(key int32) float32 {
 	if key < 0 {
 		return -math.Float32frombits(uint32(-key))
 	}
@@ -86,8 +86,8 @@ func Number(key int32) float32 {
 
 // Predict writes the outputs of each row of x to out. It sums in float64.
 func (p *Predictor) Predict(x, out []float32) {
-	s := p.spaces.Get().(*space)
-	defer p.spaces.Put(s)
+	s := p.workspaces.Get().(*workspace)
+	defer p.workspaces.Put(s)
 	for ; len(out) > 0; x, out = x[p.Inputs:], out[p.Outputs:] {
 		s.read(x[:p.Inputs])
 		for i, b := range p.Base {
@@ -103,10 +103,10 @@ func (p *Predictor) Predict(x, out []float32) {
 	}
 }
 
-func (s *space) read(row []float32) {
+func (s *workspace) read(row []float32) {
 	s.keys[0] = math.MinInt32
 	for i, v := range row {
-		low, high := Key(v), Key(v)
+		low, high := SortKey(v), SortKey(v)
 		if v != v {
 			low, high = math.MinInt32, math.MaxInt32
 		}
@@ -129,7 +129,7 @@ func walk(nodes []node, keys []int32, at *[lanes]uint32, depth int32) {
 }
 
 // add adds the values of a group's leaves to the sums.
-func (p *Predictor) add(sums []float64, g *group, at *[lanes]uint32) {
+func (p *Predictor) add(sums []float64, g *treeGroup, at *[lanes]uint32) {
 	nodes, values := p.nodes, p.Values
 	switch leaves := at[:g.trees]; {
 	case len(sums) == 1:
@@ -156,7 +156,7 @@ func (p *Predictor) finish(sums []float64, out []float32) {
 		sums[i] = p.link(sum)
 	}
 	if p.Link == MeanLogit {
-		pool(sums)
+		meanLogit(sums)
 	}
 	for o := range out {
 		y := float64(p.Shift[o])

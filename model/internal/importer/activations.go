@@ -11,7 +11,7 @@ import (
 // activate returns the operator for one of choir's activations.
 func activate(name string) func(c *call) (value, error) {
 	return func(c *call) (value, error) {
-		x, err := c.numbers(0)
+		x, err := c.floatInput(0)
 		if err != nil {
 			return value{}, err
 		}
@@ -20,25 +20,25 @@ func activate(name string) func(c *call) (value, error) {
 }
 
 func (b *builder) activated(x value, name string) (value, error) {
-	x, err := b.whole(x)
+	x, err := b.makeBijective(x)
 	if err != nil {
 		return value{}, err
 	}
-	return x.on(nn.LayerSpec{Kind: "activation", Activation: name}), nil
+	return x.viewOn(nn.LayerSpec{Kind: "activation", Activation: name}), nil
 }
 
-// near reports whether an attribute is a number, but for the rounding to float32 or to six digits.
-func near(have float32, want float64) bool { return math.Abs(float64(have)/want-1) < 3e-6 }
+// almostEqual reports whether an attribute is a number, but for the rounding to float32 or to six digits.
+func almostEqual(have float32, want float64) bool { return math.Abs(float64(have)/want-1) < 3e-6 }
 
 func hardSigmoid(f *formula, c *call, x value) value {
-	if alpha, beta := c.Float("alpha", .2), c.Float("beta", .5); !near(alpha, 1./6) || beta != .5 {
+	if alpha, beta := c.Float("alpha", .2), c.Float("beta", .5); !almostEqual(alpha, 1./6) || beta != .5 {
 		x = f.affine(x, 6*alpha, 6*beta-3)
 	}
 	return f.apply("hardsigmoid", x)
 }
 
 func leakyReLU(f *formula, c *call, x value) value {
-	if alpha := c.Float("alpha", .01); !near(alpha, nn.LeakySlope) {
+	if alpha := c.Float("alpha", .01); !almostEqual(alpha, nn.LeakySlope) {
 		return f.where(x, x, f.affine(x, alpha, 0))
 	}
 	return f.apply("leaky-relu", x)
@@ -57,7 +57,7 @@ func clip(f *formula, c *call) value {
 	bounds := []value{scalar(c.Float("min", -math.MaxFloat32)),
 		scalar(c.Float("max", math.MaxFloat32))}
 	for i, v := range c.args[1:] {
-		if v.known {
+		if v.present {
 			bounds[i] = f.asFloats(v)
 		}
 		if len(bounds[i].floats) != 1 {
@@ -67,7 +67,7 @@ func clip(f *formula, c *call) value {
 	x, low, high := c.args[0], bounds[0].floats[0], bounds[1].floats[0]
 	switch {
 	case low == 0 && high == 6:
-		return f.apply("relu6", x).like(x)
+		return f.apply("relu6", x).withTypeOf(x)
 	case low == 0:
 		x = f.apply("relu", x)
 	case low > -math.MaxFloat32:
@@ -76,7 +76,7 @@ func clip(f *formula, c *call) value {
 	if high < math.MaxFloat32 {
 		x = f.min(x, scalar(high))
 	}
-	return x.like(c.args[0])
+	return x.withTypeOf(c.args[0])
 }
 
 // softmax over all values of a row adds a layer that choir does not have. finish removes it, or
@@ -92,31 +92,31 @@ func softmax(f *formula, c *call, x value) value {
 	}
 	axes := []int{axis}
 	if old {
-		axes = upTo(len(x.shape))[axis:]
+		axes = indexRange(len(x.shape))[axis:]
 	}
-	if slices.Contains(axes, x.rows) {
-		return f.fail(errAcrossRows)
+	if slices.Contains(axes, x.batchAxis) {
+		return f.fail(errAcrossBatch)
 	}
-	if x.shape[axis] != len(x.places) {
+	if x.shape[axis] != len(x.indices) {
 		return f.softmax(x, axes, c.Op == "LogSoftmax")
 	}
-	x = f.own(x)
+	x = f.materialise(x)
 	if f.err != nil {
 		return x
 	}
-	return x.on(nn.LayerSpec{Kind: strings.ToLower(c.Op)})
+	return x.viewOn(nn.LayerSpec{Kind: strings.ToLower(c.Op)})
 }
 
 // composeSoftmaxes replaces the layers of softmax that last depends on.
 func (b *builder) composeSoftmaxes(last *layer) error {
-	layers, _ := below(last)
+	layers, _ := topologicalOrder(last)
 	f := &formula{builder: b}
 	for _, l := range layers {
 		if l.isSoftmax() {
-			x := f.do(func() (value, error) { return b.viewOf(l.from[0], []int{size(l.shape)}, noAxis) })
+			x := f.try(func() (value, error) { return b.viewOf(l.from[0], []int{size(l.shape)}, noAxis) })
 			y := f.softmax(x, []int{0}, l.Kind == "logsoftmax")
 			if f.err == nil {
-				*l = *y.layer.arranged(y.places, l.shape)
+				*l = *y.layer.arranged(y.indices, l.shape)
 			}
 		}
 	}
@@ -126,7 +126,7 @@ func (b *builder) composeSoftmaxes(last *layer) error {
 func (l *layer) isSoftmax() bool { return l.Kind == "softmax" || l.Kind == "logsoftmax" }
 
 func dropout(c *call) (value, error) {
-	if mode := c.args[2]; mode.known && (len(mode.ints) != 1 || mode.ints[0] != 0) {
+	if mode := c.args[2]; mode.present && (len(mode.ints) != 1 || mode.ints[0] != 0) {
 		return value{}, errTraining
 	}
 	return c.args[0], nil

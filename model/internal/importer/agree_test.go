@@ -17,16 +17,16 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// answers is the JSON file beside a graph.
-type answers struct {
+// predictions is the JSON file beside a graph.
+type predictions struct {
 	Input   Input
 	Rows    []byte    // float32, little-endian
 	Outputs []float64 // of onnxruntime
 }
 
-func readGraph(t testing.TB, path string) (*onnxfile.Graph, answers) {
+func readGraph(t testing.TB, path string) (*onnxfile.Graph, predictions) {
 	t.Helper()
-	var want answers
+	var want predictions
 	text, err := os.ReadFile(strings.TrimSuffix(path, ".onnx") + ".json")
 	if err == nil {
 		err = json.Unmarshal(text, &want)

@@ -10,10 +10,10 @@ import (
 func arithmetic(c *call) (value, error) {
 	a, b := c.args[0], c.args[1]
 	if a.layer == nil && b.layer == nil {
-		return fold(c)
+		return foldConstants(c)
 	}
 	if a.float != b.float {
-		return value{}, damaged("it mixes integers and floats")
+		return value{}, malformed("it mixes integers and floats")
 	}
 	if c.Op == "Div" && !a.float {
 		return value{}, unsupported("dividing ids or other integers")
@@ -24,41 +24,41 @@ func arithmetic(c *call) (value, error) {
 		return value{}, f.err
 	}
 	if c.Op != "Div" || b.layer == nil {
-		if v, err := c.directly(x, y); err == nil {
+		if v, err := c.sameLayoutArithmetic(x, y); err == nil {
 			v.layer.Frozen = v.layer.Frozen || v.layer.Kind == "scale" && !a.float
-			return v.like(a), nil
+			return v.withTypeOf(a), nil
 		}
 	}
 	combine := map[string]func(a, b value) value{"Add": f.add, "Sub": f.sub,
 		"Mul": f.mul, "Div": f.div}
-	v := combine[c.Op](x, y).like(a)
+	v := combine[c.Op](x, y).withTypeOf(a)
 	return v, f.err
 }
 
-// directly is arithmetic in which one value has the shape of the result, and the other is a
+// sameLayoutArithmetic is arithmetic in which one value has the shape of the result, and the other is a
 // constant, is laid out alike, or has a factor for each channel.
-func (c *call) directly(a, b value) (value, error) {
-	shape, rows, err := common(a, b)
+func (c *call) sameLayoutArithmetic(a, b value) (value, error) {
+	shape, rows, err := broadcastShape(a, b)
 	if err != nil {
 		return value{}, err
 	}
-	swapped := a.layer == nil || b.layer != nil && len(a.places) < len(b.places) && c.Op != "Sub"
+	swapped := a.layer == nil || b.layer != nil && len(a.indices) < len(b.indices) && c.Op != "Sub"
 	if swapped {
 		a, b = b, a
 	}
 	if !slices.Equal(a.withRank(len(shape)).shape, shape) {
 		return value{}, unsupported("broadcasting the shape %v to %v", a.shape, shape)
 	}
-	a.shape, a.rows = shape, rows
+	a.shape, a.batchAxis = shape, rows
 	if b.layer != nil {
-		return c.combined(a, b)
+		return c.combineViews(a, b)
 	}
 	return c.withConstant(a, b, swapped)
 }
 
 // withConstant computes x with a constant k, or k with x if they are swapped.
 func (c *call) withConstant(x, k value, swapped bool) (value, error) {
-	if err := c.spendLike(k, k.shape); err != nil {
+	if err := c.chargeBudgetLike(k, k.shape); err != nil {
 		return value{}, err
 	}
 	factor, shift := slices.Repeat([]float32{1}, len(k.floats)), make([]float32, len(k.floats))
@@ -79,30 +79,30 @@ func (c *call) withConstant(x, k value, swapped bool) (value, error) {
 	return c.scaled(x, k.shape, factor, shift)
 }
 
-// combined adds, subtracts or multiplies two views. The result has the shape of a.
-func (c *call) combined(a, b value) (value, error) {
-	a, err := c.whole(a)
+// combineViews adds, subtracts or multiplies two views. The result has the shape of a.
+func (c *call) combineViews(a, b value) (value, error) {
+	a, err := c.makeBijective(a)
 	if err != nil {
 		return value{}, err
 	}
-	perElement := len(b.places) == len(a.places)
+	perElement := len(b.indices) == len(a.indices)
 	if b, err = c.broadcast(b, a.shape); err != nil {
 		return value{}, err
 	}
 	if perElement && !slices.Equal(a.layer.positions(), b.layer.positions()) {
-		a.layer = a.layer.flat()
+		a.layer = a.layer.flattened()
 	}
-	places, shape := make([]int32, len(a.places)), a.layer.shape
-	for i, place := range a.places {
-		places[place] = b.places[i]
+	places, shape := make([]int32, len(a.indices)), a.layer.shape
+	for i, place := range a.indices {
+		places[place] = b.indices[i]
 	}
 	if !perElement {
-		places, shape = perChannel(a, b.places), []int{a.layer.channels()}
+		places, shape = perChannel(a, b.indices), []int{a.layer.channels()}
 		if c.Op != "Mul" || places == nil {
 			return value{}, unsupported("broadcasting a computed value, but for a factor per channel,")
 		}
 	}
-	second, err := c.lay(b.layer, places, shape)
+	second, err := c.arrangePortably(b.layer, places, shape)
 	if err != nil {
 		return value{}, err
 	}
@@ -122,14 +122,14 @@ func (c *call) combined(a, b value) (value, error) {
 func (v value) withRank(rank int) value {
 	more := max(0, rank-len(v.shape))
 	v.shape = append(slices.Repeat([]int{1}, more), v.shape...)
-	if v.rows != noAxis {
-		v.rows += more
+	if v.batchAxis != noAxis {
+		v.batchAxis += more
 	}
 	return v
 }
 
-// common returns the shape that values broadcast to, and its axis of rows.
-func common(values ...value) (shape []int, rows int, err error) {
+// broadcastShape returns the shape that values broadcast to, and its axis of rows.
+func broadcastShape(values ...value) (shape []int, rows int, err error) {
 	rank, rows := 0, noAxis
 	for _, v := range values {
 		rank = max(rank, len(v.shape))
@@ -141,16 +141,16 @@ func common(values ...value) (shape []int, rows int, err error) {
 			if shape[axis] == 1 {
 				shape[axis] = length
 			} else if length != 1 && length != shape[axis] {
-				return nil, 0, damaged("the shapes %v and %v do not broadcast", shape, v.shape)
+				return nil, 0, malformed("the shapes %v and %v do not broadcast", shape, v.shape)
 			}
 		}
-		if v.rows != noAxis && rows != noAxis && v.rows != rows {
-			return nil, 0, errAcrossRows
+		if v.batchAxis != noAxis && rows != noAxis && v.batchAxis != rows {
+			return nil, 0, errAcrossBatch
 		}
-		rows = max(rows, v.rows)
+		rows = max(rows, v.batchAxis)
 	}
 	if rows != noAxis && shape[rows] != 1 {
-		return nil, 0, errAcrossRows
+		return nil, 0, errAcrossBatch
 	}
 	return shape, rows, nil
 }
@@ -162,7 +162,7 @@ func (b *builder) broadcast(v value, shape []int) (value, error) {
 	}
 	w, err := b.walkThrough(v)
 	if err == nil {
-		err = b.spendLike(v, shape)
+		err = b.chargeBudgetLike(v, shape)
 	}
 	if err != nil {
 		return value{}, err

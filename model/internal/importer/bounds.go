@@ -9,35 +9,37 @@ import (
 type interval struct{ low, high float64 }
 
 var (
-	anyNumber   = interval{math.Inf(-1), math.Inf(1)}
-	notNegative = interval{0, math.Inf(1)}
+	unboundedInterval = interval{math.Inf(-1), math.Inf(1)}
+	nonNegative       = interval{0, math.Inf(1)}
 )
 
-// rounding is how far float32 may take a probability beyond 0 or 1.
-const rounding = 1e-6
+// probabilityTolerance is how far float32 may take a probability beyond 0 or 1.
+const probabilityTolerance = 1e-6
 
-func (i interval) isInUnit() bool { return i.low >= -rounding && i.high <= 1+rounding }
+func (i interval) isInUnit() bool {
+	return i.low >= -probabilityTolerance && i.high <= 1+probabilityTolerance
+}
 
-// rangeOf returns where a layer's outputs lie for any input. It follows products, sums and choices
+// outputBounds returns where a layer's outputs lie for any input. It follows products, sums and choices
 // of sigmoids by interval arithmetic. The layers must not be fused yet.
-func rangeOf(last *layer) interval {
-	layers, _ := below(last)
-	known, out := map[*layer]interval{}, anyNumber
+func outputBounds(last *layer) interval {
+	layers, _ := topologicalOrder(last)
+	known, out := map[*layer]interval{}, unboundedInterval
 	for _, l := range layers {
 		in := make([]interval, len(l.from))
 		for i, from := range l.from {
 			in[i] = known[from]
 			if from.Kind == "" {
-				in[i] = anyNumber
+				in[i] = unboundedInterval
 			}
 		}
 		out = l.bounds(in)
-		if l.within != nil {
-			out = interval{min(max(out.low, l.within.low), l.within.high),
-				max(min(out.high, l.within.high), l.within.low)}
+		if l.knownBounds != nil {
+			out = interval{min(max(out.low, l.knownBounds.low), l.knownBounds.high),
+				max(min(out.high, l.knownBounds.high), l.knownBounds.low)}
 		}
 		if math.IsNaN(out.low) || math.IsNaN(out.high) {
-			out = anyNumber
+			out = unboundedInterval
 		}
 		known[l] = out
 	}
@@ -61,21 +63,21 @@ func (l *layer) bounds(in []interval) interval {
 		n := float64(l.from[0].channels())
 		ends = []float64{a.low * n, a.high * n}
 	case "multiply":
-		ends = []float64{productOf(a.low, b.low), productOf(a.low, b.high),
-			productOf(a.high, b.low), productOf(a.high, b.high)}
+		ends = []float64{multiplyIntervals(a.low, b.low), multiplyIntervals(a.low, b.high),
+			multiplyIntervals(a.high, b.low), multiplyIntervals(a.high, b.high)}
 	case "scale":
 		for k, factor := range l.tensors[0] {
 			factor, shift := float64(factor), float64(l.tensors[1][k])
-			ends = append(ends, productOf(a.low, factor)+shift, productOf(a.high, factor)+shift)
+			ends = append(ends, multiplyIntervals(a.low, factor)+shift, multiplyIntervals(a.high, factor)+shift)
 		}
 	default:
-		return anyNumber
+		return unboundedInterval
 	}
 	return interval{slices.Min(ends), slices.Max(ends)}
 }
 
-// productOf multiplies bounds. Infinite ones stand for finite values, so 0 times one is 0.
-func productOf(a, b float64) float64 {
+// multiplyIntervals multiplies bounds. Infinite ones stand for finite values, so 0 times one is 0.
+func multiplyIntervals(a, b float64) float64 {
 	if a == 0 || b == 0 {
 		return 0
 	}
@@ -97,7 +99,7 @@ func (i interval) activated(name string) interval {
 	case name == "reciprocal" && i.low > 0:
 		return interval{1 / i.high, 1 / i.low}
 	case name == "reciprocal" && i.low == 0:
-		return notNegative
+		return nonNegative
 	}
-	return anyNumber
+	return unboundedInterval
 }

@@ -10,9 +10,9 @@ func cast(c *call) (value, error) {
 	v, to := c.args[0], onnxfile.Type(c.Int("to", 0))
 	switch {
 	case to != onnxfile.Bool:
-		return c.converted(v, to)
+		return c.castValue(v, to)
 	case v.layer == nil:
-		return c.booleans(v)
+		return c.castToBool(v)
 	case v.layer.mask:
 		v.float = false
 		return v, nil
@@ -22,12 +22,12 @@ func cast(c *call) (value, error) {
 	return v, f.err
 }
 
-// booleans returns whether the elements of a constant differ from zero.
-func (b *builder) booleans(v value) (value, error) {
-	if err := b.spendLike(v, v.shape); err != nil {
+// castToBool returns whether the elements of a constant differ from zero.
+func (b *builder) castToBool(v value) (value, error) {
+	if err := b.chargeBudgetLike(v, v.shape); err != nil {
 		return value{}, err
 	}
-	out := value{known: true, shape: v.shape, rows: v.rows}
+	out := value{present: true, shape: v.shape, batchAxis: v.batchAxis}
 	for _, x := range v.floats {
 		out.ints = append(out.ints, 1-int64(compute("Equal", x, 0)))
 	}
@@ -41,11 +41,11 @@ func castLike(c *call) (value, error) {
 	if !c.args[1].float { // values do not say which integers they are
 		return value{}, unsupported("a cast to the type of integers")
 	}
-	return c.converted(c.args[0], onnxfile.Float)
+	return c.castValue(c.args[0], onnxfile.Float)
 }
 
-// converted casts a value. All floats are float32 here.
-func (b *builder) converted(v value, to onnxfile.Type) (value, error) {
+// castValue casts a value. All floats are float32 here.
+func (b *builder) castValue(v value, to onnxfile.Type) (value, error) {
 	if !to.IsFloat() && to != onnxfile.Int64 && to != onnxfile.Int32 {
 		return value{}, unsupported("a cast to type %d", to)
 	}
@@ -60,10 +60,10 @@ func (b *builder) converted(v value, to onnxfile.Type) (value, error) {
 }
 
 func (b *builder) castConstant(v value, to onnxfile.Type) (value, error) {
-	if err := b.spendLike(v, v.shape); err != nil {
+	if err := b.chargeBudgetLike(v, v.shape); err != nil {
 		return value{}, err
 	}
-	cast := value{known: true, shape: v.shape, rows: v.rows, float: to.IsFloat()}
+	cast := value{present: true, shape: v.shape, batchAxis: v.batchAxis, float: to.IsFloat()}
 	if v.float && cast.float {
 		return v, nil
 	}
@@ -75,11 +75,11 @@ func (b *builder) castConstant(v value, to onnxfile.Type) (value, error) {
 	}
 	for _, n := range v.ints {
 		switch {
-		case cast.float && n == anyRows:
-			return value{}, errRowsAsNumber
+		case cast.float && n == dynamicBatch:
+			return value{}, errBatchAsNumber
 		case cast.float:
 			cast.floats = append(cast.floats, float32(n))
-		case to == onnxfile.Int32 && n != anyRows:
+		case to == onnxfile.Int32 && n != dynamicBatch:
 			cast.ints = append(cast.ints, int64(int32(n)))
 		default:
 			cast.ints = append(cast.ints, n)

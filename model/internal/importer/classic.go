@@ -22,14 +22,14 @@ func importClassic(g *onnxfile.Graph, in Input) (Result, error) {
 		err = fmt.Errorf("%w; XGBoost and LightGBM need no converter: give choir the file that their "+
 			"save_model writes", err)
 	}
-	return Result{Spec: m.Spec, Params: m.Params, Classes: m.Classes, Gaps: m.Gaps,
+	return Result{Spec: m.Spec, Params: m.Params, Classes: m.Classes, MissingInputs: m.MissingInputs,
 		Unmatched: m.Unmatched}, err
 }
 
 // importAny is Import, but first takes any graph of scikit-learn for a classic one. An MLPRegressor
 // has only the operators of networks, and may still read codes, or columns under skl2onnx's names.
 func importAny(g *onnxfile.Graph, in Input) (Result, error) {
-	if g.Producer == "skl2onnx" && !classic.Reads(g) {
+	if g.Producer == "skl2onnx" && !classic.Supports(g) {
 		if r, err := importClassic(g, in); err == nil {
 			return r, nil
 		}
@@ -42,7 +42,7 @@ func (in Input) values() []classic.Column {
 	columns := make([]classic.Column, in.Shape[0])
 	for _, c := range in.Columns {
 		for i := range c.Width {
-			columns[c.At+i] = classic.Column{Name: c.Name, Categories: c.Categories,
+			columns[c.Offset+i] = classic.Column{Name: c.Name, Categories: c.Categories,
 				Numbers: c.Numbers, Boolean: c.Boolean}
 		}
 	}
@@ -57,7 +57,7 @@ func ReadBooster(file []byte, s *schemas.Schema) (*onnxfile.Graph, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	view, err := viewForTrees(s)
+	view, err := treeInputSchema(s)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func boosterClasses(positive string) []string {
 }
 
 // mapForest gives a forest other outputs in place of its n.
-func (r Result) mapForest(n int, to []output) (Result, error) {
+func (r Result) mapForest(n int, to []outputMapping) (Result, error) {
 	if len(to) > forest.MaxSums {
 		return r, fmt.Errorf("%d classes, and a forest tells at most %d apart; give the label fewer",
 			len(to), forest.MaxSums)
@@ -90,8 +90,8 @@ func (r Result) mapForest(n int, to []output) (Result, error) {
 			weights[o.minus*len(to)+i] -= o.scale
 		}
 	}
-	f := families.ForestShape(r.Spec).Of(r.Params)
-	f.Map(weights, bias)
+	f := families.ForestShape(r.Spec).View(r.Params)
+	f.AppendDense(weights, bias)
 	r.Spec, r.Params = families.ForestSpec(f.Shape), f.Params()
 	return r, nil
 }

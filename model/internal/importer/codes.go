@@ -14,10 +14,10 @@ import (
 func (b *builder) withCodes(v value) (value, error) {
 	var columns []*Column
 	var sources []int32
-	most, places := 0, slices.Clone(v.places)
-	for i, place := range v.places {
+	limit, places := 0, slices.Clone(v.indices)
+	for i, place := range v.indices {
 		if c := b.columnAt[place]; c != nil && c.Numbers != nil {
-			places[i], most = int32(size(b.in.Shape)+len(columns)), max(most, len(c.Numbers))
+			places[i], limit = int32(size(b.in.Shape)+len(columns)), max(limit, len(c.Numbers))
 			columns, sources = append(columns, c), append(sources, place)
 		}
 	}
@@ -27,26 +27,26 @@ func (b *builder) withCodes(v value) (value, error) {
 	// The layers compare each index with all indices, and sum the one code that is left. A table
 	// would be simpler, but int8 and pruning would change its codes.
 	f := &formula{builder: b}
-	if err := spend(&b.placeRoom, 8, len(columns), most); err != nil {
+	if err := chargeBudget(&b.indexBudget, 8, len(columns), limit); err != nil {
 		return value{}, err
 	}
-	n := len(columns) * most
+	n := len(columns) * limit
 	repeated, shift, codes := make([]int32, n), make([]float32, n), make([]float32, n)
 	for i := range n {
-		repeated[i], shift[i] = sources[i/most], -float32(i%most)
+		repeated[i], shift[i] = sources[i/limit], -float32(i%limit)
 	}
 	for i, c := range columns {
-		copy(codes[i*most:], c.Numbers)
+		copy(codes[i*limit:], c.Numbers)
 	}
 	frozen := nn.LayerSpec{Kind: "scale", Frozen: true}
-	x, err := b.viewOf(b.input.gathered(repeated, []int{n}), []int{len(columns), most}, noAxis)
+	x, err := b.viewOf(b.input.gathered(repeated, []int{n}), []int{len(columns), limit}, noAxis)
 	if err != nil {
 		return value{}, err
 	}
-	x = x.on(frozen, slices.Repeat([]float32{1}, n), shift)
+	x = x.viewOn(frozen, slices.Repeat([]float32{1}, n), shift)
 	x = f.apply("relu", f.affine(f.mul(x, x), -1, 1))
 	if f.err == nil {
-		x = f.sum(x.on(frozen, codes, make([]float32, n)), []int{1})
+		x = f.sum(x.viewOn(frozen, codes, make([]float32, n)), []int{1})
 	}
 	if f.err != nil {
 		return value{}, f.err
@@ -54,12 +54,12 @@ func (b *builder) withCodes(v value) (value, error) {
 	x.layer.codes = columns
 	v.layer = newLayer(nn.LayerSpec{Kind: "concat"}, []int{size(b.in.Shape) + len(columns)},
 		b.input, x.layer)
-	v.places = places
+	v.indices = places
 	return v, nil
 }
 
-// spreadsOf returns the mean and deviation of each column's codes.
-func spreadsOf(columns []*Column) (all []schemas.Spread) {
+// codeStatistics returns the mean and deviation of each column's codes.
+func codeStatistics(columns []*Column) (all []schemas.Spread) {
 	for _, c := range columns {
 		var s schemas.Spread
 		n := float64(len(c.Numbers))
@@ -76,7 +76,7 @@ func spreadsOf(columns []*Column) (all []schemas.Spread) {
 
 // An origin says that a value is factor·x + shift, for the input x at a place or for its code.
 type origin struct {
-	place         int
+	index         int
 	coded         bool
 	factor, shift float64 // whole numbers
 }
@@ -85,14 +85,14 @@ func (o origin) isInput() bool { return !o.coded && o.factor == 1 && o.shift == 
 
 // originOf follows a place of a layer's output back to the input.
 func (b *builder) originOf(l *layer, place int) (o origin, ok bool) {
-	for o.factor = 1; spend(&b.placeRoom, 1+len(l.from)+len(l.Spans)) == nil; {
+	for o.factor = 1; chargeBudget(&b.indexBudget, 1+len(l.from)+len(l.Spans)) == nil; {
 		position, channel := place/l.channels(), place%l.channels()
 		switch {
 		case l == b.input:
-			o.place = place
+			o.index = place
 			return o, true
 		case l.codes != nil:
-			o.place, o.coded = l.codes[place].At, true
+			o.index, o.coded = l.codes[place].Offset, true
 			return o, true
 		case l.Kind == "scale":
 			factor, shift := l.tensors[0][channel], l.tensors[1][channel]
@@ -102,7 +102,7 @@ func (b *builder) originOf(l *layer, place int) (o origin, ok bool) {
 			o.factor, o.shift = o.factor*float64(factor), o.shift+float64(o.factor*float64(shift))
 			l = l.from[0]
 		case l.Kind == "gather":
-			l, place = l.from[0], int(l.places[place])
+			l, place = l.from[0], int(l.indices[place])
 		default:
 			if l, channel = l.source(channel); l == nil {
 				return o, false
@@ -143,29 +143,29 @@ func (l *layer) source(channel int) (*layer, int) {
 
 // holdsIntegers reports whether a value is made of ids and categories of the input, or is a mask.
 func (b *builder) holdsIntegers(v value) bool {
-	return v.layer.mask || !slices.ContainsFunc(v.places, func(place int32) bool {
+	return v.layer.mask || !slices.ContainsFunc(v.indices, func(place int32) bool {
 		o, ok := b.originOf(v.layer, int(place))
-		c := b.columnAt[int32(o.place)]
+		c := b.columnAt[int32(o.index)]
 		return !ok || c == nil || !c.IDs && c.Categories == nil ||
 			slices.ContainsFunc(c.Numbers, func(x float32) bool { return !isWholeNumber(x) })
 	})
 }
 
-// rowsFor returns, for each value of an input from 0 on, the row that it names in a table of n
+// embeddingRows returns, for each value of an input from 0 on, the row that it names in a table of n
 // rows; -1 where the graph would fail.
-func (b *builder) rowsFor(o origin, n int) ([]int, error) {
-	c := b.columnAt[int32(o.place)]
+func (b *builder) embeddingRows(o origin, n int) ([]int, error) {
+	c := b.columnAt[int32(o.index)]
 	if c == nil || !c.IDs && c.Categories == nil {
 		return nil, unsupported("an embedding of sums with a column that is no id or category")
 	}
-	count := max(c.Largest+1, len(c.Categories))
-	if c.IDs && c.Largest == 0 { // all ids that reach the table
+	count := max(c.MaxID+1, len(c.Categories))
+	if c.IDs && c.MaxID == 0 { // all ids that reach the table
 		if o.factor < 1 || math.Abs(o.shift) > maxExact {
 			return nil, unsupported("an embedding of this function of ids")
 		}
 		count = max(1, int(math.Ceil((float64(n)-o.shift)/o.factor)))
 	}
-	if err := spend(&b.placeRoom, 4, count); err != nil {
+	if err := chargeBudget(&b.indexBudget, 4, count); err != nil {
 		return nil, err
 	}
 	rows := make([]int, count)

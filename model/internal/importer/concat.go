@@ -14,60 +14,60 @@ func concat(c *call) (value, error) {
 	f := &formula{builder: c.builder}
 	if slices.ContainsFunc(c.args, func(v value) bool { return v.layer != nil }) {
 		for i, v := range c.args {
-			c.args[i] = f.computed(v).like(v)
+			c.args[i] = f.asView(v).withTypeOf(v)
 		}
 	}
-	v := f.do(func() (value, error) { return c.joined(c.args, axis) })
+	v := f.try(func() (value, error) { return c.concatValues(c.args, axis) })
 	return v, f.err
 }
 
-// joined concatenates values along an axis.
-func (c *call) joined(parts []value, axis int) (v value, err error) {
+// concatValues concatenates values along an axis.
+func (c *call) concatValues(parts []value, axis int) (v value, err error) {
 	v = parts[0]
 	shape := slices.Clone(v.shape)
 	shape[axis] = 0
 	for _, p := range parts {
 		switch {
-		case p.rows != v.rows || axis == v.rows:
-			return value{}, errAcrossRows
+		case p.batchAxis != v.batchAxis || axis == v.batchAxis:
+			return value{}, errAcrossBatch
 		case p.float != v.float || len(p.shape) != len(shape) ||
 			!slices.Equal(p.shape[:axis], shape[:axis]) ||
 			!slices.Equal(p.shape[axis+1:], shape[axis+1:]):
-			return value{}, damaged("it joins the shapes %v and %v, or two types", v.shape, p.shape)
+			return value{}, malformed("it joins the shapes %v and %v, or two types", v.shape, p.shape)
 		}
-		if err := c.spendLike(p, p.shape); err != nil {
+		if err := c.chargeBudgetLike(p, p.shape); err != nil {
 			return value{}, err
 		}
 		shape[axis] += p.shape[axis]
 	}
 	if slices.ContainsFunc(parts, func(p value) bool { return p.layer != v.layer }) ||
 		v.layer != nil && v.layer != c.input {
-		if parts, err = c.joinLayers(parts); err != nil {
+		if parts, err = c.concatLayers(parts); err != nil {
 			return value{}, err
 		}
 	}
-	v = value{known: true, shape: shape, rows: v.rows, float: v.float, layer: parts[0].layer}
+	v = value{present: true, shape: shape, batchAxis: v.batchAxis, float: v.float, layer: parts[0].layer}
 	for i, blocks := 0, size(shape[:axis]); i < blocks; i++ {
 		for _, p := range parts {
-			v.floats = append(v.floats, block(p.floats, i, blocks)...)
-			v.ints = append(v.ints, block(p.ints, i, blocks)...)
-			v.places = append(v.places, block(p.places, i, blocks)...)
+			v.floats = append(v.floats, nthChunk(p.floats, i, blocks)...)
+			v.ints = append(v.ints, nthChunk(p.ints, i, blocks)...)
+			v.indices = append(v.indices, nthChunk(p.indices, i, blocks)...)
 		}
 	}
 	return v, nil
 }
 
-// block returns the i-th of n equal parts of a list.
-func block[T any](list []T, i, n int) []T { return list[len(list)/n*i:][:len(list)/n] }
+// nthChunk returns the i-th of n equal parts of a list.
+func nthChunk[T any](list []T, i, n int) []T { return list[len(list)/n*i:][:len(list)/n] }
 
-// joinLayers returns the views as views of one concat layer.
-func (b *builder) joinLayers(parts []value) (joined []value, err error) {
+// concatLayers returns the views as views of one concat layer.
+func (b *builder) concatLayers(parts []value) (joined []value, err error) {
 	if len(parts) == 1 {
 		return parts, nil
 	}
 	joined, alike := make([]value, len(parts)), true
 	for i, p := range parts {
-		if joined[i], err = b.whole(p); err != nil {
+		if joined[i], err = b.makeBijective(p); err != nil {
 			return nil, err
 		}
 		alike = alike && slices.Equal(joined[i].layer.positions(), joined[0].layer.positions())
@@ -75,18 +75,18 @@ func (b *builder) joinLayers(parts []value) (joined []value, err error) {
 	l, channels := newLayer(nn.LayerSpec{Kind: "concat"}, nil), 0
 	for _, p := range joined {
 		if !alike {
-			p.layer = p.layer.flat()
+			p.layer = p.layer.flattened()
 		}
 		l.from, channels = append(l.from, p.layer), channels+p.layer.channels()
 	}
 	l.shape = l.from[0].withChannels(channels)
 	first := int32(0)
 	for i, p := range joined {
-		own, places := int32(l.from[i].channels()), make([]int32, len(p.places))
-		for k, place := range p.places {
+		own, places := int32(l.from[i].channels()), make([]int32, len(p.indices))
+		for k, place := range p.indices {
 			places[k] = place/own*int32(channels) + first + place%own
 		}
-		joined[i].layer, joined[i].places, first = l, places, first+own
+		joined[i].layer, joined[i].indices, first = l, places, first+own
 	}
 	return joined, nil
 }

@@ -7,24 +7,24 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-var errRowsAsNumber = unsupported("computing with the number of rows")
+var errBatchAsNumber = unsupported("computing with the number of rows")
 
 func shapeOf(c *call) (value, error) {
 	v := c.args[0]
 	lengths := make([]int64, len(v.shape))
 	for axis, length := range v.shape {
 		lengths[axis] = int64(length)
-		if axis == v.rows {
+		if axis == v.batchAxis {
 			lengths[axis] = c.batch
 		}
 	}
-	first, end := within(c.Int("start", 0), len(lengths)), within(c.Int("end", maxRank), len(lengths))
+	first, end := clampSliceBound(c.Int("start", 0), len(lengths)), clampSliceBound(c.Int("end", maxRank), len(lengths))
 	lengths = lengths[first:max(first, end)]
 	return integers([]int{len(lengths)}, lengths...), nil
 }
 
-// within returns a bound of a slice of n elements. Negative ones count from the end.
-func within(bound int64, n int) int {
+// clampSliceBound returns a bound of a slice of n elements. Negative ones count from the end.
+func clampSliceBound(bound int64, n int) int {
 	if bound < 0 {
 		bound += int64(n)
 	}
@@ -33,16 +33,16 @@ func within(bound int64, n int) int {
 
 // shapeIn returns the shape that input i lists, in a value without elements.
 func (c *call) shapeIn(i int) (value, error) {
-	list, err := c.list(i, "")
+	list, err := c.intsInput(i, "")
 	if err != nil {
 		return value{}, err
 	}
-	v := value{known: true, rows: noAxis}
+	v := value{present: true, batchAxis: noAxis}
 	for axis, length := range list {
-		if length == anyRows && v.rows == noAxis {
-			v.rows, length = axis, 1
+		if length == dynamicBatch && v.batchAxis == noAxis {
+			v.batchAxis, length = axis, 1
 		}
-		if length < 0 || length > maxPlaces || axis >= maxRank {
+		if length < 0 || length > maxIndices || axis >= maxRank {
 			return value{}, unsupported("a length of %d for axis %d", length, axis)
 		}
 		v.shape = append(v.shape, int(length))
@@ -53,7 +53,7 @@ func (c *call) shapeIn(i int) (value, error) {
 func constantOfShape(c *call) (value, error) {
 	v, err := c.shapeIn(0)
 	if err == nil {
-		err = c.spendLike(v, v.shape)
+		err = c.chargeBudgetLike(v, v.shape)
 	}
 	if err != nil {
 		return value{}, err
@@ -63,7 +63,7 @@ func constantOfShape(c *call) (value, error) {
 		t = &onnxfile.Tensor{Type: onnxfile.Float, Floats: []float32{0}}
 	}
 	if t.Len() != 1 || t.Type == onnxfile.String {
-		return value{}, damaged("its value is not one number")
+		return value{}, malformed("its value is not one number")
 	}
 	n := size(v.shape)
 	v.float, v.floats, v.ints = t.Type.IsFloat(), slices.Repeat(t.Floats, n), slices.Repeat(t.Ints, n)
@@ -72,32 +72,32 @@ func constantOfShape(c *call) (value, error) {
 
 // isZero reports whether v is a constant of floats that are all zero.
 func (b *builder) isZero(v value) (bool, error) {
-	if err := spend(&b.constantRoom, len(v.floats)); err != nil || v.layer != nil || !v.float {
+	if err := chargeBudget(&b.constantBudget, len(v.floats)); err != nil || v.layer != nil || !v.float {
 		return false, err
 	}
 	return !slices.ContainsFunc(v.floats, func(x float32) bool { return x != 0 }), nil
 }
 
-// together broadcasts all inputs, which are constants, to one shape.
-func (c *call) together() ([]value, error) {
-	shape, rows, err := common(c.args...)
+// broadcastConstants broadcasts all inputs, which are constants, to one shape.
+func (c *call) broadcastConstants() ([]value, error) {
+	shape, rows, err := broadcastShape(c.args...)
 	if err == nil {
-		err = spend(&c.constantRoom, shape...)
+		err = chargeBudget(&c.constantBudget, shape...)
 	}
 	all := make([]value, len(c.args))
 	for i := 0; i < len(all) && err == nil; i++ {
 		all[i], err = c.broadcast(c.args[i], shape)
-		all[i].rows = rows
+		all[i].batchAxis = rows
 	}
 	if n := len(all); err == nil && all[n-1].float != all[n-2].float {
-		err = damaged("it mixes integers and floats")
+		err = malformed("it mixes integers and floats")
 	}
 	return all, err
 }
 
-// fold computes an operator of two constants.
-func fold(c *call) (value, error) {
-	all, err := c.together()
+// foldConstants computes an operator of two constants.
+func foldConstants(c *call) (value, error) {
+	all, err := c.broadcastConstants()
 	if err != nil {
 		return value{}, err
 	}
@@ -112,7 +112,7 @@ func fold(c *call) (value, error) {
 		}
 	}
 	if a.float && slices.Contains(comparisons, c.Op) {
-		return c.booleans(a)
+		return c.castToBool(a)
 	}
 	return a, nil
 }
@@ -140,27 +140,27 @@ func compute[T float32 | int64](op string, x, y T) T {
 	return 0
 }
 
-// computeLength is compute for integers, of which one may be anyRows.
+// computeLength is compute for integers, of which one may be dynamicBatch.
 func computeLength(op string, x, y int64) (int64, error) {
 	switch {
 	case op == "Div" && y == 0:
-		return 0, damaged("it divides by zero")
-	case x != anyRows && y != anyRows,
+		return 0, malformed("it divides by zero")
+	case x != dynamicBatch && y != dynamicBatch,
 		op == "Mul" && (x == 1 || y == 1), op == "Div" && y == 1,
 		op == "Equal" && x <= 0 && y <= 0:
 		return compute(op, x, y), nil
 	}
-	return 0, errRowsAsNumber
+	return 0, errBatchAsNumber
 }
 
 func where(c *call) (value, error) {
-	all, err := c.together()
+	all, err := c.broadcastConstants()
 	if err != nil {
 		return value{}, err
 	}
 	condition, yes, v := all[0], all[1], all[2]
 	if condition.float {
-		return value{}, damaged("its condition is no boolean")
+		return value{}, malformed("its condition is no boolean")
 	}
 	v.floats, v.ints = slices.Clone(v.floats), slices.Clone(v.ints)
 	for i, holds := range condition.ints {

@@ -10,7 +10,7 @@ import (
 func gemm(c *call) (value, error) {
 	x, w, err := c.product()
 	if err == nil && len(x.shape) != 2 {
-		err = damaged("it reads the shape %v, want a matrix", x.shape)
+		err = malformed("it reads the shape %v, want a matrix", x.shape)
 	}
 	if err == nil && c.Int("transB", 0) == 1 {
 		w, err = c.transposed(w, 1, 0)
@@ -19,7 +19,7 @@ func gemm(c *call) (value, error) {
 		return value{}, err
 	}
 	bias := make([]float32, w.shape[1])
-	if given := c.args[2]; given.known {
+	if given := c.args[2]; given.present {
 		if given.layer != nil || !given.float {
 			return value{}, unsupported("a computed bias")
 		}
@@ -40,10 +40,10 @@ func matMul(c *call) (value, error) {
 	case b.layer == nil && len(b.shape) == 1: // weights of one output
 		c.args[1].shape = []int{b.shape[0], 1}
 		y, err := matMul(c)
-		return y.without([]int{len(y.shape) - 1}), err
+		return y.squeezeAxes([]int{len(y.shape) - 1}), err
 	case b.layer != nil || len(b.shape) > 2:
 		f := &formula{builder: c.builder}
-		y := f.matrixProduct(a, b).like(a)
+		y := f.matrixProduct(a, b).withTypeOf(a)
 		return y, f.err
 	}
 	x, w, err := c.product()
@@ -55,16 +55,16 @@ func matMul(c *call) (value, error) {
 
 // productOfZeros folds the product with the initial state in an unrolled recurrent layer.
 func (c *call) productOfZeros() (value, error) {
-	w, err := c.weights(1, 2)
+	w, err := c.constantInput(1, 2)
 	if err != nil {
 		return value{}, err
 	}
 	x, last := c.args[0], len(c.args[0].shape)-1
-	if zero, err := c.isZero(x); !zero || last < 0 || x.rows == last || x.shape[last] != w.shape[0] {
+	if zero, err := c.isZero(x); !zero || last < 0 || x.batchAxis == last || x.shape[last] != w.shape[0] {
 		return value{}, cmp.Or(err, unsupported("a product of constants"))
 	}
 	x.shape = slices.Concat(x.shape[:last], w.shape[1:])
-	if err := c.spendLike(x, x.shape); err != nil {
+	if err := c.chargeBudgetLike(x, x.shape); err != nil {
 		return value{}, err
 	}
 	x.floats = make([]float32, size(x.shape))
@@ -73,8 +73,8 @@ func (c *call) productOfZeros() (value, error) {
 
 // product returns the factors of a product with a constant matrix.
 func (c *call) product() (x, w value, err error) {
-	if x, err = c.numbers(0); err == nil {
-		w, err = c.weights(1, 2)
+	if x, err = c.floatInput(0); err == nil {
+		w, err = c.constantInput(1, 2)
 	}
 	return x, w, err
 }
@@ -91,15 +91,15 @@ func times(list []float32, factor float32) []float32 {
 func (c *call) dense(x, w value, bias []float32) (value, error) {
 	last, inputs, units := len(x.shape)-1, w.shape[0], w.shape[1]
 	if last < 0 || x.shape[last] != inputs {
-		return value{}, damaged("it multiplies the shapes %v and %v", x.shape, w.shape)
+		return value{}, malformed("it multiplies the shapes %v and %v", x.shape, w.shape)
 	}
-	if x.rows == last {
-		return value{}, errAcrossRows
+	if x.batchAxis == last {
+		return value{}, errAcrossBatch
 	}
 	var err error
-	if len(x.places) == inputs {
-		if x, err = c.whole(x); err == nil {
-			x.layer = x.layer.flat()
+	if len(x.indices) == inputs {
+		if x, err = c.makeBijective(x); err == nil {
+			x.layer = x.layer.flattened()
 		}
 	} else if len(x.layer.shape) == 1 && x.layer.Kind == "concat" && last > 0 && x.shape[0] > 1 {
 		return c.denseByStep(x, w, bias)
@@ -111,13 +111,13 @@ func (c *call) dense(x, w value, bias []float32) (value, error) {
 	}
 	// The graph flattens an image channel by channel, and choir pixel by pixel.
 	weights := make([]float32, len(w.floats))
-	for i, place := range x.places[:inputs] {
+	for i, place := range x.indices[:inputs] {
 		copy(weights[int(place)*units:], w.floats[i*units:][:units])
 	}
 	l := newLayer(nn.LayerSpec{Name: c.module(), Kind: "dense", Units: units},
 		x.layer.withChannels(units), x.layer)
 	l.tensors = [][]float32{weights, bias}
-	return c.viewOf(l, slices.Concat(x.shape[:last], []int{units}), x.rows)
+	return c.viewOf(l, slices.Concat(x.shape[:last], []int{units}), x.batchAxis)
 }
 
 // denseByStep is dense for the steps of an unrolled recurrent layer. No layer can stack them, so
@@ -125,9 +125,9 @@ func (c *call) dense(x, w value, bias []float32) (value, error) {
 func (c *call) denseByStep(x, w value, bias []float32) (value, error) {
 	steps := make([]value, x.shape[0])
 	for i := range steps {
-		step, err := c.along(x, 0, []int{i})
+		step, err := c.takeAlongAxis(x, 0, []int{i})
 		if err == nil {
-			err = c.spendLike(w, w.shape)
+			err = c.chargeBudgetLike(w, w.shape)
 		}
 		if err == nil {
 			steps[i], err = c.dense(step, w, slices.Clone(bias))
@@ -136,5 +136,5 @@ func (c *call) denseByStep(x, w value, bias []float32) (value, error) {
 			return value{}, err
 		}
 	}
-	return c.joined(steps, 0)
+	return c.concatValues(steps, 0)
 }

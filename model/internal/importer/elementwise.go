@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// ofFloats is an operator whose only computed input is the first, and consists of floats.
-func ofFloats(build func(f *formula, c *call, x value) value) func(c *call) ([]value, error) {
-	return composed(func(f *formula, c *call) value {
+// unaryFloatOp is an operator whose only computed input is the first, and consists of floats.
+func unaryFloatOp(build func(f *formula, c *call, x value) value) func(c *call) ([]value, error) {
+	return formulaOp(func(f *formula, c *call) value {
 		x := c.args[0]
 		if !x.float {
 			return f.fail(unsupported("integers as input 1"))
@@ -16,11 +16,11 @@ func ofFloats(build func(f *formula, c *call, x value) value) func(c *call) ([]v
 	})
 }
 
-// function is an operator for one of choir's activations. It folds constants with compute.
-func function(name string, compute func(float64) float64) func(c *call) ([]value, error) {
-	return ofFloats(func(f *formula, _ *call, x value) value {
+// activationOp is an operator for one of choir's activations. It folds constants with compute.
+func activationOp(name string, compute func(float64) float64) func(c *call) ([]value, error) {
+	return unaryFloatOp(func(f *formula, _ *call, x value) value {
 		if x.layer == nil {
-			return f.do(func() (value, error) { return f.mappedConstant(x, compute) })
+			return f.try(func() (value, error) { return f.mappedConstant(x, compute) })
 		}
 		// Exp and Log turn one kind of softmax into the other, which finish can still remove.
 		other := map[[2]string]string{{"exp", "logsoftmax"}: "softmax", {"log", "softmax"}: "logsoftmax"}
@@ -34,7 +34,7 @@ func function(name string, compute func(float64) float64) func(c *call) ([]value
 }
 
 func (b *builder) mappedConstant(v value, compute func(float64) float64) (value, error) {
-	if err := b.spendLike(v, v.shape); err != nil {
+	if err := b.chargeBudgetLike(v, v.shape); err != nil {
 		return value{}, err
 	}
 	v.floats = slices.Clone(v.floats)
@@ -44,14 +44,14 @@ func (b *builder) mappedConstant(v value, compute func(float64) float64) (value,
 	return v, nil
 }
 
-// like gives a result the type of an input.
-func (v value) like(input value) value {
+// withTypeOf gives a result the type of an input.
+func (v value) withTypeOf(input value) value {
 	v.float = input.float
 	return v
 }
 
-func negate(f *formula, c *call) value   { return f.neg(c.args[0]).like(c.args[0]) }
-func absolute(f *formula, c *call) value { return f.abs(c.args[0]).like(c.args[0]) }
+func negate(f *formula, c *call) value   { return f.neg(c.args[0]).withTypeOf(c.args[0]) }
+func absolute(f *formula, c *call) value { return f.abs(c.args[0]).withTypeOf(c.args[0]) }
 
 func softplus(f *formula, _ *call, x value) value { return f.neg(f.apply("log-sigmoid", f.neg(x))) }
 
@@ -70,14 +70,14 @@ func parametricReLU(f *formula, c *call, x value) value {
 
 // power takes whole exponents, and halves, which are exact for all bases.
 func power(f *formula, c *call, x value) value {
-	const most = 8
+	const limit = 8
 	exponent := f.asFloats(c.args[1])
 	if !exponent.isScalar(x) {
 		return f.fail(unsupported("an exponent that is not one constant"))
 	}
 	e := float64(exponent.floats[0])
 	if x.layer == nil {
-		return f.do(func() (value, error) {
+		return f.try(func() (value, error) {
 			return f.mappedConstant(x, func(x float64) float64 { return math.Pow(x, e) })
 		})
 	}
@@ -85,7 +85,7 @@ func power(f *formula, c *call, x value) value {
 	if n != math.Trunc(n) {
 		x, n = f.apply("sqrt", x), 2*n
 	}
-	if n != math.Trunc(n) || n < 1 || n > most {
+	if n != math.Trunc(n) || n < 1 || n > limit {
 		return f.fail(unsupported("the exponent %g", exponent.floats[0]))
 	}
 	y := x
@@ -98,15 +98,15 @@ func power(f *formula, c *call, x value) value {
 	return y
 }
 
-// ofMany is an operator that combines any number of inputs, from the first to the last.
-func ofMany(combine func(f *formula, a, b value) value) func(c *call) ([]value, error) {
-	return composed(func(f *formula, c *call) value {
+// variadicOp is an operator that combines any number of inputs, from the first to the last.
+func variadicOp(combine func(f *formula, a, b value) value) func(c *call) ([]value, error) {
+	return formulaOp(func(f *formula, c *call) value {
 		y := c.args[0]
 		for _, x := range c.args[1:] {
 			if x.layer == nil && y.layer == nil && c.Op != "Sum" {
-				y = f.do(func() (value, error) { return fold(&call{c.builder, c.Node, []value{y, x}}) })
+				y = f.try(func() (value, error) { return foldConstants(&call{c.builder, c.Node, []value{y, x}}) })
 			} else {
-				y = combine(f, y, x).like(x)
+				y = combine(f, y, x).withTypeOf(x)
 			}
 		}
 		return y
@@ -118,7 +118,7 @@ func ofMany(combine func(f *formula, a, b value) value) func(c *call) ([]value, 
 func compare(f *formula, c *call) value {
 	a, b := c.args[0], c.args[1]
 	if a.layer == nil && b.layer == nil {
-		return f.do(func() (value, error) { return fold(c) })
+		return f.try(func() (value, error) { return foldConstants(c) })
 	}
 	if f.roundsInputs(a) || f.roundsInputs(b) {
 		return f.fail(unsupported("comparing a quotient or function of inputs, whose last bit may " +
@@ -151,9 +151,9 @@ func (f *formula) roundsInputs(v value) (rounds bool) {
 	if v.layer == nil || f.err != nil {
 		return false
 	}
-	layers, _ := below(v.layer)
+	layers, _ := topologicalOrder(v.layer)
 	for _, l := range layers {
-		if f.err = spend(&f.placeRoom, 64+l.channels()); f.err != nil {
+		if f.err = chargeBudget(&f.indexBudget, 64+l.channels()); f.err != nil {
 			return false
 		}
 		if l.tensors != nil && l.Kind != "scale" {
@@ -175,8 +175,8 @@ func isWholeNumber(x float32) bool { return float64(x) == math.Trunc(float64(x))
 func not(f *formula, c *call) value {
 	x := c.args[0]
 	if x.layer == nil {
-		return f.do(func() (value, error) {
-			return fold(&call{c.builder, c.Node, []value{x, integers(nil, 0)}})
+		return f.try(func() (value, error) {
+			return foldConstants(&call{c.builder, c.Node, []value{x, integers(nil, 0)}})
 		})
 	}
 	y := f.affine(x, -1, 1)
@@ -186,9 +186,9 @@ func not(f *formula, c *call) value {
 	return y
 }
 
-func choose(f *formula, c *call) value {
+func whereOp(f *formula, c *call) value {
 	if !slices.ContainsFunc(c.args, func(v value) bool { return v.layer != nil }) {
-		return f.do(func() (value, error) { return where(c) })
+		return f.try(func() (value, error) { return where(c) })
 	}
-	return f.where(c.args[0], c.args[1], c.args[2]).like(c.args[1])
+	return f.where(c.args[0], c.args[1], c.args[2]).withTypeOf(c.args[1])
 }

@@ -9,29 +9,29 @@ import (
 // embed looks up ids of the input in a constant table. Codes, and offsets that the graph adds to
 // ids, choose rows of the table beforehand: the layer reads the input itself.
 func (c *call) embed(ids value) (value, error) {
-	table, err := c.weights(0, len(c.args[0].shape))
+	table, err := c.constantInput(0, len(c.args[0].shape))
 	if err != nil {
 		return value{}, err
 	}
 	n := table.shape[0]
 	spec := nn.LayerSpec{Name: c.module(), Kind: "embedding", Rows: []int{n},
 		Dim: size(table.shape[1:])}
-	origins := make([]origin, len(ids.places))
-	for i, place := range ids.places {
+	origins := make([]origin, len(ids.indices))
+	for i, place := range ids.indices {
 		var ok bool
 		if origins[i], ok = c.originOf(ids.layer, int(place)); !ok || len(c.in.Shape) != 1 || ids.float {
 			return value{}, unsupported("an embedding of anything but the ids in a table's columns")
 		}
-		spec.Columns = append(spec.Columns, origins[i].place)
+		spec.Columns = append(spec.Columns, origins[i].index)
 	}
-	l := newLayer(spec, []int{len(ids.places), spec.Dim}, c.input)
+	l := newLayer(spec, []int{len(ids.indices), spec.Dim}, c.input)
 	l.tensors = [][]float32{table.floats}
 	if slices.ContainsFunc(origins, func(o origin) bool { return !o.isInput() }) {
 		if err := c.chooseRows(l, origins); err != nil {
 			return value{}, err
 		}
 	}
-	return c.viewOf(l, slices.Concat(ids.shape, table.shape[1:]), ids.rows)
+	return c.viewOf(l, slices.Concat(ids.shape, table.shape[1:]), ids.batchAxis)
 }
 
 // chooseRows gives each column of an embedding a table of the rows that its values name. Columns
@@ -40,7 +40,7 @@ func (b *builder) chooseRows(l *layer, origins []origin) error {
 	table, lists, alike := l.tensors[0], make([][]int, len(origins)), true
 	for i, o := range origins {
 		var err error
-		if lists[i], err = b.rowsFor(o, l.Rows[0]); err != nil {
+		if lists[i], err = b.embeddingRows(o, l.Rows[0]); err != nil {
 			return err
 		}
 		alike = alike && slices.Equal(lists[i], lists[0])
@@ -52,7 +52,7 @@ func (b *builder) chooseRows(l *layer, origins []origin) error {
 	}
 	l.Rows, l.tensors = nil, nil
 	for _, rows := range lists {
-		if err := spend(&b.constantRoom, len(rows), l.Dim); err != nil {
+		if err := chargeBudget(&b.constantBudget, len(rows), l.Dim); err != nil {
 			return err
 		}
 		own := make([]float32, len(rows)*l.Dim)

@@ -15,17 +15,17 @@ type formula struct {
 	err error
 }
 
-// composed adapts an operator that is a formula.
-func composed(build func(f *formula, c *call) value) func(c *call) ([]value, error) {
-	return one(func(c *call) (value, error) {
+// formulaOp adapts an operator that is a formula.
+func formulaOp(build func(f *formula, c *call) value) func(c *call) ([]value, error) {
+	return singleOutput(func(c *call) (value, error) {
 		f := &formula{builder: c.builder}
 		v := build(f, c)
 		return v, f.err
 	})
 }
 
-// do runs a step, unless an earlier one has failed.
-func (f *formula) do(step func() (value, error)) (v value) {
+// try runs a step, unless an earlier one has failed.
+func (f *formula) try(step func() (value, error)) (v value) {
 	if f.err == nil {
 		v, f.err = step()
 	}
@@ -33,16 +33,16 @@ func (f *formula) do(step func() (value, error)) (v value) {
 }
 
 func (f *formula) fail(err error) value {
-	return f.do(func() (value, error) { return value{}, err })
+	return f.try(func() (value, error) { return value{}, err })
 }
 
 func scalar(x float32) value {
-	return value{known: true, rows: noAxis, float: true, floats: []float32{x}}
+	return value{present: true, batchAxis: noAxis, float: true, floats: []float32{x}}
 }
 
 // isScalar reports whether v is a constant that broadcasts to other without changing its shape.
 func (v value) isScalar(other value) bool {
-	return len(v.floats) == 1 && v.rows == noAxis && len(v.shape) <= len(other.shape)
+	return len(v.floats) == 1 && v.batchAxis == noAxis && len(v.shape) <= len(other.shape)
 }
 
 // maxExact is the largest integer up to which a float32 holds all.
@@ -50,9 +50,9 @@ const maxExact = 1 << 24
 
 // asFloats returns a value of integers or booleans as floats.
 func (f *formula) asFloats(v value) value {
-	return f.do(func() (value, error) {
+	return f.try(func() (value, error) {
 		for _, n := range v.ints {
-			if n != anyRows && (n > maxExact || n < -maxExact) {
+			if n != dynamicBatch && (n > maxExact || n < -maxExact) {
 				return value{}, unsupported("computing with the integer %d, beyond 2^24,", n)
 			}
 		}
@@ -64,12 +64,12 @@ func (f *formula) asFloats(v value) value {
 	})
 }
 
-// computed returns v as a view. A constant becomes a frozen scale that ignores what it reads.
-func (f *formula) computed(v value) value {
+// asView returns v as a view. A constant becomes a frozen scale that ignores what it reads.
+func (f *formula) asView(v value) value {
 	if v = f.asFloats(v); v.layer != nil {
 		return v
 	}
-	return f.do(func() (value, error) {
+	return f.try(func() (value, error) {
 		n := len(v.floats)
 		if n == 0 || slices.ContainsFunc(v.floats, func(x float32) bool { return x-x != 0 }) {
 			return value{}, unsupported("an empty or infinite constant, in place of one such as -1e9,")
@@ -77,23 +77,23 @@ func (f *formula) computed(v value) value {
 		l := newLayer(nn.LayerSpec{Kind: "scale", Frozen: true}, []int{n},
 			f.input.gathered(make([]int32, n), []int{n}))
 		l.tensors = [][]float32{make([]float32, n), slices.Clone(v.floats)}
-		return f.viewOf(l, v.shape, v.rows)
+		return f.viewOf(l, v.shape, v.batchAxis)
 	})
 }
 
-// own returns v as a view of a layer that holds just its values.
-func (f *formula) own(v value) value {
-	v = f.computed(v)
-	return f.do(func() (value, error) { return f.whole(v) })
+// materialise returns v as a view of a layer that holds just its values.
+func (f *formula) materialise(v value) value {
+	v = f.asView(v)
+	return f.try(func() (value, error) { return f.makeBijective(v) })
 }
 
 // join adds a layer that reads values of one shape, and gives that shape.
 func (f *formula) join(kind string, values ...value) value {
 	for i, v := range values {
-		values[i] = f.computed(v)
+		values[i] = f.asView(v)
 	}
-	return f.do(func() (value, error) {
-		shape, rows, err := common(values...)
+	return f.try(func() (value, error) {
+		shape, rows, err := broadcastShape(values...)
 		for i := 0; i < len(values) && err == nil; i++ {
 			values[i], err = f.broadcast(values[i], shape)
 		}
@@ -105,14 +105,14 @@ func (f *formula) join(kind string, values ...value) value {
 		if err != nil {
 			return value{}, err
 		}
-		if i := slices.IndexFunc(values, value.isWhole); i >= 0 {
-			out.layer, out.places = values[i].layer, values[i].places
+		if i := slices.IndexFunc(values, value.isBijective); i >= 0 {
+			out.layer, out.indices = values[i].layer, values[i].indices
 		}
 		out.layer = newLayer(nn.LayerSpec{Kind: kind}, out.layer.shape)
 		for _, v := range values {
-			places := make([]int32, len(out.places))
-			for i, place := range out.places {
-				places[place] = v.places[i]
+			places := make([]int32, len(out.indices))
+			for i, place := range out.indices {
+				places[place] = v.indices[i]
 			}
 			out.layer.from = append(out.layer.from, v.layer.arranged(places, out.layer.shape))
 		}
@@ -122,18 +122,18 @@ func (f *formula) join(kind string, values ...value) value {
 
 // affine returns x·factor + shift.
 func (f *formula) affine(x value, factor, shift float32) value {
-	x = f.own(x)
+	x = f.materialise(x)
 	if f.err != nil {
 		return x
 	}
 	n := x.layer.channels()
-	return x.on(nn.LayerSpec{Kind: "scale", Frozen: true},
+	return x.viewOn(nn.LayerSpec{Kind: "scale", Frozen: true},
 		slices.Repeat([]float32{factor}, n), slices.Repeat([]float32{shift}, n))
 }
 
 func (f *formula) apply(activation string, x value) value {
-	x = f.computed(x)
-	return f.do(func() (value, error) { return f.activated(x, activation) })
+	x = f.asView(x)
+	return f.try(func() (value, error) { return f.activated(x, activation) })
 }
 
 func (f *formula) add(a, b value) value { return f.join("add", a, b) }
@@ -159,24 +159,24 @@ func (f *formula) where(condition, yes, no value) value {
 // max and min choose, so that they round nothing. If a is NaN, so is the result.
 func (f *formula) max(a, b value) value {
 	if b = f.asFloats(b); len(b.floats) == 1 {
-		return f.within(f.where(f.sub(b, a), b, a), float64(b.floats[0]), math.Inf(1))
+		return f.setBounds(f.where(f.sub(b, a), b, a), float64(b.floats[0]), math.Inf(1))
 	}
 	return f.where(f.sub(b, a), b, a)
 }
 
 func (f *formula) min(a, b value) value {
 	if b = f.asFloats(b); len(b.floats) == 1 {
-		return f.within(f.where(f.sub(a, b), b, a), math.Inf(-1), float64(b.floats[0]))
+		return f.setBounds(f.where(f.sub(a, b), b, a), math.Inf(-1), float64(b.floats[0]))
 	}
 	return f.where(f.sub(a, b), b, a)
 }
 
-func (f *formula) abs(x value) value { return f.within(f.where(x, x, f.neg(x)), 0, math.Inf(1)) }
+func (f *formula) abs(x value) value { return f.setBounds(f.where(x, x, f.neg(x)), 0, math.Inf(1)) }
 
-// within notes a range of v's new layer that interval arithmetic would not find.
-func (f *formula) within(v value, low, high float64) value {
+// setBounds notes a range of v's new layer that interval arithmetic would not find.
+func (f *formula) setBounds(v value, low, high float64) value {
 	if f.err == nil {
-		v.layer.within = &interval{low, high}
+		v.layer.knownBounds = &interval{low, high}
 	}
 	return v
 }

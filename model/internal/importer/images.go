@@ -11,26 +11,26 @@ import (
 
 var errNoImage = errors.New("it reads an image, but the schema has none; add image to the schema")
 
-var windowAttributes = attributes{"kernel_shape": ints, "strides": ints, "pads": ints,
-	"dilations": only(onnxfile.AnInts, "1"),
-	"auto_pad":  only(onnxfile.AString, "NOTSET", "VALID", "SAME_UPPER", "SAME_LOWER")}
+var windowAttributes = attributes{"kernel_shape": intsAttr, "strides": intsAttr, "pads": intsAttr,
+	"dilations": oneOf(onnxfile.KindInts, "1"),
+	"auto_pad":  oneOf(onnxfile.KindString, "NOTSET", "VALID", "SAME_UPPER", "SAME_LOWER")}
 
 // image returns the first input, of rows × channels × height × width, with its channels last.
 func (c *call) image() (value, error) {
-	x, err := c.numbers(0)
+	x, err := c.floatInput(0)
 	if err != nil {
 		return value{}, err
 	}
-	if len(x.shape) != 4 || x.shape[0] != 1 || x.rows > 0 {
+	if len(x.shape) != 4 || x.shape[0] != 1 || x.batchAxis > 0 {
 		return value{}, unsupported("a window over the shape %v, which is no image,", x.shape)
 	}
-	return c.moved(x, 1, 3)
+	return c.moveAxis(x, 1, 3)
 }
 
-// slide adds a layer that slides a window over an image, and returns its output with the channels
+// slidingWindow adds a layer that slides a window over an image, and returns its output with the channels
 // first.
-func (c *call) slide(x value, spec nn.LayerSpec, channels int, own ...[]float32) (value, error) {
-	from, err := c.lay(x.layer, x.places, x.shape[1:])
+func (c *call) slidingWindow(x value, spec nn.LayerSpec, channels int, own ...[]float32) (value, error) {
+	from, err := c.arrangePortably(x.layer, x.indices, x.shape[1:])
 	if err != nil {
 		return value{}, err
 	}
@@ -47,28 +47,28 @@ func (c *call) slide(x value, spec nn.LayerSpec, channels int, own ...[]float32)
 	}
 	l := newLayer(spec, shape, from)
 	l.tensors = own
-	y, err := c.viewOf(l, append([]int{1}, shape...), x.rows)
+	y, err := c.viewOf(l, append([]int{1}, shape...), x.batchAxis)
 	if err != nil {
 		return value{}, err
 	}
-	return c.moved(y, 3, 1)
+	return c.moveAxis(y, 3, 1)
 }
 
 // window reads the kernel, stride and padding for an image with its channels last.
 func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
-	if spec.Kernel, err = square("kernel_shape", kernel, 2, 0); err != nil {
+	if spec.Kernel, err = uniformAttr("kernel_shape", kernel, 2, 0); err != nil {
 		return spec, err
 	}
-	if spec.Stride, err = square("strides", c.Ints("strides"), 2, 1); err != nil {
+	if spec.Stride, err = uniformAttr("strides", c.Ints("strides"), 2, 1); err != nil {
 		return spec, err
 	}
 	if spec.Kernel < 1 || spec.Stride < 1 {
-		return spec, damaged("it has the kernel %d and the stride %d", spec.Kernel, spec.Stride)
+		return spec, malformed("it has the kernel %d and the stride %d", spec.Kernel, spec.Stride)
 	}
 	pads := c.Ints("pads")
 	switch mode := c.Text("auto_pad", "NOTSET"); {
 	case mode != "NOTSET" && slices.ContainsFunc(pads, func(n int64) bool { return n != 0 }):
-		return spec, damaged("it has both pads and auto_pad")
+		return spec, malformed("it has both pads and auto_pad")
 	case strings.HasPrefix(mode, "SAME"):
 		pads = make([]int64, 4)
 		for i, length := range x.shape[1:3] {
@@ -81,12 +81,12 @@ func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
 			pads[i], pads[i+2] = int64(total/2), int64(total-total/2)
 		}
 	}
-	spec.Padding, err = square("pads", pads, 4, 0)
+	spec.Padding, err = uniformAttr("pads", pads, 4, 0)
 	return spec, err
 }
 
-// square returns the value that an attribute has for each of n sides.
-func square(attribute string, list []int64, n, absent int) (int, error) {
+// uniformAttr returns the value that an attribute has for each of n sides.
+func uniformAttr(attribute string, list []int64, n, absent int) (int, error) {
 	if list == nil {
 		return absent, nil
 	}
@@ -102,7 +102,7 @@ func conv(c *call) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	w, err := c.weights(1, 4)
+	w, err := c.constantInput(1, 4)
 	if err != nil {
 		return value{}, err
 	}
@@ -110,7 +110,7 @@ func conv(c *call) (value, error) {
 	kernel := []int64{int64(w.shape[2]), int64(w.shape[3])}
 	if groups*w.shape[1] != x.shape[3] || int64(groups) != c.Int("group", 1) ||
 		c.Has("kernel_shape") && !slices.Equal(c.Ints("kernel_shape"), kernel) {
-		return value{}, damaged("weights %v do not fit it or its %d channels", w.shape, x.shape[3])
+		return value{}, malformed("weights %v do not fit it or its %d channels", w.shape, x.shape[3])
 	}
 	spec, err := c.window(x, kernel)
 	if err != nil {
@@ -124,13 +124,13 @@ func conv(c *call) (value, error) {
 		return value{}, err
 	}
 	if len(x.layer.shape) != 3 && size(x.shape[:3])*spec.Kernel*groups == 1 && spec.Padding == 0 {
-		return c.convOfMeans(x, w, bias)
+		return c.convAfterGlobalPool(x, w, bias)
 	}
 	spec.Name, spec.Kind, spec.Filters = c.module(), "conv", filters
 	if groups > 1 {
 		spec.Groups = groups
 	}
-	return c.slide(x, spec, filters, w.floats, bias)
+	return c.slidingWindow(x, spec, filters, w.floats, bias)
 }
 
 var errSharedBias = errors.New("the exporter gave it the bias of another convolution, so the " +
@@ -150,17 +150,17 @@ func (c *call) convBias(filters int) ([]float32, error) {
 		}
 		c.folded[c.Inputs[2]] = true
 	}
-	return c.vector(2, filters)
+	return c.constantVector(2, filters)
 }
 
-// convOfMeans is a 1 × 1 convolution after a global pool, whose output is no image in choir.
-func (c *call) convOfMeans(x, w value, bias []float32) (value, error) {
+// convAfterGlobalPool is a 1 × 1 convolution after a global pool, whose output is no image in choir.
+func (c *call) convAfterGlobalPool(x, w value, bias []float32) (value, error) {
 	w.shape = w.shape[2:]
 	y, err := c.dense(x, w, bias)
 	if err != nil {
 		return value{}, err
 	}
-	return c.moved(y, 3, 1)
+	return c.moveAxis(y, 3, 1)
 }
 
 func pool(c *call) (value, error) {
@@ -185,29 +185,29 @@ func pool(c *call) (value, error) {
 			return value{}, unsupported("padding without count_include_pad")
 		}
 	}
-	return c.slide(x, spec, x.shape[3])
+	return c.slidingWindow(x, spec, x.shape[3])
 }
 
 func globalAveragePool(c *call) (value, error) {
 	rank := len(c.args[0].shape)
 	if rank < 3 {
-		return value{}, damaged("it reads the shape %v", c.args[0].shape)
+		return value{}, malformed("it reads the shape %v", c.args[0].shape)
 	}
 	f := &formula{builder: c.builder}
-	y := f.mean(c.args[0], upTo(rank)[2:])
+	y := f.mean(c.args[0], indexRange(rank)[2:])
 	return y, f.err
 }
 
 // pooled averages x over axes, which must be all positions of an image or a sequence.
 func (b *builder) pooled(x value, axes []int) (_ value, err error) {
-	if slices.Contains(axes, x.rows) {
-		return value{}, errAcrossRows
+	if slices.Contains(axes, x.batchAxis) {
+		return value{}, errAcrossBatch
 	}
 	shape := slices.Clone(x.shape)
 	for _, axis := range axes {
 		shape[axis] = 1
 	}
-	if size(shape) == len(x.places) {
+	if size(shape) == len(x.indices) {
 		return x, nil
 	}
 	axis := slices.Index(shape, size(shape))
@@ -221,5 +221,5 @@ func (b *builder) pooled(x value, axes []int) (_ value, err error) {
 		return value{}, err
 	}
 	l := newLayer(nn.LayerSpec{Kind: "globalpool"}, []int{size(shape)}, x.layer)
-	return b.viewOf(l, shape, x.rows)
+	return b.viewOf(l, shape, x.batchAxis)
 }

@@ -23,9 +23,9 @@ type sketch struct {
 }
 
 func newSketch(shape ...int) *sketch {
-	declared := slices.Concat([]int{onnxfile.Unknown}, shape)
+	declared := slices.Concat([]int{onnxfile.DynamicDim}, shape)
 	if len(shape) == 3 {
-		declared = []int{onnxfile.Unknown, shape[2], shape[0], shape[1]}
+		declared = []int{onnxfile.DynamicDim, shape[2], shape[0], shape[1]}
 	}
 	return &sketch{&onnxfile.Graph{Opsets: map[string]int64{"": 20},
 		Inputs:    []onnxfile.Value{{Name: "x", Type: onnxfile.Float, Shape: declared}},
@@ -59,13 +59,13 @@ func (s *sketch) op(op string, args ...any) string {
 func attributeOf(v any) onnxfile.Attribute {
 	switch v := v.(type) {
 	case int:
-		return onnxfile.Attribute{Kind: onnxfile.AnInt, Ints: []int64{int64(v)}}
+		return onnxfile.Attribute{Kind: onnxfile.KindInt, Ints: []int64{int64(v)}}
 	case float64:
-		return onnxfile.Attribute{Kind: onnxfile.AFloat, Floats: []float32{float32(v)}}
+		return onnxfile.Attribute{Kind: onnxfile.KindFloat, Floats: []float32{float32(v)}}
 	case string:
-		return onnxfile.Attribute{Kind: onnxfile.AString, Strings: []string{v}}
+		return onnxfile.Attribute{Kind: onnxfile.KindString, Strings: []string{v}}
 	}
-	return onnxfile.Attribute{Kind: onnxfile.AnInts, Ints: v.([]int64)}
+	return onnxfile.Attribute{Kind: onnxfile.KindInts, Ints: v.([]int64)}
 }
 
 func filledWith(x float32, shape ...int) *onnxfile.Tensor {
@@ -224,7 +224,7 @@ func TestInputsAreMatchedByNameOrElseInOrder(t *testing.T) {
 	for columns, want := range map[string]float64{"xy": 12, "yx": 21, "yzx": 31, "ab": 12} {
 		s.in = Input{Shape: []int{len(columns)}}
 		for at, name := range columns {
-			s.in.Columns = append(s.in.Columns, Column{Name: string(name), At: at, Width: 1})
+			s.in.Columns = append(s.in.Columns, Column{Name: string(name), Offset: at, Width: 1})
 		}
 		r, err := Import(s.Graph, s.in)
 		if err != nil {
@@ -235,7 +235,7 @@ func TestInputsAreMatchedByNameOrElseInOrder(t *testing.T) {
 		}
 	}
 	s.in = Input{Shape: []int{2},
-		Columns: []Column{{Name: "y", Width: 1}, {Name: "b", At: 1, Width: 1}}}
+		Columns: []Column{{Name: "y", Width: 1}, {Name: "b", Offset: 1, Width: 1}}}
 	s.refused(t, "name all of the graph's inputs")
 	s.refused(t, `lacks the model's inputs ["x"]; add a column`)
 	s.in = Input{Shape: []int{1}, Columns: []Column{{Name: "x", Width: 1}}}
@@ -244,7 +244,7 @@ func TestInputsAreMatchedByNameOrElseInOrder(t *testing.T) {
 
 func TestIDsMayComeAsFloats(t *testing.T) {
 	s := newSketch(2)
-	s.in.Columns = []Column{{Name: "x", Width: 1}, {Name: "id", At: 1, Width: 1, IDs: true}}
+	s.in.Columns = []Column{{Name: "x", Width: 1}, {Name: "id", Offset: 1, Width: 1, IDs: true}}
 	id := s.op("Cast", s.op("Gather", "x", listOf(1), set{"axis": 1}), set{"to": 7})
 	table := ones(2, 1)
 	table.Floats = []float32{5, 7}
@@ -355,7 +355,7 @@ func change(g *onnxfile.Graph, node, how, which, to int) {
 		n.Op, n.Attributes = names[which%len(names)], map[string]onnxfile.Attribute{}
 	case how%6 == 1 && len(op.attributes) > 0:
 		name := slices.Sorted(maps.Keys(op.attributes))[which%len(op.attributes)]
-		if kind := op.attributes[name].kind; kind == onnxfile.AnInt || kind == onnxfile.AnInts {
+		if kind := op.attributes[name].kind; kind == onnxfile.KindInt || kind == onnxfile.KindInts {
 			n.Attributes[name] = onnxfile.Attribute{Kind: kind,
 				Ints: slices.Repeat([]int64{int64(to)}, 1+how/64)}
 		}

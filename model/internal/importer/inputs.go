@@ -21,7 +21,7 @@ func (b *builder) bindInputs() error {
 	for i, c := range b.in.Columns {
 		byName[c.Name] = c
 		for k := range c.Width {
-			b.columnAt[int32(c.At+k)] = &b.in.Columns[i]
+			b.columnAt[int32(c.Offset+k)] = &b.in.Columns[i]
 		}
 	}
 	var strangers []string
@@ -39,9 +39,9 @@ func (b *builder) bindInputs() error {
 		c := byName[in.Name]
 		if !named {
 			own := c
-			c = Column{At: next, Width: b.widthAt(next, in)}
+			c = Column{Offset: next, Width: b.widthAt(next, in)}
 			next += c.Width
-			misplaced := own.Width > 0 && own.At != c.At || next > width || c.Width == 0
+			misplaced := own.Width > 0 && own.Offset != c.Offset || next > width || c.Width == 0
 			if misplaced && strangers != nil && len(strangers) < len(inputs) {
 				return fmt.Errorf("the schema lacks the model's inputs %.80q; add a column of each name, "+
 					"which is no key or owner and not under ignore; or name all of the graph's inputs "+
@@ -61,14 +61,14 @@ func (b *builder) bindInputs() error {
 
 // widthAt returns the number of values that an input takes from a place in the row on.
 func (b *builder) widthAt(at int, in onnxfile.Value) int {
-	if len(in.Shape) > 0 && !slices.Contains(in.Shape[1:], onnxfile.Unknown) {
-		room := maxPlaces
-		if spend(&room, in.Shape[1:]...) == nil {
+	if len(in.Shape) > 0 && !slices.Contains(in.Shape[1:], onnxfile.DynamicDim) {
+		room := maxIndices
+		if chargeBudget(&room, in.Shape[1:]...) == nil {
 			return size(in.Shape[1:])
 		}
 	}
 	for _, c := range b.in.Columns {
-		if c.At == at && len(b.graph.Inputs) > 1 {
+		if c.Offset == at && len(b.graph.Inputs) > 1 {
 			return c.Width
 		}
 	}
@@ -80,12 +80,12 @@ func (b *builder) bind(in onnxfile.Value, c Column) error {
 	if len(in.Shape) == 0 || in.Shape[0] == 0 || in.Type == 0 || in.Type == onnxfile.String {
 		return unsupported("an input that is text, or has no axis of rows,")
 	}
-	rows, err := b.rowsOf(in)
+	rows, err := b.batchAxis(in)
 	if err != nil {
 		return err
 	}
 	shape, channelsFirst := b.shapeOf(in.Shape[1:], c.Width)
-	if shape == nil || c.At+c.Width > size(b.in.Shape) {
+	if shape == nil || c.Offset+c.Width > size(b.in.Shape) {
 		return fmt.Errorf("its shape %v does not fit the schema's features, %v; check the "+
 			"schema's columns, or its image", in.Shape[1:], b.in.Shape)
 	}
@@ -93,25 +93,25 @@ func (b *builder) bind(in onnxfile.Value, c Column) error {
 	if err != nil {
 		return err
 	}
-	for i := range v.places {
-		v.places[i] += int32(c.At)
+	for i := range v.indices {
+		v.indices[i] += int32(c.Offset)
 	}
 	if v, err = b.withCodes(v); err != nil {
 		return err
 	}
 	v.float = in.Type.IsFloat()
 	if channelsFirst {
-		v, err = b.moved(v, 3, 1)
+		v, err = b.moveAxis(v, 3, 1)
 	}
 	b.values[in.Name] = v
 	return err
 }
 
-// rowsOf notes how many rows the graph takes, and returns their axis.
-func (b *builder) rowsOf(in onnxfile.Value) (axis int, err error) {
+// batchAxis notes how many rows the graph takes, and returns their axis.
+func (b *builder) batchAxis(in onnxfile.Value) (axis int, err error) {
 	batch := int64(in.Shape[0])
-	if batch == onnxfile.Unknown {
-		batch = anyRows
+	if batch == onnxfile.DynamicDim {
+		batch = dynamicBatch
 	}
 	if b.batch != 0 && b.batch != batch {
 		return 0, unsupported("a first axis that differs from that of other inputs")
@@ -128,7 +128,7 @@ func (b *builder) rowsOf(in onnxfile.Value) (axis int, err error) {
 func (b *builder) shapeOf(declared []int, width int) (shape []int, channelsFirst bool) {
 	fits := func(shape ...int) bool {
 		return size(shape) == width && slices.EqualFunc(declared, shape, func(want, have int) bool {
-			return want == have || want == onnxfile.Unknown
+			return want == have || want == onnxfile.DynamicDim
 		})
 	}
 	own := b.in.Shape
@@ -143,7 +143,7 @@ func (b *builder) shapeOf(declared []int, width int) (shape []int, channelsFirst
 		return []int{width}, false
 	}
 	room := width
-	if len(own) == 1 && spend(&room, declared...) == nil && size(declared) == width {
+	if len(own) == 1 && chargeBudget(&room, declared...) == nil && size(declared) == width {
 		return append([]int{}, declared...), false
 	}
 	return nil, false

@@ -12,20 +12,20 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// An output is what a label needs, made of a graph's outputs: (old[plus] - old[minus])·scale + shift.
+// An outputMapping is what a label needs, made of a graph's outputs: (old[plus] - old[minus])·scale + shift.
 // The index -1 stands for zero.
-type output struct {
+type outputMapping struct {
 	plus, minus  int
 	scale, shift float32
 }
 
-// absent is the logit of a class that the graph does not know. Its probability is about zero.
-var absent = output{-1, -1, 0, -100}
+// absentLogit is the logit of a class that the graph does not know. Its probability is about zero.
+var absentLogit = outputMapping{-1, -1, 0, -100}
 
-func copyOf(i int) output { return output{i, -1, 1, 0} }
+func copyOf(i int) outputMapping { return outputMapping{i, -1, 1, 0} }
 
-// of returns the output for a row of old ones, without the shift.
-func (o output) of(old []float32) (x float32) {
+// apply returns the output for a row of old ones, without the shift.
+func (o outputMapping) apply(old []float32) (x float32) {
 	if o.plus >= 0 {
 		x = old[o.plus]
 	}
@@ -41,7 +41,7 @@ func (r Result) withLabel(t *schemas.Statistics, positive string) (Result, error
 	if err != nil {
 		return r, err
 	}
-	var to []output
+	var to []outputMapping
 	label, loss := t.Schema().LabelColumn(), lossFor(t.Schema().Classes())
 	switch label.Kind {
 	case schemas.Boolean:
@@ -56,7 +56,7 @@ func (r Result) withLabel(t *schemas.Statistics, positive string) (Result, error
 		return r, fmt.Errorf("label %s: %w", label.Name, err)
 	}
 	if !slices.Equal(to, firstOutputs(n)) {
-		r, err = r.mapped(n, to)
+		r, err = r.remapOutputs(n, to)
 	}
 	r.Spec.Loss = loss
 	return r, err
@@ -83,7 +83,7 @@ func (r Result) outputs() (int, error) {
 	return c.Output[0], nil
 }
 
-func firstOutputs(n int) (to []output) {
+func firstOutputs(n int) (to []outputMapping) {
 	for i := range n {
 		to = append(to, copyOf(i))
 	}
@@ -92,14 +92,14 @@ func firstOutputs(n int) (to []output) {
 
 // forBoolean returns the logit of true. Of two classes the second is true, unless their names say
 // otherwise.
-func forBoolean(n int, classes []string, positive string) ([]output, error) {
+func forBoolean(n int, classes []string, positive string) ([]outputMapping, error) {
 	if n > 2 {
 		return nil, fmt.Errorf("it is a boolean, and the graph has %d outputs; want 1 or 2, "+
 			"or a label of kind category", n)
 	}
 	o := copyOf(0)
 	if n == 2 {
-		o = output{1, 0, 1, 0}
+		o = outputMapping{1, 0, 1, 0}
 	}
 	if len(classes) == 2 {
 		yes, _ := schemas.ParseBoolean(classes[0])
@@ -107,15 +107,15 @@ func forBoolean(n int, classes []string, positive string) ([]output, error) {
 			o.scale = -1
 		}
 	}
-	return []output{o}, nil
+	return []outputMapping{o}, nil
 }
 
 // forNumber returns the label as choir's models give it, standardised.
-func forNumber(n int, classes []string, t *schemas.Statistics) ([]output, error) {
+func forNumber(n int, classes []string, t *schemas.Statistics) ([]outputMapping, error) {
 	switch {
 	case classes != nil:
 		return nil, fmt.Errorf("it is numeric, and the graph tells the classes %s apart; "+
-			"make it a boolean or a category", listed(classes))
+			"make it a boolean or a category", quoteFirst(classes))
 	case n != 1:
 		return nil, fmt.Errorf("it is numeric, and the graph has %d outputs; want 1, "+
 			"or a label of kind category", n)
@@ -123,27 +123,27 @@ func forNumber(n int, classes []string, t *schemas.Statistics) ([]output, error)
 		return nil, fmt.Errorf("a graph of images gives no logarithm; take longTail out of the schema")
 	}
 	shift, scale := t.TargetScale()
-	return []output{{0, -1, float32(1 / scale), float32(-shift / scale)}}, nil
+	return []outputMapping{{0, -1, float32(1 / scale), float32(-shift / scale)}}, nil
 }
 
 // forClasses returns a logit for each category or id. The graph's own labels are matched by name.
 // Without them, or if they only count from 0, its outputs are in the schema's order.
-func forClasses(n int, classes []string, label *schemas.Column) ([]output, error) {
+func forClasses(n int, classes []string, label *schemas.Column) ([]outputMapping, error) {
 	from, names := firstOutputs(n), classNames(label)
 	if n == 1 && (len(classes) == 2 || len(names) == 2) { // the logit of the second class
-		from = []output{{-1, -1, 0, 0}, copyOf(0)}
+		from = []outputMapping{{-1, -1, 0, 0}, copyOf(0)}
 	}
 	to, unknown := byName(from, classes, names)
 	switch {
 	case len(classes) == len(from) && unknown == nil:
 		return to, nil
-	case unknown != nil && !counts(classes):
+	case unknown != nil && !isSequential(classes):
 		return nil, fmt.Errorf("the graph has the classes %s, which the schema lacks; it has %s",
-			listed(unknown), listed(names))
+			quoteFirst(unknown), quoteFirst(names))
 	case len(from) == len(names):
 		return from, nil
 	case label.Kind == schemas.ID && label.Min > 0 && len(from) == len(names)-1:
-		return append([]output{absent}, from...), nil
+		return append([]outputMapping{absentLogit}, from...), nil
 	case label.Kind == schemas.ID:
 		return nil, fmt.Errorf("the graph has %d outputs; want %d, one for each id from 0 to max",
 			n, len(names))
@@ -168,12 +168,12 @@ func classNames(label *schemas.Column) []string {
 }
 
 // byName puts the output of each class in the place of its name.
-func byName(from []output, classes, names []string) (to []output, unknown []string) {
+func byName(from []outputMapping, classes, names []string) (to []outputMapping, unknown []string) {
 	places := map[string]int{}
 	for i, name := range names {
 		places[schemas.Composed(name)] = i
 	}
-	to = slices.Repeat([]output{absent}, len(names))
+	to = slices.Repeat([]outputMapping{absentLogit}, len(names))
 	for i, class := range classes[:min(len(classes), len(from))] {
 		if at, ok := places[schemas.Composed(class)]; ok {
 			to[at] = from[i]
@@ -184,8 +184,8 @@ func byName(from []output, classes, names []string) (to []output, unknown []stri
 	return to, unknown
 }
 
-// counts reports whether classes are 0, 1, 2 and so on.
-func counts(classes []string) bool {
+// isSequential reports whether classes are 0, 1, 2 and so on.
+func isSequential(classes []string) bool {
 	for i, class := range classes {
 		if class != strconv.Itoa(i) {
 			return false
@@ -194,8 +194,8 @@ func counts(classes []string) bool {
 	return true
 }
 
-// listed quotes the first few words.
-func listed(words []string) string {
+// quoteFirst quotes the first few words.
+func quoteFirst(words []string) string {
 	text := strings.Trim(fmt.Sprintf("%.40q", words[:min(len(words), 5)]), "[]")
 	if len(words) > 5 {
 		text += fmt.Sprintf(" and %d more", len(words)-5)
@@ -203,8 +203,8 @@ func listed(words []string) string {
 	return text
 }
 
-// mapped returns the model with other outputs in place of its n.
-func (r Result) mapped(n int, to []output) (Result, error) {
+// remapOutputs returns the model with other outputs in place of its n.
+func (r Result) remapOutputs(n int, to []outputMapping) (Result, error) {
 	r.Spec.Layers = slices.Clone(r.Spec.Layers)
 	last := r.Spec.Layers[len(r.Spec.Layers)-1]
 	switch number := len(to) == 1 && n == 1; {
@@ -216,7 +216,7 @@ func (r Result) mapped(n int, to []output) (Result, error) {
 		r.Params = append(r.Params, to[0].scale, to[0].shift)
 		return r, nil
 	case last.Kind != "dense" || last.Activation != "":
-		if n > maxMapped {
+		if n > maxRemappedOutputs {
 			return r, fmt.Errorf("the graph's %d outputs are not in the label's order; end it with a "+
 				"linear layer, or export it with an output for each class", n)
 		}
@@ -225,8 +225,8 @@ func (r Result) mapped(n int, to []output) (Result, error) {
 	return r.mapDense(n, to)
 }
 
-// maxMapped is the largest number of outputs that a further dense layer may put in order.
-const maxMapped = 1024
+// maxRemappedOutputs is the largest number of outputs that a further dense layer may put in order.
+const maxRemappedOutputs = 1024
 
 // withIdentity adds a frozen dense layer that changes nothing.
 func (r Result) withIdentity(n int) Result {
@@ -241,20 +241,20 @@ func (r Result) withIdentity(n int) Result {
 }
 
 // mapDense folds the new outputs into the last layer, which is dense with n outputs.
-func (r Result) mapDense(n int, to []output) (Result, error) {
+func (r Result) mapDense(n int, to []outputMapping) (Result, error) {
 	r.Spec.Loss = "squared"
 	c, err := families.Compile(r.Spec)
 	if err != nil {
 		return r, err
 	}
 	weight := c.Tensors[len(c.Tensors)-2]
-	if int64(flat.Values(weight.Shape)/n)*int64(len(to)) > nn.MaxParameters {
+	if int64(flat.NumElements(weight.Shape)/n)*int64(len(to)) > nn.MaxParameters {
 		return r, fmt.Errorf("%d classes make the model too large; give the label fewer", len(to))
 	}
 	params := slices.Clone(r.Params[:weight.Offset])
 	for old := range slices.Chunk(r.Params[weight.Offset:], n) { // the last row is the bias
 		for _, o := range to {
-			params = append(params, o.of(old))
+			params = append(params, o.apply(old))
 		}
 	}
 	for i, o := range to {

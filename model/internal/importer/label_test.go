@@ -33,7 +33,7 @@ func labelStatistics(t *testing.T, label schemas.Column) *schemas.Statistics {
 	return statistics
 }
 
-func answerOf(t *testing.T, r Result) []float32 {
+func predictionOf(t *testing.T, r Result) []float32 {
 	t.Helper()
 	c, err := families.Compile(r.Spec)
 	if err != nil || c.Size != len(r.Params) {
@@ -85,8 +85,8 @@ func TestOutputsFitTheLabel(t *testing.T) {
 		case c.refused != "" && err != nil && strings.Contains(err.Error(), c.refused):
 		case c.refused != "" || err != nil:
 			t.Errorf("case %d: %v, want %q", i, err, c.refused)
-		case !slices.Equal(answerOf(t, r), c.want):
-			t.Errorf("case %d: %v, want %v", i, answerOf(t, r), c.want)
+		case !slices.Equal(predictionOf(t, r), c.want):
+			t.Errorf("case %d: %v, want %v", i, predictionOf(t, r), c.want)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func TestANumberKeepsItsUnit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out := answerOf(t, r)[0]
+		out := predictionOf(t, r)[0]
 		_, y := statistics.Matrix([]schemas.Row{{1, 42}})
 		if got := statistics.Value(out); math.Abs(got-42) > 1e-3 || math.Abs(float64(y[0]/out-1)) > 1e-5 {
 			t.Errorf("long tail %v: the answer is %v; output %v for target %v", tail, got, out, y[0])

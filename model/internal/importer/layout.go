@@ -13,11 +13,11 @@ type layer struct {
 	shape   []int       // of its output, channels last
 	tensors [][]float32 // its own, in the order of the flat parameters
 
-	places   []int32   // that a gather layer lists
-	asGather *layer    // for a concat of selections: one layer that does the same
-	codes    []*Column // whose codes it gives
-	within   *interval // what its outputs cannot leave, if a formula knows that
-	mask     bool      // whether it gives booleans
+	indices     []int32   // that a gather layer lists
+	asGather    *layer    // for a concat of selections: one layer that does the same
+	codes       []*Column // whose codes it gives
+	knownBounds *interval // what its outputs cannot leave, if a formula knows that
+	mask        bool      // whether it gives booleans
 }
 
 func newLayer(spec nn.LayerSpec, shape []int, from ...*layer) *layer {
@@ -30,8 +30,8 @@ func (l *layer) positions() []int { return l.shape[:len(l.shape)-1] }
 // withChannels returns the layer's shape with another last axis.
 func (l *layer) withChannels(n int) []int { return slices.Concat(l.positions(), []int{n}) }
 
-// flat returns a layer with l's output on one axis.
-func (l *layer) flat() *layer {
+// flattened returns a layer with l's output on one axis.
+func (l *layer) flattened() *layer {
 	if len(l.shape) == 1 {
 		return l
 	}
@@ -41,7 +41,7 @@ func (l *layer) flat() *layer {
 // gathered returns a gather layer of a shape that lists these places of l's output.
 func (l *layer) gathered(places []int32, shape []int) *layer {
 	g := newLayer(nn.LayerSpec{Kind: "gather", Runs: nn.RunsOf(places), Shape: shape}, shape, l)
-	g.places = places
+	g.indices = places
 	return g
 }
 
@@ -55,32 +55,32 @@ func (l *layer) arranged(places []int32, shape []int) *layer {
 	case inOrder && slices.Equal(shape, l.shape):
 		return l
 	case inOrder && len(shape) == 1:
-		return l.flat()
+		return l.flattened()
 	}
 	return l.gathered(places, shape)
 }
 
-// lay is arranged with the layers that all protocols for imports have, where they suffice: these
+// arrangePortably is arranged with the layers that all protocols for imports have, where they suffice: these
 // flatten, and choose and reorder channels. It does not transpose.
-func (b *builder) lay(l *layer, places []int32, shape []int) (*layer, error) {
-	if err := spend(&b.placeRoom, len(places)); err != nil {
+func (b *builder) arrangePortably(l *layer, places []int32, shape []int) (*layer, error) {
+	if err := chargeBudget(&b.indexBudget, len(places)); err != nil {
 		return nil, err
 	}
 	if len(shape) == 1 && shape[0] == len(places) {
-		return l.flat().pick(places)
+		return l.flattened().selectChannels(places)
 	}
 	channels := shape[len(shape)-1]
-	if !slices.Equal(l.withChannels(channels), shape) || !l.sameEverywhere(places, channels) {
+	if !slices.Equal(l.withChannels(channels), shape) || !l.sameChannelsEverywhere(places, channels) {
 		if len(shape) == 3 && len(b.in.Shape) != 3 {
 			return nil, errNoImage
 		}
 		return nil, unsupported("reshaping or transposing %v to %v", l.shape, shape)
 	}
-	return l.pick(places[:channels])
+	return l.selectChannels(places[:channels])
 }
 
-// sameEverywhere reports whether places has the same n channels of each position of l, in order.
-func (l *layer) sameEverywhere(places []int32, n int) bool {
+// sameChannelsEverywhere reports whether places has the same n channels of each position of l, in order.
+func (l *layer) sameChannelsEverywhere(places []int32, n int) bool {
 	if len(places) != size(l.positions())*n || int(slices.Max(places[:n])) >= l.channels() {
 		return false
 	}
@@ -96,15 +96,15 @@ func (l *layer) sameEverywhere(places []int32, n int) bool {
 // maxRuns bounds the layers that one reordering of channels may take.
 const maxRuns = 64
 
-// pick returns a layer with these channels of l.
-func (l *layer) pick(channels []int32) (*layer, error) {
-	if groups := l.shuffledBy(channels); groups > 1 {
+// selectChannels returns a layer with these channels of l.
+func (l *layer) selectChannels(channels []int32) (*layer, error) {
+	if groups := l.shuffleGroups(channels); groups > 1 {
 		return newLayer(nn.LayerSpec{Kind: "shuffle", Groups: groups}, l.shape, l), nil
 	}
 	var runs []*layer
 	for first, i := 0, 1; i <= len(channels); i++ {
 		if i == len(channels) || channels[i] <= channels[i-1] {
-			if runs, first = append(runs, l.rising(channels[first:i])), i; len(runs) > maxRuns {
+			if runs, first = append(runs, l.selectAscending(channels[first:i])), i; len(runs) > maxRuns {
 				if len(l.shape) == 1 {
 					return l.gathered(channels, []int{len(channels)}), nil
 				}
@@ -122,8 +122,8 @@ func (l *layer) pick(channels []int32) (*layer, error) {
 	return all, nil
 }
 
-// rising is pick for channels in rising order.
-func (l *layer) rising(channels []int32) *layer {
+// selectAscending is pick for channels in rising order.
+func (l *layer) selectAscending(channels []int32) *layer {
 	if len(channels) == l.channels() {
 		return l
 	}
@@ -140,8 +140,8 @@ func (l *layer) rising(channels []int32) *layer {
 	return newLayer(spec, l.withChannels(len(channels)), l)
 }
 
-// shuffledBy returns the groups of the shuffle layer that gives these channels of l, or 0.
-func (l *layer) shuffledBy(channels []int32) int {
+// shuffleGroups returns the groups of the shuffle layer that gives these channels of l, or 0.
+func (l *layer) shuffleGroups(channels []int32) int {
 	n := len(channels)
 	if n != l.channels() || n < 4 || channels[1] < 2 || n%int(channels[1]) != 0 {
 		return 0
@@ -156,13 +156,13 @@ func (l *layer) shuffledBy(channels []int32) int {
 	return groups
 }
 
-// isWhole reports whether a view shows each value of its layer once.
-func (v value) isWhole() bool {
-	if len(v.places) != size(v.layer.shape) {
+// isBijective reports whether a view shows each value of its layer once.
+func (v value) isBijective() bool {
+	if len(v.indices) != size(v.layer.shape) {
 		return false
 	}
-	seen := make([]bool, len(v.places))
-	for _, place := range v.places {
+	seen := make([]bool, len(v.indices))
+	for _, place := range v.indices {
 		if seen[place] {
 			return false
 		}
@@ -171,24 +171,24 @@ func (v value) isWhole() bool {
 	return true
 }
 
-// whole returns v as a view that shows each value of its layer once, so that a layer on top of
+// makeBijective returns v as a view that shows each value of its layer once, so that a layer on top of
 // that one computes nothing else.
-func (b *builder) whole(v value) (value, error) {
-	if err := spend(&b.placeRoom, len(v.places)); err != nil || v.isWhole() {
+func (b *builder) makeBijective(v value) (value, error) {
+	if err := chargeBudget(&b.indexBudget, len(v.indices)); err != nil || v.isBijective() {
 		return v, err
 	}
 	for axis, length := range v.shape {
-		if size(v.layer.positions())*length == len(v.places) {
+		if size(v.layer.positions())*length == len(v.indices) {
 			if laid, err := b.channelsAt(v, axis); err == nil {
 				return laid, nil
 			}
 		}
 	}
-	l, err := b.lay(v.layer, v.places, []int{len(v.places)})
+	l, err := b.arrangePortably(v.layer, v.indices, []int{len(v.indices)})
 	if err != nil {
 		return value{}, err
 	}
-	laid, err := b.viewOf(l, v.shape, v.rows)
+	laid, err := b.viewOf(l, v.shape, v.batchAxis)
 	laid.float = v.float
 	return laid, err
 }
@@ -197,24 +197,24 @@ func (b *builder) whole(v value) (value, error) {
 // positions are the other axes.
 func (b *builder) channelsAt(v value, axis int) (value, error) {
 	last := len(v.shape) - 1
-	turned, err := b.moved(v, axis, last)
+	turned, err := b.moveAxis(v, axis, last)
 	if err != nil {
 		return value{}, err
 	}
 	shape := v.layer.withChannels(v.shape[axis])
-	if v.shape[axis] == len(v.places) && size(shape) != len(v.places) {
-		shape = []int{len(v.places)}
+	if v.shape[axis] == len(v.indices) && size(shape) != len(v.indices) {
+		shape = []int{len(v.indices)}
 	}
-	l, err := b.lay(v.layer, turned.places, shape)
+	l, err := b.arrangePortably(v.layer, turned.indices, shape)
 	if err != nil {
 		return value{}, err
 	}
-	laid, err := b.viewOf(l, turned.shape, turned.rows)
+	laid, err := b.viewOf(l, turned.shape, turned.batchAxis)
 	if err != nil {
 		return value{}, err
 	}
 	laid.float = v.float
-	return b.moved(laid, last, axis)
+	return b.moveAxis(laid, last, axis)
 }
 
 // asChannels is channelsAt, and transposes where it must.
@@ -223,18 +223,18 @@ func (b *builder) asChannels(v value, axis int) (value, error) {
 		return laid, nil
 	}
 	last, n := len(v.shape)-1, v.shape[axis]
-	v, err := b.moved(v, axis, last)
+	v, err := b.moveAxis(v, axis, last)
 	if err == nil {
-		v, err = b.viewOf(v.layer.gathered(v.places, []int{len(v.places) / n, n}), v.shape, v.rows)
+		v, err = b.viewOf(v.layer.gathered(v.indices, []int{len(v.indices) / n, n}), v.shape, v.batchAxis)
 	}
 	if err != nil {
 		return value{}, err
 	}
-	return b.moved(v, last, axis)
+	return b.moveAxis(v, last, axis)
 }
 
-// on returns v, which is whole, as a view of a new layer of the same shape that reads v's.
-func (v value) on(spec nn.LayerSpec, tensors ...[]float32) value {
+// viewOn returns v, which is whole, as a view of a new layer of the same shape that reads v's.
+func (v value) viewOn(spec nn.LayerSpec, tensors ...[]float32) value {
 	v.layer = newLayer(spec, v.layer.shape, v.layer)
 	v.layer.tensors = tensors
 	return v

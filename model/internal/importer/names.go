@@ -15,8 +15,8 @@ func nodeName(n *onnxfile.Node) string { return cmp.Or(n.Name, n.Outputs[0]) }
 var (
 	parameterName = regexp.MustCompile(`^(.+)\.(?:weight|bias)\w*$`)
 	// The dynamo exporter lists the modules around a node, and then the node.
-	innermostScope = regexp.MustCompile(`'([^']+)', '[^']*'\]$`)
-	notInNames     = regexp.MustCompile(`[^a-z0-9._-]+`)
+	innermostScope   = regexp.MustCompile(`'([^']+)', '[^']*'\]$`)
+	invalidNameChars = regexp.MustCompile(`[^a-z0-9._-]+`)
 )
 
 // module returns the name that PyTorch had for the node's module, such as features.3.conv.0, or "".
@@ -45,12 +45,12 @@ func modulePath(node string) string {
 	return strings.Join(path, ".")
 }
 
-// name gives every layer a name of its own that nn accepts.
-func name(layers []*layer) {
+// assignNames gives every layer a name of its own that nn accepts.
+func assignNames(layers []*layer) {
 	const longest = 34 // leaves room for a number
 	taken, next := map[string]bool{"input": true}, map[string]int{}
 	for i, l := range layers {
-		base := strings.TrimLeft(notInNames.ReplaceAllString(strings.ToLower(l.Name), "_"), "._-")
+		base := strings.TrimLeft(invalidNameChars.ReplaceAllString(strings.ToLower(l.Name), "_"), "._-")
 		base = cmp.Or(base[:min(len(base), longest)], fmt.Sprint(l.Kind, i+1))
 		for l.Name = base; taken[l.Name]; next[base]++ {
 			l.Name = fmt.Sprint(base, "-", next[base]+2)

@@ -13,13 +13,13 @@ import (
 
 // network fuses and names the layers that the last one depends on, and checks the result.
 func (b *builder) network(last *layer) (Result, error) {
-	prepare(last)
+	freezeFormulas(last)
 	layers := b.fuse(last)
 	if len(layers) == 0 {
 		return Result{}, errors.New("the graph only passes its input on; export a trained model")
 	}
-	leaveOneToTrain(layers)
-	name(layers)
+	ensureTrainable(layers)
+	assignNames(layers)
 	b.input.Name = "input"
 	r := Result{Spec: nn.Spec{Input: slices.Clone(b.in.Shape)}, codes: map[string][]schemas.Spread{}}
 	var tensors [][]float32
@@ -33,7 +33,7 @@ func (b *builder) network(last *layer) (Result, error) {
 		r.Spec.Layers, before = append(r.Spec.Layers, l.LayerSpec), l
 		tensors = append(tensors, l.tensors...)
 		if l.codes != nil {
-			r.codes[l.Name] = spreadsOf(l.codes)
+			r.codes[l.Name] = codeStatistics(l.codes)
 		}
 	}
 	if err := checkLayers(r.Spec, layers); err != nil {
@@ -46,10 +46,10 @@ func (b *builder) network(last *layer) (Result, error) {
 	return r, nil
 }
 
-// prepare freezes the constants of formulas. If the network needs the protocol of gather layers
+// freezeFormulas freezes the constants of formulas. If the network needs the protocol of gather layers
 // anyway, one of them replaces each concat of many selections.
-func prepare(last *layer) {
-	layers, _ := below(last)
+func freezeFormulas(last *layer) {
+	layers, _ := topologicalOrder(last)
 	specs, seen := make([]nn.LayerSpec, len(layers)), map[*layer]bool{}
 	for i, l := range layers {
 		specs[i] = l.LayerSpec
@@ -82,8 +82,8 @@ func (l *layer) freezeConstants(seen map[*layer]bool) {
 	}
 }
 
-// leaveOneToTrain thaws the last frozen layer if no other has parameters, since nn needs one.
-func leaveOneToTrain(layers []*layer) {
+// ensureTrainable thaws the last frozen layer if no other has parameters, since nn needs one.
+func ensureTrainable(layers []*layer) {
 	if slices.ContainsFunc(layers, func(l *layer) bool { return l.tensors != nil && !l.Frozen }) {
 		return
 	}
@@ -100,7 +100,7 @@ func checkLayers(spec nn.Spec, layers []*layer) error {
 	spec.Loss = "squared" // which fits any output
 	network, err := spec.Compile()
 	if err != nil {
-		return fmt.Errorf("the graph does not fit choir's layers: %w; %s", err, cure)
+		return fmt.Errorf("the graph does not fit choir's layers: %w; %s", err, unsupportedHint)
 	}
 	for i, info := range network.Layers() {
 		parameters := 0
@@ -116,9 +116,9 @@ func checkLayers(spec nn.Spec, layers []*layer) error {
 
 var errMismatch = errors.New("it has another shape than the graph's; please report this as a bug")
 
-// below returns the layers that last depends on, and last, each after those that it reads. It
+// topologicalOrder returns the layers that last depends on, and last, each after those that it reads. It
 // leaves out the input.
-func below(last *layer) (layers []*layer, readers map[*layer]int) {
+func topologicalOrder(last *layer) (layers []*layer, readers map[*layer]int) {
 	readers = map[*layer]int{}
 	var visit func(l *layer)
 	visit = func(l *layer) {
@@ -136,31 +136,31 @@ func below(last *layer) (layers []*layer, readers map[*layer]int) {
 
 // fuse merges layers into those before them, where nothing else reads these. It returns the rest.
 func (b *builder) fuse(last *layer) []*layer {
-	layers, readers := below(last)
+	layers, readers := topologicalOrder(last)
 	for _, l := range layers {
 		from := l.from[0]
 		switch {
 		case readers[from] > 1:
-		case from.absorb(l, &b.constantRoom):
+		case from.fuseNext(l, &b.constantBudget):
 			*l = *from
 		case l.isLastStep() && readers[from.from[0]] == 1:
 			*l = *from.from[0]
 			l.Sequence, l.shape = false, []int{l.Units}
 		}
 	}
-	layers, _ = below(last)
+	layers, _ = topologicalOrder(last)
 	return layers
 }
 
-// absorb makes l do the work of the next layer too, if it can, and if there is room to compute.
-func (l *layer) absorb(next *layer, room *int) bool {
+// fuseNext makes l do the work of the next layer too, if it can, and if there is room to compute.
+func (l *layer) fuseNext(next *layer, room *int) bool {
 	if l.Activation != "" || !slices.Contains([]string{"dense", "conv", "scale"}, l.Kind) {
 		return false
 	}
 	switch {
 	case next.Kind == "activation" && nn.Fusable(next.Activation):
 		l.Activation = next.Activation
-	case next.Kind == "scale" && next.Frozen == l.Frozen && spend(room, len(l.tensors[0])) == nil:
+	case next.Kind == "scale" && next.Frozen == l.Frozen && chargeBudget(room, len(l.tensors[0])) == nil:
 		factor, shift := next.tensors[0], next.tensors[1]
 		for outputs := range slices.Chunk(l.tensors[0], len(factor)) {
 			for i := range outputs {

@@ -11,19 +11,19 @@ import (
 var errTraining = errors.New("it is in training mode; call model.eval() before exporting")
 
 func batchNorm(c *call) (value, error) {
-	x, err := c.numbers(0)
+	x, err := c.floatInput(0)
 	if err != nil {
 		return value{}, err
 	}
 	if len(c.Outputs) > 1 {
 		return value{}, errTraining
 	}
-	if len(x.shape) < 2 || x.rows == 1 {
-		return value{}, errAcrossRows
+	if len(x.shape) < 2 || x.batchAxis == 1 {
+		return value{}, errAcrossBatch
 	}
 	var vectors [4][]float32
 	for i := range vectors {
-		if vectors[i], err = c.vector(i+1, x.shape[1]); err != nil {
+		if vectors[i], err = c.constantVector(i+1, x.shape[1]); err != nil {
 			return value{}, err
 		}
 	}
@@ -41,7 +41,7 @@ func batchNorm(c *call) (value, error) {
 const layerEpsilon = 1e-5
 
 func layerNorm(c *call) (value, error) {
-	x, err := c.numbers(0)
+	x, err := c.floatInput(0)
 	if err != nil {
 		return value{}, err
 	}
@@ -49,28 +49,28 @@ func layerNorm(c *call) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	if axis != len(x.shape)-1 || axis == x.rows {
+	if axis != len(x.shape)-1 || axis == x.batchAxis {
 		return value{}, unsupported("normalising more than the last axis")
 	}
-	gain, errGain := c.vector(1, x.shape[axis])
-	bias, errBias := c.vector(2, x.shape[axis])
+	gain, errGain := c.constantVector(1, x.shape[axis])
+	bias, errBias := c.constantVector(2, x.shape[axis])
 	x, err = c.asChannels(x, axis)
 	if err := errors.Join(errGain, errBias, err); err != nil {
 		return value{}, err
 	}
-	if epsilon := c.Float("epsilon", layerEpsilon); !near(epsilon, layerEpsilon) {
+	if epsilon := c.Float("epsilon", layerEpsilon); !almostEqual(epsilon, layerEpsilon) {
 		// Scaling the input has the same effect as scaling epsilon the other way.
 		factor := float32(math.Sqrt(layerEpsilon / float64(epsilon)))
-		x = x.on(nn.LayerSpec{Kind: "scale", Frozen: true},
+		x = x.viewOn(nn.LayerSpec{Kind: "scale", Frozen: true},
 			slices.Repeat([]float32{factor}, len(gain)), make([]float32, len(gain)))
 	}
-	return x.on(nn.LayerSpec{Name: c.module(), Kind: "layernorm"}, gain, bias), nil
+	return x.viewOn(nn.LayerSpec{Name: c.module(), Kind: "layernorm"}, gain, bias), nil
 }
 
 // scaled returns x·factor + shift, for constants of a shape that broadcasts to that of x. The
 // layer is frozen if it normalises inputs, or scales a mask.
 func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, error) {
-	x, err := c.whole(x)
+	x, err := c.makeBijective(x)
 	if err != nil {
 		return value{}, err
 	}
@@ -82,12 +82,12 @@ func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, err
 	if err != nil {
 		return value{}, err
 	}
-	own := perChannel(x, index.places)
+	own := perChannel(x, index.indices)
 	if own == nil {
-		x.layer = x.layer.flat()
-		own = perChannel(x, index.places)
+		x.layer = x.layer.flattened()
+		own = perChannel(x, index.indices)
 	}
-	if err := spend(&c.placeRoom, 2, len(own)); err != nil {
+	if err := chargeBudget(&c.indexBudget, 2, len(own)); err != nil {
 		return value{}, err
 	}
 	weight, bias := make([]float32, len(own)), make([]float32, len(own))
@@ -96,14 +96,14 @@ func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, err
 	}
 	spec := nn.LayerSpec{Name: c.module(), Kind: "scale",
 		Frozen: x.layer.mask || x.layer.isInput(maxRuns)}
-	return x.on(spec, weight, bias), nil
+	return x.viewOn(spec, weight, bias), nil
 }
 
 // perChannel takes a number for each element of x, which is whole. It returns the number of each
 // channel of x's layer, or nil if a channel has several.
 func perChannel(x value, numbers []int32) []int32 {
 	own := slices.Repeat([]int32{-1}, x.layer.channels())
-	for i, place := range x.places {
+	for i, place := range x.indices {
 		channel := int(place) % len(own)
 		if own[channel] >= 0 && own[channel] != numbers[i] {
 			return nil

@@ -11,12 +11,12 @@ import (
 
 // An operator is a row of the table of operators.
 type operator struct {
-	least, most int // number of inputs; most is 0 if it equals least
-	attributes  attributes
-	apply       func(c *call) ([]value, error)
+	minInputs, maxInputs int // number of inputs; most is 0 if it equals least
+	attributes           attributes
+	apply                func(c *call) ([]value, error)
 }
 
-const many = -1 // any number of inputs
+const variadic = -1 // any number of inputs
 
 // attributes are those that an operator may have, by name.
 type attributes map[string]attribute
@@ -28,15 +28,15 @@ type attribute struct {
 }
 
 var (
-	anInt  = attribute{kind: onnxfile.AnInt}
-	ints   = attribute{kind: onnxfile.AnInts}
-	aFloat = attribute{kind: onnxfile.AFloat}
-	aFlag  = only(onnxfile.AnInt, "0", "1")
-	off    = only(onnxfile.AnInt, "0")
-	anAxis = attributes{"axis": anInt}
+	intAttr   = attribute{kind: onnxfile.KindInt}
+	intsAttr  = attribute{kind: onnxfile.KindInts}
+	floatAttr = attribute{kind: onnxfile.KindFloat}
+	boolAttr  = oneOf(onnxfile.KindInt, "0", "1")
+	falseAttr = oneOf(onnxfile.KindInt, "0")
+	axisAttr  = attributes{"axis": intAttr}
 )
 
-func only(kind onnxfile.Kind, values ...string) attribute { return attribute{kind, values} }
+func oneOf(kind onnxfile.Kind, values ...string) attribute { return attribute{kind, values} }
 
 // with returns the attributes of both.
 func (a attributes) with(more attributes) attributes {
@@ -52,8 +52,8 @@ type call struct {
 	args []value
 }
 
-// one adapts an operator with one output.
-func one(apply func(c *call) (value, error)) func(c *call) ([]value, error) {
+// singleOutput adapts an operator with one output.
+func singleOutput(apply func(c *call) (value, error)) func(c *call) ([]value, error) {
 	return func(c *call) ([]value, error) {
 		v, err := apply(c)
 		return []value{v}, err
@@ -62,134 +62,134 @@ func one(apply func(c *call) (value, error)) func(c *call) ([]value, error) {
 
 // operators is the table of operators, by their qualified names.
 var operators = map[string]operator{
-	"Gemm": {2, 3, attributes{"alpha": aFloat, "beta": aFloat, "transA": off, "transB": aFlag},
-		one(gemm)},
-	"MatMul": {2, 0, nil, one(matMul)},
-	"Einsum": {1, many, attributes{"equation": {kind: onnxfile.AString}}, composed(einsum)},
-	"Conv":   {2, 3, windowAttributes.with(attributes{"group": anInt}), one(conv)},
+	"Gemm": {2, 3, attributes{"alpha": floatAttr, "beta": floatAttr, "transA": falseAttr, "transB": boolAttr},
+		singleOutput(gemm)},
+	"MatMul": {2, 0, nil, singleOutput(matMul)},
+	"Einsum": {1, variadic, attributes{"equation": {kind: onnxfile.KindString}}, formulaOp(einsum)},
+	"Conv":   {2, 3, windowAttributes.with(attributes{"group": intAttr}), singleOutput(conv)},
 
-	"MaxPool": {1, 0, windowAttributes.with(attributes{"ceil_mode": aFlag, "storage_order": aFlag}),
-		one(pool)},
+	"MaxPool": {1, 0, windowAttributes.with(attributes{"ceil_mode": boolAttr, "storage_order": boolAttr}),
+		singleOutput(pool)},
 	"AveragePool": {1, 0,
-		windowAttributes.with(attributes{"ceil_mode": aFlag, "count_include_pad": aFlag}), one(pool)},
-	"GlobalAveragePool": {1, 0, nil, one(globalAveragePool)},
+		windowAttributes.with(attributes{"ceil_mode": boolAttr, "count_include_pad": boolAttr}), singleOutput(pool)},
+	"GlobalAveragePool": {1, 0, nil, singleOutput(globalAveragePool)},
 
 	"ReduceMean":      reduction((*formula).mean),
 	"ReduceSum":       reduction((*formula).sum),
 	"ReduceSumSquare": reduction((*formula).sumOfSquares),
-	"ReduceL1":        reduction((*formula).sumOfSizes),
-	"ReduceL2":        reduction((*formula).length),
-	"ReduceMax":       reduction((*formula).largest),
-	"ReduceMin":       reduction((*formula).smallest),
+	"ReduceL1":        reduction((*formula).l1Norm),
+	"ReduceL2":        reduction((*formula).l2Norm),
+	"ReduceMax":       reduction((*formula).reduceMax),
+	"ReduceMin":       reduction((*formula).reduceMin),
 
-	"LSTM": {3, 8, recurrentAttributes.with(attributes{"input_forget": off}), recurrent},
-	"GRU":  {3, 6, recurrentAttributes.with(attributes{"linear_before_reset": aFlag}), recurrent},
+	"LSTM": {3, 8, recurrentAttributes.with(attributes{"input_forget": falseAttr}), recurrent},
+	"GRU":  {3, 6, recurrentAttributes.with(attributes{"linear_before_reset": boolAttr}), recurrent},
 	"RNN":  {3, 6, recurrentAttributes, recurrent},
 
-	"BatchNormalization": {5, 0, attributes{"epsilon": aFloat, "momentum": aFloat,
-		"training_mode": off, "spatial": only(onnxfile.AnInt, "1")}, one(batchNorm)},
-	"LayerNormalization": {2, 3, attributes{"axis": anInt, "epsilon": aFloat, "stash_type": anInt},
-		one(layerNorm)},
+	"BatchNormalization": {5, 0, attributes{"epsilon": floatAttr, "momentum": floatAttr,
+		"training_mode": falseAttr, "spatial": oneOf(onnxfile.KindInt, "1")}, singleOutput(batchNorm)},
+	"LayerNormalization": {2, 3, attributes{"axis": intAttr, "epsilon": floatAttr, "stash_type": intAttr},
+		singleOutput(layerNorm)},
 
-	"Relu":        {1, 0, nil, one(activate("relu"))},
-	"Sigmoid":     {1, 0, nil, one(activate("sigmoid"))},
-	"Tanh":        {1, 0, nil, one(activate("tanh"))},
-	"HardSwish":   {1, 0, nil, one(activate("hardswish"))},
-	"HardSigmoid": {1, 0, attributes{"alpha": aFloat, "beta": aFloat}, ofFloats(hardSigmoid)},
-	"LeakyRelu":   {1, 0, attributes{"alpha": aFloat}, ofFloats(leakyReLU)},
-	"PRelu":       {2, 0, nil, ofFloats(parametricReLU)},
-	"Elu":         {1, 0, attributes{"alpha": aFloat}, ofFloats(elu)},
-	"Selu":        {1, 0, attributes{"alpha": aFloat, "gamma": aFloat}, ofFloats(elu)},
-	"Softplus":    {1, 0, nil, ofFloats(softplus)},
-	"Gelu": {1, 0, attributes{"approximate": only(onnxfile.AString, "none", "tanh")},
-		ofFloats(gelu)},
-	"Clip":       {1, 3, attributes{"min": aFloat, "max": aFloat}, composed(clip)},
-	"Softmax":    {1, 0, anAxis, ofFloats(softmax)},
-	"LogSoftmax": {1, 0, anAxis, ofFloats(softmax)},
+	"Relu":        {1, 0, nil, singleOutput(activate("relu"))},
+	"Sigmoid":     {1, 0, nil, singleOutput(activate("sigmoid"))},
+	"Tanh":        {1, 0, nil, singleOutput(activate("tanh"))},
+	"HardSwish":   {1, 0, nil, singleOutput(activate("hardswish"))},
+	"HardSigmoid": {1, 0, attributes{"alpha": floatAttr, "beta": floatAttr}, unaryFloatOp(hardSigmoid)},
+	"LeakyRelu":   {1, 0, attributes{"alpha": floatAttr}, unaryFloatOp(leakyReLU)},
+	"PRelu":       {2, 0, nil, unaryFloatOp(parametricReLU)},
+	"Elu":         {1, 0, attributes{"alpha": floatAttr}, unaryFloatOp(elu)},
+	"Selu":        {1, 0, attributes{"alpha": floatAttr, "gamma": floatAttr}, unaryFloatOp(elu)},
+	"Softplus":    {1, 0, nil, unaryFloatOp(softplus)},
+	"Gelu": {1, 0, attributes{"approximate": oneOf(onnxfile.KindString, "none", "tanh")},
+		unaryFloatOp(gelu)},
+	"Clip":       {1, 3, attributes{"min": floatAttr, "max": floatAttr}, formulaOp(clip)},
+	"Softmax":    {1, 0, axisAttr, unaryFloatOp(softmax)},
+	"LogSoftmax": {1, 0, axisAttr, unaryFloatOp(softmax)},
 
-	"Exp":        {1, 0, nil, function("exp", math.Exp)},
-	"Log":        {1, 0, nil, function("log", math.Log)},
-	"Sqrt":       {1, 0, nil, function("sqrt", math.Sqrt)},
-	"Erf":        {1, 0, nil, function("erf", math.Erf)},
-	"Reciprocal": {1, 0, nil, function("reciprocal", func(x float64) float64 { return 1 / x })},
-	"Neg":        {1, 0, nil, composed(negate)},
-	"Abs":        {1, 0, nil, composed(absolute)},
-	"Pow":        {2, 0, nil, ofFloats(power)},
-	"Sum":        {1, many, nil, ofMany((*formula).add)},
-	"Max":        {1, many, nil, ofMany((*formula).max)},
-	"Min":        {1, many, nil, ofMany((*formula).min)},
+	"Exp":        {1, 0, nil, activationOp("exp", math.Exp)},
+	"Log":        {1, 0, nil, activationOp("log", math.Log)},
+	"Sqrt":       {1, 0, nil, activationOp("sqrt", math.Sqrt)},
+	"Erf":        {1, 0, nil, activationOp("erf", math.Erf)},
+	"Reciprocal": {1, 0, nil, activationOp("reciprocal", func(x float64) float64 { return 1 / x })},
+	"Neg":        {1, 0, nil, formulaOp(negate)},
+	"Abs":        {1, 0, nil, formulaOp(absolute)},
+	"Pow":        {2, 0, nil, unaryFloatOp(power)},
+	"Sum":        {1, variadic, nil, variadicOp((*formula).add)},
+	"Max":        {1, variadic, nil, variadicOp((*formula).max)},
+	"Min":        {1, variadic, nil, variadicOp((*formula).min)},
 
-	"Equal":          {2, 0, nil, composed(compare)},
-	"Greater":        {2, 0, nil, composed(compare)},
-	"GreaterOrEqual": {2, 0, nil, composed(compare)},
-	"Less":           {2, 0, nil, composed(compare)},
-	"LessOrEqual":    {2, 0, nil, composed(compare)},
-	"Not":            {1, 0, nil, composed(not)},
-	"And":            {2, 0, nil, ofMany((*formula).mul)},
-	"Or":             {2, 0, nil, ofMany((*formula).max)},
-	"Where":          {3, 0, nil, composed(choose)},
+	"Equal":          {2, 0, nil, formulaOp(compare)},
+	"Greater":        {2, 0, nil, formulaOp(compare)},
+	"GreaterOrEqual": {2, 0, nil, formulaOp(compare)},
+	"Less":           {2, 0, nil, formulaOp(compare)},
+	"LessOrEqual":    {2, 0, nil, formulaOp(compare)},
+	"Not":            {1, 0, nil, formulaOp(not)},
+	"And":            {2, 0, nil, variadicOp((*formula).mul)},
+	"Or":             {2, 0, nil, variadicOp((*formula).max)},
+	"Where":          {3, 0, nil, formulaOp(whereOp)},
 
-	"Add": {2, 0, nil, one(arithmetic)},
-	"Sub": {2, 0, nil, one(arithmetic)},
-	"Mul": {2, 0, nil, one(arithmetic)},
-	"Div": {2, 0, nil, one(arithmetic)},
+	"Add": {2, 0, nil, singleOutput(arithmetic)},
+	"Sub": {2, 0, nil, singleOutput(arithmetic)},
+	"Mul": {2, 0, nil, singleOutput(arithmetic)},
+	"Div": {2, 0, nil, singleOutput(arithmetic)},
 
-	"Identity":  {1, 0, nil, one(func(c *call) (value, error) { return c.args[0], nil })},
-	"Dropout":   {1, 3, attributes{"ratio": aFloat, "seed": anInt}, one(dropout)},
-	"Cast":      {1, 0, attributes{"to": anInt, "saturate": aFlag}, one(cast)},
-	"CastLike":  {2, 0, attributes{"saturate": aFlag}, one(castLike)},
-	"Reshape":   {2, 0, attributes{"allowzero": aFlag}, one(reshape)},
-	"Flatten":   {1, 0, anAxis, one(flatten)},
-	"Squeeze":   {1, 2, attributes{"axes": ints}, one(squeeze)},
-	"Unsqueeze": {1, 2, attributes{"axes": ints}, one(unsqueeze)},
-	"Transpose": {1, 0, attributes{"perm": ints}, one(transpose)},
-	"Expand":    {2, 0, nil, one(expand)},
-	"Concat":    {1, many, anAxis, one(concat)},
-	"Gather":    {2, 0, anAxis, one(gather)},
-	"GatherND":  {2, 0, attributes{"batch_dims": off}, one(gatherND)},
-	"Slice":     {3, 5, nil, one(slice)},
-	"Split":     {1, 2, attributes{"axis": anInt, "split": ints, "num_outputs": anInt}, split},
+	"Identity":  {1, 0, nil, singleOutput(func(c *call) (value, error) { return c.args[0], nil })},
+	"Dropout":   {1, 3, attributes{"ratio": floatAttr, "seed": intAttr}, singleOutput(dropout)},
+	"Cast":      {1, 0, attributes{"to": intAttr, "saturate": boolAttr}, singleOutput(cast)},
+	"CastLike":  {2, 0, attributes{"saturate": boolAttr}, singleOutput(castLike)},
+	"Reshape":   {2, 0, attributes{"allowzero": boolAttr}, singleOutput(reshape)},
+	"Flatten":   {1, 0, axisAttr, singleOutput(flatten)},
+	"Squeeze":   {1, 2, attributes{"axes": intsAttr}, singleOutput(squeeze)},
+	"Unsqueeze": {1, 2, attributes{"axes": intsAttr}, singleOutput(unsqueeze)},
+	"Transpose": {1, 0, attributes{"perm": intsAttr}, singleOutput(transpose)},
+	"Expand":    {2, 0, nil, singleOutput(expand)},
+	"Concat":    {1, variadic, axisAttr, singleOutput(concat)},
+	"Gather":    {2, 0, axisAttr, singleOutput(gather)},
+	"GatherND":  {2, 0, attributes{"batch_dims": falseAttr}, singleOutput(gatherND)},
+	"Slice":     {3, 5, nil, singleOutput(slice)},
+	"Split":     {1, 2, attributes{"axis": intAttr, "split": intsAttr, "num_outputs": intAttr}, split},
 
-	"SplitToSequence": {2, 0, attributes{"axis": anInt, "keepdims": aFlag}, one(splitToSequence)},
-	"SequenceAt":      {2, 0, nil, one(sequenceAt)},
+	"SplitToSequence": {2, 0, attributes{"axis": intAttr, "keepdims": boolAttr}, singleOutput(splitToSequence)},
+	"SequenceAt":      {2, 0, nil, singleOutput(sequenceAt)},
 
-	"Shape":           {1, 0, attributes{"start": anInt, "end": anInt}, one(shapeOf)},
-	"ConstantOfShape": {1, 0, attributes{"value": {kind: onnxfile.ATensor}}, one(constantOfShape)},
+	"Shape":           {1, 0, attributes{"start": intAttr, "end": intAttr}, singleOutput(shapeOf)},
+	"ConstantOfShape": {1, 0, attributes{"value": {kind: onnxfile.KindTensor}}, singleOutput(constantOfShape)},
 }
 
 // The versions of the standard operators whose meaning is known here.
 const oldestOpset, newestOpset = 7, 25
 
-// qualified returns a node's operator, behind its domain and a dot unless it is a standard one.
-func qualified(n *onnxfile.Node) string {
+// qualifiedName returns a node's operator, behind its domain and a dot unless it is a standard one.
+func qualifiedName(n *onnxfile.Node) string {
 	if n.Domain == "" {
 		return n.Op
 	}
 	return n.Domain + "." + n.Op
 }
 
-// faults lists what is unsupported about a node.
-func faults(n *onnxfile.Node, opset int64) (list []string) {
-	op, known := operators[qualified(n)]
+// unsupportedFeatures lists what is unsupported about a node.
+func unsupportedFeatures(n *onnxfile.Node, opset int64) (list []string) {
+	op, known := operators[qualifiedName(n)]
 	switch {
 	case !known:
-		return []string{printable(qualified(n))}
+		return []string{sanitise(qualifiedName(n))}
 	case n.Domain == "" && (opset > newestOpset || opset < oldestOpset && n.Op != "Identity"):
 		return []string{fmt.Sprintf("those of opset %d, not %d to %d", opset, oldestOpset, newestOpset)}
 	}
 	for name, a := range n.Attributes {
 		want, known := op.attributes[name]
 		if !known || want.kind != a.Kind {
-			list = append(list, n.Op+" with "+printable(name))
-		} else if bad, found := want.other(a); found {
-			list = append(list, n.Op+" with "+name+" "+printable(bad))
+			list = append(list, n.Op+" with "+sanitise(name))
+		} else if bad, found := want.firstDisallowed(a); found {
+			list = append(list, n.Op+" with "+name+" "+sanitise(bad))
 		}
 	}
 	return list
 }
 
-// other finds an element of a that is not among the allowed values.
-func (want attribute) other(a onnxfile.Attribute) (element string, found bool) {
+// firstDisallowed finds an element of a that is not among the allowed values.
+func (want attribute) firstDisallowed(a onnxfile.Attribute) (element string, found bool) {
 	if want.values == nil {
 		return "", false
 	}
@@ -206,8 +206,8 @@ func (want attribute) other(a onnxfile.Attribute) (element string, found bool) {
 	return "", false
 }
 
-// printable shortens a text from the file, and escapes what could disturb a terminal.
-func printable(s string) string {
+// sanitise shortens a text from the file, and escapes what could disturb a terminal.
+func sanitise(s string) string {
 	quoted := fmt.Sprintf("%.60q", s)
 	return quoted[1 : len(quoted)-1]
 }

@@ -12,7 +12,7 @@ import (
 var (
 	errProbabilities = errors.New("the graph's outputs are probabilities already, but they do not " +
 		"add up to 1; export it with the probability of true alone, or with one for each class")
-	errUnclear = errors.New("the graph's output looks like a probability or its logarithm, and " +
+	errAmbiguousOutputs = errors.New("the graph's output looks like a probability or its logarithm, and " +
 		"would be taken for a logit; export it with its logit, or end it with a clip from 0 to 1 " +
 		"of the probability")
 )
@@ -21,7 +21,7 @@ var (
 // .503. The range of the outputs proves that they are, and synthetic rows show whether several add
 // up to 1. Only a formula with an exponential or a quotient can give them without that proof.
 func (r Result) withLogits(t *schemas.Statistics) (Result, error) {
-	if r.Removed != "" || r.ending == nil {
+	if r.Removed != "" || r.outputBounds == nil {
 		return r, nil
 	}
 	has := func(activations ...string) bool {
@@ -30,13 +30,13 @@ func (r Result) withLogits(t *schemas.Statistics) (Result, error) {
 		})
 	}
 	n, err := r.outputs()
-	proved := r.ending.isInUnit()
+	proved := r.outputBounds.isInUnit()
 	switch {
 	case err != nil:
 		return r, err
-	case n == 1 && r.ending.high <= rounding && has("log", "log-sigmoid"):
-		return r, errUnclear
-	case !proved && (r.ending.low < -rounding || !has("exp", "reciprocal")):
+	case n == 1 && r.outputBounds.high <= probabilityTolerance && has("log", "log-sigmoid"):
+		return r, errAmbiguousOutputs
+	case !proved && (r.outputBounds.low < -probabilityTolerance || !has("exp", "reciprocal")):
 		return r, nil
 	}
 	inUnit, sumToOne, err := r.probe(t)
@@ -48,7 +48,7 @@ func (r Result) withLogits(t *schemas.Statistics) (Result, error) {
 	case !proved && !inUnit:
 		return r, nil
 	case n == 1:
-		return r, errUnclear
+		return r, errAmbiguousOutputs
 	}
 	return r, errProbabilities
 }
@@ -80,7 +80,7 @@ func (r Result) probe(t *schemas.Statistics) (inUnit, sumToOne bool, err error) 
 // withLogarithms adds layers that give the logarithms of n probabilities, whose softmax these are.
 // One probability, or the second of a boolean's two, becomes its logit.
 func (r Result) withLogarithms(n int, boolean bool) Result {
-	const least = 0x1p-40 // keeps the logarithm of 0 finite
+	const minProbability = 0x1p-40 // keeps the logarithm of 0 finite
 	r.Spec.Layers, r.Params = slices.Clone(r.Spec.Layers), slices.Clone(r.Params)
 	add := func(name string, l nn.LayerSpec, tensors ...[]float32) {
 		l.Name, l.Frozen = r.freeName(name), tensors != nil
@@ -96,7 +96,7 @@ func (r Result) withLogarithms(n int, boolean bool) Result {
 	}
 	all := func(x float32) []float32 { return slices.Repeat([]float32{x}, n) }
 	add("probabilities", nn.LayerSpec{Kind: "scale", Activation: "relu"}, all(1), all(0))
-	add("positive", nn.LayerSpec{Kind: "scale"}, all(1), all(least))
+	add("positive", nn.LayerSpec{Kind: "scale"}, all(1), all(minProbability))
 	add("logarithms", nn.LayerSpec{Kind: "activation", Activation: "log"})
 	return r
 }

@@ -46,10 +46,10 @@ func TestProbabilitiesAreServedAsTheyAre(t *testing.T) {
 			s.op("Div", e, s.op("ReduceSum", e, listOf(1)))
 		}, p},
 		"two events": {func(s *sketch, p, q string) { pair(s, p, s.op("Mul", p, q)) }, errProbabilities},
-		"logarithm":  {func(s *sketch, p, _ string) { s.op("Log", p) }, errUnclear},
+		"logarithm":  {func(s *sketch, p, _ string) { s.op("Log", p) }, errAmbiguousOutputs},
 		"odds": {func(s *sketch, _, _ string) {
 			s.op("Div", exp(s, 2), s.op("Add", exp(s, 2), ones()))
-		}, errUnclear},
+		}, errAmbiguousOutputs},
 
 		"one sigmoid":    {func(s *sketch, p, _ string) { s.op("Identity", p) }, p},
 		"hidden sigmoid": {func(s *sketch, p, _ string) { s.op("MatMul", p, ones(1, 1)) }, sigmoid(p)},
@@ -72,7 +72,7 @@ func TestProbabilitiesAreServedAsTheyAre(t *testing.T) {
 		}
 		number := labelStatistics(t, schemas.Column{Kind: schemas.Numeric, Max: 1})
 		if _, err := ForSchema(s.Graph, number, ""); errors.Is(err, errProbabilities) ||
-			errors.Is(err, errUnclear) {
+			errors.Is(err, errAmbiguousOutputs) {
 			t.Errorf("%s, as a number: %v", name, err)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-var recurrentAttributes = attributes{"hidden_size": anInt, "layout": off,
-	"direction": only(onnxfile.AString, "forward"), "activations": {kind: onnxfile.AStrings}}
+var recurrentAttributes = attributes{"hidden_size": intAttr, "layout": falseAttr,
+	"direction": oneOf(onnxfile.KindString, "forward"), "activations": {kind: onnxfile.KindStrings}}
 
 // cells has the number of gates of each recurrent operator, and its default activations.
 var cells = map[string]struct {
@@ -25,11 +25,11 @@ var cells = map[string]struct {
 // recurrent returns the outputs of all steps, and that of the last. An LSTM's third output, the
 // cell's state, has no value.
 func recurrent(c *call) ([]value, error) {
-	x, err := c.numbers(0)
+	x, err := c.floatInput(0)
 	if err != nil {
 		return nil, err
 	}
-	if len(x.shape) != 3 || x.shape[1] != 1 || x.rows != 1 && x.rows != noAxis {
+	if len(x.shape) != 3 || x.shape[1] != 1 || x.batchAxis != 1 && x.batchAxis != noAxis {
 		return nil, unsupported("a sequence with other axes than steps, rows and features")
 	}
 	if err := c.checkCell(); err != nil {
@@ -39,7 +39,7 @@ func recurrent(c *call) ([]value, error) {
 	if steps == 1 && !slices.Equal(x.layer.shape, shape) {
 		shape = shape[1:]
 	}
-	from, err := c.lay(x.layer, x.places, shape)
+	from, err := c.arrangePortably(x.layer, x.indices, shape)
 	if err != nil {
 		return nil, err
 	}
@@ -58,9 +58,9 @@ func recurrent(c *call) ([]value, error) {
 		return nil, err
 	}
 	last := all
-	last.shape, last.places = all.shape[1:], all.places[(steps-1)*units:]
-	if x.rows != noAxis {
-		all.rows, last.rows = 2, 1
+	last.shape, last.indices = all.shape[1:], all.indices[(steps-1)*units:]
+	if x.batchAxis != noAxis {
+		all.batchAxis, last.batchAxis = 2, 1
 	}
 	return []value{all, last}, nil
 }
@@ -73,11 +73,11 @@ func (c *call) checkCell() error {
 	if c.Op == "GRU" && c.Int("linear_before_reset", 0) == 0 {
 		return unsupported("a GRU without linear_before_reset")
 	}
-	if c.args[4].known {
+	if c.args[4].present {
 		return unsupported("a length for each sequence")
 	}
 	for _, v := range c.args[5:] {
-		if zero, err := c.isZero(v); v.known && !zero {
+		if zero, err := c.isZero(v); v.present && !zero {
 			return cmp.Or(err, unsupported("an initial state or a peephole that is not zero"))
 		}
 	}
@@ -89,7 +89,7 @@ func (c *call) checkCell() error {
 func (c *call) cellTensors(inputs int) (tensors [][]float32, units int, err error) {
 	var both [2]value
 	for i := range both {
-		if both[i], err = c.weights(i+1, 3); err != nil {
+		if both[i], err = c.constantInput(i+1, 3); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -97,15 +97,15 @@ func (c *call) cellTensors(inputs int) (tensors [][]float32, units int, err erro
 	units = r.shape[2]
 	sums := cells[c.Op].gates * units
 	bias := value{shape: []int{1, 2 * sums}}
-	if c.args[3].known {
-		if bias, err = c.weights(3, 2); err != nil {
+	if c.args[3].present {
+		if bias, err = c.constantInput(3, 2); err != nil {
 			return nil, 0, err
 		}
 	}
 	if !slices.Equal(w.shape, []int{1, sums, inputs}) ||
 		!slices.Equal(r.shape, []int{1, sums, units}) || !slices.Equal(bias.shape, []int{1, 2 * sums}) ||
 		c.Int("hidden_size", int64(units)) != int64(units) {
-		return nil, 0, damaged("weights %v, %v and %v for %d inputs",
+		return nil, 0, malformed("weights %v, %v and %v for %d inputs",
 			w.shape, r.shape, bias.shape, inputs)
 	}
 	sum := make([]float32, sums)

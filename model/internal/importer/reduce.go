@@ -9,10 +9,10 @@ import (
 
 // reduction adapts an operator that reduces axes to the length 1.
 func reduction(reduce func(f *formula, x value, axes []int) value) operator {
-	all := attributes{"axes": ints, "keepdims": aFlag, "noop_with_empty_axes": off}
-	return operator{1, 2, all, composed(func(f *formula, c *call) value {
+	all := attributes{"axes": intsAttr, "keepdims": boolAttr, "noop_with_empty_axes": falseAttr}
+	return operator{1, 2, all, formulaOp(func(f *formula, c *call) value {
 		x := c.args[0]
-		list, err := c.list(1, "axes")
+		list, err := c.intsInput(1, "axes")
 		if err != nil {
 			return f.fail(err)
 		}
@@ -21,55 +21,55 @@ func reduction(reduce func(f *formula, x value, axes []int) value) operator {
 			return f.fail(err)
 		}
 		if axes == nil {
-			axes = upTo(len(x.shape))
+			axes = indexRange(len(x.shape))
 		}
 		if !x.float && (c.Op == "ReduceMean" || c.Op == "ReduceL2") {
 			return f.fail(unsupported("rounding to integers"))
 		}
-		y := reduce(f, x, axes).like(x)
+		y := reduce(f, x, axes).withTypeOf(x)
 		if f.err == nil && c.Int("keepdims", 1) == 0 {
-			y = y.without(axes)
+			y = y.squeezeAxes(axes)
 		}
 		return y
 	})}
 }
 
-// terms returns x as a matrix with a row for each result, and the result's shape.
-func (f *formula) terms(x value, axes []int) (matrix value, shape []int) {
-	x = f.computed(x)
-	return f.do(func() (value, error) {
-		if slices.Contains(axes, x.rows) {
-			return value{}, errAcrossRows
+// reductionMatrix returns x as a matrix with a row for each result, and the result's shape.
+func (f *formula) reductionMatrix(x value, axes []int) (matrix value, shape []int) {
+	x = f.asView(x)
+	return f.try(func() (value, error) {
+		if slices.Contains(axes, x.batchAxis) {
+			return value{}, errAcrossBatch
 		}
 		shape = slices.Clone(x.shape)
 		for _, axis := range axes {
 			shape[axis] = 1
 		}
-		kept := slices.DeleteFunc(upTo(len(shape)), func(i int) bool { return slices.Contains(axes, i) })
+		kept := slices.DeleteFunc(indexRange(len(shape)), func(i int) bool { return slices.Contains(axes, i) })
 		m, err := f.transposed(x, append(kept, slices.Sorted(slices.Values(axes))...)...)
-		m.shape, m.rows = []int{size(shape), len(x.places) / size(shape)}, noAxis
+		m.shape, m.batchAxis = []int{size(shape), len(x.indices) / size(shape)}, noAxis
 		return m, err
 	}), shape
 }
 
 func (f *formula) sum(x value, axes []int) value {
-	m, shape := f.terms(x, axes)
-	return f.do(func() (value, error) {
+	m, shape := f.reductionMatrix(x, axes)
+	return f.try(func() (value, error) {
 		from := m.shape
-		if m.layer.channels() == m.shape[1] && size(m.layer.shape) == len(m.places) {
+		if m.layer.channels() == m.shape[1] && size(m.layer.shape) == len(m.indices) {
 			from = m.layer.shape
 		}
-		l := newLayer(nn.LayerSpec{Kind: "sum"}, []int{1}, m.layer.arranged(m.places, from))
+		l := newLayer(nn.LayerSpec{Kind: "sum"}, []int{1}, m.layer.arranged(m.indices, from))
 		if len(from) > 1 {
 			l.shape = l.from[0].positions()
 		}
-		return f.viewOf(l, shape, x.rows)
+		return f.viewOf(l, shape, x.batchAxis)
 	})
 }
 
 // mean pools the positions of an image or a sequence, and otherwise divides a sum.
 func (f *formula) mean(x value, axes []int) value {
-	x = f.computed(x)
+	x = f.asView(x)
 	if f.err != nil {
 		return x
 	}
@@ -77,38 +77,38 @@ func (f *formula) mean(x value, axes []int) value {
 		return y
 	}
 	y := f.sum(x, axes)
-	return f.affine(y, float32(len(y.places))/float32(len(x.places)), 0)
+	return f.affine(y, float32(len(y.indices))/float32(len(x.indices)), 0)
 }
 
 func (f *formula) sumOfSquares(x value, axes []int) value { return f.sum(f.mul(x, x), axes) }
-func (f *formula) sumOfSizes(x value, axes []int) value   { return f.sum(f.abs(x), axes) }
+func (f *formula) l1Norm(x value, axes []int) value       { return f.sum(f.abs(x), axes) }
 
-func (f *formula) length(x value, axes []int) value {
+func (f *formula) l2Norm(x value, axes []int) value {
 	return f.apply("sqrt", f.sumOfSquares(x, axes))
 }
 
-// largest compares one half of the values with the other, until one is left.
-func (f *formula) largest(x value, axes []int) value {
-	m, shape := f.terms(x, axes)
+// reduceMax compares one half of the values with the other, until one is left.
+func (f *formula) reduceMax(x value, axes []int) value {
+	m, shape := f.reductionMatrix(x, axes)
 	for f.err == nil && m.shape[1] > 1 {
 		n := m.shape[1]
 		part := func(indices []int) value {
-			return f.do(func() (value, error) { return f.along(m, 1, indices) })
+			return f.try(func() (value, error) { return f.takeAlongAxis(m, 1, indices) })
 		}
-		m = f.max(part(upTo(n)[:(n+1)/2]), part(upTo(n)[n/2:]))
+		m = f.max(part(indexRange(n)[:(n+1)/2]), part(indexRange(n)[n/2:]))
 	}
-	m.shape, m.rows = shape, x.rows
+	m.shape, m.batchAxis = shape, x.batchAxis
 	return m
 }
 
-func (f *formula) smallest(x value, axes []int) value { return f.neg(f.largest(f.neg(x), axes)) }
+func (f *formula) reduceMin(x value, axes []int) value { return f.neg(f.reduceMax(f.neg(x), axes)) }
 
 // softmax is that of a gate. It subtracts the largest value, so that nothing overflows.
 func (f *formula) softmax(x value, axes []int, logarithm bool) value {
-	x = f.sub(x, f.largest(x, axes))
+	x = f.sub(x, f.reduceMax(x, axes))
 	e := f.apply("exp", x)
 	if logarithm {
-		return f.within(f.sub(x, f.apply("log", f.sum(e, axes))), math.Inf(-1), 0)
+		return f.setBounds(f.sub(x, f.apply("log", f.sum(e, axes))), math.Inf(-1), 0)
 	}
-	return f.within(f.div(e, f.sum(e, axes)), 0, 1)
+	return f.setBounds(f.div(e, f.sum(e, axes)), 0, 1)
 }

@@ -15,20 +15,20 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// View returns the schema with the inputs that a foreign graph reads.
-func View(g *onnxfile.Graph, s *schemas.Schema) (*schemas.Schema, error) {
+// RawInputSchema returns the schema with the inputs that a foreign graph reads.
+func RawInputSchema(g *onnxfile.Graph, s *schemas.Schema) (*schemas.Schema, error) {
 	trees := slices.ContainsFunc(g.Nodes,
 		func(n onnxfile.Node) bool { return strings.HasPrefix(n.Op, "TreeEnsemble") })
 	switch {
 	case trees:
-		return viewForTrees(s)
+		return treeInputSchema(s)
 	case s.Image != nil:
 		return s.WithInputs(schemas.InputsStandard)
 	}
 	return s.WithInputs(schemas.InputsRaw)
 }
 
-func viewForTrees(s *schemas.Schema) (*schemas.Schema, error) {
+func treeInputSchema(s *schemas.Schema) (*schemas.Schema, error) {
 	if s.Image != nil {
 		return nil, errors.New("trees read columns, not images; take image out of the schema")
 	}
@@ -51,7 +51,7 @@ func ForSchema(
 	in.Numbers = s.LabelColumn().Kind == schemas.Numeric
 	own := g.Producer == "choir" // its graphs of images read shares, as choir does
 	if own && s.Image != nil {
-		g = unrounded(g)
+		g = dequantisedGraph(g)
 	}
 	r, err := importAny(g, in)
 	if err == nil && s.Image != nil && !own {
@@ -80,11 +80,11 @@ func InputOf(s *schemas.Schema) Input {
 		if s.Image != nil || c.Name == s.Label || !c.Feature() {
 			continue
 		}
-		column := Column{Name: c.Name, At: at, Width: schemas.WidthOf(s, c),
+		column := Column{Name: c.Name, Offset: at, Width: schemas.WidthOf(s, c),
 			Boolean: c.Kind == schemas.Boolean,
 			IDs:     c.Kind == schemas.ID || c.Kind == schemas.Text || c.Kind == schemas.Sequence}
 		if c.Kind == schemas.ID || c.Kind == schemas.Sequence {
-			column.Largest = int(c.Max)
+			column.MaxID = int(c.Max)
 		}
 		if c.Kind == schemas.Category && schemas.IsRaw(s) {
 			column.Categories = c.Categories
@@ -179,8 +179,8 @@ func (r Result) freeName(name string) string {
 	return name
 }
 
-// Alone imports a graph without a schema. The shape of an example follows from the graph's inputs.
-func Alone(g *onnxfile.Graph) (Result, error) {
+// WithoutSchema imports a graph without a schema. The shape of an example follows from the graph's inputs.
+func WithoutSchema(g *onnxfile.Graph) (Result, error) {
 	in, err := ownInput(g)
 	if err != nil {
 		return Result{}, err
@@ -200,7 +200,7 @@ func ownInput(g *onnxfile.Graph) (in Input, err error) {
 	for _, v := range g.Inputs {
 		axes := v.Shape[min(1, len(v.Shape)):]
 		switch {
-		case v.Shape == nil || slices.Contains(axes, onnxfile.Unknown):
+		case v.Shape == nil || slices.Contains(axes, onnxfile.DynamicDim):
 			return in, fmt.Errorf("the graph leaves the shape of input %.80q open; name a schema", v.Name)
 		case len(axes) == 3 && len(g.Inputs) == 1 && axes[0] <= axes[2]: // the channels are first
 			return Input{Shape: []int{axes[1], axes[2], axes[0]}}, nil
@@ -209,7 +209,7 @@ func ownInput(g *onnxfile.Graph) (in Input, err error) {
 		case len(axes) > 1 || v.Type == onnxfile.String:
 			return in, fmt.Errorf("input %.80q is no row of numbers and no image; name a schema", v.Name)
 		}
-		c := Column{Name: v.Name, At: width, Width: 1,
+		c := Column{Name: v.Name, Offset: width, Width: 1,
 			IDs: v.Type == onnxfile.Int64 || v.Type == onnxfile.Int32}
 		if len(axes) == 1 {
 			c.Width = min(axes[0], nn.MaxWidth+1)

@@ -6,18 +6,18 @@ import (
 
 func reshape(c *call) (value, error) {
 	v := c.args[0]
-	list, err := c.list(1, "")
+	list, err := c.intsInput(1, "")
 	if err != nil {
 		return value{}, err
 	}
 	if len(list) > maxRank {
-		return value{}, damaged("a shape has %d axes", len(list))
+		return value{}, malformed("a shape has %d axes", len(list))
 	}
 	list = slices.Clone(list)
 	for axis, length := range list {
 		if length == 0 && c.Int("allowzero", 0) == 0 && axis < len(v.shape) {
 			list[axis] = int64(v.shape[axis])
-			if axis == v.rows {
+			if axis == v.batchAxis {
 				list[axis] = c.batch
 			}
 		}
@@ -30,7 +30,7 @@ func reshape(c *call) (value, error) {
 
 // reshaped gives v the listed shape, in which one length may be -1. Rows must stay apart.
 func (c *call) reshaped(v value, list []int64) (value, error) {
-	shape, rows := make([]int, len(list)), c.rowsIn(v, list)
+	shape, rows := make([]int, len(list)), c.batchAxisIn(v, list)
 	rest, open := int64(size(v.shape)), noAxis
 	for axis, length := range list {
 		switch {
@@ -48,24 +48,24 @@ func (c *call) reshaped(v value, list []int64) (value, error) {
 		shape[open], rest = int(rest), 1
 	}
 	if rest != 1 ||
-		v.rows != noAxis && (rows == noAxis || size(shape[:rows]) != size(v.shape[:v.rows])) {
+		v.batchAxis != noAxis && (rows == noAxis || size(shape[:rows]) != size(v.shape[:v.batchAxis])) {
 		return value{}, unsupported("a reshape of %v that mixes rows, or changes their size,", v.shape)
 	}
-	v.shape, v.rows = shape, rows
+	v.shape, v.batchAxis = shape, rows
 	return v, nil
 }
 
-// rowsIn returns the axis of a listed shape that takes the rows of v.
-func (c *call) rowsIn(v value, list []int64) int {
-	if v.rows == noAxis {
+// batchAxisIn returns the axis of a listed shape that takes the rows of v.
+func (c *call) batchAxisIn(v value, list []int64) int {
+	if v.batchAxis == noAxis {
 		return noAxis
 	}
-	if c.batch == anyRows && slices.Contains(list, anyRows) {
-		return slices.Index(list, anyRows)
+	if c.batch == dynamicBatch && slices.Contains(list, dynamicBatch) {
+		return slices.Index(list, dynamicBatch)
 	}
 	before := int64(1)
 	for axis, length := range list {
-		if length == c.batch && before == int64(size(v.shape[:v.rows])) {
+		if length == c.batch && before == int64(size(v.shape[:v.batchAxis])) {
 			return axis
 		}
 		before *= length
@@ -81,9 +81,9 @@ func (b *builder) shuffled(v value) (value, error) {
 		!slices.Equal(v.shape[2:], l.positions()) {
 		return v, nil
 	}
-	turned, err := b.moved(v, 1, 3)
-	if err != nil || !l.sameEverywhere(turned.places, l.channels()) ||
-		l.shuffledBy(turned.places[:l.channels()]) < 2 {
+	turned, err := b.moveAxis(v, 1, 3)
+	if err != nil || !l.sameChannelsEverywhere(turned.indices, l.channels()) ||
+		l.shuffleGroups(turned.indices[:l.channels()]) < 2 {
 		return v, err
 	}
 	return b.channelsAt(v, 1)
@@ -98,9 +98,9 @@ func flatten(c *call) (value, error) {
 		}
 	}
 	v.shape = []int{size(v.shape[:axis]), size(v.shape[axis:])}
-	if v.rows != noAxis {
-		if v.rows = min(1, max(0, v.rows-axis+1)); v.shape[v.rows] != 1 {
-			return value{}, errAcrossRows
+	if v.batchAxis != noAxis {
+		if v.batchAxis = min(1, max(0, v.batchAxis-axis+1)); v.shape[v.batchAxis] != 1 {
+			return value{}, errAcrossBatch
 		}
 	}
 	return v, nil
@@ -108,7 +108,7 @@ func flatten(c *call) (value, error) {
 
 func squeeze(c *call) (value, error) {
 	v := c.args[0]
-	list, err := c.list(1, "axes")
+	list, err := c.intsInput(1, "axes")
 	if err != nil {
 		return value{}, err
 	}
@@ -117,23 +117,23 @@ func squeeze(c *call) (value, error) {
 		return value{}, err
 	}
 	for axis, length := range v.shape {
-		single := length == 1 && axis != v.rows
+		single := length == 1 && axis != v.batchAxis
 		if len(list) == 0 && single {
 			axes = append(axes, axis)
 		} else if !single && slices.Contains(axes, axis) {
-			return value{}, damaged("it squeezes axis %d, which is longer than 1", axis)
+			return value{}, malformed("it squeezes axis %d, which is longer than 1", axis)
 		}
 	}
-	return v.without(axes), nil
+	return v.squeezeAxes(axes), nil
 }
 
-// without removes axes of length 1.
-func (v value) without(axes []int) value {
+// squeezeAxes removes axes of length 1.
+func (v value) squeezeAxes(axes []int) value {
 	old := v
 	v.shape = nil
 	for axis, length := range old.shape {
-		if axis == old.rows {
-			v.rows = len(v.shape)
+		if axis == old.batchAxis {
+			v.batchAxis = len(v.shape)
 		}
 		if !slices.Contains(axes, axis) {
 			v.shape = append(v.shape, length)
@@ -144,13 +144,13 @@ func (v value) without(axes []int) value {
 
 func unsqueeze(c *call) (value, error) {
 	v := c.args[0]
-	list, err := c.list(1, "axes")
+	list, err := c.intsInput(1, "axes")
 	if err != nil {
 		return value{}, err
 	}
 	rank := len(v.shape) + len(list)
 	if rank > maxRank {
-		return value{}, damaged("a shape has %d axes", rank)
+		return value{}, malformed("a shape has %d axes", rank)
 	}
 	axes, err := axesOf(list, rank)
 	if err != nil {
@@ -160,8 +160,8 @@ func unsqueeze(c *call) (value, error) {
 	v.shape = slices.Clone(v.shape)
 	for _, axis := range axes {
 		v.shape = slices.Insert(v.shape, axis, 1)
-		if axis <= v.rows {
-			v.rows++
+		if axis <= v.batchAxis {
+			v.batchAxis++
 		}
 	}
 	return v, nil
@@ -174,11 +174,11 @@ func transpose(c *call) (value, error) {
 		return value{}, err
 	}
 	if !c.Has("perm") {
-		order = upTo(len(v.shape))
+		order = indexRange(len(v.shape))
 		slices.Reverse(order)
 	}
 	if len(order) != len(v.shape) {
-		return value{}, damaged("it orders %d of %d axes", len(order), len(v.shape))
+		return value{}, malformed("it orders %d of %d axes", len(order), len(v.shape))
 	}
 	return c.transposed(v, order...)
 }
@@ -189,15 +189,15 @@ func expand(c *call) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	if at := len(to.shape) - len(v.shape) + v.rows; v.rows != noAxis && at >= 0 &&
+	if at := len(to.shape) - len(v.shape) + v.batchAxis; v.batchAxis != noAxis && at >= 0 &&
 		int64(to.shape[at]) == c.batch {
 		to.shape[at] = 1
 	}
-	shape, rows, err := common(v, to)
+	shape, rows, err := broadcastShape(v, to)
 	if err != nil {
 		return value{}, err
 	}
 	v, err = c.broadcast(v, shape)
-	v.rows = rows
+	v.batchAxis = rows
 	return v, err
 }

@@ -25,11 +25,11 @@ func (r Result) standardised(t *schemas.Statistics) (Result, error) {
 		l, own := r.Spec.Layers[i], slices.Clone(params[:info.Parameters])
 		l.Name, params = info.Name, params[info.Parameters:]
 		if raw[l.Name] = r.codes[l.Name]; raw[l.Name] == nil {
-			raw[l.Name] = passedOn(l, info, raw)
+			raw[l.Name] = rawOutputSpreads(l, info, raw)
 		}
 		if in := raw[info.From[0]]; l.Kind == "dense" && slices.ContainsFunc(in, isRaw) {
 			if unbounded(l.Activation) {
-				raw[l.Name] = largeSums(in, own)
+				raw[l.Name] = outputMagnitudes(in, own)
 			}
 			name := r.freeName(fmt.Sprint("standardise", i+1))
 			out.Spec.Layers = append(out.Spec.Layers,
@@ -43,9 +43,9 @@ func (r Result) standardised(t *schemas.Statistics) (Result, error) {
 
 func isRaw(s schemas.Spread) bool { return s.Deviation > 0 }
 
-// passedOn returns the spread of each output of a layer that is a raw value, and zero for the
+// rawOutputSpreads returns the spread of each output of a layer that is a raw value, and zero for the
 // others. It is nil unless the output has one axis. raw has the same for the layers before.
-func passedOn(l nn.LayerSpec, info nn.LayerInfo, raw map[string][]schemas.Spread) (out []schemas.Spread) {
+func rawOutputSpreads(l nn.LayerSpec, info nn.LayerInfo, raw map[string][]schemas.Spread) (out []schemas.Spread) {
 	if len(info.Output) != 1 {
 		return nil
 	}
@@ -56,7 +56,7 @@ func passedOn(l nn.LayerSpec, info nn.LayerInfo, raw map[string][]schemas.Spread
 				out = append(out, in...)
 			}
 		case "gather":
-			for _, place := range nn.PlacesOf(l.Runs) {
+			for _, place := range nn.IndicesOf(l.Runs) {
 				out = append(out, in[min(place, len(in)):min(place+1, len(in))]...)
 			}
 		case "select", "channels":
@@ -77,9 +77,9 @@ func unbounded(activation string) bool {
 		"exp", "log", "sqrt", "reciprocal", "erf", "log-sigmoid"}, activation)
 }
 
-// largeSums estimates the size of a dense layer's outputs, as if its inputs were independent. It is
+// outputMagnitudes estimates the size of a dense layer's outputs, as if its inputs were independent. It is
 // zero for outputs of an ordinary size.
-func largeSums(in []schemas.Spread, dense []float32) []schemas.Spread {
+func outputMagnitudes(in []schemas.Spread, dense []float32) []schemas.Spread {
 	const ordinary = 4
 	out := make([]schemas.Spread, len(dense)/(len(in)+1))
 	for u := range out {

@@ -6,18 +6,18 @@ import (
 	"choir.example/model/kernel"
 )
 
-// adjusted is softmax with the logarithm of each class's share of the examples added to its logit.
+// logitAdjusted is softmax with the logarithm of each class's share of the examples added to its logit.
 // The logits themselves then do not learn how frequent a class is, so that nodes with different
 // labels learn the same ones (Menon et al. 2021, "Long-Tail Learning via Logit Adjustment"; for
 // nodes Zhang et al. 2022, "Federated Learning with Label Distribution Skew via Logits
 // Calibration"). A class without examples is left out of the softmax and keeps its logits.
-type adjusted struct {
+type logitAdjusted struct {
 	Softmax
 	shift []float32 // of each class
 }
 
-// absent is the shift of a class without examples. Its probability rounds to 0.
-const absent = -1e9
+// absentClassShift is the shift of a class without examples. Its probability rounds to 0.
+const absentClassShift = -1e9
 
 // Count adds the targets y to the counts of their classes, which may be nil.
 func (l Softmax) Count(counts []int, y []float32) []int {
@@ -36,9 +36,9 @@ func (l Softmax) Adjust(counts []int) Loss {
 	for _, n := range counts {
 		all += n
 	}
-	a := adjusted{l, make([]float32, l.classes)}
+	a := logitAdjusted{l, make([]float32, l.classes)}
 	for class, n := range counts {
-		a.shift[class] = absent
+		a.shift[class] = absentClassShift
 		if n > 0 {
 			a.shift[class] = float32(math.Log(float64(n) / float64(all)))
 		}
@@ -46,7 +46,7 @@ func (l Softmax) Adjust(counts []int) Loss {
 	return a
 }
 
-func (l adjusted) Gradient(n int, out, y, dout []float32) float64 {
+func (l logitAdjusted) Gradient(n int, out, y, dout []float32) float64 {
 	rows, classes := n*l.positions, len(l.shift)
 	for i := range rows {
 		row := i * classes

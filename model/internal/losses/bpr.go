@@ -7,26 +7,26 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// ranking is the common part of losses that rank items: at every position the first output is the
+// rankingLoss is the common part of losses that rank items: at every position the first output is the
 // score of the chosen item, and the others are scores of randomly drawn items. There are no
 // targets.
-type ranking struct{ positions, scores int }
+type rankingLoss struct{ positions, scores int }
 
-func newRanking(shape []int) (ranking, error) {
+func newRanking(shape []int) (rankingLoss, error) {
 	last := len(shape) - 1
 	if shape[last] < 2 {
-		return ranking{}, fmt.Errorf("%d output, want the score of the chosen item and of one or more others", shape[last])
+		return rankingLoss{}, fmt.Errorf("%d output, want the score of the chosen item and of one or more others", shape[last])
 	}
-	return ranking{flat.Values(shape[:last]), shape[last]}, nil
+	return rankingLoss{flat.NumElements(shape[:last]), shape[last]}, nil
 }
 
-func (ranking) Targets() int         { return 0 }
-func (ranking) Accepts(float32) bool { return false }
-func (ranking) Wants() string        { return "none" }
+func (rankingLoss) Targets() int         { return 0 }
+func (rankingLoss) Accepts(float32) bool { return false }
+func (rankingLoss) ValidTargets() string { return "none" }
 
 // bpr is Bayesian personalised ranking (Rendle et al. 2009, §4.2): -log σ(chosen - other), here the
 // mean over several others. Its regularisation is the optimiser's weight decay.
-type bpr struct{ ranking }
+type bpr struct{ rankingLoss }
 
 func newBPR(shape []int) (Loss, error) {
 	r, err := newRanking(shape)

@@ -14,12 +14,12 @@ type hinge struct {
 }
 
 func newHinge(shape []int) (Loss, error) {
-	n := flat.Values(shape)
+	n := flat.NumElements(shape)
 	return hinge{classes(max(n, 2)), n, false}, nil
 }
 
 func newSquaredHinge(shape []int) (Loss, error) {
-	n := flat.Values(shape)
+	n := flat.NumElements(shape)
 	return hinge{classes(max(n, 2)), n, true}, nil
 }
 

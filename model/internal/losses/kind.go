@@ -1,7 +1,7 @@
 package losses
 
-// Classes returns the number of classes if a loss is the cross entropy of one label, or else 0.
-func Classes(l Loss) int {
+// NumClasses returns the number of classes if a loss is the cross entropy of one label, or else 0.
+func NumClasses(l Loss) int {
 	switch l := l.(type) {
 	case logistic:
 		if l.outputs == 1 {
@@ -18,7 +18,7 @@ func Classes(l Loss) int {
 // LearnsMean reports whether an example has one target, whose mean the first output learns.
 func LearnsMean(l Loss) bool {
 	switch l.(type) {
-	case squared, windowed:
+	case squared, intervalLoss:
 		return l.Targets() == 1
 	}
 	return false

@@ -16,7 +16,7 @@ type Loss interface {
 	Targets() int // number of targets for one example
 	// Accepts reports whether a target is valid; Wants describes the valid ones for errors.
 	Accepts(y float32) bool
-	Wants() string
+	ValidTargets() string
 	// Gradient writes to dout the gradient of the mean loss of n examples with respect to out, and
 	// returns the mean loss.
 	Gradient(n int, out, y, dout []float32) float64
@@ -42,7 +42,7 @@ func Names() []string { return slices.Sorted(maps.Keys(losses)) }
 
 // New returns the loss of that name for outputs of a shape.
 func New(name string, shape []int) (Loss, error) {
-	if l, ok := windowOf(name); ok {
+	if l, ok := parseIntervalLoss(name); ok {
 		return l, l.check(shape)
 	}
 	build, ok := losses[name]
@@ -63,4 +63,4 @@ func (c classes) Accepts(y float32) bool {
 	return y >= 0 && y < float32(c) && y == float32(math.Trunc(float64(y)))
 }
 
-func (c classes) Wants() string { return fmt.Sprintf("a class, 0 to %d", int(c)-1) }
+func (c classes) ValidTargets() string { return fmt.Sprintf("a class, 0 to %d", int(c)-1) }

@@ -5,7 +5,7 @@ import "choir.example/model/kernel"
 // sampledSoftmax is the cross entropy of the chosen item among the drawn ones (Jean et al. 2015,
 // §3). The paper corrects each score by the logarithm of its sampling probability. Items are drawn
 // uniformly here, so this correction cancels out.
-type sampledSoftmax struct{ ranking }
+type sampledSoftmax struct{ rankingLoss }
 
 func newSampledSoftmax(shape []int) (Loss, error) {
 	r, err := newRanking(shape)

@@ -16,7 +16,7 @@ func newSoftLabels(shape []int) (Loss, error) {
 
 func (l softLabels) Targets() int         { return l.positions * int(l.classes) }
 func (softLabels) Accepts(y float32) bool { return y >= 0 && y <= 1 }
-func (softLabels) Wants() string          { return "a probability, 0 to 1, for each class" }
+func (softLabels) ValidTargets() string   { return "a probability, 0 to 1, for each class" }
 
 func (l softLabels) Gradient(n int, out, y, dout []float32) float64 {
 	k, rows := int(l.classes), n*l.positions

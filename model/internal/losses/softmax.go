@@ -19,7 +19,7 @@ func newSoftmax(shape []int) (Loss, error) {
 	if shape[last] < 2 {
 		return nil, fmt.Errorf("%d output, want at least two classes", shape[last])
 	}
-	return Softmax{classes(shape[last]), flat.Values(shape[:last])}, nil
+	return Softmax{classes(shape[last]), flat.NumElements(shape[:last])}, nil
 }
 
 func (l Softmax) Targets() int { return l.positions }

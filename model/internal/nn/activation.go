@@ -17,15 +17,15 @@ var activations = map[string]kernel.Activation{
 	"relu6": kernel.ReLU6, "hardsigmoid": kernel.HardSigmoid,
 }
 
-// curve is a function that only a layer of its own applies, because its derivative is computed from
+// elementwiseFunc is a function that only a layer of its own applies, because its derivative is computed from
 // its input.
-type curve struct {
+type elementwiseFunc struct {
 	apply func(dst, x []float32)        // dst is not x
 	grad  func(grad, x, work []float32) // multiplies grad by the derivative; work is as long
 	onnx  func(g *onnx.Graph, x string) string
 }
 
-var curves = map[string]curve{
+var elementwiseFuncs = map[string]elementwiseFunc{
 	"hardswish": {kernel.HardSwish, func(grad, x, _ []float32) { kernel.HardSwishGrad(grad, x) },
 		gatedONNX(kernel.HardSigmoid)},
 	"silu":        {silu, siluGrad, gatedONNX(kernel.Sigmoid)},
@@ -36,9 +36,9 @@ var curves = map[string]curve{
 	"logit":       {logit, logitGrad, logitONNX},
 }
 
-func curveOf(name string) (c curve, ok bool) {
-	if c, ok = curves[name]; !ok {
-		c, ok = functions[name]
+func elementwiseFuncOf(name string) (c elementwiseFunc, ok bool) {
+	if c, ok = elementwiseFuncs[name]; !ok {
+		c, ok = formulaFuncs[name]
 	}
 	return c, ok
 }
@@ -51,12 +51,12 @@ func Fusable(activation string) bool {
 }
 
 func errActivation(name string) error {
-	if _, ok := curveOf(name); ok {
+	if _, ok := elementwiseFuncOf(name); ok {
 		return setting.Errorf("activation", " %s needs a layer of its own, of kind activation", name)
 	}
 	return setting.Errorf("activation", " %.40q, want relu, relu6, sigmoid, hardsigmoid or tanh; "+
 		"in a layer of its own also %s", name,
-		strings.Join(append(sortedNames(curves), sortedNames(functions)...), ", "))
+		strings.Join(append(sortedNames(elementwiseFuncs), sortedNames(formulaFuncs)...), ", "))
 }
 
 // activation applies a function to each value.
@@ -67,8 +67,8 @@ type activation struct {
 }
 
 func newActivation(l LayerSpec, in [][]int) (layer, error) {
-	if c, ok := curveOf(l.Activation); ok {
-		return curved{activation{shape: in[0]}, c}, nil
+	if c, ok := elementwiseFuncOf(l.Activation); ok {
+		return elementwiseLayer{activation{shape: in[0]}, c}, nil
 	}
 	act, ok := activations[l.Activation]
 	if !ok || act == kernel.Identity {
@@ -78,17 +78,17 @@ func newActivation(l LayerSpec, in [][]int) (layer, error) {
 }
 
 func (a activation) output() []int { return a.shape }
-func (a activation) flops() int64  { return int64(flat.Values(a.shape)) }
+func (a activation) flops() int64  { return int64(flat.NumElements(a.shape)) }
 
 func (a activation) forward(p *pass) {
-	size := p.n * flat.Values(a.shape)
+	size := p.n * flat.NumElements(a.shape)
 	kernel.Activate(p.out[:size], p.in[0][:size], a.act)
 }
 
 func (a activation) backward(p *pass) {
-	size := p.n * flat.Values(a.shape)
+	size := p.n * flat.NumElements(a.shape)
 	kernel.ActivationGrad(p.dout[:size], p.out[:size], a.act)
-	p.give(0, p.dout[:size])
+	p.giveInput(0, p.dout[:size])
 }
 
 // onnx keeps the value's order of axes.
@@ -98,28 +98,28 @@ func (a activation) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	return v
 }
 
-// curved applies a curve to each value.
-type curved struct {
+// elementwiseLayer applies a curve to each value.
+type elementwiseLayer struct {
 	activation
-	curve curve
+	curve elementwiseFunc
 }
 
-func (c curved) work(int) int { return flat.Values(c.shape) }
+func (c elementwiseLayer) work(int) int { return flat.NumElements(c.shape) }
 
-func (c curved) forward(p *pass) {
-	size := p.n * flat.Values(c.shape)
+func (c elementwiseLayer) forward(p *pass) {
+	size := p.n * flat.NumElements(c.shape)
 	c.curve.apply(p.out[:size], p.in[0][:size])
 }
 
-func (c curved) backward(p *pass) {
-	size := flat.Values(c.shape)
+func (c elementwiseLayer) backward(p *pass) {
+	size := flat.NumElements(c.shape)
 	for i := range p.n {
 		c.curve.grad(p.dout[i*size:][:size], p.in[0][i*size:][:size], p.work[:size])
 	}
-	p.give(0, p.dout[:p.n*size])
+	p.giveInput(0, p.dout[:p.n*size])
 }
 
-func (c curved) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+func (c elementwiseLayer) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	v := in[0]
 	v.Name = c.curve.onnx(g, v.Name)
 	return v

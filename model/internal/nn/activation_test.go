@@ -44,7 +44,7 @@ func TestActivationGradient(t *testing.T) {
 	for i := range x {
 		x[i] *= 5
 	}
-	for _, name := range append(sortedNames(activations), sortedNames(curves)...) {
+	for _, name := range append(sortedNames(activations), sortedNames(elementwiseFuncs)...) {
 		t.Run(name, func(t *testing.T) {
 			layers := []LayerSpec{{Kind: "dense", Units: 8}, {Kind: "activation", Activation: name},
 				{Kind: "dense", Units: 3}}

@@ -26,10 +26,10 @@ func newAdd(_ LayerSpec, in [][]int) (layer, error) {
 }
 
 func (a add) output() []int { return a.shape }
-func (a add) flops() int64  { return int64(flat.Values(a.shape)) * int64(a.inputs-1) }
+func (a add) flops() int64  { return int64(flat.NumElements(a.shape)) * int64(a.inputs-1) }
 
 func (a add) forward(p *pass) {
-	size := p.n * flat.Values(a.shape)
+	size := p.n * flat.NumElements(a.shape)
 	kernel.Add(p.out[:size], p.in[0][:size], p.in[1][:size])
 	for _, in := range p.in[2:] {
 		kernel.Add(p.out[:size], p.out[:size], in[:size])
@@ -38,15 +38,15 @@ func (a add) forward(p *pass) {
 
 func (a add) backward(p *pass) {
 	for i := range p.din {
-		p.give(i, p.dout[:p.n*flat.Values(a.shape)])
+		p.giveInput(i, p.dout[:p.n*flat.NumElements(a.shape)])
 	}
 }
 
 // giveInput passes the whole gradient of input i on.
-func (p *pass) give(i int, gradient []float32) {
+func (p *pass) giveInput(i int, gradient []float32) {
 	switch din := p.din[i]; {
 	case din == nil:
-	case p.add[i]:
+	case p.accumulate[i]:
 		kernel.Add(din[:len(gradient)], din[:len(gradient)], gradient)
 	default:
 		copy(din, gradient)
@@ -54,7 +54,7 @@ func (p *pass) give(i int, gradient []float32) {
 }
 
 func (a add) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	names, v := g.Aligned(in)
+	names, v := g.AlignLayouts(in)
 	v.Name = names[0]
 	for _, name := range names[1:] {
 		v.Name = g.Binary("Add", v.Name, name)

@@ -31,7 +31,7 @@ func TestSparseConvBackward(t *testing.T) {
 		for i, d := range dout {
 			f, column, row := i%c.filters, i/c.filters%c.columns, i/c.filters/c.columns%c.rows
 			wantGrad[c.weights()+f] += d
-			for k := range c.depth() {
+			for k := range c.patchSize() {
 				px := column*c.stride + k/channels/c.kernel - c.padding
 				py := row*c.stride + k/channels%c.kernel - c.padding
 				if px >= 0 && px < width && py >= 0 && py < height {
@@ -43,12 +43,12 @@ func TestSparseConvBackward(t *testing.T) {
 		}
 		nans := func(n int) []float32 { return slices.Repeat([]float32{nan32}, n) }
 		p := pass{n: examples, params: params, in: [][]float32{x}, out: make([]float32, len(dout)),
-			dout: dout, din: [][]float32{nans(len(x))}, add: []bool{false}, grad: nans(c.size()),
+			dout: dout, din: [][]float32{nans(len(x))}, accumulate: []bool{false}, grad: nans(c.size()),
 			work: nans(c.work(examples))}
 		c.backward(&p)
 		expectScaled(t, "gradient", p.grad, wantGrad, 1)
 		expectScaled(t, "gradient of the input", p.din[0], wantIn, 1)
-		p.params, p.grad, p.rate, p.add[0] = slices.Clone(params), nil, .5, true
+		p.params, p.grad, p.rate, p.accumulate[0] = slices.Clone(params), nil, .5, true
 		c.backward(&p)
 		for i, v := range params {
 			p.params[i] -= v
@@ -87,7 +87,7 @@ func TestLongSequenceGradient(t *testing.T) {
 func TestDenseBackwardInParts(t *testing.T) {
 	const rows = 5
 	d := &dense{positions: 1, inputs: 1030, outputs: 256}
-	if d.part(rows) == d.inputs {
+	if d.backwardChunk(rows) == d.inputs {
 		t.Fatal("the layer has only one part")
 	}
 	x, dout, params := reals(rows*d.inputs), reals(rows*d.outputs), reals(d.size())
@@ -101,7 +101,7 @@ func TestDenseBackwardInParts(t *testing.T) {
 		}
 	}
 	p := pass{n: rows, params: params, in: [][]float32{x}, out: dout, dout: dout, rate: 1,
-		din: [][]float32{slices.Clone(x)}, add: []bool{false}, work: make([]float32, d.work(rows))}
+		din: [][]float32{slices.Clone(x)}, accumulate: []bool{false}, work: make([]float32, d.work(rows))}
 	d.backward(&p)
 	expectScaled(t, "parameters", params, want, 1)
 	expectScaled(t, "gradient of the input", p.din[0], wantIn, 1)

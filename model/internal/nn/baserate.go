@@ -27,11 +27,11 @@ func (n *Network) CheckBaseRate() error {
 // calibrated.
 func (n *Network) StartAtBaseRate(params []float32, t *schemas.Statistics) {
 	last := n.last()
-	own := last.of(params)
+	own := last.paramsOf(params)
 	weights, bias := own[:len(own)-last.width], own[len(own)-last.width:]
 	// Embeddings that start as zeros keep their weights, or neither side would get a gradient. They
 	// are scaled from Glorot's bound to a length of about 1 for each embedding and output.
-	for i, dim := range n.zeroTables(last.from[0]) {
+	for i, dim := range n.zeroTables(last.inputs[0]) {
 		row := weights[i*last.width:][:last.width]
 		if dim == 0 {
 			clear(row)
@@ -39,7 +39,7 @@ func (n *Network) StartAtBaseRate(params []float32, t *schemas.Statistics) {
 			kernel.Scale(row, float32(math.Sqrt(float64(last.widths[0]+last.width)/float64(2*dim))))
 		}
 	}
-	for i, b := range losses.Constant(n.spec.Loss, len(bias), t.LabelShares(), t.Rows()) {
+	for i, b := range losses.BestConstant(n.spec.Loss, len(bias), t.LabelShares(), t.Rows()) {
 		bias[i] = float32(math.Round(b*1024) / 1024) // logarithms differ in the last bit by processor
 	}
 }
@@ -55,7 +55,7 @@ func (n *Network) zeroTables(i int) (dims []int) {
 	case l.Zeros:
 		return slices.Repeat([]int{l.Dim}, at.width)
 	case l.Kind == "flatten" || l.Kind == "dropout" || l.Kind == "concat" && len(at.output()) == 1:
-		for _, from := range at.from {
+		for _, from := range at.inputs {
 			dims = append(dims, n.zeroTables(from)...)
 		}
 		return dims

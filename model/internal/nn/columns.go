@@ -20,14 +20,14 @@ func (n *Network) CheckColumns(s *schemas.Schema) error {
 	for i := range n.nodes {
 		at := &n.nodes[i]
 		if at.table != nil || at.root < 0 ||
-			!slices.ContainsFunc(at.from, func(from int) bool { return n.root(from) < 0 }) {
+			!slices.ContainsFunc(at.inputs, func(from int) bool { return n.root(from) < 0 }) {
 			continue
 		}
 		read := [][]int{{0, len(columns)}}
 		if l, ok := at.layer.(selection); ok {
 			read = l.spans
 		}
-		for _, place := range places(read) {
+		for _, place := range spanIndices(read) {
 			if place < len(columns) && HoldsIDs(&columns[place]) {
 				return fmt.Errorf("layer %s reads column %s as numbers, which are ids; want an embedding",
 					at.name, columns[place].Name)
@@ -56,7 +56,7 @@ func (n *Network) CheckTables(s *schemas.Schema) (err error) {
 		}
 		l.reads(func(column, rows int) {
 			c := columns[column]
-			switch greatest, ids := GreatestID(&c); {
+			switch greatest, ids := MaxID(&c); {
 			case err != nil:
 			case !ids:
 				err = fmt.Errorf("layer %s reads column %s, which is %s and holds no ids",
@@ -70,8 +70,8 @@ func (n *Network) CheckTables(s *schemas.Schema) (err error) {
 	return err
 }
 
-// GreatestID is the largest id among a column's features; ok is false if these are not ids.
-func GreatestID(c *schemas.Column) (greatest int, ok bool) {
+// MaxID is the largest id among a column's features; ok is false if these are not ids.
+func MaxID(c *schemas.Column) (greatest int, ok bool) {
 	switch c.Kind {
 	case schemas.ID, schemas.Sequence:
 		return int(c.Max), true

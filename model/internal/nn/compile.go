@@ -29,18 +29,18 @@ type Network struct {
 // node is a layer in its network.
 type node struct {
 	layer
-	name   string
-	kind   string
-	from   []int // nodes whose outputs it reads; -1 is the input
-	widths []int // number of values in an example of each input
-	width  int   // number of values in an example of the output
-	at     int   // index of its first parameter
+	name        string
+	kind        string
+	inputs      []int // nodes whose outputs it reads; -1 is the input
+	widths      []int // number of values in an example of each input
+	width       int   // number of values in an example of the output
+	paramOffset int   // index of its first parameter
 	// node that owns the output's memory: itself, the node that a view shows, or -1 for the input
-	root   int
-	table  lookup // the layer if it is a lookup, or nil
-	frozen bool   // whether training leaves its parameters as they are
-	learns bool   // whether it or a layer below it is trained, so that it needs a gradient
-	add    []bool // for each input: whether another reader has already written its gradient
+	root       int
+	table      lookup // the layer if it is a lookup, or nil
+	frozen     bool   // whether training leaves its parameters as they are
+	needsGrad  bool   // whether it or a layer below it is trained, so that it needs a gradient
+	accumulate []bool // for each input: whether another reader has already written its gradient
 }
 
 // SpecError says what is wrong with an architecture, and in which part.
@@ -69,7 +69,7 @@ func (s Spec) Compile() (*Network, error) {
 	if err := s.CheckOutline(); err != nil {
 		return nil, err
 	}
-	c := compiler{network: &Network{spec: s}, places: map[string]int{"input": -1}}
+	c := compiler{network: &Network{spec: s}, nodeByName: map[string]int{"input": -1}}
 	for i, l := range s.Layers {
 		l.Name = s.LayerName(i)
 		if err := c.layer(l); err != nil {
@@ -79,7 +79,7 @@ func (s Spec) Compile() (*Network, error) {
 	if err := c.checkUsed(); err != nil {
 		return nil, err
 	}
-	c.markAdds()
+	c.markAccumulation()
 	var err error
 	n := c.network
 	if n.size == 0 {
@@ -95,10 +95,10 @@ func (s Spec) Compile() (*Network, error) {
 
 // compiler lays out one network.
 type compiler struct {
-	network *Network
-	places  map[string]int // node by name
-	read    []bool         // whether another node reads its output
-	values  int            // number of values in an example, summed over the layers
+	network    *Network
+	nodeByName map[string]int // node by name
+	consumed   []bool         // whether another node reads its output
+	values     int            // number of values in an example, summed over the layers
 }
 
 var layerName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,39}$`)
@@ -113,7 +113,7 @@ func (c *compiler) layer(l LayerSpec) error {
 	if err := n.spec.CheckLayer(len(n.nodes), k.fields); err != nil {
 		return err
 	}
-	at := node{name: l.Name, kind: l.Kind, at: n.size, frozen: l.Frozen}
+	at := node{name: l.Name, kind: l.Kind, paramOffset: n.size, frozen: l.Frozen}
 	shapes, err := c.inputs(l, &at)
 	if err != nil {
 		return err
@@ -128,78 +128,78 @@ func (c *compiler) layer(l LayerSpec) error {
 		return setting.At("frozen", fmt.Errorf("a %s layer has no parameters to freeze", l.Kind))
 	}
 	at.table, _ = at.layer.(lookup)
-	if at.table != nil && n.root(at.from[0]) >= 0 {
-		return fmt.Errorf("it reads %s, but must read ids from the input", n.nodes[at.from[0]].name)
+	if at.table != nil && n.root(at.inputs[0]) >= 0 {
+		return fmt.Errorf("it reads %s, but must read ids from the input", n.nodes[at.inputs[0]].name)
 	}
-	at.width = flat.Values(at.output())
+	at.width = flat.NumElements(at.output())
 	if c.values += at.width; c.values > maxValues {
 		return fmt.Errorf("%d values an example up to here, at most 2^26", c.values)
 	}
-	at.learns, at.root = at.learns || at.trains(), len(n.nodes)
-	if at.trains() {
-		n.trained = appendRange(n.trained, flat.Range{From: at.at, To: at.at + at.size()})
+	at.needsGrad, at.root = at.needsGrad || at.trainable(), len(n.nodes)
+	if at.trainable() {
+		n.trained = appendRange(n.trained, flat.Range{From: at.paramOffset, To: at.paramOffset + at.size()})
 	}
-	if _, ok := at.layer.(view); ok {
-		at.root = n.root(at.from[0])
+	if _, ok := at.layer.(reshape); ok {
+		at.root = n.root(at.inputs[0])
 	}
 	if n.size += at.size(); n.size > MaxParameters {
 		return fmt.Errorf("%d parameters up to here, at most 2^28", n.size)
 	}
-	c.places[l.Name] = len(n.nodes)
-	n.nodes, c.read = append(n.nodes, at), append(c.read, false)
+	c.nodeByName[l.Name] = len(n.nodes)
+	n.nodes, c.consumed = append(n.nodes, at), append(c.consumed, false)
 	return nil
 }
 
 // inputs resolves the names of the layers that a layer reads.
 func (c *compiler) inputs(l LayerSpec, at *node) (shapes [][]int, err error) {
 	if l.From == nil {
-		at.from = []int{len(c.network.nodes) - 1}
+		at.inputs = []int{len(c.network.nodes) - 1}
 	}
 	for _, name := range l.From {
-		i, ok := c.places[name]
+		i, ok := c.nodeByName[name]
 		if !ok {
 			return nil, fmt.Errorf("from %.40q, which is not input or a layer before it", name)
 		}
-		at.from = append(at.from, i)
+		at.inputs = append(at.inputs, i)
 	}
-	if want := kinds[l.Kind].reads; want > 0 && len(at.from) != want || want == 0 &&
-		(len(at.from) < 2 || len(at.from) > maxLayers) {
-		return nil, fmt.Errorf("it reads %d layers; want %s", len(at.from),
+	if want := kinds[l.Kind].numInputs; want > 0 && len(at.inputs) != want || want == 0 &&
+		(len(at.inputs) < 2 || len(at.inputs) > maxLayers) {
+		return nil, fmt.Errorf("it reads %d layers; want %s", len(at.inputs),
 			[...]string{"two or more", "one", "two", "three"}[want])
 	}
-	for _, i := range at.from {
+	for _, i := range at.inputs {
 		shape := c.network.spec.Input
 		if i >= 0 {
-			shape, c.read[i] = c.network.nodes[i].output(), true
-			at.learns = at.learns || c.network.nodes[i].learns
+			shape, c.consumed[i] = c.network.nodes[i].output(), true
+			at.needsGrad = at.needsGrad || c.network.nodes[i].needsGrad
 		}
-		shapes, at.widths = append(shapes, shape), append(at.widths, flat.Values(shape))
+		shapes, at.widths = append(shapes, shape), append(at.widths, flat.NumElements(shape))
 	}
 	return shapes, nil
 }
 
 // checkUsed returns an error if no layer reads the output of a layer before the last.
 func (c *compiler) checkUsed() error {
-	last := len(c.read) - 1
-	if i := slices.Index(c.read[:last], false); i >= 0 {
+	last := len(c.consumed) - 1
+	if i := slices.Index(c.consumed[:last], false); i >= 0 {
 		return c.network.spec.LayerError(i, errors.New("no layer reads it, and it is not the last"))
 	}
 	return nil
 }
 
-// markAdds decides, for each value that several nodes read, which node writes its gradient in the
+// markAccumulation decides, for each value that several nodes read, which node writes its gradient in the
 // backward pass and which ones add to it.
-func (c *compiler) markAdds() {
+func (c *compiler) markAccumulation() {
 	nodes := c.network.nodes
 	given := make([]bool, len(nodes))
 	for i := len(nodes) - 1; i >= 0; i-- {
-		nodes[i].add = make([]bool, len(nodes[i].from))
+		nodes[i].accumulate = make([]bool, len(nodes[i].inputs))
 		if nodes[i].root != i {
 			continue
 		}
-		for k, from := range nodes[i].from {
+		for k, from := range nodes[i].inputs {
 			if from = c.network.root(from); from >= 0 {
-				nodes[i].add[k], given[from] = given[from], true
+				nodes[i].accumulate[k], given[from] = given[from], true
 			}
 		}
 	}
@@ -257,7 +257,7 @@ func (n *Network) root(i int) int {
 func (n *Network) Size() int { return n.size }
 
 // Inputs is the number of values of one example.
-func (n *Network) Inputs() int { return flat.Values(n.spec.Input) }
+func (n *Network) Inputs() int { return flat.NumElements(n.spec.Input) }
 
 func (n *Network) Outputs() int { return n.last().width }
 
@@ -273,16 +273,16 @@ func (n *Network) last() *node { return &n.nodes[len(n.nodes)-1] }
 func (n *Network) Tensors() flat.Layout {
 	var all flat.Layout
 	for i := range n.nodes {
-		all = append(all, n.nodes[i].named()...)
+		all = append(all, n.nodes[i].namedTensors()...)
 	}
 	return all
 }
 
-// named returns a node's tensors with their names and offsets in the network.
-func (n *node) named() []flat.Tensor {
+// namedTensors returns a node's tensors with their names and offsets in the network.
+func (n *node) namedTensors() []flat.Tensor {
 	ts := slices.Clone(n.tensors())
 	for i := range ts {
-		ts[i].Name, ts[i].Offset = n.name+"."+ts[i].Name, n.at+ts[i].Offset
+		ts[i].Name, ts[i].Offset = n.name+"."+ts[i].Name, n.paramOffset+ts[i].Offset
 		ts[i].Frozen = n.frozen
 	}
 	return ts
@@ -291,17 +291,17 @@ func (n *node) named() []flat.Tensor {
 func (n *Network) Init(params []float32, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0x696e6974))
 	for i := range n.nodes {
-		n.nodes[i].init(n.nodes[i].of(params), rng)
+		n.nodes[i].init(n.nodes[i].paramsOf(params), rng)
 	}
 }
 
-// trains reports whether the node has parameters that training changes.
-func (n *node) trains() bool { return n.size() > 0 && !n.frozen }
+// trainable reports whether the node has parameters that training changes.
+func (n *node) trainable() bool { return n.size() > 0 && !n.frozen }
 
-// of returns the node's part of the flat parameters, or of a gradient.
-func (n *node) of(params []float32) []float32 {
-	end := n.at + n.size()
-	return params[n.at:end:end]
+// paramsOf returns the node's part of the flat parameters, or of a gradient.
+func (n *node) paramsOf(params []float32) []float32 {
+	end := n.paramOffset + n.size()
+	return params[n.paramOffset:end:end]
 }
 
 // LayerInfo describes a layer for people.
@@ -322,7 +322,7 @@ func (n *Network) Layers() []LayerInfo {
 	for i := range n.nodes {
 		at := &n.nodes[i]
 		info := LayerInfo{at.name, at.kind, nil, at.output(), at.size(), at.flops(), at.frozen}
-		for _, from := range at.from {
+		for _, from := range at.inputs {
 			if from < 0 {
 				info.From = append(info.From, "input")
 			} else {
@@ -336,18 +336,18 @@ func (n *Network) Layers() []LayerInfo {
 
 // work is the number of float32s of temporary memory that a batch needs.
 func (n *Network) work(batch int) int {
-	most := 0
+	limit := 0
 	for i := range n.nodes {
-		most = max(most, n.nodes[i].layer.work(batch))
+		limit = max(limit, n.nodes[i].layer.work(batch))
 	}
-	return most
+	return limit
 }
 
 // Largest number of values that a batch may hold in one layer, and a Trainer in all layers with
 // gradients: 256 MiB and 4 GiB.
 const (
-	maxActivations = 1 << 26
-	maxHeld        = 1 << 30
+	maxActivations   = 1 << 26
+	maxTrainerValues = 1 << 30
 )
 
 // CheckBatch returns an error if a Trainer would need too much memory for batches of this size.
@@ -359,7 +359,7 @@ func (n *Network) CheckBatch(rows int) error {
 	for i := range n.nodes {
 		held += 2*n.nodes[i].width + n.nodes[i].layer.scratch(1)
 	}
-	if int64(rows)*int64(held) > maxHeld {
+	if int64(rows)*int64(held) > maxTrainerValues {
 		return fmt.Errorf("batch of %d rows with %d values each in all layers, want at most 2^30 values together", rows, held)
 	}
 	return nil

@@ -18,7 +18,7 @@ type concat struct {
 
 func newConcat(_ LayerSpec, in [][]int) (layer, error) {
 	last := len(in[0]) - 1
-	c := concat{shape: slices.Clone(in[0]), positions: flat.Values(in[0][:last])}
+	c := concat{shape: slices.Clone(in[0]), positions: flat.NumElements(in[0][:last])}
 	c.shape[last] = 0
 	for _, shape := range in {
 		if len(shape) != last+1 || !slices.Equal(shape[:last], in[0][:last]) {
@@ -48,7 +48,7 @@ func (c concat) backward(p *pass) {
 	for i := range p.n * c.positions {
 		for k, width := range c.widths {
 			if p.din[k] != nil {
-				p.passBack(k, i*width, 1, at[:width])
+				p.writeInputGrad(k, i*width, 1, at[:width])
 			}
 			at = at[width:]
 		}
@@ -56,7 +56,7 @@ func (c concat) backward(p *pass) {
 }
 
 func (c concat) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	names, v := g.Aligned(in)
+	names, v := g.AlignLayouts(in)
 	axis := len(c.shape)
 	if v.ChannelsFirst {
 		axis = 1

@@ -98,10 +98,10 @@ func windowCount(axis, kernel, stride, padding int) int {
 
 func (c *conv) output() []int { return []int{c.rows, c.columns, c.filters} }
 
-// depth is the number of values that a filter reads.
-func (c *conv) depth() int { return c.kernel * c.kernel * c.channels / c.groups }
+// patchSize is the number of values that a filter reads.
+func (c *conv) patchSize() int { return c.kernel * c.kernel * c.channels / c.groups }
 
-func (c *conv) weights() int    { return c.depth() * c.filters }
+func (c *conv) weights() int    { return c.patchSize() * c.filters }
 func (c *conv) size() int       { return c.weights() + c.filters }
 func (c *conv) scratch(int) int { return 0 }
 func (c *conv) flops() int64    { return 2 * int64(c.rows) * int64(c.columns) * int64(c.weights()) }
@@ -115,20 +115,20 @@ func (c *conv) tensors() []flat.Tensor {
 }
 
 func (c *conv) init(params []float32, rng *rand.Rand) {
-	glorot(params[:c.weights()], c.depth(), c.kernel*c.kernel*c.filters/c.groups, c.filters, rng)
+	glorot(params[:c.weights()], c.patchSize(), c.kernel*c.kernel*c.filters/c.groups, c.filters, rng)
 	clear(params[c.weights():])
 }
 
 // input describes the windows of a group over the input.
-func (c *conv) input(group int) window {
+func (c *conv) input(group int) patchGrid {
 	seen := c.channels / c.groups
-	return window{c.height, c.width, c.channels, group * seen, seen, c.kernel, c.stride, c.padding,
+	return patchGrid{c.height, c.width, c.channels, group * seen, seen, c.kernel, c.stride, c.padding,
 		c.perRow}
 }
 
-// lines says how a product is repeated over n images: once for each row of the output, or only once
+// productRepeats says how a product is repeated over n images: once for each row of the output, or only once
 // if the windows are single pixels side by side.
-func (c *conv) lines(n int) (images, lines, positions int) {
+func (c *conv) productRepeats(n int) (images, lines, positions int) {
 	if c.kernel == 1 && c.stride == 1 {
 		return 1, 1, n * c.rows * c.columns
 	}
@@ -144,7 +144,7 @@ func (c *conv) denseWork() int { return c.weights() + c.wideSize() + c.input(0).
 // sparseWork holds the transposed gradient of the weights and the scratch of the sparse products;
 // 0 if the layer does not use them.
 func (c *conv) sparseWork() int {
-	if v := c.input(0); c.groups > 1 || c.perRow > 1 || v.pixels() || !kernel.SparseBlock(v.block()) {
+	if v := c.input(0); c.groups > 1 || c.perRow > 1 || v.isPointwise() || !kernel.SparseBlock(v.block()) {
 		return 0
 	}
 	return c.weights() + kernel.SparseScratch(c.rows*c.columns, c.filters)
@@ -156,7 +156,7 @@ func (c *conv) forward(p *pass) {
 		params = p.work[:c.wideSize()]
 		c.widen(params, p.params)
 	}
-	images, lines, positions := c.lines(p.n)
+	images, lines, positions := c.productRepeats(p.n)
 	filters, depth, stride := c.wideFilters(), c.wideDepth(), c.filters*c.perRow
 	for g := range c.groups {
 		v, at := c.input(g), g*filters
@@ -164,7 +164,7 @@ func (c *conv) forward(p *pass) {
 		e := kernel.Epilogue{Bias: params[depth*stride+at:][:filters], Activation: c.act}
 		for i := range images {
 			out := kernel.Matrix{Data: p.out[i*c.rows*c.columns*c.filters+at:], Stride: stride}
-			t := v.turn(work, c.image(p.in[0], i))
+			t := v.toColumnMajor(work, c.image(p.in[0], i))
 			down := kernel.Repeat{Times: lines, Dst: positions * c.filters, A: c.stride * t.row}
 			kernel.Products(down, out, v.rows(t), weights, positions/c.perRow, filters, depth, 1, e)
 		}
@@ -181,13 +181,13 @@ func (c *conv) backward(p *pass) {
 	// from the weights before the step changes them
 	transposed, work := p.work[:c.weights()], p.work[c.weights()+c.wideSize():]
 	if p.din[0] != nil {
-		kernel.Transpose(matrix(transposed, c.depth()), matrix(p.params, c.filters), c.depth(), c.filters)
+		kernel.Transpose(matrix(transposed, c.patchSize()), matrix(p.params, c.filters), c.patchSize(), c.filters)
 	}
 	if p.frozen {
 		c.backwardInputs(p, transposed, work)
 		return
 	}
-	weights, alpha, beta := p.target(0, c.size())
+	weights, alpha, beta := p.gradTarget(0, c.size())
 	if beta == 0 {
 		clear(weights)
 	}
@@ -212,7 +212,7 @@ func (c *conv) backward(p *pass) {
 		}
 		for g := range c.groups {
 			if p.din[0] != nil {
-				c.backwardInput(p.din[0][i*in:][:in], dout, transposed, work, g, p.add[0])
+				c.backwardInput(p.din[0][i*in:][:in], dout, transposed, work, g, p.accumulate[0])
 			}
 			c.backwardWeights(wide, p.in[0][i*in:][:in], dout, work, g, alpha)
 		}
@@ -222,7 +222,7 @@ func (c *conv) backward(p *pass) {
 	}
 	if sparse != nil {
 		grad := transposed // which nobody reads any more
-		kernel.Transpose(matrix(grad, c.filters), matrix(sparse, c.depth()), c.filters, c.depth())
+		kernel.Transpose(matrix(grad, c.filters), matrix(sparse, c.patchSize()), c.filters, c.patchSize())
 		kernel.Axpy(weights[:c.weights()], alpha, grad)
 	}
 }
@@ -233,14 +233,14 @@ func (c *conv) backwardSparse(p *pass, image int, grad, transposed, work []float
 	v, scratch := c.input(0), p.work[c.denseWork()+c.weights():]
 	dout := matrix(p.dout[image*c.rows*c.columns*c.filters:], c.filters)
 	if p.din[0] != nil {
-		t := v.over(work, nil)
+		t := v.view(work, nil)
 		clear(t.data)
-		kernel.SparseToWindows(v.all(t, c.rows, c.columns), dout, matrix(transposed, c.depth()),
+		kernel.SparseToWindows(v.all(t, c.rows, c.columns), dout, matrix(transposed, c.patchSize()),
 			c.filters, scratch)
-		v.turnBack(c.image(p.din[0], image), t, p.add[0])
+		v.fromColumnMajor(c.image(p.din[0], image), t, p.accumulate[0])
 	}
-	t := v.turn(work, c.image(p.in[0], image))
-	kernel.SparseFromWindows(matrix(grad, c.depth()), dout, v.all(t, c.rows, c.columns), c.filters,
+	t := v.toColumnMajor(work, c.image(p.in[0], image))
+	kernel.SparseFromWindows(matrix(grad, c.patchSize()), dout, v.all(t, c.rows, c.columns), c.filters,
 		scratch)
 }
 
@@ -251,7 +251,7 @@ func (c *conv) backwardInputs(p *pass, transposed, work []float32) {
 		dout := p.dout[i*out:][:out]
 		kernel.ActivationGrad(dout, p.out[i*out:][:out], c.act)
 		for g := 0; g < c.groups && p.din[0] != nil; g++ {
-			c.backwardInput(p.din[0][i*in:][:in], dout, transposed, work, g, p.add[0])
+			c.backwardInput(p.din[0][i*in:][:in], dout, transposed, work, g, p.accumulate[0])
 		}
 	}
 }
@@ -261,10 +261,10 @@ func (c *conv) backwardInputs(p *pass, transposed, work []float32) {
 // windows, which add to them later.
 func (c *conv) backwardInput(din, dout, transposed, work []float32, group int, add bool) {
 	v, filters := c.input(group), c.filters/c.groups
-	_, lines, positions := c.lines(1)
-	t, beta := v.over(work, din), float32(1)
+	_, lines, positions := c.productRepeats(1)
+	t, beta := v.view(work, din), float32(1)
 	switch {
-	case !v.pixels():
+	case !v.isPointwise():
 		clear(t.data)
 	case c.stride == 1 && !add:
 		beta = 0 // each pixel is written once
@@ -275,11 +275,11 @@ func (c *conv) backwardInput(din, dout, transposed, work []float32, group int, a
 	from := kernel.Strided{Data: dout[group*filters:], Row: c.filters, Column: 1, Block: filters}
 	for k := range c.kernel {
 		to := kernel.Matrix{Data: t.data[k*t.column:], Stride: c.stride * t.column}
-		w := kernel.Matrix{Data: transposed[group*filters*c.depth()+k*v.block():], Stride: c.depth()}
+		w := kernel.Matrix{Data: transposed[group*filters*c.patchSize()+k*v.block():], Stride: c.patchSize()}
 		kernel.Products(down, to, from, w, positions, v.block(), filters, 1, kernel.Epilogue{Beta: beta})
 	}
-	if !v.pixels() {
-		v.turnBack(din, t, add)
+	if !v.isPointwise() {
+		v.fromColumnMajor(din, t, add)
 	}
 }
 
@@ -288,7 +288,7 @@ func (c *conv) backwardInput(din, dout, transposed, work []float32, group int, a
 func (c *conv) backwardWeights(dst, image, dout, work []float32, group int, alpha float32) {
 	v, filters, stride := c.input(group), c.wideFilters(), c.filters*c.perRow
 	from := kernel.Matrix{Data: dout[group*filters:], Stride: stride}
-	t := v.turn(work, image)
+	t := v.toColumnMajor(work, image)
 	positions := c.rows * c.columns / c.perRow
 	for k := range c.span() {
 		w := kernel.Matrix{Data: dst[k*v.block()*stride+group*filters:], Stride: stride}
@@ -300,15 +300,15 @@ func (c *conv) backwardWeights(dst, image, dout, work []float32, group int, alph
 // onnx rounds the image of an example as a whole, as convInt8 does.
 func (c *conv) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	v := in[0]
-	v.Name = g.Rounded(v.Name, flat.Values(v.Shape))
+	v.Name = g.FakeQuantise(v.Name, flat.NumElements(v.Shape))
 	return c.convolve(g, v)
 }
 
 // convolve changes the weights from filters × kernel columns × rows × channels to ONNX's filters ×
 // channels × rows × columns.
 func (c *conv) convolve(g *onnx.Graph, v onnx.Value) onnx.Value {
-	weights := g.Put(g.Own[0].Moved(0, 3, 2, 1))
-	y := g.Op("Conv", []string{g.First(v), weights, g.Put(g.Own[1])}, append(slide(c.kernel, c.stride),
+	weights := g.AddWeight(g.LayerWeights[0].Transposed(0, 3, 2, 1))
+	y := g.Op("Conv", []string{g.ToChannelsFirst(v), weights, g.AddWeight(g.LayerWeights[1])}, append(windowAttributes(c.kernel, c.stride),
 		onnx.IntAttribute("group", c.groups),
 		onnx.IntsAttribute("pads", c.padding, c.padding, c.padding, c.padding))...)
 	return imageValue(g.Activate(y, c.act), c.output())

@@ -15,7 +15,7 @@ type convInt8 struct {
 
 func (c *conv) int8(ts []flat.Int8Tensor) int8Layer {
 	q := &convInt8{conv: c, bias: ts[1].Floats}
-	filters, depth, seen := c.filters/c.groups, c.depth(), c.channels/c.groups
+	filters, depth, seen := c.filters/c.groups, c.patchSize(), c.channels/c.groups
 	turned, taps := make([]int8, filters*depth), c.kernel*c.kernel
 	for g := range c.groups {
 		weights := ts[0].Weights[g*len(turned):]
@@ -46,14 +46,14 @@ func (c *convInt8) band() int {
 
 func (c *convInt8) work(int) int { return c.band() } // one scale for each window
 
-func (c *convInt8) integers(int) (bytes, words int) {
+func (c *convInt8) intWork(int) (bytes, words int) {
 	m := &c.groupWeights[0]
-	return c.imageSize() + c.paddedSize() + c.band()*m.stride(), m.words(c.band())
+	return c.imageSize() + c.paddedSize() + c.band()*m.stride(), m.sumsLen(c.band())
 }
 
 func (c *convInt8) forward(p *pass) {
 	size := c.imageSize()
-	image, scales := p.bytes[:size], p.work[:c.band()]
+	image, scales := p.int8Work[:size], p.work[:c.band()]
 	for example := range p.n {
 		scale := kernel.QuantiseRow(image, p.in[0][example*size:][:size])
 		for i := range scales {
@@ -68,7 +68,7 @@ func (c *convInt8) forward(p *pass) {
 // convolveGroup computes a group's filters for the image and the scales that p holds.
 func (c *convInt8) convolveGroup(out []float32, group int, p *pass) {
 	m, all, band := &c.groupWeights[group], c.rows*c.columns, c.band()
-	image, spare := p.bytes[:c.imageSize()], p.bytes[c.imageSize():]
+	image, spare := p.int8Work[:c.imageSize()], p.int8Work[c.imageSize():]
 	if c.padding > 0 || c.groups > 1 {
 		c.pad(spare[:c.paddedSize()], image, group)
 		image, spare = spare[:c.paddedSize()], spare[c.paddedSize():]
@@ -81,7 +81,7 @@ func (c *convInt8) convolveGroup(out []float32, group int, p *pass) {
 			c.windows(windows[:n*m.stride()], image, first)
 		}
 		m.multiply(out[first*c.filters+group*m.outputs:], c.filters, windows, p.work[:n],
-			c.bias[group*m.outputs:][:m.outputs], c.act, p.words)
+			c.bias[group*m.outputs:][:m.outputs], c.act, p.int32Work)
 	}
 }
 

@@ -31,12 +31,12 @@ func TestInt8ConvEqualsFloat32OnWholeNumbers(t *testing.T) {
 			}
 			x[0], x[size] = 127, 127
 			params, tensors := wholeWeights(c, rng)
-			q, outputs := c.int8(tensors), 2*flat.Values(c.output())
-			bytes, words := q.integers(2)
+			q, outputs := c.int8(tensors), 2*flat.NumElements(c.output())
+			bytes, words := q.intWork(2)
 			want := pass{n: 2, params: params, in: [][]float32{x}, out: make([]float32, outputs),
 				work: make([]float32, c.work(2))}
 			got := pass{n: 2, in: want.in, out: make([]float32, outputs), work: make([]float32, q.work(2)),
-				bytes: slices.Repeat([]int8{-9}, bytes), words: make([]int32, words)}
+				int8Work: slices.Repeat([]int8{-9}, bytes), int32Work: make([]int32, words)}
 			c.forward(&want)
 			q.forward(&got)
 			if !slices.Equal(got.out, want.out) {
@@ -53,7 +53,7 @@ func wholeWeights(c *conv, rng *rand.Rand) ([]float32, []flat.Int8Tensor) {
 		params[i] = float32(rng.IntN(255) - 127)
 	}
 	for i := range weights {
-		weights[i] = int8(params[i%c.depth()*c.filters+i/c.depth()])
+		weights[i] = int8(params[i%c.patchSize()*c.filters+i/c.patchSize()])
 	}
 	ones := slices.Repeat([]float32{1}, c.filters)
 	return params, []flat.Int8Tensor{{Weights: weights, Scales: ones},

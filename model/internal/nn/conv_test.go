@@ -54,7 +54,7 @@ func checkConv(t *testing.T, l LayerSpec, height, width, channels int) {
 	if !ok {
 		c = &built.(*depthwise).conv
 	}
-	in, size := height*width*channels, flat.Values(c.output())
+	in, size := height*width*channels, flat.NumElements(c.output())
 	params, x := reals(c.size()), reals(examples*in)
 	out := make([]float32, examples*size)
 	built.forward(&pass{n: examples, params: params, in: [][]float32{x}, out: out,
@@ -64,7 +64,7 @@ func checkConv(t *testing.T, l LayerSpec, height, width, channels int) {
 		example, f, column, row := i/size, i%c.filters, i/c.filters%c.columns,
 			i/c.filters/c.columns%c.rows
 		sum := float64(params[c.weights()+f])
-		for k := range c.depth() {
+		for k := range c.patchSize() {
 			px, py, channel := column*c.stride+k/seen/c.kernel-c.padding,
 				row*c.stride+k/seen%c.kernel-c.padding, f/each*seen+k%seen
 			if px >= 0 && px < width && py >= 0 && py < height {

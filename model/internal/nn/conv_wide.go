@@ -13,11 +13,11 @@ func windowsPerRow(c *conv) int {
 	if c.groups > 1 || c.kernel <= c.stride {
 		return 1
 	}
-	most := max(1, min(kernel.Width()/c.filters, c.columns))
-	for c.columns%most != 0 {
-		most--
+	limit := max(1, min(kernel.Width()/c.filters, c.columns))
+	for c.columns%limit != 0 {
+		limit--
 	}
-	return most
+	return limit
 }
 
 // span is the number of columns that the windows of a row cover.
@@ -40,8 +40,8 @@ func (c *conv) widen(wide, params []float32) {
 	clear(wide)
 	depth, biases := c.wideDepth(), params[c.weights():]
 	for i := range c.perRow {
-		own, at := c.narrow(params, wide, i)
-		kernel.Move(at, own, c.depth(), 1, c.filters, false)
+		own, at := c.narrowWeights(params, wide, i)
+		kernel.Move(at, own, c.patchSize(), 1, c.filters, false)
 		copy(wide[depth*c.wideFilters()+i*c.filters:][:c.filters], biases)
 	}
 }
@@ -49,13 +49,13 @@ func (c *conv) widen(wide, params []float32) {
 // addWide adds the gradient of wide weights to that of the layer's weights.
 func (c *conv) addWide(grad, wide []float32) {
 	for i := range c.perRow {
-		own, at := c.narrow(grad, wide, i)
-		kernel.Move(own, at, c.depth(), 1, c.filters, true)
+		own, at := c.narrowWeights(grad, wide, i)
+		kernel.Move(own, at, c.patchSize(), 1, c.filters, true)
 	}
 }
 
-// narrow returns the layer's weights, and their place among the wide ones for window i.
-func (c *conv) narrow(weights, wide []float32, i int) (own, at kernel.Grid) {
+// narrowWeights returns the layer's weights, and their place among the wide ones for window i.
+func (c *conv) narrowWeights(weights, wide []float32, i int) (own, at kernel.Grid) {
 	first := i * c.stride * c.kernel * c.channels // first value that the window covers
 	return kernel.Grid{Data: weights, Row: c.filters},
 		kernel.Grid{Data: wide[first*c.wideFilters()+i*c.filters:], Row: c.wideFilters()}

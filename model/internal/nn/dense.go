@@ -28,7 +28,7 @@ func newDense(l LayerSpec, in [][]int) (layer, error) {
 	}
 	last := len(in[0]) - 1
 	d := &dense{shape: slices.Clone(in[0]), inputs: in[0][last], outputs: l.Units, act: act}
-	d.positions, d.shape[last] = flat.Values(in[0][:last]), l.Units
+	d.positions, d.shape[last] = flat.NumElements(in[0][:last]), l.Units
 	return d, nil
 }
 
@@ -68,27 +68,27 @@ func (d *dense) backward(p *pass) {
 	rows, w := p.n*d.positions, d.weights()
 	dout := matrix(p.dout, d.outputs)
 	kernel.ActivationGrad(p.dout[:rows*d.outputs], p.out[:rows*d.outputs], d.act)
-	for i, most := 0, d.part(rows); i < d.inputs; i += most {
-		inputs := min(most, d.inputs-i)
+	for i, limit := 0, d.backwardChunk(rows); i < d.inputs; i += limit {
+		inputs := min(limit, d.inputs-i)
 		from, to := i*d.outputs, (i+inputs)*d.outputs
 		if p.din[0] != nil { // from the weights before the step changes them
 			kernel.NT(matrix(p.din[0][i:], d.inputs), dout, matrix(p.params[from:to], d.outputs), rows,
 				inputs, d.outputs, p.beta(0), p.work)
 		}
 		if !p.frozen {
-			dst, alpha, beta := p.target(from, to)
+			dst, alpha, beta := p.gradTarget(from, to)
 			kernel.TN(matrix(dst, d.outputs), matrix(p.in[0][i:], d.inputs), dout, inputs, d.outputs, rows,
 				alpha, beta)
 		}
 	}
 	if !p.frozen {
-		p.bias(w, d.outputs, p.dout, rows)
+		p.biasGrad(w, d.outputs, p.dout, rows)
 	}
 }
 
-// part is the number of inputs that backward handles at a time. With few rows, its two products
+// backwardChunk is the number of inputs that backward handles at a time. With few rows, its two products
 // mostly wait for large weights, and the second should find them in the cache.
-func (d *dense) part(rows int) int {
+func (d *dense) backwardChunk(rows int) int {
 	const few, large, part = 16, 1 << 18, 48
 	if rows < few && d.weights() > large && d.outputs >= 256 && d.outputs <= 1024 {
 		return part
@@ -100,11 +100,11 @@ func (d *dense) part(rows int) int {
 // must read its rows directly from DequantizeLinear; otherwise onnxruntime would round them a
 // second time.
 func (d *dense) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	x := g.Last(in[0])
+	x := g.ToChannelsLast(in[0])
 	if g.Quantised {
-		x = g.Rows(x, d.inputs)
+		x = g.QuantisedRows(x, d.inputs)
 	}
-	y := g.Binary("Add", g.Binary("MatMul", x, g.Put(g.Own[0].Moved(1, 0))), g.Put(g.Own[1]))
+	y := g.Binary("Add", g.Binary("MatMul", x, g.AddWeight(g.LayerWeights[0].Transposed(1, 0))), g.AddWeight(g.LayerWeights[1]))
 	y = g.Activate(y, d.act)
 	if g.Quantised && len(d.shape) > 1 {
 		y = g.Reshape(y, d.shape...)
@@ -125,13 +125,13 @@ func (d *dense) int8(ts []flat.Int8Tensor) int8Layer {
 
 func (d *denseInt8) work(batch int) int { return batch * d.positions } // one scale for each row
 
-func (d *denseInt8) integers(batch int) (bytes, words int) {
+func (d *denseInt8) intWork(batch int) (bytes, words int) {
 	rows := batch * d.positions
-	return rows * d.weights.stride(), d.weights.words(rows)
+	return rows * d.weights.stride(), d.weights.sumsLen(rows)
 }
 
 func (d *denseInt8) forward(p *pass) {
 	rows := p.n * d.positions
-	quantiseRows(p.bytes, d.weights.stride(), p.work[:rows], p.in[0], d.inputs)
-	d.weights.multiply(p.out, d.outputs, p.bytes, p.work[:rows], d.bias, d.act, p.words)
+	quantiseRows(p.int8Work, d.weights.stride(), p.work[:rows], p.in[0], d.inputs)
+	d.weights.multiply(p.out, d.outputs, p.int8Work, p.work[:rows], d.bias, d.act, p.int32Work)
 }

@@ -33,29 +33,29 @@ func (d *depthwise) tileWeights(dst, w []float32, rows int) {
 	}
 }
 
-// reach says which part of a row a kernel value applies to: columns from to to of the output. The
+// tapRange says which part of a row a kernel value applies to: columns from to to of the output. The
 // first of them reads column at of the input.
-func (d *depthwise) reach(tap int) (from, to, at int) {
+func (d *depthwise) tapRange(tap int) (from, to, at int) {
 	shift := tap/d.kernel - d.padding
 	from = max(0, (d.stride-1-shift)/d.stride)
 	to = min(d.columns, (d.width-shift+d.stride-1)/d.stride)
 	return from, max(from, to), from*d.stride + shift
 }
 
-// sees returns the image row that a kernel value reads for output row y; ok is false outside of the
+// inputRow returns the image row that a kernel value reads for output row y; ok is false outside of the
 // image.
-func (d *depthwise) sees(tap, y int) (row int, ok bool) {
+func (d *depthwise) inputRow(tap, y int) (row int, ok bool) {
 	row = y*d.stride + tap%d.kernel - d.padding
 	return row, row >= 0 && row < d.height
 }
 
-// each calls f for every row of the output and every kernel value that applies to it. lo and hi are
+// eachTap calls f for every row of the output and every kernel value that applies to it. lo and hi are
 // the range in the row, out and in the offsets of the output row and of the input.
-func (d *depthwise) each(n int, f func(tap, out, lo, hi, in int)) {
+func (d *depthwise) eachTap(n int, f func(tap, out, lo, hi, in int)) {
 	for i := range n * d.rows {
 		for tap := range d.taps() {
-			row, ok := d.sees(tap, i%d.rows)
-			from, to, at := d.reach(tap)
+			row, ok := d.inputRow(tap, i%d.rows)
+			from, to, at := d.tapRange(tap)
 			if !ok || from == to {
 				continue
 			}
@@ -110,17 +110,17 @@ func (d *depthwise) backward(p *pass) {
 		return
 	}
 	d.backwardWeights(p)
-	p.bias(d.weights(), d.channels, p.dout, p.n*d.rows*d.columns)
+	p.biasGrad(d.weights(), d.channels, p.dout, p.n*d.rows*d.columns)
 }
 
 func (d *depthwise) backwardInput(p *pass) {
 	size, taps := d.row(), d.taps()
 	tiled, spare := p.work[:taps*size], p.work[(taps+1)*size:]
 	d.tileWeights(tiled, p.params, taps)
-	if !p.add[0] {
+	if !p.accumulate[0] {
 		clear(p.din[0][:p.n*d.height*d.width*d.channels])
 	}
-	d.each(p.n, func(tap, out, lo, hi, in int) {
+	d.eachTap(p.n, func(tap, out, lo, hi, in int) {
 		dout, w := p.dout[out+lo:out+hi], tiled[tap*size+lo:][:hi-lo]
 		if d.stride == 1 {
 			kernel.AddProduct(p.din[0][in:][:hi-lo], dout, w)
@@ -138,12 +138,12 @@ func (d *depthwise) backwardWeights(p *pass) {
 	size, taps := d.row(), d.taps()
 	sums, spare := p.work[:taps*size], p.work[(taps+1)*size:]
 	clear(sums)
-	d.each(p.n, func(tap, out, lo, hi, in int) {
+	d.eachTap(p.n, func(tap, out, lo, hi, in int) {
 		x := d.gather(spare, p.in[0][in:], hi-lo)
 		kernel.AddProduct(sums[tap*size+lo:][:hi-lo], x, p.dout[out+lo:out+hi])
 	})
 	for tap := range taps {
-		p.bias(tap*d.channels, d.channels, sums[tap*size:], d.columns)
+		p.biasGrad(tap*d.channels, d.channels, sums[tap*size:], d.columns)
 	}
 }
 

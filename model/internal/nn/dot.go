@@ -43,7 +43,7 @@ func (d dot) forward(p *pass) {
 }
 
 func (d dot) backward(p *pass) {
-	dx, dy := p.sumFor(0, p.n*d.b*d.m*d.k), p.sumFor(1, p.n*d.b*d.n*d.k)
+	dx, dy := p.inputGradBuffer(0, p.n*d.b*d.m*d.k), p.inputGradBuffer(1, p.n*d.b*d.n*d.k)
 	for i, dout := range p.dout[:p.n*d.b*d.m*d.n] {
 		x, y := d.pair(i)
 		if dx != nil {
@@ -56,6 +56,6 @@ func (d dot) backward(p *pass) {
 }
 
 func (d dot) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	x := g.Binary("MatMul", g.Last(in[0]), g.Transpose(g.Last(in[1]), 0, 1, 3, 2))
+	x := g.Binary("MatMul", g.ToChannelsLast(in[0]), g.Transpose(g.ToChannelsLast(in[1]), 0, 1, 3, 2))
 	return onnx.Value{Name: x, Shape: d.output()}
 }

@@ -23,11 +23,11 @@ func newDropout(l LayerSpec, in [][]int) (layer, error) {
 }
 
 func (d dropout) output() []int         { return d.shape }
-func (d dropout) flops() int64          { return int64(flat.Values(d.shape)) }
-func (d dropout) scratch(batch int) int { return batch * flat.Values(d.shape) }
+func (d dropout) flops() int64          { return int64(flat.NumElements(d.shape)) }
+func (d dropout) scratch(batch int) int { return batch * flat.NumElements(d.shape) }
 
 func (d dropout) forward(p *pass) {
-	size := p.n * flat.Values(d.shape)
+	size := p.n * flat.NumElements(d.shape)
 	if !p.train {
 		copy(p.out[:size], p.in[0])
 		return
@@ -43,11 +43,11 @@ func (d dropout) forward(p *pass) {
 }
 
 func (d dropout) backward(p *pass) {
-	size := p.n * flat.Values(d.shape)
+	size := p.n * flat.NumElements(d.shape)
 	if p.train {
 		kernel.Multiply(p.dout[:size], p.dout[:size], p.scratch[:size])
 	}
-	p.give(0, p.dout[:size])
+	p.giveInput(0, p.dout[:size])
 }
 
 // onnx adds nothing, because predictions drop nothing out.

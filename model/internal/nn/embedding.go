@@ -196,7 +196,7 @@ func (e *embedding) forward(p *pass) {
 
 // examples returns the values of the batch's examples.
 func (e *embedding) examples(p *pass) []float32 {
-	return p.in[0][:p.n*flat.Values(e.shape)/(e.dim*len(e.columns))*e.width]
+	return p.in[0][:p.n*flat.NumElements(e.shape)/(e.dim*len(e.columns))*e.width]
 }
 
 // backward adds to rows in the order of the batch. A row that occurs twice gets both steps.
@@ -228,17 +228,17 @@ func (p *pass) addToRow(row int, d []float32, scale float32) {
 }
 
 func (e *embedding) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	ids, last := g.IDs(in[0]), len(in[0].Shape)
+	ids, last := g.CastIDs(in[0]), len(in[0].Shape)
 	before := in[0].Shape[: last-1 : last-1] // appending copies
 	if len(e.tables) == 1 {
 		picked := g.Gather(ids, g.Ints(e.columns...), last)
-		return onnx.Value{Name: g.LookUp(g.Table(g.Own[0]), picked, append(before, len(e.columns))...),
+		return onnx.Value{Name: g.LookUp(g.Table(g.LayerWeights[0]), picked, append(before, len(e.columns))...),
 			Shape: e.shape}
 	}
 	var parts []string
 	for j, c := range e.columns {
 		picked := g.Reshape(g.Gather(ids, g.Ints(c), last), before...)
-		parts = append(parts, g.LookUp(g.Table(g.Own[j]), picked, before...))
+		parts = append(parts, g.LookUp(g.Table(g.LayerWeights[j]), picked, before...))
 	}
 	return onnx.Value{Name: g.Op("Concat", parts, onnx.IntAttribute("axis", last)), Shape: e.shape}
 }

@@ -20,22 +20,22 @@ import (
 // pool sqrt, rows that agree add up to more, and unrelated ones do not. It counts a bag as at least
 // a quarter full, so that a word alone says little more than it does in a sentence.
 type embeddingBag struct {
-	shape []int
-	width int // of the input's last axis
-	first int // place of the bag in that axis
-	bag   int // number of ids, with padding
-	count int // number of rows in the table
-	dim   int
-	pool  string
-	gain  float32
-	zeros bool      // at the start
-	votes []float32 // weight of each place
-	least float32   // smallest count that a pool divides by
+	shape           []int
+	width           int // of the input's last axis
+	first           int // place of the bag in that axis
+	bagSize         int // number of ids, with padding
+	tableRows       int // number of rows in the table
+	dim             int
+	pool            string
+	gain            float32
+	zeros           bool      // at the start
+	positionWeights []float32 // weight of each place
+	minDivisor      float32   // smallest count that a pool divides by
 }
 
 func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
 	last := len(in[0]) - 1
-	b := &embeddingBag{width: in[0][last], bag: in[0][last], dim: l.Dim, pool: cmp.Or(l.Pool, "mean"),
+	b := &embeddingBag{width: in[0][last], bagSize: in[0][last], dim: l.Dim, pool: cmp.Or(l.Pool, "mean"),
 		gain: float32(cmp.Or(l.Gain, 1)), zeros: l.Zeros}
 	if err := cmp.Or(CheckRange("dim", l.Dim, 1, MaxWidth),
 		setting.Within("gain", l.Gain, 0, 1000)); err != nil {
@@ -52,23 +52,23 @@ func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
 		if len(l.Spans) != 1 {
 			return nil, setting.Errorf("spans", " has %d parts, want one for a bag", len(l.Spans))
 		}
-		if b.bag, err = spanned(l.Spans, b.width); err != nil {
+		if b.bagSize, err = spanLen(l.Spans, b.width); err != nil {
 			return nil, err
 		}
 		b.first = l.Spans[0][0]
 	}
-	if b.votes, err = RecencyVotes(b.bag, l.Recency); err != nil {
+	if b.positionWeights, err = RecencyWeights(b.bagSize, l.Recency); err != nil {
 		return nil, err
 	}
-	b.least = b.votes[0]
+	b.minDivisor = b.positionWeights[0]
 	if b.pool == "sqrt" {
-		b.least = 0
-		for _, vote := range b.votes {
-			b.least += vote
+		b.minDivisor = 0
+		for _, vote := range b.positionWeights {
+			b.minDivisor += vote
 		}
-		b.least /= 4
+		b.minDivisor /= 4
 	}
-	b.count, err = countRows(l.Rows, l.Dim)
+	b.tableRows, err = countRows(l.Rows, l.Dim)
 	b.shape = append(slices.Clone(in[0][:last]), l.Dim)
 	return b, err
 }
@@ -76,8 +76,8 @@ func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
 // MaxRecency is so large that only the newest place matters.
 const MaxRecency = 8
 
-// RecencyVotes returns the weights of a history's places: 1/n^recency for the n-th newest.
-func RecencyVotes(places int, recency float64) (votes []float32, err error) {
+// RecencyWeights returns the weights of a history's places: 1/n^recency for the n-th newest.
+func RecencyWeights(places int, recency float64) (votes []float32, err error) {
 	for place := range places {
 		votes = append(votes, float32(math.Pow(float64(places-place), -recency)))
 	}
@@ -85,12 +85,12 @@ func RecencyVotes(places int, recency float64) (votes []float32, err error) {
 }
 
 func (b *embeddingBag) output() []int            { return b.shape }
-func (b *embeddingBag) size() int                { return b.count * b.dim }
+func (b *embeddingBag) size() int                { return b.tableRows * b.dim }
 func (b *embeddingBag) scratch(int) int          { return 0 }
 func (b *embeddingBag) work(int) int             { return 0 }
-func (b *embeddingBag) flops() int64             { return int64(flat.Values(b.shape)) * int64(b.bag) }
-func (b *embeddingBag) rows() (rows, length int) { return b.count, b.dim }
-func (b *embeddingBag) tensors() []flat.Tensor   { return tableTensors([]int{b.count}, b.dim) }
+func (b *embeddingBag) flops() int64             { return int64(flat.NumElements(b.shape)) * int64(b.bagSize) }
+func (b *embeddingBag) rows() (rows, length int) { return b.tableRows, b.dim }
+func (b *embeddingBag) tensors() []flat.Tensor   { return tableTensors([]int{b.tableRows}, b.dim) }
 
 func (b *embeddingBag) init(params []float32, rng *rand.Rand) {
 	clear(params)
@@ -101,14 +101,14 @@ func (b *embeddingBag) init(params []float32, rng *rand.Rand) {
 
 // ids returns the i-th bag of the input.
 func (b *embeddingBag) ids(in []float32, i int) []float32 {
-	return in[i*b.width+b.first:][:b.bag]
+	return in[i*b.width+b.first:][:b.bagSize]
 }
 
 func (b *embeddingBag) badID(in []float32) (at, rows int) {
 	for i := range len(in) / b.width {
 		for place, v := range b.ids(in, i) {
-			if ID(v, b.count) < 0 || v != float32(int(v)) {
-				return i*b.width + b.first + place, b.count
+			if ID(v, b.tableRows) < 0 || v != float32(int(v)) {
+				return i*b.width + b.first + place, b.tableRows
 			}
 		}
 	}
@@ -116,15 +116,15 @@ func (b *embeddingBag) badID(in []float32) (at, rows int) {
 }
 
 func (b *embeddingBag) reads(each func(column, rows int)) {
-	for place := range b.bag {
-		each(b.first+place, b.count)
+	for place := range b.bagSize {
+		each(b.first+place, b.tableRows)
 	}
 }
 
 func (b *embeddingBag) read(in []float32, rows *rowSet) {
 	for i := range len(in) / b.width {
 		for _, v := range b.ids(in, i) {
-			if r := ID(v, b.count); r > 0 {
+			if r := ID(v, b.tableRows); r > 0 {
 				rows.add(r)
 			}
 		}
@@ -132,12 +132,12 @@ func (b *embeddingBag) read(in []float32, rows *rowSet) {
 }
 
 func (b *embeddingBag) forward(p *pass) {
-	for i := range p.n * flat.Values(b.shape) / b.dim {
+	for i := range p.n * flat.NumElements(b.shape) / b.dim {
 		bag, out := b.ids(p.in[0], i), p.out[i*b.dim:][:b.dim]
 		clear(out)
 		for place, v := range bag {
-			if r := ID(v, b.count); r > 0 {
-				kernel.Axpy(out, b.votes[place], p.params[r*b.dim:][:b.dim])
+			if r := ID(v, b.tableRows); r > 0 {
+				kernel.Axpy(out, b.positionWeights[place], p.params[r*b.dim:][:b.dim])
 			}
 		}
 		if s := b.scale(bag); s != 1 {
@@ -150,15 +150,15 @@ func (b *embeddingBag) forward(p *pass) {
 func (b *embeddingBag) scale(bag []float32) float32 {
 	n := float32(0)
 	for place, v := range bag {
-		if ID(v, b.count) > 0 {
-			n += b.votes[place]
+		if ID(v, b.tableRows) > 0 {
+			n += b.positionWeights[place]
 		}
 	}
 	switch {
 	case n == 0 || b.pool == "sum":
 		return b.gain
 	case b.pool == "sqrt":
-		return b.gain / float32(math.Sqrt(float64(max(n, b.least))))
+		return b.gain / float32(math.Sqrt(float64(max(n, b.minDivisor))))
 	}
 	return b.gain / n
 }
@@ -167,12 +167,12 @@ func (b *embeddingBag) backward(p *pass) {
 	if p.grad != nil {
 		p.rows.clear()
 	}
-	for i := range p.n * flat.Values(b.shape) / b.dim {
+	for i := range p.n * flat.NumElements(b.shape) / b.dim {
 		bag, dout := b.ids(p.in[0], i), p.dout[i*b.dim:][:b.dim]
 		scale := b.scale(bag)
 		for place, v := range bag {
-			if r := ID(v, b.count); r > 0 {
-				p.addToRow(r, dout, scale*b.votes[place])
+			if r := ID(v, b.tableRows); r > 0 {
+				p.addToRow(r, dout, scale*b.positionWeights[place])
 			}
 		}
 	}
@@ -180,20 +180,20 @@ func (b *embeddingBag) backward(p *pass) {
 
 // onnx sums the rows of a bag by a product with a vector of votes that is 0 for padding.
 func (b *embeddingBag) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	ids := g.IDs(in[0])
-	if b.bag < b.width {
-		ids = g.Gather(ids, g.Ints(places([][]int{{b.first, b.first + b.bag}})...), len(in[0].Shape))
+	ids := g.CastIDs(in[0])
+	if b.bagSize < b.width {
+		ids = g.Gather(ids, g.Ints(spanIndices([][]int{{b.first, b.first + b.bagSize}})...), len(in[0].Shape))
 	}
-	ids = g.Reshape(ids, b.bag)
-	rows := g.LookUp(g.Table(g.Own[0]), ids, b.bag)
+	ids = g.Reshape(ids, b.bagSize)
+	rows := g.LookUp(g.Table(g.LayerWeights[0]), ids, b.bagSize)
 	counts := g.Op("Cast",
-		[]string{g.Binary("Greater", ids, g.Constant(g.Inner("zero"), onnx.Int64, nil, make([]byte, 8)))},
+		[]string{g.Binary("Greater", ids, g.Constant(g.TempName("zero"), onnx.Int64, nil, make([]byte, 8)))},
 		onnx.IntAttribute("to", int(onnx.Float)))
-	counts = g.Binary("Mul", g.Reshape(counts, 1, b.bag), g.Floats("votes", []int{b.bag}, b.votes))
+	counts = g.Binary("Mul", g.Reshape(counts, 1, b.bagSize), g.Floats("votes", []int{b.bagSize}, b.positionWeights))
 	sum := g.Binary("MatMul", counts, rows)
 	if b.pool != "sum" {
 		n := g.Op("ReduceSum", []string{counts, g.Ints(2)}, onnx.IntAttribute("keepdims", 1))
-		n = g.Binary("Max", n, g.Scalar(b.least))
+		n = g.Binary("Max", n, g.Scalar(b.minDivisor))
 		if b.pool == "sqrt" {
 			n = g.Unary("Sqrt", n)
 		}

@@ -17,8 +17,8 @@ type factorisation struct{ items, dim int }
 func newFactorisation(_ LayerSpec, in [][]int) (layer, error) {
 	user, item := in[0], in[1]
 	f := factorisation{dim: user[len(user)-1]}
-	f.items = flat.Values(item) / f.dim
-	if f.dim < 2 || flat.Values(user) != f.dim || item[len(item)-1] != f.dim {
+	f.items = flat.NumElements(item) / f.dim
+	if f.dim < 2 || flat.NumElements(user) != f.dim || item[len(item)-1] != f.dim {
 		return nil, fmt.Errorf("it reads the shapes %v and %v, want one user vector and one or more item vectors of the same length, at least 2", user, item)
 	}
 	return f, nil
@@ -56,21 +56,21 @@ func (f factorisation) vectors(of [][]float32, e int) (user, items []float32) {
 func (f factorisation) backward(p *pass) {
 	dout := p.dout[:p.n*f.items]
 	for i, d := range p.din {
-		if d != nil && !p.add[i] {
+		if d != nil && !p.accumulate[i] {
 			clear(d)
 		}
 	}
 	for e := range p.n {
 		user, items := f.vectors(p.in, e)
 		for i := range f.items {
-			f.back(p, e, i, dout[e*f.items+i], user, items[i*f.dim:][:f.dim])
+			f.backwardScore(p, e, i, dout[e*f.items+i], user, items[i*f.dim:][:f.dim])
 		}
 	}
-	p.bias(0, 1, dout, len(dout))
+	p.biasGrad(0, 1, dout, len(dout))
 }
 
-// back adds the gradients of one score.
-func (f factorisation) back(p *pass, e, i int, d float32, user, item []float32) {
+// backwardScore adds the gradients of one score.
+func (f factorisation) backwardScore(p *pass, e, i int, d float32, user, item []float32) {
 	last := f.dim - 1
 	if p.din[0] != nil {
 		du := p.din[0][e*f.dim:][:f.dim]
@@ -89,6 +89,6 @@ func (f factorisation) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	q, ofItem := g.Split(g.Reshape(in[1].Name, f.items, f.dim), f.dim-1, 1)
 	score := g.Binary("MatMul", q, g.Transpose(p, 0, 2, 1))
 	score = g.Binary("Add", g.Binary("Add", score, ofItem), ofUser)
-	score = g.Binary("Add", score, g.Put(g.Own[0]))
+	score = g.Binary("Add", score, g.AddWeight(g.LayerWeights[0]))
 	return onnx.Value{Name: g.Reshape(score, f.items), Shape: f.output()}
 }

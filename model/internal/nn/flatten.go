@@ -5,21 +5,21 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// view gives the same values another shape. It computes nothing and shares its input's memory.
-type view struct {
+// reshape gives the same values another shape. It computes nothing and shares its input's memory.
+type reshape struct {
 	stateless
 	shape []int
 }
 
 func newFlatten(_ LayerSpec, in [][]int) (layer, error) {
-	return view{shape: []int{flat.Values(in[0])}}, nil
+	return reshape{shape: []int{flat.NumElements(in[0])}}, nil
 }
 
-func (v view) output() []int  { return v.shape }
-func (v view) flops() int64   { return 0 }
-func (v view) forward(*pass)  {}
-func (v view) backward(*pass) {}
+func (v reshape) output() []int  { return v.shape }
+func (v reshape) flops() int64   { return 0 }
+func (v reshape) forward(*pass)  {}
+func (v reshape) backward(*pass) {}
 
-func (v view) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	return onnx.Value{Name: g.Reshape(g.Last(in[0]), v.shape...), Shape: v.shape}
+func (v reshape) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	return onnx.Value{Name: g.Reshape(g.ToChannelsLast(in[0]), v.shape...), Shape: v.shape}
 }

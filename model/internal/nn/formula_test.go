@@ -39,7 +39,7 @@ func TestFormulaGradients(t *testing.T) {
 
 func TestRunsListTheirPlaces(t *testing.T) {
 	runs := RunsOf([]int32{0, 2, 4, 1, 1, 1, 9, 8, 3})
-	if want := []int{0, 2, 4, 1, 1, 1, 9, 8, 3}; len(runs) != 4 || !slices.Equal(PlacesOf(runs), want) {
+	if want := []int{0, 2, 4, 1, 1, 1, 9, 8, 3}; len(runs) != 4 || !slices.Equal(IndicesOf(runs), want) {
 		t.Errorf("runs %v, want four that list %v", runs, want)
 	}
 }

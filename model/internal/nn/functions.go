@@ -6,17 +6,17 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// functions are the curves that formulas of imported models need.
-var functions = map[string]curve{
-	"log":        function(math.Log, inverse, operator("Log")),
-	"sqrt":       function(math.Sqrt, sqrtSlope, operator("Sqrt")),
-	"reciprocal": function(inverse, inverseSlope, operator("Reciprocal")),
-	"erf":        function(math.Erf, erfSlope, operator("Erf")),
+// formulaFuncs are the curves that formulas of imported models need.
+var formulaFuncs = map[string]elementwiseFunc{
+	"log":        newElementwiseFunc(math.Log, inverse, operator("Log")),
+	"sqrt":       newElementwiseFunc(math.Sqrt, sqrtSlope, operator("Sqrt")),
+	"reciprocal": newElementwiseFunc(inverse, inverseSlope, operator("Reciprocal")),
+	"erf":        newElementwiseFunc(math.Erf, erfSlope, operator("Erf")),
 }
 
-// function makes a curve of f and its derivative, which compute in float64. A gradient of zero
+// newElementwiseFunc makes a curve of f and its derivative, which compute in float64. A gradient of zero
 // stays zero even where the slope is not finite, as in a branch that a where layer has not chosen.
-func function(f, slope func(float64) float64, export func(*onnx.Graph, string) string) curve {
+func newElementwiseFunc(f, slope func(float64) float64, export func(*onnx.Graph, string) string) elementwiseFunc {
 	apply := func(dst, x []float32) {
 		for i, v := range x {
 			dst[i] = float32(f(float64(v)))
@@ -29,7 +29,7 @@ func function(f, slope func(float64) float64, export func(*onnx.Graph, string) s
 			}
 		}
 	}
-	return curve{apply, grad, export}
+	return elementwiseFunc{apply, grad, export}
 }
 
 func operator(name string) func(*onnx.Graph, string) string {

@@ -18,7 +18,7 @@ func newGather(l LayerSpec, in [][]int) (layer, error) {
 	if err := checkShape(l.Shape); err != nil {
 		return nil, setting.Errorf("shape", ": %w", err)
 	}
-	g := gather{shape: l.Shape, runs: l.Runs, in: flat.Values(in[0]), out: flat.Values(l.Shape)}
+	g := gather{shape: l.Shape, runs: l.Runs, in: flat.NumElements(in[0]), out: flat.NumElements(l.Shape)}
 	left := g.out
 	for _, r := range l.Runs {
 		if len(r) != 3 || r[1] < 1 || r[1] > left || !isRunWithin(r[0], r[1], r[2], g.in) {
@@ -53,8 +53,8 @@ func RunsOf(places []int32) (runs [][]int) {
 	return runs
 }
 
-// PlacesOf is the inverse of RunsOf.
-func PlacesOf(runs [][]int) (places []int) {
+// IndicesOf is the inverse of RunsOf.
+func IndicesOf(runs [][]int) (places []int) {
 	for _, r := range runs {
 		for i := range r[1] {
 			places = append(places, r[0]+i*r[2])
@@ -81,7 +81,7 @@ func (l gather) forward(p *pass) {
 }
 
 func (l gather) backward(p *pass) {
-	dout, all := p.dout, p.sumFor(0, p.n*l.in)
+	dout, all := p.dout, p.inputGradBuffer(0, p.n*l.in)
 	if all == nil {
 		return
 	}
@@ -98,6 +98,6 @@ func (l gather) backward(p *pass) {
 }
 
 func (l gather) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	x := g.Gather(g.Reshape(g.Last(in[0]), l.in), g.Ints(PlacesOf(l.runs)...), 1)
+	x := g.Gather(g.Reshape(g.ToChannelsLast(in[0]), l.in), g.Ints(IndicesOf(l.runs)...), 1)
 	return onnx.Value{Name: g.Reshape(x, l.shape...), Shape: l.shape}
 }

@@ -33,7 +33,7 @@ const seedOf = 5
 func (t *Trainer) lossAt(params []float32, examples int) float64 {
 	t.pcg.Seed(seedOf, 0)
 	for i := range t.passes {
-		t.passes[i].params, t.passes[i].n = t.network.nodes[i].of(params), examples
+		t.passes[i].params, t.passes[i].n = t.network.nodes[i].paramsOf(params), examples
 		t.network.nodes[i].forward(&t.passes[i])
 	}
 	top := &t.passes[len(t.passes)-1]
@@ -126,10 +126,10 @@ func (t *Trainer) difference(
 func (t *Trainer) gradientAt(params []float32, examples int) []float32 {
 	grad := slices.Repeat([]float32{float32(math.NaN())}, len(params)) // to find values not written
 	for i := range t.passes {
-		t.passes[i].params, t.passes[i].grad = t.network.nodes[i].of(params), t.network.nodes[i].of(grad)
+		t.passes[i].params, t.passes[i].grad = t.network.nodes[i].paramsOf(params), t.network.nodes[i].paramsOf(grad)
 	}
 	t.pcg.Seed(seedOf, 0)
-	t.propagate(examples)
+	t.forwardBackward(examples)
 	all := make([]float32, len(params)) // rows that no example reads have no gradient
 	for _, r := range t.ranges(nil, batchRows) {
 		copy(all[r.From:r.To], grad[r.From:r.To])
@@ -141,13 +141,13 @@ func (t *Trainer) gradientAt(params []float32, examples int) []float32 {
 func (t *Trainer) stepAt(params []float32, examples int) []float32 {
 	params = slices.Clone(params)
 	for i := range t.passes {
-		t.passes[i].params, t.passes[i].grad = t.network.nodes[i].of(params), nil
+		t.passes[i].params, t.passes[i].grad = t.network.nodes[i].paramsOf(params), nil
 	}
 	t.pcg.Seed(seedOf, 0)
 	for i := range t.passes {
 		t.passes[i].rate = 1.0 / 64
 	}
-	t.propagate(examples)
+	t.forwardBackward(examples)
 	return params
 }
 

@@ -60,7 +60,7 @@ func TestGraphGradient(t *testing.T) {
 		s := graph(rand.New(rand.NewPCG(seed, 9)))
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Logf("%+v", s)
-			checkGradient(t, s, reals(3*flat.Values(s.Input)), indices(3, 3))
+			checkGradient(t, s, reals(3*flat.NumElements(s.Input)), indices(3, 3))
 		})
 	}
 }

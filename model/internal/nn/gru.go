@@ -10,22 +10,22 @@ import "choir.example/model/kernel"
 //
 // h' is the output of the last step. The input feeds n, z and r, and h' feeds z, r and q: these are
 // the column orders of the two weight matrices.
-var gruCell = cell{sums: 4, fed: 3, from: 1, forget: -1, forward: gruForward, backward: gruBackward}
+var gruCell = cell{sums: 4, inputGates: 3, firstRecurrentGate: 1, forgetGate: -1, forward: gruForward, backward: gruBackward}
 
 func newGRU(l LayerSpec, in [][]int) (layer, error) { return newRecurrent(gruCell, l, in) }
 
 func gruForward(s step) {
 	h := s.units
 	for i := range s.rows {
-		row, out := s.sums[i*4*h:][:4*h], s.out[i*h:][:h]
+		row, out := s.gates[i*4*h:][:4*h], s.out[i*h:][:h]
 		n, gates, q := row[:h], row[h:3*h], row[3*h:]
 		kernel.Activate(gates, gates, kernel.Sigmoid)
 		kernel.AddProduct(n, gates[h:], q)
 		kernel.Activate(n, n, kernel.Tanh)
-		if s.lastOut == nil {
+		if s.prevOut == nil {
 			clear(out)
 		} else {
-			copy(out, s.lastOut[i*h:][:h])
+			copy(out, s.prevOut[i*h:][:h])
 		}
 		kernel.Axpy(out, -1, n) // h = n + z·(h' - n)
 		kernel.Multiply(out, out, gates[:h])
@@ -36,17 +36,17 @@ func gruForward(s step) {
 func gruBackward(s step) {
 	h := s.units
 	for i := range s.rows {
-		row, dh := s.sums[i*4*h:][:4*h], s.dout[i*h:][:h]
+		row, dh := s.gates[i*4*h:][:4*h], s.dout[i*h:][:h]
 		n, z, r, q := row[:h], row[h:2*h], row[2*h:3*h], row[3*h:]
-		if s.lastOut == nil {
+		if s.prevOut == nil {
 			gruRowBackward(n, z, r, q, dh, nil, nil)
 		} else {
-			gruRowBackward(n, z, r, q, dh, s.lastOut[i*h:][:h], s.lastDout[i*h:][:h])
+			gruRowBackward(n, z, r, q, dh, s.prevOut[i*h:][:h], s.prevDout[i*h:][:h])
 		}
 	}
 }
 
-// gruRowBackward handles one row: it replaces the sums by their gradients, and adds to lastDout the
+// gruRowBackward handles one row: it replaces the sums by their gradients, and adds to prevDout the
 // part that bypasses them.
 func gruRowBackward(n, z, r, q, dh, last, lastDout []float32) {
 	size := len(dh)

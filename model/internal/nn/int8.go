@@ -14,8 +14,8 @@ type quantisable interface {
 // int8Layer does what its layer does, with int8 weights. It quantises its input row by row and
 // multiplies in integers.
 type int8Layer interface {
-	work(batch int) int                    // float32s that forward needs
-	integers(batch int) (bytes, words int) // int8s and int32s that it needs
+	work(batch int) int                   // float32s that forward needs
+	intWork(batch int) (bytes, words int) // int8s and int32s that it needs
 	forward(p *pass)
 }
 
@@ -71,8 +71,8 @@ func newInt8Matrix(t flat.Int8Tensor, inputs, outputs int) int8Matrix {
 // stride is the distance between quantised rows.
 func (m *int8Matrix) stride() int { return kernel.Int8Stride(m.inputs) }
 
-// words is the length of sums that multiply needs for a number of rows.
-func (m *int8Matrix) words(rows int) int {
+// sumsLen is the length of sums that multiply needs for a number of rows.
+func (m *int8Matrix) sumsLen(rows int) int {
 	if len(m.parts) == 1 {
 		return 0
 	}
@@ -90,15 +90,15 @@ func (m *int8Matrix) multiply(
 		l.Apply(matrix(out, outStride), x, scales, act)
 		return
 	}
-	m.deep(sums, x, len(scales))
+	m.multiplyInParts(sums, x, len(scales))
 	for i, scale := range scales {
 		kernel.Rescale(out[i*outStride:][:m.outputs], sums[i*m.outputs:][:m.outputs], m.scales, bias,
 			scale, act)
 	}
 }
 
-// deep multiplies part by part.
-func (m *int8Matrix) deep(sums []int32, x []int8, rows int) {
+// multiplyInParts multiplies part by part.
+func (m *int8Matrix) multiplyInParts(sums []int32, x []int8, rows int) {
 	part := sums[rows*m.outputs:][:m.outputs]
 	for i := range rows {
 		sum := sums[i*m.outputs:][:m.outputs]

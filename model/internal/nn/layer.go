@@ -37,34 +37,34 @@ type pass struct {
 	dout   []float32   // gradient with respect to out; backward may overwrite it
 	din    [][]float32 // gradient with respect to each input; nil if not needed
 	// whether din[i] already holds the gradient from another reader of this input: add to it
-	add []bool
+	accumulate []bool
 	// gradient of the parameters, written by backward; if nil, backward takes the step itself
 	grad []float32
 	// whether nobody reads that gradient, so that backward may stop once it has din
-	frozen  bool
-	rate    float32    // learning rate of that step: params += -rate · gradient
-	scratch []float32  // saved by forward for backward; nil unless train
-	rows    *rowSet    // for lookups: the rows that backward wrote to grad
-	work    []float32  // temporary memory, shared by all layers
-	bytes   []int8     // the same for layers with int8 weights
-	words   []int32    // the same
-	train   bool       // whether dropout is active
-	rng     *rand.Rand // random source of dropout; nil unless train
+	frozen    bool
+	rate      float32    // learning rate of that step: params += -rate · gradient
+	scratch   []float32  // saved by forward for backward; nil unless train
+	rows      *rowSet    // for lookups: the rows that backward wrote to grad
+	work      []float32  // temporary memory, shared by all layers
+	int8Work  []int8     // the same for layers with int8 weights
+	int32Work []int32    // the same
+	train     bool       // whether dropout is active
+	rng       *rand.Rand // random source of dropout; nil unless train
 }
 
-// target says where the gradient of params[from:to] goes: dst = beta·dst + alpha·gradient. Without
+// gradTarget says where the gradient of params[from:to] goes: dst = beta·dst + alpha·gradient. Without
 // a gradient buffer this is a step of plain SGD on the parameters themselves, which saves a
 // separate pass over them.
-func (p *pass) target(from, to int) (dst []float32, alpha, beta float32) {
+func (p *pass) gradTarget(from, to int) (dst []float32, alpha, beta float32) {
 	if p.grad != nil {
 		return p.grad[from:to], 1, 0
 	}
 	return p.params[from:to], -p.rate, 1
 }
 
-// bias computes the gradient of the n biases at params[at:]: the column sums of the rows of dout.
-func (p *pass) bias(at, n int, dout []float32, rows int) {
-	dst, alpha, beta := p.target(at, at+n)
+// biasGrad computes the gradient of the n biases at params[at:]: the column sums of the rows of dout.
+func (p *pass) biasGrad(at, n int, dout []float32, rows int) {
+	dst, alpha, beta := p.gradTarget(at, at+n)
 	if beta == 0 {
 		clear(dst)
 	}
@@ -73,28 +73,28 @@ func (p *pass) bias(at, n int, dout []float32, rows int) {
 
 // beta is the factor for the present content of din[i]: 1 to add to it, 0 to overwrite it.
 func (p *pass) beta(i int) float32 {
-	if p.add[i] {
+	if p.accumulate[i] {
 		return 1
 	}
 	return 0
 }
 
-// passBack writes factor·d to din[i] from an offset on, or adds it. Multiplying the present content
+// writeInputGrad writes factor·d to din[i] from an offset on, or adds it. Multiplying the present content
 // by beta would keep a NaN of an earlier batch.
-func (p *pass) passBack(i, at int, factor float32, d []float32) {
+func (p *pass) writeInputGrad(i, at int, factor float32, d []float32) {
 	din := p.din[i][at:][:len(d)]
-	if !p.add[i] {
+	if !p.accumulate[i] {
 		clear(din)
 	}
 	kernel.Axpy(din, factor, d)
 }
 
-// sumFor returns the first n values of din[i], ready to be added to; nil if they are not needed.
-func (p *pass) sumFor(i, n int) []float32 {
+// inputGradBuffer returns the first n values of din[i], ready to be added to; nil if they are not needed.
+func (p *pass) inputGradBuffer(i, n int) []float32 {
 	if p.din[i] == nil {
 		return nil
 	}
-	if !p.add[i] {
+	if !p.accumulate[i] {
 		clear(p.din[i][:n])
 	}
 	return p.din[i][:n]

@@ -183,7 +183,7 @@ func TestLossGradient(t *testing.T) {
 		t.Run(fmt.Sprint(c.loss, c.shape, c.units), func(t *testing.T) {
 			checkGradient(t, Spec{c.shape, []LayerSpec{{Kind: "dense", Units: 7, Activation: "tanh"},
 				{Kind: "dense", Units: c.units}}, c.loss},
-				reals(6*flat.Values(c.shape)), c.y)
+				reals(6*flat.NumElements(c.shape)), c.y)
 		})
 	}
 }

@@ -8,13 +8,13 @@ import (
 
 // The activations that end imported linear models. They have the bounds of a forest's links.
 const (
-	mostPower  = 80      // keeps an exponential within float32
-	leastShare = 0x1p-24 // stands for a probability of 0, whose logarithm is not finite
+	maxExponent    = 80      // keeps an exponential within float32
+	minProbability = 0x1p-24 // stands for a probability of 0, whose logarithm is not finite
 )
 
 func exp(dst, x []float32) {
 	for i, v := range x {
-		dst[i] = float32(math.Exp(float64(min(v, mostPower))))
+		dst[i] = float32(math.Exp(float64(min(v, maxExponent))))
 	}
 }
 
@@ -22,27 +22,27 @@ func expGrad(grad, x, work []float32) {
 	exp(work, x)
 	for i, v := range x {
 		grad[i] *= work[i]
-		if v > mostPower {
+		if v > maxExponent {
 			grad[i] = 0
 		}
 	}
 }
 
 func expONNX(g *onnx.Graph, x string) string {
-	return g.Unary("Exp", g.Binary("Min", x, g.Scalar(mostPower)))
+	return g.Unary("Exp", g.Binary("Min", x, g.Scalar(maxExponent)))
 }
 
 // logit is the inverse of the sigmoid.
 func logit(dst, x []float32) {
 	for i, v := range x {
-		p := float64(min(max(v, leastShare), 1-leastShare))
+		p := float64(min(max(v, minProbability), 1-minProbability))
 		dst[i] = float32(math.Log(p / (1 - p)))
 	}
 }
 
 func logitGrad(grad, x, _ []float32) {
 	for i, p := range x {
-		if p > leastShare && p < 1-leastShare {
+		if p > minProbability && p < 1-minProbability {
 			grad[i] /= p * (1 - p)
 		} else {
 			grad[i] = 0
@@ -51,6 +51,6 @@ func logitGrad(grad, x, _ []float32) {
 }
 
 func logitONNX(g *onnx.Graph, x string) string {
-	p := g.Binary("Min", g.Binary("Max", x, g.Scalar(leastShare)), g.Scalar(1-leastShare))
+	p := g.Binary("Min", g.Binary("Max", x, g.Scalar(minProbability)), g.Scalar(1-minProbability))
 	return g.Unary("Log", g.Binary("Div", p, g.Binary("Sub", g.Scalar(1), p)))
 }

@@ -37,7 +37,7 @@ func (e *embedding) int8(ts []flat.Int8Tensor) int8Layer {
 	return &embeddingInt8{e, newTableInt8(ts, e.dim)}
 }
 
-func (*embeddingInt8) integers(int) (bytes, words int) { return 0, 0 }
+func (*embeddingInt8) intWork(int) (bytes, words int) { return 0, 0 }
 
 func (e *embeddingInt8) forward(p *pass) {
 	in, out := e.examples(p), p.out
@@ -62,16 +62,16 @@ func (b *embeddingBag) int8(ts []flat.Int8Tensor) int8Layer {
 	return &embeddingBagInt8{b, newTableInt8(ts, b.dim)}
 }
 
-func (*embeddingBagInt8) integers(int) (bytes, words int) { return 0, 0 }
+func (*embeddingBagInt8) intWork(int) (bytes, words int) { return 0, 0 }
 
 func (b *embeddingBagInt8) forward(p *pass) {
-	for i := range p.n * flat.Values(b.shape) / b.table.dim {
+	for i := range p.n * flat.NumElements(b.shape) / b.table.dim {
 		bag, out := b.ids(p.in[0], i), p.out[i*b.table.dim:][:b.table.dim]
 		clear(out)
 		share := b.scale(bag)
 		for place, v := range bag {
-			if r := ID(v, b.count); r > 0 {
-				b.table.add(out, r, share*b.votes[place])
+			if r := ID(v, b.tableRows); r > 0 {
+				b.table.add(out, r, share*b.positionWeights[place])
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import "choir.example/model/kernel"
 //	c = f·c' + i·g, h = o·tanh(c)
 //
 // c' is the cell state of the last step. The cell saves c and tanh(c).
-var lstmCell = cell{sums: 4, fed: 4, saved: 2, forget: 2, forward: lstmForward,
+var lstmCell = cell{sums: 4, inputGates: 4, saved: 2, forgetGate: 2, forward: lstmForward,
 	backward: lstmBackward}
 
 func newLSTM(l LayerSpec, in [][]int) (layer, error) { return newRecurrent(lstmCell, l, in) }
@@ -18,19 +18,19 @@ func lstmForward(s step) {
 	h, all := s.units, s.rows*s.units
 	memory, tanhC := s.saved[:all], s.saved[all:]
 	for i := range s.rows {
-		row := s.sums[i*4*h:][:4*h]
+		row := s.gates[i*4*h:][:4*h]
 		gates, g := row[:3*h], row[3*h:]
 		kernel.Activate(gates, gates, kernel.Sigmoid)
 		kernel.Activate(g, g, kernel.Tanh)
 		c := memory[i*h:][:h]
 		kernel.Multiply(c, gates[:h], g)
-		if s.lastSaved != nil {
-			kernel.AddProduct(c, gates[2*h:], s.lastSaved[i*h:][:h])
+		if s.prevSaved != nil {
+			kernel.AddProduct(c, gates[2*h:], s.prevSaved[i*h:][:h])
 		}
 	}
 	kernel.Activate(tanhC, memory, kernel.Tanh)
 	for i := range s.rows {
-		kernel.Multiply(s.out[i*h:][:h], s.sums[(i*4+1)*h:][:h], tanhC[i*h:][:h])
+		kernel.Multiply(s.out[i*h:][:h], s.gates[(i*4+1)*h:][:h], tanhC[i*h:][:h])
 	}
 }
 
@@ -40,10 +40,10 @@ func lstmBackward(s step) {
 	h, all := s.units, s.rows*s.units
 	for i := range s.rows {
 		var lastC []float32
-		if s.lastSaved != nil {
-			lastC = s.lastSaved[i*h:]
+		if s.prevSaved != nil {
+			lastC = s.prevSaved[i*h:]
 		}
-		kernel.LSTMGrad(s.sums[i*4*h:], s.saved[all+i*h:], lastC, s.dout[i*h:], s.carried[i*h:][:h],
-			s.spare)
+		kernel.LSTMGrad(s.gates[i*4*h:], s.saved[all+i*h:], lastC, s.dout[i*h:], s.savedGrad[i*h:][:h],
+			s.scratch)
 	}
 }

@@ -19,7 +19,7 @@ type multiply struct {
 }
 
 func newMultiply(_ LayerSpec, in [][]int) (layer, error) {
-	m := multiply{shape: in[0], values: flat.Values(in[0]), factors: flat.Values(in[1])}
+	m := multiply{shape: in[0], values: flat.NumElements(in[0]), factors: flat.NumElements(in[1])}
 	c := in[0][len(in[0])-1]
 	if !slices.Equal(in[0], in[1]) && (m.factors != c || in[1][len(in[1])-1] != c) {
 		return nil, fmt.Errorf("its inputs have the shapes %v and %v, want equal ones, or a second "+
@@ -32,8 +32,8 @@ func (m multiply) output() []int { return m.shape }
 func (m multiply) flops() int64  { return int64(m.values) }
 func (m multiply) work(int) int  { return m.values }
 
-// spread returns an example's second input in the shape of the first.
-func (m multiply) spread(p *pass, example int) []float32 {
+// broadcast returns an example's second input in the shape of the first.
+func (m multiply) broadcast(p *pass, example int) []float32 {
 	factors := p.in[1][example*m.factors:][:m.factors]
 	if m.factors == m.values {
 		return factors
@@ -44,7 +44,7 @@ func (m multiply) spread(p *pass, example int) []float32 {
 
 func (m multiply) forward(p *pass) {
 	for i := range p.n {
-		kernel.Multiply(p.out[i*m.values:][:m.values], p.in[0][i*m.values:], m.spread(p, i))
+		kernel.Multiply(p.out[i*m.values:][:m.values], p.in[0][i*m.values:], m.broadcast(p, i))
 	}
 }
 
@@ -53,12 +53,12 @@ func (m multiply) backward(p *pass) {
 	for i := range p.n {
 		dout := p.dout[i*m.values:][:m.values]
 		if p.din[0] != nil {
-			kernel.Multiply(products, dout, m.spread(p, i))
-			p.passBack(0, i*m.values, 1, products)
+			kernel.Multiply(products, dout, m.broadcast(p, i))
+			p.writeInputGrad(0, i*m.values, 1, products)
 		}
 		if p.din[1] != nil {
 			din := p.din[1][i*m.factors:][:m.factors]
-			if !p.add[1] {
+			if !p.accumulate[1] {
 				clear(din)
 			}
 			kernel.Multiply(products, dout, p.in[0][i*m.values:])
@@ -69,7 +69,7 @@ func (m multiply) backward(p *pass) {
 
 func (m multiply) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	if slices.Equal(in[0].Shape, in[1].Shape) {
-		names, v := g.Aligned(in)
+		names, v := g.AlignLayouts(in)
 		v.Name = g.Binary("Mul", names[0], names[1])
 		return v
 	}

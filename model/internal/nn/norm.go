@@ -36,7 +36,7 @@ func newGroupNorm(l LayerSpec, in [][]int) (layer, error) {
 		return nil, setting.Errorf("groups", " %d, want at least 1 that divides %d channels", l.Groups, c)
 	}
 	n := norm{shape: shape, outer: 1, rows: 1, width: c, channels: c, groups: l.Groups,
-		positions: flat.Values(shape) / c}
+		positions: flat.NumElements(shape) / c}
 	if len(shape) == 3 {
 		n.rows, n.width = shape[0], shape[1]*c
 	} else {
@@ -48,7 +48,7 @@ func newGroupNorm(l LayerSpec, in [][]int) (layer, error) {
 func newLayerNorm(_ LayerSpec, in [][]int) (layer, error) {
 	shape := in[0]
 	c := shape[len(shape)-1]
-	return &norm{shape: shape, outer: flat.Values(shape) / c, rows: 1, width: c, channels: c, groups: 1,
+	return &norm{shape: shape, outer: flat.NumElements(shape) / c, rows: 1, width: c, channels: c, groups: 1,
 		positions: 1}, nil
 }
 
@@ -57,7 +57,7 @@ const normEpsilon = 1e-5
 
 func (n *norm) output() []int { return n.shape }
 func (n *norm) size() int     { return 2 * n.channels }
-func (n *norm) flops() int64  { return 8 * int64(flat.Values(n.shape)) }
+func (n *norm) flops() int64  { return 8 * int64(flat.NumElements(n.shape)) }
 
 func (n *norm) tensors() []flat.Tensor {
 	return []flat.Tensor{
@@ -73,16 +73,16 @@ func (n *norm) init(params []float32, _ *rand.Rand) {
 }
 
 // scratch holds the normalised values, and the inverse deviation for each group of each part.
-func (n *norm) scratch(batch int) int { return batch * (flat.Values(n.shape) + n.outer*n.groups) }
+func (n *norm) scratch(batch int) int { return batch * (flat.NumElements(n.shape) + n.outer*n.groups) }
 
 // work holds three rows, a part, and sums of the channels.
 func (n *norm) work(int) int { return 3*n.width + n.rows*n.width + 4*n.channels }
 
-// part is the number of values that are normalised together.
-func (n *norm) part() int { return n.rows * n.width }
+// groupSize is the number of values that are normalised together.
+func (n *norm) groupSize() int { return n.rows * n.width }
 
 func (n *norm) forward(p *pass) {
-	size, parts := n.part(), p.n*n.outer
+	size, parts := n.groupSize(), p.n*n.outer
 	work := p.work[3*n.width:]
 	for i := range parts {
 		hat, inverse := work[:size], work[size:][:n.groups]
@@ -101,7 +101,7 @@ func (n *norm) normalise(hat, inverse, x, tiles, sums []float32) {
 	shift, squares := sums[:c], tiles[n.width:][:n.width]
 	clear(shift)
 	kernel.AddColumnSums(shift, x, n.positions, c, -1/perGroup)
-	n.overGroups(shift, nil)
+	n.reduceGroups(shift, nil)
 	tile(tiles[:n.width], shift)
 	clear(squares)
 	for at := 0; at < len(x); at += n.width {
@@ -112,7 +112,7 @@ func (n *norm) normalise(hat, inverse, x, tiles, sums []float32) {
 	scale := sums[:c]
 	clear(scale)
 	kernel.AddColumnSums(scale, squares, n.width/c, c, 1/perGroup)
-	n.overGroups(scale, func(group int, variance float32) float32 {
+	n.reduceGroups(scale, func(group int, variance float32) float32 {
 		inverse[group] = float32(1 / math.Sqrt(float64(variance)+normEpsilon))
 		return inverse[group]
 	})
@@ -123,9 +123,9 @@ func (n *norm) normalise(hat, inverse, x, tiles, sums []float32) {
 	}
 }
 
-// overGroups replaces each channel's value by the sum over its group, or by the result of of for
+// reduceGroups replaces each channel's value by the sum over its group, or by the result of of for
 // that sum.
-func (n *norm) overGroups(v []float32, of func(group int, sum float32) float32) {
+func (n *norm) reduceGroups(v []float32, of func(group int, sum float32) float32) {
 	size := n.channels / n.groups
 	for g := range n.groups {
 		group := v[g*size:][:size]
@@ -154,7 +154,7 @@ func (n *norm) scaleAndShift(out, hat, params, tiles []float32) {
 // backward follows Ioffe and Szegedy 2015, §3, with sums over a group: with h the normalised values
 // and d the gradient times gain, dx = (d - mean d - h·mean(d·h)) / deviation.
 func (n *norm) backward(p *pass) {
-	c, size := n.channels, n.part()
+	c, size := n.channels, n.groupSize()
 	products := p.work[3*n.width:][:size]
 	totals := p.work[3*n.width+size:][:2*c] // of the gain and of the bias, over all parts
 	sums := p.work[3*n.width+size+2*c:][:2*c]
@@ -171,21 +171,21 @@ func (n *norm) backward(p *pass) {
 			n.backwardInput(p, i, sums, inverse)
 		}
 	}
-	p.bias(0, 2*c, totals, 1)
+	p.biasGrad(0, 2*c, totals, 1)
 }
 
 // backwardInput computes the gradient of one part. sums holds, for each channel, the sums of
 // dout·hat and of dout.
 func (n *norm) backwardInput(p *pass, part int, sums, inverse []float32) {
-	c, size, perGroup := n.channels, n.part(), float32(n.positions*n.channels/n.groups)
+	c, size, perGroup := n.channels, n.groupSize(), float32(n.positions*n.channels/n.groups)
 	fromDout, fromHat, constant := p.work[:n.width], p.work[n.width:][:n.width],
 		p.work[2*n.width:][:n.width]
 	gain := p.params[:c]
 	kernel.Multiply(sums[:c], sums[:c], gain)
 	kernel.Multiply(sums[c:], sums[c:], gain)
 	mean := func(group int, sum float32) float32 { return -sum / perGroup * inverse[group] }
-	n.overGroups(sums[:c], mean)
-	n.overGroups(sums[c:], mean)
+	n.reduceGroups(sums[:c], mean)
+	n.reduceGroups(sums[c:], mean)
 	tile(fromHat, sums[:c])
 	tile(constant, sums[c:])
 	for i := range c {
@@ -194,7 +194,7 @@ func (n *norm) backwardInput(p *pass, part int, sums, inverse []float32) {
 	tile(fromDout[c:], fromDout[:c])
 	for at := part * size; at < (part+1)*size; at += n.width {
 		din, dout, hat := p.din[0][at:][:n.width], p.dout[at:][:n.width], p.scratch[at:][:n.width]
-		if !p.add[0] {
+		if !p.accumulate[0] {
 			clear(din)
 		}
 		kernel.AddProduct(din, dout, fromDout)
@@ -208,22 +208,22 @@ func (n *norm) backwardInput(p *pass, part int, sums, inverse []float32) {
 func (n *norm) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	switch v := in[0]; {
 	case n.positions == 1: // only over the channels of each position
-		hat := g.Reshape(n.groupsAlone(g, g.Reshape(g.Last(v), n.groups, n.channels/n.groups)),
+		hat := g.Reshape(n.onnxGroupNorm(g, g.Reshape(g.ToChannelsLast(v), n.groups, n.channels/n.groups)),
 			n.shape...)
 		return onnx.Value{Name: affine(g, hat, n.channels), Shape: n.shape}
 	case len(n.shape) == 3:
-		hat := n.groupsAlone(g, g.Reshape(g.First(v), n.groups, flat.Values(n.shape)/n.groups))
+		hat := n.onnxGroupNorm(g, g.Reshape(g.ToChannelsFirst(v), n.groups, flat.NumElements(n.shape)/n.groups))
 		hat = g.Reshape(hat, n.channels, n.shape[0], n.shape[1])
 		return imageValue(affine(g, hat, n.channels, 1, 1), n.shape)
 	default: // a sequence
-		hat := n.groupsAlone(g,
-			g.Reshape(g.Transpose(v.Name, 0, 2, 1), n.groups, flat.Values(n.shape)/n.groups))
+		hat := n.onnxGroupNorm(g,
+			g.Reshape(g.Transpose(v.Name, 0, 2, 1), n.groups, flat.NumElements(n.shape)/n.groups))
 		hat = g.Transpose(g.Reshape(hat, n.channels, n.positions), 0, 2, 1)
 		return onnx.Value{Name: affine(g, hat, n.channels), Shape: n.shape}
 	}
 }
 
-func (n *norm) groupsAlone(g *onnx.Graph, x string) string {
+func (n *norm) onnxGroupNorm(g *onnx.Graph, x string) string {
 	ones, zeros := make([]float32, n.groups), make([]float32, n.groups)
 	for i := range ones {
 		ones[i] = 1

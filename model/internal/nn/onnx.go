@@ -11,15 +11,15 @@ func (n *Network) ONNX(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) o
 	values := make([]onnx.Value, len(n.nodes))
 	for i := range n.nodes {
 		at := &n.nodes[i]
-		in := make([]onnx.Value, len(at.from))
-		for k, from := range at.from {
+		in := make([]onnx.Value, len(at.inputs))
+		for k, from := range at.inputs {
 			in[k] = input
 			if from >= 0 {
 				in[k] = values[from]
 			}
 		}
 		own := len(at.tensors())
-		g.Layer, g.Kind, g.Own, weights = at.name, at.kind, weights[:own], weights[own:]
+		g.Layer, g.Kind, g.LayerWeights, weights = at.name, at.kind, weights[:own], weights[own:]
 		values[i] = at.layer.onnx(g, in)
 	}
 	return values[len(values)-1]
@@ -28,15 +28,15 @@ func (n *Network) ONNX(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) o
 // ReadsIDs reports whether only layers that look up ids read the input.
 func (n *Network) ReadsIDs() bool {
 	return !slices.ContainsFunc(n.nodes, func(at node) bool {
-		return at.table == nil && slices.ContainsFunc(at.from, func(from int) bool { return from < 0 })
+		return at.table == nil && slices.ContainsFunc(at.inputs, func(from int) bool { return from < 0 })
 	})
 }
 
 // affine scales and shifts each channel. shape says where the channels are.
 func affine(g *onnx.Graph, x string, shape ...int) string {
-	gain, bias := g.Own[0], g.Own[1]
+	gain, bias := g.LayerWeights[0], g.LayerWeights[1]
 	gain.Shape, bias.Shape = shape, shape
-	return g.Binary("Add", g.Binary("Mul", x, g.Put(gain)), g.Put(bias))
+	return g.Binary("Add", g.Binary("Mul", x, g.AddWeight(gain)), g.AddWeight(bias))
 }
 
 // ONNX's image operators need channels before height and width, while our images have channels
@@ -48,8 +48,8 @@ func imageValue(name string, shape []int) onnx.Value {
 	return onnx.Value{Name: name, Shape: shape, ChannelsFirst: true}
 }
 
-// slide returns the attributes of a window.
-func slide(kernel, stride int) []onnx.Attribute {
+// windowAttributes returns the attributes of a window.
+func windowAttributes(kernel, stride int) []onnx.Attribute {
 	return []onnx.Attribute{onnx.IntsAttribute("kernel_shape", kernel, kernel),
 		onnx.IntsAttribute("strides", stride, stride)}
 }

@@ -87,8 +87,8 @@ func kindsWith(setting string) (kinds []string) {
 	return kinds
 }
 
-// plain reports whether steps may be taken during the backward pass.
-func (o Optimiser) plain() bool { return (o.Kind == "" || o.Kind == "sgd") && o.Decay == 0 }
+// isPlainSGD reports whether steps may be taken during the backward pass.
+func (o Optimiser) isPlainSGD() bool { return (o.Kind == "" || o.Kind == "sgd") && o.Decay == 0 }
 
 func (o Optimiser) sgd(rate float64, _ moments, params, grad, _, _ []float32) {
 	kernel.Axpby(params, float32(-rate), grad, float32(1-rate*o.Decay))
@@ -105,8 +105,8 @@ func (o Optimiser) nesterov(rate float64, _ moments, params, grad, velocity, _ [
 		Keep: float32(keep), Decay: float32(o.Decay), FromV: float32(rate * keep), FromG: float32(rate)})
 }
 
-// decayed adds weight decay to a gradient, in place.
-func (o Optimiser) decayed(params, grad []float32) []float32 {
+// addWeightDecay adds weight decay to a gradient, in place.
+func (o Optimiser) addWeightDecay(params, grad []float32) []float32 {
 	if o.Decay != 0 {
 		kernel.Axpy(grad, float32(o.Decay), params)
 	}
@@ -115,14 +115,14 @@ func (o Optimiser) decayed(params, grad []float32) []float32 {
 
 func (o Optimiser) rmsprop(rate float64, _ moments, params, grad, squares, _ []float32) {
 	keep := cmp.Or(o.Beta2, .99)
-	g := o.decayed(params, grad)
+	g := o.addWeightDecay(params, grad)
 	kernel.Adaptive(params, g, squares, g,
 		kernel.AdaptiveStep{AddM: 1, KeepV: float32(keep), AddV: float32(1 - keep),
 			Rate: float32(rate), Root: 1, Epsilon: float32(cmp.Or(o.Epsilon, 1e-8)), Shrink: 1})
 }
 
 func (o Optimiser) adagrad(rate float64, _ moments, params, grad, squares, _ []float32) {
-	g := o.decayed(params, grad)
+	g := o.addWeightDecay(params, grad)
 	kernel.Adaptive(params, g, squares, g, kernel.AdaptiveStep{AddM: 1, KeepV: 1, AddV: 1,
 		Rate: float32(rate), Root: 1, Epsilon: float32(cmp.Or(o.Epsilon, 1e-8)), Shrink: 1})
 }
@@ -134,9 +134,9 @@ func (o Optimiser) betas() (beta1, beta2 float64) {
 	return cmp.Or(o.Beta1, .9), cmp.Or(o.Beta2, .999)
 }
 
-// bias returns Adam's bias corrections after some steps. It is computed once a step, because the
+// biasCorrections returns Adam's bias corrections after some steps. It is computed once a step, because the
 // powers cost more than the update of an embedding row.
-func (o Optimiser) bias(steps int) moments {
+func (o Optimiser) biasCorrections(steps int) moments {
 	beta1, beta2 := o.betas()
 	return moments{1 - math.Pow(beta1, float64(steps)), 1 - math.Pow(beta2, float64(steps))}
 }
@@ -152,7 +152,7 @@ func (o Optimiser) adam(rate float64, bias moments, params, grad, mean, squares 
 	if o.Kind == "adamw" {
 		s.Shrink = float32(1 - rate*o.Decay)
 	} else {
-		o.decayed(params, grad)
+		o.addWeightDecay(params, grad)
 	}
 	kernel.Adaptive(params, mean, squares, grad, s)
 }

@@ -58,10 +58,10 @@ func (p pool) each(image int, f func(out, in int)) {
 	}
 }
 
-// clearUnless zeroes an image's gradient unless another layer has already written to it.
-func (p pool) clearUnless(q *pass, image int) {
+// zeroUnlessAccumulating zeroes an image's gradient unless another layer has already written to it.
+func (p pool) zeroUnlessAccumulating(q *pass, image int) {
 	size := p.height * p.width * p.channels
-	if !q.add[0] {
+	if !q.accumulate[0] {
 		clear(q.din[0][image*size:][:size])
 	}
 }
@@ -136,7 +136,7 @@ func (m maxPool) backward(p *pass) {
 	row := m.width * m.channels
 	for image := range p.n {
 		if m.padding == 0 {
-			m.clearUnless(p, image)
+			m.zeroUnlessAccumulating(p, image)
 			m.route(p, image, p.din[0][image*m.height*row:])
 			continue
 		}
@@ -144,14 +144,14 @@ func (m maxPool) backward(p *pass) {
 		clear(gradient)
 		m.route(p, image, gradient)
 		for y := range m.height {
-			p.passBack(0, (image*m.height+y)*row, 1, m.inner(gradient, y))
+			p.writeInputGrad(0, (image*m.height+y)*row, 1, m.inner(gradient, y))
 		}
 	}
 }
 
 // route adds the gradient of an image's windows to dst, which has the shape of the padded image.
 func (m maxPool) route(p *pass, image int, dst []float32) {
-	row, add, x := m.row(), p.add[0] || m.stride < m.kernel, m.padded(p, image)
+	row, add, x := m.row(), p.accumulate[0] || m.stride < m.kernel, m.padded(p, image)
 	m.eachRow(image, func(out, in int) {
 		kernel.RoutePool(dst[in:], p.dout[out:], x[in:], p.out[out:], row, add)
 	})
@@ -165,22 +165,22 @@ func newAvgPool(l LayerSpec, in [][]int) (layer, error) {
 	return avgPool{p}, err
 }
 
-// share is a pixel's weight in its window.
-func (a avgPool) share() float32 { return 1 / float32(a.kernel*a.kernel) }
+// pixelWeight is a pixel's weight in its window.
+func (a avgPool) pixelWeight() float32 { return 1 / float32(a.kernel*a.kernel) }
 
 func (a avgPool) forward(p *pass) {
 	clear(p.out[:p.n*a.rows*a.columns*a.channels])
 	c := a.channels
 	for image := range p.n {
-		a.each(image, func(out, in int) { kernel.Axpy(p.out[out:][:c], a.share(), p.in[0][in:][:c]) })
+		a.each(image, func(out, in int) { kernel.Axpy(p.out[out:][:c], a.pixelWeight(), p.in[0][in:][:c]) })
 	}
 }
 
 func (a avgPool) backward(p *pass) {
 	c := a.channels
 	for image := range p.n {
-		a.clearUnless(p, image)
-		a.each(image, func(out, in int) { kernel.Axpy(p.din[0][in:][:c], a.share(), p.dout[out:][:c]) })
+		a.zeroUnlessAccumulating(p, image)
+		a.each(image, func(out, in int) { kernel.Axpy(p.din[0][in:][:c], a.pixelWeight(), p.dout[out:][:c]) })
 	}
 }
 
@@ -195,7 +195,7 @@ func newGlobalPool(_ LayerSpec, in [][]int) (layer, error) {
 	if last == 0 {
 		return nil, fmt.Errorf("it reads %v, want an image or a sequence", in[0])
 	}
-	return globalPool{positions: flat.Values(in[0][:last]), channels: in[0][last]}, nil
+	return globalPool{positions: flat.NumElements(in[0][:last]), channels: in[0][last]}, nil
 }
 
 func (g globalPool) output() []int { return []int{g.channels} }
@@ -213,25 +213,25 @@ func (g globalPool) forward(p *pass) {
 func (g globalPool) backward(p *pass) {
 	c := g.channels
 	for i := range p.n * g.positions {
-		p.passBack(0, i*c, 1/float32(g.positions), p.dout[i/g.positions*c:][:c])
+		p.writeInputGrad(0, i*c, 1/float32(g.positions), p.dout[i/g.positions*c:][:c])
 	}
 }
 
 func (p maxPool) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	return imageValue(g.Op("MaxPool", []string{g.First(in[0])}, p.slide()...), p.output())
+	return imageValue(g.Op("MaxPool", []string{g.ToChannelsFirst(in[0])}, p.windowAttributes()...), p.output())
 }
 
 func (p avgPool) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	window := p.slide()
+	window := p.windowAttributes()
 	if p.padding > 0 {
 		window = append(window, onnx.IntAttribute("count_include_pad", 1))
 	}
-	return imageValue(g.Op("AveragePool", []string{g.First(in[0])}, window...), p.output())
+	return imageValue(g.Op("AveragePool", []string{g.ToChannelsFirst(in[0])}, window...), p.output())
 }
 
-// slide returns the attributes of the pool's window.
-func (p pool) slide() []onnx.Attribute {
-	window := slide(p.kernel, p.stride)
+// windowAttributes returns the attributes of the pool's window.
+func (p pool) windowAttributes() []onnx.Attribute {
+	window := windowAttributes(p.kernel, p.stride)
 	if n := p.padding; n > 0 {
 		window = append(window, onnx.IntsAttribute("pads", n, n, n, n))
 	}

@@ -15,8 +15,8 @@ type Predictor struct {
 	network *Network
 	params  [][]float32               // of each node; nil for one in int8
 	steps   []forwarder               // for each node its layer, or the layer's int8 form
-	kept    atomic.Pointer[workspace] // nil while it is in use
-	free    sync.Pool                 // of *workspace: the others
+	cached  atomic.Pointer[workspace] // nil while it is in use
+	pool    sync.Pool                 // of *workspace: the others
 }
 
 // Number of examples that a Predictor handles at once: as many as fit a core's cache, but no more
@@ -29,7 +29,7 @@ const (
 func NewPredictor(network *Network, params []float32) *Predictor {
 	own := make([][]float32, len(network.nodes))
 	for i := range own {
-		own[i] = network.nodes[i].of(params[:network.Size()])
+		own[i] = network.nodes[i].paramsOf(params[:network.Size()])
 	}
 	return newPredictor(network, own, make([]int8Layer, len(own)))
 }
@@ -48,7 +48,7 @@ func newPredictor(network *Network, params [][]float32, replaced []int8Layer) *P
 			p.steps[i] = replaced[i]
 		}
 	}
-	p.free.New = func() any { return p.workspace() }
+	p.pool.New = func() any { return p.workspace() }
 	return p
 }
 
@@ -66,7 +66,7 @@ func (p *Predictor) Pack() {
 			if shape, gains := l.winograd(); gains {
 				p.steps[i] = winogradConv{l, packed.NewWinograd(shape, params)}
 			} else if l.groups == 1 && l.perRow == 1 {
-				p.steps[i] = &packedConv{l, packed.NewMatrix(params, l.depth(), l.filters)}
+				p.steps[i] = &packedConv{l, packed.NewMatrix(params, l.patchSize(), l.filters)}
 			}
 		}
 	}
@@ -76,7 +76,7 @@ func (p *Predictor) Pack() {
 func (c *conv) winograd() (shape packed.Conv, gains bool) {
 	shape = packed.Conv{Height: c.height, Width: c.width, Channels: c.channels, Filters: c.filters,
 		Kernel: c.kernel, Padding: c.padding}
-	return shape, c.groups == 1 && c.stride == 1 && shape.Gains()
+	return shape, c.groups == 1 && c.stride == 1 && shape.WinogradIsFaster()
 }
 
 type packedDense struct {
@@ -86,7 +86,7 @@ type packedDense struct {
 
 func (d *packedDense) forward(p *pass) {
 	e := kernel.Epilogue{Bias: p.params[d.weights():], Activation: d.act}
-	d.matrix.Rows(p.out, p.in[0], p.n*d.positions, e)
+	d.matrix.MultiplyRows(p.out, p.in[0], p.n*d.positions, e)
 }
 
 type packedConv struct {
@@ -98,13 +98,13 @@ func (c *packedConv) work(int) int { return c.input(0).size() }
 
 func (c *packedConv) forward(p *pass) {
 	v, e := c.input(0), kernel.Epilogue{Bias: p.params[c.weights():], Activation: c.act}
-	if v.pixels() && c.stride == 1 {
-		c.matrix.Rows(p.out, p.in[0], p.n*c.rows*c.columns, e)
+	if v.isPointwise() && c.stride == 1 {
+		c.matrix.MultiplyRows(p.out, p.in[0], p.n*c.rows*c.columns, e)
 		return
 	}
 	for i := range p.n {
-		t := v.turn(p.work, c.image(p.in[0], i))
-		c.matrix.Lines(p.out[i*c.rows*c.columns*c.filters:], v.rows(t), c.columns, c.rows,
+		t := v.toColumnMajor(p.work, c.image(p.in[0], i))
+		c.matrix.MultiplyWindows(p.out[i*c.rows*c.columns*c.filters:], v.rows(t), c.columns, c.rows,
 			c.stride*t.row, e)
 	}
 }
@@ -114,7 +114,7 @@ type winogradConv struct {
 	tiles *packed.Winograd
 }
 
-func (c winogradConv) work(int) int { return c.tiles.Work() }
+func (c winogradConv) work(int) int { return c.tiles.WorkLen() }
 
 func (c winogradConv) forward(p *pass) {
 	e := kernel.Epilogue{Bias: p.params[c.weights():], Activation: c.act}
@@ -143,14 +143,14 @@ func (p *Predictor) workspace() *workspace {
 	outs := n.outputBuffers(batch)
 	for i := range n.nodes {
 		at, q := &n.nodes[i], &w.passes[i]
-		q.work, q.bytes, q.words, q.params = work, bytes, words, p.params[i]
+		q.work, q.int8Work, q.int32Work, q.params = work, bytes, words, p.params[i]
 		if at.root == i {
 			q.out = outs[i]
 		} else if at.root >= 0 {
 			q.out = w.passes[at.root].out
 		}
-		q.in = make([][]float32, len(at.from))
-		for k, from := range at.from {
+		q.in = make([][]float32, len(at.inputs))
+		for k, from := range at.inputs {
 			if n.root(from) < 0 {
 				w.input = append(w.input, &q.in[k])
 			} else {
@@ -166,7 +166,7 @@ func (p *Predictor) workspace() *workspace {
 func (n *Network) outputBuffers(batch int) [][]float32 {
 	lastReader, slots := make([]int, len(n.nodes)), make([]int, len(n.nodes))
 	for i := range n.nodes {
-		for _, from := range n.nodes[i].from {
+		for _, from := range n.nodes[i].inputs {
 			if root := n.root(from); root >= 0 {
 				lastReader[root] = i
 			}
@@ -181,7 +181,7 @@ func (n *Network) outputBuffers(batch int) [][]float32 {
 			slots[i], free = free[len(free)-1], free[:len(free)-1]
 			sizes[slots[i]] = max(sizes[slots[i]], batch*n.nodes[i].width)
 		}
-		for _, from := range n.nodes[i].from {
+		for _, from := range n.nodes[i].inputs {
 			if root := n.root(from); root >= 0 && lastReader[root] == i {
 				free, lastReader[root] = append(free, slots[root]), -1
 			}
@@ -206,7 +206,7 @@ func (p *Predictor) buffers(batch int) (work []float32, bytes []int8, words []in
 	for _, step := range p.steps {
 		floats = max(floats, step.work(batch))
 		if q, ok := step.(int8Layer); ok {
-			b, w := q.integers(batch)
+			b, w := q.intWork(batch)
 			int8s, int32s = max(int8s, b), max(int32s, w)
 		}
 	}
@@ -216,7 +216,7 @@ func (p *Predictor) buffers(batch int) (work []float32, bytes []int8, words []in
 // Predict writes the outputs of each example of x to out: logits, scores or real numbers. The
 // length of out determines the number of examples. It does not change x and keeps neither slice.
 func (p *Predictor) Predict(x, out []float32) {
-	w := p.take()
+	w := p.getWorkspace()
 	n := p.network
 	inputs, outputs := n.Inputs(), n.Outputs()
 	last := &w.passes[len(w.passes)-1]
@@ -235,19 +235,19 @@ func (p *Predictor) Predict(x, out []float32) {
 	for _, in := range w.input {
 		*in = nil // belongs to the caller
 	}
-	p.giveBack(w)
+	p.putWorkspace(w)
 }
 
-// take returns a workspace that nobody else uses.
-func (p *Predictor) take() *workspace {
-	if w := p.kept.Swap(nil); w != nil {
+// getWorkspace returns a workspace that nobody else uses.
+func (p *Predictor) getWorkspace() *workspace {
+	if w := p.cached.Swap(nil); w != nil {
 		return w
 	}
-	return p.free.Get().(*workspace)
+	return p.pool.Get().(*workspace)
 }
 
-func (p *Predictor) giveBack(w *workspace) {
-	if !p.kept.CompareAndSwap(nil, w) {
-		p.free.Put(w)
+func (p *Predictor) putWorkspace(w *workspace) {
+	if !p.cached.CompareAndSwap(nil, w) {
+		p.pool.Put(w)
 	}
 }

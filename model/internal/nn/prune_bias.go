@@ -5,23 +5,23 @@ import "choir.example/model/kernel"
 // biased is a layer that adds a bias to each output and then activates it. The biases are its last
 // parameters, one for each index of the output's last axis.
 type biased interface {
-	// unactivated returns the layer without its activation.
-	unactivated() layer
+	// withoutActivation returns the layer without its activation.
+	withoutActivation() layer
 }
 
-func (d *dense) unactivated() layer {
+func (d *dense) withoutActivation() layer {
 	l := *d
 	l.act = kernel.Identity
 	return &l
 }
 
-func (c *conv) unactivated() layer {
+func (c *conv) withoutActivation() layer {
 	l := *c
 	l.act = kernel.Identity
 	return &l
 }
 
-func (d *depthwise) unactivated() layer {
+func (d *depthwise) withoutActivation() layer {
 	l := *d
 	l.act = kernel.Identity
 	return &l
@@ -49,7 +49,7 @@ func (n *Network) CorrectBiases(params, pruned, x []float32) {
 	examples := len(x) / n.Inputs()
 	for i, sum := range sums {
 		at := &n.nodes[i]
-		bias := at.of(pruned)[at.size()-len(sum):]
+		bias := at.paramsOf(pruned)[at.size()-len(sum):]
 		for j, s := range sum {
 			bias[j] += float32(s * float64(len(sum)) / float64(at.width*examples))
 		}
@@ -77,8 +77,8 @@ func (n *Network) walk(params, x []float32, see func(node int, p pass)) {
 // addOutputs adds to sums what the layer's products with these parameters give, summed over the
 // batch and all axes but the last.
 func (at *node) addOutputs(sums []float64, p pass, params []float32) {
-	p.params, p.out = at.of(params), make([]float32, p.n*at.width)
-	at.layer.(biased).unactivated().forward(&p)
+	p.params, p.out = at.paramsOf(params), make([]float32, p.n*at.width)
+	at.layer.(biased).withoutActivation().forward(&p)
 	for i, v := range p.out {
 		sums[i%len(sums)] += float64(v)
 	}

@@ -31,15 +31,15 @@ type recurrent struct {
 // its gates and its candidate. The first fed of them depend on the input, and those from from on
 // depend on the last step's output.
 type cell struct {
-	sums int
-	fed  int // number of sums that depend on the input
-	from int // first sum that depends on the last step
+	sums               int
+	inputGates         int // number of sums that depend on the input
+	firstRecurrentGate int // first sum that depends on the last step
 	// values for each unit that a step saves for the next one and for backward, beside its output
 	saved int
 	// index of the forget gate, whose bias starts at 1 (Jozefowicz et al. 2015, §2.2); -1 for none
-	forget   int
-	forward  func(s step)
-	backward func(s step)
+	forgetGate int
+	forward    func(s step)
+	backward   func(s step)
 }
 
 // step is one step of one cell for a batch. sums has all sums of an example in a row; the other
@@ -47,18 +47,18 @@ type cell struct {
 type step struct {
 	rows, units int
 	// forward replaces them by gate values, and backward these by their gradients
-	sums      []float32
+	gates     []float32
 	out       []float32
 	saved     []float32 // cell.saved times rows × units
-	lastOut   []float32 // of the last step; nil in the first
-	lastSaved []float32 // the same
+	prevOut   []float32 // of the last step; nil in the first
+	prevSaved []float32 // the same
 	dout      []float32 // backward may overwrite it
-	spare     []float32 // one row of temporary memory for backward
+	scratch   []float32 // one row of temporary memory for backward
 	// gradient of the last output: backward adds the part that bypasses the sums; nil in the first
 	// step
-	lastDout []float32
+	prevDout []float32
 	// gradient of the saved values from the next step; backward replaces it by that for the last step
-	carried []float32
+	savedGrad []float32
 }
 
 func newRecurrent(c cell, l LayerSpec, in [][]int) (layer, error) {
@@ -93,26 +93,26 @@ func newRecurrent(c cell, l LayerSpec, in [][]int) (layer, error) {
 
 func (r *recurrent) output() []int { return r.shape }
 
-// part says where the parameters of one of the layers lie.
-type part struct {
+// layerParams says where the parameters of one of the layers lie.
+type layerParams struct {
 	inputs            int // number of values in a step that it reads
 	ih, hh, bias, end int // offsets of weights and bias
 	// columns of: all sums, sums fed by the input, the first sum fed by the last step, and all such
 	// sums
-	wide, fed, from, back int
+	gateCols, inputCols, firstRecurrentCol, recurrentCols int
 }
 
-func (r *recurrent) part(l int) part {
+func (r *recurrent) part(l int) layerParams {
 	h := r.units
-	p := part{inputs: r.inputs, wide: r.sums * h, fed: r.fed * h, from: r.cell.from * h,
-		back: (r.sums - r.cell.from) * h}
+	p := layerParams{inputs: r.inputs, gateCols: r.sums * h, inputCols: r.inputGates * h, firstRecurrentCol: r.cell.firstRecurrentGate * h,
+		recurrentCols: (r.sums - r.cell.firstRecurrentGate) * h}
 	if l > 0 {
 		below := r.part(l - 1)
 		p.inputs, p.ih = h, below.end
 	}
-	p.hh = p.ih + p.inputs*p.fed
-	p.bias = p.hh + h*p.back
-	p.end = p.bias + p.wide
+	p.hh = p.ih + p.inputs*p.inputCols
+	p.bias = p.hh + h*p.recurrentCols
+	p.end = p.bias + p.gateCols
 	return p
 }
 
@@ -134,11 +134,11 @@ func (r *recurrent) tensors() []flat.Tensor {
 	for l := range r.depth {
 		p := r.part(l)
 		ts = append(ts,
-			flat.Tensor{Name: fmt.Sprint("weight_ih_l", l), Shape: []int{p.inputs, p.fed}, Offset: p.ih,
+			flat.Tensor{Name: fmt.Sprint("weight_ih_l", l), Shape: []int{p.inputs, p.inputCols}, Offset: p.ih,
 				Weight: true},
-			flat.Tensor{Name: fmt.Sprint("weight_hh_l", l), Shape: []int{r.units, p.back}, Offset: p.hh,
+			flat.Tensor{Name: fmt.Sprint("weight_hh_l", l), Shape: []int{r.units, p.recurrentCols}, Offset: p.hh,
 				Weight: true},
-			flat.Tensor{Name: fmt.Sprint("bias_l", l), Shape: []int{p.wide}, Offset: p.bias})
+			flat.Tensor{Name: fmt.Sprint("bias_l", l), Shape: []int{p.gateCols}, Offset: p.bias})
 	}
 	return ts
 }
@@ -147,21 +147,21 @@ func (r *recurrent) init(params []float32, rng *rand.Rand) {
 	bound := float32(1 / math.Sqrt(float64(r.units)))
 	for l := range r.depth {
 		p := r.part(l)
-		glorot(params[p.ih:p.hh], p.inputs, r.units, p.fed, rng)
+		glorot(params[p.ih:p.hh], p.inputs, r.units, p.inputCols, rng)
 		for i := range params[p.hh:p.bias] {
 			params[p.hh+i] = float32((rng.Float32()*2 - 1) * bound)
 		}
 		bias := params[p.bias:p.end]
 		clear(bias)
-		if r.forget >= 0 {
-			copy(bias[r.forget*r.units:][:r.units], slices.Repeat([]float32{1}, r.units))
+		if r.forgetGate >= 0 {
+			copy(bias[r.forgetGate*r.units:][:r.units], slices.Repeat([]float32{1}, r.units))
 		}
 	}
 }
 
-// run is one layer's memory for a sequence. For backward it keeps every step. A prediction keeps
+// layerBuffers is one layer's memory for a sequence. For backward it keeps every step. A prediction keeps
 // the sums of one chunk and the saved values of two steps.
-type run struct {
+type layerBuffers struct {
 	x     []float32 // steps × rows × inputs
 	sums  []float32 // steps × rows × wide
 	saved []float32 // steps × rows × units × saved
@@ -172,8 +172,8 @@ type run struct {
 // chunk is the number of steps that are fed from the input at once: as many as fit the innermost
 // caches, but enough rows for a fast product.
 func (r *recurrent) chunk(rows int) int {
-	const near, least = 1 << 15, 32
-	return min(r.steps, max(near/(rows*r.sums*r.units), (least+rows-1)/rows))
+	const near, lowerLimit = 1 << 15, 32
+	return min(r.steps, max(near/(rows*r.sums*r.units), (lowerLimit+rows-1)/rows))
 }
 
 // scratch holds the input step by step, and sums, saved and out of each layer.
@@ -187,17 +187,17 @@ func (r *recurrent) work(batch int) int {
 	predict := r.steps*(batch*r.inputs+2*h) + h*(r.chunk(batch)*r.sums+2*r.saved)
 	rows, widest, wide := r.steps*batch, max(r.inputs, r.units), r.sums*r.units
 	panels := r.units * wide
-	if r.long() {
+	if r.usesPanels() {
 		panels = max(widest*wide, kernel.DeepTNScratch(widest, wide, rows))
 	}
 	return max(predict, rows*widest+h+r.units+max(panels, kernel.NTScratch))
 }
 
-// long reports whether training reads the weights often enough to lay them out as panels first.
-func (r *recurrent) long() bool { return r.steps >= 8 }
+// usesPanels reports whether training reads the weights often enough to lay them out as panels first.
+func (r *recurrent) usesPanels() bool { return r.steps >= 8 }
 
-// cut takes n values off the front of a buffer.
-func cut(buffer *[]float32, n int) []float32 {
+// takeFront takes n values off the front of a buffer.
+func takeFront(buffer *[]float32, n int) []float32 {
 	b := (*buffer)[:n:n]
 	*buffer = (*buffer)[n:]
 	return b
@@ -205,11 +205,11 @@ func cut(buffer *[]float32, n int) []float32 {
 
 // multiplier multiplies with a layer's weights, as floats or int8.
 type multiplier interface {
-	// feed sets the first sums of rows to the contribution of the input, and adds the bias to all
+	// inputProduct sets the first sums of rows to the contribution of the input, and adds the bias to all
 	// sums.
-	feed(p *pass, l int, sums, x []float32, rows int)
-	// recur adds the contribution of the last step's output.
-	recur(p *pass, l int, sums, last []float32, rows int)
+	inputProduct(p *pass, l int, sums, x []float32, rows int)
+	// recurrentProduct adds the contribution of the last step's output.
+	recurrentProduct(p *pass, l int, sums, last []float32, rows int)
 }
 
 func (r *recurrent) forward(p *pass) { r.forwardAll(p, r) }
@@ -220,31 +220,31 @@ func (r *recurrent) forwardAll(p *pass, m multiplier) {
 	if p.train {
 		buffer = p.scratch
 	}
-	x := r.stepMajor(cut(&buffer, r.steps*p.n*r.inputs), p.in[0], p.n, r.inputs)
+	x := r.stepMajor(takeFront(&buffer, r.steps*p.n*r.inputs), p.in[0], p.n, r.inputs)
 	if p.train {
 		for l := range r.depth {
-			at := r.kept(p, l, x)
+			at := r.savedBuffers(p, l, x)
 			r.layerForward(p, m, l, at)
 			x = at.out
 		}
 	} else {
 		h := p.n * r.units
-		outs := [2][]float32{cut(&buffer, r.steps*h), cut(&buffer, r.steps*h)}
-		sums, saved := cut(&buffer, r.chunk(p.n)*h*r.sums), cut(&buffer, 2*h*r.saved)
+		outs := [2][]float32{takeFront(&buffer, r.steps*h), takeFront(&buffer, r.steps*h)}
+		sums, saved := takeFront(&buffer, r.chunk(p.n)*h*r.sums), takeFront(&buffer, 2*h*r.saved)
 		for l := range r.depth {
-			r.layerForward(p, m, l, run{x: x, sums: sums, saved: saved, out: outs[l%2]})
+			r.layerForward(p, m, l, layerBuffers{x: x, sums: sums, saved: saved, out: outs[l%2]})
 			x = outs[l%2]
 		}
 	}
 	r.writeOutput(p, x)
 }
 
-// kept returns the memory of layer l while training. x is its input.
-func (r *recurrent) kept(p *pass, l int, x []float32) run {
+// savedBuffers returns the memory of layer l while training. x is its input.
+func (r *recurrent) savedBuffers(p *pass, l int, x []float32) layerBuffers {
 	h := r.steps * p.n * r.units
 	buffer := p.scratch[r.steps*p.n*r.inputs+l*h*(r.sums+r.saved+1):]
-	return run{x: x, sums: cut(&buffer, h*r.sums), saved: cut(&buffer, h*r.saved),
-		out: cut(&buffer, h), train: true}
+	return layerBuffers{x: x, sums: takeFront(&buffer, h*r.sums), saved: takeFront(&buffer, h*r.saved),
+		out: takeFront(&buffer, h), train: true}
 }
 
 // stepMajor returns a batch of sequences ordered by step: x itself if it already has this order, or
@@ -279,30 +279,30 @@ func (r *recurrent) writeOutput(p *pass, out []float32) {
 }
 
 // trainForward is layerForward for the training on long sequences.
-func (r *recurrent) trainForward(p *pass, l int, at run) {
+func (r *recurrent) trainForward(p *pass, l int, at layerBuffers) {
 	w, rows := r.part(l), r.steps*p.n
 	bias := p.params[w.bias:w.end]
-	ih := kernel.PanelsOf(p.work, matrix(p.params[w.ih:], w.fed), w.inputs, w.fed)
-	ih.Product(matrix(at.sums, w.wide), matrix(at.x, w.inputs), rows, 1, kernel.Epilogue{Bias: bias})
-	r.addLateBias(at.sums, bias, rows)
-	hh := kernel.PanelsOf(p.work, matrix(p.params[w.hh:], w.back), r.units, w.back)
+	ih := kernel.PanelsOf(p.work, matrix(p.params[w.ih:], w.inputCols), w.inputs, w.inputCols)
+	ih.Product(matrix(at.sums, w.gateCols), matrix(at.x, w.inputs), rows, 1, kernel.Epilogue{Bias: bias})
+	r.setRecurrentBias(at.sums, bias, rows)
+	hh := kernel.PanelsOf(p.work, matrix(p.params[w.hh:], w.recurrentCols), r.units, w.recurrentCols)
 	for t := range r.steps {
 		s := r.step(at, t, p.n)
 		if t > 0 {
 			hh = hh.Reversed()
-			hh.Product(matrix(s.sums[w.from:], w.wide), matrix(s.lastOut, r.units), p.n, 1,
+			hh.Product(matrix(s.gates[w.firstRecurrentCol:], w.gateCols), matrix(s.prevOut, r.units), p.n, 1,
 				kernel.Epilogue{Beta: 1})
 		}
 		r.cell.forward(s)
 	}
 }
 
-func (r *recurrent) layerForward(p *pass, m multiplier, l int, at run) {
-	if at.train && r.long() {
+func (r *recurrent) layerForward(p *pass, m multiplier, l int, at layerBuffers) {
+	if at.train && r.usesPanels() {
 		r.trainForward(p, l, at)
 		return
 	}
-	in, wide, chunk := r.part(l).inputs, r.part(l).wide, r.chunk(p.n)
+	in, wide, chunk := r.part(l).inputs, r.part(l).gateCols, r.chunk(p.n)
 	for t := range r.steps {
 		s := r.step(at, t, p.n)
 		if t%chunk == 0 {
@@ -311,43 +311,43 @@ func (r *recurrent) layerForward(p *pass, m multiplier, l int, at run) {
 			if at.train {
 				sums = at.sums[t*p.n*wide:][:rows*wide]
 			}
-			m.feed(p, l, sums, at.x[t*p.n*in:][:rows*in], rows)
+			m.inputProduct(p, l, sums, at.x[t*p.n*in:][:rows*in], rows)
 		}
 		if t > 0 {
-			m.recur(p, l, s.sums, s.lastOut, p.n)
+			m.recurrentProduct(p, l, s.gates, s.prevOut, p.n)
 		}
 		r.cell.forward(s)
 	}
 }
 
 // step returns the view of step t.
-func (r *recurrent) step(at run, t, rows int) step {
+func (r *recurrent) step(at layerBuffers, t, rows int) step {
 	h := rows * r.units
 	sums, saved, last := t, t, t-1
 	if !at.train {
 		sums, saved, last = t%r.chunk(rows), t%2, (t+1)%2
 	}
-	s := step{rows: rows, units: r.units, sums: at.sums[sums*h*r.sums:][:h*r.sums],
+	s := step{rows: rows, units: r.units, gates: at.sums[sums*h*r.sums:][:h*r.sums],
 		saved: at.saved[saved*h*r.saved:][:h*r.saved],
 		out:   at.out[t*h:][:h]}
 	if t > 0 {
-		s.lastOut, s.lastSaved = at.out[(t-1)*h:][:h], at.saved[last*h*r.saved:][:h*r.saved]
+		s.prevOut, s.prevSaved = at.out[(t-1)*h:][:h], at.saved[last*h*r.saved:][:h*r.saved]
 	}
 	return s
 }
 
-func (r *recurrent) feed(p *pass, l int, sums, x []float32, rows int) {
+func (r *recurrent) inputProduct(p *pass, l int, sums, x []float32, rows int) {
 	at := r.part(l)
 	bias := p.params[at.bias:at.end]
-	kernel.NN(matrix(sums, at.wide), matrix(x, at.inputs), matrix(p.params[at.ih:at.hh], at.fed), rows,
-		at.fed, at.inputs,
-		kernel.Epilogue{Bias: bias[:at.fed]})
-	r.addLateBias(sums, bias, rows)
+	kernel.NN(matrix(sums, at.gateCols), matrix(x, at.inputs), matrix(p.params[at.ih:at.hh], at.inputCols), rows,
+		at.inputCols, at.inputs,
+		kernel.Epilogue{Bias: bias[:at.inputCols]})
+	r.setRecurrentBias(sums, bias, rows)
 }
 
-// addLateBias sets the sums that do not depend on the input to their bias.
-func (r *recurrent) addLateBias(sums, bias []float32, rows int) {
-	wide, fed := r.sums*r.units, r.fed*r.units
+// setRecurrentBias sets the sums that do not depend on the input to their bias.
+func (r *recurrent) setRecurrentBias(sums, bias []float32, rows int) {
+	wide, fed := r.sums*r.units, r.inputGates*r.units
 	if fed < wide {
 		for i := range rows {
 			copy(sums[i*wide+fed:(i+1)*wide], bias[fed:])
@@ -355,30 +355,30 @@ func (r *recurrent) addLateBias(sums, bias []float32, rows int) {
 	}
 }
 
-func (r *recurrent) recur(p *pass, l int, sums, last []float32, rows int) {
+func (r *recurrent) recurrentProduct(p *pass, l int, sums, last []float32, rows int) {
 	at := r.part(l)
-	kernel.NN(matrix(sums[at.from:], at.wide), matrix(last, r.units),
-		matrix(p.params[at.hh:at.bias], at.back), rows, at.back,
+	kernel.NN(matrix(sums[at.firstRecurrentCol:], at.gateCols), matrix(last, r.units),
+		matrix(p.params[at.hh:at.bias], at.recurrentCols), rows, at.recurrentCols,
 		r.units, kernel.Epilogue{Beta: 1})
 }
 
 func (r *recurrent) backward(p *pass) {
 	buffer := p.work
-	douts := cut(&buffer, r.steps*p.n*max(r.inputs, r.units))
+	douts := takeFront(&buffer, r.steps*p.n*max(r.inputs, r.units))
 	r.readGradient(p, douts[:r.steps*p.n*r.units])
 	for l := r.depth - 1; l >= 0; l-- {
-		x := r.below(p, l)
-		at := r.kept(p, l, x)
+		x := r.layerInput(p, l)
+		at := r.savedBuffers(p, l, x)
 		r.layerBackward(p, l, at, douts, buffer)
 		r.inputGradient(p, l, at, douts, buffer)
 		r.weightGradient(p, l, at, buffer)
 	}
 }
 
-// below returns the input of layer l.
-func (r *recurrent) below(p *pass, l int) []float32 {
+// layerInput returns the input of layer l.
+func (r *recurrent) layerInput(p *pass, l int) []float32 {
 	if l > 0 {
-		return r.kept(p, l-1, nil).out
+		return r.savedBuffers(p, l-1, nil).out
 	}
 	if r.steps == 1 || p.n == 1 {
 		return p.in[0][:r.steps*p.n*r.inputs]
@@ -401,24 +401,24 @@ func (r *recurrent) readGradient(p *pass, douts []float32) {
 }
 
 // layerBackward goes back through the steps and replaces the sums by their gradients.
-func (r *recurrent) layerBackward(p *pass, l int, at run, douts, buffer []float32) {
+func (r *recurrent) layerBackward(p *pass, l int, at layerBuffers, douts, buffer []float32) {
 	w, h := r.part(l), p.n*r.units
-	carried, spare := cut(&buffer, h), cut(&buffer, r.units)
+	carried, spare := takeFront(&buffer, h), takeFront(&buffer, r.units)
 	clear(carried)
 	var hh kernel.Panels
 	if r.steps > 1 { // transposed once, because each step multiplies with them
-		hh = kernel.PanelsOfTransposed(buffer, matrix(p.params[w.hh:w.bias], w.back), w.back, r.units)
+		hh = kernel.PanelsOfTransposed(buffer, matrix(p.params[w.hh:w.bias], w.recurrentCols), w.recurrentCols, r.units)
 	}
 	for t := r.steps - 1; t >= 0; t-- {
 		s := r.step(at, t, p.n)
-		s.dout, s.carried, s.spare = douts[t*h:][:h], carried, spare
+		s.dout, s.savedGrad, s.scratch = douts[t*h:][:h], carried, spare
 		if t > 0 {
-			s.lastDout = douts[(t-1)*h:][:h]
+			s.prevDout = douts[(t-1)*h:][:h]
 		}
 		r.cell.backward(s)
 		if t > 0 {
 			hh = hh.Reversed()
-			hh.Product(matrix(s.lastDout, r.units), matrix(s.sums[w.from:], w.wide), p.n, 1,
+			hh.Product(matrix(s.prevDout, r.units), matrix(s.gates[w.firstRecurrentCol:], w.gateCols), p.n, 1,
 				kernel.Epilogue{Beta: 1})
 		}
 	}
@@ -426,7 +426,7 @@ func (r *recurrent) layerBackward(p *pass, l int, at run, douts, buffer []float3
 
 // inputGradient computes the gradient for the layer below or for the input, with the weights before
 // the step changes them.
-func (r *recurrent) inputGradient(p *pass, l int, at run, douts, buffer []float32) {
+func (r *recurrent) inputGradient(p *pass, l int, at layerBuffers, douts, buffer []float32) {
 	w, rows, beta := r.part(l), r.steps*p.n, float32(0)
 	dst, direct := douts, r.steps == 1 || p.n == 1
 	if l == 0 && p.din[0] == nil {
@@ -435,12 +435,12 @@ func (r *recurrent) inputGradient(p *pass, l int, at run, douts, buffer []float3
 	if l == 0 && direct {
 		dst, beta = p.din[0], p.beta(0)
 	}
-	to, sums, ih := matrix(dst, w.inputs), matrix(at.sums, w.wide), matrix(p.params[w.ih:w.hh], w.fed)
-	if r.long() {
-		panels := kernel.PanelsOfTransposed(buffer, ih, w.fed, w.inputs)
+	to, sums, ih := matrix(dst, w.inputs), matrix(at.sums, w.gateCols), matrix(p.params[w.ih:w.hh], w.inputCols)
+	if r.usesPanels() {
+		panels := kernel.PanelsOfTransposed(buffer, ih, w.inputCols, w.inputs)
 		panels.Product(to, sums, rows, 1, kernel.Epilogue{Beta: beta})
 	} else {
-		kernel.NT(to, sums, ih, rows, w.inputs, w.fed, beta, buffer)
+		kernel.NT(to, sums, ih, rows, w.inputs, w.inputCols, beta, buffer)
 	}
 	if l > 0 || direct {
 		return
@@ -448,7 +448,7 @@ func (r *recurrent) inputGradient(p *pass, l int, at run, douts, buffer []float3
 	for e := range p.n {
 		for t := range r.steps {
 			from, to := dst[(t*p.n+e)*r.inputs:][:r.inputs], p.din[0][(e*r.steps+t)*r.inputs:][:r.inputs]
-			if p.add[0] {
+			if p.accumulate[0] {
 				kernel.Add(to, to, from)
 			} else {
 				copy(to, from)
@@ -457,24 +457,24 @@ func (r *recurrent) inputGradient(p *pass, l int, at run, douts, buffer []float3
 	}
 }
 
-func (r *recurrent) weightGradient(p *pass, l int, at run, buffer []float32) {
+func (r *recurrent) weightGradient(p *pass, l int, at layerBuffers, buffer []float32) {
 	w, rows := r.part(l), r.steps*p.n
 	product := func(from, to int, x, sums kernel.Matrix, n, rows int) {
-		dst, alpha, beta := p.target(from, to)
-		if r.long() {
+		dst, alpha, beta := p.gradTarget(from, to)
+		if r.usesPanels() {
 			kernel.DeepTN(matrix(dst, n), x, sums, x.Stride, n, rows, alpha, beta, buffer)
 		} else {
 			kernel.TN(matrix(dst, n), x, sums, x.Stride, n, rows, alpha, beta)
 		}
 	}
-	product(w.ih, w.hh, matrix(at.x, w.inputs), matrix(at.sums, w.wide), w.fed, rows)
+	product(w.ih, w.hh, matrix(at.x, w.inputs), matrix(at.sums, w.gateCols), w.inputCols, rows)
 	if r.steps > 1 {
-		later := matrix(at.sums[p.n*w.wide+w.from:], w.wide)
-		product(w.hh, w.bias, matrix(at.out, r.units), later, w.back, rows-p.n)
-	} else if dst, _, beta := p.target(w.hh, w.bias); beta == 0 { // a single step has no last one
+		later := matrix(at.sums[p.n*w.gateCols+w.firstRecurrentCol:], w.gateCols)
+		product(w.hh, w.bias, matrix(at.out, r.units), later, w.recurrentCols, rows-p.n)
+	} else if dst, _, beta := p.gradTarget(w.hh, w.bias); beta == 0 { // a single step has no last one
 		clear(dst)
 	}
-	p.bias(w.bias, w.wide, at.sums, rows)
+	p.biasGrad(w.bias, w.gateCols, at.sums, rows)
 }
 
 // onnx adds one operator for each layer, which reads the whole sequence. With int8 weights the
@@ -489,18 +489,18 @@ func (r *recurrent) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	}
 	kind := strings.ToUpper(g.Kind)
 	for l := range r.depth {
-		own := g.Own[3*l:][:3]
+		own := g.LayerWeights[3*l:][:3]
 		weights, bias := own[0], r.onnxBias(own[2])
 		attributes := []onnx.Attribute{onnx.IntAttribute("hidden_size", r.units)}
 		if kind == "GRU" {
 			// input weights are n, z, r here and z, r, n in ONNX; recurrent ones z, r, q in both
-			weights = weights.Blocks(1, 2, 0)
+			weights = weights.ReorderBlocks(1, 2, 0)
 			attributes = append(attributes, onnx.IntAttribute("linear_before_reset", 1))
 		}
-		all, last := g.Inner("y"), g.Inner("y_h")
+		all, last := g.TempName("y"), g.TempName("y_h")
 		g.Operators = append(g.Operators, onnx.Operator(kind, "",
-			[]string{g.Rounded(x, r.part(l).inputs), g.Put(weights.Stacked()), g.Put(own[1].Stacked()),
-				g.Put(bias)}, []string{all, last}, attributes))
+			[]string{g.FakeQuantise(x, r.part(l).inputs), g.AddWeight(weights.Unsqueezed()), g.AddWeight(own[1].Unsqueezed()),
+				g.AddWeight(bias)}, []string{all, last}, attributes))
 		if l == r.depth-1 && !r.sequence {
 			return onnx.Value{Name: g.Binary("Squeeze", last, g.Ints(0)), Shape: r.shape}
 		}
@@ -512,11 +512,11 @@ func (r *recurrent) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 // onnxBias returns the bias in ONNX's form: that of the input, then that of the last step's output,
 // which is zero except for the half q of a GRU's candidate.
 func (r *recurrent) onnxBias(w onnx.Weight) onnx.Weight {
-	b := make([]float32, 2*max(r.fed, r.sums-r.from)*r.units)
-	copy(b, w.Floats[:r.fed*r.units])
-	if r.fed < r.sums {
-		copy(b, onnx.Reordered(w.Floats[:r.fed*r.units], []int{1, 2, 0}))
-		copy(b[len(b)-r.units:], w.Floats[r.fed*r.units:])
+	b := make([]float32, 2*max(r.inputGates, r.sums-r.firstRecurrentGate)*r.units)
+	copy(b, w.Floats[:r.inputGates*r.units])
+	if r.inputGates < r.sums {
+		copy(b, onnx.Reordered(w.Floats[:r.inputGates*r.units], []int{1, 2, 0}))
+		copy(b[len(b)-r.units:], w.Floats[r.inputGates*r.units:])
 	}
 	w.Floats, w.Shape = b, []int{1, len(b)}
 	return w

@@ -17,8 +17,8 @@ func (r *recurrent) int8(ts []flat.Int8Tensor) int8Layer {
 	q := &recurrentInt8{recurrent: r}
 	for l := range r.depth {
 		p, own := r.part(l), ts[3*l:]
-		q.ih = append(q.ih, newInt8Matrix(own[0], p.inputs, p.fed))
-		q.hh = append(q.hh, newInt8Matrix(own[1], r.units, p.back))
+		q.ih = append(q.ih, newInt8Matrix(own[0], p.inputs, p.inputCols))
+		q.hh = append(q.hh, newInt8Matrix(own[1], r.units, p.recurrentCols))
 		q.bias = append(q.bias, own[2].Floats)
 	}
 	return q
@@ -30,29 +30,29 @@ func (q *recurrentInt8) rows(batch int) int { return q.chunk(batch) * batch }
 // work also holds the scales of the rows, at the end.
 func (q *recurrentInt8) work(batch int) int { return q.recurrent.work(batch) + q.rows(batch) }
 
-func (q *recurrentInt8) integers(batch int) (bytes, words int) {
+func (q *recurrentInt8) intWork(batch int) (bytes, words int) {
 	rows, wide := q.rows(batch), kernel.Int8Stride(max(q.inputs, q.units))
-	return rows * wide, max(q.ih[0].words(rows), rows*q.sums*q.units)
+	return rows * wide, max(q.ih[0].sumsLen(rows), rows*q.sums*q.units)
 }
 
 func (q *recurrentInt8) forward(p *pass) { q.forwardAll(p, q) }
 
-func (q *recurrentInt8) feed(p *pass, l int, sums, x []float32, rows int) {
+func (q *recurrentInt8) inputProduct(p *pass, l int, sums, x []float32, rows int) {
 	wide, m := q.sums*q.units, &q.ih[l]
 	scales := p.work[len(p.work)-rows:]
-	quantiseRows(p.bytes, m.stride(), scales, x, m.inputs)
-	m.multiply(sums, wide, p.bytes, scales, q.bias[l][:m.outputs], kernel.Identity, p.words)
-	q.addLateBias(sums, q.bias[l], rows)
+	quantiseRows(p.int8Work, m.stride(), scales, x, m.inputs)
+	m.multiply(sums, wide, p.int8Work, scales, q.bias[l][:m.outputs], kernel.Identity, p.int32Work)
+	q.setRecurrentBias(sums, q.bias[l], rows)
 }
 
-func (q *recurrentInt8) recur(p *pass, l int, sums, last []float32, rows int) {
-	wide, from, m := q.sums*q.units, q.cell.from*q.units, &q.hh[l]
+func (q *recurrentInt8) recurrentProduct(p *pass, l int, sums, last []float32, rows int) {
+	wide, from, m := q.sums*q.units, q.cell.firstRecurrentGate*q.units, &q.hh[l]
 	scales := p.work[len(p.work)-rows:]
-	quantiseRows(p.bytes, m.stride(), scales, last, m.inputs)
-	kernel.ProductInt8(p.words[:rows*m.outputs], p.bytes, m.parts[0], rows, m.outputs, m.inputs)
+	quantiseRows(p.int8Work, m.stride(), scales, last, m.inputs)
+	kernel.ProductInt8(p.int32Work[:rows*m.outputs], p.int8Work, m.parts[0], rows, m.outputs, m.inputs)
 	for i, scale := range scales {
 		row := sums[i*wide+from:][:m.outputs]
 		// the row already holds the bias
-		kernel.Rescale(row, p.words[i*m.outputs:], m.scales, row, scale, kernel.Identity)
+		kernel.Rescale(row, p.int32Work[i*m.outputs:], m.scales, row, scale, kernel.Identity)
 	}
 }

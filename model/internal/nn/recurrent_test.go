@@ -23,7 +23,7 @@ func TestRecurrentGradient(t *testing.T) {
 							cells := LayerSpec{Kind: kind, Units: 5, Depth: depth, Sequence: sequence}
 							s := Spec{shape, []LayerSpec{below, cells, {Kind: "dense", Units: 3}}, "softmax"}
 							targets := compile(t, s).Targets()
-							checkGradient(t, s, reals(flat.Values(shape)*examples), indices(targets*examples, 3))
+							checkGradient(t, s, reals(flat.NumElements(shape)*examples), indices(targets*examples, 3))
 						})
 					}
 				}
@@ -40,7 +40,7 @@ func TestRecurrentAddsGradient(t *testing.T) {
 			{Name: "a", Kind: "lstm", Units: 3, From: []string{"below"}},
 			{Name: "b", Kind: "gru", Units: 3, From: []string{"below"}},
 			{Kind: "concat", From: []string{"a", "b"}},
-		}, "squared"}, reals(flat.Values(shape)*3), reals(6*3))
+		}, "squared"}, reals(flat.NumElements(shape)*3), reals(6*3))
 	}
 }
 

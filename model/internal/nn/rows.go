@@ -20,8 +20,8 @@ type lookup interface {
 	// badID returns the index of the first value of in that is not a valid id, and the number of rows
 	// in its table; -1 if all are valid.
 	badID(in []float32) (at, rows int)
-	// read adds the rows that the examples in in read.
-	read(in []float32, rows *rowSet)
+	// markRows adds the rows that the examples in in read.
+	markRows(in []float32, rows *rowSet)
 	// reads calls each for every column of the input's last axis that is read, with the number of rows
 	// in its table.
 	reads(each func(column, rows int))
@@ -61,19 +61,19 @@ func (s *rowSet) add(row int) bool {
 	return true
 }
 
-// tables holds the row sets that a Trainer keeps for a lookup layer.
-type tables struct {
+// tableRowSets holds the row sets that a Trainer keeps for a lookup layer.
+type tableRowSets struct {
 	training rowSet // rows that any example of this training reads
 	batch    rowSet // rows that this batch reads
 }
 
-// newTables returns nil unless the node is a lookup.
-func newTables(n *node) *tables {
+// newTableRowSets returns nil unless the node is a lookup.
+func newTableRowSets(n *node) *tableRowSets {
 	if n.table == nil {
 		return nil
 	}
 	rows, _ := n.table.rows()
-	return &tables{training: rowSet{mark: make([]uint32, rows)},
+	return &tableRowSets{training: rowSet{mark: make([]uint32, rows)},
 		batch: rowSet{mark: make([]uint32, rows)}}
 }
 
@@ -98,9 +98,9 @@ func (t *Trainer) checkIDs(first int, x []float32) error {
 	return nil
 }
 
-// touch finds the parts of the parameters that training on x may change: all except frozen layers,
+// findTouched finds the parts of the parameters that training on x may change: all except frozen layers,
 // and except the embedding rows that x does not read, unless every is set.
-func (t *Trainer) touch(x []float32, every bool) {
+func (t *Trainer) findTouched(x []float32, every bool) {
 	for i := range t.network.nodes {
 		if l := t.network.nodes[i].table; l != nil {
 			set := &t.tables[i].training
@@ -111,31 +111,31 @@ func (t *Trainer) touch(x []float32, every bool) {
 				}
 				continue
 			}
-			l.read(x, set)
+			l.markRows(x, set)
 			slices.Sort(set.list)
 		}
 	}
 	t.touched = t.ranges(t.touched[:0], trainingRows)
 }
 
-func trainingRows(of *tables) []int32 { return of.training.list }
-func batchRows(of *tables) []int32    { return of.batch.list }
+func trainingRows(of *tableRowSets) []int32 { return of.training.list }
+func batchRows(of *tableRowSets) []int32    { return of.batch.list }
 
 // ranges appends the ranges of the given rows of lookups, and of all parameters of other layers.
 // It leaves out frozen layers, and joins adjacent ranges.
-func (t *Trainer) ranges(to []flat.Range, rows func(*tables) []int32) []flat.Range {
+func (t *Trainer) ranges(to []flat.Range, rows func(*tableRowSets) []int32) []flat.Range {
 	for i := range t.network.nodes {
 		n := &t.network.nodes[i]
 		if n.frozen {
 			continue
 		}
 		if n.table == nil {
-			to = appendRange(to, flat.Range{From: n.at, To: n.at + n.size()})
+			to = appendRange(to, flat.Range{From: n.paramOffset, To: n.paramOffset + n.size()})
 			continue
 		}
 		_, length := n.table.rows()
 		for _, row := range rows(t.tables[i]) {
-			from := n.at + int(row)*length
+			from := n.paramOffset + int(row)*length
 			to = appendRange(to, flat.Range{From: from, To: from + length})
 		}
 	}

@@ -25,12 +25,12 @@ func newScale(l LayerSpec, in [][]int) (layer, error) {
 	}
 	shape := in[0]
 	last := len(shape) - 1
-	return &scale{shape, shape[last], flat.Values(shape[min(1, last):]), act}, nil
+	return &scale{shape, shape[last], flat.NumElements(shape[min(1, last):]), act}, nil
 }
 
 func (s *scale) output() []int   { return s.shape }
 func (s *scale) size() int       { return 2 * s.channels }
-func (s *scale) flops() int64    { return 2 * int64(flat.Values(s.shape)) }
+func (s *scale) flops() int64    { return 2 * int64(flat.NumElements(s.shape)) }
 func (s *scale) scratch(int) int { return 0 }
 func (s *scale) work(int) int    { return 2 * s.row }
 
@@ -51,7 +51,7 @@ func (s *scale) forward(p *pass) {
 	weight, bias := p.work[:s.row], p.work[s.row:][:s.row]
 	tile(weight, p.params[:s.channels])
 	tile(bias, p.params[s.channels:])
-	all := p.n * flat.Values(s.shape)
+	all := p.n * flat.NumElements(s.shape)
 	for at := 0; at < all; at += s.row {
 		out := p.out[at:][:s.row]
 		kernel.Multiply(out, p.in[0][at:], weight)
@@ -61,7 +61,7 @@ func (s *scale) forward(p *pass) {
 }
 
 func (s *scale) backward(p *pass) {
-	all := p.n * flat.Values(s.shape)
+	all := p.n * flat.NumElements(s.shape)
 	kernel.ActivationGrad(p.dout[:all], p.out[:all], s.act)
 	if p.din[0] != nil { // from the weights before the step changes them
 		s.backwardInput(p)
@@ -74,15 +74,15 @@ func (s *scale) backward(p *pass) {
 	for at := 0; at < all; at += s.row {
 		kernel.AddProduct(sums, p.dout[at:], p.in[0][at:])
 	}
-	p.bias(0, s.channels, sums, s.row/s.channels)
-	p.bias(s.channels, s.channels, p.dout, all/s.channels)
+	p.biasGrad(0, s.channels, sums, s.row/s.channels)
+	p.biasGrad(s.channels, s.channels, p.dout, all/s.channels)
 }
 
 // backwardInput expects the gradient before the activation in dout.
 func (s *scale) backwardInput(p *pass) {
-	weight, din := p.work[:s.row], p.din[0][:p.n*flat.Values(s.shape)]
+	weight, din := p.work[:s.row], p.din[0][:p.n*flat.NumElements(s.shape)]
 	tile(weight, p.params[:s.channels])
-	if !p.add[0] {
+	if !p.accumulate[0] {
 		clear(din)
 	}
 	for at := 0; at < len(din); at += s.row {

@@ -20,12 +20,12 @@ func newSelect(l LayerSpec, in [][]int) (layer, error) {
 	if len(in[0]) != 1 {
 		return nil, fmt.Errorf("its input has the shape %v, want one axis", in[0])
 	}
-	out, err := spanned(l.Spans, in[0][0])
+	out, err := spanLen(l.Spans, in[0][0])
 	return selection{spans: l.Spans, in: in[0][0], out: out}, err
 }
 
-// spanned returns the number of places in the spans. They must rise, and lie within the width.
-func spanned(spans [][]int, width int) (n int, err error) {
+// spanLen returns the number of places in the spans. They must rise, and lie within the width.
+func spanLen(spans [][]int, width int) (n int, err error) {
 	if len(spans) == 0 {
 		return 0, setting.Errorf("spans", " is missing, want parts of the input such as [[0, 4]]")
 	}
@@ -40,8 +40,8 @@ func spanned(spans [][]int, width int) (n int, err error) {
 	return n, nil
 }
 
-// places lists the places in the spans.
-func places(spans [][]int) (all []int) {
+// spanIndices lists the places in the spans.
+func spanIndices(spans [][]int) (all []int) {
 	for _, s := range spans {
 		for place := s[0]; place < s[1]; place++ {
 			all = append(all, place)
@@ -71,20 +71,20 @@ func (l selection) scatter(p *pass, rows int) {
 	if p.din[0] == nil {
 		return
 	}
-	if !p.add[0] {
+	if !p.accumulate[0] {
 		clear(p.din[0][:rows*l.in])
 	}
 	dout := p.dout
 	for i := range rows {
 		for _, s := range l.spans {
-			p.passBack(0, i*l.in+s[0], 1, dout[:s[1]-s[0]])
+			p.writeInputGrad(0, i*l.in+s[0], 1, dout[:s[1]-s[0]])
 			dout = dout[s[1]-s[0]:]
 		}
 	}
 }
 
 func (l selection) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	return onnx.Value{Name: g.Gather(in[0].Name, g.Ints(places(l.spans)...), 1), Shape: l.output()}
+	return onnx.Value{Name: g.Gather(in[0].Name, g.Ints(spanIndices(l.spans)...), 1), Shape: l.output()}
 }
 
 // channels passes on parts of the last axis of an image or a sequence.
@@ -99,9 +99,9 @@ func newChannels(l LayerSpec, in [][]int) (layer, error) {
 	if last == 0 {
 		return newSelect(l, in)
 	}
-	out, err := spanned(l.Spans, in[0][last])
+	out, err := spanLen(l.Spans, in[0][last])
 	return channels{selection{spans: l.Spans, in: in[0][last], out: out},
-		append(slices.Clone(in[0][:last]), out), flat.Values(in[0][:last])}, err
+		append(slices.Clone(in[0][:last]), out), flat.NumElements(in[0][:last])}, err
 }
 
 func (c channels) output() []int    { return c.shape }
@@ -113,6 +113,6 @@ func (c channels) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	if v.ChannelsFirst {
 		axis = 1
 	}
-	v.Name, v.Shape = g.Gather(v.Name, g.Ints(places(c.spans)...), axis), c.shape
+	v.Name, v.Shape = g.Gather(v.Name, g.Ints(spanIndices(c.spans)...), axis), c.shape
 	return v
 }

@@ -31,7 +31,7 @@ func (s shuffle) output() []int { return s.shape }
 func (s shuffle) flops() int64  { return 0 }
 
 func (s shuffle) forward(p *pass) {
-	for at := 0; at < p.n*flat.Values(s.shape); at += s.channels {
+	for at := 0; at < p.n*flat.NumElements(s.shape); at += s.channels {
 		in, out := p.in[0][at:][:s.channels], p.out[at:][:s.channels]
 		for i, from := range s.from {
 			out[i] = in[from]
@@ -40,9 +40,9 @@ func (s shuffle) forward(p *pass) {
 }
 
 func (s shuffle) backward(p *pass) {
-	for at := 0; at < p.n*flat.Values(s.shape); at += s.channels {
+	for at := 0; at < p.n*flat.NumElements(s.shape); at += s.channels {
 		din, dout := p.din[0][at:][:s.channels], p.dout[at:][:s.channels]
-		if p.add[0] {
+		if p.accumulate[0] {
 			for i, from := range s.from {
 				din[from] += dout[i]
 			}
@@ -57,7 +57,7 @@ func (s shuffle) backward(p *pass) {
 // onnx splits the channels into two axes and swaps them.
 func (s shuffle) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	v, per := in[0], s.from[1]
-	groups, positions := s.channels/per, flat.Values(s.shape)/s.channels
+	groups, positions := s.channels/per, flat.NumElements(s.shape)/s.channels
 	if v.ChannelsFirst {
 		x := g.Transpose(g.Reshape(v.Name, groups, per, positions), 0, 2, 1, 3)
 		return imageValue(g.Reshape(x, s.channels, s.shape[0], s.shape[1]), s.shape)

@@ -91,7 +91,7 @@ type LayerSpec struct {
 // Protocol returns the oldest protocol version that has these layers.
 func Protocol(layers []LayerSpec) uint32 {
 	if slices.ContainsFunc(layers, func(l LayerSpec) bool {
-		_, isFunction := functions[l.Activation]
+		_, isFunction := formulaFuncs[l.Activation]
 		return l.Kind == "activation" &&
 			(isFunction || l.Activation == "exp" || l.Activation == "logit") ||
 			l.Activation == "mean-logit" || // a forest's link
@@ -121,15 +121,15 @@ const (
 	maxWindows    = 1 << 28 // values in all windows of a convolution
 )
 
-// kind is a row of the table of layers.
-type kind struct {
-	fields string // fields of LayerSpec that it takes beside name, kind and from
-	reads  int    // number of inputs; 0 for two or more
-	build  func(l LayerSpec, in [][]int) (layer, error)
+// layerKind is a row of the table of layers.
+type layerKind struct {
+	fields    string // fields of LayerSpec that it takes beside name, kind and from
+	numInputs int    // number of inputs; 0 for two or more
+	build     func(l LayerSpec, in [][]int) (layer, error)
 }
 
 // kinds is the table of layers by LayerSpec.Kind.
-var kinds = map[string]kind{
+var kinds = map[string]layerKind{
 	"activation": {"activation", 1, newActivation},
 	"add":        {"", 0, newAdd},
 	"avgpool":    {"kernel stride padding", 1, newAvgPool},

@@ -18,7 +18,7 @@ func newSum(_ LayerSpec, in [][]int) (layer, error) {
 	if last == 0 {
 		s.shape = []int{1}
 	}
-	s.sums = flat.Values(s.shape)
+	s.sums = flat.NumElements(s.shape)
 	return s, nil
 }
 
@@ -36,13 +36,13 @@ func (s summation) forward(p *pass) {
 }
 
 func (s summation) backward(p *pass) {
-	din := p.sumFor(0, p.n*s.sums*s.terms)
+	din := p.inputGradBuffer(0, p.n*s.sums*s.terms)
 	for i := range din {
 		din[i] += p.dout[i/s.terms]
 	}
 }
 
 func (s summation) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	x := g.Binary("ReduceSum", g.Last(in[0]), g.Ints(len(in[0].Shape)))
+	x := g.Binary("ReduceSum", g.ToChannelsLast(in[0]), g.Ints(len(in[0].Shape)))
 	return onnx.Value{Name: g.Reshape(x, s.shape...), Shape: s.shape}
 }

@@ -68,7 +68,7 @@ func (cfg *TrainConfig) Validate() error {
 
 // fused reports whether steps can be taken during the backward pass.
 func (cfg *TrainConfig) fused() bool {
-	return cfg.Optimiser.plain() && cfg.Clip == 0 && cfg.Adjust == nil
+	return cfg.Optimiser.isPlainSGD() && cfg.Clip == 0 && cfg.Adjust == nil
 }
 
 // countsClasses reports whether training needs the number of examples of each class.
@@ -87,19 +87,19 @@ type Trainer struct {
 	network *Network
 	sampled *sampledOutput // nil unless this training draws negatives
 	batch   int
-	loss    losses.Loss  // the network's, or adjusted to the examples of a training
-	passes  []pass       // one for each node
-	x, y    []float32    // a batch of examples and their targets
-	tables  []*tables    // one for each node; nil unless it is a lookup
-	touched []flat.Range // parameters that this training may change
-	stepped []flat.Range // parameters with a gradient in this step
+	loss    losses.Loss     // the network's, or adjusted to the examples of a training
+	passes  []pass          // one for each node
+	x, y    []float32       // a batch of examples and their targets
+	tables  []*tableRowSets // one for each node; nil unless it is a lookup
+	touched []flat.Range    // parameters that this training may change
+	stepped []flat.Range    // parameters with a gradient in this step
 	// the touched parameters before this training, to restore them after an error
-	before []float32
-	copied []float32 // memory for before, unless the caller has a copy
-	matrix inMemory  // the examples of Train
-	pcg    rand.PCG
-	rng    *rand.Rand
-	state  // for everything but plain SGD
+	backup         []float32
+	backupBuffer   []float32    // memory for before, unless the caller has a copy
+	matrix         memorySource // the examples of Train
+	pcg            rand.PCG
+	rng            *rand.Rand
+	optimiserState // for everything but plain SGD
 
 	clipper *clipper // nil before the first private training
 }
@@ -117,13 +117,13 @@ func allocateTrainer(network *Network, batch int) *Trainer {
 	t := &Trainer{
 		network: network, batch: batch, loss: network.loss, passes: make([]pass, len(network.nodes)),
 		x: make([]float32, batch*network.Inputs()), y: make([]float32, batch*network.Targets()),
-		tables: make([]*tables, len(network.nodes)),
+		tables: make([]*tableRowSets, len(network.nodes)),
 	}
 	t.rng = rand.New(&t.pcg)
 	work := make([]float32, network.work(batch))
 	for i := range network.nodes {
 		t.passes[i] = pass{work: work, train: true, rng: t.rng}
-		if t.tables[i] = newTables(&network.nodes[i]); t.tables[i] != nil {
+		if t.tables[i] = newTableRowSets(&network.nodes[i]); t.tables[i] != nil {
 			t.passes[i].rows = &t.tables[i].batch
 		}
 		t.connect(i)
@@ -142,16 +142,16 @@ func (t *Trainer) connect(i int) {
 		}
 		return
 	}
-	p.out, p.scratch, p.add = make([]float32, t.batch*n.width), make([]float32, n.scratch(t.batch)),
-		n.add
-	if n.learns {
+	p.out, p.scratch, p.accumulate = make([]float32, t.batch*n.width), make([]float32, n.scratch(t.batch)),
+		n.accumulate
+	if n.needsGrad {
 		p.dout = make([]float32, t.batch*n.width)
 	}
 	p.frozen = n.frozen
-	if n.frozen && n.learns {
+	if n.frozen && n.needsGrad {
 		p.grad = make([]float32, n.size()) // for layers that compute it on the way to din
 	}
-	for _, from := range n.from {
+	for _, from := range n.inputs {
 		in, din := t.x, []float32(nil)
 		if from >= 0 {
 			in, din = t.passes[from].out, t.passes[from].dout
@@ -178,7 +178,7 @@ func (t *Trainer) Train(
 	if err != nil {
 		return Training{}, fmt.Errorf("train: %w", err)
 	}
-	t.touch(x, cfg.Redraw != nil)
+	t.findTouched(x, cfg.Redraw != nil)
 	var counts []int
 	if l, ok := t.network.loss.(losses.Softmax); ok && cfg.countsClasses() {
 		counts = l.Count(nil, y)
@@ -193,37 +193,37 @@ func (t *Trainer) Train(
 func (t *Trainer) run(
 	ctx context.Context, params []float32, from family.Source, x []float32, cfg *TrainConfig,
 ) (Training, error) {
-	t.remember(params, cfg.Start)
-	defer t.forget()
+	t.saveBackup(params, cfg.Start)
+	defer t.dropBackup()
 	done, err := t.epochs(ctx, params, from, x, cfg)
 	if err == nil || errors.Is(err, ErrDiverged) {
-		err = t.explain(err, params, x, done)
+		err = t.diagnose(err, params, x, done)
 	}
 	if err != nil {
-		t.Reset(params, t.before)
+		t.Reset(params, t.backup)
 		return done, fmt.Errorf("train: %w", err)
 	}
 	return done, nil
 }
 
-// remember sets before for one training.
-func (t *Trainer) remember(params, start []float32) {
+// saveBackup sets before for one training.
+func (t *Trainer) saveBackup(params, start []float32) {
 	differs := func(r flat.Range) bool {
 		return !bytes.Equal(raw.Bytes(params[r.From:r.To]), raw.Bytes(start[r.From:r.To]))
 	}
-	t.before = start
+	t.backup = start
 	if len(start) != len(params) || len(start) > 0 && &start[0] == &params[0] ||
 		slices.ContainsFunc(t.touched, differs) {
-		if t.copied == nil {
-			t.copied = make([]float32, len(params))
+		if t.backupBuffer == nil {
+			t.backupBuffer = make([]float32, len(params))
 		}
-		t.before = t.copied
-		t.Reset(t.before, params)
+		t.backup = t.backupBuffer
+		t.Reset(t.backup, params)
 	}
 }
 
-// forget lets go of the caller's copy.
-func (t *Trainer) forget() { t.before = nil }
+// dropBackup lets go of the caller's copy.
+func (t *Trainer) dropBackup() { t.backup = nil }
 
 func (t *Trainer) epochs(
 	ctx context.Context, params []float32, from family.Source, x []float32, cfg *TrainConfig,
@@ -282,17 +282,17 @@ func (t *Trainer) begin(params []float32, examples int, counts []int, cfg *Train
 			examples, counts)
 	}
 	if !cfg.fused() {
-		t.state.begin(len(params), t.touched, cfg.Optimiser)
+		t.optimiserState.begin(len(params), t.touched, cfg.Optimiser)
 	}
 	for i := range t.passes {
 		n := &t.network.nodes[i]
-		t.passes[i].params = n.of(params)
+		t.passes[i].params = n.paramsOf(params)
 		if n.frozen {
 			continue
 		}
 		t.passes[i].grad = nil
 		if !cfg.fused() {
-			t.passes[i].grad = n.of(t.grad)
+			t.passes[i].grad = n.paramsOf(t.grad)
 		}
 	}
 }
@@ -329,11 +329,11 @@ func (t *Trainer) step(
 	for i := range t.passes {
 		t.passes[i].rate = float32(rate)
 	}
-	return t.propagate(rows), nil
+	return t.forwardBackward(rows), nil
 }
 
-// propagate runs the n loaded examples forward, and the gradient of their mean loss backward.
-func (t *Trainer) propagate(n int) (loss float64) {
+// forwardBackward runs the n loaded examples forward, and the gradient of their mean loss backward.
+func (t *Trainer) forwardBackward(n int) (loss float64) {
 	below := len(t.passes)
 	if t.sampled == nil {
 		loss = t.forward(n)
@@ -344,7 +344,7 @@ func (t *Trainer) propagate(n int) (loss float64) {
 		loss = t.sampled.propagate(&t.passes[below], t.y[:n])
 	}
 	for i := below - 1; i >= 0; i-- {
-		if node := &t.network.nodes[i]; node.learns {
+		if node := &t.network.nodes[i]; node.needsGrad {
 			node.backward(&t.passes[i])
 		}
 	}

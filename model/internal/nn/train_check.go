@@ -59,7 +59,7 @@ func (t *Trainer) checkExamples(first int, x, y []float32) error {
 	for i, v := range y {
 		if !n.loss.Accepts(v) {
 			return fmt.Errorf("example %d: target %v, want %s: %w",
-				first+i/n.Targets(), v, n.loss.Wants(), ErrTarget)
+				first+i/n.Targets(), v, n.loss.ValidTargets(), ErrTarget)
 		}
 	}
 	return t.checkIDs(first, x)
@@ -81,33 +81,33 @@ func (t *Trainer) checkShapes(params, x, y []float32) (examples int, err error) 
 	return examples, nil
 }
 
-// explain returns the reason why training failed with err, or ended with parameters that are not
+// diagnose returns the reason why training failed with err, or ended with parameters that are not
 // finite. Inputs that were not finite from the start come first. It returns nil if nothing is
 // wrong.
-func (t *Trainer) explain(err error, params, x []float32, done Training) error {
-	if err == nil && t.notFinite(params) < 0 {
+func (t *Trainer) diagnose(err error, params, x []float32, done Training) error {
+	if err == nil && t.firstNonFinite(params) < 0 {
 		return nil
 	}
-	if i := t.notFinite(t.before); i >= 0 {
+	if i := t.firstNonFinite(t.backup); i >= 0 {
 		return fmt.Errorf("%s is %v before the first step: %w",
-			t.network.Tensors().Parameter(i), t.before[i], flat.ErrNaN)
+			t.network.Tensors().Parameter(i), t.backup[i], flat.ErrNaN)
 	}
-	if i := flat.NotFinite(x); i >= 0 {
+	if i := flat.IndexNonFinite(x); i >= 0 {
 		w := t.network.Inputs()
 		return fmt.Errorf("example %d: value %d is %v: %w", i/w, i%w, x[i], flat.ErrNaN)
 	}
 	if err != nil {
 		return err
 	}
-	i := t.notFinite(params)
+	i := t.firstNonFinite(params)
 	return &DivergedError{fmt.Sprintf("%s is %v after %d steps",
 		t.network.Tensors().Parameter(i), params[i], done.Steps)}
 }
 
-// notFinite returns the index of the first touched parameter that is NaN or infinite, or -1.
-func (t *Trainer) notFinite(params []float32) int {
+// firstNonFinite returns the index of the first touched parameter that is NaN or infinite, or -1.
+func (t *Trainer) firstNonFinite(params []float32) int {
 	for _, r := range t.touched {
-		if i := flat.NotFinite(params[r.From:r.To]); i >= 0 {
+		if i := flat.IndexNonFinite(params[r.From:r.To]); i >= 0 {
 			return r.From + i
 		}
 	}

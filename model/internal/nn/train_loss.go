@@ -18,7 +18,7 @@ func (t *Trainer) Loss(params, x, y []float32) (float64, error) {
 func (t *Trainer) meanLoss(params []float32, from family.Source) (float64, error) {
 	t.loss = t.network.loss
 	for i := range t.passes {
-		t.passes[i].params, t.passes[i].train = t.network.nodes[i].of(params), false
+		t.passes[i].params, t.passes[i].train = t.network.nodes[i].paramsOf(params), false
 	}
 	defer func() {
 		for i := range t.passes {

@@ -14,11 +14,11 @@ import (
 // chance to be among them, so that the model learns the probabilities of the full softmax (Jean et
 // al. 2015, "On Using Very Large Target Vocabulary for Neural Machine Translation").
 type sampledOutput struct {
-	whole      *dense
-	negatives  int
-	correction []float32 // of each class's logit
-	chosen     rowSet
-	place      []int32 // of each chosen class in the narrow layer
+	whole       *dense
+	negatives   int
+	correction  []float32 // of each class's logit
+	chosen      rowSet
+	narrowIndex []int32 // of each chosen class in the narrow layer
 
 	params, grad []float32 // of the narrow layer
 }
@@ -43,7 +43,7 @@ func newSampledOutput(whole *dense, negatives, batch, examples int, counts []int
 	size := (whole.inputs + 1) * min(classes, batch+negatives)
 	s := &sampledOutput{
 		whole: whole, negatives: negatives, correction: make([]float32, classes),
-		chosen: rowSet{mark: make([]uint32, classes)}, place: make([]int32, classes),
+		chosen: rowSet{mark: make([]uint32, classes)}, narrowIndex: make([]int32, classes),
 		params: make([]float32, size), grad: make([]float32, size),
 	}
 	notDrawn := math.Pow(1-1/float64(classes), float64(negatives))
@@ -75,7 +75,7 @@ func (s *sampledOutput) propagate(p *pass, y []float32) (loss float64) {
 	}
 	loss = kernel.SoftmaxCrossEntropy(q.out[:p.n*n], y, p.n, n, 1/float32(p.n)) / float64(p.n)
 	narrow.backward(&q)
-	dst, alpha, beta := p.target(0, s.whole.size())
+	dst, alpha, beta := p.gradTarget(0, s.whole.size())
 	if beta == 0 {
 		clear(dst)
 	}
@@ -92,9 +92,9 @@ func (s *sampledOutput) choose(p *pass, y []float32) {
 	s.chosen.clear()
 	for i, target := range y {
 		if s.chosen.add(int(target)) {
-			s.place[int(target)] = int32(len(s.chosen.list) - 1)
+			s.narrowIndex[int(target)] = int32(len(s.chosen.list) - 1)
 		}
-		y[i] = float32(s.place[int(target)])
+		y[i] = float32(s.narrowIndex[int(target)])
 	}
 	for range s.negatives {
 		s.chosen.add(p.rng.IntN(s.whole.outputs))

@@ -30,7 +30,7 @@ func (t *Trainer) TrainFrom(
 			counts = l.Count(counts, t.y[:n*t.network.Targets()])
 		}
 	}
-	t.touch(nil, false)
+	t.findTouched(nil, false)
 	t.touched, checked.touching = append(t.touched[:0], t.network.trained...), true
 	t.begin(params, from.Len(), counts, &cfg)
 	return t.run(ctx, params, checked, nil, &cfg)
@@ -47,18 +47,18 @@ func (t *Trainer) LossFrom(params []float32, from family.Source) (float64, error
 
 func (t *Trainer) checkSource(
 	params []float32, from family.Source, cfg *TrainConfig,
-) (*checking, error) {
+) (*checkedSource, error) {
 	if _, err := t.checkShapes(params, nil, nil); err != nil {
 		return nil, err
 	}
 	if cfg.Private != nil || cfg.Redraw != nil {
 		return nil, errors.New("a source goes with neither Private nor Redraw; see Private.Draw")
 	}
-	return &checking{Source: from, t: t}, t.checkConfig(from.Len(), cfg)
+	return &checkedSource{Source: from, t: t}, t.checkConfig(from.Len(), cfg)
 }
 
-// checking checks examples as they are read, which saves a pass over them.
-type checking struct {
+// checkedSource checks examples as they are read, which saves a pass over them.
+type checkedSource struct {
 	family.Source
 	t    *Trainer
 	read int // examples of this pass
@@ -67,12 +67,12 @@ type checking struct {
 	touching bool
 }
 
-func (c *checking) Begin(rng *rand.Rand) {
+func (c *checkedSource) Begin(rng *rand.Rand) {
 	c.read = 0
 	c.Source.Begin(rng)
 }
 
-func (c *checking) Read(x, y []float32) error {
+func (c *checkedSource) Read(x, y []float32) error {
 	if err := c.Source.Read(x, y); err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (c *checking) Read(x, y []float32) error {
 	c.touching = c.read < c.Len()
 	for i := range t.network.nodes {
 		if l := t.network.nodes[i].table; l != nil {
-			l.read(x, &t.tables[i].training)
+			l.markRows(x, &t.tables[i].training)
 			if !c.touching {
 				slices.Sort(t.tables[i].training.list)
 			}
@@ -99,34 +99,34 @@ func (c *checking) Read(x, y []float32) error {
 	return nil
 }
 
-// inMemory is the source of examples that are all in memory.
-type inMemory struct {
+// memorySource is the source of examples that are all in memory.
+type memorySource struct {
 	x, y           []float32
 	width, targets int // of an example
 	order, left    []int32
 }
 
-func (m *inMemory) of(n *Network, x, y []float32) *inMemory {
+func (m *memorySource) of(n *Network, x, y []float32) *memorySource {
 	m.x, m.y, m.width, m.targets = x, y, n.Inputs(), n.Targets()
 	return m
 }
 
 // release lets go of the examples, which belong to the caller.
-func (m *inMemory) release() { m.x, m.y = nil, nil }
+func (m *memorySource) release() { m.x, m.y = nil, nil }
 
-func (m *inMemory) Len() int { return len(m.x) / m.width }
+func (m *memorySource) Len() int { return len(m.x) / m.width }
 
-func (m *inMemory) Begin(rng *rand.Rand) {
+func (m *memorySource) Begin(rng *rand.Rand) {
 	order := m.order
 	if rng == nil {
-		m.order = inOrder(order, m.Len())
+		m.order = identityOrder(order, m.Len())
 	} else {
 		rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	}
 	m.left = m.order
 }
 
-func (m *inMemory) Read(x, y []float32) error {
+func (m *memorySource) Read(x, y []float32) error {
 	w, k, n := m.width, m.targets, len(x)/m.width
 	for i, r := range m.left[:n] {
 		copy(x[i*w:(i+1)*w], m.x[int(r)*w:(int(r)+1)*w])
@@ -136,8 +136,8 @@ func (m *inMemory) Read(x, y []float32) error {
 	return nil
 }
 
-// inOrder returns the numbers below n, in the memory of order if that is enough.
-func inOrder(order []int32, n int) []int32 {
+// identityOrder returns the numbers below n, in the memory of order if that is enough.
+func identityOrder(order []int32, n int) []int32 {
 	order = slices.Grow(order[:0], n)[:n]
 	for i := range order {
 		order[i] = int32(i)

@@ -8,15 +8,15 @@ import (
 	"choir.example/model/kernel"
 )
 
-// state is what a trainer keeps if gradients are stored before the optimiser uses them.
-type state struct {
-	grad          []float32 // mean gradient of the rows of a step
-	part          []float32 // sum over chunks, if a step has more rows than a batch
-	first, second []float32 // state of the optimiser
+// optimiserState is what a trainer keeps if gradients are stored before the optimiser uses them.
+type optimiserState struct {
+	grad             []float32 // mean gradient of the rows of a step
+	chunkSum         []float32 // sum over chunks, if a step has more rows than a batch
+	moment1, moment2 []float32 // state of the optimiser
 }
 
 // begin allocates the buffers, or clears the ranges that training may change.
-func (s *state) begin(size int, touched []flat.Range, o Optimiser) {
+func (s *optimiserState) begin(size int, touched []flat.Range, o Optimiser) {
 	zeroed := func(buffer *[]float32, wanted bool) {
 		if wanted && len(*buffer) != size {
 			*buffer = make([]float32, size)
@@ -26,9 +26,9 @@ func (s *state) begin(size int, touched []flat.Range, o Optimiser) {
 	}
 	values := optimisers[o.Kind].state
 	zeroed(&s.grad, true)
-	zeroed(&s.part, o.Kind == "gd")
-	zeroed(&s.first, values > 0)
-	zeroed(&s.second, values > 1)
+	zeroed(&s.chunkSum, o.Kind == "gd")
+	zeroed(&s.moment1, values > 0)
+	zeroed(&s.moment2, values > 1)
 }
 
 // zero clears the ranges.
@@ -45,26 +45,26 @@ func (t *Trainer) gradient(from family.Source, rows int) (loss float64, err erro
 		if err := t.read(from, rows); err != nil {
 			return 0, err
 		}
-		loss = t.propagate(rows)
+		loss = t.forwardBackward(rows)
 		t.stepped = t.ranges(t.stepped[:0], batchRows)
 		return loss, nil
 	}
-	zero(t.part, t.touched)
+	zero(t.chunkSum, t.touched)
 	for at := 0; at < rows; at += t.batch {
 		chunk := min(t.batch, rows-at)
 		if err := t.read(from, chunk); err != nil {
 			return 0, err
 		}
 		share := float64(chunk) / float64(rows)
-		loss += share * t.propagate(chunk)
+		loss += share * t.forwardBackward(chunk)
 		t.stepped = t.ranges(t.stepped[:0], batchRows)
 		for _, r := range t.stepped {
-			kernel.Axpy(t.part[r.From:r.To], float32(share), t.grad[r.From:r.To])
+			kernel.Axpy(t.chunkSum[r.From:r.To], float32(share), t.grad[r.From:r.To])
 		}
 	}
 	t.stepped = append(t.stepped[:0], t.touched...)
 	for _, r := range t.stepped {
-		copy(t.grad[r.From:r.To], t.part[r.From:r.To])
+		copy(t.grad[r.From:r.To], t.chunkSum[r.From:r.To])
 	}
 	return loss, nil
 }
@@ -83,15 +83,15 @@ func (t *Trainer) update(params []float32, rate float64, number int, cfg *TrainC
 	}
 	o, bias := optimisers[cfg.Optimiser.Kind], moments{}
 	if o.state > 1 {
-		bias = cfg.Optimiser.bias(number)
+		bias = cfg.Optimiser.biasCorrections(number)
 	}
 	for _, r := range t.stepped {
 		var first, second []float32
 		if o.state > 0 {
-			first = t.first[r.From:r.To]
+			first = t.moment1[r.From:r.To]
 		}
 		if o.state > 1 {
-			second = t.second[r.From:r.To]
+			second = t.moment2[r.From:r.To]
 		}
 		o.step(cfg.Optimiser, rate, bias, params[r.From:r.To], t.grad[r.From:r.To], first, second)
 	}

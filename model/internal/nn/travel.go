@@ -8,8 +8,8 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// travelling lists the optimisers that Travel supports.
-var travelling = []string{"", "sgd", "gd", "momentum", "nesterov"}
+// travelOptimisers lists the optimisers that Travel supports.
+var travelOptimisers = []string{"", "sgd", "gd", "momentum", "nesterov"}
 
 // Travel is how far a training with cfg moves a parameter whose gradient is always 1: the sum of
 // the learning rates of all steps, increased by momentum. With pull above 0 each step is reduced by
@@ -19,7 +19,7 @@ var travelling = []string{"", "sgd", "gd", "momentum", "nesterov"}
 // differently have no such number; the error names those that do.
 func (cfg *TrainConfig) Travel(steps int, pull float64) (float64, error) {
 	o := cfg.Optimiser
-	if !slices.Contains(travelling, o.Kind) {
+	if !slices.Contains(travelOptimisers, o.Kind) {
 		return 0, setting.At("optimiser.kind",
 			fmt.Errorf("optimiser %s takes steps whose length depends on the gradients, want one of sgd, gd, momentum, nesterov", o.Kind))
 	}

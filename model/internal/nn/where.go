@@ -18,7 +18,7 @@ func newWhere(l LayerSpec, in [][]int) (layer, error) {
 }
 
 func (w where) output() []int { return w.shape }
-func (w where) flops() int64  { return int64(flat.Values(w.shape)) }
+func (w where) flops() int64  { return int64(flat.NumElements(w.shape)) }
 
 // chosen returns the input that gives value i.
 func (where) chosen(p *pass, i int) int {
@@ -29,14 +29,14 @@ func (where) chosen(p *pass, i int) int {
 }
 
 func (w where) forward(p *pass) {
-	for i := range p.n * flat.Values(w.shape) {
+	for i := range p.n * flat.NumElements(w.shape) {
 		p.out[i] = p.in[w.chosen(p, i)][i]
 	}
 }
 
 func (w where) backward(p *pass) {
-	n := p.n * flat.Values(w.shape)
-	din := [...][]float32{p.sumFor(0, n), p.sumFor(1, n), p.sumFor(2, n)}
+	n := p.n * flat.NumElements(w.shape)
+	din := [...][]float32{p.inputGradBuffer(0, n), p.inputGradBuffer(1, n), p.inputGradBuffer(2, n)}
 	for i, d := range p.dout[:n] {
 		if to := din[w.chosen(p, i)]; to != nil {
 			to[i] += d
@@ -45,7 +45,7 @@ func (w where) backward(p *pass) {
 }
 
 func (w where) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	names, v := g.Aligned(in)
+	names, v := g.AlignLayouts(in)
 	names[0] = g.Binary("Greater", names[0], g.Scalar(0))
 	v.Name = g.Op("Where", names)
 	return v

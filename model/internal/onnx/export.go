@@ -23,12 +23,12 @@ type Export struct {
 // metadata property "choir", unless it is empty.
 func (e Export) Network(description string) ([]byte, error) {
 	g := &Graph{names: map[string]bool{}, Quantised: e.Quantised, Layer: "input"}
-	input, kind := Value{Name: g.unique("input"), Shape: e.Input, IDs: e.IDs}, Float
+	input, kind := Value{Name: g.uniqueName("input"), Shape: e.Input, IDs: e.IDs}, Float
 	if input.IDs {
 		kind = Int64
 	}
-	g.inputs = append(g.inputs, info(input.Name, kind, input.Shape))
-	e.add(g, input, g.unique("output"))
+	g.inputs = append(g.inputs, valueInfo(input.Name, kind, input.Shape))
+	e.add(g, input, g.uniqueName("output"))
 	return g.file(description)
 }
 
@@ -37,17 +37,17 @@ func (e Export) Network(description string) ([]byte, error) {
 func (e Export) Columns(s *schemas.Schema, t *schemas.Statistics, description string) ([]byte, error) {
 	g := &Graph{names: map[string]bool{}, Quantised: e.Quantised, Layer: "features"}
 	input := Value{Name: g.features(s, t, e.MissingBooleans), Shape: e.Input}
-	output, probability := g.unique("output"), g.unique("probability")
+	output, probability := g.uniqueName("output"), g.uniqueName("probability")
 	shape := e.add(g, input, output)
 	switch g.Layer = probability; {
 	case s.LabelColumn().Kind == schemas.Numeric:
-		g.value(s, t, e.Loss, output)
+		g.addValueOutput(s, t, e.Loss, output)
 	case e.Loss == "logistic":
 		g.output(probability, g.Unary("Sigmoid", g.Reshape(output)))
 	case e.Loss == "softmax":
 		g.Operators = append(g.Operators, Operator("Softmax", "", []string{output},
 			[]string{probability}, []Attribute{IntAttribute("axis", -1)}))
-		g.outputs = append(g.outputs, info(probability, Float, shape))
+		g.outputs = append(g.outputs, valueInfo(probability, Float, shape))
 	}
 	return g.file(description)
 }
@@ -55,28 +55,28 @@ func (e Export) Columns(s *schemas.Schema, t *schemas.Statistics, description st
 // add adds the layers, and makes their value an output of the graph. It returns its shape.
 func (e Export) add(g *Graph, input Value, output string) []int {
 	last := e.Layers(g, input)
-	g.output(output, g.Last(last), last.Shape...)
+	g.output(output, g.ToChannelsLast(last), last.Shape...)
 	return last.Shape
 }
 
-// types has ONNX's number for each type of safetensors.
-var types = map[string]Type{"F64": 11, "F32": 1, "F16": 10, "BF16": 16,
+// dtypeNumbers has ONNX's number for each type of safetensors.
+var dtypeNumbers = map[string]Type{"F64": 11, "F32": 1, "F16": 10, "BF16": 16,
 	"I64": 7, "I32": 6, "I16": 5, "I8": 3, "U8": 2, "BOOL": 9}
 
-// Fill returns another program's file, whose graph has tensors as inputs, with their values.
-func Fill(file []byte, all []safetensors.Tensor) []byte {
+// FillInitializers returns another program's file, whose graph has tensors as inputs, with their values.
+func FillInitializers(file []byte, all []safetensors.Tensor) []byte {
 	// Readers merge a second graph into the first, where initialisers give inputs their values.
 	var graph message
 	for _, t := range all {
-		graph.all(5, []message{tensor(t.Name, types[t.DType], t.Shape, t.Body)})
+		graph.repeated(5, []message{tensor(t.Name, dtypeNumbers[t.DType], t.Shape, t.Body)})
 	}
 	filled := message(slices.Clone(file))
-	filled.all(7, []message{graph})
+	filled.repeated(7, []message{graph})
 	return filled
 }
 
-// Described appends the metadata property "choir" to a file.
-func Described(file []byte, description string) []byte {
+// AppendDescription appends the metadata property "choir" to a file.
+func AppendDescription(file []byte, description string) []byte {
 	m := message(file)
 	m.bytes(14, property(Description, description))
 	return m

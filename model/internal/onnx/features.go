@@ -5,9 +5,9 @@ import (
 	"choir.example/model/internal/losses"
 )
 
-// value adds the output "value", the label in its own unit, and "window" if the model has one.
-func (g *Graph) value(s *schemas.Schema, t *schemas.Statistics, loss, output string) {
-	c, value, window := schemas.TargetOf(s), g.unique("value"), g.unique("window")
+// addValueOutput adds the output "value", the label in its own unit, and "window" if the model has one.
+func (g *Graph) addValueOutput(s *schemas.Schema, t *schemas.Statistics, loss, output string) {
+	c, value, window := schemas.TargetOf(s), g.uniqueName("value"), g.uniqueName("window")
 	shift, scale := t.TargetScale()
 	x := g.Binary("Add", g.Binary("Mul", output, g.Scalar(float32(scale))), g.Scalar(float32(shift)))
 	if c.LongTail {
@@ -41,20 +41,20 @@ func (g *Graph) features(s *schemas.Schema, t *schemas.Statistics, missingBoolea
 		case schemas.Category:
 			kind, part = String, g.category(c)
 			if binned {
-				part = g.place(part, len(c.Categories))
+				part = g.oneHotToID(part, len(c.Categories))
 			} else if schemas.IsRaw(s) {
-				part = g.index(part, len(c.Categories), schemas.MissingOf(t, i))
+				part = g.oneHotToIndex(part, len(c.Categories), schemas.MissingOf(t, i))
 			}
 		case schemas.Boolean:
 			if missingBooleans && !c.Required {
 				part = g.optionalBoolean(s, t, i)
 			} else {
-				kind, part = Bool, g.boolean(g.Float(c.Name), schemas.WidthOf(s, c), binned)
+				kind, part = Bool, g.boolean(g.CastFloat(c.Name), schemas.WidthOf(s, c), binned)
 			}
 		default: // ids
-			kind, width, part = Int64, max(c.Length, 1), g.Float(g.known(c))
+			kind, width, part = Int64, max(c.Length, 1), g.CastFloat(g.maskUnknownIDs(c))
 		}
-		g.inputs = append(g.inputs, info(c.Name, kind, []int{width}))
+		g.inputs = append(g.inputs, valueInfo(c.Name, kind, []int{width}))
 		parts = append(parts, part)
 	}
 	return g.Op("Concat", parts, IntAttribute("axis", 1))
@@ -63,7 +63,7 @@ func (g *Graph) features(s *schemas.Schema, t *schemas.Statistics, missingBoolea
 // numeric standardises a column of numbers. A missing number becomes the mean, which is 0.
 func (g *Graph) numeric(c *schemas.Column, t *schemas.Statistics, i int) string {
 	shift, scale := t.Standardisation(i)
-	x := g.inRange(c)
+	x := g.clipToRange(c)
 	if c.LongTail {
 		x = g.Unary("Log", g.Binary("Add", x, g.Scalar(1)))
 	}
@@ -71,14 +71,14 @@ func (g *Graph) numeric(c *schemas.Column, t *schemas.Statistics, i int) string 
 	return g.Op("Where", []string{g.Unary("IsNaN", c.Name), g.Scalar(0), x})
 }
 
-// inRange returns a column of numbers, each within the column's range.
-func (g *Graph) inRange(c *schemas.Column) string {
+// clipToRange returns a column of numbers, each within the column's range.
+func (g *Graph) clipToRange(c *schemas.Column) string {
 	return g.Binary("Min", g.Binary("Max", c.Name, g.Scalar(float32(c.Min))), g.Scalar(float32(c.Max)))
 }
 
-// known replaces the unknown ids of a column by 0, a missing id. In a sequence the known ids move
+// maskUnknownIDs replaces the unknown ids of a column by 0, a missing id. In a sequence the known ids move
 // to the end.
-func (g *Graph) known(c *schemas.Column) string {
+func (g *Graph) maskUnknownIDs(c *schemas.Column) string {
 	low := int(c.Min)
 	switch {
 	case c.Kind == schemas.Sequence:
@@ -98,7 +98,7 @@ func (g *Graph) known(c *schemas.Column) string {
 		places[i] = i
 	}
 	order := g.Op("Where", []string{known, g.Ints(places[c.Length:]...), g.Ints(places[:c.Length]...)})
-	sorted := []string{g.Inner("topk"), g.Inner("places")}
+	sorted := []string{g.TempName("topk"), g.TempName("places")}
 	g.Operators = append(g.Operators,
 		Operator("TopK", "", []string{order, g.Ints(c.Length)}, sorted,
 			[]Attribute{IntAttribute("axis", 1), IntAttribute("largest", 0), IntAttribute("sorted", 1)}))
@@ -109,10 +109,10 @@ func (g *Graph) known(c *schemas.Column) string {
 // text.
 func (g *Graph) category(c *schemas.Column) string {
 	g.ml = true
-	hot := g.Inner("onehot")
+	hot := g.TempName("onehot")
 	g.Operators = append(g.Operators,
 		Operator("OneHotEncoder", "ai.onnx.ml", []string{c.Name}, []string{hot},
 			[]Attribute{textsAttribute("cats_strings", c.Categories), IntAttribute("zeros", 1)}))
-	g.types = append(g.types, info(hot, Float, []int{1, len(c.Categories)}))
+	g.types = append(g.types, valueInfo(hot, Float, []int{1, len(c.Categories)}))
 	return g.Reshape(hot, len(c.Categories))
 }

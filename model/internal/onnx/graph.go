@@ -25,15 +25,15 @@ import (
 type Graph struct {
 	Operators, initializers, inputs, outputs []message
 	// of inner values whose types readers cannot infer
-	types []message
-	kept  []message // metadata; see Keep
+	types    []message
+	metadata []message // metadata; see Keep
 
-	names     map[string]bool
-	ml        bool   // whether an operator of ai.onnx.ml is used
-	Quantised bool   // whether weights are int8, and the values they are multiplied with rounded
-	Layer     string // name of the present layer, the prefix of its operators' names
-	Kind      string // kind of that layer
-	Own       []Weight
+	names        map[string]bool
+	ml           bool   // whether an operator of ai.onnx.ml is used
+	Quantised    bool   // whether weights are int8, and the values they are multiplied with rounded
+	Layer        string // name of the present layer, the prefix of its operators' names
+	Kind         string // kind of that layer
+	LayerWeights []Weight
 }
 
 // Value is a layer's output in a graph.
@@ -46,8 +46,8 @@ type Value struct {
 	IDs           bool // int64s, not float32s
 }
 
-// unique returns the name, with a number if it is taken.
-func (g *Graph) unique(name string) string {
+// uniqueName returns the name, with a number if it is taken.
+func (g *Graph) uniqueName(name string) string {
 	free := name
 	for i := 2; g.names[free]; i++ {
 		free = fmt.Sprintf("%s_%d", name, i)
@@ -56,14 +56,14 @@ func (g *Graph) unique(name string) string {
 	return free
 }
 
-// Inner returns a name for a value inside of the layer.
-func (g *Graph) Inner(what string) string {
-	return g.unique(g.Layer + "/" + strings.ToLower(what))
+// TempName returns a name for a value inside of the layer.
+func (g *Graph) TempName(what string) string {
+	return g.uniqueName(g.Layer + "/" + strings.ToLower(what))
 }
 
 // Op adds an operator with one output, and returns its name.
 func (g *Graph) Op(kind string, in []string, attributes ...Attribute) string {
-	out := g.Inner(kind)
+	out := g.TempName(kind)
 	g.Operators = append(g.Operators, Operator(kind, "", in, []string{out}, attributes))
 	return out
 }
@@ -84,17 +84,17 @@ func (g *Graph) Ints(v ...int) string {
 	for _, x := range v {
 		raw = binary.LittleEndian.AppendUint64(raw, uint64(x))
 	}
-	return g.Constant(g.Inner("ints"), Int64, []int{len(v)}, raw)
+	return g.Constant(g.TempName("ints"), Int64, []int{len(v)}, raw)
 }
 
 // Scalar adds a constant without axes.
 func (g *Graph) Scalar(v float32) string {
-	return g.Constant(g.Inner("scalar"), Float, nil, raw.Bytes([]float32{v}))
+	return g.Constant(g.TempName("scalar"), Float, nil, raw.Bytes([]float32{v}))
 }
 
 // Floats adds a constant with the given shape.
 func (g *Graph) Floats(what string, shape []int, v []float32) string {
-	return g.Constant(g.Inner(what), Float, shape, raw.Bytes(v))
+	return g.Constant(g.TempName(what), Float, shape, raw.Bytes(v))
 }
 
 // Reshape changes the shape of a value's examples; the batch axis stays.
@@ -106,8 +106,8 @@ func (g *Graph) Transpose(x string, axes ...int) string {
 	return g.Op("Transpose", []string{x}, IntsAttribute("perm", axes...))
 }
 
-// First returns the value with channels before height and width.
-func (g *Graph) First(v Value) string {
+// ToChannelsFirst returns the value with channels before height and width.
+func (g *Graph) ToChannelsFirst(v Value) string {
 	switch {
 	case v.ChannelsFirst:
 		return v.Name
@@ -117,8 +117,8 @@ func (g *Graph) First(v Value) string {
 	return g.Transpose(v.Name, 0, 3, 1, 2)
 }
 
-// Last returns the value with channels last, the order of our memory.
-func (g *Graph) Last(v Value) string {
+// ToChannelsLast returns the value with channels last, the order of our memory.
+func (g *Graph) ToChannelsLast(v Value) string {
 	switch {
 	case !v.ChannelsFirst:
 		return v.Name
@@ -145,9 +145,9 @@ func (g *Graph) Activate(x string, act kernel.Activation) string {
 	return g.Unary(onnxActivations[act], x)
 }
 
-// Rows returns a value as rows of width values, rounded like the inputs of int8 layers: to int8,
+// QuantisedRows returns a value as rows of width values, rounded like the inputs of int8 layers: to int8,
 // with a scale computed from each row.
-func (g *Graph) Rows(x string, width int) string {
+func (g *Graph) QuantisedRows(x string, width int) string {
 	rows := g.Reshape(x, width)
 	top := g.Op("ReduceMax", []string{g.Unary("Abs", rows)}, IntsAttribute("axes", 1),
 		IntAttribute("keepdims", 0))
@@ -160,13 +160,13 @@ func (g *Graph) Rows(x string, width int) string {
 	return g.Op("DequantizeLinear", []string{q, scale, zero}, axis)
 }
 
-// Rounded returns a value with its rows rounded if the model is int8, and otherwise the value
+// FakeQuantise returns a value with its rows rounded if the model is int8, and otherwise the value
 // itself.
-func (g *Graph) Rounded(x string, width int) string {
+func (g *Graph) FakeQuantise(x string, width int) string {
 	if !g.Quantised {
 		return x
 	}
-	return g.Binary("Reshape", g.Rows(x, width), g.Unary("Shape", x))
+	return g.Binary("Reshape", g.QuantisedRows(x, width), g.Unary("Shape", x))
 }
 
 // file returns the graph as a ModelProto.
@@ -180,22 +180,22 @@ func (g *Graph) file(description string) ([]byte, error) {
 		return nil, fmt.Errorf("its parameters take %d bytes, and an ONNX file holds at most 2^31", size)
 	}
 	graph = make(message, 0, size+1<<16)
-	graph.all(1, g.Operators)
+	graph.repeated(1, g.Operators)
 	graph.text(2, "network")
-	graph.all(5, g.initializers)
-	graph.all(11, g.inputs)
-	graph.all(12, g.outputs)
-	graph.all(13, g.types)
+	graph.repeated(5, g.initializers)
+	graph.repeated(11, g.inputs)
+	graph.repeated(12, g.outputs)
+	graph.repeated(13, g.types)
 	m = make(message, 0, len(graph)+1<<12)
 	m.integer(1, 8) // IR version
 	m.text(2, "choir")
 	m.bytes(7, graph)
-	m.bytes(8, onnxVersion("", 13))
+	m.bytes(8, opsetImport("", 13))
 	if g.ml {
-		m.bytes(8, onnxVersion("ai.onnx.ml", 2))
+		m.bytes(8, opsetImport("ai.onnx.ml", 2))
 	}
 	if description != "" {
-		m.all(14, append([]message{property(Description, description)}, g.kept...))
+		m.repeated(14, append([]message{property(Description, description)}, g.metadata...))
 	}
 	return m, nil
 }
@@ -203,13 +203,13 @@ func (g *Graph) file(description string) ([]byte, error) {
 // maxONNX keeps a file below 2^31 bytes, the most that readers of protocol buffers accept.
 const maxONNX = 1<<31 - 1<<24
 
-// Aligned returns the names of values with the same order of axes: channels first if any value has
+// AlignLayouts returns the names of values with the same order of axes: channels first if any value has
 // this order. like describes a value made from them.
-func (g *Graph) Aligned(in []Value) (names []string, like Value) {
-	order := g.Last
+func (g *Graph) AlignLayouts(in []Value) (names []string, like Value) {
+	order := g.ToChannelsLast
 	for _, v := range in {
 		if v.ChannelsFirst {
-			order = g.First
+			order = g.ToChannelsFirst
 			like.ChannelsFirst = true
 		}
 	}
@@ -223,19 +223,19 @@ func (g *Graph) Aligned(in []Value) (names []string, like Value) {
 // output makes a value an output of the graph.
 func (g *Graph) output(name, x string, shape ...int) {
 	g.Operators = append(g.Operators, Operator("Identity", "", []string{x}, []string{name}, nil))
-	g.outputs = append(g.outputs, info(name, Float, shape))
+	g.outputs = append(g.outputs, valueInfo(name, Float, shape))
 }
 
-// Float converts a value to float32s.
-func (g *Graph) Float(x string) string {
+// CastFloat converts a value to float32s.
+func (g *Graph) CastFloat(x string) string {
 	return g.Op("Cast", []string{x}, IntAttribute("to", int(Float)))
 }
 
 // A graph stops with an error if an id is not in its table, while a Predictor reads zeros. But -1
 // means the last row and -2 the one before it, as in ONNX's Gather.
 
-// IDs returns a value of ids as int64.
-func (g *Graph) IDs(v Value) string {
+// CastIDs returns a value of ids as int64.
+func (g *Graph) CastIDs(v Value) string {
 	if v.IDs {
 		return v.Name
 	}
@@ -249,7 +249,7 @@ func (g *Graph) Gather(from, indices string, axis int) string {
 
 // Split cuts the last axis in two.
 func (g *Graph) Split(x string, left, right int) (string, string) {
-	out := []string{g.Inner("left"), g.Inner("right")}
+	out := []string{g.TempName("left"), g.TempName("right")}
 	in := []string{x, g.Ints(left, right)}
 	g.Operators = append(g.Operators,
 		Operator("Split", "", in, out, []Attribute{IntAttribute("axis", -1)}))

@@ -117,9 +117,9 @@ func Operator(kind, domain string, in, out []string, attributes []Attribute) mes
 	return m
 }
 
-// info is a ValueInfoProto: an input or output of a graph, or an inner value. Its first axis is
+// valueInfo is a ValueInfoProto: an input or output of a graph, or an inner value. Its first axis is
 // the batch, of any length.
-func info(name string, kind Type, shape []int) message {
+func valueInfo(name string, kind Type, shape []int) message {
 	var dims, batch message
 	batch.text(2, "batch")
 	dims.bytes(1, batch)
@@ -137,8 +137,8 @@ func info(name string, kind Type, shape []int) message {
 	return m
 }
 
-// onnxVersion is an OperatorSetIdProto: a version of a domain's operators.
-func onnxVersion(domain string, version int64) message {
+// opsetImport is an OperatorSetIdProto: a version of a domain's operators.
+func opsetImport(domain string, version int64) message {
 	var m message
 	m.text(1, domain)
 	m.integer(2, version)
@@ -153,8 +153,8 @@ func property(key, value string) message {
 	return m
 }
 
-// all adds a repeated message.
-func (m *message) all(field protowire.Number, list []message) {
+// repeated adds a repeated message.
+func (m *message) repeated(field protowire.Number, list []message) {
 	for _, x := range list {
 		m.bytes(field, x)
 	}

@@ -19,8 +19,8 @@ type Weight struct {
 	axis   int
 }
 
-// Moved returns the weight with its axes in another order.
-func (w Weight) Moved(axes ...int) Weight {
+// Transposed returns the weight with its axes in another order.
+func (w Weight) Transposed(axes ...int) Weight {
 	shape := make([]int, len(axes))
 	for i, a := range axes {
 		shape[i] = w.Shape[a]
@@ -57,8 +57,8 @@ func Permuted[T any](x []T, shape, axes []int) []T {
 	return out
 }
 
-// Blocks reorders equal blocks of the weight along its first axis.
-func (w Weight) Blocks(order ...int) Weight {
+// ReorderBlocks reorders equal blocks of the weight along its first axis.
+func (w Weight) ReorderBlocks(order ...int) Weight {
 	w.Floats, w.int8s, w.scales = Reordered(w.Floats, order), Reordered(w.int8s, order),
 		Reordered(w.scales, order)
 	return w
@@ -76,18 +76,18 @@ func Reordered[T any](x []T, order []int) []T {
 	return out
 }
 
-// Stacked returns the weight with an additional first axis of length 1.
-func (w Weight) Stacked() Weight {
+// Unsqueezed returns the weight with an additional first axis of length 1.
+func (w Weight) Unsqueezed() Weight {
 	w.Shape, w.axis = append([]int{1}, w.Shape...), w.axis+1
 	return w
 }
 
-// Put adds a weight to the graph; int8 weights are followed by a DequantizeLinear.
-func (g *Graph) Put(w Weight) string {
+// AddWeight adds a weight to the graph; int8 weights are followed by a DequantizeLinear.
+func (g *Graph) AddWeight(w Weight) string {
 	if w.int8s == nil {
-		return g.Constant(g.unique(w.Name), Float, w.Shape, raw.Bytes(w.Floats))
+		return g.Constant(g.uniqueName(w.Name), Float, w.Shape, raw.Bytes(w.Floats))
 	}
-	q, scales := g.putInt8(w)
+	q, scales := g.addInt8Weight(w)
 	return g.Op("DequantizeLinear", []string{q, scales}, IntAttribute("axis", w.axis))
 }
 
@@ -98,14 +98,14 @@ const (
 	Scales      = ".scale"
 )
 
-// Keep puts a tensor into the metadata, because the graph has only what follows from it.
-func (g *Graph) Keep(name string, values []float32) {
-	g.kept = append(g.kept,
+// StoreInMetadata puts a tensor into the metadata, because the graph has only what follows from it.
+func (g *Graph) StoreInMetadata(name string, values []float32) {
+	g.metadata = append(g.metadata,
 		property(Description+":"+name, base64.StdEncoding.EncodeToString(raw.Bytes(values))))
 }
 
-// Kept returns what Keep has put into the metadata, or nothing.
-func Kept(metadata map[string]string, name string) []float32 {
+// FromMetadata returns what Keep has put into the metadata, or nothing.
+func FromMetadata(metadata map[string]string, name string) []float32 {
 	b, err := base64.StdEncoding.DecodeString(metadata[Description+":"+name])
 	if err != nil {
 		return nil
@@ -115,10 +115,10 @@ func Kept(metadata map[string]string, name string) []float32 {
 	return values
 }
 
-// putInt8 adds int8 weights and their scales.
-func (g *Graph) putInt8(w Weight) (q, scales string) {
-	q = g.Constant(g.unique(w.Name), Int8, w.Shape, raw.Bytes(w.int8s))
-	return q, g.Constant(g.unique(w.Name+Scales), Float, []int{len(w.scales)},
+// addInt8Weight adds int8 weights and their scales.
+func (g *Graph) addInt8Weight(w Weight) (q, scales string) {
+	q = g.Constant(g.uniqueName(w.Name), Int8, w.Shape, raw.Bytes(w.int8s))
+	return q, g.Constant(g.uniqueName(w.Name+Scales), Float, []int{len(w.scales)},
 		raw.Bytes(w.scales))
 }
 
@@ -147,9 +147,9 @@ type table struct {
 func (g *Graph) Table(w Weight) table {
 	t := table{dim: w.Shape[1]}
 	if w.int8s == nil {
-		t.floats = g.Put(w)
+		t.floats = g.AddWeight(w)
 	} else {
-		t.int8s, t.scales = g.putInt8(w)
+		t.int8s, t.scales = g.addInt8Weight(w)
 	}
 	return t
 }

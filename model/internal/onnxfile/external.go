@@ -31,9 +31,9 @@ func (r *reader) readExternal(name string, where map[string]string, size int64) 
 	offset, okOffset := number(where, "offset", 0)
 	length, okLength := number(where, "length", size)
 	if !okOffset || !okLength || length != size {
-		return nil, errDamaged
+		return nil, errMalformed
 	}
-	if r.room -= size; r.room < 0 {
+	if r.externalBudget -= size; r.externalBudget < 0 {
 		return nil, errTooLarge
 	}
 	info, err := fs.Stat(r.dir, name) // before opening: opening a pipe would block
@@ -41,8 +41,8 @@ func (r *reader) readExternal(name string, where map[string]string, size int64) 
 		return nil, fmt.Errorf("%w; copy this file into the model's folder", err)
 	}
 	// Tensors that overlap could make a small file take any amount of memory.
-	r.taken[name] += size
-	if !info.Mode().IsRegular() || offset > info.Size()-size || r.taken[name] > info.Size() {
+	r.externalRead[name] += size
+	if !info.Mode().IsRegular() || offset > info.Size()-size || r.externalRead[name] > info.Size() {
 		return nil, errors.New("the file is too short, or is no regular file; " +
 			"export the model again")
 	}

@@ -21,12 +21,12 @@ func (r *reader) fields(b []byte) iter.Seq[field] {
 		for len(b) > 0 && r.err == nil {
 			number, kind, tag := protowire.ConsumeTag(b)
 			if tag < 0 || kind == protowire.StartGroupType {
-				r.fail(errDamaged)
+				r.fail(errMalformed)
 				return
 			}
 			size := protowire.ConsumeFieldValue(number, kind, b[tag:])
 			if size < 0 {
-				r.fail(errDamaged)
+				r.fail(errMalformed)
 				return
 			}
 			f := field{number, kind, b[tag : tag+size]}
@@ -76,7 +76,7 @@ func (r *reader) child(b []byte, number protowire.Number) (child []byte) {
 
 func (r *reader) bytes(f field) []byte {
 	if f.kind != protowire.BytesType {
-		r.fail(errDamaged)
+		r.fail(errMalformed)
 		return nil
 	}
 	return f.data
@@ -89,7 +89,7 @@ func (r *reader) string(f field) string {
 
 func (r *reader) int(f field) int64 {
 	if f.kind != protowire.VarintType {
-		r.fail(errDamaged)
+		r.fail(errMalformed)
 	}
 	n, _ := protowire.ConsumeVarint(f.data)
 	return int64(n)
@@ -97,7 +97,7 @@ func (r *reader) int(f field) int64 {
 
 // reserve counts n words of memory for lists, and reports whether there is room for them.
 func (r *reader) reserve(n int) bool {
-	if r.listRoom -= n; r.listRoom < 0 {
+	if r.listBudget -= n; r.listBudget < 0 {
 		r.fail(errTooLarge)
 	}
 	return r.err == nil
@@ -106,12 +106,12 @@ func (r *reader) reserve(n int) bool {
 // ints appends the integers of a repeated field, packed or not.
 func (r *reader) ints(list []int64, f field) []int64 {
 	if f.kind != protowire.VarintType && f.kind != protowire.BytesType {
-		r.fail(errDamaged)
+		r.fail(errMalformed)
 	}
 	for b := f.data; len(b) > 0 && r.reserve(1); {
 		n, size := protowire.ConsumeVarint(b)
 		if size < 0 {
-			r.fail(errDamaged)
+			r.fail(errMalformed)
 			break
 		}
 		list, b = append(list, int64(n)), b[size:]
@@ -122,7 +122,7 @@ func (r *reader) ints(list []int64, f field) []int64 {
 // fixed appends the bytes of a repeated field of floats of a kind, packed or not.
 func (r *reader) fixed(list []byte, f field, kind protowire.Type) []byte {
 	if f.kind != kind && f.kind != protowire.BytesType || len(f.data)%4 != 0 {
-		r.fail(errDamaged)
+		r.fail(errMalformed)
 		return list
 	}
 	return append(list, f.data...)

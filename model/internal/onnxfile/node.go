@@ -19,13 +19,13 @@ type Kind int64
 
 // The kinds of attributes that can be read. Of others, such as graphs, only the Kind is kept.
 const (
-	AFloat   Kind = 1
-	AnInt    Kind = 2
-	AString  Kind = 3
-	ATensor  Kind = 4
-	AFloats  Kind = 6
-	AnInts   Kind = 7
-	AStrings Kind = 8
+	KindFloat   Kind = 1
+	KindInt     Kind = 2
+	KindString  Kind = 3
+	KindTensor  Kind = 4
+	KindFloats  Kind = 6
+	KindInts    Kind = 7
+	KindStrings Kind = 8
 )
 
 // An Attribute is a setting of a node. A single number or string is a list of one.
@@ -43,30 +43,30 @@ func (n *Node) Has(name string) bool { return n.Attributes[name].Kind != 0 }
 
 // Int returns an integer attribute, or absent.
 func (n *Node) Int(name string, absent int64) int64 {
-	return first(n.get(name, AnInt).Ints, absent)
+	return first(n.get(name, KindInt).Ints, absent)
 }
 
 // Float returns a float attribute, or absent.
 func (n *Node) Float(name string, absent float32) float32 {
-	return first(n.get(name, AFloat).Floats, absent)
+	return first(n.get(name, KindFloat).Floats, absent)
 }
 
 // Text returns a string attribute, or absent.
 func (n *Node) Text(name, absent string) string {
-	return first(n.get(name, AString).Strings, absent)
+	return first(n.get(name, KindString).Strings, absent)
 }
 
 // Ints returns a list of integers, or nil.
-func (n *Node) Ints(name string) []int64 { return n.get(name, AnInts).Ints }
+func (n *Node) Ints(name string) []int64 { return n.get(name, KindInts).Ints }
 
 // Floats returns a list of floats, or nil.
-func (n *Node) Floats(name string) []float32 { return n.get(name, AFloats).Floats }
+func (n *Node) Floats(name string) []float32 { return n.get(name, KindFloats).Floats }
 
 // Strings returns a list of strings, or nil.
-func (n *Node) Strings(name string) []string { return n.get(name, AStrings).Strings }
+func (n *Node) Strings(name string) []string { return n.get(name, KindStrings).Strings }
 
 // Tensor returns a tensor attribute, or nil.
-func (n *Node) Tensor(name string) *Tensor { return n.get(name, ATensor).Tensor }
+func (n *Node) Tensor(name string) *Tensor { return n.get(name, KindTensor).Tensor }
 
 func (n *Node) get(name string, kind Kind) Attribute {
 	if a := n.Attributes[name]; a.Kind == kind {
@@ -88,13 +88,13 @@ func (n *Node) constant() *Tensor {
 		return nil
 	}
 	switch ints, floats := n.Ints("value_ints"), n.Floats("value_floats"); {
-	case n.Attributes["value_int"].Kind == AnInt:
+	case n.Attributes["value_int"].Kind == KindInt:
 		return &Tensor{Type: Int64, Ints: []int64{n.Int("value_int", 0)}}
-	case n.Attributes["value_float"].Kind == AFloat:
+	case n.Attributes["value_float"].Kind == KindFloat:
 		return &Tensor{Type: Float, Floats: []float32{n.Float("value_float", 0)}}
-	case n.Attributes["value_ints"].Kind == AnInts:
+	case n.Attributes["value_ints"].Kind == KindInts:
 		return &Tensor{Type: Int64, Shape: []int{len(ints)}, Ints: ints}
-	case n.Attributes["value_floats"].Kind == AFloats:
+	case n.Attributes["value_floats"].Kind == KindFloats:
 		return &Tensor{Type: Float, Shape: []int{len(floats)}, Floats: floats}
 	}
 	return n.Tensor("value")
@@ -115,7 +115,7 @@ func (r *reader) node(b []byte) Node {
 		case 5:
 			name, a := r.attribute(r.bytes(f))
 			if n.Has(name) || a.Kind == 0 {
-				r.fail(fmt.Errorf("attribute %.80q: %w", name, errDamaged))
+				r.fail(fmt.Errorf("attribute %.80q: %w", name, errMalformed))
 			}
 			n.Attributes[name] = a
 		case 7:
@@ -124,10 +124,10 @@ func (r *reader) node(b []byte) Node {
 			key, value := r.entry(r.bytes(f))
 			n.Metadata[key] = value
 		}
-		r.few(len(n.Inputs)+len(n.Outputs)+len(n.Attributes)+len(n.Metadata), "parts of a node")
+		r.checkCount(len(n.Inputs)+len(n.Outputs)+len(n.Attributes)+len(n.Metadata), "parts of a node")
 	}
 	if n.Op == "" || len(n.Outputs) == 0 {
-		r.fail(errDamaged)
+		r.fail(errMalformed)
 	}
 	return n
 }
@@ -154,14 +154,14 @@ func (r *reader) attribute(b []byte) (name string, a Attribute) {
 	a.Floats = decode(floats, 4, float32Of)
 	// Some writers leave out a value that is zero.
 	switch {
-	case a.Kind <= AString && len(a.Floats)+len(a.Ints)+len(a.Strings) > 1,
-		a.Kind == ATensor && a.Tensor == nil:
-		r.fail(errDamaged)
-	case a.Kind == AFloat && len(a.Floats) == 0:
+	case a.Kind <= KindString && len(a.Floats)+len(a.Ints)+len(a.Strings) > 1,
+		a.Kind == KindTensor && a.Tensor == nil:
+		r.fail(errMalformed)
+	case a.Kind == KindFloat && len(a.Floats) == 0:
 		a.Floats = []float32{0}
-	case a.Kind == AnInt && len(a.Ints) == 0:
+	case a.Kind == KindInt && len(a.Ints) == 0:
 		a.Ints = []int64{0}
-	case a.Kind == AString && len(a.Strings) == 0:
+	case a.Kind == KindString && len(a.Strings) == 0:
 		a.Strings = []string{""}
 	}
 	return name, a

@@ -23,8 +23,8 @@ const (
 	maxRank    = 16
 )
 
-// Unknown is the length of an axis that a file leaves open, such as the number of rows.
-const Unknown = -1
+// DynamicDim is the length of an axis that a file leaves open, such as the number of rows.
+const DynamicDim = -1
 
 // A Graph is the content of an ONNX file. Callers must not change it.
 type Graph struct {
@@ -47,19 +47,19 @@ type Value struct {
 	Shape []int // nil if the file does not say; may hold Unknown
 }
 
-var errDamaged = errors.New("it is damaged, or is no ONNX file; export the model again")
+var errMalformed = errors.New("it is damaged, or is no ONNX file; export the model again")
 
 var errTooLarge = fmt.Errorf("the model is too large: choir reads up to %d MiB; "+
 	"distil a student from its answers with --teacher-outputs", MaxBytes>>20)
 
 // A reader keeps the first error. After it, every message seems to be empty.
 type reader struct {
-	err      error
-	dir      fs.FS
-	room     int64            // bytes that external data may still take
-	listRoom int              // integers and strings that may still be read
-	taken    map[string]int64 // bytes read from each file of external data
-	unknown  modelimport.UnknownKeys
+	err            error
+	dir            fs.FS
+	externalBudget int64            // bytes that external data may still take
+	listBudget     int              // integers and strings that may still be read
+	externalRead   map[string]int64 // bytes read from each file of external data
+	unknown        modelimport.UnknownKeys
 }
 
 func (r *reader) fail(err error) {
@@ -71,9 +71,9 @@ func (r *reader) fail(err error) {
 // Read decodes an ONNX file. External data are read from dir, the file's folder, and nil forbids
 // them. Pass the FS of an os.Root, so that links cannot lead out of the folder.
 func Read(file []byte, dir fs.FS) (*Graph, error) {
-	r := &reader{dir: dir, room: MaxBytes - int64(len(file)), listRoom: maxList,
-		taken: map[string]int64{}}
-	if r.room < 0 {
+	r := &reader{dir: dir, externalBudget: MaxBytes - int64(len(file)), listBudget: maxList,
+		externalRead: map[string]int64{}}
+	if r.externalBudget < 0 {
 		r.fail(errTooLarge)
 	}
 	g := r.model(file)
@@ -101,16 +101,16 @@ func (r *reader) model(b []byte) *Graph {
 			key, value := r.entry(r.bytes(f))
 			g.Metadata[key] = value
 		}
-		r.few(len(g.Opsets)+len(g.Metadata), "properties")
+		r.checkCount(len(g.Opsets)+len(g.Metadata), "properties")
 	}
 	g.Inputs = slices.DeleteFunc(g.Inputs, func(in Value) bool { return g.Constants[in.Name] != nil })
 	if len(g.Opsets) == 0 || len(g.Outputs) == 0 {
-		r.fail(errDamaged)
+		r.fail(errMalformed)
 	}
 	return g
 }
 
-func (r *reader) few(n int, what string) {
+func (r *reader) checkCount(n int, what string) {
 	if n > maxEntries {
 		r.fail(fmt.Errorf("it has more than %d %s; export a smaller model", maxEntries, what))
 	}
@@ -164,7 +164,7 @@ func (r *reader) graph(g *Graph, b []byte) {
 		case 15:
 			r.fail(errors.New("it has sparse constants; export the model with dense ones"))
 		}
-		r.few(len(g.Nodes)+len(g.Constants)+len(g.Inputs)+len(g.Outputs), "nodes and tensors")
+		r.checkCount(len(g.Nodes)+len(g.Constants)+len(g.Inputs)+len(g.Outputs), "nodes and tensors")
 	}
 }
 
@@ -178,7 +178,7 @@ func (r *reader) add(g *Graph, n Node) {
 
 func (r *reader) constant(g *Graph, name string, t *Tensor) {
 	if name == "" || g.Constants[name] != nil {
-		r.fail(fmt.Errorf("constant %.80q: %w", name, errDamaged))
+		r.fail(fmt.Errorf("constant %.80q: %w", name, errMalformed))
 	}
 	g.Constants[name] = t
 }
@@ -204,24 +204,24 @@ func (r *reader) value(b []byte) Value {
 func (r *reader) shape(b []byte) []int {
 	shape := []int{}
 	for axis := range r.fields(b) {
-		length := Unknown
+		length := DynamicDim
 		for f := range r.fields(r.bytes(axis)) {
 			if f.number == 1 && r.int(f) >= 0 {
-				length = r.length(r.int(f))
+				length = r.checkDim(r.int(f))
 			}
 		}
 		if shape = append(shape, length); len(shape) > maxRank {
-			r.fail(errDamaged)
+			r.fail(errMalformed)
 		}
 	}
 	return shape
 }
 
-// length checks the length of an axis.
-func (r *reader) length(n int64) int {
+// checkDim checks the length of an axis.
+func (r *reader) checkDim(n int64) int {
 	switch {
 	case n < 0:
-		r.fail(errDamaged)
+		r.fail(errMalformed)
 	case n > MaxBytes:
 		r.fail(errTooLarge)
 	default:

@@ -60,9 +60,9 @@ var (
 			1, message(2, "rows"), 1, message(1, 2))))),
 		11, message(1, "w"),
 		5, outside("w", "m.data", 2, 13, message(1, "offset", 2, "4")),
-		1, message(4, "Constant", 2, "k", 5, message(1, "value_ints", 20, AnInts, 8, -1, 8, 5)),
-		1, message(4, "Op", 1, "x", 1, "", 2, "y", 5, message(1, "zero", 20, AnInt),
-			5, message(1, "mode", 20, AString, 4, "on")))
+		1, message(4, "Constant", 2, "k", 5, message(1, "value_ints", 20, KindInts, 8, -1, 8, 5)),
+		1, message(4, "Op", 1, "x", 1, "", 2, "y", 5, message(1, "zero", 20, KindInt),
+			5, message(1, "mode", 20, KindString, 4, "on")))
 )
 
 func TestRead(t *testing.T) {
@@ -72,7 +72,7 @@ func TestRead(t *testing.T) {
 	}
 	n := &g.Nodes[0]
 	for i, pair := range [][2]any{
-		{g.Inputs, []Value{{"x", Float, []int{Unknown, 2}}}},
+		{g.Inputs, []Value{{"x", Float, []int{DynamicDim, 2}}}},
 		{g.Opsets, map[string]int64{"": 20}},
 		{g.Constants["w"].Floats, []float32{2, 3}},
 		{g.Constants["k"].Ints, []int64{-1, 5}},
@@ -127,7 +127,7 @@ func refused(t *testing.T, file []byte, dir fs.FS, want string) {
 
 func TestDamagedFilesAreRefused(t *testing.T) {
 	for n := range len(example) {
-		if _, err := Read(example[:n], beside); !errors.Is(err, errDamaged) {
+		if _, err := Read(example[:n], beside); !errors.Is(err, errMalformed) {
 			t.Errorf("the first %d bytes: %v", n, err)
 		}
 	}
@@ -187,7 +187,7 @@ func TestExternalDataMustLieInTheFolder(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	f.Add(example)
 	f.Add(fileOf(5, message(8, "w", 1, 2, 2, Float16, 5, 1, 5, 2),
-		1, message(4, "Op", 2, "y", 5, message(1, "t", 20, ATensor, 5, message(2, String, 6, "a")))))
+		1, message(4, "Op", 2, "y", 5, message(1, "t", 20, KindTensor, 5, message(2, String, 6, "a")))))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		original := slices.Clone(file)
 		g, err := Read(file, beside)

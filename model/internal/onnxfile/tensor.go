@@ -27,8 +27,8 @@ const (
 	BFloat16 Type = 16
 )
 
-// widths are the bytes of an element.
-var widths = map[Type]int{Float: 4, Uint8: 1, Int8: 1, Uint16: 2, Int16: 2, Int32: 4, Int64: 8,
+// elementSizes are the bytes of an element.
+var elementSizes = map[Type]int{Float: 4, Uint8: 1, Int8: 1, Uint16: 2, Int16: 2, Int32: 4, Int64: 8,
 	Bool: 1, Float16: 2, Double: 8, BFloat16: 2}
 
 // IsFloat reports whether elements of the type are floating-point numbers.
@@ -93,7 +93,7 @@ func (r *reader) tensor(b []byte) (name string, t *Tensor) {
 		case 13:
 			key, value := r.entry(r.bytes(f))
 			where[key] = value
-			r.few(len(where), "properties")
+			r.checkCount(len(where), "properties")
 		case 14:
 			external = r.int(f) == 1
 		}
@@ -103,7 +103,7 @@ func (r *reader) tensor(b []byte) (name string, t *Tensor) {
 	}
 	count := r.count(t, dims)
 	if external && r.err == nil {
-		raw = r.external(where, int64(count)*int64(widths[t.Type]))
+		raw = r.external(where, int64(count)*int64(elementSizes[t.Type]))
 	}
 	r.fill(t, raw, count)
 	if r.err != nil {
@@ -114,19 +114,19 @@ func (r *reader) tensor(b []byte) (name string, t *Tensor) {
 
 // count sets the shape of t, and returns the number of its elements.
 func (r *reader) count(t *Tensor, dims []int64) int {
-	if widths[t.Type] == 0 && t.Type != String {
+	if elementSizes[t.Type] == 0 && t.Type != String {
 		r.fail(fmt.Errorf("elements of type %d are not supported; export the model in float32",
 			t.Type))
 	}
 	if len(dims) > maxRank {
-		r.fail(errDamaged)
+		r.fail(errMalformed)
 		return 0
 	}
 	count, bound := 1, 1 // an empty tensor must not have huge axes either
 	for _, n := range dims {
-		length := r.length(n)
+		length := r.checkDim(n)
 		t.Shape = append(t.Shape, length)
-		bound = r.length(int64(bound) * int64(max(length, 1)))
+		bound = r.checkDim(int64(bound) * int64(max(length, 1)))
 		count = min(count*length, bound)
 	}
 	return count
@@ -134,7 +134,7 @@ func (r *reader) count(t *Tensor, dims []int64) int {
 
 // fill decodes raw into the list of t's type, and checks that there are count elements.
 func (r *reader) fill(t *Tensor, raw []byte, count int) {
-	width := widths[t.Type]
+	width := elementSizes[t.Type]
 	if t.Type.IsFloat() && width == 2 && len(raw) == 0 { // their bits may come as integers
 		for _, bits := range t.Ints {
 			raw = binary.LittleEndian.AppendUint16(raw, uint16(bits))
@@ -151,7 +151,7 @@ func (r *reader) fill(t *Tensor, raw []byte, count int) {
 		whole = int64(len(raw)) == int64(count)*int64(width) && t.Len() == 0
 	}
 	if !whole {
-		r.fail(errDamaged)
+		r.fail(errMalformed)
 	}
 	if r.err == nil && len(raw) > 0 && (t.Type.IsFloat() || r.reserve(count)) {
 		t.decode(raw)
@@ -159,11 +159,11 @@ func (r *reader) fill(t *Tensor, raw []byte, count int) {
 }
 
 func (t *Tensor) decode(raw []byte) {
-	switch width := widths[t.Type]; t.Type {
+	switch width := elementSizes[t.Type]; t.Type {
 	case Float:
 		t.Floats = decode(raw, width, float32Of)
 	case Float16:
-		t.Floats = decode(raw, width, halfOf)
+		t.Floats = decode(raw, width, float16Of)
 	case BFloat16:
 		t.Floats = decode(raw, width, func(bits uint64) float32 { return float32Of(bits << 16) })
 	case Double:
@@ -197,8 +197,8 @@ func decode[T any](raw []byte, width int, convert func(bits uint64) T) []T {
 
 func float32Of(bits uint64) float32 { return math.Float32frombits(uint32(bits)) }
 
-// halfOf converts an IEEE 754 binary16.
-func halfOf(bits uint64) float32 {
+// float16Of converts an IEEE 754 binary16.
+func float16Of(bits uint64) float32 {
 	sign, exponent, fraction := bits>>15<<31, bits>>10&31, bits&1023
 	switch exponent {
 	case 0:

@@ -16,7 +16,7 @@ const (
 // Matrix is a matrix of weights, as it is or in panels.
 type Matrix struct {
 	depth, columns int
-	plain          []float32 // nil if it is in panels
+	unpacked       []float32 // nil if it is in panels
 	panels         kernel.Panels
 }
 
@@ -24,15 +24,15 @@ type Matrix struct {
 // if products are plain Go, which reads whole rows.
 func NewMatrix(weights []float32, depth, columns int) Matrix {
 	if depth*columns <= smallMatrix || kernel.Width() == 1 {
-		return Matrix{depth: depth, columns: columns, plain: weights}
+		return Matrix{depth: depth, columns: columns, unpacked: weights}
 	}
 	return Matrix{depth: depth, columns: columns,
 		panels: kernel.PanelsOf(make([]float32, depth*columns),
 			kernel.Matrix{Data: weights, Stride: columns}, depth, columns)}
 }
 
-// Rows is dst = act(x·W + bias) for contiguous rows of x and dst.
-func (w *Matrix) Rows(dst, x []float32, rows int, e kernel.Epilogue) {
+// MultiplyRows is dst = act(x·W + bias) for contiguous rows of x and dst.
+func (w *Matrix) MultiplyRows(dst, x []float32, rows int, e kernel.Epilogue) {
 	for bands := max(1, rows/w.band()); bands > 0; bands-- {
 		n := rows / bands
 		w.multiply(dst, kernel.Strided{Data: x, Row: w.depth, Column: 1, Block: w.depth}, n, 1, 0, e)
@@ -40,13 +40,13 @@ func (w *Matrix) Rows(dst, x []float32, rows int, e kernel.Epilogue) {
 	}
 }
 
-// Lines is like Rows for the windows of an image. a has the rows of the first line of the output,
+// MultiplyWindows is like Rows for the windows of an image. a has the rows of the first line of the output,
 // and those of each further line begin down floats later.
-func (w *Matrix) Lines(dst []float32, a kernel.Strided, rows, lines, down int, e kernel.Epilogue) {
-	most, first := max(1, w.band()/rows), a.Data
-	for y := 0; y < lines; y += most {
+func (w *Matrix) MultiplyWindows(dst []float32, a kernel.Strided, rows, lines, down int, e kernel.Epilogue) {
+	maxRows, first := max(1, w.band()/rows), a.Data
+	for y := 0; y < lines; y += maxRows {
 		a.Data = first[y*down:]
-		w.multiply(dst[y*rows*w.columns:], a, rows, min(most, lines-y), down, e)
+		w.multiply(dst[y*rows*w.columns:], a, rows, min(maxRows, lines-y), down, e)
 	}
 }
 
@@ -62,10 +62,10 @@ func (w *Matrix) multiply(
 	}
 	repeat := kernel.Repeat{Times: lines, Dst: rows * w.columns, A: down}
 	to := (kernel.Matrix{Data: dst, Stride: w.columns})
-	if w.plain == nil {
+	if w.unpacked == nil {
 		w.panels.Products(repeat, to, a, rows, each)
 	} else {
-		kernel.Products(repeat, to, a, kernel.Matrix{Data: w.plain, Stride: w.columns}, rows,
+		kernel.Products(repeat, to, a, kernel.Matrix{Data: w.unpacked, Stride: w.columns}, rows,
 			w.columns, w.depth, 1, each)
 	}
 	all := dst[:lines*rows*w.columns]

@@ -7,21 +7,21 @@ import "choir.example/model/kernel"
 type Conv struct{ Height, Width, Channels, Filters, Kernel, Padding int }
 
 const (
-	side      = 6 // of a tile of the input, in pixels
-	points    = side * side
+	tileSide  = 6 // of a tile of the input, in pixels
+	points    = tileSide * tileSide
 	bandTiles = 48 // tiles that are transformed and multiplied together
 )
 
 // step is the side of a tile of the output.
-func (c Conv) step() int { return side + 1 - c.Kernel }
+func (c Conv) step() int { return tileSide + 1 - c.Kernel }
 
 // outputs and tiles are their numbers along an axis of the input.
 func (c Conv) outputs(axis int) int { return axis + 2*c.Padding - c.Kernel + 1 }
 func (c Conv) tiles(axis int) int   { return (c.outputs(axis) + c.step() - 1) / c.step() }
 
-// Gains reports whether Winograd can compute the convolution, and is worth its larger weights: with
+// WinogradIsFaster reports whether Winograd can compute the convolution, and is worth its larger weights: with
 // few tiles, reading them takes as long as the multiplications that they save.
-func (c Conv) Gains() bool {
+func (c Conv) WinogradIsFaster() bool {
 	return (c.Kernel == 3 || c.Kernel == 5) && c.tiles(c.Height)*c.tiles(c.Width) >= 32 &&
 		c.Channels%kernel.WinogradLanes == 0 && c.Filters%kernel.WinogradLanes == 0
 }
@@ -32,21 +32,21 @@ func (c Conv) Gains() bool {
 // values of a tile, and a value that is not finite spoils its whole tile.
 type Winograd struct {
 	Conv
-	down, across int // number of tiles
-	band         int // rows of tiles in a band
-	weights      [points]Matrix
+	tileRows, tileCols int // number of tiles
+	band               int // rows of tiles in a band
+	weights            [points]Matrix
 }
 
 // NewWinograd transforms weights of kernel columns × kernel rows × channels × filters, for a
 // convolution that Gains.
 func NewWinograd(c Conv, weights []float32) *Winograd {
-	w := &Winograd{Conv: c, down: c.tiles(c.Height), across: c.tiles(c.Width)}
-	w.band = min(w.down, (bandTiles+w.across-1)/w.across)
+	w := &Winograd{Conv: c, tileRows: c.tiles(c.Height), tileCols: c.tiles(c.Width)}
+	w.band = min(w.tileRows, (bandTiles+w.tileCols-1)/w.tileCols)
 	size, sum := c.Channels*c.Filters, make([]float64, c.Channels*c.Filters)
 	for p := range w.weights {
 		clear(sum)
 		for tap := range c.Kernel * c.Kernel {
-			factor := c.factor(p%side, tap/c.Kernel) * c.factor(p/side, tap%c.Kernel)
+			factor := c.factor(p%tileSide, tap/c.Kernel) * c.factor(p/tileSide, tap%c.Kernel)
 			for i, v := range weights[tap*size:][:size] {
 				sum[i] += float64(factor * float64(v))
 			}
@@ -63,7 +63,7 @@ func NewWinograd(c Conv, weights []float32) *Winograd {
 // factor is an element of the matrix G: a power of the point, over the product of its distances to
 // the other points. The last point is infinity.
 func (c Conv) factor(point, tap int) float64 {
-	if point == side-1 {
+	if point == tileSide-1 {
 		if tap == c.Kernel-1 {
 			return 1
 		}
@@ -77,17 +77,17 @@ func (c Conv) factor(point, tap int) float64 {
 }
 
 // line is the number of pixels under a row of tiles.
-func (w *Winograd) line() int { return w.across*w.step() + w.Kernel - 1 }
+func (w *Winograd) line() int { return w.tileCols*w.step() + w.Kernel - 1 }
 
 // plane is the distance between a band's points with n values for each tile. The extra cache line
 // spreads the points over the cache's sets.
-func (w *Winograd) plane(n int) int { return w.band*w.across*n + 16 }
+func (w *Winograd) plane(n int) int { return w.band*w.tileCols*n + 16 }
 
 // strip is the size of the pixels under a row of tiles.
-func (w *Winograd) strip() int { return side * w.line() * max(w.Channels, w.Filters) }
+func (w *Winograd) strip() int { return tileSide * w.line() * max(w.Channels, w.Filters) }
 
-// Work is the number of float32s of temporary memory that Convolve needs.
-func (w *Winograd) Work() int {
+// WorkLen is the number of float32s of temporary memory that Convolve needs.
+func (w *Winograd) WorkLen() int {
 	return 2*w.strip() + points*(w.plane(w.Channels)+w.plane(w.Filters))
 }
 
@@ -95,20 +95,20 @@ func (w *Winograd) Work() int {
 func (w *Winograd) Convolve(dst, image, work []float32, e kernel.Epilogue) {
 	from, to := w.plane(w.Channels), w.plane(w.Filters)
 	strips, in, out := work[:2*w.strip()], work[2*w.strip():], work[2*w.strip()+points*from:]
-	for top := 0; top < w.down; top += w.band {
-		rows := min(w.band, w.down-top)
+	for top := 0; top < w.tileRows; top += w.band {
+		rows := min(w.band, w.tileRows-top)
 		for i := range rows {
-			w.transform(in[i*w.across*w.Channels:], image, strips, top+i)
+			w.transform(in[i*w.tileCols*w.Channels:], image, strips, top+i)
 		}
 		for p := range w.weights {
 			var bias kernel.Epilogue
-			if p == side+1 { // the point (1, 1) adds to all outputs of its tile once
+			if p == tileSide+1 { // the point (1, 1) adds to all outputs of its tile once
 				bias.Bias = e.Bias
 			}
-			w.weights[p].Rows(out[p*to:], in[p*from:], rows*w.across, bias)
+			w.weights[p].MultiplyRows(out[p*to:], in[p*from:], rows*w.tileCols, bias)
 		}
 		for i := range rows {
-			w.transformBack(dst, out[i*w.across*w.Filters:], strips, top+i, e.Activation)
+			w.transformBack(dst, out[i*w.tileCols*w.Filters:], strips, top+i, e.Activation)
 		}
 	}
 }
@@ -116,8 +116,8 @@ func (w *Winograd) Convolve(dst, image, work []float32, e kernel.Epilogue) {
 // transform writes the points of a row of tiles: first along the columns, then along the rows.
 func (w *Winograd) transform(dst, image, strips []float32, row int) {
 	n, line, plane := w.Channels, w.line()*w.Channels, w.plane(w.Channels)
-	padded, half := strips[:side*line], strips[w.strip():]
-	for i := range side {
+	padded, half := strips[:tileSide*line], strips[w.strip():]
+	for i := range tileSide {
 		to, y := padded[i*line:][:line], row*w.step()+i-w.Padding
 		if y >= 0 && y < w.Height {
 			clear(to[:w.Padding*n])
@@ -127,20 +127,20 @@ func (w *Winograd) transform(dst, image, strips []float32, row int) {
 		clear(to)
 	}
 	kernel.Winograd(kernel.Grid{Data: half, Column: line}, kernel.Grid{Data: padded, Column: line},
-		1, side, line)
-	for i := range side {
-		kernel.Winograd(kernel.Grid{Data: dst[i*side*plane:], Row: n, Column: plane},
-			kernel.Grid{Data: half[i*line:], Row: w.step() * n, Column: n}, w.across, side, n)
+		1, tileSide, line)
+	for i := range tileSide {
+		kernel.Winograd(kernel.Grid{Data: dst[i*tileSide*plane:], Row: n, Column: plane},
+			kernel.Grid{Data: half[i*line:], Row: w.step() * n, Column: n}, w.tileCols, tileSide, n)
 	}
 }
 
 // transformBack writes the outputs of a row of tiles, as far as they lie within the image.
 func (w *Winograd) transformBack(dst, src, strips []float32, row int, act kernel.Activation) {
 	n, step, plane := w.Filters, w.step(), w.plane(w.Filters)
-	line, half, whole := w.across*step*n, strips, strips[w.strip():]
-	for i := range side {
+	line, half, whole := w.tileCols*step*n, strips, strips[w.strip():]
+	for i := range tileSide {
 		kernel.Winograd(kernel.Grid{Data: half[i*line:], Row: step * n, Column: n},
-			kernel.Grid{Data: src[i*side*plane:], Row: n, Column: plane}, w.across, step, n)
+			kernel.Grid{Data: src[i*tileSide*plane:], Row: n, Column: plane}, w.tileCols, step, n)
 	}
 	kernel.Winograd(kernel.Grid{Data: whole, Column: line}, kernel.Grid{Data: half, Column: line},
 		1, step, line)
@@ -151,4 +151,4 @@ func (w *Winograd) transformBack(dst, src, strips []float32, row int, act kernel
 }
 
 // WinogradBytes is the size of the transformed filters.
-func (c Conv) WinogradBytes() int64 { return 4 * side * side * int64(c.Channels*c.Filters) }
+func (c Conv) WinogradBytes() int64 { return 4 * tileSide * tileSide * int64(c.Channels*c.Filters) }

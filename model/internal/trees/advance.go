@@ -11,39 +11,39 @@ func shrinkage(all float64) float64 { return min(1+math.Sqrt(all), 100) }
 
 // Advance takes a step: it changes params by the sum of all vectors, which may be any numbers.
 func (e *Ensemble) Advance(params []float32, sum []int64) {
-	m, t := e.model(params), total(sum)
-	s := &search{model: m, plan: m.plan(), total: t, least: e.leastWeight()}
+	m, t := e.model(params), summedVector(sum)
+	s := &splitSearch{paramView: m, stepPlan: m.plan(), summedVector: t, minWeight: e.minChildWeight()}
 	weight := m.fitLeaves(t)
-	s.shrink = shrinkage(weight / float64(m.searched))
-	s.noise = max(float64(t.at(0)/unit)+t.at(1), 0) / max(weight, 1)
+	s.shrink = shrinkage(weight / float64(m.splitGradients))
+	s.noise = max(float64(t.at(0)/fixedPointOne)+t.at(1), 0) / max(weight, 1)
 	for level := range m.Depth {
-		if tree, ok := m.growing(level); ok {
+		if tree, ok := m.growingTree(level); ok {
 			for place := range 1 << level {
-				m.splitsOf(tree)[1<<level-1+place] = m.store(s.best(level, place))
+				m.splitsOf(tree)[1<<level-1+place] = m.store(s.bestSplit(level, place))
 			}
 		}
 	}
 	for input := range m.Inputs {
-		for part := word(m.state[atReach+input]); part < marks; part++ {
-			if t.at(atParts+input*marks+part) > 0 {
-				m.state[atReach+input] = float32(part + 1)
+		for part := wordAt(m.state[reachIndex+input]); part < numBinRanges; part++ {
+			if t.at(binRangesOffset+input*numBinRanges+part) > 0 {
+				m.state[reachIndex+input] = float32(part + 1)
 			}
 		}
 	}
 	if next := m.steps() + 1; next < 1<<wordBits {
-		m.state[atSteps] = float32(next)
+		m.state[stepsIndex] = float32(next)
 	} else {
-		m.state[atSteps] = float32(m.Trees)
+		m.state[stepsIndex] = float32(m.Trees)
 	}
 }
 
 // fitLeaves adds a Newton step to the leaves of the finishing tree, and returns the sum of all
 // Hessians. A node's step differs from its parent's only as far as its own rows give reason to
 // (Agarwal et al. 2022, "Hierarchical Shrinkage"), so a leaf without rows takes its parent's.
-func (m *model) fitLeaves(t total) (weight float64) {
+func (m *paramView) fitLeaves(t summedVector) (weight float64) {
 	k, first := m.outputs, 1<<m.Depth
-	sums, steps := make([]moments, 2*first*k), make([]float64, 2*first*k) // by node, then by output
-	t.read(sums[first*k:], m.atLeaves(), unit, m.Objective.hessianUnit())
+	sums, steps := make([]gradSums, 2*first*k), make([]float64, 2*first*k) // by node, then by output
+	t.read(sums[first*k:], m.leavesOffset(), fixedPointOne, m.Objective.hessianUnit())
 	for i := first*k - 1; i >= k; i-- {
 		left := i + i/k*k
 		sums[i] = sums[left].plus(sums[left+k])
@@ -59,11 +59,11 @@ func (m *model) fitLeaves(t total) (weight float64) {
 			steps[i] -= (sums[i].g + float64(steps[parent]*sums[i].h)) / (sums[i].h + shrink)
 		}
 	}
-	held := t.read(make([]moments, k), m.atHistograms()-2*k, unit, m.Objective.hessianUnit())
-	leaves := m.leavesOf(m.finishing())
+	held := t.read(make([]gradSums, k), m.histogramsOffset()-2*k, fixedPointOne, m.Objective.hessianUnit())
+	leaves := m.leavesOf(m.finishingTree())
 	for place := range first {
 		leaf := steps[(first+place)*k:][:k]
-		if c, ok := m.Objective.(calibrating); ok {
+		if c, ok := m.Objective.(calibrator); ok {
 			c.calibrate(leaf, steps[k:2*k], held, m.Rate)
 		}
 		if m.steps() == 0 {
@@ -72,7 +72,7 @@ func (m *model) fitLeaves(t total) (weight float64) {
 			m.Objective.step(leaf, m.Rate)
 		}
 		for i, v := range leaf {
-			leaves[place*k+i] = float32(within(float64(leaves[place*k+i])+v, maxLeaf))
+			leaves[place*k+i] = float32(clamp(float64(leaves[place*k+i])+v, maxLeaf))
 		}
 	}
 	return weight

@@ -1,18 +1,18 @@
 package trees
 
-// block holds the bins of some rows, one input after the other.
-type block struct {
+// binBlock holds the bins of some rows, one input after the other.
+type binBlock struct {
 	rows int
 	bins []uint16
 }
 
-func (b block) column(input int) []uint16 { return b.bins[input*b.rows:][:b.rows] }
+func (b binBlock) column(input int) []uint16 { return b.bins[input*b.rows:][:b.rows] }
 
 // fill reads rows of inputs. It returns the index of a value that is no bin, or -1.
-func (b *block) fill(e *Ensemble, x []float32) int {
+func (b *binBlock) fill(e *Ensemble, x []float32) int {
 	width := len(e.Inputs)
-	b.rows, b.bins = len(x)/width, sized(b.bins, len(x))
-	for _, input := range e.read {
+	b.rows, b.bins = len(x)/width, resize(b.bins, len(x))
+	for _, input := range e.binnedInputs {
 		column, top := b.column(input), uint32(e.Inputs[input].Bins)
 		for i := range column {
 			v := x[i*width+input]
@@ -26,8 +26,8 @@ func (b *block) fill(e *Ensemble, x []float32) int {
 	return -1
 }
 
-// sized returns a slice of length n with any content, in the memory of s if that is enough.
-func sized[T any](s []T, n int) []T {
+// resize returns a slice of length n with any content, in the memory of s if that is enough.
+func resize[T any](s []T, n int) []T {
 	if cap(s) < n {
 		return make([]T, n)
 	}

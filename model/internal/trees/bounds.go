@@ -4,35 +4,35 @@ import "choir.example/internal/job/family"
 
 // Bounds returns the range of each sum in the vector of up to so many rows.
 func (e *Ensemble) Bounds(rows int64) []family.Span {
-	const most = (maxDigit + 1) << digitBits
-	row, at, cells := e.Objective.largest(), e.atHistograms(), e.allCells
-	span := func(at, n, stride int, least, perRow int64) family.Span {
+	const limit = (maxDigit + 1) << digitBits
+	row, at, cells := e.Objective.maxMagnitude(), e.histogramsOffset(), e.allCells
+	span := func(at, n, stride int, lowerLimit, perRow int64) family.Span {
 		return family.Span{At: at, Len: n, Stride: stride, High: e.Len() / 2,
-			Least: max(rows*least, -most), Most: min(rows*perRow, most)}
+			Least: max(rows*lowerLimit, -limit), Most: min(rows*perRow, limit)}
 	}
-	g, head := int64(e.units.most.g), int64(max(row.g, maxSearched*unit))
+	g, head := int64(e.units.maxPerRow.g), int64(max(row.g, maxSplitGradients*fixedPointOne))
 	return []family.Span{span(0, at, 1, -head, head), span(at, cells, 2, -g, g),
-		span(at+1, cells, 2, 0, int64(e.units.most.h))}
+		span(at+1, cells, 2, 0, int64(e.units.maxPerRow.h))}
 }
 
 // Examples returns the number of rows behind a vector. Each lies in one part of an input whose bins
 // are grouped. Without such an input the number is not known.
 func (e *Ensemble) Examples(vector []int32) (rows int64) {
 	for input := 0; input < len(e.Inputs) && rows == 0; input++ {
-		for at := atParts + input*marks; at < atParts+(input+1)*marks; at++ {
+		for at := binRangesOffset + input*numBinRanges; at < binRangesOffset+(input+1)*numBinRanges; at++ {
 			rows += int64(vector[at]) + int64(vector[len(vector)/2+at])<<digitBits
 		}
 	}
 	return rows
 }
 
-// leastWeight is the least sum of Hessians on each side of a split. Histograms count no rows, so it
+// minChildWeight is the least sum of Hessians on each side of a split. Histograms count no rows, so it
 // is what LeafRows rows weigh at most.
-func (e *Ensemble) leastWeight() float64 {
-	row := e.Objective.heaviest()
+func (e *Ensemble) minChildWeight() float64 {
+	row := e.Objective.maxHessianSum()
 	if u := e.units; u.dithered {
 		one := float64(int(1)<<u.h) / e.Objective.hessianUnit()
-		row = min(row+one, float64(e.searched*int(u.most.h))*one)
+		row = min(row+one, float64(e.splitGradients*int(u.maxPerRow.h))*one)
 	}
-	return max(leastChild, float64(e.LeafRows)*row)
+	return max(minChildHessian, float64(e.LeafRows)*row)
 }

@@ -21,7 +21,7 @@ func stayWithinBounds(t *testing.T, as func(*run) *run) {
 			if !o.accepts(y) {
 				continue
 			}
-			node := r.prepare(table{usual, slices.Repeat(one.x, rows), slices.Repeat([]float32{y}, rows)})
+			node := r.prepare(table{defaults, slices.Repeat(one.x, rows), slices.Repeat([]float32{y}, rows)})
 			vector, _ := r.Contribute(r.params, node[0])
 			covered := 0
 			for _, s := range r.Bounds(rows) {
@@ -42,7 +42,7 @@ func stayWithinBounds(t *testing.T, as func(*run) *run) {
 }
 
 func TestNoLeafHasFewerRowsThanAsked(t *testing.T) {
-	const least = 30
+	const lowerLimit = 30
 	for o, label := range objectives {
 		noisy := func(row []float32, rng *rand.Rand) float64 {
 			row = slices.Clone(row)
@@ -59,7 +59,7 @@ func TestNoLeafHasFewerRowsThanAsked(t *testing.T) {
 			m, rows, fewest := r.train(8, all).model(r.params), r.prepare(all)[0], len(all.y)
 			for tree := range 8 {
 				counts := map[uint8]int{}
-				for _, leaf := range rows.places(m, new(router), tree, r.Depth) {
+				for _, leaf := range rows.nodeIndices(m, new(router), tree, r.Depth) {
 					counts[leaf]++
 				}
 				for _, n := range counts {
@@ -69,8 +69,8 @@ func TestNoLeafHasFewerRowsThanAsked(t *testing.T) {
 			return fewest
 		}
 		for _, coarse := range []bool{false, true} {
-			with, without := smallest(least, coarse), smallest(0, coarse)
-			if with < least || with > 200 || without >= least {
+			with, without := smallest(lowerLimit, coarse), smallest(0, coarse)
+			if with < lowerLimit || with > 200 || without >= lowerLimit {
 				t.Errorf("%T, coarse %v: the smallest leaf has %d rows, and %d without a bound", o, coarse,
 					with, without)
 			}

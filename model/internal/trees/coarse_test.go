@@ -30,18 +30,18 @@ func TestDitherHasNoBias(t *testing.T) {
 	const rows = 100_000
 	e := start(t, Softmax(3), 2, 2).coarsely().Ensemble
 	var w workspace
-	b := block{rows, make([]uint16, rows*len(usual))}
+	b := binBlock{rows, make([]uint16, rows*len(defaults))}
 	for i := range rows {
 		b.column(0)[i], b.column(4)[i], b.column(5)[i] = uint16(i%50), uint16(i/50%50), uint16(i/2500)
 	}
 	w.hashRows(e, b, make([]float32, rows), 1)
-	want := []derivative{{200, 199}, {-50_000, 11_000}, {49_800, 11_100}}
-	var sums [3]moments
+	want := []gradPair{{200, 199}, {-50_000, 11_000}, {49_800, 11_100}}
+	var sums [3]gradSums
 	for _, hash := range w.hashes {
 		row := slices.Clone(want)
 		e.units.dither(row, hash)
 		for k, d := range row {
-			sums[k] = sums[k].plus(moments{float64(d.g) / rows, float64(d.h) / rows})
+			sums[k] = sums[k].plus(gradSums{float64(d.g) / rows, float64(d.h) / rows})
 		}
 	}
 	for k, d := range want { // a mean's standard error is at most 6.5
@@ -67,7 +67,7 @@ func TestMergedCellsFitAndKeepTheirThresholds(t *testing.T) {
 		p := e.model(params).plan()
 		for level, histograms := range p.levels {
 			for _, h := range histograms {
-				if end := h.to + h.sent<<level; end > e.allCells {
+				if end := h.sentOffset + h.sentCells<<level; end > e.allCells {
 					t.Fatalf("%+v: a histogram ends at cell %d of %d", s, end, e.allCells)
 				}
 				for bin := 1; s.Inputs[h.input].Ordered && bin <= s.Inputs[h.input].Bins; bin++ {
@@ -85,8 +85,8 @@ func TestMergedCellsFitAndKeepTheirThresholds(t *testing.T) {
 func TestCoarseTreesLearnFromRepeatedRows(t *testing.T) {
 	chance := func(row []float32) float64 { return .005 + .06*truth(row[0] > 128 && row[4] > 128) }
 	kinds, rng := draw(1, 200, mixed), rand.New(rand.NewPCG(1, 2))
-	all := table{inputs: usual, x: slices.Repeat(kinds.x, 100)}
-	for row := range slices.Chunk(all.x, len(usual)) {
+	all := table{inputs: defaults, x: slices.Repeat(kinds.x, 100)}
+	for row := range slices.Chunk(all.x, len(defaults)) {
 		all.y = append(all.y, float32(truth(rng.Float64() < chance(row))))
 	}
 	loss := func(r *run) (mean float64) {

@@ -5,7 +5,7 @@ import "math/bits"
 // Histograms only choose splits, so they count in coarser units than leaves. A gradient and a
 // Hessian share one int64 there, the Hessian in the low bits, and one addition serves both.
 const (
-	coarser = 4
+	histogramShift = 4
 	// packedBlocks is how many blocks add up without overflow: 2^18 rows.
 	packedBlocks = 1 << 18 / blockRows
 )
@@ -13,16 +13,16 @@ const (
 // hessianBits leaves 33 bits for the gradients of classes, which like their Hessians are below 2^13
 // a row. A number's Hessian is 1, which leaves 45 bits for gradients within ±2^18.
 func (e *Ensemble) hessianBits() uint {
-	return uint(18+bits.Len(uint(e.Objective.hessianUnit())>>coarser)) % 64
+	return uint(18+bits.Len(uint(e.Objective.hessianUnit())>>histogramShift)) % 64
 }
 
 // workspace has the buffers of one call of Contribute.
 type workspace struct {
 	router      router
-	derivatives []derivative
+	derivatives []gradPair
 	hashes      []uint64 // of the rows, for their dither
 	pairs       []int64  // packed gradient and Hessian: for each searched gradient, of each row
-	cells       block    // like the bins of a block
+	cells       binBlock // like the bins of a block
 	cellOf      []uint16 // for each input that is grouped and each bin
 	histograms  []int64  // packed
 	leaves      []int64
@@ -30,44 +30,44 @@ type workspace struct {
 
 // Contribute returns the vector of some rows for the next step of a model.
 func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
-	s := e.newStep(params)
+	s := e.newStepAccumulator(params)
 	s.add(rows)
 	return s.finish()
 }
 
-// step adds up the vector of one step, over any number of Rows.
-type step struct {
-	*model
+// stepAccumulator adds up the vector of one step, over any number of Rows.
+type stepAccumulator struct {
+	*paramView
 	w      *workspace
-	p      plan
+	p      stepPlan
 	vector []int32
 	d      digits
 	packed int // blocks in the workspace's histograms
 }
 
-func (e *Ensemble) newStep(params []float32) *step {
-	s := &step{model: e.model(params), w: e.spaces.Get().(*workspace), vector: make([]int32, e.Len())}
+func (e *Ensemble) newStepAccumulator(params []float32) *stepAccumulator {
+	s := &stepAccumulator{paramView: e.model(params), w: e.workspaces.Get().(*workspace), vector: make([]int32, e.Len())}
 	s.p, s.d = s.plan(), digits{low: s.vector[:e.Len()/2], high: s.vector[e.Len()/2:]}
-	s.w.begin(s.model, s.p)
+	s.w.begin(s.paramView, s.p)
 	return s
 }
 
-func (s *step) add(rows *Rows) {
-	m, e, w := s.model, rows.of, s.w
-	rows.follow(m, &w.router)
+func (s *stepAccumulator) add(rows *Rows) {
+	m, e, w := s.paramView, rows.ensemble, s.w
+	rows.updateScores(m, &w.router)
 	var places [MaxDepth][]uint8
 	for level := range e.Depth {
-		if tree, ok := m.growing(level); ok {
-			places[level] = rows.places(m, &w.router, tree, level)
+		if tree, ok := m.growingTree(level); ok {
+			places[level] = rows.nodeIndices(m, &w.router, tree, level)
 		}
 	}
-	leafOf := rows.places(m, &w.router, m.finishing(), e.Depth)
+	leafOf := rows.nodeIndices(m, &w.router, m.finishingTree(), e.Depth)
 	for i, b := range rows.blocks {
 		from, to := i*blockRows, i*blockRows+b.rows
-		w.derivatives = sized(w.derivatives, b.rows*e.outputs)
-		e.Objective.derive(rows.outputs[from*e.outputs:to*e.outputs], rows.y[from:to], w.derivatives)
-		if rows.held != nil {
-			w.holdOut(e.outputs, rows.held[from:to])
+		w.derivatives = resize(w.derivatives, b.rows*e.outputs)
+		e.Objective.gradients(rows.outputs[from*e.outputs:to*e.outputs], rows.y[from:to], w.derivatives)
+		if rows.heldOut != nil {
+			w.holdOut(e.outputs, rows.heldOut[from:to])
 		}
 		w.addLeaves(e.outputs, leafOf[from:to])
 		if e.units.dithered {
@@ -87,17 +87,17 @@ func (s *step) add(rows *Rows) {
 			s.packed = 0
 		}
 	}
-	for i, n := range rows.parts {
-		s.d.add(atParts+i, n)
+	for i, n := range rows.binRangeCounts {
+		s.d.add(binRangesOffset+i, n)
 	}
 }
 
 // finish returns the vector, and gives the workspace back.
-func (s *step) finish() ([]int32, error) {
-	defer s.spaces.Put(s.w)
+func (s *stepAccumulator) finish() ([]int32, error) {
+	defer s.workspaces.Put(s.w)
 	s.w.unpack(s.Ensemble, &s.d, s.p)
 	for i, sum := range s.w.leaves {
-		s.d.add(s.atLeaves()+i, sum)
+		s.d.add(s.leavesOffset()+i, sum)
 	}
 	if s.d.overflow {
 		return nil, errTooLarge
@@ -106,11 +106,11 @@ func (s *step) finish() ([]int32, error) {
 }
 
 // begin prepares the buffers for a step.
-func (w *workspace) begin(m *model, p plan) {
-	w.histograms = sized(w.histograms, m.countedCells()+1<<16) // unpack leaves zeros
-	w.leaves = sized(w.leaves, m.atHistograms()-m.atLeaves())
+func (w *workspace) begin(m *paramView, p stepPlan) {
+	w.histograms = resize(w.histograms, m.countedCells()+1<<16) // unpack leaves zeros
+	w.leaves = resize(w.leaves, m.histogramsOffset()-m.leavesOffset())
 	clear(w.leaves)
-	w.cellOf = sized(w.cellOf, len(m.Inputs)*(MaxBins+1))
+	w.cellOf = resize(w.cellOf, len(m.Inputs)*(MaxBins+1))
 	for input, g := range p.grouping {
 		if m.cells(input) <= m.Inputs[input].Bins {
 			for bin := range MaxBins + 1 {
@@ -127,7 +127,7 @@ func (w *workspace) holdOut(outputs int, held []bool) {
 		k := i % outputs
 		if held[i/outputs] {
 			sums[2*k], sums[2*k+1] = sums[2*k]+int64(d.g), sums[2*k+1]+int64(d.h)
-			w.derivatives[i] = derivative{}
+			w.derivatives[i] = gradPair{}
 		}
 	}
 }
@@ -145,14 +145,14 @@ func (w *workspace) addLeaves(outputs int, leafOf []uint8) {
 
 // pack fills the pairs, and spoils the derivatives. It returns the sum of the pairs' squared
 // gradients in two parts.
-func (w *workspace) pack(e *Ensemble, p plan, rows int) (fractions, wholes int64) {
-	w.pairs = sized(w.pairs, e.searched*rows)
+func (w *workspace) pack(e *Ensemble, p stepPlan, rows int) (fractions, wholes int64) {
+	w.pairs = resize(w.pairs, e.splitGradients*rows)
 	all, hessianBits, u := w.derivatives, e.hessianBits(), e.units
 	gBits, hBits := u.g%32, u.h%32
 	for i := range rows {
 		row := all[i*e.outputs:][:e.outputs]
-		if len(row) > maxSearched {
-			var groups [maxSearched]derivative
+		if len(row) > maxSplitGradients {
+			var groups [maxSplitGradients]gradPair
 			for k, d := range row {
 				groups[p.groups[k]].g += d.g
 				groups[p.groups[k]].h += d.h
@@ -163,19 +163,19 @@ func (w *workspace) pack(e *Ensemble, p plan, rows int) (fractions, wholes int64
 			u.dither(row, w.hashes[i])
 		}
 		for k, d := range row {
-			g, h := int64(d.g+1<<coarser/2)>>gBits, int64(d.h+1<<coarser-1)>>hBits
+			g, h := int64(d.g+1<<histogramShift/2)>>gBits, int64(d.h+1<<histogramShift-1)>>hBits
 			w.pairs[k*rows+i] = g<<hessianBits + h
-			square := uint64(int64(d.g)*int64(d.g)) / unit
-			fractions, wholes = fractions+int64(square%unit), wholes+int64(square/unit)
+			square := uint64(int64(d.g)*int64(d.g)) / fixedPointOne
+			fractions, wholes = fractions+int64(square%fixedPointOne), wholes+int64(square/fixedPointOne)
 		}
 	}
 	return fractions, wholes
 }
 
 // group turns the bins of a block into cells.
-func (w *workspace) group(e *Ensemble, b block) {
-	w.cells = block{b.rows, sized(w.cells.bins, len(b.bins)+blockRows)}
-	for _, input := range e.read {
+func (w *workspace) group(e *Ensemble, b binBlock) {
+	w.cells = binBlock{b.rows, resize(w.cells.bins, len(b.bins)+blockRows)}
+	for _, input := range e.binnedInputs {
 		cells := w.cells.column(input)
 		if e.cells(input) > e.Inputs[input].Bins {
 			copy(cells, b.column(input))
@@ -189,20 +189,20 @@ func (w *workspace) group(e *Ensemble, b block) {
 }
 
 // addLevel adds a block, whose rows are at these places of a level, to the level's histograms.
-func (w *workspace) addLevel(e *Ensemble, level int, histograms []histogram, places []uint8) {
-	for k := range e.searched {
+func (w *workspace) addLevel(e *Ensemble, level int, histograms []histogramLayout, places []uint8) {
+	for k := range e.splitGradients {
 		pairs := w.pairs[k*len(places):][:len(places)]
 		for rest := histograms; len(rest) > 0; {
 			h := rest[0]
-			sums := w.histograms[h.at+k*h.cells<<level:]
+			sums := w.histograms[h.offset+k*h.cells<<level:]
 			if len(rest) < 4 || rest[3].cells != h.cells || h.cells > 2+MaxBins {
 				add(sums, h.cells, places, w.cells.column(h.input), pairs)
 				rest = rest[1:]
 				continue
 			}
-			var four four
+			var four histogramQuad
 			for i, other := range rest[:4] {
-				four.sums[i] = (*[1 << 16]int64)(sums[other.at-h.at:])
+				four.sums[i] = (*[1 << 16]int64)(sums[other.offset-h.offset:])
 				four.cells[i] = (*[blockRows]uint16)(w.cells.bins[other.input*len(places):][:blockRows])
 			}
 			four.add(uint16(h.cells), places, pairs)
@@ -218,8 +218,8 @@ func add(sums []int64, width int, places []uint8, cells []uint16, pairs []int64)
 	}
 }
 
-// four are histograms of one width. The arrays reach beyond them, which spares checks of indices.
-type four struct {
+// histogramQuad are histograms of one width. The arrays reach beyond them, which spares checks of indices.
+type histogramQuad struct {
 	sums  [4]*[1 << 16]int64
 	cells [4]*[blockRows]uint16
 }
@@ -227,7 +227,7 @@ type four struct {
 // add is the inner loop of training.
 //
 //go:noinline
-func (f *four) add(width uint16, places []uint8, pairs []int64) {
+func (f *histogramQuad) add(width uint16, places []uint8, pairs []int64) {
 	s0, s1, s2, s3 := f.sums[0][:], f.sums[1][:], f.sums[2][:], f.sums[3][:]
 	n := min(len(pairs), len(places), blockRows)
 	c0, c1, c2, c3 := f.cells[0][:n], f.cells[1][:n], f.cells[2][:n], f.cells[3][:n]
@@ -241,15 +241,15 @@ func (f *four) add(width uint16, places []uint8, pairs []int64) {
 }
 
 // unpack moves the histograms into a vector.
-func (w *workspace) unpack(e *Ensemble, d *digits, p plan) {
-	first, hessianBits := e.atHistograms(), e.hessianBits()
+func (w *workspace) unpack(e *Ensemble, d *digits, p stepPlan) {
+	first, hessianBits := e.histogramsOffset(), e.hessianBits()
 	for level, histograms := range p.levels {
 		for _, h := range histograms {
-			for node := range e.searched << level {
-				pairs := w.histograms[h.at+node*h.cells:][:h.cells]
+			for node := range e.splitGradients << level {
+				pairs := w.histograms[h.offset+node*h.cells:][:h.cells]
 				for cell, pair := range pairs {
 					if pair != 0 {
-						at := first + 2*(h.to+node*h.sent+h.merge.cell(cell))
+						at := first + 2*(h.sentOffset+node*h.sentCells+h.merge.cell(cell))
 						d.add(at, pair>>hessianBits)
 						d.add(at+1, pair&(1<<hessianBits-1))
 					}

@@ -14,19 +14,19 @@ type Node struct {
 // Roots returns the finished trees, without the nodes that send all rows left. Leaves view params.
 func (e *Ensemble) Roots(params []float32) (roots []*Node) {
 	m := e.model(params)
-	for tree := range m.finished() {
+	for tree := range m.numFinished() {
 		roots = append(roots, m.subtree(tree, 1))
 	}
 	return roots
 }
 
-func (m *model) subtree(tree, node int) *Node {
+func (m *paramView) subtree(tree, node int) *Node {
 	codes := m.splitsOf(tree)
 	if node > len(codes) {
 		return &Node{Values: m.leavesOf(tree)[(node-len(codes)-1)*m.outputs:][:m.outputs]}
 	}
 	s, left := m.decode(codes[node-1]), m.subtree(tree, 2*node)
-	if s.none() {
+	if s.isLeaf() {
 		return left
 	}
 	n := &Node{Left: left, Right: m.subtree(tree, 2*node+1), Input: s.input,

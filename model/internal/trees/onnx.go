@@ -7,7 +7,7 @@ import "choir.example/model/internal/onnx"
 // TreeEnsembleRegressor has no sets of categories. name is that of the leaves' tensor.
 func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx.Value) onnx.Value {
 	m := e.model(params)
-	count, nodes := max(m.finished(), 1), 1<<e.Depth
+	count, nodes := max(m.numFinished(), 1), 1<<e.Depth
 	var roots, inputs, starts []int // the last two by tree and node, with an unused node 0
 	var tables []byte
 	known := map[string]int{}
@@ -22,8 +22,8 @@ func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx
 		}
 	}
 	root, inputOf, startOf := g.Ints(roots...), g.Ints(inputs...), g.Ints(starts...)
-	table := g.Constant(g.Inner("right"), onnx.Int8, []int{len(tables)}, tables)
-	bins := g.IDs(input)
+	table := g.Constant(g.TempName("right"), onnx.Int8, []int{len(tables)}, tables)
+	bins := g.CastIDs(input)
 	// node is [batch, trees], all 1
 	node := g.Binary("Add", g.Binary("Mul", g.Gather(bins, g.Ints(make([]int, count)...), 1),
 		g.Ints(0)), g.Ints(1))
@@ -32,9 +32,9 @@ func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx
 		bin := g.Op("GatherElements", []string{bins, g.Gather(inputOf, at, 0)},
 			onnx.IntAttribute("axis", 1))
 		right := g.Gather(table, g.Binary("Add", g.Gather(startOf, at, 0), bin), 0)
-		node = g.Binary("Add", g.Binary("Add", node, node), g.IDs(onnx.Value{Name: right}))
+		node = g.Binary("Add", g.Binary("Add", node, node), g.CastIDs(onnx.Value{Name: right}))
 	}
-	leaves := g.Put(onnx.Weight{Name: name, Shape: []int{count * nodes, e.outputs},
+	leaves := g.AddWeight(onnx.Weight{Name: name, Shape: []int{count * nodes, e.outputs},
 		Floats: m.leaves[:count*nodes*e.outputs]})
 	each := g.Gather(leaves, g.Binary("Sub", g.Binary("Add", node, root), g.Ints(nodes)), 0)
 	sum := g.Op("ReduceSum", []string{each, g.Ints(1)}, onnx.IntAttribute("keepdims", 0))
@@ -42,11 +42,11 @@ func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx
 }
 
 // table returns the input of a split, and for each of its values 1 if it goes right.
-func (m *model) table(code float32) (input int, right []byte) {
+func (m *paramView) table(code float32) (input int, right []byte) {
 	s := m.decode(code)
 	right = make([]byte, 1+m.Inputs[s.input].Bins)
 	for bin := range right {
-		if s.right(bin) {
+		if s.goesRight(bin) {
 			right[bin] = 1
 		}
 	}

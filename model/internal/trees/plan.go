@@ -6,17 +6,17 @@ import (
 )
 
 const (
-	// drawnTenths is the share of the inputs that a level compares. Without it, the trees in the
+	// colSampleTenths is the share of the inputs that a level compares. Without it, the trees in the
 	// pipeline would all choose the same splits.
-	drawnTenths = 7
+	colSampleTenths = 7
 	// levelHistograms bounds an update for any number of inputs: the nodes of a level have together as
 	// many cells as this number of ordered inputs.
 	levelHistograms = 1 << 10
-	// maxSearched bounds the gradients that splits are chosen by. More classes are drawn into so many
+	// maxSplitGradients bounds the gradients that splits are chosen by. More classes are drawn into so many
 	// groups, a sketch as in Iosipoi and Vakhrushev 2022, "SketchBoost". Leaves have all classes.
-	maxSearched = 4
-	// marks is the number of parts into which the bins of an ordered input fall, see stride.
-	marks = 8
+	maxSplitGradients = 4
+	// numBinRanges is the number of parts into which the bins of an ordered input fall, see stride.
+	numBinRanges = 8
 )
 
 // cells is the length of an input's histogram. An ordered input has a cell for missing values, one
@@ -28,33 +28,33 @@ func (e *Ensemble) cells(input int) int {
 	return 2 + e.Bins
 }
 
-func (e *Ensemble) drawn() int { return (len(e.read)*drawnTenths + 9) / 10 }
+func (e *Ensemble) numSampledInputs() int { return (len(e.binnedInputs)*colSampleTenths + 9) / 10 }
 
-// rooms returns for each level the most cells that the drawn inputs have together.
-func (e *Ensemble) rooms() (room []int) {
+// maxCellsByLevel returns for each level the most cells that the drawn inputs have together.
+func (e *Ensemble) maxCellsByLevel() (room []int) {
 	var cells []int
-	for _, input := range e.read {
+	for _, input := range e.binnedInputs {
 		cells = append(cells, e.cells(input))
 	}
 	slices.Sort(cells)
-	most := 0
-	for _, n := range cells[len(cells)-e.drawn():] {
-		most += n
+	limit := 0
+	for _, n := range cells[len(cells)-e.numSampledInputs():] {
+		limit += n
 	}
 	for level := range e.Depth {
-		room = append(room, min(most, max(levelHistograms*(2+e.Bins)>>level, cells[len(cells)-1])))
+		room = append(room, min(limit, max(levelHistograms*(2+e.Bins)>>level, cells[len(cells)-1])))
 	}
 	return room
 }
 
-// sentRoom is the most cells of a node's histograms in a vector. Merging shortens only those of
+// maxSentCells is the most cells of a node's histograms in a vector. Merging shortens only those of
 // grouped inputs, so it is reached if the others fill the room first.
-func (e *Ensemble) sentRoom(level int) (most int) {
+func (e *Ensemble) maxSentCells(level int) (limit int) {
 	var sent []int
-	left, grouped := e.room[level], 2+e.Bins
+	left, grouped := e.maxCells[level], 2+e.Bins
 	merged := grouped
-	for _, input := range e.read {
-		n := e.sent(input, level)
+	for _, input := range e.binnedInputs {
+		n := e.sentCells(input, level)
 		sent = append(sent, n)
 		if n == e.cells(input) {
 			left = max(left-n, 0)
@@ -63,42 +63,42 @@ func (e *Ensemble) sentRoom(level int) (most int) {
 		}
 	}
 	slices.Sort(sent)
-	for _, n := range sent[len(sent)-e.drawn():] {
-		most += n
+	for _, n := range sent[len(sent)-e.numSampledInputs():] {
+		limit += n
 	}
-	return min(most, e.room[level]-left*(grouped-merged)/grouped)
+	return min(limit, e.maxCells[level]-left*(grouped-merged)/grouped)
 }
 
 // A step's sums are, in order: the squared gradients, their fractions and whole parts apart; for
 // each input, the rows whose bins lie in each part; gradient and Hessian for each leaf and output;
 // both for each output of the calibration rows; and both for each cell of the histograms.
-const atParts = 2
+const binRangesOffset = 2
 
-func (e *Ensemble) atLeaves() int     { return atParts + marks*len(e.Inputs) }
-func (e *Ensemble) atHistograms() int { return e.atLeaves() + 2*e.outputs*(1<<e.Depth+1) }
+func (e *Ensemble) leavesOffset() int     { return binRangesOffset + numBinRanges*len(e.Inputs) }
+func (e *Ensemble) histogramsOffset() int { return e.leavesOffset() + 2*e.outputs*(1<<e.Depth+1) }
 
 // countedCells is the most cells in the histograms of a step before any are merged.
 func (e *Ensemble) countedCells() (n int) {
-	for level, room := range e.room {
-		n += room * e.searched << level
+	for level, room := range e.maxCells {
+		n += room * e.splitGradients << level
 	}
 	return n
 }
 
-// plan is what a step draws. It follows from the parameters, so nodes and the server have the same.
-type plan struct {
-	levels   [][]histogram // the widest first; empty for a level at which no tree grows
-	grouping []grouping    // by input
-	salt     uint64        // of the rows' dither
-	groups   []int         // for each output, the searched gradient that it adds to
+// stepPlan is what a step draws. It follows from the parameters, so nodes and the server have the same.
+type stepPlan struct {
+	levels   [][]histogramLayout // the widest first; empty for a level at which no tree grows
+	grouping []grouping          // by input
+	salt     uint64              // of the rows' dither
+	groups   []int               // for each output, the searched gradient that it adds to
 }
 
-// histogram is the place of an input's cells: for each searched gradient, node after node.
-type histogram struct {
-	input     int
-	cells, at int      // while a node counts
-	merge     grouping // of those cells into the ones of a vector
-	sent, to  int      // in a vector
+// histogramLayout is the place of an input's cells: for each searched gradient, node after node.
+type histogramLayout struct {
+	input                 int
+	cells, offset         int      // while a node counts
+	merge                 grouping // of those cells into the ones of a vector
+	sentCells, sentOffset int      // in a vector
 }
 
 // grouping puts bins into cells: from bin 2 on, stride at a time, after a shift.
@@ -120,48 +120,48 @@ func (g grouping) threshold(cell int) int {
 }
 
 // threshold is the highest bin of a cell that a vector has of an ordered input.
-func (p *plan) threshold(h histogram, cell int) int {
+func (p *stepPlan) threshold(h histogramLayout, cell int) int {
 	return p.grouping[h.input].threshold(min(h.merge.threshold(cell), h.cells-1))
 }
 
-func (m *model) plan() plan {
-	random := rand.NewPCG(uint64(word(m.state[atSeed])), uint64(m.steps()))
+func (m *paramView) plan() stepPlan {
+	random := rand.NewPCG(uint64(wordAt(m.state[seedIndex])), uint64(m.steps()))
 	below := func(n int) int { return int(random.Uint64() >> 32 * uint64(n) >> 32) }
-	p := plan{levels: make([][]histogram, m.Depth), grouping: make([]grouping, len(m.Inputs)),
+	p := stepPlan{levels: make([][]histogramLayout, m.Depth), grouping: make([]grouping, len(m.Inputs)),
 		groups: make([]int, m.outputs)}
-	for _, input := range m.read {
+	for _, input := range m.binnedInputs {
 		stride := m.stride(input)
 		p.grouping[input] = grouping{stride, below(stride), m.cells(input) - 1}
 	}
 	for k := range p.groups {
-		p.groups[k] = k % m.searched
+		p.groups[k] = k % m.splitGradients
 		other := below(k + 1)
-		if m.outputs > m.searched {
+		if m.outputs > m.splitGradients {
 			p.groups[k], p.groups[other] = p.groups[other], p.groups[k]
 		}
 	}
-	order, at, to := slices.Clone(m.read), 0, 0
-	for level, room := range m.room {
-		if _, ok := m.growing(level); !ok {
+	order, at, to := slices.Clone(m.binnedInputs), 0, 0
+	for level, room := range m.maxCells {
+		if _, ok := m.growingTree(level); !ok {
 			continue
 		}
-		for i := range m.drawn() {
+		for i := range m.numSampledInputs() {
 			other := i + below(len(order)-i)
 			order[i], order[other] = order[other], order[i]
 			if cells := m.cells(order[i]); cells <= room {
-				p.levels[level] = append(p.levels[level], histogram{input: order[i], cells: cells})
+				p.levels[level] = append(p.levels[level], histogramLayout{input: order[i], cells: cells})
 				room -= cells
 			}
 		}
-		slices.SortStableFunc(p.levels[level], func(a, b histogram) int { return b.cells - a.cells })
+		slices.SortStableFunc(p.levels[level], func(a, b histogramLayout) int { return b.cells - a.cells })
 		for i := range p.levels[level] {
 			h := &p.levels[level][i]
-			h.sent = m.sent(h.input, level)
-			h.at, at = at, at+h.cells*m.searched<<level
-			h.to, to = to, to+h.sent*m.searched<<level
-			h.merge = grouping{1, 0, h.sent - 1}
-			if h.sent < h.cells {
-				h.merge.stride, h.merge.shift = m.merged(level), below(m.merged(level))
+			h.sentCells = m.sentCells(h.input, level)
+			h.offset, at = at, at+h.cells*m.splitGradients<<level
+			h.sentOffset, to = to, to+h.sentCells*m.splitGradients<<level
+			h.merge = grouping{1, 0, h.sentCells - 1}
+			if h.sentCells < h.cells {
+				h.merge.stride, h.merge.shift = m.mergeFactor(level), below(m.mergeFactor(level))
 			}
 		}
 	}
@@ -171,16 +171,16 @@ func (m *model) plan() plan {
 
 // stride is the number of bins in a cell. A column with few different values leaves its upper bins
 // empty. The state has the number of parts that rows have reached, or 0 if that is not known yet.
-func (m *model) stride(input int) int {
-	in, reach := m.Inputs[input], word(m.state[atReach+input])
+func (m *paramView) stride(input int) int {
+	in, reach := m.Inputs[input], wordAt(m.state[reachIndex+input])
 	if m.cells(input) > in.Bins {
 		return 1
 	}
-	if reach < 1 || reach > marks {
-		reach = marks
+	if reach < 1 || reach > numBinRanges {
+		reach = numBinRanges
 	}
-	return max((reach*in.Bins/marks+m.Bins-1)/m.Bins, 1)
+	return max((reach*in.Bins/numBinRanges+m.Bins-1)/m.Bins, 1)
 }
 
-// part is the part of an input's bins that a bin lies in.
-func part(bin, bins int) int { return bin * marks / (bins + 1) }
+// binRange is the part of an input's bins that a bin lies in.
+func binRange(bin, bins int) int { return bin * numBinRanges / (bins + 1) }

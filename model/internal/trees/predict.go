@@ -5,29 +5,29 @@ import (
 	"math/bits"
 )
 
-// fewRows is the number of rows from which a batch is faster than one row after the other.
-const fewRows = 4
+// minBatchRows is the number of rows from which a batch is faster than one row after the other.
+const minBatchRows = 4
 
 // Predict writes the outputs of each row of x to out, the same bits in a batch of any size. A value
 // that is no bin, such as NaN, is unknown: both children of its splits count, each by its share of
 // the training rows.
 func (e *Ensemble) Predict(params, x, out []float32) {
 	m, width := e.model(params), len(e.Inputs)
-	var b *batch
+	var b *bitBatch
 	clear(out)
 	for len(out) >= e.outputs {
 		rows := min(len(out)/e.outputs, batchRows)
 		part, sums := x[:rows*width], out[:rows*e.outputs]
 		x, out = x[len(part):], out[len(sums):]
-		if b == nil && rows >= fewRows {
-			b = e.batches.Get().(*batch)
+		if b == nil && rows >= minBatchRows {
+			b = e.batches.Get().(*bitBatch)
 		}
 		if b != nil && b.fill(e, part) < 0 {
 			b.predict(m, sums)
 			continue
 		}
 		for i := range rows {
-			for tree := range m.finished() {
+			for tree := range m.numFinished() {
 				m.walk(tree, 1, 1, part[i*width:][:width], sums[i*e.outputs:][:e.outputs])
 			}
 		}
@@ -38,20 +38,20 @@ func (e *Ensemble) Predict(params, x, out []float32) {
 }
 
 // walk adds a share of what a tree says about one row below a node.
-func (m *model) walk(tree, node int, weight float32, row, out []float32) {
+func (m *paramView) walk(tree, node int, weight float32, row, out []float32) {
 	codes := m.splitsOf(tree)
 	for node <= len(codes) {
 		s := m.decode(codes[node-1])
 		node *= 2
-		if s.none() {
+		if s.isLeaf() {
 			continue
 		}
 		v := row[s.input]
-		if bin := word(v); float32(bin) != v || bin > m.Inputs[s.input].Bins {
-			right := float32(weight * (float32(s.share) + .5) / shares)
+		if bin := wordAt(v); float32(bin) != v || bin > m.Inputs[s.input].Bins {
+			right := float32(weight * (float32(s.rightEighths) + .5) / shares)
 			m.walk(tree, node+1, right, row, out)
 			weight -= right
-		} else if s.right(bin) {
+		} else if s.goesRight(bin) {
 			node++
 		}
 	}
@@ -60,10 +60,10 @@ func (m *model) walk(tree, node int, weight float32, row, out []float32) {
 	}
 }
 
-// batch predicts up to 64 rows at once, each in one bit of a word. A node takes the rows that reach
+// bitBatch predicts up to 64 rows at once, each in one bit of a word. A node takes the rows that reach
 // it and splits them by one AND, which costs less than following each row.
-type batch struct {
-	block
+type bitBatch struct {
+	binBlock
 	// For each ordered input, the rows in which it is missing, and then for each threshold those above
 	// it.
 	masks  []uint64
@@ -73,9 +73,9 @@ type batch struct {
 
 const batchRows = 64
 
-func (b *batch) predict(m *model, out []float32) {
-	b.mark(m.Ensemble)
-	for tree := range m.finished() {
+func (b *bitBatch) predict(m *paramView, out []float32) {
+	b.fillMasks(m.Ensemble)
+	for tree := range m.numFinished() {
 		leafOf, leaves := &b.leafOf, m.leavesOf(tree)
 		b.route(m, m.splitsOf(tree))
 		if m.outputs == 1 {
@@ -93,10 +93,10 @@ func (b *batch) predict(m *model, out []float32) {
 	}
 }
 
-// mark fills the masks.
-func (b *batch) mark(e *Ensemble) {
-	b.masks = sized(b.masks, len(e.Inputs)*(MaxBins+1))
-	for _, input := range e.read {
+// fillMasks fills the masks.
+func (b *bitBatch) fillMasks(e *Ensemble) {
+	b.masks = resize(b.masks, len(e.Inputs)*(MaxBins+1))
+	for _, input := range e.binnedInputs {
 		if !e.Inputs[input].Ordered {
 			continue
 		}
@@ -113,13 +113,13 @@ func (b *batch) mark(e *Ensemble) {
 }
 
 // route finds the leaf of each row in a tree.
-func (b *batch) route(m *model, codes []float32) {
+func (b *bitBatch) route(m *paramView, codes []float32) {
 	var leaves [8]uint64 // a byte for each row
 	b.reach[1] = 1<<b.rows - 1
 	for first := 1; first < 1<<m.Depth; first *= 2 {
 		right := b.level(m, codes[first-1:][:first])
 		for k := range leaves {
-			leaves[k] = 2*leaves[k] + spread[uint8(right>>(8*k))]
+			leaves[k] = 2*leaves[k] + bitsToBytes[uint8(right>>(8*k))]
 		}
 	}
 	for k, eight := range leaves {
@@ -129,14 +129,14 @@ func (b *batch) route(m *model, codes []float32) {
 
 // level passes on the rows that reach the nodes of a level, and returns all that go right. It reads
 // the code of a threshold as decode does.
-func (b *batch) level(m *model, codes []float32) (all uint64) {
+func (b *bitBatch) level(m *paramView, codes []float32) (all uint64) {
 	masks, reach := b.masks, &b.reach
 	for place, code := range codes {
 		at := uint8(len(codes) + place)
 		rows, w := reach[at], uint(int32(code))
 		var right uint64
 		if code < 0 {
-			right = b.within(m, code, rows)
+			right = b.inSet(m, code, rows)
 		} else if first := w >> inputShift * (MaxBins + 1); first < uint(len(masks)) && uint8(w) > 0 {
 			right = rows & (masks[first+w%missingBit] | masks[first]&-uint64(w/missingBit%2))
 		}
@@ -145,8 +145,8 @@ func (b *batch) level(m *model, codes []float32) (all uint64) {
 	return all
 }
 
-// within returns those of the rows that are in the set of a split.
-func (b *batch) within(m *model, code float32, rows uint64) (right uint64) {
+// inSet returns those of the rows that are in the set of a split.
+func (b *bitBatch) inSet(m *paramView, code float32, rows uint64) (right uint64) {
 	if rows == 0 {
 		return 0
 	}
@@ -161,8 +161,8 @@ func (b *batch) within(m *model, code float32, rows uint64) (right uint64) {
 	return right
 }
 
-// spread has for each byte a word whose bytes are its bits.
-var spread = func() (table [256]uint64) {
+// bitsToBytes has for each byte a word whose bytes are its bits.
+var bitsToBytes = func() (table [256]uint64) {
 	for b := range table {
 		for bit := range 8 {
 			table[b] |= uint64(b>>bit&1) << (8 * bit)

@@ -8,7 +8,7 @@ type router struct {
 }
 
 // load prepares a level with these codes.
-func (r *router) load(m *model, codes []float32) {
+func (r *router) load(m *paramView, codes []float32) {
 	for place, code := range codes {
 		s := m.decode(code)
 		r.input[place] = uint16(s.input)
@@ -22,7 +22,7 @@ func (r *router) load(m *model, codes []float32) {
 			r.right[0][place] |= 1
 		}
 		for k, v := range s.set {
-			bits, w, at := uint64(word(v)), k*wordBits/64, k*wordBits%64
+			bits, w, at := uint64(wordAt(v)), k*wordBits/64, k*wordBits%64
 			r.right[w][place] |= bits << at
 			r.right[w+1][place] |= bits >> (64 - at)
 		}

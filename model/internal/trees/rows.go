@@ -11,19 +11,19 @@ import (
 // Rows are examples that are ready for steps. They remember their outputs, so a step evaluates only
 // the trees that are new. They are not for concurrent use.
 type Rows struct {
-	of       *Ensemble
-	blocks   []block
-	y        []float32
-	held     []bool    // see calibrationRows
-	parts    []int64   // for each input and part of its bins, the number of rows
-	descents []descent // one for each tree in the pipeline
-	seed     maphash.Seed
-	scored
+	ensemble       *Ensemble
+	blocks         []binBlock
+	y              []float32
+	heldOut        []bool    // see calibrationRows
+	binRangeCounts []int64   // for each input and part of its bins, the number of rows
+	descents       []descent // one for each tree in the pipeline
+	seed           maphash.Seed
+	scoreCache
 }
 
-// scored has the outputs of the first trees of a model for some rows. The digest tells whether a
+// scoreCache has the outputs of the first trees of a model for some rows. The digest tells whether a
 // later model still has these trees: a job may go back, and leaves may be fitted again.
-type scored struct {
+type scoreCache struct {
 	outputs         []float32
 	trees, setWords int
 	digest          uint64
@@ -44,13 +44,13 @@ func (e *Ensemble) Prepare(x, y []float32) (*Rows, error) {
 }
 
 func (e *Ensemble) newRows() *Rows {
-	return &Rows{of: e, parts: make([]int64, marks*len(e.Inputs)),
+	return &Rows{ensemble: e, binRangeCounts: make([]int64, numBinRanges*len(e.Inputs)),
 		descents: make([]descent, e.Depth+1), seed: maphash.MakeSeed()}
 }
 
 // fill replaces the examples, but not their outputs. Errors number them from first on.
 func (r *Rows) fill(first int, x, y []float32) error {
-	e, width := r.of, len(r.of.Inputs)
+	e, width := r.ensemble, len(r.ensemble.Inputs)
 	if len(x) != len(y)*width {
 		return fmt.Errorf("%d values and %d targets, want %d and 1 an example", len(x), len(y), width)
 	}
@@ -59,28 +59,28 @@ func (r *Rows) fill(first int, x, y []float32) error {
 			return fmt.Errorf("example %d: target %v does not suit the loss", first+i, target)
 		}
 	}
-	r.y, r.blocks = append(r.y[:0], y...), sized(r.blocks, (len(y)+blockRows-1)/blockRows)
-	clear(r.parts)
-	r.forgetDescents()
+	r.y, r.blocks = append(r.y[:0], y...), resize(r.blocks, (len(y)+blockRows-1)/blockRows)
+	clear(r.binRangeCounts)
+	r.resetDescents()
 	for i := range r.blocks {
 		from := i * blockRows * width
 		if at := r.blocks[i].fill(e, x[from:min(from+blockRows*width, len(x))]); at >= 0 {
 			return fmt.Errorf("example %d: input %d is %v, want a bin from 0 to %d",
 				first+(from+at)/width, at%width, x[from+at], e.Inputs[at%width].Bins)
 		}
-		r.countParts(r.blocks[i])
+		r.countBinRanges(r.blocks[i])
 	}
-	r.held = e.calibrationRows(x, y)
+	r.heldOut = e.calibrationRows(x, y)
 	return nil
 }
 
-// Of reports whether the rows were prepared by e.
-func (r *Rows) Of(e *Ensemble) bool { return r.of == e }
+// PreparedBy reports whether the rows were prepared by e.
+func (r *Rows) PreparedBy(e *Ensemble) bool { return r.ensemble == e }
 
-// countParts counts for the inputs whose bins are grouped.
-func (r *Rows) countParts(b block) {
-	for input, in := range r.of.Inputs {
-		if r.of.cells(input) > in.Bins {
+// countBinRanges counts for the inputs whose bins are grouped.
+func (r *Rows) countBinRanges(b binBlock) {
+	for input, in := range r.ensemble.Inputs {
+		if r.ensemble.cells(input) > in.Bins {
 			continue
 		}
 		var counts [MaxBins + 1]int64
@@ -88,20 +88,20 @@ func (r *Rows) countParts(b block) {
 			counts[uint8(bin)]++
 		}
 		for bin, n := range counts[:in.Bins+1] {
-			r.parts[input*marks+part(bin, in.Bins)] += n
+			r.binRangeCounts[input*numBinRanges+binRange(bin, in.Bins)] += n
 		}
 	}
 }
 
-// follow brings the outputs up to date with a model.
-func (r *Rows) follow(m *model, router *router) {
-	if r.trees > m.finished() || r.digestOf(m) != r.digest {
+// updateScores brings the outputs up to date with a model.
+func (r *Rows) updateScores(m *paramView, router *router) {
+	if r.trees > m.numFinished() || r.digestOf(m) != r.digest {
 		r.trees = 0
 		clear(r.outputs)
-		r.forgetDescents()
+		r.resetDescents()
 	}
-	for ; r.trees < m.finished(); r.trees++ {
-		places, leaves := r.places(m, router, r.trees, m.Depth), m.leavesOf(r.trees)
+	for ; r.trees < m.numFinished(); r.trees++ {
+		places, leaves := r.nodeIndices(m, router, r.trees, m.Depth), m.leavesOf(r.trees)
 		if m.outputs == 1 {
 			for i, leaf := range places {
 				r.outputs[i] += leaves[leaf]
@@ -115,7 +115,7 @@ func (r *Rows) follow(m *model, router *router) {
 			}
 		}
 	}
-	r.setWords = min(word(m.state[atSetWords]), len(m.sets))
+	r.setWords = min(wordAt(m.state[setWordsIndex]), len(m.sets))
 	r.digest = r.digestOf(m)
 }
 
@@ -125,18 +125,18 @@ type descent struct {
 	places []uint8
 }
 
-func (r *Rows) forgetDescents() {
+func (r *Rows) resetDescents() {
 	for i := range r.descents {
 		r.descents[i].codes = r.descents[i].codes[:0]
 	}
 }
 
-// places returns the place of each row in a level of a tree. Those in the trees of one step stay
+// nodeIndices returns the place of each row in a level of a tree. Those in the trees of one step stay
 // valid until the next, in which the rows only go one level further.
-func (r *Rows) places(m *model, router *router, tree, level int) []uint8 {
+func (r *Rows) nodeIndices(m *paramView, router *router, tree, level int) []uint8 {
 	d, codes := &r.descents[tree%len(r.descents)], m.splitsOf(tree)[:1<<level-1]
 	if len(d.codes) == 0 || len(d.codes) > len(codes) || !slices.Equal(d.codes, codes[:len(d.codes)]) {
-		d.codes, d.places = d.codes[:0], sized(d.places, len(r.y))
+		d.codes, d.places = d.codes[:0], resize(d.places, len(r.y))
 		clear(d.places)
 	}
 	for n := len(d.codes); n < len(codes); n = len(d.codes) {
@@ -150,7 +150,7 @@ func (r *Rows) places(m *model, router *router, tree, level int) []uint8 {
 }
 
 // digestOf identifies the part of a model that the outputs follow from.
-func (r *Rows) digestOf(m *model) (digest uint64) {
+func (r *Rows) digestOf(m *paramView) (digest uint64) {
 	for _, part := range [][]float32{m.splits[:r.trees*len(m.splitsOf(0))],
 		m.leaves[:r.trees*len(m.leavesOf(0))], m.sets[:r.setWords]} {
 		digest = 31*digest + maphash.Bytes(r.seed, raw.Bytes(part))

@@ -11,14 +11,14 @@ import (
 // by chunk, as far as there is room, and knows a chunk by its content. So examples may be added or
 // change between steps. It is not for concurrent use.
 type Scores struct {
-	chunk *Rows
-	kept  []keptChunk // the first ones
-	spare []float32   // outputs of a chunk that is not kept
+	chunk  *Rows
+	cached []cachedChunk // the first ones
+	spare  []float32     // outputs of a chunk that is not kept
 }
 
-type keptChunk struct {
+type cachedChunk struct {
 	content uint64
-	scored
+	scoreCache
 }
 
 // chunkValues bounds the inputs and outputs of a chunk.
@@ -27,34 +27,34 @@ const chunkValues = 1 << 18
 // NewScores returns scores that know no examples yet.
 func (e *Ensemble) NewScores() *Scores { return &Scores{chunk: e.newRows()} }
 
-// Of reports whether the scores were made by e.
-func (s *Scores) Of(e *Ensemble) bool { return s.chunk.of == e }
+// MadeBy reports whether the scores were made by e.
+func (s *Scores) MadeBy(e *Ensemble) bool { return s.chunk.ensemble == e }
 
 // Contribute is Ensemble.Contribute for the examples of a source.
 func (s *Scores) Contribute(params []float32, from family.Source) ([]int32, error) {
-	r, e := s.chunk, s.chunk.of
+	r, e := s.chunk, s.chunk.ensemble
 	rows := min(max(chunkValues/(len(e.Inputs)+e.outputs), 64), blockRows)
 	keep := int(min(family.Room(from)/int64(4*rows*e.outputs), int64((from.Len()+rows-1)/rows)))
-	s.kept = append(s.kept, make([]keptChunk, max(keep-len(s.kept), 0))...)
-	clear(s.kept[keep:])
-	s.kept, s.spare = s.kept[:keep], sized(s.spare, rows*e.outputs)
-	step, i := e.newStep(params), 0
+	s.cached = append(s.cached, make([]cachedChunk, max(keep-len(s.cached), 0))...)
+	clear(s.cached[keep:])
+	s.cached, s.spare = s.cached[:keep], resize(s.spare, rows*e.outputs)
+	step, i := e.newStepAccumulator(params), 0
 	err := family.EachChunk(from, len(e.Inputs), rows, func(x, y []float32) error {
 		if err := r.fill(i*rows, x, y); err != nil {
 			return err
 		}
 		content := 31*maphash.Bytes(r.seed, raw.Bytes(x)) + maphash.Bytes(r.seed, raw.Bytes(y))
-		c := &keptChunk{^content, scored{outputs: s.spare}}
+		c := &cachedChunk{^content, scoreCache{outputs: s.spare}}
 		if i < keep {
-			c = &s.kept[i]
+			c = &s.cached[i]
 		}
 		if n := len(y) * e.outputs; c.content != content || len(c.outputs) != n {
-			*c = keptChunk{content, scored{outputs: sized(c.outputs, n)}}
+			*c = cachedChunk{content, scoreCache{outputs: resize(c.outputs, n)}}
 			clear(c.outputs)
 		}
-		r.scored = c.scored
+		r.scoreCache = c.scoreCache
 		step.add(r)
-		c.scored, i = r.scored, i+1
+		c.scoreCache, i = r.scoreCache, i+1
 		return nil
 	})
 	vector, tooLarge := step.finish()

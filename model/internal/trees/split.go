@@ -9,7 +9,7 @@ type split struct {
 	input int
 	// Eighths of the training rows that went right, rounded down. It weighs the children if the input
 	// is unknown.
-	share        int
+	rightEighths int
 	threshold    int // the last bin that goes left
 	missingRight bool
 	set          []float32 // words, lowest bit first, of the bins that go right
@@ -22,10 +22,10 @@ const (
 	shares     = 8
 )
 
-func (s *split) none() bool { return s.threshold == 0 && s.set == nil }
+func (s *split) isLeaf() bool { return s.threshold == 0 && s.set == nil }
 
-// right reports whether a bin of the split's input goes right.
-func (s *split) right(bin int) bool {
+// goesRight reports whether a bin of the split's input goes right.
+func (s *split) goesRight(bin int) bool {
 	switch {
 	case s.set != nil:
 		return s.has(uint(bin)) == 1
@@ -36,18 +36,18 @@ func (s *split) right(bin int) bool {
 }
 
 // has is 1 if a bin is in the set, and otherwise 0.
-func (s *split) has(bin uint) int { return word(s.set[bin/wordBits]) >> (bin % wordBits) & 1 }
+func (s *split) has(bin uint) int { return wordAt(s.set[bin/wordBits]) >> (bin % wordBits) & 1 }
 
 // decode returns no split for a code that store cannot have written. Its input always has bins.
-func (m *model) decode(code float32) split {
+func (m *paramView) decode(code float32) split {
 	var rest []float32
-	if at := word(-code); at > 0 && at <= len(m.sets) {
+	if at := wordAt(-code); at > 0 && at <= len(m.sets) {
 		code, rest = m.sets[at-1], m.sets[at:]
 	}
-	w := word(code)
-	s := split{input: w >> inputShift, share: w >> shareShift % shares}
+	w := wordAt(code)
+	s := split{input: w >> inputShift, rightEighths: w >> shareShift % shares}
 	if s.input >= len(m.Inputs) {
-		return split{input: m.read[0]}
+		return split{input: m.binnedInputs[0]}
 	}
 	switch in := m.Inputs[s.input]; {
 	case in.Ordered && in.Bins > 0 && w%missingBit > 0 && rest == nil:
@@ -55,27 +55,27 @@ func (m *model) decode(code float32) split {
 	case !in.Ordered && in.Bins > 0 && len(rest) >= setWords(in.Bins):
 		s.set = rest[:setWords(in.Bins)]
 	default:
-		return split{input: m.read[0]}
+		return split{input: m.binnedInputs[0]}
 	}
 	return s
 }
 
 // hasRoom reports whether store can take a split of an input.
-func (m *model) hasRoom(in Input) bool {
-	return in.Ordered || word(m.state[atSetWords])+1+setWords(in.Bins) <= len(m.sets)
+func (m *paramView) hasRoom(in Input) bool {
+	return in.Ordered || wordAt(m.state[setWordsIndex])+1+setWords(in.Bins) <= len(m.sets)
 }
 
 // store returns the code of a split, and appends its set to the model's.
-func (m *model) store(s split) float32 {
-	code := s.input<<inputShift | s.share<<shareShift | s.threshold
+func (m *paramView) store(s split) float32 {
+	code := s.input<<inputShift | s.rightEighths<<shareShift | s.threshold
 	if s.missingRight {
 		code |= missingBit
 	}
 	if s.set == nil {
 		return float32(code)
 	}
-	at := word(m.state[atSetWords])
+	at := wordAt(m.state[setWordsIndex])
 	m.sets[at] = float32(code)
-	m.state[atSetWords] = float32(at + 1 + copy(m.sets[at+1:], s.set))
+	m.state[setWordsIndex] = float32(at + 1 + copy(m.sets[at+1:], s.set))
 	return float32(-1 - at)
 }

@@ -53,16 +53,16 @@ type Shape struct {
 // Ensemble is a shape that is ready for use. It holds no model, and is safe for concurrent use.
 type Ensemble struct {
 	Shape
-	coarse   bool // see Coarse
-	units    units
-	outputs  int
-	searched int       // gradients of a row that splits are chosen by
-	read     []int     // the inputs that have bins
-	room     []int     // for each level, the most cells of a node's histograms
-	allCells int       // the most cells that the histograms of a step have in a vector
-	ends     [4]int    // of the parts of the parameters
-	spaces   sync.Pool // of *workspace
-	batches  sync.Pool // of *batch
+	coarse         bool // see Coarse
+	units          histogramUnits
+	outputs        int
+	splitGradients int       // gradients of a row that splits are chosen by
+	binnedInputs   []int     // the inputs that have bins
+	maxCells       []int     // for each level, the most cells of a node's histograms
+	allCells       int       // the most cells that the histograms of a step have in a vector
+	ends           [4]int    // of the parts of the parameters
+	workspaces     sync.Pool // of *workspace
+	batches        sync.Pool // of *batch
 }
 
 // New prepares a shape that is within the limits and has an input with bins.
@@ -70,20 +70,20 @@ func New(s Shape) *Ensemble { return newEnsemble(s, false) }
 
 func newEnsemble(s Shape, coarse bool) *Ensemble {
 	e := &Ensemble{Shape: s, coarse: coarse, outputs: s.Objective.Outputs()}
-	e.searched = min(e.outputs, maxSearched)
+	e.splitGradients = min(e.outputs, maxSplitGradients)
 	for i, in := range s.Inputs {
 		if in.Bins > 0 {
-			e.read = append(e.read, i)
+			e.binnedInputs = append(e.binnedInputs, i)
 		}
 	}
 	state, splits, leaves, sets := e.Sizes()
 	e.ends = [4]int{state, state + splits, state + splits + leaves, state + splits + leaves + sets}
-	e.room, e.units = e.rooms(), unitsOf(e)
+	e.maxCells, e.units = e.maxCellsByLevel(), histogramUnitsOf(e)
 	for level := range e.Depth {
-		e.allCells += e.sentRoom(level) * e.searched << level
+		e.allCells += e.maxSentCells(level) * e.splitGradients << level
 	}
-	e.spaces.New = func() any { return new(workspace) }
-	e.batches.New = func() any { return new(batch) }
+	e.workspaces.New = func() any { return new(workspace) }
+	e.batches.New = func() any { return new(bitBatch) }
 	return e
 }
 
@@ -96,10 +96,10 @@ const (
 
 // Places in the state. Behind them is the reach of each input, see stride.
 const (
-	atSteps = iota
-	atSeed
-	atSetWords
-	atReach
+	stepsIndex = iota
+	seedIndex
+	setWordsIndex
+	reachIndex
 )
 
 // Sizes returns the lengths of the parts of the parameters, in their order: the state of training,
@@ -112,38 +112,38 @@ func (e *Ensemble) Sizes() (state, splits, leaves, sets int) {
 			sets = max(sets, 1+setWords(in.Bins))
 		}
 	}
-	return atReach + len(e.Inputs), splits, e.Trees * e.outputs << e.Depth,
+	return reachIndex + len(e.Inputs), splits, e.Trees * e.outputs << e.Depth,
 		max(min(sets*splits, maxSetWords), 1)
 }
 
 // setWords is the number of words that have a bit for each bin, and for the missing value.
 func setWords(bins int) int { return bins/wordBits + 1 }
 
-// model is a view of parameters. They may come from any file, so no value may cause a panic.
-type model struct {
+// paramView is a view of parameters. They may come from any file, so no value may cause a panic.
+type paramView struct {
 	*Ensemble
 	state, splits, leaves, sets []float32
 }
 
-func (e *Ensemble) model(params []float32) *model {
-	return &model{e, params[:e.ends[0]], params[e.ends[0]:e.ends[1]], params[e.ends[1]:e.ends[2]],
+func (e *Ensemble) model(params []float32) *paramView {
+	return &paramView{e, params[:e.ends[0]], params[e.ends[0]:e.ends[1]], params[e.ends[1]:e.ends[2]],
 		params[e.ends[2]:e.ends[3]]}
 }
 
 // Init writes a model without trees. The seed decides what each step draws.
 func (e *Ensemble) Init(params []float32, seed uint64) {
 	clear(params)
-	params[atSeed] = float32(mix(seed) >> (64 - wordBits))
+	params[seedIndex] = float32(hash64(seed) >> (64 - wordBits))
 }
 
-// mix is a hash of a number.
-func mix(x uint64) uint64 {
+// hash64 is a hash of a number.
+func hash64(x uint64) uint64 {
 	high, low := bits.Mul64(x+1, 0x9e3779b97f4a7c15)
 	return high ^ low
 }
 
-// word reads a whole number. Anything else is 0.
-func word(v float32) int {
+// wordAt reads a whole number. Anything else is 0.
+func wordAt(v float32) int {
 	if v >= 0 && v < 1<<wordBits {
 		return int(v)
 	}
@@ -151,34 +151,34 @@ func word(v float32) int {
 }
 
 // steps is the number of sums that the model has learnt from.
-func (m *model) steps() int { return word(m.state[atSteps]) }
+func (m *paramView) steps() int { return wordAt(m.state[stepsIndex]) }
 
-// finished is the number of trees that have leaves.
-func (m *model) finished() int { return min(m.steps(), m.Trees) }
+// numFinished is the number of trees that have leaves.
+func (m *paramView) numFinished() int { return min(m.steps(), m.Trees) }
 
-// finishing is the tree whose leaves the next step fits.
-func (m *model) finishing() int {
+// finishingTree is the tree whose leaves the next step fits.
+func (m *paramView) finishingTree() int {
 	if step := m.steps(); step >= m.Trees {
 		return m.Trees - 1 - step%m.Trees // the first trees hardly have splits
 	}
 	return m.steps()
 }
 
-// growing returns the tree that gains a level in the next step, if there is room for it.
-func (m *model) growing(level int) (tree int, ok bool) {
+// growingTree returns the tree that gains a level in the next step, if there is room for it.
+func (m *paramView) growingTree(level int) (tree int, ok bool) {
 	tree = m.steps() + m.Depth - level
 	return tree, tree < m.Trees
 }
 
 // splitsOf returns the codes of a tree's splits. Nodes count from 1, and node n has the children 2n
 // and 2n+1, so the code of node n is at n-1.
-func (m *model) splitsOf(tree int) []float32 {
+func (m *paramView) splitsOf(tree int) []float32 {
 	n := 1<<m.Depth - 1
 	return m.splits[tree*n:][:n]
 }
 
 // leavesOf returns the outputs of a tree's leaves, one leaf after the other.
-func (m *model) leavesOf(tree int) []float32 {
+func (m *paramView) leavesOf(tree int) []float32 {
 	n := m.outputs << m.Depth
 	return m.leaves[tree*n:][:n]
 }

@@ -15,13 +15,13 @@ type table struct {
 	x, y   []float32
 }
 
-// usual has a number, a number with few values, a category, an input without bins, and noise.
-var usual = []Input{{255, true}, {255, true}, {70, false}, {}, {255, true}, {255, true},
+// defaults has a number, a number with few values, a category, an input without bins, and noise.
+var defaults = []Input{{255, true}, {255, true}, {70, false}, {}, {255, true}, {255, true},
 	{255, true}}
 
 // draw returns rows with uniform bins, of which a tenth are missing, and the labels of a function.
 func draw(seed uint64, rows int, label func(row []float32, rng *rand.Rand) float64) table {
-	t, rng := table{inputs: usual}, rand.New(rand.NewPCG(seed, 0))
+	t, rng := table{inputs: defaults}, rand.New(rand.NewPCG(seed, 0))
 	for range rows {
 		for i, in := range t.inputs {
 			if i == 1 {
@@ -52,11 +52,11 @@ func mixed(row []float32, rng *rand.Rand) float64 {
 
 // objectives has a label for each.
 var objectives = map[Objective]func([]float32, *rand.Rand) float64{
-	Logistic{}:     func(row []float32, rng *rand.Rand) float64 { return truth(mixed(row, rng) > 0) },
-	Softmax(3):     func(row []float32, _ *rand.Rand) float64 { return float64(int(row[2]) % 3) },
-	Softmax(10):    func(row []float32, _ *rand.Rand) float64 { return float64(row[1]) },
-	Squared{}:      mixed,
-	Window(.1, .9): mixed,
+	Logistic{}:       func(row []float32, rng *rand.Rand) float64 { return truth(mixed(row, rng) > 0) },
+	Softmax(3):       func(row []float32, _ *rand.Rand) float64 { return float64(int(row[2]) % 3) },
+	Softmax(10):      func(row []float32, _ *rand.Rand) float64 { return float64(row[1]) },
+	Squared{}:        mixed,
+	Interval(.1, .9): mixed,
 }
 
 // run is a model in training.
@@ -67,7 +67,7 @@ type run struct {
 }
 
 func start(t *testing.T, o Objective, depth, trees int) *run {
-	e := New(Shape{Inputs: usual, Objective: o, Trees: trees, Depth: depth, Bins: 32, Rate: .2})
+	e := New(Shape{Inputs: defaults, Objective: o, Trees: trees, Depth: depth, Bins: 32, Rate: .2})
 	r := &run{e, t, make([]float32, e.ends[3])}
 	e.Init(r.params, 1)
 	return r
@@ -128,11 +128,11 @@ func (r *run) accuracy(t table) (share float64) {
 
 func TestTheModelDoesNotDependOnWhoHoldsTheRows(t *testing.T) {
 	for o, label := range objectives {
-		all := draw(1, 1000+blockRows*int(truth(o == Window(.1, .9))), label)
+		all := draw(1, 1000+blockRows*int(truth(o == Interval(.1, .9))), label)
 		one := start(t, o, 4, 8).train(12, all) // the last steps fit leaves again
 		several := start(t, o, 4, 8).train(12, all.rows(700, len(all.y)), all.rows(0, 1),
 			all.rows(1, 700))
-		if !slices.Equal(one.params, several.params) || word(one.params[atSetWords]) == 0 {
+		if !slices.Equal(one.params, several.params) || wordAt(one.params[setWordsIndex]) == 0 {
 			t.Errorf("%T: three nodes have another model than one, or it splits no categories", o)
 		}
 	}
@@ -141,7 +141,7 @@ func TestTheModelDoesNotDependOnWhoHoldsTheRows(t *testing.T) {
 // What rows remember never changes a vector: not after an absence, a step back, or a refit.
 func TestRememberedRowsGiveTheSameVector(t *testing.T) {
 	all := draw(1, 300, mixed)
-	r := start(t, Window(.1, .9), 3, 14)
+	r := start(t, Interval(.1, .9), 3, 14)
 	parts := []table{all.rows(0, 100), all.rows(100, 300)}
 	nodes, rng := r.prepare(parts...), rand.New(rand.NewPCG(1, 1))
 	var past [][]float32
@@ -233,7 +233,7 @@ func TestRareLabelsStayCalibrated(t *testing.T) {
 	})
 	var said, happened [2]float64
 	for i, z := range start(t, Logistic{}, 3, 30).train(30, all).predict(all.x) {
-		high := int(truth(all.x[i*len(usual)] > 220))
+		high := int(truth(all.x[i*len(defaults)] > 220))
 		said[high] += 1 / (1 + math.Exp(-float64(z)))
 		happened[high] += float64(all.y[i])
 	}
@@ -248,11 +248,11 @@ func TestIntervalsHoldTheirShare(t *testing.T) {
 		return float64(row[1])/5 - 1 + (.1+.3*truth(row[0] > 128))*rng.ExpFloat64()
 	}
 	held := draw(2, 4000, label)
-	out := start(t, Window(.1, .9), 3, 50).train(50, draw(1, 5000, label)).predict(held.x)
+	out := start(t, Interval(.1, .9), 3, 50).train(50, draw(1, 5000, label)).predict(held.x)
 	var rows, width [2]float64
 	var below, above float64
 	for i, y := range held.y {
-		wide := int(truth(held.x[i*len(usual)] > 128))
+		wide := int(truth(held.x[i*len(defaults)] > 128))
 		rows[wide]++
 		width[wide] += float64(out[3*i+2] - out[3*i+1])
 		below += truth(y < out[3*i+1]) / float64(len(held.y))
@@ -269,7 +269,7 @@ func TestIntervalsHoldTheirShare(t *testing.T) {
 // With few different rows, equal ones would be held out together.
 func TestFewKindsOfRowsAreAllFitted(t *testing.T) {
 	for bins, want := range map[int]bool{64: false, 65: true} {
-		e := New(Shape{Inputs: []Input{{64, false}, {bins, false}}, Objective: Window(.1, .9), Depth: 1})
+		e := New(Shape{Inputs: []Input{{64, false}, {bins, false}}, Objective: Interval(.1, .9), Depth: 1})
 		if got := e.calibrationRows([]float32{1, 1}, []float32{0}) != nil; got != want {
 			t.Errorf("64 × %d categories: rows are held out: %v", bins, got)
 		}
@@ -282,15 +282,15 @@ func TestTheLargestNodeFitsAVector(t *testing.T) {
 	e := New(Shape{Inputs: []Input{{2, false}}, Objective: Squared{}, Trees: 9, Depth: 1, Bins: 2})
 	r := &run{e, t, make([]float32, e.ends[3])}
 	all := table{x: make([]float32, rows), y: slices.Repeat([]float32{7}, rows)}
-	cell := make([]moments, 1)
-	total(r.sum(r.prepare(all)...)).read(cell, e.atHistograms(), unit>>coarser, 1)
-	if cell[0] != (moments{-7 * rows, rows}) {
+	cell := make([]gradSums, 1)
+	summedVector(r.sum(r.prepare(all)...)).read(cell, e.histogramsOffset(), fixedPointOne>>histogramShift, 1)
+	if cell[0] != (gradSums{-7 * rows, rows}) {
 		t.Errorf("sums %v", cell)
 	}
 	classes := New(Shape{Inputs: e.Inputs, Objective: Logistic{}, Trees: 9, Depth: 1, Bins: 2})
 	c := &run{classes, t, make([]float32, classes.ends[3])}
 	all.y = slices.Repeat([]float32{1}, rows)
-	total(c.sum(c.prepare(all)...)).read(cell, classes.atHistograms(), unit>>coarser, unit>>coarser)
+	summedVector(c.sum(c.prepare(all)...)).read(cell, classes.histogramsOffset(), fixedPointOne>>histogramShift, fixedPointOne>>histogramShift)
 	if cell[0].g != -rows/2 || math.Abs(cell[0].h/rows-.25) > 1e-3 {
 		t.Errorf("sums of classes %v", cell)
 	}

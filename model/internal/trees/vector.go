@@ -15,7 +15,7 @@ var errTooLarge = errors.New("the gradients of the examples add up to more than 
 	"use at most 8 million examples in one place")
 
 // Len is the length of a step's vectors.
-func (e *Ensemble) Len() int { return 2 * (e.atHistograms() + 2*e.allCells) }
+func (e *Ensemble) Len() int { return 2 * (e.histogramsOffset() + 2*e.allCells) }
 
 // digits is a vector that is being added up.
 type digits struct {
@@ -33,21 +33,21 @@ func (d *digits) add(at int, v int64) {
 	}
 }
 
-// moments are the sums of gradients and Hessians of some rows.
-type moments struct{ g, h float64 }
+// gradSums are the sums of gradients and Hessians of some rows.
+type gradSums struct{ g, h float64 }
 
-func (a moments) plus(b moments) moments { return moments{a.g + b.g, a.h + b.h} }
+func (a gradSums) plus(b gradSums) gradSums { return gradSums{a.g + b.g, a.h + b.h} }
 
-// total is the sum of all vectors of a step.
-type total []int64
+// summedVector is the sum of all vectors of a step.
+type summedVector []int64
 
-func (t total) at(i int) float64 { return float64(t[len(t)/2+i]<<digitBits + t[i]) }
+func (t summedVector) at(i int) float64 { return float64(t[len(t)/2+i]<<digitBits + t[i]) }
 
 // read fills to with the pairs of sums from a place on, given the units of a gradient and a
 // Hessian. Only a liar makes a Hessian negative.
-func (t total) read(to []moments, from int, g, h float64) []moments {
+func (t summedVector) read(to []gradSums, from int, g, h float64) []gradSums {
 	for i := range to {
-		to[i] = moments{t.at(from+2*i) / g, max(t.at(from+2*i+1), 0) / h}
+		to[i] = gradSums{t.at(from+2*i) / g, max(t.at(from+2*i+1), 0) / h}
 	}
 	return to
 }

@@ -78,7 +78,7 @@ func (k *Cache) EncodeRows(s *schemas.Schema, rows []schemas.Row) (cut int, _ er
 		defer release()
 		set[digest] = e
 	}
-	cut, err := set.Put(s, rows)
+	cut, err := set.EncodeRows(s, rows)
 	for digest := range set {
 		if err != nil && !k.Have(digest) {
 			return 0, ErrMissing
@@ -141,7 +141,7 @@ func (k *Cache) load(e *entry) (*mapping, error) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	e.mapped, e.scratch = m, m.encoder.Memory()
+	e.mapped, e.scratch = m, m.encoder.MemoryBytes()
 	return m, nil
 }
 

@@ -30,7 +30,7 @@ func TestReadersGiveVectors(t *testing.T) {
 	check(err)
 	stats, err := schemas.NewStatistics(e.Schema, schemas.Collect(e.Schema, rows))
 	check(err)
-	_, err = e.Set.Put(e.Schema, rows)
+	_, err = e.Set.EncodeRows(e.Schema, rows)
 	check(err)
 	want, _ := stats.Matrix(rows)
 

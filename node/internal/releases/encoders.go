@@ -40,7 +40,7 @@ func isAwaiting(err error) bool {
 
 // awaitEncoders returns nil if the encoders of an offered release are ready.
 func (f *Follower) awaitEncoders(m *model.Model) error {
-	if !vectors.Needed(m.Schema) {
+	if !vectors.NeedsEncoder(m.Schema) {
 		return nil
 	}
 	head := &model.Model{Name: m.Name, Schema: m.Schema} // the offer must not hold the weights
@@ -89,7 +89,7 @@ func (f *Follower) checkEncoders(m *model.Model) error {
 
 // testEncoders refuses a release whose encoders do not give the vectors that it reads.
 func (f *Follower) testEncoders(m *model.Model) error {
-	if !vectors.Needed(m.Schema) {
+	if !vectors.NeedsEncoder(m.Schema) {
 		return nil
 	}
 	row := make(schemas.Row, m.Schema.Values())

@@ -64,7 +64,7 @@ func (plainGuard) checkCount(w *Trainer, job *Spec, schema *schemas.Schema) erro
 			job.Name, job.MinimumExamples, n), reasons.TooFewExamples, job.MinimumExamples)
 		return w.withHashedRowsHint(job, schema, err)
 	}
-	if err == nil && n < minOwners && vectors.Needed(schema) {
+	if err == nil && n < minOwners && vectors.NeedsEncoder(schema) {
 		return w.withHashedRowsHint(job, schema, tooFewOwners(job, n))
 	}
 	return err

@@ -27,7 +27,7 @@ const maxEncodeWait = time.Minute
 func (w *Trainer) encodeTexts(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, table *store.Store,
 ) error {
-	if w.Examples.Backlog == nil || !vectors.Needed(s.Schema) {
+	if w.Examples.Backlog == nil || !vectors.NeedsEncoder(s.Schema) {
 		return nil
 	}
 	// Only noised statistics read vectors.
@@ -63,7 +63,7 @@ func backlogError(job *Spec, rows int) error {
 
 // checkBacklog says that a job must wait for the background.
 func (w *Trainer) checkBacklog(job *Spec, schema *schemas.Schema) error {
-	if !vectors.Needed(schema) || w.hidesBacklog(job) {
+	if !vectors.NeedsEncoder(schema) || w.hidesBacklog(job) {
 		return nil
 	}
 	table, err := w.table(schema)
@@ -90,7 +90,7 @@ func tooFewOwners(job *Spec, n int) error {
 // that have only hashes. Where rows are hidden, only the node's owner hears of those.
 func (w *Trainer) withHashedRowsHint(job *Spec, schema *schemas.Schema, tooFew error) error {
 	why, refused := errors.AsType[*refusal.Error](tooFew)
-	if !refused || !vectors.Needed(schema) {
+	if !refused || !vectors.NeedsEncoder(schema) {
 		return tooFew
 	}
 	table, err := w.table(schema)
@@ -112,7 +112,7 @@ func (w *Trainer) withHashedRowsHint(job *Spec, schema *schemas.Schema, tooFew e
 // checkOwners refuses a round of a plain job with an encoder, unless it has enough owners. Windows
 // widen to so many rows, but not to so many owners.
 func (w *Trainer) checkOwners(s *ParsedJob) error {
-	if !vectors.Needed(s.Schema) {
+	if !vectors.NeedsEncoder(s.Schema) {
 		return nil
 	}
 	n, err := w.rows.Owners(minOwners)
@@ -125,7 +125,7 @@ func (w *Trainer) checkOwners(s *ParsedJob) error {
 // minTrainRows is the number of training rows that a round's window holds, if the table has them.
 func minTrainRows(t *choirv1.Task, s *ParsedJob) int {
 	minRows := int(min(t.Job.MinimumExamples, fedavg.MaxWeight))
-	if vectors.Needed(s.Schema) {
+	if vectors.NeedsEncoder(s.Schema) {
 		return max(minRows, minOwners)
 	}
 	return minRows

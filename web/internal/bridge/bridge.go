@@ -19,14 +19,14 @@ type Bridge struct{ release *predict.Release }
 
 // Load reads a release file, which it keeps, and describes it.
 func (b *Bridge) Load(file []byte) string {
-	return reply(func() (any, error) {
+	return encodeReply(func() (any, error) {
 		r, err := predict.Load(file)
 		if err != nil {
 			return nil, err
 		}
 		b.release = r
 		return map[string]any{"name": r.Name, "variant": r.Variant, "image": r.Image,
-			"inputs": list(r.Inputs), "labels": list(r.Labels)}, nil
+			"inputs": nonNil(r.Inputs), "labels": nonNil(r.Labels)}, nil
 	})
 }
 
@@ -40,7 +40,7 @@ type request struct {
 
 // Predict answers a request with the outputs by name, and warnings.
 func (b *Bridge) Predict(text string) string {
-	return reply(func() (any, error) {
+	return encodeReply(func() (any, error) {
 		if b.release == nil {
 			return nil, errors.New("no release is loaded")
 		}
@@ -55,16 +55,16 @@ func (b *Bridge) Predict(text string) string {
 		if err != nil {
 			return nil, err
 		}
-		answer := map[string]any{"warnings": list(a.Warnings)}
+		prediction := map[string]any{"warnings": nonNil(a.Warnings)}
 		for _, t := range a.Outputs {
-			answer[t.Name] = plain(t)
+			prediction[t.Name] = scalarOrList(t)
 		}
-		return answer, nil
+		return prediction, nil
 	})
 }
 
-// plain is a tensor's only value, or a list if it has an axis for its values.
-func plain(t task.Tensor) any {
+// scalarOrList is a tensor's only value, or a list if it has an axis for its values.
+func scalarOrList(t task.Tensor) any {
 	if t.Width == 0 && t.Len() == 1 {
 		return t.Value(0)
 	}
@@ -75,11 +75,11 @@ func plain(t task.Tensor) any {
 	return values
 }
 
-// list keeps nil from becoming null.
-func list(texts []string) []string { return append([]string{}, texts...) }
+// nonNil keeps nil from becoming null.
+func nonNil(texts []string) []string { return append([]string{}, texts...) }
 
-// reply encodes what a call returns. A panic would end the program, so it becomes an error.
-func reply(call func() (any, error)) (text string) {
+// encodeReply encodes what a call returns. A panic would end the program, so it becomes an error.
+func encodeReply(call func() (any, error)) (text string) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			text = failure(fmt.Errorf("a bug in choir, please report it: %v", cause))

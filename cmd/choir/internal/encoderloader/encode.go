@@ -23,7 +23,7 @@ const chunkRows = 16
 func (f Files) Put(
 	ctx context.Context, t *cli.Terminal, s *schemas.Schema, rows []schemas.Row,
 ) (truncated int, _ error) {
-	if !vectors.Needed(s) {
+	if !vectors.NeedsEncoder(s) {
 		return 0, nil
 	}
 	meter := cli.NewMeter(t.Err, "encode texts")
@@ -37,7 +37,7 @@ func (f Files) Put(
 			break
 		}
 		group.Go(func() error {
-			n, err := f.Set.Put(s, some)
+			n, err := f.Set.EncodeRows(s, some)
 			mu.Lock()
 			defer mu.Unlock()
 			truncated, done = truncated+n, done+len(some)
@@ -55,7 +55,7 @@ func (f Files) Put(
 func (f Files) Encoded(
 	ctx context.Context, t *cli.Terminal, s *schemas.Schema, rows []schemas.Row,
 ) (_ []schemas.Row, truncated int, err error) {
-	if !vectors.Needed(s) {
+	if !vectors.NeedsEncoder(s) {
 		return rows, 0, nil
 	}
 	copies := make([]schemas.Row, len(rows))

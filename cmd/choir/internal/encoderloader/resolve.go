@@ -46,7 +46,7 @@ func Resolve(
 	ctx context.Context, t *cli.Terminal, s *schemas.Schema, dir string,
 ) (*schemas.Schema, Files, error) {
 	var files Files
-	if !vectors.Needed(s) {
+	if !vectors.NeedsEncoder(s) {
 		return s, files, nil
 	}
 	resolved := *s

@@ -59,7 +59,7 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 		return nil, usererr.WithHint(errors.New("there is no folder "+folder),
 			"name a folder of sentence-transformers, or a model such as "+hub.Supported[0])
 	}
-	for _, warning := range textencoder.Untested(os.DirFS(folder)) {
+	for _, warning := range textencoder.CompatibilityWarnings(os.DirFS(folder)) {
 		fmt.Fprintf(t.Err, "warning: encoder %s: %s; vectors may differ from the original's\n",
 			s.name, warning)
 	}

@@ -69,7 +69,7 @@ func (l *Loader) resolve(ctx context.Context, t *cli.Terminal, path string) (*sc
 func (l *Loader) Attach(file []byte) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !vectors.Needed(l.last) {
+	if !vectors.NeedsEncoder(l.last) {
 		return file, nil
 	}
 	return l.files.Attach(file, l.last)

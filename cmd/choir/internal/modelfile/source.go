@@ -54,7 +54,7 @@ func (s Source) check(
 	ctx context.Context, t *cli.Terminal, m *model.Model, rows table,
 ) (err error) {
 	const encodedForChance = 200 // rows; an encoder is slow
-	if vectors.Needed(m.Schema) && s.Answers == "" {
+	if vectors.NeedsEncoder(m.Schema) && s.Answers == "" {
 		rows.rows = parity.Sample(rows.rows, encodedForChance)
 	}
 	if rows.rows, _, err = s.Encoders.Encoded(ctx, t, m.Schema, rows.rows); err != nil {

@@ -71,7 +71,7 @@ func cutValue(text string) (value any, rest string, ok bool) {
 		end++
 	}
 	x, err := strconv.ParseFloat(text[:end], 64)
-	if jsonvalue.Large(x) {
+	if jsonvalue.IsInexactInteger(x) {
 		return jsonvalue.Number(text[:end]), text[end:], err == nil
 	}
 	return x, text[end:], err == nil

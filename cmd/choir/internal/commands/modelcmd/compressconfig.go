@@ -54,7 +54,7 @@ func (f *StudentFlags) readModelTeacher(
 	}
 	s := cfg.Model.Schema
 	cfg.Public, err = source.Rows(t, f.Public, s, true)
-	if isColumnMismatch(err) && vectors.Needed(s) {
+	if isColumnMismatch(err) && vectors.NeedsEncoder(s) {
 		cfg.Public, err = f.readPublicTexts(t, source, s, cfg.Validation, err)
 	}
 	return cfg, err

@@ -93,7 +93,7 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	out, err := c.encode(ctx, t, m)
-	if err != nil && c.Format != "safetensors" && vectors.Needed(m.Schema) {
+	if err != nil && c.Format != "safetensors" && vectors.NeedsEncoder(m.Schema) {
 		return usererr.WithHint(err, "FILE is the float32 model, which choir model pull NAME --variant "+
 			"float32 writes; TEXTS is a CSV file with a header, and needs only the texts")
 	} else if err != nil {

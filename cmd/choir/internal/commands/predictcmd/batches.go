@@ -66,7 +66,7 @@ type unknown struct {
 
 func newBatcher(t *cli.Terminal, path string, s *scorer) *batcher {
 	b := &batcher{t: t, path: path, name: filepath.Base(path), schema: s.Schema,
-		most: scoring.BatchRows(s.Schema), batches: make(chan batch, 1)}
+		most: scoring.MaxBatchRows(s.Schema), batches: make(chan batch, 1)}
 	if path == "-" {
 		b.name = "standard input"
 	}

@@ -142,7 +142,7 @@ func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) 
 	if err != nil {
 		return nil, err
 	}
-	s.Schema = scoring.AsTable(s.Schema, table.WithZone(cmp.Or(table.Zone(), s.Schema.Zone())))
+	s.Schema = scoring.WithTableOptions(s.Schema, table.WithZone(cmp.Or(table.Zone(), s.Schema.Zone())))
 	return s, nil
 }
 
@@ -229,12 +229,12 @@ type output struct {
 	holds  bool // whether it waits with the first write
 
 	format    predictionfile.Format
-	last      batch           // without its rows
-	answers   scoring.Answers // of that batch
-	text      []byte          // not yet written
-	rows      int             // in text
-	written   int             // rows
-	begun     bool            // whether any bytes were written
+	last      batch               // without its rows
+	answers   scoring.Predictions // of that batch
+	text      []byte              // not yet written
+	rows      int                 // in text
+	written   int                 // rows
+	begun     bool                // whether any bytes were written
 	strangers int
 	cut       int // texts of which an encoder read only the beginning
 }

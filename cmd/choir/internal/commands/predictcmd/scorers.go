@@ -25,11 +25,11 @@ type scorer struct {
 	scoring.Model
 	source  string // says which model that is
 	strange string // says why an owner has no history
-	score   func(ctx context.Context, rows []schemas.Row) (scoring.Answers, error)
+	score   func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error)
 }
 
-func (c *Command) question() scoring.Question {
-	return scoring.Question{Items: c.Items, Reasons: c.Reasons, Exclude: c.Exclude,
+func (c *Command) question() scoring.Request {
+	return scoring.Request{Items: c.Items, Reasons: c.Reasons, Exclude: c.Exclude,
 		Candidates: c.Candidates}
 }
 
@@ -62,10 +62,10 @@ func (c *Command) fileScorer() (*scorer, error) {
 		strange: "a model file has no histories; give them in a column, or ask a node"}
 	nobody, q := schemas.NewHoldings(m.Schema, nil), c.question()
 	quiet := &cli.Terminal{Err: io.Discard} // the reader of the file shows the progress
-	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Answers, error) {
+	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error) {
 		cut, err := files.Put(ctx, quiet, m.Schema, rows)
 		if err != nil {
-			return scoring.Answers{}, err
+			return scoring.Predictions{}, err
 		}
 		strangers := 0
 		for i := 0; nobody != nil && i < len(rows); i++ {
@@ -101,7 +101,7 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 		q.Model, kind = s.Personal, "personal"
 	}
 	s.source = fmt.Sprintf("model %s, release %d, %s, %s", s.Name, s.Version, s.Variant, kind)
-	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Answers, error) {
+	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error) {
 		var reply []byte
 		request := scoring.EncodeRequest(q, rows)
 		err := c.patiently(ctx, t, func(node *server) (err error) {
@@ -109,9 +109,9 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 			return err
 		})
 		if err != nil {
-			return scoring.Answers{}, err
+			return scoring.Predictions{}, err
 		}
-		return scoring.DecodeAnswers(reply, len(rows))
+		return scoring.DecodePredictions(reply, len(rows))
 	}
 	return s, nil
 }

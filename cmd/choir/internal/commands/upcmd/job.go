@@ -116,7 +116,7 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 	}
 	last, since, told, toldVectors := "", time.Now(), time.Time{}, time.Time{}
 	leftOut := func(s *choirv1.JobStatus) int {
-		if vectors.Needed(ch.schema) { // nodes are left out until they have the encoder
+		if vectors.NeedsEncoder(ch.schema) { // nodes are left out until they have the encoder
 			return 0
 		}
 		return len(s.LeftOut)

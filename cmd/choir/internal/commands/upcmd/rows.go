@@ -65,7 +65,7 @@ func (ch *chain) importRows(ctx context.Context, reimport []string) error {
 
 // warnOfHashes names the running nodes with rows that the job's encoder cannot read.
 func (ch *chain) warnOfHashes() {
-	if !vectors.Needed(ch.schema) {
+	if !vectors.NeedsEncoder(ch.schema) {
 		return
 	}
 	for _, s := range ch.shops {

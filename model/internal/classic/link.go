@@ -1,0 +1,153 @@
+package classic
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/model/internal/forest"
+	"choir.example/model/internal/onnxfile"
+)
+
+// Forms of a graph's ending. The pairs are for two classes, and have a single score z.
+const (
+	scores            = "z"
+	probabilities     = "Shares(z)" // the scores are probabilities already
+	softmax           = "Softmax(z)"
+	sigmoid           = "Sigmoid(z)"
+	pairScores        = "Concat(Mul(z,-1),z)"
+	pairProbabilities = "Concat(Sub(1,z),z)"
+	pairSigmoid       = "Concat(Sub(1,Sigmoid(z)),Sigmoid(z))"
+	secondScore       = "ArrayFeatureExtractor(" + pairScores + ",1)"
+	secondProbability = "ArrayFeatureExtractor(" + pairProbabilities + ",1)"
+	// CalibratedClassifierCV's sigmoid of -z, and the mean of the sigmoids of several z
+	negated        = "Div(1,Add(1,Exp(z)))"
+	calibrated     = "Concat(Sub(1," + negated + ")," + negated + ")"
+	sumCalibrated  = "Sum(Sigmoid(z))"
+	meanCalibrated = "Div(" + sumCalibrated + ",%d)"
+	// SGDClassifier's sigmoid, which is then divided by its sum unless that is 0
+	explicitSigmoid = "Reciprocal(Add(Exp(Mul(z,-1)),1))"
+	sumIsZero       = "Not(Cast(ReduceSum(" + explicitSigmoid + ")))"
+	dividedBySum    = "Div(Add(" + explicitSigmoid + "," + sumIsZero + "),Add(ReduceSum(" + explicitSigmoid +
+		"),Mul(" + sumIsZero + ",%d)))"
+)
+
+// postOperators occur only behind a model or a layer, or on constants.
+var postOperators = []string{"ZipMap", "Normalizer", "Sigmoid", "Softmax", "Exp", "Reciprocal",
+	"ReduceSum", "Not", "Relu", "Tanh", "Sqrt", "Sum"}
+
+// applyPostTransform returns a model's scores behind its attribute post_transform.
+func applyPostTransform(s scorer, bias []float32, transform string) (value, error) {
+	form, ok := map[string]string{"NONE": scores, "SOFTMAX": softmax, "LOGISTIC": sigmoid}[transform]
+	if !ok {
+		return value{}, fmt.Errorf("post_transform %.40s, want NONE, SOFTMAX or LOGISTIC", transform)
+	}
+	return value{scorer: s, bias: bias, expr: form, rank: 2}, nil
+}
+
+// applyPostOp adds a node behind the model to the form of x.
+func (r *graphReader) applyPostOp(n *onnxfile.Node, x value) (value, error) {
+	if y, ok := r.rescaled(n, x); ok {
+		return y, nil
+	}
+	switch {
+	case r.isIdentity(n, x):
+		return x, nil
+	case n.Op == "MatMul" || n.Op == "LinearClassifier" || n.Op == "LinearRegressor":
+		return operators[n.Op](r, n, x)
+	case strings.HasPrefix(n.Op, "TreeEnsemble"):
+		return x, errors.New("trees read single columns, and not sums such as a PCA gives; " + unsupportedHint)
+	case n.Op == "Sum" && x.expr == calibrated:
+		return r.sumOfCalibrated(n)
+	case !r.isRowWise(n):
+		return x, errAxis
+	}
+	var forms []string
+	for _, name := range n.Inputs {
+		v, t := r.values[name], r.tensor(name)
+		switch {
+		case t != nil && n.Op == "ReduceSum": // its axis
+		case t != nil && t.Len() == 1:
+			forms = append(forms, strings.Trim(fmt.Sprint(t.Floats, t.Ints), "[ ]"))
+		case v.scorer != x.scorer || !slices.Equal(v.bias, x.bias) || len(forms) > 2:
+			return x, errors.New("it joins a model, or a PCA, with other values; " + unsupportedHint)
+		default:
+			forms = append(forms, v.expr)
+		}
+	}
+	if x.expr = n.Op + "(" + strings.Join(forms, ",") + ")"; len(x.expr) > maxExprLen {
+		return x, x.errPostOp()
+	}
+	return x, nil
+}
+
+func (r *graphReader) isIdentity(n *onnxfile.Node, x value) bool {
+	switch n.Op {
+	case "Cast":
+		to := onnxfile.Type(n.Int("to", 0))
+		return to == onnxfile.Float || to == onnxfile.Double
+	case "Reshape":
+		return keepsRows(r.constant(n, 1).Ints, len(x.bias)) && !strings.HasPrefix(x.expr, "Concat")
+	case "Mul":
+		return slices.Equal(r.constant(n, 1).Floats, []float32{1})
+	case "Normalizer":
+		return n.Text("norm", "") == "L1" &&
+			slices.Contains([]string{probabilities, softmax, pairProbabilities, pairSigmoid}, x.expr)
+	}
+	return n.Op == "Identity" || n.Op == "ZipMap"
+}
+
+// isRowWise reports whether a node's settings are those that the forms assume.
+func (r *graphReader) isRowWise(n *onnxfile.Node) bool {
+	last := func(axes ...int64) bool { return len(axes) == 1 && (axes[0] == 1 || axes[0] == -1) }
+	switch n.Op {
+	case "Concat", "Softmax":
+		return last(n.Int("axis", -1))
+	case "ReduceSum":
+		return last(slices.Concat(n.Ints("axes"), r.constant(n, 1).Ints)...) && n.Int("keepdims", 1) == 1
+	case "Normalizer":
+		return n.Text("norm", "") == "L1"
+	case "Cast":
+		return onnxfile.Type(n.Int("to", 0)) == onnxfile.Bool
+	}
+	return true
+}
+
+// link returns the link of package forest that makes logits or numbers of the scores.
+func (x value) link(numbers bool) (string, error) {
+	if x.scorer == nil {
+		return "", errors.New("the graph has no trees and no linear model; convert the whole pipeline")
+	}
+	links := map[string]string{scores: "", softmax: "", probabilities: forest.Log,
+		"Normalizer(" + sigmoid + ")":          forest.LogSigmoid,
+		fmt.Sprintf(dividedBySum, len(x.bias)): forest.LogSigmoid}
+	switch {
+	case numbers:
+		links = map[string]string{scores: "", sigmoid: forest.Sigmoid, "Exp(z)": forest.Exp}
+	case x.expr == fmt.Sprintf(meanCalibrated, len(x.bias)) && len(x.bias) > 1:
+		return forest.MeanLogit, nil
+	case len(x.bias) == 1:
+		links = map[string]string{scores: "", sigmoid: "", pairScores: "", pairSigmoid: "",
+			pairProbabilities: forest.Logit, secondScore: "", fmt.Sprintf(meanCalibrated, 1): ""}
+	}
+	link, ok := links[x.expr]
+	classes := strings.Contains(x.expr, "Concat") || x.expr == softmax || x.expr == probabilities
+	switch {
+	case !ok && numbers && !classes:
+		return "", fmt.Errorf("the graph answers %.200s for its scores z, and only z, its exponential "+
+			"and its sigmoid are supported; distil a student from its answers with --teacher-outputs",
+			x.expr)
+	case !ok && numbers:
+		return "", fmt.Errorf("the label is a number, and the graph answers %.200s for its scores z; "+
+			"push a regressor, or make the label a category", x.expr)
+	case !ok:
+		return "", x.errPostOp()
+	}
+	return link, nil
+}
+
+func (x value) errPostOp() error {
+	return fmt.Errorf("the graph answers %.200s for its scores z, which are no logits or "+
+		"probabilities of classes; distil a student from its answers with --teacher-outputs", x.expr)
+}

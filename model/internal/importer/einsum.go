@@ -1,0 +1,155 @@
+package importer
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"choir.example/model/internal/nn"
+)
+
+// A einsumOperand is a value whose axes have letters, as in Einstein's notation.
+type einsumOperand struct {
+	value
+	letters string
+}
+
+// matrixProduct is MatMul of any two values.
+func (f *formula) matrixProduct(a, b value) value {
+	if len(a.shape) == 0 || len(b.shape) == 0 {
+		return f.fail(malformed("it multiplies a scalar"))
+	}
+	const stack = "ABCDEFGHIJKLMNOP"
+	x, y, out := "k", "k", stack[len(stack)-max(len(a.shape), len(b.shape), 2)+2:]
+	if len(a.shape) > 1 {
+		x, out = stack[len(stack)-len(a.shape)+2:]+"mk", out+"m"
+	}
+	if len(b.shape) > 1 {
+		y, out = stack[len(stack)-len(b.shape)+2:]+"kn", out+"n"
+	}
+	if a.shape[len(x)-1] != b.shape[strings.Index(y, "k")] {
+		return f.fail(malformed("it multiplies the shapes %v and %v", a.shape, b.shape))
+	}
+	return f.contract(einsumOperand{a, x}, einsumOperand{b, y}, out)
+}
+
+var equation = regexp.MustCompile(`^([a-zA-Z]{0,16}),([a-zA-Z]{0,16})->([a-zA-Z]{0,16})$`)
+
+func einsum(f *formula, c *call) value {
+	text := strings.ReplaceAll(c.Text("equation", ""), " ", "")
+	m := equation.FindStringSubmatch(text)
+	if m == nil || len(c.args) != 2 || slices.ContainsFunc(m[1:], repeatsLetter) {
+		return f.fail(unsupported("the equation %.40q, unlike bi,bj->bij,", text))
+	}
+	if len(m[1]) != len(c.args[0].shape) || len(m[2]) != len(c.args[1].shape) ||
+		filterLetters(m[3], m[1]+m[2], false) != "" {
+		return f.fail(malformed("the equation %q does not fit its inputs", text))
+	}
+	return f.contract(einsumOperand{c.args[0], m[1]}, einsumOperand{c.args[1], m[2]}, m[3]).withTypeOf(c.args[0])
+}
+
+func repeatsLetter(letters string) bool {
+	return strings.ContainsFunc(letters,
+		func(r rune) bool { return strings.Count(letters, string(r)) > 1 })
+}
+
+// filterLetters returns the letters that are among the others, or those that are not.
+func filterLetters(letters, others string, wanted bool) string {
+	return strings.Map(func(r rune) rune {
+		if strings.ContainsRune(others, r) != wanted {
+			return -1
+		}
+		return r
+	}, letters)
+}
+
+// contract multiplies two factors, and sums over the letters that out lacks.
+func (f *formula) contract(a, b einsumOperand, out string) value {
+	a.value, b.value = f.asView(a.value), f.asView(b.value)
+	return f.try(func() (value, error) {
+		all := a.letters + filterLetters(b.letters, a.letters, false)
+		summed := filterLetters(all, out, false)
+		stacked := filterLetters(filterLetters(out, a.letters, true), b.letters, true)
+		ofA, ofB := filterLetters(out, b.letters, false), filterLetters(out, a.letters, false)
+		lengths, rows, err := axisLengthsOf(out, a, b)
+		if err != nil {
+			return value{}, err
+		}
+		x, err := f.stack(a, lengths, stacked, ofA, summed)
+		if err != nil {
+			return value{}, err
+		}
+		y, err := f.stack(b, lengths, stacked, ofB, summed)
+		if err != nil {
+			return value{}, err
+		}
+		l := newLayer(nn.LayerSpec{Kind: "dot"}, []int{x.shape[0], x.shape[1], y.shape[1]}, x, y)
+		have := stacked + ofA + ofB
+		v, err := f.viewOf(l, lengths.of(have), noAxis)
+		if err == nil {
+			v, err = f.transposed(v, indicesOf(out, have)...)
+		}
+		v.batchAxis = rows
+		return v, err
+	})
+}
+
+// axisLengths has the length of each letter's axis.
+type axisLengths map[rune]int
+
+func (l axisLengths) of(letters string) (shape []int) {
+	for _, r := range letters {
+		shape = append(shape, l[r])
+	}
+	return shape
+}
+
+// axisLengthsOf also returns the axis of out that has the rows.
+func axisLengthsOf(out string, factors ...einsumOperand) (all axisLengths, rows int, err error) {
+	all, rows = axisLengths{}, noAxis
+	for _, x := range factors {
+		for axis, r := range x.letters {
+			n := x.shape[axis]
+			if n > 1 && all[r] > 1 && n != all[r] {
+				return nil, 0, malformed("it multiplies axes of %d and %d", all[r], n)
+			}
+			all[r] = max(all[r], n)
+			if axis == x.batchAxis {
+				at := strings.IndexRune(out, r)
+				if at < 0 || rows != noAxis && rows != at {
+					return nil, 0, errAcrossBatch
+				}
+				rows = at
+			}
+		}
+	}
+	if rows != noAxis && all[rune(out[rows])] != 1 {
+		return nil, 0, errAcrossBatch
+	}
+	return all, rows, nil
+}
+
+func indicesOf(letters, in string) (places []int) {
+	for _, r := range letters {
+		places = append(places, strings.IndexRune(in, r))
+	}
+	return places
+}
+
+// stack returns a layer with x's values, and an axis for each group of letters.
+func (b *builder) stack(x einsumOperand, all axisLengths, groups ...string) (*layer, error) {
+	want := strings.Join(groups, "")
+	have := filterLetters(want, x.letters, false) + x.letters
+	v, err := b.broadcast(x.value, all.of(have))
+	if err == nil {
+		v, err = b.transposed(v, indicesOf(want, have)...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var shape []int
+	for _, letters := range groups {
+		shape = append(shape, size(all.of(letters)))
+	}
+	return v.layer.arranged(v.indices, shape), nil
+}

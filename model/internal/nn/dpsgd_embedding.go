@@ -1,0 +1,98 @@
+package nn
+
+import "choir.example/model/kernel"
+
+// tableReads lists the rows of an embedding that one unit reads. Inputs are one-hot, so only the
+// deltas of equal ids meet in the norm (Li et al. 2022, §4): an id that occurs once adds the norm
+// of its delta, and a repeated id the norm of its deltas' sum.
+type tableReads struct {
+	layer  embedder
+	deltas []float32
+	reads  []tableRead
+	latest []int32   // for each row of the table, 1 + the index of its last read; 0 if it has none
+	merged []float32 // sum of the deltas of a repeated id
+}
+
+// embedder is a layer whose outputs are weighted sums of a table's rows.
+type embedder interface {
+	lookup
+	appendReads(to []tableRead, in []float32) []tableRead
+}
+
+// tableRead says that a row, times a weight, is part of an output.
+type tableRead struct {
+	row, output int
+	weight      float32
+	prev        int32 // 1 + the index of the row's previous read; 0 for its first
+}
+
+func newTableReads(l embedder) *tableReads {
+	rows, length := l.rows()
+	return &tableReads{layer: l, latest: make([]int32, rows), merged: make([]float32, length)}
+}
+
+// norm returns the squared norm of the gradient of the unit whose examples the pass has.
+func (t *tableReads) norm(p *pass) (squares float64) {
+	for _, r := range t.reads {
+		t.latest[r.row] = 0
+	}
+	t.reads, t.deltas = t.layer.appendReads(t.reads[:0], p.in[0]), p.dout
+	for i := range t.reads {
+		r := &t.reads[i]
+		r.prev, t.latest[r.row] = t.latest[r.row], int32(i+1)
+	}
+	t.eachRow(func(_ int, weight float32, d []float32) {
+		squares += float64(weight) * float64(weight) * squaredNorm(d)
+	})
+	return squares
+}
+
+// add adds that gradient, times a factor. It adds the very numbers that norm measured, so deltas
+// that cancel do no harm.
+func (t *tableReads) add(table []float32, factor float32) {
+	t.eachRow(func(row int, weight float32, d []float32) {
+		kernel.Axpy(table[row*len(d):][:len(d)], factor*weight, d)
+	})
+}
+
+// eachRow calls f once for each row that was read. Its gradient is weight·d.
+func (t *tableReads) eachRow(f func(row int, weight float32, d []float32)) {
+	n := len(t.merged)
+	for i, r := range t.reads {
+		switch {
+		case int(t.latest[r.row]) != i+1:
+		case r.prev == 0:
+			f(r.row, r.weight, t.deltas[r.output*n:][:n])
+		default:
+			clear(t.merged)
+			for at := int32(i + 1); at > 0; at = r.prev {
+				r = t.reads[at-1]
+				kernel.Axpy(t.merged, r.weight, t.deltas[r.output*n:][:n])
+			}
+			f(r.row, 1, t.merged)
+		}
+	}
+}
+
+func (e *embedding) appendReads(to []tableRead, in []float32) []tableRead {
+	for i := range len(in) / e.width {
+		for j := range e.columns {
+			to = append(to,
+				tableRead{row: e.row(in[i*e.width:], j), output: i*len(e.columns) + j, weight: 1})
+		}
+	}
+	return to
+}
+
+func (b *embeddingBag) appendReads(to []tableRead, in []float32) []tableRead {
+	for i := range len(in) / b.width {
+		bag := b.ids(in, i)
+		scale := b.scale(bag)
+		for place, v := range bag {
+			if r := ID(v, b.tableRows); r > 0 {
+				to = append(to, tableRead{row: r, output: i, weight: scale * b.positionWeights[place]})
+			}
+		}
+	}
+	return to
+}

@@ -1,0 +1,121 @@
+package model
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/safetensors"
+	"choir.example/model/internal/nn"
+)
+
+// description returns the text beside the tensors of a model that passed its checks. A model
+// without a schema has only its architecture there.
+func (m *Model) description() (string, error) {
+	if m.Schema == nil {
+		b, err := json.Marshal(m.Network.compiled.Spec)
+		return string(b), err
+	}
+	b, err := json.Marshal(metadata{m.Name, m.Variant, newFileSpec(m.Network.Spec()),
+		schemas.WithoutGrowth(m.Schema).Encode(), m.Statistics.Encode(), m.Unseen, m.Thresholds})
+	return string(b), err
+}
+
+// metadata is the part of a model file beside its tensors.
+type metadata struct {
+	Name       string          `json:"name"`
+	Variant    string          `json:"variant"`
+	Spec       fileSpec        `json:"spec"`
+	Schema     json.RawMessage `json:"schema"`
+	Statistics []byte          `json:"statistics"`
+	Unseen     string          `json:"unseen,omitempty"`
+	Thresholds
+}
+
+// fileSpec is an architecture in a file. A multilayer perceptron has only its widths, the older
+// form; any other lists its layers. Exactly one of the two is set.
+type fileSpec struct {
+	Inputs int   `json:"inputs,omitempty"`
+	Hidden []int `json:"hidden,omitempty"`
+
+	Input  []int       `json:"input,omitempty"`
+	Layers []LayerSpec `json:"layers,omitempty"`
+	Loss   string      `json:"loss,omitempty"`
+}
+
+func newFileSpec(s Spec) fileSpec {
+	if hidden, ok := nn.Spec(s).Hidden(); ok && CheckMLP(s.Input[0], hidden) == nil {
+		// compile reads the short form only within these limits
+		return fileSpec{Inputs: s.Input[0], Hidden: hidden}
+	}
+	return fileSpec{Input: s.Input, Layers: s.Layers, Loss: s.Loss}
+}
+
+func (f fileSpec) compile() (*Network, error) {
+	if f.Input != nil || f.Layers != nil {
+		return Spec{f.Input, f.Layers, f.Loss}.Compile()
+	}
+	if err := CheckMLP(f.Inputs, f.Hidden); err != nil {
+		return nil, err
+	}
+	return MLP(f.Inputs, f.Hidden...).Compile()
+}
+
+// modelFromFile returns the model that a file's metadata describe, without parameters.
+func modelFromFile(meta string) (*Model, error) {
+	if !isNetwork(meta) {
+		return fromMetadata(meta)
+	}
+	network, err := networkFromMetadata(meta)
+	return &Model{Network: network}, err
+}
+
+func fromMetadata(text string) (*Model, error) {
+	var meta metadata
+	if err := safetensors.StrictJSON([]byte(text), &meta); err != nil {
+		return nil, fmt.Errorf("metadata: %w", err)
+	}
+	schema, err := schemas.ParseSchema(meta.Schema)
+	if err != nil {
+		return nil, fmt.Errorf("metadata: %w", err)
+	}
+	t, err := schemas.DecodeStatistics(schema, meta.Statistics)
+	if err != nil {
+		return nil, fmt.Errorf("metadata: %w", err)
+	}
+	network, err := meta.Spec.compile()
+	if err != nil {
+		return nil, fmt.Errorf("metadata: %w", err)
+	}
+	m := &Model{Name: meta.Name, Variant: meta.Variant, Network: network, Schema: t.Schema(),
+		Statistics: t, Unseen: meta.Unseen, Thresholds: meta.Thresholds}
+	if err := cmp.Or(checkUnseen(m.Unseen), m.Thresholds.Check(), m.checkShape()); err != nil {
+		return nil, fmt.Errorf("metadata: %w", err)
+	}
+	if again, err := m.description(); err != nil || again != text {
+		return nil, fmt.Errorf("metadata is not in canonical form")
+	}
+	return m, nil
+}
+
+// isNetwork reports whether metadata describe a network alone, whose layers stand at the top.
+func isNetwork(text string) bool {
+	var top struct{ Layers json.RawMessage }
+	return json.Unmarshal([]byte(text), &top) == nil && top.Layers != nil
+}
+
+func networkFromMetadata(text string) (*Network, error) {
+	var spec Spec
+	if err := safetensors.StrictJSON([]byte(text), &spec); err != nil {
+		return nil, fmt.Errorf("metadata: %w", err)
+	}
+	if again, err := json.Marshal(spec); err != nil || string(again) != text {
+		return nil, fmt.Errorf("metadata is not in canonical form")
+	}
+	network, err := spec.Compile()
+	if err != nil {
+		return nil, fmt.Errorf("metadata: %w", err)
+	}
+	return network, nil
+}
