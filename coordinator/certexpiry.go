@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	expiryNotice          = overview.CertificateNotice
+	expiryNotice          = overview.CertificateWarningPeriod
 	expiryWarningInterval = 24 * time.Hour
 )
 

@@ -147,7 +147,7 @@ func (c Config) memoryBytes() (int64, error) {
 	}
 	size, err := memory.ParseSize(c.Memory)
 	if err == nil && size < minMemory {
-		err = fmt.Errorf("want at least %s", memory.Size(minMemory))
+		err = fmt.Errorf("want at least %s", memory.FormatSize(minMemory))
 	}
 	return size, err
 }

@@ -407,7 +407,7 @@ func (f *testFederation) connect(name string, cred *seal.Credential) *grpc.Clien
 			address = v.Address
 		}
 	}
-	conn, err := grpc.NewClient("passthrough:///"+address, append(rpc.Client(),
+	conn, err := grpc.NewClient("passthrough:///"+address, append(rpc.ClientOptions(),
 		grpc.WithContextDialer(f.place.Dial),
 		grpc.WithTransportCredentials(credentials.NewTLS(seal.ClientTLS(cred, f.root.Certificate(),
 			time.Now, cluster.ProtoGRPC, nil))))...)

@@ -59,7 +59,7 @@ func TestUptakeOfANode(t *testing.T) {
 	} {
 		u := rolloutStatus(toyReleases(), "toy",
 			&choirv1.NodeStatus{Name: "a", Present: true, Protocol: c.speaks, Report: c.report})
-		if got := rollout.Release(u) + " " + u.State + " " + rollout.Why(u); !strings.HasPrefix(got,
+		if got := rollout.Release(u) + " " + u.State + " " + rollout.ExplainState(u); !strings.HasPrefix(got,
 			c.want) {
 			t.Errorf("%q, want %q", got, c.want)
 		}

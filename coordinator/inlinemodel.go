@@ -19,7 +19,7 @@ const inlineModelTimeout = 250 * time.Millisecond
 func (c nodesService) inlineModel(
 	ctx context.Context, s *state.State, t *choirv1.Task, req *choirv1.PollRequest,
 ) *choirv1.Enclosure {
-	room := uint64(min(req.EncloseBytes, rpc.MaxEnclosed))
+	room := uint64(min(req.EncloseBytes, rpc.MaxInlineBytes))
 	held := req.Models[:min(len(req.Models), rpc.MaxKnown)]
 	if room == 0 || len(t.Model) == 0 || s.RecallOf(state.Digest(t.Model)) != nil ||
 		slices.ContainsFunc(held, func(id []byte) bool { return bytes.Equal(id, t.Model) }) {

@@ -95,7 +95,7 @@ func awaitApproval(
 				"choir cluster approve "+cfg.Name)
 		case code == codes.PermissionDenied || code == codes.InvalidArgument ||
 			code == codes.AlreadyExists:
-			return nil, fmt.Errorf("join: %w", rpc.Said(err))
+			return nil, fmt.Errorf("join: %w", rpc.RemoteError(err))
 		case err != nil && ctx.Err() == nil && lastReported != err.Error():
 			lastReported = err.Error()
 			deps.Log.Warn("request to join is not sent; trying again", "address", address, "error", err)
@@ -118,7 +118,7 @@ func postJoin(
 	}
 	var present atomic.Pointer[x509.Certificate]
 	conn, err := rpc.Dial(address, dial, seal.PinnedTLS(token.Root, deps.Now, cluster.ProtoGRPC,
-		func(l seal.Lineage) { present.Store(l.Present()) }), rpc.Client()...)
+		func(l seal.Lineage) { present.Store(l.Present()) }), rpc.ClientOptions()...)
 	if err != nil {
 		return nil, err
 	}

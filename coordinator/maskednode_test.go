@@ -228,7 +228,7 @@ func (n *maskedNode) hangUp() {
 // call tries the coordinators in turn until one answers.
 func (n *maskedNode) call(ctx context.Context, do func(*grpc.ClientConn) error) error {
 	for _, v := range n.f.voters[len(n.conns):] {
-		conn, err := grpc.NewClient("passthrough:///"+v.Address, append(rpc.Client(),
+		conn, err := grpc.NewClient("passthrough:///"+v.Address, append(rpc.ClientOptions(),
 			grpc.WithContextDialer(n.line.Over(n.f.place.Dial)),
 			grpc.WithTransportCredentials(credentials.NewTLS(seal.ClientTLS(n.cred,
 				n.f.root.Certificate(), time.Now, cluster.ProtoGRPC, nil))))...)

@@ -86,8 +86,8 @@ func (m *metrics) observe(c *Coordinator) {
 		Help: "Entries and snapshots of raft's log that this coordinator's disk had damaged. A new " +
 			"snapshot takes their place.",
 	}, c.logDamage.total))
-	scrape.About(m.registry, c.deps.Version)
-	scrape.Disk(m.registry, "choir_coordinator", c.cfg.Dir)
+	scrape.RegisterProcess(m.registry, c.deps.Version)
+	scrape.RegisterDisk(m.registry, "choir_coordinator", c.cfg.Dir)
 	m.registry.MustRegister(newJobRounds(c.replica.State), c.fleetMetrics(),
 		newRunMetrics(c.replica.State, c.deps.Now))
 	gauge("choir_coordinator_ready", "1 while this coordinator is ready; /readyz says why not.", nil,

@@ -29,7 +29,7 @@ func (c monitoringService) GetOverview(
 	ctx context.Context, _ *choirv1.OverviewRequest,
 ) (*choirv1.Overview, error) {
 	out, who := c.overview(ctx, c.replica.State()), caller(ctx)
-	out.Concerns = append(out.Concerns, overview.OfCertificate(
+	out.Concerns = append(out.Concerns, overview.CertificateAlert(
 		fmt.Sprintf("your certificate, of %s %s,", who.Role, who.Name), who.Certificate.NotAfter,
 		c.deps.Now(), callerExpiryNotice,
 		fmt.Sprintf("choir credential create %s --renew --root-key FILE", who.Role))...)

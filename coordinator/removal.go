@@ -185,7 +185,7 @@ func (c *Coordinator) callAnonymously(
 	ctx context.Context, address string, config *tls.Config,
 	ask func(context.Context, *grpc.ClientConn) error,
 ) error {
-	conn, err := rpc.Dial(address, c.wire.DialRaw, config, rpc.Client()...)
+	conn, err := rpc.Dial(address, c.wire.DialRaw, config, rpc.ClientOptions()...)
 	if err != nil {
 		return err
 	}

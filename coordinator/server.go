@@ -24,7 +24,7 @@ import (
 
 // server makes the gRPC server with all services.
 func (c *Coordinator) server() *grpc.Server {
-	s := grpc.NewServer(append(rpc.Server(),
+	s := grpc.NewServer(append(rpc.ServerOptions(),
 		grpc.Creds(c.wire.ServerCredentials()),
 		grpc.UnaryInterceptor(c.authoriseUnary), grpc.StreamInterceptor(c.authoriseStream),
 		grpc.MaxConcurrentStreams(256), grpc.WaitForHandlers(true),

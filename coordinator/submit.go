@@ -74,7 +74,7 @@ func (c *Coordinator) submit(
 	}
 	if s, err := jobspec.Settings(req.Spec); err == nil {
 		c.deps.Log.Info("job has "+mechanism.Of(s.Privacy).Promise(s.Privacy), "job", req.Spec.Name,
-			"memory", memory.Size(needs))
+			"memory", memory.FormatSize(needs))
 	}
 	s := c.replica.State()
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name,

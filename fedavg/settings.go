@@ -97,7 +97,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if err != nil {
 		return nil, err
 	}
-	if err := setting.CheckFree("settings", s.ForTrainer); err != nil {
+	if err := setting.CheckFreeform("settings", s.ForTrainer); err != nil {
 		return nil, err
 	}
 	local := s.Local.WithDefaults()

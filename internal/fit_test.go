@@ -19,7 +19,7 @@ func TestLines(t *testing.T) {
 		{Name: "offer", LeftOutValues: 3}}},
 		[]*choirv1.OddNode{
 			{Node: "harbour", Columns: []*choirv1.OddColumn{{Column: "total", How: "far"}}}})
-	one := schemafit.LeftOut(3, []schemafit.Column{{Name: "sold", Rows: 3}})
+	one := schemafit.DescribeExcluded(3, []schemafit.Column{{Name: "sold", Rows: 3}})
 	if one != "it leaves out 3 rows because of sold" {
 		t.Errorf("one column: %s", one)
 	}

@@ -13,7 +13,7 @@ func TestRelative(t *testing.T) {
 		0: "just now", -59 * time.Second: "just now", -time.Minute: "1 minute ago",
 		time.Second: "in under a minute", 47 * time.Hour: "in 47 hours", -48 * time.Hour: "2 days ago",
 	} {
-		if got := overview.Relative(now.Add(d).UnixMilli(), now.UnixMilli()); got != want {
+		if got := overview.RelativeTime(now.Add(d).UnixMilli(), now.UnixMilli()); got != want {
 			t.Errorf("%v: %q, want %q", d, got, want)
 		}
 	}

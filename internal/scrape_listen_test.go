@@ -39,8 +39,8 @@ func file(t *testing.T, name, text string) string {
 func serving(t *testing.T, c scrape.Config) *scrape.Server {
 	t.Helper()
 	r := prometheus.NewRegistry()
-	scrape.About(r, "v1.2.3")
-	scrape.Disk(r, "choir_test", t.TempDir())
+	scrape.RegisterProcess(r, "v1.2.3")
+	scrape.RegisterDisk(r, "choir_test", t.TempDir())
 	s, err := scrape.Listen(c, r, os.ReadFile)
 	if err != nil {
 		t.Fatal(err)

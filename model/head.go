@@ -134,7 +134,7 @@ func (h Head) Initial(n *Network, t *schemas.Statistics, seed uint64) []float32 
 
 // withCounts puts counts behind the layers, or in their place.
 func (h Head) withCounts(spec Spec, items int) (Spec, error) {
-	if err := setting.Within("recency", h.Recency, 0, nn.MaxRecency); err != nil {
+	if err := setting.CheckRange("recency", h.Recency, 0, nn.MaxRecency); err != nil {
 		return spec, err
 	}
 	last := LayerSpec{Name: "counts", Kind: recommenders[h.Recommend], Units: items,

@@ -42,8 +42,8 @@ func (m *metrics) observe(n *Node) {
 		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help,
 			ConstLabels: labels}, f))
 	}
-	scrape.About(m.registry, n.deps.Version)
-	scrape.Disk(m.registry, "choir_node", n.cfg.Dir)
+	scrape.RegisterProcess(m.registry, n.deps.Version)
+	scrape.RegisterDisk(m.registry, "choir_node", n.cfg.Dir)
 	gauge("choir_node_ready", "1 while this node is ready; /readyz says why not.", nil,
 		func() float64 {
 			if n.ready() != nil {

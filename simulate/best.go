@@ -207,5 +207,5 @@ func (x *Experiment) checkComparison() error {
 	if x.Release != "" && x.Release != job.ReleaseLast && x.Release != job.ReleaseBest {
 		return setting.Errorf("release", " is %.40q, want last or best", x.Release)
 	}
-	return setting.Within("stop_early.patience", float64(x.StopEarly.Patience), 0, maxRounds)
+	return setting.CheckRange("stop_early.patience", float64(x.StopEarly.Patience), 0, maxRounds)
 }

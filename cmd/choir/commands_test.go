@@ -10,7 +10,7 @@ import (
 // and for the commands that print the whole tree.
 func TestParserGetsOnlyTheNamedCommand(t *testing.T) {
 	top := func(args ...string) []*kong.Node {
-		parser, err := kong.New(commandsFor(args), durations())
+		parser, err := kong.New(parserCommands(args), durationMapper())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -76,12 +76,12 @@ func TestErrorsNameFileAndLine(t *testing.T) {
 		"coordinator config: Voters is 0":       setting.Errorf("Voters", " is 0"),
 		"coordinator config: something else":    errors.New("something else"),
 	} {
-		if got := daemon.InFile(path, coordinatorfile.File{},
+		if got := daemon.LocateError(path, coordinatorfile.File{},
 			fmt.Errorf("coordinator config: %w", said)).Error(); got != want {
 			t.Errorf("%q becomes %q, want %q", said, got, want)
 		}
 	}
-	if daemon.InFile(path, coordinatorfile.File{}, nil) != nil {
+	if daemon.LocateError(path, coordinatorfile.File{}, nil) != nil {
 		t.Error("no error becomes one")
 	}
 }

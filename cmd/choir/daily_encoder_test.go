@@ -50,9 +50,9 @@ func (d *daily) runWithEncoder() {
 	const job = "name: daily\nschema: schema.yaml\nevery: 24h\nwindow: 1d\n" +
 		"rounds: 4\nprivacy: {protect: example, epsilon: 8}\n"
 	d.write("job.yaml", job)
-	_, talk, ok := d.command("job submit ./job.yaml")
-	if ok || !strings.Contains(talk, "public rows as validation") {
-		d.failf(ruleWorks, "without public texts, job submit says: %s", talk)
+	_, messages, ok := d.command("job submit ./job.yaml")
+	if ok || !strings.Contains(messages, "public rows as validation") {
+		d.failf(ruleWorks, "without public texts, job submit says: %s", messages)
 	}
 	for day := range 2 {
 		for _, s := range d.shops {

@@ -222,9 +222,9 @@ func (d *daily) run() {
 // offline runs a command that takes no context.
 func (d *daily) offline(format string, args ...any) {
 	line := strings.ReplaceAll(fmt.Sprintf(format, args...), "./", d.dir+"/")
-	var talk strings.Builder
-	if run(d.t.Context(), strings.Fields(line), &cli.Terminal{Out: &talk, Err: &talk}) != exitOK {
-		d.failf(ruleWorks, "choir %s: %s", line, &talk)
+	var messages strings.Builder
+	if run(d.t.Context(), strings.Fields(line), &cli.Terminal{Out: &messages, Err: &messages}) != exitOK {
+		d.failf(ruleWorks, "choir %s: %s", line, &messages)
 	}
 }
 

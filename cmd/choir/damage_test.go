@@ -338,9 +338,9 @@ func (d *damagedShop) suffer(h harm, names []string) {
 func (d *damagedShop) checkDataCommands(name string) {
 	switch name {
 	case store.ErasedFileName:
-		_, talk, ok := d.command("data repair --yes --config ./n1.yaml")
-		if ok || !strings.Contains(talk, "run choir data erase for each customer") {
-			d.failf(ruleWorks, "data repair: success %v, and it says: %s", ok, talk)
+		_, messages, ok := d.command("data repair --yes --config ./n1.yaml")
+		if ok || !strings.Contains(messages, "run choir data erase for each customer") {
+			d.failf(ruleWorks, "data repair: success %v, and it says: %s", ok, messages)
 		}
 	case journalFile: // a closed table goes by the name of its file
 		d.expect(d.choir("data list --table store.db --config ./n1.yaml"), "cannot be listed")
@@ -471,9 +471,9 @@ func (d *damagedShop) follow(message string) {
 		case command == "data erase": // for each customer who was erased
 			d.choir("%s --owner customer-1 --yes --config ./n1.yaml", command)
 		case command == "data repair": // it asks before rows go, and may name another cure
-			out, talk, ok := d.command(command + " --yes --config ./n1.yaml")
+			out, messages, ok := d.command(command + " --yes --config ./n1.yaml")
 			if !ok {
-				d.follow(strings.ReplaceAll(out+talk, "choir data repair", ""))
+				d.follow(strings.ReplaceAll(out+messages, "choir data repair", ""))
 			}
 			return
 		default:

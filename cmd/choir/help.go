@@ -11,8 +11,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// withAliases rewrites the other ways to ask for help or the version.
-func withAliases(args []string) []string {
+// expandAliases rewrites the other ways to ask for help or the version.
+func expandAliases(args []string) []string {
 	switch {
 	case len(args) == 0:
 		return []string{"--help"}
@@ -25,13 +25,13 @@ func withAliases(args []string) []string {
 	return args
 }
 
-// help prints the help of a command. For a command with a default subcommand, such as choir node,
+// printHelp prints the help of a command. For a command with a default subcommand, such as choir node,
 // it prints the help of that one and lists the others.
-func help(options kong.HelpOptions, ctx *kong.Context) error {
+func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	n := ctx.Selected()
 	switch {
 	case n == nil:
-		return overview(ctx.Stdout, ctx.Model.Node)
+		return printOverview(ctx.Stdout, ctx.Model.Node)
 	case n.DefaultCmd == nil:
 		return kong.DefaultHelpPrinter(options, ctx)
 	}
@@ -52,15 +52,15 @@ func help(options kong.HelpOptions, ctx *kong.Context) error {
 	return list.Flush()
 }
 
-// section is a heading of choir --help, with the commands under it.
-type section struct {
+// helpSection is a heading of choir --help, with the commands under it.
+type helpSection struct {
 	title    string
 	commands []string
 }
 
-// sections has each command of commandLine once, and one daily command from a group.
-func sections() []section {
-	return []section{
+// helpSections has each command of commandLine once, and one daily command from a group.
+func helpSections() []helpSection {
+	return []helpSection{
 		{"From files to answers", []string{"try", "up", "predict", "data import", "status", "console"}},
 		{"More machines", []string{"invite", "join", "node", "coordinator", "cluster", "token",
 			"credential"}},
@@ -71,15 +71,15 @@ func sections() []section {
 	}
 }
 
-// overview prints choir --help: the daily commands, and a line for each group.
-func overview(w io.Writer, root *kong.Node) error {
+// printOverview prints choir --help: the daily commands, and a line for each group.
+func printOverview(w io.Writer, root *kong.Node) error {
 	summaries := map[string]string{}
 	for _, n := range slices.Concat(root.Children, root.Leaves(true)) {
 		summaries[n.Path()] = n.Help
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "Usage: choir COMMAND\n\n%s\n", root.Help)
-	for _, s := range sections() {
+	for _, s := range helpSections() {
 		fmt.Fprintf(&text, "\n%s:\n", s.title)
 		for _, command := range s.commands {
 			fmt.Fprintf(&text, "  %-12s %s\n", command, summaries[command])

@@ -15,7 +15,7 @@ import (
 // commands are all commands of the program that do something.
 func commands(t *testing.T) []*kong.Node {
 	t.Helper()
-	parser, err := kong.New(&commandLine{}, kong.Name("choir"), durations())
+	parser, err := kong.New(&commandLine{}, kong.Name("choir"), durationMapper())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 			continue // for a shell
 		}
 		args := strings.Fields(example)[1:]
-		parser, err := kong.New(commandsFor(args), kong.Name("choir"), durations())
+		parser, err := kong.New(parserCommands(args), kong.Name("choir"), durationMapper())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 
 // choir --help has a short line for each command or group, and nothing else.
 func TestHelpFitsAScreen(t *testing.T) {
-	parser, err := kong.New(&commandLine{}, durations())
+	parser, err := kong.New(&commandLine{}, durationMapper())
 	if err != nil {
 		t.Fatal(err)
 	}

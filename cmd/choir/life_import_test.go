@@ -169,8 +169,8 @@ func TestImportedModelTrainsOn(t *testing.T) {
 		for pattern, want := range map[string]string{"'*'": "leaves nothing to train",
 			"features.*": "names no layer with parameters; there are standardise1, body.0,"} {
 			l.write("job.yaml", "name: no\nschema: schema-0.yaml\nstart: m\narchitecture: {frozen: [%s]}\n", pattern)
-			if _, talk, ok := l.command("job submit ./job.yaml"); ok || !strings.Contains(talk, want) {
-				t.Errorf("frozen %s: %s, want %s", pattern, talk, want)
+			if _, messages, ok := l.command("job submit ./job.yaml"); ok || !strings.Contains(messages, want) {
+				t.Errorf("frozen %s: %s, want %s", pattern, messages, want)
 			}
 		}
 	})

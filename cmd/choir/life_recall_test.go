@@ -105,11 +105,11 @@ func (l *life) expect(got, want string) {
 }
 
 func (l *life) refuses(line, want string) {
-	out, talk, ok := l.command(line)
+	out, messages, ok := l.command(line)
 	if ok {
 		l.failf(ruleRecalled, "choir %s succeeded", line)
 	}
-	l.expect(out+talk, want)
+	l.expect(out+messages, want)
 }
 
 // allServe checks which release the running shops serve.

@@ -136,7 +136,7 @@ func (l *life) write(name, format string, args ...any) string {
 
 // command runs choir, as the operator unless the line names a context. ./ is the life's directory. A
 // command that waits is interrupted after half a minute.
-func (l *life) command(line string) (out, talk string, ok bool) {
+func (l *life) command(line string) (out, messages string, ok bool) {
 	if !strings.Contains(line, "--context") {
 		line += " --context ./ops"
 	}
@@ -147,7 +147,7 @@ func (l *life) command(line string) (out, talk string, ok bool) {
 	defer debug.SetMemoryLimit(math.MaxInt64)
 	var stdout, stderr strings.Builder
 	code := run(ctx, strings.Fields(strings.ReplaceAll(line, "./", l.dir+"/")),
-		&cli.Terminal{Out: &stdout, Err: &stderr, Work: 1, Dial: l.network.Dialer("people")})
+		&cli.Terminal{Out: &stdout, Err: &stderr, ScryptWork: 1, Dial: l.network.Dialer("people")})
 	if code == exitUsage {
 		l.failf(ruleWorks, "choir %s: %s", line, &stderr)
 	}
@@ -157,17 +157,17 @@ func (l *life) command(line string) (out, talk string, ok bool) {
 // try runs a command that may be refused, and tells of it.
 func (l *life) try(format string, args ...any) (out string, ok bool) {
 	line := fmt.Sprintf(format, args...)
-	out, talk, ok := l.command(line)
-	l.tell("   choir %s: %.300s", line, strings.Join(strings.Fields(talk+out), " "))
+	out, messages, ok := l.command(line)
+	l.tell("   choir %s: %.300s", line, strings.Join(strings.Fields(messages+out), " "))
 	return out, ok
 }
 
 // choir runs a command that must succeed.
 func (l *life) choir(format string, args ...any) string {
 	line := fmt.Sprintf(format, args...)
-	out, talk, ok := l.command(line)
+	out, messages, ok := l.command(line)
 	if !ok {
-		l.failf(ruleWorks, "choir %s: %s%s", line, out, talk)
+		l.failf(ruleWorks, "choir %s: %s%s", line, out, messages)
 	}
 	return out
 }
@@ -243,7 +243,7 @@ func (l *life) bootstrapCoordinator() {
 	c.RootKey, c.Passphrase = l.path("root.key"), l.path("pass")
 	l.configureCoordinator("127.0.0.1:1")
 	l.startCoordinator(func(_ context.Context, cfg coordinator.Config, deps coordinator.Deps) error {
-		return c.FoundFederation(&cli.Terminal{Err: io.Discard, Work: 1}, cfg, deps)
+		return c.FoundFederation(&cli.Terminal{Err: io.Discard, ScryptWork: 1}, cfg, deps)
 	})
 }
 

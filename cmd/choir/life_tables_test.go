@@ -97,11 +97,11 @@ func (l *life) owned(s *lifeShop, command string, customer int64) (rows int) {
 	owned, err := new(store.Owned), error(nil)
 	switch id := fmt.Sprint(customer); {
 	case s.node == nil:
-		out, talk, ok := l.command(fmt.Sprintf("data %s --config ./%s.yaml --owner %s -o json", command,
+		out, messages, ok := l.command(fmt.Sprintf("data %s --config ./%s.yaml --owner %s -o json", command,
 			s.name, id))
 		err = json.Unmarshal([]byte(out), owned)
 		if err != nil || ok != (command == "show" || len(owned.Unowned) == 0) {
-			l.failf(ruleWorks, "choir data %s: %s%s", command, out, talk)
+			l.failf(ruleWorks, "choir data %s: %s%s", command, out, messages)
 		}
 	case command == "show":
 		owned, err = s.node.ShowOwner(l.t.Context(), id)

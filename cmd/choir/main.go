@@ -24,8 +24,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// durations makes flags read durations like configuration files, with days.
-func durations() kong.Option {
+// durationMapper makes flags read durations like configuration files, with days.
+func durationMapper() kong.Option {
 	return kong.TypeMapper(yamlfile.DurationType, kong.MapperFunc(durationFlag))
 }
 
@@ -47,12 +47,12 @@ const (
 )
 
 func main() {
-	memory.Pace()
-	os.Exit(process(&cli.Terminal{Out: os.Stdout, Err: os.Stderr}))
+	memory.PaceGC()
+	os.Exit(runProcess(&cli.Terminal{Out: os.Stdout, Err: os.Stderr}))
 }
 
-// process runs the command line of this process and returns the exit code.
-func process(t *cli.Terminal) int {
+// runProcess runs the command line of this process and returns the exit code.
+func runProcess(t *cli.Terminal) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	return run(ctx, os.Args[1:], t)
@@ -63,16 +63,16 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	if err := kernel.Check(); err != nil {
 		return printError(t.Err, usererr.Usage(err.Error(), "unset CHOIR_KERNEL to use the fastest"))
 	}
-	args = withAliases(args)
+	args = expandAliases(args)
 	exited := -1
-	parser, err := kong.New(commandsFor(args), kong.Name("choir"), kong.UsageOnError(),
+	parser, err := kong.New(parserCommands(args), kong.Name("choir"), kong.UsageOnError(),
 		kong.Description("Federated learning for fleets of edge nodes: many voices, one song."),
 		kong.Writers(t.Out, t.Err), kong.Exit(func(code int) { exited = code }),
-		kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Help(help), durations())
+		kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Help(printHelp), durationMapper())
 	if err != nil {
 		return printError(t.Err, err)
 	}
-	k, err := parser.Parse(joinNegative(args))
+	k, err := parser.Parse(joinNegativeValues(args))
 	if exited >= 0 {
 		return exited
 	}
@@ -92,9 +92,9 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 // nodeChooser is a command about one node of this machine.
 type nodeChooser interface{ ChooseNode(*cli.Terminal) error }
 
-// joinNegative turns `--nodes -1` into `--nodes=-1`. No flag is a digit, so the parser would not
+// joinNegativeValues turns `--nodes -1` into `--nodes=-1`. No flag is a digit, so the parser would not
 // take -1 as the value.
-func joinNegative(args []string) (out []string) {
+func joinNegativeValues(args []string) (out []string) {
 	for i, arg := range args {
 		negative := len(arg) > 1 && arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9'
 		if i > 0 && negative && len(args[i-1]) > 2 && strings.HasPrefix(args[i-1], "--") &&
@@ -115,7 +115,7 @@ func printError(errs io.Writer, err error) int {
 	code := exitFail
 	hint := ""
 	var wrong *usererr.UsageError
-	var cure *usererr.Hinted
+	var hintText *usererr.Hinted
 	var exposed *seal.ExposedError
 	switch {
 	case errors.Is(err, cli.ErrSilent):
@@ -124,8 +124,8 @@ func printError(errs io.Writer, err error) int {
 		hint = exposed.Cure()
 	case errors.As(err, &wrong):
 		code, hint = exitUsage, wrong.Hint
-	case errors.As(err, &cure):
-		hint = cure.Hint
+	case errors.As(err, &hintText):
+		hint = hintText.Hint
 	}
 	fmt.Fprintf(errs, "choir: error: %s\n", format.ShowBidi([]byte(err.Error())))
 	if hint != "" {

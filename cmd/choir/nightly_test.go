@@ -42,8 +42,8 @@ func withNightly(t *testing.T, story func(n nightly)) {
 // load imports a file, and returns all that the command says.
 func (n nightly) load(file []byte, flags string) (said string, ok bool) {
 	n.write("export", "%s", file)
-	out, talk, ok := n.command("data import --config ./n1.yaml ./export " + flags)
-	return strings.ReplaceAll(talk+out, n.dir, ""), ok
+	out, messages, ok := n.command("data import --config ./n1.yaml ./export " + flags)
+	return strings.ReplaceAll(messages+out, n.dir, ""), ok
 }
 
 // draft drafts orders.yaml from a file.

@@ -37,7 +37,7 @@ func TestBehindAProxy(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, command := f.Operators().GetStatus(t.Context(), &choirv1.StatusRequest{})
-	_, node := daemon.DialOut(t.Context(), address)
+	_, node := daemon.DialViaProxy(t.Context(), address)
 	for who, err := range map[string]error{"a command": command, "a node": node,
 		"the console": console.New(f).Check(t.Context())} {
 		if err == nil || !strings.Contains(err.Error(), "it wants a user and a password") {

@@ -103,9 +103,9 @@ func TestRecommendersTrainOnWhenTheCatalogueGrows(t *testing.T) {
 		}
 		l.write("job.yaml", "name: other\nschema: schema-%d.yaml\nstart: m@1\nrecommend: both\n%s",
 			l.growth(), itemNetwork(.02))
-		_, talk, _ := l.command("job submit ./job.yaml")
-		if !strings.Contains(talk, "another architecture") {
-			l.failf(rulePrinted, "counts became the start of a network: %s", talk)
+		_, messages, _ := l.command("job submit ./job.yaml")
+		if !strings.Contains(messages, "another architecture") {
+			l.failf(rulePrinted, "counts became the start of a network: %s", messages)
 		}
 	})
 }

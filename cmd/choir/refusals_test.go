@@ -53,9 +53,9 @@ func TestATableLearnsOfRefusalsThatNeverReachIt(t *testing.T) {
 			{"./gone.csv --schema ./calls.yaml", ""},
 			{"./gone.csv --schema ./visits.yaml", importlog.Unreadable},
 		} {
-			out, talk, _ := n.command("data import --config ./n1.yaml " + step.line)
+			out, messages, _ := n.command("data import --config ./n1.yaml " + step.line)
 			if got := n.openRefusal("visits"); got != step.want {
-				t.Errorf("%s: %q, want %q\n%s%s", step.line, got, step.want, out, talk)
+				t.Errorf("%s: %q, want %q\n%s%s", step.line, got, step.want, out, messages)
 			}
 		}
 	})

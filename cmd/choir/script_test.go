@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 // strength.txtar runs main itself.
 func cheap() {
 	const work = 4
-	os.Exit(process(&cli.Terminal{Out: os.Stdout, Err: os.Stderr, Work: work}))
+	os.Exit(runProcess(&cli.Terminal{Out: os.Stdout, Err: os.Stderr, ScryptWork: work}))
 }
 
 func TestScripts(t *testing.T) { runScripts(t, "unit") }

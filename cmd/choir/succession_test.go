@@ -60,9 +60,9 @@ func (m *removal) on(s *lifeShop, succeeds bool, want, line string) {
 	if strings.HasPrefix(line, "data backup") || strings.HasPrefix(line, "data restore") {
 		line += " --passphrase-file ./pass"
 	}
-	out, talk, ok := m.command(line + " --config ./" + s.name + ".yaml")
-	if ok != succeeds || !strings.Contains(out+talk, want) {
-		m.failf(ruleWorks, "%s: choir %s: success %v, want %q:\n%s%s", s.name, line, ok, want, out, talk)
+	out, messages, ok := m.command(line + " --config ./" + s.name + ".yaml")
+	if ok != succeeds || !strings.Contains(out+messages, want) {
+		m.failf(ruleWorks, "%s: choir %s: success %v, want %q:\n%s%s", s.name, line, ok, want, out, messages)
 	}
 	m.switchOn(s)
 	time.Sleep(5 * time.Second)
@@ -277,8 +277,8 @@ func TestRowsThatWereNeverProtectedRestoreWithoutAWord(t *testing.T) {
 		n1.stop()
 		n2, n3 := m.machine("n2"), m.machine("n3")
 		n2.stop()
-		if _, talk, _ := m.command("data restore ./early --passphrase-file ./pass --config ./n2.yaml"); talk != "" {
-			m.failf(ruleWorks, "the restore says %q", talk)
+		if _, messages, _ := m.command("data restore ./early --passphrase-file ./pass --config ./n2.yaml"); messages != "" {
+			m.failf(ruleWorks, "the restore says %q", messages)
 		}
 		m.switchOn(n2)
 		time.Sleep(5 * time.Second)

@@ -160,7 +160,7 @@ func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 		{"keep_models", float64(s.KeepModels), 0, 1e6},
 	}...)
 	for _, f := range append(bounds, releaseBounds(s)...) {
-		if err := setting.Within(f.field, f.value, f.low, f.high); err != nil {
+		if err := setting.CheckRange(f.field, f.value, f.low, f.high); err != nil {
 			return fmt.Errorf("job %s: %w", s.Name, err)
 		}
 	}

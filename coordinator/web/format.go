@@ -36,19 +36,19 @@ var templateFuncs = template.FuncMap{
 	"day":    formatDay,
 	"metric": formatMetric,
 
-	"fleet":    overview.Fleet,
+	"fleet":    overview.DescribeFleet,
 	"severity": overview.Severity,
-	"relative": overview.Relative,
+	"relative": overview.RelativeTime,
 	"nextRun":  overview.NextRun,
-	"drift":    overview.HowDrifted,
+	"drift":    overview.DescribeDrift,
 
 	"unnamed": func(all uint32, named []string) int { return max(int(all)-len(named), 0) },
 
-	"epsilon":  oversight.Epsilon,
+	"epsilon":  oversight.FormatEpsilon,
 	"release":  rollout.Release,
-	"why":      rollout.Why,
+	"why":      rollout.ExplainState,
 	"damage":   rollout.Damage,
-	"serves":   rollout.Serves,
+	"serves":   rollout.ServedReleases,
 	"problems": rollout.Remarks,
 }
 

@@ -45,7 +45,7 @@ func liveChart(
 	from, to := live.X[0]-.5, max(live.X[len(live.X)-1], dayAt(nowMS))
 	c := plot.Chart{Title: capitalize(metric) + " on new rows", Days: true,
 		Lines: []plot.Line{live, validationSteps(m, from, to)},
-		Ticks: plot.Ticks{Name: "release, with its number"}, LeastSpan: math.Abs(live.Y[0]) / 10}
+		Ticks: plot.Ticks{Name: "release, with its number"}, MinSpan: math.Abs(live.Y[0]) / 10}
 	for _, l := range others {
 		if l = trimBefore(l, from); len(l.X) > 0 {
 			c.Lines = append(c.Lines, l)

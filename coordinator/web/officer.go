@@ -63,7 +63,7 @@ type spendingRow struct {
 
 func (c *console) officer(r *http.Request, s *state.State) (view, error) {
 	b := officerBody{Policy: s.Policy, Delta: protect.TotalsDelta(s.Policy.Delta),
-		Unit: oversight.Unit}
+		Unit: oversight.UnitNote}
 	b.Awaiting, b.AwaitingPager = awaiting(r, s, c.now(s))
 	b.Approved, b.ApprovedPager = approved(r, s, c.now(s))
 	b.Orders, b.OrderPager = openOrders(r, s)
@@ -72,7 +72,7 @@ func (c *console) officer(r *http.Request, s *state.State) (view, error) {
 	b.NodePager = pageBy(r, "nodes", pageRows, len(names))
 	for _, one := range s.Ledger.Spending(pageSlice(b.NodePager, names), b.Delta) {
 		b.Nodes = append(b.Nodes, spendingRow{one, s.Nodes[one.Node].Revoked,
-			oversight.Merge(oversight.Periods(one.Periods), periodLines)})
+			oversight.MergePeriods(oversight.Periods(one.Periods), periodLines)})
 	}
 	return view{"officer", "officer", "Officer", b}, nil
 }
@@ -139,7 +139,7 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	p = pageBy(r, "orders", orderRows, len(open))
 	for _, one := range pageSlice(p, open) {
 		o := oversight.OrderOf(one, func(node string) bool { return s.Nodes[node].Revoked })
-		rows = append(rows, orderRow{o, oversight.Some(o.Outstanding, maxNamedNodes)})
+		rows = append(rows, orderRow{o, oversight.JoinFirst(o.Outstanding, maxNamedNodes)})
 	}
 	return rows, p
 }
@@ -159,7 +159,7 @@ func orderAdvice(s *state.State, shown []orderRow) []string {
 		}
 	}
 	if older > 0 {
-		lines = append(lines, oversight.CountOlder(older), oversight.OlderDone)
+		lines = append(lines, oversight.DescribeLegacyErasures(older), oversight.LegacyDoneNote)
 	}
 	return lines
 }
@@ -177,7 +177,7 @@ func periods(r *http.Request, s *state.State) (view, error) {
 	if _, ok := s.Nodes[name]; !ok {
 		return view{}, errNotFound
 	}
-	b := periodsBody{Delta: protect.TotalsDelta(s.Policy.Delta), Unit: oversight.Unit}
+	b := periodsBody{Delta: protect.TotalsDelta(s.Policy.Delta), Unit: oversight.UnitNote}
 	b.Spending = s.Ledger.Spending([]string{name}, b.Delta)[0]
 	all := oversight.Periods(b.Periods)
 	slices.Reverse(all)

@@ -99,7 +99,7 @@ func TestOfficerSeesPeriods(t *testing.T) {
 	s := site(t)
 	runDaily(t, s.state, []string{"n1"}, 2, func(int) int { return 1 })
 	paid := func(n int64) string {
-		return oversight.Epsilon(dp.Gaussian(10, 1).Times(n).Epsilon(1e-5))
+		return oversight.FormatEpsilon(dp.Gaussian(10, 1).Times(n).Epsilon(1e-5))
 	}
 	want(t, page(t, s, "/officer"), "2025-12-31: "+paid(1), "2026-01-01: "+paid(2),
 		"2026-01-02: "+paid(1), "A customer who returns")

@@ -95,7 +95,7 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 	}
 	if !rel.MadeUp {
 		e := rel.Variants[0].Evaluation
-		body.Basis = rollout.Basis(e.Nodes, e.Examples, !rel.Judge.All())
+		body.Basis = rollout.DescribeEvaluationData(e.Nodes, e.Examples, !rel.Judge.All())
 	}
 	nodes := c.statuses(r.Context(), s)
 	body.Fleet, body.Note = rollout.Groups(nodes, model), verifiedNote(nodes)

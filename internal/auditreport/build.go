@@ -34,7 +34,7 @@ func New(records []audit.Record, cfg Config) *Report {
 		Root: cfg.Root, Records: len(records), From: cfg.From, To: cfg.To, AsOf: cfg.AsOf,
 		Delta: 1e-5, Policy: []Event{}, Jobs: []*Job{}, Nodes: []Node{}, Incidents: []Event{},
 		Deleted: []Event{}, Erasures: []oversight.Order{}, Recalls: []oversight.Order{},
-		Withdrawals: []Event{}, Successions: []Event{}, Unit: oversight.Unit,
+		Withdrawals: []Event{}, Successions: []Event{}, Unit: oversight.UnitNote,
 		OutsideRounds: newOutsideRounds(),
 	}}
 	if cfg.AsOf != "" {

@@ -80,10 +80,10 @@ func TestEpsilonByPeriod(t *testing.T) {
 		&audit.RoundOpened{Job: "j", Round: 1, Cohort: []string{"a"}}, &audit.Dated{TimeMS: 5 * dayMS},
 		&audit.RoundOpened{Job: "j", Round: 2, Cohort: []string{"a"}}}, Config{})
 	once, twice := price.Epsilon(1e-5), price.Times(2).Epsilon(1e-5)
-	if a := r.Nodes[0]; a.Base != 0 || oversight.Epsilon(a.Epsilon) != oversight.Epsilon(twice) {
+	if a := r.Nodes[0]; a.Base != 0 || oversight.FormatEpsilon(a.Epsilon) != oversight.FormatEpsilon(twice) {
 		t.Errorf("%+v", a)
 	}
-	wantOnPage(t, r, "1970-01-04: "+oversight.Epsilon(once), "1970-01-05: "+oversight.Epsilon(twice),
-		"1970-01-06: "+oversight.Epsilon(once), "A customer who returns",
+	wantOnPage(t, r, "1970-01-04: "+oversight.FormatEpsilon(once), "1970-01-05: "+oversight.FormatEpsilon(twice),
+		"1970-01-06: "+oversight.FormatEpsilon(once), "A customer who returns",
 		"<td>the rows of one &#34;buyer&#34; that reached one node on one day")
 }

@@ -28,7 +28,7 @@ func (r *Report) HTML() ([]byte, error) {
 
 func (r *Report) render(d detailLevel) ([]byte, error) {
 	t, err := template.New("report").Funcs(template.FuncMap{
-		"up": oversight.Epsilon, "curve": epsilonChart, "newGroups": newGroups,
+		"up": oversight.FormatEpsilon, "curve": epsilonChart, "newGroups": newGroups,
 		"style": func() template.CSS { return plot.Style },
 
 		"names": d.names, "spending": d.spending, "jobs": d.jobs, "events": d.events, "acts": d.acts,
@@ -52,9 +52,9 @@ func (d detailLevel) spending(r *Round) (lines []string) {
 		nodes[r.Epsilon[node]] = append(nodes[r.Epsilon[node]], node)
 	}
 	for _, epsilon := range slices.Sorted(maps.Keys(nodes)) {
-		text := oversight.Epsilon(epsilon)
+		text := oversight.FormatEpsilon(epsilon)
 		if honest, ok := r.HonestPeers[nodes[epsilon][0]]; ok {
-			text += " (" + oversight.Epsilon(honest) + " with honest peers)"
+			text += " (" + oversight.FormatEpsilon(honest) + " with honest peers)"
 		}
 		lines = append(lines, text+": "+d.names(nodes[epsilon]))
 	}

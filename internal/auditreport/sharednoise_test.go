@@ -27,9 +27,9 @@ func TestPageGivesBothEpsilonsOfSharedNoise(t *testing.T) {
 		&audit.JobSubmitted{Job: "j"}, &audit.JobTerms{Job: "j", Privacy: string(text),
 			EntryPrice: entry[:], RoundPrice: round[:], Budget: budget[:]}, attempt, attempt},
 		Config{}).HTML()
-	alone := oversight.Epsilon(budget.Epsilon(p.Delta))
+	alone := oversight.FormatEpsilon(budget.Epsilon(p.Delta))
 	for _, want := range []string{"if each sum has 4 honest nodes", alone + " without honest peers",
-		alone + " (" + oversight.Epsilon(honest) + " with honest peers): a",
+		alone + " (" + oversight.FormatEpsilon(honest) + " with honest peers): a",
 		`<td>a<td class="word">` + alone} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q; error %v", want, err)

@@ -99,7 +99,7 @@ func (r *builder) queries() []*Job {
 func countQueries(n int) string { return format.Plural(fmt.Sprint(n), "query", "queries") }
 
 func describeJobs(names []string) string {
-	return fmt.Sprintf("%s (%s)", format.Count(len(names), "job"), oversight.Some(names, maxNamed))
+	return fmt.Sprintf("%s (%s)", format.Count(len(names), "job"), oversight.JoinFirst(names, maxNamed))
 }
 
 func (r *builder) protection() Finding {
@@ -127,7 +127,7 @@ func (r *builder) protection() Finding {
 			f.Attention = true
 			text = fmt.Sprintf("Nodes answered %d of %s (%s): differences of exact answers may reveal "+
 				"rows.", len(answered), countQueries(len(queries)),
-				oversight.Some(answered, maxNamed))
+				oversight.JoinFirst(answered, maxNamed))
 		}
 		sentences = append(sentences, text)
 	}
@@ -150,7 +150,7 @@ func (r *builder) approvals() Finding {
 	names := r.jobsWithRounds(func(j *Job) bool { return j.unapproved && j.wasAnswered() })
 	if len(names) > 0 {
 		sentences = append(sentences, fmt.Sprintf("Nodes answered %s (%s) without an approval.",
-			countQueries(len(names)), oversight.Some(names, maxNamed)))
+			countQueries(len(names)), oversight.JoinFirst(names, maxNamed)))
 	}
 	f.Text = cmp.Or(strings.Join(sentences, " "), "None.")
 	return f
@@ -170,7 +170,7 @@ func describeApprovals(jobs []*Job, all string) []string {
 	if approved == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s approved %d of %s.", oversight.Some(officers, maxNamed),
+	return []string{fmt.Sprintf("%s approved %d of %s.", oversight.JoinFirst(officers, maxNamed),
 		approved, all)}
 }
 
@@ -187,7 +187,7 @@ func (r *builder) spending() Finding {
 	}
 	if highest.Epsilon > 0 {
 		f.Text = fmt.Sprintf("The highest total since the founding is %s at delta %v, at node %s",
-			oversight.Epsilon(highest.Epsilon), r.Delta, highest.Name)
+			oversight.FormatEpsilon(highest.Epsilon), r.Delta, highest.Name)
 		if len(highest.Units) > 0 {
 			f.Text += ", for " + strings.Join(highest.Units, " or ")
 		}
@@ -217,7 +217,7 @@ func orderProgress(topic string, orders []oversight.Order) Finding {
 	case len(open) > 0:
 		f.Attention = true
 		f.Text = fmt.Sprintf("Nodes are outstanding for %d of %s: number %s.", len(open), all,
-			oversight.Some(open, maxNamed))
+			oversight.JoinFirst(open, maxNamed))
 	case len(orders) > 0:
 		f.Text = all + ", confirmed by all nodes that were asked."
 	}

@@ -40,7 +40,7 @@ func TestSummaryComesFirst(t *testing.T) {
 	wantInSummary(t, r, "Policy: At the end of the period: officer: required",
 		"\nTraining: 2 jobs (plain, private) ran. 1 of 2 nodes took part. Jobs made 1 release.",
 		"!Protection: 1 job (private) had differential privacy. 1 job (plain) had neither",
-		"is "+oversight.Epsilon(r.Nodes[0].Epsilon)+" at delta 1e-05, at node a",
+		"is "+oversight.FormatEpsilon(r.Nodes[0].Epsilon)+" at delta 1e-05, at node a",
 		"no epsilon covers have invited 1 node.",
 		"!Erasures: Nodes are outstanding for 1 of 1 order: number 1.", "\nRecalls: None.",
 		"!Incidents: 1 incident.", "\nChanges: 1 deletion.")

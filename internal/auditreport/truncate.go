@@ -51,10 +51,10 @@ func (d detailLevel) events(all []Event) excerpt[Event] { return newest(all, 8*d
 
 func (d detailLevel) acts(all []oversight.Act) excerpt[oversight.Act] { return newest(all, 8*d) }
 
-func (d detailLevel) names(all []string) string { return oversight.Some(all, 8*int(d)) }
+func (d detailLevel) names(all []string) string { return oversight.JoinFirst(all, 8*int(d)) }
 
 func (d detailLevel) outstanding(o oversight.Order) string {
-	return oversight.Some(o.Outstanding, 8*int(d))
+	return oversight.JoinFirst(o.Outstanding, 8*int(d))
 }
 
 func advice(orders []oversight.Order) []string { return oversight.Advice(orders...) }
@@ -75,7 +75,7 @@ func (d detailLevel) nodes(all []Node) excerpt[Node] {
 }
 
 func (d detailLevel) periods(n Node) []oversight.Period {
-	return oversight.Merge(n.Periods, max(1, int(d)/4))
+	return oversight.MergePeriods(n.Periods, max(1, int(d)/4))
 }
 
 // A span sums up consecutive attempts of a job.

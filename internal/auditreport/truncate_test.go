@@ -29,7 +29,7 @@ func TestLongPagesAreShortened(t *testing.T) {
 	r := longReport(t,
 		audittest.Config{Nodes: 100, Jobs: 1, Rounds: 599, RoundsPerDay: 3, Window: 30})
 	page := wantOnPage(t, r, "<td>594 to 599<td>", "6 closed<td>100<td>", "shop-0099 (600)",
-		`<td>shop-0099<td class="word">`+oversight.Epsilon(r.Nodes[99].Epsilon))
+		`<td>shop-0099<td class="word">`+oversight.FormatEpsilon(r.Nodes[99].Epsilon))
 	rounds := r.Jobs[0].Rounds
 	if len(page) > 1e6 || len(rounds) != 600 || len(rounds[7].Accepted) != 100 {
 		t.Errorf("%d bytes; the report keeps %d rounds", len(page), len(rounds))

@@ -22,10 +22,10 @@ import (
 // read a chunk after the call has ended, and a coordinator's acknowledgement proves nothing.
 type codec struct {
 	encoding.CodecV2
-	copies buffers
+	pool bufferPool
 }
 
-func newCodec() codec { return codec{encoding.GetCodecV2("proto"), newBuffers()} }
+func newCodec() codec { return codec{encoding.GetCodecV2("proto"), newBufferPool()} }
 
 // Copied is a message whose sender reuses the chunk's memory. The copy makes no garbage.
 type Copied struct{ *choirv1.BlobChunk }
@@ -57,7 +57,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 		uint64(len(chunk)))
 	var body mem.Buffer = mem.SliceBuffer(chunk)
 	if copied {
-		body = mem.Copy(chunk, c.copies)
+		body = mem.Copy(chunk, c.pool)
 	}
 	return mem.BufferSlice{mem.SliceBuffer(head), body, mem.SliceBuffer(rest)}, nil
 }

@@ -121,7 +121,7 @@ func FuzzCodec(f *testing.F) {
 
 // A buffer has the requested length, and is used again for the next request of its size.
 func TestBuffers(t *testing.T) {
-	b := newBuffers()
+	b := newBufferPool()
 	for _, n := range []int{0, 1, 1 << 10, 1<<10 + 1, 16 << 10, ChunkBytes, ChunkBytes + 4<<10,
 		ChunkBytes + 4<<10 + 1, 1 << 20} {
 		p := b.Get(n)

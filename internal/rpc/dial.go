@@ -21,50 +21,50 @@ type Dialer = func(ctx context.Context, address string) (net.Conn, error)
 // Code and reason stay.
 func Dial(address string, dial Dialer, config *tls.Config,
 	options ...grpc.DialOption) (*grpc.ClientConn, error) {
-	c := &connector{}
+	c := &dialRecorder{}
 	return grpc.NewClient("passthrough:///"+address, append([]grpc.DialOption{
-		grpc.WithChainUnaryInterceptor(c.unary, patient), grpc.WithChainStreamInterceptor(c.stream),
+		grpc.WithChainUnaryInterceptor(c.unary, withTimeoutMessage), grpc.WithChainStreamInterceptor(c.stream),
 		grpc.WithContextDialer(c.watch(dial)),
-		grpc.WithTransportCredentials(handshakes{credentials.NewTLS(config), c}),
+		grpc.WithTransportCredentials(recordingCredentials{credentials.NewTLS(config), c}),
 	}, options...)...)
 }
 
-// connector records why the last attempt to connect failed, because gRPC's errors have only its own
+// dialRecorder records why the last attempt to connect failed, because gRPC's errors have only its own
 // text about it.
-type connector struct {
+type dialRecorder struct {
 	mu      sync.Mutex // guards failure
 	failure error      // nil if it succeeded
 }
 
-func (c *connector) note(err error) {
+func (c *dialRecorder) record(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.failure = err
 }
 
 // watch returns a dialer that also records why it failed.
-func (c *connector) watch(dial Dialer) Dialer {
+func (c *dialRecorder) watch(dial Dialer) Dialer {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := dial(ctx, address)
 		if err != nil {
-			c.note(err)
+			c.record(err)
 		}
 		return conn, err
 	}
 }
 
-// handshakes records in a connector how each TLS handshake ended.
-type handshakes struct {
+// recordingCredentials records in a connector how each TLS handshake ended.
+type recordingCredentials struct {
 	credentials.TransportCredentials
-	connector *connector
+	connector *dialRecorder
 }
 
 // ClientHandshake does the TLS handshake.
-func (h handshakes) ClientHandshake(ctx context.Context, authority string,
+func (h recordingCredentials) ClientHandshake(ctx context.Context, authority string,
 	raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	records := &Records{Conn: raw}
+	records := &RecordBatcher{Conn: raw}
 	conn, info, err := h.TransportCredentials.ClientHandshake(ctx, authority, records)
-	h.connector.note(err)
+	h.connector.record(err)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -72,12 +72,12 @@ func (h handshakes) ClientHandshake(ctx context.Context, authority string,
 }
 
 // Clone returns a copy for another connection of the same client.
-func (h handshakes) Clone() credentials.TransportCredentials {
-	return handshakes{h.TransportCredentials.Clone(), h.connector}
+func (h recordingCredentials) Clone() credentials.TransportCredentials {
+	return recordingCredentials{h.TransportCredentials.Clone(), h.connector}
 }
 
-// plain replaces gRPC's text in a call's error by the cause.
-func (c *connector) plain(err error) error {
+// withCause replaces gRPC's text in a call's error by the cause.
+func (c *dialRecorder) withCause(err error) error {
 	s, ok := status.FromError(err)
 	if err == nil || !ok {
 		return err // such as io.EOF
@@ -87,31 +87,31 @@ func (c *connector) plain(err error) error {
 	if c.failure != nil && s.Code() == codes.Unavailable {
 		s = status.New(codes.Unavailable, c.failure.Error())
 	}
-	if u := (*Unanswered)(nil); errors.As(err, &u) {
-		return &Unanswered{s, u.why}
+	if u := (*NoResponseError)(nil); errors.As(err, &u) {
+		return &NoResponseError{s, u.cause}
 	}
-	return said{s}
+	return remoteError{s}
 }
 
-func (c *connector) unary(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
+func (c *dialRecorder) unary(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
 	call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	return c.plain(call(ctx, method, req, reply, conn, opts...))
+	return c.withCause(call(ctx, method, req, reply, conn, opts...))
 }
 
-func (c *connector) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn,
+func (c *dialRecorder) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn,
 	method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	s, err := open(ctx, desc, conn, method, opts...)
 	if err != nil {
-		return nil, c.plain(err)
+		return nil, c.withCause(err)
 	}
-	return &plainStream{s, c}, nil
+	return &causeStream{s, c}, nil
 }
 
-// plainStream is a stream whose errors go through plain.
-type plainStream struct {
+// causeStream is a stream whose errors go through plain.
+type causeStream struct {
 	grpc.ClientStream
-	connector *connector
+	connector *dialRecorder
 }
 
-func (s *plainStream) SendMsg(m any) error { return s.connector.plain(s.ClientStream.SendMsg(m)) }
-func (s *plainStream) RecvMsg(m any) error { return s.connector.plain(s.ClientStream.RecvMsg(m)) }
+func (s *causeStream) SendMsg(m any) error { return s.connector.withCause(s.ClientStream.SendMsg(m)) }
+func (s *causeStream) RecvMsg(m any) error { return s.connector.withCause(s.ClientStream.RecvMsg(m)) }

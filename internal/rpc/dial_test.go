@@ -57,7 +57,7 @@ func TestDialSpeaksPlainly(t *testing.T) {
 			t.Errorf("%v (%v, %q), want %s", streamed, status.Code(streamed), Reason(streamed), c.stream)
 		}
 	}
-	if c := (&connector{}); c.plain(io.EOF) != io.EOF || c.plain(nil) != nil {
+	if c := (&dialRecorder{}); c.withCause(io.EOF) != io.EOF || c.withCause(nil) != nil {
 		t.Error("the end of a stream became an error, or none did")
 	}
 }

@@ -15,8 +15,8 @@ import (
 
 // Limits of what a poll may name and ask for.
 const (
-	MaxKnown    = 8        // parts, and models
-	MaxEnclosed = 64 << 10 // bytes
+	MaxKnown       = 8        // parts, and models
+	MaxInlineBytes = 64 << 10 // bytes
 )
 
 // Parts returns the parts of a task that may be left out. They share its memory. To restore one,

@@ -92,25 +92,25 @@ func HasCode(err error, code codes.Code) bool {
 	return false
 }
 
-// Said returns the error with the text of the other end only, without what gRPC adds to it. Code
+// RemoteError returns the error with the text of the other end only, without what gRPC adds to it. Code
 // and reason stay.
-func Said(err error) error {
+func RemoteError(err error) error {
 	s := status.Convert(err)
 	// The message of a wrapped error includes what the caller has added.
 	if p := s.Proto(); p != nil && errors.Unwrap(err) == nil {
 		p.Message = Cause(err).String()
 		s = status.FromProto(p)
 	}
-	return said{s}
+	return remoteError{s}
 }
 
-type said struct{ status *status.Status }
+type remoteError struct{ status *status.Status }
 
-func (s said) Error() string              { return s.status.Message() }
-func (s said) GRPCStatus() *status.Status { return s.status }
+func (s remoteError) Error() string              { return s.status.Message() }
+func (s remoteError) GRPCStatus() *status.Status { return s.status }
 
-// Wait returns the error of a busy server: the caller keeps its connection, and calls again after d.
-func Wait(d time.Duration, text string) error {
+// RetryAfterError returns the error of a busy server: the caller keeps its connection, and calls again after d.
+func RetryAfterError(d time.Duration, text string) error {
 	s := status.New(codes.ResourceExhausted, text)
 	if with, err := s.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(d)}); err == nil {
 		s = with
@@ -118,8 +118,8 @@ func Wait(d time.Duration, text string) error {
 	return s.Err()
 }
 
-// WaitOf returns how long a busy server asked the caller to wait; 0 for any other error.
-func WaitOf(err error) time.Duration {
+// RetryAfter returns how long a busy server asked the caller to wait; 0 for any other error.
+func RetryAfter(err error) time.Duration {
 	for _, detail := range status.Convert(err).Details() {
 		if info, ok := detail.(*errdetails.RetryInfo); ok {
 			return max(info.RetryDelay.AsDuration(), 0)

@@ -19,12 +19,12 @@ func TestReason(t *testing.T) {
 	if err.Error() != plain.Error() || status.Code(err) != codes.InvalidArgument {
 		t.Errorf("%v, want the text and code of %v", err, plain)
 	}
-	over := Said(fmt.Errorf("ask: %w", err))
+	over := RemoteError(fmt.Errorf("ask: %w", err))
 	if Reason(err) != NoRounds || Reason(over) != NoRounds ||
 		status.Code(over) != codes.InvalidArgument {
 		t.Errorf("reasons %q and %q, want %q", Reason(err), Reason(over), NoRounds)
 	}
-	if got := Said(plain).Error(); got != "continue toy: for no rounds" {
+	if got := RemoteError(plain).Error(); got != "continue toy: for no rounds" {
 		t.Errorf("said %q", got)
 	}
 	for _, err := range []error{nil, errors.New("NO_ROUNDS"), plain} {
@@ -60,8 +60,8 @@ func TestErrorsCarryCodeAndArguments(t *testing.T) {
 	reworded.Message = "other words"
 	older := status.Error(codes.PermissionDenied, sentence)
 	for _, err := range []error{sent, status.ErrorProto(reworded), older} {
-		if !Cause(err).Is(reasons.WrongRole) || Said(err).Error() != sentence {
-			t.Errorf("%v has the cause %#v, and says %q", err, Cause(err), Said(err))
+		if !Cause(err).Is(reasons.WrongRole) || RemoteError(err).Error() != sentence {
+			t.Errorf("%v has the cause %#v, and says %q", err, Cause(err), RemoteError(err))
 		}
 	}
 }

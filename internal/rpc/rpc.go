@@ -22,38 +22,38 @@ const (
 	connWindow   = 2 << 20
 	// Buffers of a connection. They are small because it may be idle for long, and TLS returns at most
 	// 16 KiB at a time.
-	readBytes  = 32 << 10
-	writeBytes = 128 << 10
+	readBufferSize  = 32 << 10
+	writeBufferSize = 128 << 10
 )
 
-// alive lets a client notice within a minute that the other end of a connection is gone; TCP alone
+// keepaliveParams lets a client notice within a minute that the other end of a connection is gone; TCP alone
 // needs a quarter of an hour. The client sends pings only during calls, so idle connections cost
 // nothing. A coordinator disconnects clients that ping more often than every 30 seconds.
-var alive = keepalive.ClientParameters{Time: 40 * time.Second, Timeout: 10 * time.Second}
+var keepaliveParams = keepalive.ClientParameters{Time: 40 * time.Second, Timeout: 10 * time.Second}
 
-// Server returns the options for every gRPC server.
-func Server() []grpc.ServerOption {
+// ServerOptions returns the options for every gRPC server.
+func ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.InitialWindowSize(streamWindow), grpc.InitialConnWindowSize(connWindow),
-		experimental.BufferPool(newBuffers()),
-		grpc.ReadBufferSize(readBytes), grpc.WriteBufferSize(writeBytes),
+		experimental.BufferPool(newBufferPool()),
+		grpc.ReadBufferSize(readBufferSize), grpc.WriteBufferSize(writeBufferSize),
 		grpc.ForceServerCodecV2(newCodec()),
 	}
 }
 
-// Client returns the options for clients that move models or updates over a fast line.
-func Client() []grpc.DialOption {
-	return append(EdgeClient(), grpc.WithInitialWindowSize(streamWindow),
+// ClientOptions returns the options for clients that move models or updates over a fast line.
+func ClientOptions() []grpc.DialOption {
+	return append(EdgeClientOptions(), grpc.WithInitialWindowSize(streamWindow),
 		grpc.WithInitialConnWindowSize(connWindow))
 }
 
-// EdgeClient is Client for a line that may be slow. Its windows start at 64 KiB and follow the line,
+// EdgeClientOptions is Client for a line that may be slow. Its windows start at 64 KiB and follow the line,
 // so that answers do not queue behind a megabyte of a download.
-func EdgeClient() []grpc.DialOption {
+func EdgeClientOptions() []grpc.DialOption {
 	return []grpc.DialOption{
-		experimental.WithBufferPool(newBuffers()),
-		grpc.WithReadBufferSize(readBytes), grpc.WithWriteBufferSize(writeBytes),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(newCodec())), grpc.WithKeepaliveParams(alive),
+		experimental.WithBufferPool(newBufferPool()),
+		grpc.WithReadBufferSize(readBufferSize), grpc.WithWriteBufferSize(writeBufferSize),
+		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(newCodec())), grpc.WithKeepaliveParams(keepaliveParams),
 	}
 }
 

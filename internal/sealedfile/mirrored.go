@@ -54,9 +54,9 @@ func (f Mirrored) Exists() bool {
 
 // fileCopy is one copy as it was read.
 type fileCopy struct {
-	stored, plain  []byte
-	sound, damaged bool  // neither if it is missing
-	err            error // no damage, such as a lack of permission
+	stored, plain   []byte
+	intact, damaged bool  // neither if it is missing
+	err             error // no damage, such as a lack of permission
 }
 
 func (f Mirrored) readCopy(path string) (c fileCopy) {
@@ -75,7 +75,7 @@ func (f Mirrored) readCopy(path string) (c fileCopy) {
 	case err == nil:
 		c.plain, err = f.Box.Open(f.label(), stored)
 	}
-	c.stored, c.sound, c.damaged = stored, err == nil, err != nil
+	c.stored, c.intact, c.damaged = stored, err == nil, err != nil
 	return c
 }
 
@@ -86,7 +86,7 @@ func (f Mirrored) label() []byte { return []byte(filepath.Base(f.Name)) }
 func (f Mirrored) Read() (plain []byte, found bool, err error) {
 	first, spare := f.readCopy(f.Path()), f.readCopy(f.sparePath())
 	switch {
-	case first.sound:
+	case first.intact:
 		if spare.damaged {
 			RecordRepair(f.Dir, filepath.Join(SpareDir, f.Name), "copied again")
 		}
@@ -94,7 +94,7 @@ func (f Mirrored) Read() (plain []byte, found bool, err error) {
 			_ = f.writeSpare(first.stored) // the next Write reports a failure
 		}
 		return first.plain, true, nil
-	case first.err == nil && spare.sound:
+	case first.err == nil && spare.intact:
 		if writeWithDir(f.Path(), spare.stored) == nil { // otherwise the spare goes on serving
 			RecordRepair(f.Dir, f.Name, "restored from its spare")
 		}

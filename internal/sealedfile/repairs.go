@@ -14,8 +14,8 @@ import (
 // of what a command has mended while it was stopped.
 const RepairsDir = "mended"
 
-// maxRepairRecords is how long a node tells of a mended file.
-const maxRepairRecords = 30 * 24 * time.Hour
+// repairRetention is how long a node tells of a mended file.
+const repairRetention = 30 * 24 * time.Hour
 
 // Repair says that a damaged or missing file was mended.
 type Repair struct {
@@ -44,7 +44,7 @@ func Repairs(dir string) (all []Repair) {
 		if err != nil || json.Unmarshal(note, &m) != nil {
 			continue // it may be being written
 		}
-		if time.Since(m.Time) > maxRepairRecords {
+		if time.Since(m.Time) > repairRetention {
 			_ = os.Remove(path)
 		} else {
 			all = append(all, m)

@@ -95,7 +95,7 @@ func (r memoryLimiter) checkBody(body []byte, req *http.Request) error {
 	}
 	return newRequestError(failedSize, fmt.Errorf("body: it needs more than the %s that this node has for a "+
 		"request; send fewer rows or smaller images, or raise memory in the node's configuration",
-		memory.Size(r.maxPerRequest)))
+		memory.FormatSize(r.maxPerRequest)))
 }
 
 // batchCost is the memory in bytes that a model takes for a request.

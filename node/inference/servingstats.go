@@ -65,7 +65,7 @@ func (s *Server) Measure(canaries map[string]uint64) {
 
 func newServingCounter(r *release, canary uint64) *servingCounter {
 	return &servingCounter{Serving: Serving{Model: r.model.Name, Canary: canary, Version: r.version,
-		Latency: make([]int64, latency.Buckets)}}
+		Latency: make([]int64, latency.NumBuckets)}}
 }
 
 // Servings returns what Measure has counted, sorted by model.

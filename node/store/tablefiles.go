@@ -66,10 +66,10 @@ func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables,
 // long as bbolt does. Where a directory cannot be locked, the locks of the stores remain.
 func lockDir(dir string) (unlock func() error, err error) {
 	for range 20 {
-		release, err := lockdir.Itself(dir)
+		release, err := lockdir.LockDir(dir)
 		if err == nil {
 			return func() error { release(); return nil }, nil
-		} else if !errors.Is(err, lockdir.ErrTaken) {
+		} else if !errors.Is(err, lockdir.ErrLocked) {
 			return nil, err
 		}
 		time.Sleep(50 * time.Millisecond)

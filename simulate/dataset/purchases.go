@@ -13,7 +13,7 @@ import (
 // purchases predicts from the built-in purchases of a web shop what each customer buys next.
 func purchases(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	length := cmp.Or(s.Length, 20)
-	if err := setting.Within("length", float64(length), 1, 1024); err != nil {
+	if err := setting.CheckRange("length", float64(length), 1, 1024); err != nil {
 		return nil, err
 	}
 	p, err := samples.ReadPurchases()

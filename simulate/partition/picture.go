@@ -74,7 +74,7 @@ const mostNodes, mostLabels = 60, 40
 // examples. If there are more than 60 nodes it shows 60 of them, evenly spaced. If there are more
 // than 40 labels, several share a column.
 func (p Picture) SVG() string {
-	if len(p.Labels) == 0 || len(p.Labels[0]) <= plot.Colours {
+	if len(p.Labels) == 0 || len(p.Labels[0]) <= plot.NumColours {
 		return p.bars().SVG()
 	}
 	return p.heat().SVG()
@@ -144,10 +144,10 @@ func (p Picture) rows() (title, y string, names []string, nodes []int) {
 }
 
 // heat draws many labels.
-func (p Picture) heat() plot.Heat {
+func (p Picture) heat() plot.Heatmap {
 	title, y, rows, nodes := p.rows()
 	per := (len(p.Labels[0]) + mostLabels - 1) / mostLabels
-	h := plot.Heat{Title: title, XLabel: cmp.Or(p.Label, "label"), YLabel: y, Format: "%.0f examples",
+	h := plot.Heatmap{Title: title, XLabel: cmp.Or(p.Label, "label"), YLabel: y, Format: "%.0f examples",
 		Rows: rows, Columns: columnNames(len(p.Labels[0]), per)}
 	for _, node := range nodes {
 		cells := make([]float64, len(h.Columns))

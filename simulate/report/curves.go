@@ -28,7 +28,7 @@ type panel struct {
 func (r *Report) panels() (all []panel) {
 	add := func(title string, s *Setup, name string) {
 		i := slices.IndexFunc(all,
-			func(p panel) bool { return p.title == title && len(p.setups) < plot.Colours })
+			func(p panel) bool { return p.title == title && len(p.setups) < plot.NumColours })
 		if i < 0 {
 			i, all = len(all), append(all, panel{title: title})
 		}

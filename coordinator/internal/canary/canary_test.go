@@ -12,7 +12,7 @@ import (
 
 // served is a report of a node whose answers all took a millisecond.
 func served(version uint64, requests, failed, examples, correct int64) *choirv1.Serving {
-	times := make([]int64, latency.Buckets)
+	times := make([]int64, latency.NumBuckets)
 	times[latency.Bucket(time.Millisecond)] = requests - failed
 	return &choirv1.Serving{Model: "toy", Canary: 3, Version: version, Requests: requests,
 		Failed: failed, Latency: times, Examples: examples, Correct: correct}

@@ -90,7 +90,7 @@ func plausible(x *choirv1.Serving) bool {
 		}
 		answers += n
 	}
-	return len(x.Latency) <= latency.Buckets && x.Requests >= 0 && x.Requests <= maxCount &&
+	return len(x.Latency) <= latency.NumBuckets && x.Requests >= 0 && x.Requests <= maxCount &&
 		x.Failed >= 0 && answers == x.Requests-x.Failed &&
 		x.Examples >= 0 && x.Examples <= maxCount>>20 &&
 		x.Correct >= 0 && x.Correct <= x.Examples &&
@@ -110,7 +110,7 @@ func lastReports(reports []*choirv1.NodeServing) map[string]*choirv1.NodeServing
 
 // Sum adds up the last report of each node that serves a release.
 func Sum(reports []*choirv1.NodeServing, version uint64) *choirv1.ServingSum {
-	sum, times, outcomeNodes := &choirv1.ServingSum{}, make([]int64, latency.Buckets), 0
+	sum, times, outcomeNodes := &choirv1.ServingSum{}, make([]int64, latency.NumBuckets), 0
 	for _, x := range lastReports(reports) {
 		own := x.Serving
 		if own.GetVersion() != version {
@@ -132,6 +132,6 @@ func Sum(reports []*choirv1.NodeServing, version uint64) *choirv1.ServingSum {
 	if outcomeNodes < minOutcomeNodes { // the sum would tell what one node's predictions were worth
 		sum.Examples, sum.Correct, sum.Loss = 0, 0, 0
 	}
-	sum.LatencyUs = uint64(latency.Within(times, latencyPercentile) / time.Microsecond)
+	sum.LatencyUs = uint64(latency.Percentile(times, latencyPercentile) / time.Microsecond)
 	return sum
 }

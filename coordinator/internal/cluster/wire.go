@@ -141,7 +141,7 @@ func (w *Wire) handshake(conn *trackedConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	turns := &throttledConn{Conn: conn, cpuSlots: w.cpuSlots}
-	tc := tls.Server(&rpc.Records{Conn: turns}, w.ServerTLS)
+	tc := tls.Server(&rpc.RecordBatcher{Conn: turns}, w.ServerTLS)
 	err := tc.HandshakeContext(ctx)
 	turns.end()
 	w.endHandshake(conn)
@@ -294,7 +294,7 @@ func (w *Wire) DialPeer(name, address string) (*grpc.ClientConn, error) {
 		return nil
 	})
 	line := &peerDialer{wire: w}
-	return rpc.Dial(address, line.dial, config, append(rpc.Client(),
+	return rpc.Dial(address, line.dial, config, append(rpc.ClientOptions(),
 		grpc.WithConnectParams(peerBackoff), grpc.WithChainUnaryInterceptor(line.closeIfIdle))...)
 }
 
@@ -339,7 +339,7 @@ func (completedHandshake) ServerHandshake(conn net.Conn) (net.Conn, credentials.
 	if !ok {
 		return nil, nil, fmt.Errorf("connection of type %T has no TLS", conn)
 	}
-	if records, ok := tc.NetConn().(*rpc.Records); ok {
+	if records, ok := tc.NetConn().(*rpc.RecordBatcher); ok {
 		conn = records.Over(tc)
 	}
 	return conn, credentials.TLSInfo{

@@ -11,7 +11,7 @@ import (
 // Lock keeps other coordinators out of a directory until unlock is called or the process ends.
 func Lock(dir string) (unlock func(), err error) {
 	unlock, err = lockdir.Lock(filepath.Join(dir, "lock"))
-	if errors.Is(err, lockdir.ErrTaken) {
+	if errors.Is(err, lockdir.ErrLocked) {
 		err = errors.New("another coordinator is using it; stop that one, or give this one a " +
 			"directory of its own")
 	}

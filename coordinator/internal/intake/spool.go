@@ -94,7 +94,7 @@ func openSpool(dir string, g *disk.Gate, quota int64) (*spool, error) {
 }
 
 var (
-	errQuotaFull = rpc.Wait(quotaRetry, "upload: the quota for partial uploads is used up")
+	errQuotaFull = rpc.RetryAfterError(quotaRetry, "upload: the quota for partial uploads is used up")
 	errTakenOver = status.Error(codes.Aborted, "upload: another stream continues it")
 )
 

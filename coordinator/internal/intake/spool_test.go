@@ -134,7 +134,7 @@ func TestSlowUploadsCannotUseUpTheQuota(t *testing.T) {
 		}
 		waits := func(node string) {
 			t.Helper()
-			if _, err := s.try(node, "e"); rpc.WaitOf(err) != quotaRetry {
+			if _, err := s.try(node, "e"); rpc.RetryAfter(err) != quotaRetry {
 				t.Errorf("%s: %v, want it to wait", node, err)
 			}
 		}

@@ -70,7 +70,7 @@ func (a *assessor) checkCanary(r state.Release) {
 			return
 		}
 		problem = fmt.Sprintf("the other nodes have waited with release %d for %s", r.Canary.After,
-			overview.Span(a.since(began)))
+			overview.FormatDuration(a.since(began)))
 		fix = fmt.Sprintf("choir model promote %s, with --force if it cannot be judged", r.Model)
 	}
 	if kept, _ := a.State.Release(r.Model, r.Canary.After); !kept.Deleted {

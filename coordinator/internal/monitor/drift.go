@@ -40,7 +40,7 @@ func (a *assessor) checkColumns() {
 			for _, c := range m.Drifted {
 				if a.isRecent(c.Day) {
 					r, _ := a.State.Newest(m.Model)
-					note(n, c.Column, m.Model, r.Job, overview.HowDrifted(c))
+					note(n, c.Column, m.Model, r.Job, overview.DescribeDrift(c))
 				}
 			}
 		}

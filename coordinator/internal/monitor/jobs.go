@@ -77,7 +77,7 @@ func (a *assessor) checkJob(j *state.Job) {
 	case stall != nil:
 		add(overview.Stalled, stall.text, stall.fix, stall.nodes...)
 	case due > 0 && a.since(due) > weekend:
-		add(overview.Overdue, "has been overdue for "+overview.Span(a.since(due))+a.reasonSuffix(j),
+		add(overview.Overdue, "has been overdue for "+overview.FormatDuration(a.since(due))+a.reasonSuffix(j),
 			fmt.Sprintf("give it what it waits for, which choir job show %s explains, or run "+
 				"choir job stop %[1]s", j.Name))
 	}
@@ -112,7 +112,7 @@ func describeUncovered(r *review.Review) string {
 			leftOut = max(leftOut, c.LeftOutRows)
 		}
 	}
-	return schemafit.LeftOut(leftOut, columns)
+	return schemafit.DescribeExcluded(leftOut, columns)
 }
 
 func (a *assessor) reasonSuffix(j *state.Job) string {

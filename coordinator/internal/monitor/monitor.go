@@ -129,10 +129,10 @@ func (a *assessor) add(c *choirv1.Concern, nodes ...string) {
 func (a *assessor) since(ms int64) time.Duration { return a.Now.Sub(time.UnixMilli(ms)) }
 
 func (a *assessor) checkCluster() {
-	all := overview.OfCoordinators(a.Replicas, a.Now)
+	all := overview.CoordinatorAlerts(a.Replicas, a.Now)
 	if root, err := x509.ParseCertificate(a.State.Root); err == nil {
-		all = append(all, overview.OfCertificate("the root", root.NotAfter, a.Now,
-			overview.CertificateNotice,
+		all = append(all, overview.CertificateAlert("the root", root.NotAfter, a.Now,
+			overview.CertificateWarningPeriod,
 			"choir cluster rotate-root --root-key OLD --new-root-key NEW")...)
 	}
 	for name, join := range a.State.Joins {

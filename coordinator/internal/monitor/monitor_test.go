@@ -486,7 +486,7 @@ func TestOverviewOfAModel(t *testing.T) {
 		len(o.BlindSpots) != 1 || !strings.HasSuffix(o.BlindSpots[0], blind) {
 		t.Errorf("blind: %q, and %q", m.Blind, o.BlindSpots)
 	}
-	if got := overview.Fleet(o); got != "6 nodes: 5 present, 1 resting" {
+	if got := overview.DescribeFleet(o); got != "6 nodes: 5 present, 1 resting" {
 		t.Error(got)
 	}
 }

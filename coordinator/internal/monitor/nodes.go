@@ -90,9 +90,9 @@ func (a *assessor) addOffline(nodes []string, longest time.Duration) {
 	if len(nodes) == 0 {
 		return
 	}
-	span, node := "up to "+overview.Span(longest), "NODE"
+	span, node := "up to "+overview.FormatDuration(longest), "NODE"
 	if len(nodes) == 1 {
-		span, node = overview.Span(longest), nodes[0]
+		span, node = overview.FormatDuration(longest), nodes[0]
 	}
 	c := &choirv1.Concern{Kind: overview.Silent, Critical: 2*len(nodes) > len(a.Nodes),
 		Text: overview.Nodes(nodes) + ": silent for " + span,

@@ -95,8 +95,8 @@ func (m *Memory) CheckEncoder(bytes int64) error {
 		return nil
 	}
 	return fmt.Errorf("it needs about %s on a coordinator, and %s has %s; give it more (the key "+
-		"memory sets the figure), or use a smaller encoder", memory.Size(baseMemory+bytes),
-		m.jobs.blobs.Self, memory.Size(m.limit))
+		"memory sets the figure), or use a smaller encoder", memory.FormatSize(baseMemory+bytes),
+		m.jobs.blobs.Self, memory.FormatSize(m.limit))
 }
 
 // publicVectors keeps the vectors of public sets while a job that has not ended names them, so that

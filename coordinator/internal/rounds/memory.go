@@ -70,7 +70,7 @@ func (m *Memory) checkNeed(n memoryNeed) error {
 	}
 	return fmt.Errorf("the job needs about %s on a coordinator, and %s has %s; give it more "+
 		"(the key memory sets the figure), or %s",
-		memory.Size(baseMemory+n.bytes), m.jobs.blobs.Self, memory.Size(has), fix)
+		memory.FormatSize(baseMemory+n.bytes), m.jobs.blobs.Self, memory.FormatSize(has), fix)
 }
 
 // Check refuses a new job that is too large for this coordinator, and returns what it needs.
@@ -103,7 +103,7 @@ func (m *Memory) jobNeed(j *state.Job) memoryNeed {
 // isLarge reports whether a job's model is so large that each copy counts.
 func (m *Memory) isLarge(job string) bool {
 	j := m.jobs.state().Jobs[job]
-	return j != nil && m.jobNeed(j).bytes >= cacheMemory+4*memory.Large
+	return j != nil && m.jobNeed(j).bytes >= cacheMemory+4*memory.LargeBytes
 }
 
 // reserve waits until a job's step fits beside those of other jobs. done frees the step's garbage
@@ -118,7 +118,7 @@ func (m *Memory) reserve(ctx context.Context, job string) (done func(), err erro
 		return nil, err
 	}
 	return func() {
-		memory.Release(memory.Large)
+		memory.Release(memory.LargeBytes)
 		m.steps.Release(share)
 	}, nil
 }

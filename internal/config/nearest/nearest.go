@@ -12,21 +12,21 @@ import (
 // it is the first with the least edit distance, if that is at most about a third of the given
 // word's letters. Upper and lower case count as the same.
 func Word(word string, known []string) string {
-	if whole := completed(word, known); whole != "" {
+	if whole := completePrefix(word, known); whole != "" {
 		return whole
 	}
-	best, least := "", (len(word)+2)/3+1
+	best, minDistance := "", (len(word)+2)/3+1
 	for _, k := range known {
-		if d := distance(strings.ToLower(word), strings.ToLower(k)); d < least {
-			best, least = k, d
+		if d := editDistance(strings.ToLower(word), strings.ToLower(k)); d < minDistance {
+			best, minDistance = k, d
 		}
 	}
 	return best
 }
 
-// completed returns the only known word that begins with word, which must have at least three
+// completePrefix returns the only known word that begins with word, which must have at least three
 // letters. It returns "" if there is none, or more than one.
-func completed(word string, known []string) (whole string) {
+func completePrefix(word string, known []string) (whole string) {
 	if len(word) < 3 {
 		return ""
 	}
@@ -62,9 +62,9 @@ func (u *Unknown) Error() string {
 	return fmt.Sprintf("%.40q, want one of %s", u.Word, strings.Join(u.Known, ", "))
 }
 
-// distance returns the Levenshtein distance: how many letters have to be added, removed or replaced
+// editDistance returns the Levenshtein distance: how many letters have to be added, removed or replaced
 // to make one word the other.
-func distance(a, b string) int {
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

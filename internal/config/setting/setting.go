@@ -31,16 +31,16 @@ func Errorf(path, format string, args ...any) error {
 	return &Error{path, strings.ReplaceAll(path, ".", ": "), fmt.Errorf(format, args...)}
 }
 
-// Within is an error if a value is not between low and high.
-func Within(path string, value, low, high float64) error {
+// CheckRange is an error if a value is not between low and high.
+func CheckRange(path string, value, low, high float64) error {
 	if value >= low && value <= high {
 		return nil
 	}
-	return Errorf(path, " is %s, want %s to %s", number(value), number(low), number(high))
+	return Errorf(path, " is %s, want %s to %s", formatNumber(value), formatNumber(low), formatNumber(high))
 }
 
-// number writes whole numbers out, and others as short as they are exact.
-func number(x float64) string {
+// formatNumber writes whole numbers out, and others as short as they are exact.
+func formatNumber(x float64) string {
 	if x == math.Trunc(x) && math.Abs(x) < 1<<53 {
 		return strconv.FormatInt(int64(x), 10)
 	}
@@ -53,7 +53,7 @@ func In(section string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &Error{section + below(err), strings.ReplaceAll(section, ".", ": "),
+	return &Error{section + subPath(err), strings.ReplaceAll(section, ".", ": "),
 		fmt.Errorf(": %w", err)}
 }
 
@@ -62,12 +62,12 @@ func At(section string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &Error{section + below(err), "", err}
+	return &Error{section + subPath(err), "", err}
 }
 
-// below returns the path of the setting within its section, with a dot in front, or "" if the error
+// subPath returns the path of the setting within its section, with a dot in front, or "" if the error
 // is about the whole section.
-func below(err error) string {
+func subPath(err error) string {
 	if e := (*Error)(nil); errors.As(err, &e) {
 		return "." + e.Path
 	}

@@ -75,7 +75,7 @@ func CheckOldForm(s *choirv1.JobSpec, inside bool) error {
 		{"clip", s.Clip, 0, 1e9},
 		{"server_rate", s.ServerRate, 0, 1e3},
 	} {
-		if err := setting.Within(f.field, f.value, f.low, f.high); err != nil {
+		if err := setting.CheckRange(f.field, f.value, f.low, f.high); err != nil {
 			return fmt.Errorf("job %s: %w", s.Name, err)
 		}
 	}

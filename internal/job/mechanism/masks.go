@@ -109,8 +109,8 @@ func CheckMasks(p Privacy) error {
 	case m.Cipher != AES && m.Cipher != ChaCha20:
 		return setting.Errorf("privacy.cipher", " is %.40q, want aes or chacha20", p.Cipher)
 	}
-	if err := cmp.Or(setting.Within("privacy.hide_among", float64(m.HideAmong), 2, MostGroup),
-		setting.Within("privacy.colluders", float64(m.Colluders), 0, MostGroup-2)); err != nil {
+	if err := cmp.Or(setting.CheckRange("privacy.hide_among", float64(m.HideAmong), 2, MostGroup),
+		setting.CheckRange("privacy.colluders", float64(m.Colluders), 0, MostGroup-2)); err != nil {
 		return err
 	}
 	if m.LeastSum() > MostGroup {

@@ -95,13 +95,13 @@ const (
 
 // Check returns an error unless the settings are those of DP-SGD, planned and within their bounds.
 func Check(p Privacy) error {
-	return cmp.Or(setting.Within("privacy.epsilon", p.Epsilon, .001, 1000),
-		setting.Within("privacy.delta", p.Delta, 1e-12, MaxDelta),
-		setting.Within("privacy.clip", p.Clip, 1e-6, 1e6),
-		setting.Within("privacy.sample_rate", p.SampleRate, 1e-6, 1),
-		setting.Within("privacy.steps", float64(p.Steps), 1, 1e5),
-		setting.Within("privacy.noise_multiplier", p.NoiseMultiplier, LeastNoise, MostNoise),
-		setting.Within("privacy.statistics_noise", p.StatisticsNoise, LeastNoise, MostNoise),
+	return cmp.Or(setting.CheckRange("privacy.epsilon", p.Epsilon, .001, 1000),
+		setting.CheckRange("privacy.delta", p.Delta, 1e-12, MaxDelta),
+		setting.CheckRange("privacy.clip", p.Clip, 1e-6, 1e6),
+		setting.CheckRange("privacy.sample_rate", p.SampleRate, 1e-6, 1),
+		setting.CheckRange("privacy.steps", float64(p.Steps), 1, 1e5),
+		setting.CheckRange("privacy.noise_multiplier", p.NoiseMultiplier, LeastNoise, MostNoise),
+		setting.CheckRange("privacy.statistics_noise", p.StatisticsNoise, LeastNoise, MostNoise),
 		checkClipping(p), checkShared(p), checkWindow(p))
 }
 

@@ -33,6 +33,6 @@ func checkWindow(p Privacy) error {
 	if p.Window == 0 && p.CountNoise == 0 {
 		return nil
 	}
-	return cmp.Or(setting.Within("window", float64(p.Window), 1, MostWindow),
-		setting.Within("privacy.count_noise", p.CountNoise, CountNoise, MostCountNoise))
+	return cmp.Or(setting.CheckRange("window", float64(p.Window), 1, MostWindow),
+		setting.CheckRange("privacy.count_noise", p.CountNoise, CountNoise, MostCountNoise))
 }

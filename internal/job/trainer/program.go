@@ -65,7 +65,7 @@ func (c Config) Check() error {
 		return setting.Errorf("trainer", ": want either a command or a socket")
 	}
 	for name, own := range c.Models {
-		if err := setting.CheckFree("trainer.models."+name+".settings", own.Settings); err != nil {
+		if err := setting.CheckFreeform("trainer.models."+name+".settings", own.Settings); err != nil {
 			return err
 		}
 		if !c.IsSet() || !own.IsSet() || own.Check() != nil || own.Models != nil || own.Files != "" ||
@@ -75,7 +75,7 @@ func (c Config) Check() error {
 					"share_errors and models only there")
 		}
 	}
-	return setting.CheckFree("trainer.settings", c.Settings)
+	return setting.CheckFreeform("trainer.settings", c.Settings)
 }
 
 // Program is one process of a trainer. It is safe for concurrent use; requests take turns.

@@ -51,7 +51,7 @@ func (p *Program) Open(m *model.Model, who Who) (_ *Session, err error) {
 // large as it allows. The trainer maps huge ones whole. Of any other, ext4 goes through all blocks
 // for each page that the trainer changes.
 func pieceBytes(part int) int {
-	if part >= memory.Large {
+	if part >= memory.LargeBytes {
 		return part
 	}
 	return 64 << 10

@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// reserved is how many bytes of a disk stay free, or a tenth of a smaller disk. The node needs them
+// reservedBytes is how many bytes of a disk stay free, or a tenth of a smaller disk. The node needs them
 // for its own work and to remove what did not fit; other programs on the machine need some, too.
-const reserved = 64 << 20
+const reservedBytes = 64 << 20
 
 // Check refuses to write so many bytes to a directory if that would use some of the reserved space.
 // The error matches syscall.ENOSPC, as if it came from the disk.
@@ -18,7 +18,7 @@ func Check(dir string, bytes uint64) error {
 	if err != nil {
 		return nil // the write will fail if there is no space
 	}
-	keep := min(reserved, size/10)
+	keep := min(reservedBytes, size/10)
 	if free < keep+bytes {
 		return fmt.Errorf("the disk is full: %d MB are free, and %d MB must stay free; "+
 			"make room and try again: %w", free>>20, keep>>20, syscall.ENOSPC)

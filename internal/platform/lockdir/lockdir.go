@@ -3,9 +3,9 @@ package lockdir
 
 import "errors"
 
-// ErrTaken is Lock's error if another process has the lock.
-var ErrTaken = errors.New("another process is using it")
+// ErrLocked is Lock's error if another process has the lock.
+var ErrLocked = errors.New("another process is using it")
 
-// ErrNone is Lock's error if the file system has no locks, such as Lustre when it was mounted
+// ErrUnsupported is Lock's error if the file system has no locks, such as Lustre when it was mounted
 // without the option flock.
-var ErrNone = errors.New("this file system has no locks; mount it with them (Lustre: option flock), or take a directory on another one")
+var ErrUnsupported = errors.New("this file system has no locks; mount it with them (Lustre: option flock), or take a directory on another one")

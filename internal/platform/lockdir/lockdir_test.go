@@ -13,8 +13,8 @@ func TestLock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Lock(path); !errors.Is(err, ErrTaken) {
-		t.Errorf("%v, want %v", err, ErrTaken)
+	if _, err := Lock(path); !errors.Is(err, ErrLocked) {
+		t.Errorf("%v, want %v", err, ErrLocked)
 	}
 	unlock()
 	again, err := Lock(path)
@@ -30,16 +30,16 @@ func TestLock(t *testing.T) {
 func TestItself(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 {
-		unlock, err := Itself(dir)
+		unlock, err := LockDir(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Itself(dir); !errors.Is(err, ErrTaken) {
-			t.Errorf("%v, want %v", err, ErrTaken)
+		if _, err := LockDir(dir); !errors.Is(err, ErrLocked) {
+			t.Errorf("%v, want %v", err, ErrLocked)
 		}
 		unlock()
 	}
-	if _, err := Itself(filepath.Join(dir, "none")); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := LockDir(filepath.Join(dir, "none")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("%v, want %v", err, fs.ErrNotExist)
 	}
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // Lock locks the file at path, and creates it if necessary, until unlock is called or the process
-// ends. The file stays there afterwards. Lock does not wait: it fails with ErrTaken if another
-// process has the lock, and with ErrNone if the file system has no locks.
+// ends. The file stays there afterwards. Lock does not wait: it fails with ErrLocked if another
+// process has the lock, and with ErrUnsupported if the file system has no locks.
 func Lock(path string) (unlock func(), err error) { return lock(path, syscall.Flock) }
 
 func lock(path string, flock func(fd, how int) error) (unlock func(), err error) {
@@ -22,10 +22,10 @@ func lock(path string, flock func(fd, how int) error) (unlock func(), err error)
 	err = flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	switch {
 	case errors.Is(err, syscall.EWOULDBLOCK):
-		err = ErrTaken
+		err = ErrLocked
 	case errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EOPNOTSUPP) ||
 		errors.Is(err, syscall.ENOLCK):
-		err = fmt.Errorf("lock %s: %w (%w)", path, ErrNone, err)
+		err = fmt.Errorf("lock %s: %w (%w)", path, ErrUnsupported, err)
 	case err != nil:
 		err = fmt.Errorf("lock %s: %w", path, err)
 	}
@@ -35,14 +35,14 @@ func lock(path string, flock func(fd, how int) error) (unlock func(), err error)
 	return unlocker(f), nil
 }
 
-// Itself is Lock for a directory, and needs no file. If the file system has no locks, it succeeds.
-func Itself(dir string) (unlock func(), err error) {
+// LockDir is Lock for a directory, and needs no file. If the file system has no locks, it succeeds.
+func LockDir(dir string) (unlock func(), err error) {
 	d, err := os.Open(dir)
 	if err != nil {
 		return nil, err
 	}
 	if errors.Is(syscall.Flock(int(d.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
-		return nil, errors.Join(ErrTaken, d.Close())
+		return nil, errors.Join(ErrLocked, d.Close())
 	}
 	return unlocker(d), nil
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // Lock locks the file at path, and creates it if necessary, until unlock is called or the process
-// ends. The file stays there afterwards. Lock does not wait: it fails with ErrTaken if another
-// process has the lock, and with ErrNone if the file system has no locks.
+// ends. The file stays there afterwards. Lock does not wait: it fails with ErrLocked if another
+// process has the lock, and with ErrUnsupported if the file system has no locks.
 func Lock(path string) (unlock func(), err error) {
 	f, err := osfile.OpenFile(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
@@ -26,9 +26,9 @@ func Lock(path string) (unlock func(), err error) {
 		0, 1, 0, at)
 	switch {
 	case err == windows.ERROR_LOCK_VIOLATION:
-		err = ErrTaken
+		err = ErrLocked
 	case err == windows.ERROR_INVALID_FUNCTION || errors.Is(err, errors.ErrUnsupported):
-		err = fmt.Errorf("lock %s: %w (%w)", path, ErrNone, err)
+		err = fmt.Errorf("lock %s: %w (%w)", path, ErrUnsupported, err)
 	case err != nil:
 		err = fmt.Errorf("lock %s: %w", path, err)
 	}
@@ -41,10 +41,10 @@ func Lock(path string) (unlock func(), err error) {
 	}), nil
 }
 
-// Itself is Lock for a directory. Windows locks only files, so it leaves one in the directory. If
+// LockDir is Lock for a directory. Windows locks only files, so it leaves one in the directory. If
 // the file system has no locks, it succeeds.
-func Itself(dir string) (unlock func(), err error) {
-	if unlock, err = Lock(filepath.Join(dir, ".lock")); errors.Is(err, ErrNone) {
+func LockDir(dir string) (unlock func(), err error) {
+	if unlock, err = Lock(filepath.Join(dir, ".lock")); errors.Is(err, ErrUnsupported) {
 		return func() {}, nil
 	}
 	return unlock, err

@@ -23,7 +23,7 @@ func TestRoomIsTheLeastLimit(t *testing.T) {
 		{"proc/self/status", "VmPeak:\t 250 kB\nVmSize:\t 200 kB\n", 100 << 10},
 	} {
 		root[step.path] = &fstest.MapFile{Data: []byte(step.text)}
-		if got := room(root); got != step.want {
+		if got := headroom(root); got != step.want {
 			t.Errorf("with %s %q: %d bytes, want %d", step.path, step.text, got, step.want)
 		}
 	}

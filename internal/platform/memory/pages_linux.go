@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mapPages has the system map unused memory at once, in huge pages if it has them. A fault for each
+// prefaultPages has the system map unused memory at once, in huge pages if it has them. A fault for each
 // small page takes five times as long. It changes no contents, and older kernels ignore it.
-func mapPages(start unsafe.Pointer, bytes uintptr) {
+func prefaultPages(start unsafe.Pointer, bytes uintptr) {
 	const huge = 2 << 20
 	skip := -uintptr(start) % huge
 	whole := unsafe.Slice((*byte)(unsafe.Add(start, skip)), (bytes-skip)/huge*huge)

@@ -4,4 +4,4 @@ package memory
 
 import "unsafe"
 
-func mapPages(unsafe.Pointer, uintptr) {}
+func prefaultPages(unsafe.Pointer, uintptr) {}

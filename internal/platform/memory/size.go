@@ -20,5 +20,5 @@ func ParseSize(text string) (int64, error) {
 	return int64(min(number*bytes, math.MaxInt, 1<<50)), nil
 }
 
-// Size writes bytes as a size that ParseSize reads, rounded up.
-func Size(bytes int64) string { return fmt.Sprintf("%dMiB", (bytes+1<<20-1)>>20) }
+// FormatSize writes bytes as a size that ParseSize reads, rounded up.
+func FormatSize(bytes int64) string { return fmt.Sprintf("%dMiB", (bytes+1<<20-1)>>20) }

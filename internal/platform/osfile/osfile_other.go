@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// ReplacesMapped says whether Rename can replace a file that is mapped into memory.
-const ReplacesMapped = true
+// CanReplaceMapped says whether Rename can replace a file that is mapped into memory.
+const CanReplaceMapped = true
 
 // OpenFile is os.OpenFile. A new file is private.
 func OpenFile(path string, flag int) (*os.File, error) { return os.OpenFile(path, flag, 0o600) }

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// ReplacesMapped says whether Rename can replace a file that is mapped into memory.
-const ReplacesMapped = false
+// CanReplaceMapped says whether Rename can replace a file that is mapped into memory.
+const CanReplaceMapped = false
 
 const shareAll = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
 
@@ -31,7 +31,7 @@ func open(path string, flag int, attributes uint32) (*os.File, error) {
 	}
 	var h windows.Handle
 	if err = cmp.Or(err, failed); err == nil {
-		h, err = windows.CreateFile(name, access(flag), shareAll, private, creation(flag), attributes, 0)
+		h, err = windows.CreateFile(name, accessMode(flag), shareAll, private, creationDisposition(flag), attributes, 0)
 	}
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
@@ -45,7 +45,7 @@ func open(path string, flag int, attributes uint32) (*os.File, error) {
 	return f, nil
 }
 
-func access(flag int) uint32 {
+func accessMode(flag int) uint32 {
 	switch {
 	case flag&os.O_RDWR != 0:
 		return windows.GENERIC_READ | windows.GENERIC_WRITE
@@ -55,7 +55,7 @@ func access(flag int) uint32 {
 	return windows.GENERIC_READ
 }
 
-func creation(flag int) uint32 {
+func creationDisposition(flag int) uint32 {
 	switch {
 	case flag&os.O_CREATE == 0:
 		return windows.OPEN_EXISTING

@@ -10,9 +10,9 @@ import (
 
 // status is SYSTEM_POWER_STATUS.
 type status struct {
-	line, battery uint8
-	_             [2]uint8
-	_             [2]uint32
+	acLine, battery uint8
+	_               [2]uint8
+	_               [2]uint32
 }
 
 // OnBattery reports whether the machine runs on battery. The error says why that cannot be known.
@@ -28,9 +28,9 @@ func OnBattery() (bool, error) {
 func (s status) onBattery() (bool, error) {
 	const offline, online, noBattery = 0, 1, 128
 	switch {
-	case s.line == online || s.battery == noBattery:
+	case s.acLine == online || s.battery == noBattery:
 		return false, nil
-	case s.line == offline:
+	case s.acLine == offline:
 		return true, nil
 	}
 	return false, errors.New("the power supply is unknown to Windows")

@@ -10,10 +10,10 @@ func TestStatus(t *testing.T) {
 		s              status
 		battery, known bool
 	}{
-		{status{line: 1, battery: 8}, false, true},
-		{status{line: 0, battery: 1}, true, true},
-		{status{line: 255, battery: 128}, false, true},
-		{status{line: 255, battery: 255}, false, false},
+		{status{acLine: 1, battery: 8}, false, true},
+		{status{acLine: 0, battery: 1}, true, true},
+		{status{acLine: 255, battery: 128}, false, true},
+		{status{acLine: 255, battery: 255}, false, false},
 	} {
 		if got, err := c.s.onBattery(); got != c.battery || (err == nil) != c.known {
 			t.Errorf("%+v: %v, %v", c.s, got, err)

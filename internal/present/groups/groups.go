@@ -63,9 +63,9 @@ func (a *Attempt) Summary() string {
 		return ""
 	}
 	var members, survivors uint32
-	low, top, counted := a.Groups[0].Threshold, uint32(0), 0
+	minThreshold, maxThreshold, counted := a.Groups[0].Threshold, uint32(0), 0
 	for _, g := range a.Groups {
-		low, top = min(low, g.Threshold), max(top, g.Threshold)
+		minThreshold, maxThreshold = min(minThreshold, g.Threshold), max(maxThreshold, g.Threshold)
 		members, survivors = members+g.Members, survivors+g.Survivors
 		if g.Counted {
 			counted++
@@ -77,10 +77,10 @@ func (a *Attempt) Summary() string {
 	} else if n > 1 {
 		text = fmt.Sprintf("%d groups", n)
 	}
-	if low == top {
-		text += fmt.Sprintf(", threshold %d", low)
+	if minThreshold == maxThreshold {
+		text += fmt.Sprintf(", threshold %d", minThreshold)
 	} else {
-		text += fmt.Sprintf(", thresholds %d to %d", low, top)
+		text += fmt.Sprintf(", thresholds %d to %d", minThreshold, maxThreshold)
 	}
 	if a.Step != "" && survivors == 0 { // nobody has uploaded yet, so nobody is lost
 		return fmt.Sprintf("%s, %d members", text, members)

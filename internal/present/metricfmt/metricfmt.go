@@ -27,7 +27,7 @@ func Of(e *choirv1.EvaluationSum) Quality {
 	q := Quality{Examples: float64(e.Examples), Nodes: float64(e.Nodes), Figures: e.Figures,
 		Reported: e.Reported}
 	if len(q.Figures) == 0 { // an older coordinator
-		q.Figures = olderFigures(e)
+		q.Figures = legacyMetrics(e)
 	}
 	// A trainer with data of its own gives only these two, and no correct answers if it counts none.
 	if f := q.Figures; e.Correct == 0 && len(f) == 2 && f[0].Key == "accuracy" {
@@ -37,15 +37,15 @@ func Of(e *choirv1.EvaluationSum) Quality {
 	return q
 }
 
-// olderFigures returns the figures that coordinators of protocol V1 answer with.
-func olderFigures(e *choirv1.EvaluationSum) (out []*choirv1.Figure) {
-	judge := task.ForClasses(1)
+// legacyMetrics returns the figures that coordinators of protocol V1 answer with.
+func legacyMetrics(e *choirv1.EvaluationSum) (out []*choirv1.Figure) {
+	classification := task.ForClasses(1)
 	if e.AucMillionths == 0 { // several classes, or only one of two was there
-		judge = task.ForClasses(2)
+		classification = task.ForClasses(2)
 	}
-	values := task.Values(judge,
+	values := task.Values(classification,
 		&model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss})
-	for i, f := range judge.Figures() {
+	for i, f := range classification.Figures() {
 		if f.Key == "auc" {
 			values[i] = e.AucMillionths
 		}

@@ -32,14 +32,14 @@ func Acts(records []audit.Record) []Act {
 		a := Act{Record: i, Day: day}
 		switch r := record.(type) {
 		case *audit.Dated:
-			day = stamp(r.TimeMS)[:len(time.DateOnly)]
+			day = formatTime(r.TimeMS)[:len(time.DateOnly)]
 		case *audit.Acted:
 			holders[r.Certificate] = Person(r)
 		case *audit.Restored:
-			a.By, a.Time = "the holder of the root key", stamp(r.TimeMS)
+			a.By, a.Time = "the holder of the root key", formatTime(r.TimeMS)
 		}
 		if person != nil {
-			a.By, a.Time = Person(person), stamp(person.TimeMS)
+			a.By, a.Time = Person(person), formatTime(person.TimeMS)
 		}
 		if a.Time != "" {
 			a.Day = a.Time[:len(time.DateOnly)]
@@ -52,7 +52,7 @@ func Acts(records []audit.Record) []Act {
 			a.Text = format.OneLine(describe(record, after, holders))
 			a.addChanges(record, jobs)
 			if a.By == "" {
-				a.By = format.OneLine(olderPerson(record, after))
+				a.By = format.OneLine(legacyPerson(record, after))
 			}
 			acts = append(acts, a)
 		}
@@ -75,10 +75,10 @@ func (a *Act) addChanges(record audit.Record, jobs Jobs) {
 // Person names who acted, such as "operator ada".
 func Person(r *audit.Acted) string { return r.Role + " " + r.Name }
 
-func stamp(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+func formatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
-// olderPerson returns the person of an act from before protocol 3, if its records have one.
-func olderPerson(record, after audit.Record) string {
+// legacyPerson returns the person of an act from before protocol 3, if its records have one.
+func legacyPerson(record, after audit.Record) string {
 	switch r := record.(type) {
 	case *audit.Decision:
 		return "officer " + r.Officer

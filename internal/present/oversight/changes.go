@@ -35,7 +35,7 @@ func (t *Terms) Changes(next *Terms) (all []Change) {
 		}
 		c := Change{Name: l.Name, From: format.OneLine(l.Text), To: format.OneLine(now[i].Text)}
 		if l.Name == "Columns" && t.Complete && t.MoreColumns+next.MoreColumns == 0 {
-			c.brief = format.OneLine(otherColumns(t.Columns, next.Columns))
+			c.brief = format.OneLine(describeColumnChanges(t.Columns, next.Columns))
 		}
 		all = append(all, c)
 	}
@@ -50,16 +50,16 @@ func (t *Terms) updatable() []Line {
 		{"Nodes", t.nodes()},
 		{"Recurrence", t.scoped(t.recurrence())},
 		{"Protection", t.protection()},
-		{"Sums", t.sums()},
+		{"Sums", t.grouping()},
 		{"Statistics", t.renewal()},
 		{"Trainer", t.trainer()},
 	}
 }
 
-// namedColumns is the most columns that a change names in a list.
-const namedColumns = 20
+// maxNamedColumns is the most columns that a change names in a list.
+const maxNamedColumns = 20
 
-func otherColumns(was, now []string) string {
+func describeColumnChanges(was, now []string) string {
 	var parts []string
 	note := func(verb string, names, but []string) {
 		var rest []string
@@ -69,7 +69,7 @@ func otherColumns(was, now []string) string {
 			}
 		}
 		if len(rest) > 0 {
-			parts = append(parts, verb+" "+Some(rest, namedColumns))
+			parts = append(parts, verb+" "+JoinFirst(rest, maxNamedColumns))
 		}
 	}
 	note("adds", now, was)

@@ -49,13 +49,13 @@ func gapsText(gaps string) string {
 	return strings.Join(texts, "; ")
 }
 
-// OlderDone says what the answer of a node in Order.Unchecked is worth.
-const OlderDone = `A "done" by the older rules says only that every table had an owner column. ` +
+// LegacyDoneNote says what the answer of a node in Order.Unchecked is worth.
+const LegacyDoneNote = `A "done" by the older rules says only that every table had an owner column. ` +
 	`Rows without an owner and a trainer's own data may remain. Upgrade the node and the ` +
 	`coordinators, and ask again with choir privacy erase --again ORDER --nodes NAME.`
 
-// CountOlder points to so many erasures with such answers.
-func CountOlder(erasures int) string {
+// DescribeLegacyErasures points to so many erasures with such answers.
+func DescribeLegacyErasures(erasures int) string {
 	return "Nodes have answered " + format.Count(erasures, "erasure") + " by the older rules; " +
 		"choir privacy erasures --all names them."
 }
@@ -96,7 +96,7 @@ func Advice(orders ...Order) (lines []string) {
 			"again with choir privacy erase --again ORDER.")
 	}
 	if older {
-		lines = append(lines, OlderDone)
+		lines = append(lines, LegacyDoneNote)
 	}
 	return lines
 }

@@ -17,20 +17,20 @@ import (
 // Line is one of the terms in words. Its text is one line that reads from left to right.
 type Line struct{ Name, Text string }
 
-const unrecorded = "not recorded: the job is older than protocol 3"
+const notRecordedText = "not recorded: the job is older than protocol 3"
 
-const exactAnswers = "none: answers are exact, and differences of several can reveal rows; " +
+const exactQueryText = "none: answers are exact, and differences of several can reveal rows; " +
 	"a node leaves out cells with fewer than ten owners"
 
 // Lines words the terms, and what a pending update changes in them.
 func (t *Terms) Lines() []Line {
-	lines := t.own()
+	lines := t.currentLines()
 	if t.Update == nil {
 		return lines
 	}
 	next := *t
-	next.state(t.Update.record)
-	for _, l := range next.own() {
+	next.setFromRecord(t.Update.record)
+	for _, l := range next.currentLines() {
 		if l.Name != "Rounds" && !slices.Contains(lines, l) { // Recurrence has those of a run
 			lines = append(lines, Line{"Update", l.Name + " from the next run: " + l.Text})
 		}
@@ -38,7 +38,7 @@ func (t *Terms) Lines() []Line {
 	return lines
 }
 
-func (t *Terms) own() []Line {
+func (t *Terms) currentLines() []Line {
 	lines := []Line{
 		{"Purpose", t.purpose()},
 		{"Columns", t.scoped(t.columns())},
@@ -51,7 +51,7 @@ func (t *Terms) own() []Line {
 	}
 	if t.Question != "" {
 		lines = []Line{{"Purpose", t.purpose()}, {"Question", t.Question}, {"Columns", t.columns()},
-			{"Nodes", t.nodes()}, {"Protection", exactAnswers}, {"End date", t.end()}}
+			{"Nodes", t.nodes()}, {"Protection", exactQueryText}, {"End date", t.end()}}
 	}
 	if len(t.Encoders) > 0 {
 		lines = append(lines, Line{"Encoder", t.encoders()})
@@ -87,7 +87,7 @@ func (t *Terms) String() string {
 // scoped returns a text about the job's scope, if the log has that.
 func (t *Terms) scoped(text string) string {
 	if !t.Complete {
-		return unrecorded
+		return notRecordedText
 	}
 	return text
 }
@@ -128,9 +128,9 @@ func join(names []string, separator string) string {
 func (t *Terms) nodes() string {
 	switch {
 	case t.record == nil:
-		return unrecorded
+		return notRecordedText
 	case !t.Complete:
-		return fmt.Sprintf("minimum cohort %d; where and goal are %s", t.MinimumCohort, unrecorded)
+		return fmt.Sprintf("minimum cohort %d; where and goal are %s", t.MinimumCohort, notRecordedText)
 	}
 	which, goal := "all", "all of them"
 	if len(t.Where) > 0 {
@@ -149,7 +149,7 @@ func (t *Terms) nodes() string {
 func (t *Terms) rounds() string {
 	text := fmt.Sprint("at most ", t.Rounds+t.Added)
 	if t.record == nil {
-		text = unrecorded
+		text = notRecordedText
 	}
 	if t.Added > 0 {
 		text += fmt.Sprintf(", with %d that operators added", t.Added)
@@ -190,8 +190,8 @@ func (t *Terms) protection() string {
 	return text + "; " + audit.Masks{HideAmong: t.HideAmong, Colluders: t.Colluders}.String()
 }
 
-// sums says how masks group the nodes. An update that changes it needs a new approval.
-func (t *Terms) sums() string {
+// grouping says how masks group the nodes. An update that changes it needs a new approval.
+func (t *Terms) grouping() string {
 	switch {
 	case t.HideAmong == 0:
 		return "not masked"

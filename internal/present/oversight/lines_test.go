@@ -20,7 +20,7 @@ func TestRecurrenceNamesTrialsAndRepeats(t *testing.T) {
 		{privacy: `{"protect":"example"}`, renews: true},
 	} {
 		var terms Terms
-		terms.state(&audit.JobTerms{Privacy: c.privacy, Masks: c.masks, Scope: audit.Scope{
+		terms.setFromRecord(&audit.JobTerms{Privacy: c.privacy, Masks: c.masks, Scope: audit.Scope{
 			Model: "m", Table: "t", EveryMS: 86400e3, EveryRounds: 5, Renews: c.renews}})
 		text := terms.recurrence()
 		if strings.Contains(text, "2 trials") != c.trials ||

@@ -35,14 +35,14 @@ type Outstanding struct {
 }
 
 // OrderOf describes an order. gone reports whether a node is no longer a member.
-func OrderOf(s audit.OrderState, gone func(node string) bool) Order {
+func OrderOf(s audit.OrderState, departed func(node string) bool) Order {
 	r := s.Order
 	o := Order{Number: r.Number, Record: s.Leaf, Time: time.UnixMilli(r.TimeMS).UTC(), By: r.By,
 		Reason: r.Reason, Model: r.Model, Version: r.Version, Repeats: r.Repeats,
 		Nodes: append([]string{}, s.Asked...), Outstanding: []Outstanding{}}
 	for _, node := range s.Outstanding() {
 		a := s.Answers[node]
-		o.Outstanding = append(o.Outstanding, Outstanding{node, a.Outcome, gone(node), a.Gaps})
+		o.Outstanding = append(o.Outstanding, Outstanding{node, a.Outcome, departed(node), a.Gaps})
 	}
 	if r.Action == audit.OrderErase {
 		o.Unchecked = Unchecked(s.Asked, s.Checked(), o.Outstanding)

@@ -9,8 +9,8 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Unit says what a node's epsilon is about.
-const Unit = "A row's period is the UTC day on which its key first reached the node. A figure " +
+// UnitNote says what a node's epsilon is about.
+const UnitNote = "A row's period is the UTC day on which its key first reached the node. A figure " +
 	"holds for one row of that day at one node, over all private jobs; if all of them name a user, " +
 	"for one customer's rows of that day. A job without a window counts for the rows of all days, " +
 	"future ones too. A customer who returns on another day pays again in each job with a window, " +
@@ -33,9 +33,9 @@ func Periods(all []dp.Period) []Period {
 	return periods
 }
 
-// Merge joins neighbours until at most n periods remain, n > 0. Each has the most that one of its
+// MergePeriods joins neighbours until at most n periods remain, n > 0. Each has the most that one of its
 // days has spent, so it never understates.
-func Merge(all []Period, n int) (merged []Period) {
+func MergePeriods(all []Period, n int) (merged []Period) {
 	if len(all) <= n {
 		return all
 	}
@@ -60,16 +60,16 @@ func (p Period) Days() string {
 // Spent words the period's epsilon.
 func (p Period) Spent() string {
 	if p.Merged {
-		return "up to " + Epsilon(p.Epsilon)
+		return "up to " + FormatEpsilon(p.Epsilon)
 	}
-	return Epsilon(p.Epsilon)
+	return FormatEpsilon(p.Epsilon)
 }
 
-// Epsilon formats an epsilon, rounded up.
-func Epsilon(epsilon float64) string { return fmt.Sprintf("%.3f", math.Ceil(epsilon*1e3)/1e3) }
+// FormatEpsilon formats an epsilon, rounded up.
+func FormatEpsilon(epsilon float64) string { return fmt.Sprintf("%.3f", math.Ceil(epsilon*1e3)/1e3) }
 
-// Some lists the first n items, and counts the rest.
-func Some[T any](all []T, n int) string {
+// JoinFirst lists the first n items, and counts the rest.
+func JoinFirst[T any](all []T, n int) string {
 	var texts []string
 	for _, item := range all[:min(n, len(all))] {
 		texts = append(texts, fmt.Sprint(item))

@@ -94,15 +94,15 @@ func (jobs Jobs) Read(record audit.Record) {
 	case *audit.JobSubmitted:
 		jobs[r.Job] = &Terms{}
 	case *audit.JobTerms:
-		of(r.Job).state(r)
+		of(r.Job).setFromRecord(r)
 	case *audit.JobUpdated:
 		t := of(r.Terms.Job)
 		t.Update = &Terms{}
-		t.Update.state(&r.Terms)
+		t.Update.setFromRecord(&r.Terms)
 	case *audit.UpdateSettled:
 		t := of(r.Job)
 		if u := t.Update; u != nil && !r.Withdrawn {
-			t.state(u.record)
+			t.setFromRecord(u.record)
 			t.Updates++
 		}
 		t.Update = nil
@@ -128,7 +128,7 @@ func (jobs Jobs) Read(record audit.Record) {
 	}
 }
 
-func (t *Terms) state(r *audit.JobTerms) {
+func (t *Terms) setFromRecord(r *audit.JobTerms) {
 	s := r.Scope
 	t.record, t.Purpose, t.Complete = r, r.Purpose, !s.IsZero()
 	t.Model, t.Table, t.Label, t.Question = s.Model, s.Table, s.Label, s.Question

@@ -7,16 +7,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// CertificateNotice is how long before their end the certificates of coordinators and the root
+// CertificateWarningPeriod is how long before their end the certificates of coordinators and the root
 // cause a warning.
-const CertificateNotice = 60 * 24 * time.Hour
+const CertificateWarningPeriod = 60 * 24 * time.Hour
 
 // Unreachable is the state of a coordinator that does not answer.
 const Unreachable = "unreachable"
 
-// OfCoordinators returns the concerns about coordinators. They need no leader, so choir status also
+// CoordinatorAlerts returns the concerns about coordinators. They need no leader, so choir status also
 // finds them by itself when there is none.
-func OfCoordinators(replicas []*choirv1.ReplicaStatus, now time.Time) (all []*choirv1.Concern) {
+func CoordinatorAlerts(replicas []*choirv1.ReplicaStatus, now time.Time) (all []*choirv1.Concern) {
 	for _, r := range replicas {
 		switch {
 		case r.State == Unreachable:
@@ -30,18 +30,18 @@ func OfCoordinators(replicas []*choirv1.ReplicaStatus, now time.Time) (all []*ch
 				Cure: "read its log; a remark on its disk ends when it is restarted"})
 		}
 		if r.ExpiresMs > 0 {
-			all = append(all, OfCertificate("the certificate of coordinator "+r.Name,
-				time.UnixMilli(r.ExpiresMs), now, CertificateNotice,
+			all = append(all, CertificateAlert("the certificate of coordinator "+r.Name,
+				time.UnixMilli(r.ExpiresMs), now, CertificateWarningPeriod,
 				"choir cluster renew "+r.Name+" --root-key FILE")...)
 		}
 	}
 	return all
 }
 
-// OfCertificate returns a concern if a certificate ends within the notice. It is critical in the
+// CertificateAlert returns a concern if a certificate ends within the notice. It is critical in the
 // last week.
-func OfCertificate(
-	what string, ends, now time.Time, notice time.Duration, cure string,
+func CertificateAlert(
+	what string, ends, now time.Time, notice time.Duration, hint string,
 ) []*choirv1.Concern {
 	left, verb := ends.Sub(now), " ends "
 	if left >= notice {
@@ -50,6 +50,6 @@ func OfCertificate(
 	if left <= 0 {
 		verb = " ended "
 	}
-	return []*choirv1.Concern{{Kind: Certificate, Critical: left < 7*24*time.Hour, Cure: cure,
-		Text: what + verb + Relative(ends.UnixMilli(), now.UnixMilli())}}
+	return []*choirv1.Concern{{Kind: Certificate, Critical: left < 7*24*time.Hour, Cure: hint,
+		Text: what + verb + RelativeTime(ends.UnixMilli(), now.UnixMilli())}}
 }

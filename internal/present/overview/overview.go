@@ -61,8 +61,8 @@ func Severity(c *choirv1.Concern) string {
 	return "warning"
 }
 
-// Fleet counts the nodes by state, such as "50 nodes: 41 present, 7 resting, 2 away".
-func Fleet(o *choirv1.Overview) string {
+// DescribeFleet counts the nodes by state, such as "50 nodes: 41 present, 7 resting, 2 away".
+func DescribeFleet(o *choirv1.Overview) string {
 	text := format.Count(o.Nodes, "node")
 	if o.Nodes > 0 {
 		text += fmt.Sprintf(": %d present", o.Present)
@@ -93,8 +93,8 @@ func Nodes(names []string) string {
 	return fmt.Sprintf("%d nodes (%s)", len(names), Names(names))
 }
 
-// Span writes a duration in one unit, rounded down: 5 minutes, 30 hours, 4 days.
-func Span(d time.Duration) string {
+// FormatDuration writes a duration in one unit, rounded down: 5 minutes, 30 hours, 4 days.
+func FormatDuration(d time.Duration) string {
 	switch d = max(d, 0); {
 	case d < time.Minute:
 		return "under a minute"
@@ -106,26 +106,26 @@ func Span(d time.Duration) string {
 	return format.Count(int64(d/(24*time.Hour)), "day")
 }
 
-// Relative writes a Unix time in milliseconds as seen from another: "3 days ago", "in 5 hours". It
+// RelativeTime writes a Unix time in milliseconds as seen from another: "3 days ago", "in 5 hours". It
 // is empty for 0.
-func Relative(ms, nowMs int64) string {
+func RelativeTime(ms, nowMs int64) string {
 	d := time.Duration(ms-nowMs) * time.Millisecond
 	switch {
 	case ms == 0:
 		return ""
 	case d > 0:
-		return "in " + Span(d)
+		return "in " + FormatDuration(d)
 	case d > -time.Minute:
 		return "just now"
 	}
-	return Span(-d) + " ago"
+	return FormatDuration(-d) + " ago"
 }
 
 // NextRun is the time of the next run, or else the state of a job that has not finished.
 func NextRun(m *choirv1.ModelOverview, nowMs int64) string {
 	switch {
 	case m.NextRunMs > nowMs:
-		return Relative(m.NextRunMs, nowMs)
+		return RelativeTime(m.NextRunMs, nowMs)
 	case m.NextRunMs > 0:
 		return "due"
 	case m.JobState == "finished":
@@ -134,8 +134,8 @@ func NextRun(m *choirv1.ModelOverview, nowMs int64) string {
 	return m.JobState
 }
 
-// HowDrifted says how a column differs from what a release has learnt from.
-func HowDrifted(c *choirv1.DriftedColumn) string {
+// DescribeDrift says how a column differs from what a release has learnt from.
+func DescribeDrift(c *choirv1.DriftedColumn) string {
 	where := "new rows"
 	if c.Requests {
 		where = "requests"

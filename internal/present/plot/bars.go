@@ -20,9 +20,9 @@ type Bars struct {
 // SVG returns the chart as an svg element.
 func (h Bars) SVG() string {
 	var b strings.Builder
-	tall := min(18, 360/float64(max(len(h.Rows), 1)))
-	bed := heatTop + tall*float64(len(h.Rows))
-	high := bed + bottom + legendLine*float64(len(h.Parts)) + legendGap
+	rowHeight := min(18, 360/float64(max(len(h.Rows), 1)))
+	baseY := heatTop + rowHeight*float64(len(h.Rows))
+	high := baseY + bottom + legendLine*float64(len(h.Parts)) + legendGap
 	fmt.Fprintf(&b, `<svg class="chart" viewBox="0 0 %g %.1f" role="img" aria-label="%s">`, width,
 		high, html.EscapeString(h.Title))
 	fmt.Fprintf(&b, `<text x="%g" y="18" font-weight="600">%s</text>`, heatLeft,
@@ -32,50 +32,50 @@ func (h Bars) SVG() string {
 			high-bottom/2)
 		return b.String()
 	}
-	most := 0.0
+	maxTotal := 0.0
 	for _, cells := range h.Cells {
-		most = max(most, sum(cells))
+		maxTotal = max(maxTotal, sum(cells))
 	}
-	x := scale{0, widen(0, most, 1e-3), heatLeft, width - right}
+	x := scale{0, widen(0, maxTotal, 1e-3), heatLeft, width - right}
 	step := niceStep(x.high)
 	for _, v := range ticks(0, x.high, step) {
 		fmt.Fprintf(&b, `<line class="grid" x1="%.1f" x2="%.1f" y1="%g" y2="%.1f"/>`, x.at(v), x.at(v),
-			heatTop, bed)
-		fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle">%s</text>`, x.at(v), bed+15,
-			label(v, step))
+			heatTop, baseY)
+		fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle">%s</text>`, x.at(v), baseY+15,
+			tickLabel(v, step))
 	}
 	for r, cells := range h.Cells {
-		h.bar(&b, r, cells, x, tall)
+		h.bar(&b, r, cells, x, rowHeight)
 	}
 	for r, name := range h.Rows {
-		if r%every(9, tall) == 0 {
+		if r%labelStride(9, rowHeight) == 0 {
 			fmt.Fprintf(&b, `<text x="%g" y="%.1f" text-anchor="end" font-size="%.1f">%s</text>`,
-				heatLeft-6, heatTop+tall*(float64(r)+.5)+4, min(12, max(tall, 7)),
-				html.EscapeString(fitting(name)))
+				heatLeft-6, heatTop+rowHeight*(float64(r)+.5)+4, min(12, max(rowHeight, 7)),
+				html.EscapeString(truncateName(name)))
 		}
 	}
 	fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle">%s</text>`, (heatLeft+width-right)/2,
-		bed+32, html.EscapeString(h.XLabel))
+		baseY+32, html.EscapeString(h.XLabel))
 	fmt.Fprintf(&b, `<text transform="translate(12 %.1f) rotate(-90)" text-anchor="middle">%s</text>`,
-		(heatTop+bed)/2, html.EscapeString(h.YLabel))
+		(heatTop+baseY)/2, html.EscapeString(h.YLabel))
 	for i, name := range h.Parts {
-		at := bed + bottom + legendGap + legendLine*float64(i)
+		at := baseY + bottom + legendGap + legendLine*float64(i)
 		fmt.Fprintf(&b, `<rect class="k%d" x="%g" y="%.1f" width="12" height="10"/><text x="%g" y="%.1f">%s</text>`,
-			i%Colours, heatLeft, at, heatLeft+20, at+9, html.EscapeString(name))
+			i%NumColours, heatLeft, at, heatLeft+20, at+9, html.EscapeString(name))
 	}
 	b.WriteString(`</svg>`)
 	return b.String()
 }
 
 // bar draws the bar of a row. Each piece has a tooltip.
-func (h Bars) bar(b *strings.Builder, r int, cells []float64, x scale, tall float64) {
+func (h Bars) bar(b *strings.Builder, r int, cells []float64, x scale, rowHeight float64) {
 	from := 0.0
 	for i, v := range cells {
 		if v <= 0 || !drawable(v) {
 			continue
 		}
-		fmt.Fprintf(b, `<rect class="k%d" x="%.2f" y="%.2f" width="%.2f" height="%.2f"><title>%s</title></rect>`, i%Colours, x.at(from),
-			heatTop+tall*(float64(r)+.1), x.at(from+v)-x.at(from), tall*.8,
+		fmt.Fprintf(b, `<rect class="k%d" x="%.2f" y="%.2f" width="%.2f" height="%.2f"><title>%s</title></rect>`, i%NumColours, x.at(from),
+			heatTop+rowHeight*(float64(r)+.1), x.at(from+v)-x.at(from), rowHeight*.8,
 			html.EscapeString(fmt.Sprintf("%s %s, %s: %g",
 				h.YLabel, nameOf(h.Rows, r), nameOf(h.Parts, i), v)))
 		from += v

@@ -21,28 +21,28 @@ type Grid struct {
 
 // Sizes in the chart's units. A letter is about 6.5 wide.
 const (
-	gridLetter = 6.5
-	gridRow    = 24.0
-	gridCell   = 56.0 // largest width of a cell
-	gridTop    = 34.0
-	gridShade  = .55 // opacity behind the largest value, low enough to read the number
+	gridLetterWidth  = 6.5
+	gridRowHeight    = 24.0
+	maxGridCellWidth = 56.0 // largest width of a cell
+	gridTop          = 34.0
+	maxGridOpacity   = .55 // opacity behind the largest value, low enough to read the number
 )
 
 // SVG returns the grid as an svg element.
 func (g Grid) SVG() string {
 	var b strings.Builder
-	edge := 36 + gridLetter*min(longestName(g.Rows), 24)
-	cell := min(gridCell, (width-edge-right)/float64(max(len(g.Columns), 1)))
-	bed := gridTop + gridRow*float64(len(g.Rows))
-	slant := gridLetter * longestName(g.Columns) * .7 // the columns' names are at an angle
-	high := bed + slant + 40
+	edge := 36 + gridLetterWidth*min(longestName(g.Rows), 24)
+	cell := min(maxGridCellWidth, (width-edge-right)/float64(max(len(g.Columns), 1)))
+	baseY := gridTop + gridRowHeight*float64(len(g.Rows))
+	labelHeight := gridLetterWidth * longestName(g.Columns) * .7 // the columns' names are at an angle
+	high := baseY + labelHeight + 40
 	fmt.Fprintf(&b, `<svg class="chart" viewBox="0 0 %g %.1f" role="img" aria-label="%s">`, width,
 		high, html.EscapeString(g.Title))
 	fmt.Fprintf(&b, `<text x="%.1f" y="18" font-weight="600">%s</text>`, edge,
 		html.EscapeString(g.Title))
 	low, top := g.extent()
 	for r, row := range g.Rows {
-		y := gridTop + gridRow*float64(r)
+		y := gridTop + gridRowHeight*float64(r)
 		fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="end">%s</text>`, edge-6, y+16,
 			html.EscapeString(row))
 		for c := range g.Columns {
@@ -50,18 +50,18 @@ func (g Grid) SVG() string {
 				continue
 			}
 			v, x := g.Cells[r][c], edge+cell*float64(c)
-			fmt.Fprintf(&b, `<rect class="k0" x="%.1f" y="%.1f" width="%.1f" height="%g" fill-opacity="%.3f"/>`, x, y, cell, gridRow, gridShade*(v-low)/(top-low))
+			fmt.Fprintf(&b, `<rect class="k0" x="%.1f" y="%.1f" width="%.1f" height="%g" fill-opacity="%.3f"/>`, x, y, cell, gridRowHeight, maxGridOpacity*(v-low)/(top-low))
 			fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle" font-size="%.1f">%s</text>`,
 				x+cell/2, y+16, min(12, cell/3), html.EscapeString(fmt.Sprintf(g.Format, v)))
 		}
 	}
 	for c, column := range g.Columns {
 		fmt.Fprintf(&b, `<text transform="translate(%.1f %.1f) rotate(-40)" text-anchor="end">%s</text>`,
-			edge+cell*(float64(c)+.5)+4, bed+14, html.EscapeString(column))
+			edge+cell*(float64(c)+.5)+4, baseY+14, html.EscapeString(column))
 	}
 	fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle">%s</text>`,
 		edge+cell*float64(len(g.Columns))/2, high-8, html.EscapeString(g.XLabel))
-	fmt.Fprintf(&b, `<text transform="translate(14 %.1f) rotate(-90)" text-anchor="middle">%s</text></svg>`, (gridTop+bed)/2, html.EscapeString(g.YLabel))
+	fmt.Fprintf(&b, `<text transform="translate(14 %.1f) rotate(-90)" text-anchor="middle">%s</text></svg>`, (gridTop+baseY)/2, html.EscapeString(g.YLabel))
 	return b.String()
 }
 

@@ -30,36 +30,36 @@ type Interval struct {
 const (
 	namesEnd, axisFrom, axisTo = 37.0, 41.0, 95.0
 	intervalsTop               = 42.0
-	nameLetters                = 15 // letters
+	maxNameLetters             = 15 // letters
 	manyIntervals              = 20 // with more, rows are narrower and the axis is repeated below
 )
 
 // SVG returns the chart as an svg element.
 func (c Intervals) SVG() string {
-	tall, below := 24.0, 4.0
+	rowHeight, below := 24.0, 4.0
 	if len(c.Rows) > manyIntervals {
-		tall, below = 15, 20
+		rowHeight, below = 15, 20
 	}
-	bed := intervalsTop + tall*float64(len(c.Rows))
+	baseY := intervalsTop + rowHeight*float64(len(c.Rows))
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg class="chart" style="max-width:none;overflow:visible;height:%gpx" `+
-		`role="img" aria-label="%s"><text y="14" font-weight="600">%[2]s</text>`, bed+below,
+		`role="img" aria-label="%s"><text y="14" font-weight="600">%[2]s</text>`, baseY+below,
 		html.EscapeString(c.Title))
 	x := c.scale()
 	step := niceStep((x.high - x.low) * 1.25) // at most five ticks
 	for _, v := range ticks(math.Ceil(x.low/step)*step, x.high, step) {
 		fmt.Fprintf(&b, `<line class="grid" x1="%.1f%%" x2="%.1[1]f%%" y1="%g" y2="%g"/>`, x.at(v),
-			intervalsTop, bed)
+			intervalsTop, baseY)
 		const tick = `<text x="%.1f%%" y="%g" text-anchor="middle">%s</text>`
-		fmt.Fprintf(&b, tick, x.at(v), intervalsTop-6, label(v, step))
+		fmt.Fprintf(&b, tick, x.at(v), intervalsTop-6, tickLabel(v, step))
 		if len(c.Rows) > manyIntervals {
-			fmt.Fprintf(&b, tick, x.at(v), bed+15, label(v, step))
+			fmt.Fprintf(&b, tick, x.at(v), baseY+15, tickLabel(v, step))
 		}
 	}
 	fmt.Fprintf(&b, `<line class="tick" x1="%.1f%%" x2="%.1[1]f%%" y1="%g" y2="%g"/>`, x.at(0),
-		intervalsTop, bed)
+		intervalsTop, baseY)
 	for i, row := range c.Rows {
-		c.row(&b, row, x, intervalsTop+tall*(float64(i)+.5))
+		c.row(&b, row, x, intervalsTop+rowHeight*(float64(i)+.5))
 	}
 	return b.String() + `</svg>`
 }
@@ -93,7 +93,7 @@ func (c Intervals) row(b *strings.Builder, r Interval, x scale, y float64) {
 	}
 	fmt.Fprintf(b, `<g><title>%s</title><text x="%g%%" y="%g" text-anchor="end" font-weight="%d">`+
 		`%s</text>`, html.EscapeString(r.Name+": "+r.Text), namesEnd, y+4, weight,
-		html.EscapeString(shortened(r.Name)))
+		html.EscapeString(elideMiddle(r.Name)))
 	defer b.WriteString(`</g>`)
 	if !drawable(r.Value) {
 		return
@@ -119,11 +119,11 @@ func (c Intervals) row(b *strings.Builder, r Interval, x scale, y float64) {
 		`style="stroke:var(%s);stroke-width:1.5;fill:var(%s)"/>`, x.at(r.Value), y, colour, fill)
 }
 
-// shortened keeps both ends of a long name, since names often differ only at one of them.
-func shortened(name string) string {
+// elideMiddle keeps both ends of a long name, since names often differ only at one of them.
+func elideMiddle(name string) string {
 	letters := []rune(name)
-	if len(letters) <= nameLetters {
+	if len(letters) <= maxNameLetters {
 		return name
 	}
-	return string(letters[:nameLetters/2]) + "…" + string(letters[len(letters)-nameLetters/2:])
+	return string(letters[:maxNameLetters/2]) + "…" + string(letters[len(letters)-maxNameLetters/2:])
 }

@@ -31,7 +31,7 @@ type Chart struct {
 
 	Days bool // X counts days from 1970, and the axis shows dates
 	// least range of the y axis, so that small changes look small; 0: the lines fill the chart
-	LeastSpan float64
+	MinSpan float64
 }
 
 // Ticks are short strokes on the x axis, for events that are too many for a Mark each.
@@ -96,16 +96,16 @@ type Mark struct {
 	Text string
 }
 
-// colours are the style classes for the lines' colours. A page without a chart of more than three
+// colourStyle are the style classes for the lines' colours. A page without a chart of more than three
 // lines need not set the colours after the third.
-const colours = `.chart .s0{stroke:var(--c0)}.chart .s1{stroke:var(--c1)}.chart .s2{stroke:var(--c2)}
+const colourStyle = `.chart .s0{stroke:var(--c0)}.chart .s1{stroke:var(--c1)}.chart .s2{stroke:var(--c2)}
 .chart .s3{stroke:var(--c3)}.chart .s4{stroke:var(--c4)}.chart .s5{stroke:var(--c5)}.chart .s6{stroke:var(--c6)}.chart .s7{stroke:var(--c7)}
 .chart .k0{fill:var(--c0)}.chart .k1{fill:var(--c1)}.chart .k2{fill:var(--c2)}
 .chart .k3{fill:var(--c3)}.chart .k4{fill:var(--c4)}.chart .k5{fill:var(--c5)}.chart .k6{fill:var(--c6)}.chart .k7{fill:var(--c7)}
 `
 
-// Colours is how many different colours a chart has for its lines.
-const Colours = 8
+// NumColours is how many different colours a chart has for its lines.
+const NumColours = 8
 
 // Style is the style sheet that a page with charts needs.
 const Style = `.chart{width:100%;max-width:36rem;height:auto;font:12px system-ui,sans-serif}
@@ -115,7 +115,7 @@ const Style = `.chart{width:100%;max-width:36rem;height:auto;font:12px system-ui
 const shapeStyle = `.chart .axis{stroke:var(--rule);fill:none}
 .chart .grid{stroke:var(--rule);opacity:.5}
 .chart text{fill:var(--ink)}.chart .line{fill:none;stroke-width:2}
-` + colours + `.chart .band{stroke:none;fill-opacity:.16}
+` + colourStyle + `.chart .band{stroke:none;fill-opacity:.16}
 .chart .level{stroke-width:1.5;stroke-dasharray:6 4}.chart .tick{stroke:var(--ink)}
 .chart .mark{stroke:var(--bad);stroke-dasharray:4 3}.chart .marktext{fill:var(--bad);paint-order:stroke;stroke:var(--card);stroke-width:3px}`
 
@@ -158,11 +158,11 @@ func (c Chart) SVG() string {
 		fmt.Fprintf(&b, `<line class="grid" x1="%g" x2="%g" y1="%.1f" y2="%.1f"/>`, left, width-right,
 			y.at(v), y.at(v))
 		fmt.Fprintf(&b, `<text x="%g" y="%.1f" text-anchor="end">%s</text>`, left-6, y.at(v)+4,
-			label(v, step))
+			tickLabel(v, step))
 	}
 	xStep := max(niceStep(xHigh-xLow), 1)
 	for _, v := range ticks(math.Ceil(xLow/xStep)*xStep, xHigh, xStep) {
-		at, text := x.at(v), label(v, xStep)
+		at, text := x.at(v), tickLabel(v, xStep)
 		if c.Days {
 			at, text = min(at, width-dateWidth/2), time.Unix(int64(v)*24*3600, 0).UTC().Format("2 Jan")
 		}
@@ -188,22 +188,22 @@ func (c Chart) SVG() string {
 	return b.String()
 }
 
-// entry is one line of the legend.
-type entry struct{ class, name string }
+// legendEntry is one line of the legend.
+type legendEntry struct{ class, name string }
 
-func (c Chart) legend() (es []entry) {
+func (c Chart) legend() (es []legendEntry) {
 	for i, l := range c.Lines {
 		if l.Name != "" {
-			es = append(es, entry{c.lineClass(i), l.Name})
+			es = append(es, legendEntry{c.lineClass(i), l.Name})
 		}
 	}
 	for i, l := range c.Levels {
 		if l.Name != "" && drawable(l.Y) {
-			es = append(es, entry{c.levelClass(i), l.Name})
+			es = append(es, legendEntry{c.levelClass(i), l.Name})
 		}
 	}
 	if len(c.Ticks.X) > 0 {
-		es = append(es, entry{"tick", c.Ticks.Name})
+		es = append(es, legendEntry{"tick", c.Ticks.Name})
 	}
 	return es
 }
@@ -214,7 +214,7 @@ func (c Chart) colour(i int) int {
 	if len(c.Lines)+len(c.Levels) <= 3 {
 		return i % 3
 	}
-	return i % Colours
+	return i % NumColours
 }
 
 func (c Chart) lineClass(i int) string {
@@ -248,7 +248,7 @@ func (c Chart) draw(b *strings.Builder, x, y scale) {
 		fmt.Fprintf(b, `<line class="mark" x1="%.1f" x2="%.1f" y1="%g" y2="%g"/>`, at, at, top,
 			height-bottom)
 		fmt.Fprintf(b, `<text class="marktext" x="%.1f" y="%g" text-anchor="%s">%s</text>`, at+beside,
-			c.clear(m.X, y), anchor, html.EscapeString(m.Text))
+			c.labelY(m.X, y), anchor, html.EscapeString(m.Text))
 	}
 	for i, l := range c.Lines {
 		if ps := l.band(); len(ps) > 0 {
@@ -299,9 +299,9 @@ func positions(ps [][2]float64, x, y scale) string {
 	return b.String()
 }
 
-// clear returns a height for the text beside a mark at x where it probably does not cover the lines
+// labelY returns a height for the text beside a mark at x where it probably does not cover the lines
 // to the right of the mark: at the top or at the bottom.
-func (c Chart) clear(x float64, y scale) float64 {
+func (c Chart) labelY(x float64, y scale) float64 {
 	var sum, n float64
 	for _, l := range c.Lines {
 		for i := range l.X {
@@ -342,7 +342,7 @@ func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	if c.Days && xHigh-xLow < 2 {
 		xLow, xHigh = xLow-1, xHigh+1
 	}
-	if lacks := c.LeastSpan - (yHigh - yLow); lacks > 0 {
+	if lacks := c.MinSpan - (yHigh - yLow); lacks > 0 {
 		yLow, yHigh = yLow-lacks/2, yHigh+lacks/2
 	}
 	if len(c.Ticks.Labels) > 0 { // keep the lines above them, without a negative axis for that
@@ -353,9 +353,9 @@ func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 
 // widen returns high, or a higher value if it is so close to low that a float64 cannot tell the
 // ticks between them apart.
-func widen(low, high, least float64) float64 {
+func widen(low, high, minSpan float64) float64 {
 	if size := max(math.Abs(low), math.Abs(high)); high-low <= max(size*1e-9, 1e-290) {
-		return high + max(size*.1, least)
+		return high + max(size*.1, minSpan)
 	}
 	return high
 }
@@ -380,8 +380,8 @@ func niceStep(span float64) float64 {
 	return 10 * power
 }
 
-// label formats a tick with as many digits as its step needs.
-func label(v, step float64) string {
+// tickLabel formats a tick with as many digits as its step needs.
+func tickLabel(v, step float64) string {
 	digits := max(0, int(math.Ceil(-math.Log10(step)-1e-9)))
 	if math.Abs(v) < step/1e6 {
 		v = 0

@@ -177,14 +177,14 @@ func TestTicks(t *testing.T) {
 		v, step float64
 		want    string
 	}{{0.9, 0.05, "0.90"}, {math.Copysign(0, -1), 1, "0"}, {15, 5, "15"}, {0.125, 0.005, "0.125"}} {
-		if got := label(tt.v, tt.step); got != tt.want {
+		if got := tickLabel(tt.v, tt.step); got != tt.want {
 			t.Errorf("label(%v, %v) = %s, want %s", tt.v, tt.step, got, tt.want)
 		}
 	}
 }
 
 func TestOneDayStandsBetweenItsNeighbours(t *testing.T) {
-	svg := Chart{Days: true, LeastSpan: .1, Lines: []Line{{X: []float64{31}, Y: []float64{.8}}}}.SVG()
+	svg := Chart{Days: true, MinSpan: .1, Lines: []Line{{X: []float64{31}, Y: []float64{.8}}}}.SVG()
 	for _, want := range []string{">31 Jan<", ">1 Feb<", ">2 Feb<", `cx="220.0" cy="112.0"`} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("%s is not in %s", want, svg)
@@ -196,7 +196,7 @@ func TestCrowdedTicksKeepTheLastLabel(t *testing.T) {
 	c := Chart{Lines: []Line{{X: []float64{0, 99}, Y: []float64{0, 1}}}}
 	for i := range 100 {
 		c.Ticks.X = append(c.Ticks.X, float64(i))
-		c.Ticks.Labels = append(c.Ticks.Labels, "#"+label(float64(i), 1))
+		c.Ticks.Labels = append(c.Ticks.Labels, "#"+tickLabel(float64(i), 1))
 	}
 	svg := c.SVG()
 	if n := strings.Count(svg, ">#"); n < 4 || n > 8 || !strings.Contains(svg, ">#99<") {

@@ -6,9 +6,9 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Basis says what a release's figures were measured on: so many rows of so many nodes, which may
+// DescribeEvaluationData says what a release's figures were measured on: so many rows of so many nodes, which may
 // have read only their newest. No nodes stand for a public set. It is empty without rows.
-func Basis(nodes, rows int64, newest bool) string {
+func DescribeEvaluationData(nodes, rows int64, newest bool) string {
 	switch {
 	case rows == 0:
 		return ""

@@ -24,8 +24,8 @@ const (
 )
 
 const (
-	mostNames   = 5  // in a group
-	mostReasons = 20 // further reasons count as one, because nodes word them freely
+	maxNames   = 5  // in a group
+	maxReasons = 20 // further reasons count as one, because nodes word them freely
 )
 
 // Release says which release a node has.
@@ -45,9 +45,9 @@ func Release(u *choirv1.Uptake) string {
 const VerifiedNote = "(verified): the node protects its rows, or an officer's policy does. It " +
 	"tells only which release it verified, and may serve an older one"
 
-// Why explains a state. It is empty for a node that is current, unless that serves a smaller
+// ExplainState explains a state. It is empty for a node that is current, unless that serves a smaller
 // variant than it wants.
-func Why(u *choirv1.Uptake) string {
+func ExplainState(u *choirv1.Uptake) string {
 	switch u.State {
 	case Current:
 		return u.Reason
@@ -65,8 +65,8 @@ func Why(u *choirv1.Uptake) string {
 	return ""
 }
 
-// Serves lists a node's releases, such as "purchase 3".
-func Serves(n *choirv1.NodeStatus) (out []string) {
+// ServedReleases lists a node's releases, such as "purchase 3".
+func ServedReleases(n *choirv1.NodeStatus) (out []string) {
 	if n.Report == nil && !n.Revoked {
 		return []string{"no report"}
 	}
@@ -87,7 +87,7 @@ func Problems(n *choirv1.NodeStatus) (out []string) {
 	}
 	for _, u := range n.Uptake {
 		if u.State == Behind || u.State == Blocked || u.State == Withdrawn {
-			out = append(out, u.Model+": "+Why(u))
+			out = append(out, u.Model+": "+ExplainState(u))
 		}
 	}
 	return out
@@ -148,7 +148,7 @@ type tally struct {
 
 func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 	k := groupKey{u.Version, u.Due, u.VerifiedOnly, u.Unreported, u.State, u.Reason}
-	if !t.reasons[k.reason] && len(t.reasons) > mostReasons {
+	if !t.reasons[k.reason] && len(t.reasons) > maxReasons {
 		k.reason = "other reasons, which choir cluster nodes lists"
 	}
 	t.reasons[k.reason] = true
@@ -165,7 +165,7 @@ func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 	if !n.Present && !n.Resting {
 		g.Away++
 	}
-	if len(g.Names) < mostNames {
+	if len(g.Names) < maxNames {
 		g.Names = append(g.Names, n.Name)
 	}
 }

@@ -20,7 +20,7 @@ func TestGroups(t *testing.T) {
 			Uptake: []*choirv1.Uptake{u, {Model: "other"}}})
 	}
 	groups := Groups(nodes, "m")
-	if len(groups) != 3+mostReasons {
+	if len(groups) != 3+maxReasons {
 		t.Fatalf("%d groups", len(groups))
 	}
 	for i, want := range []string{"2, 0 away: 2, 3, 4, 5, 6 and 3 more", "2 (verified), 1 away: 0, 1",

@@ -74,8 +74,8 @@ func (r *Round) Cells() (took, nodes, straggler string) {
 	}
 	if s := r.WaitedFor; s != nil {
 		straggler = fmt.Sprintf("%s%s (%s%s)", s.Node,
-			only(s.Others > 0, fmt.Sprintf(" +%d", s.Others)),
-			Duration(s.Seconds), only(s.Missed, ", in vain"))
+			textIf(s.Others > 0, fmt.Sprintf(" +%d", s.Others)),
+			Duration(s.Seconds), textIf(s.Missed, ", in vain"))
 	}
 	return Duration(r.Seconds), nodes, straggler
 }
@@ -86,7 +86,7 @@ func (p *Parts) text() string {
 		steps = append(steps, s.Step+" "+Duration(s.Seconds))
 	}
 	return fmt.Sprintf("%s for the nodes%s, %s for the coordinators", Duration(p.Nodes),
-		only(steps != nil, " ("+strings.Join(steps, ", ")+")"), Duration(p.Coordinator))
+		textIf(steps != nil, " ("+strings.Join(steps, ", ")+")"), Duration(p.Coordinator))
 }
 
 func (r *Round) text(number uint64) string {
@@ -101,7 +101,7 @@ func (r *Round) text(number uint64) string {
 			who = s.Node + " and " + format.Count(s.Others, "other node")
 		}
 		text += fmt.Sprintf("; it waited %s for %s%s", Duration(s.Seconds), who,
-			only(s.Missed, ", in vain"))
+			textIf(s.Missed, ", in vain"))
 	}
 	return text
 }
@@ -111,7 +111,7 @@ func (r *Round) text(number uint64) string {
 func roundLines(s *choirv1.JobStatus) (lines []string) {
 	const train = choirv1.RoundKind_ROUND_KIND_TRAIN
 	var last *choirv1.RoundStatus
-	var sum attempts
+	var sum attemptTotals
 	for _, m := range s.Rounds {
 		if m.Time == nil || m.State != "closed" && m.State != "abandoned" {
 			continue
@@ -133,8 +133,8 @@ func roundLines(s *choirv1.JobStatus) (lines []string) {
 	return lines
 }
 
-// attempts adds up the seconds of attempts.
-type attempts struct {
+// attemptTotals adds up the seconds of attempts.
+type attemptTotals struct {
 	count            int
 	first, last      uint64 // numbers of rounds
 	earlierRuns      bool   // some attempts precede the latest run
@@ -145,7 +145,7 @@ type attempts struct {
 	slowest          string
 }
 
-func (a *attempts) add(number uint64, r *Round) {
+func (a *attemptTotals) add(number uint64, r *Round) {
 	if a.count == 0 {
 		a.first = number
 	}
@@ -170,14 +170,14 @@ func (a *attempts) add(number uint64, r *Round) {
 	}
 }
 
-func (a *attempts) text() string {
+func (a *attemptTotals) text() string {
 	rounds := fmt.Sprint("round ", a.first)
 	if a.last != a.first {
 		rounds = fmt.Sprintf("rounds %d to %d", a.first, a.last)
 	}
 	return fmt.Sprintf("%d attempts at %s%s took %s, %s between rounds%s%s", a.count, rounds,
-		only(a.earlierRuns, ", including earlier runs,"), a.parts.text(), Duration(a.between),
-		only(a.unknown > 0, ", "+Duration(a.unknown)+" across changes of leader"),
-		only(a.slowest != "", fmt.Sprintf("; in total they waited most for %s alone: %s, summed over %s",
+		textIf(a.earlierRuns, ", including earlier runs,"), a.parts.text(), Duration(a.between),
+		textIf(a.unknown > 0, ", "+Duration(a.unknown)+" across changes of leader"),
+		textIf(a.slowest != "", fmt.Sprintf("; in total they waited most for %s alone: %s, summed over %s",
 			a.slowest, Duration(a.waited[a.slowest]), format.Count(a.waits[a.slowest], "attempt"))))
 }

@@ -40,9 +40,9 @@ func (u *Usage) Cells() (started, took, up, down string) {
 	if u == nil {
 		return "", "", "", ""
 	}
-	more := only(u.LacksBytes || u.LacksStart, ">")
-	return only(u.LacksStart, "<") + u.Started.Format(time.RFC3339),
-		only(u.LacksStart, ">") + Duration(u.Seconds), more + format.Bytes(u.Up),
+	more := textIf(u.LacksBytes || u.LacksStart, ">")
+	return textIf(u.LacksStart, "<") + u.Started.Format(time.RFC3339),
+		textIf(u.LacksStart, ">") + Duration(u.Seconds), more + format.Bytes(u.Up),
 		more + format.Bytes(u.Down)
 }
 
@@ -51,10 +51,10 @@ func (u *Usage) text(subject string) string {
 	if u.LacksStart {
 		started = " began unmeasured; since "
 	}
-	least := only(u.LacksBytes, "at least ")
+	atLeast := textIf(u.LacksBytes, "at least ")
 	return fmt.Sprintf("%s%s%s: %s of work; nodes sent %s%s and received %s%s%s", subject, started,
-		u.Started.Format(time.RFC3339), Duration(u.Seconds), least, format.Bytes(u.Up), least,
-		format.Bytes(u.Down), only(u.LacksBytes, " (a coordinator's last count is missing)"))
+		u.Started.Format(time.RFC3339), Duration(u.Seconds), atLeast, format.Bytes(u.Up), atLeast,
+		format.Bytes(u.Down), textIf(u.LacksBytes, " (a coordinator's last count is missing)"))
 }
 
 // Lines describes a job's usage, and where the time of the rounds in its status went.
@@ -65,7 +65,7 @@ func Lines(s *choirv1.JobStatus) (lines []string) {
 		since := *total
 		since.LacksStart = false
 		lines = append(lines, run.text("its latest run"),
-			since.text(fmt.Sprintf("its %d %sruns", total.Runs, only(total.LacksStart, "measured "))))
+			since.text(fmt.Sprintf("its %d %sruns", total.Runs, textIf(total.LacksStart, "measured "))))
 	case run != nil:
 		lines = append(lines, run.text("it"))
 	case len(s.Rounds) > 0:
@@ -93,8 +93,8 @@ func Duration(s float64) string {
 
 func seconds(ms uint64) float64 { return float64(ms) / 1e3 }
 
-// only returns the text if a condition holds.
-func only(holds bool, text string) string {
+// textIf returns the text if a condition holds.
+func textIf(holds bool, text string) string {
 	if holds {
 		return text
 	}

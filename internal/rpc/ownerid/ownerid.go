@@ -12,9 +12,9 @@ import (
 
 // The bytes are the salt, the id's length, and the id filled up with zeros.
 const (
-	saltSize = 32
-	longest  = 255
-	size     = saltSize + 1 + longest
+	saltSize    = 32
+	maxIDLength = 255
+	packedSize  = saltSize + 1 + maxIDLength
 )
 
 // Pack returns an id with a new salt. Its errors do not contain the id.
@@ -23,7 +23,7 @@ func Pack(id string) ([]byte, error) {
 	if err := check(id); err != nil {
 		return nil, err
 	}
-	b := make([]byte, size)
+	b := make([]byte, packedSize)
 	rand.Read(b[:saltSize])
 	b[saltSize] = byte(copy(b[saltSize+1:], id))
 	return b, nil
@@ -31,16 +31,16 @@ func Pack(id string) ([]byte, error) {
 
 // Unpack returns the id in what Pack wrote.
 func Unpack(b []byte) (string, error) {
-	if len(b) != size {
-		return "", fmt.Errorf("the customer's id comes in %d bytes, want %d", len(b), size)
+	if len(b) != packedSize {
+		return "", fmt.Errorf("the customer's id comes in %d bytes, want %d", len(b), packedSize)
 	}
 	id := strings.TrimSpace(string(b[saltSize+1:][:b[saltSize]]))
 	return id, check(id)
 }
 
 func check(id string) error {
-	if id == "" || len(id) > longest || strings.ContainsFunc(id, unicode.IsControl) {
-		return fmt.Errorf("want one customer's id, as one line of 1 to %d bytes", longest)
+	if id == "" || len(id) > maxIDLength || strings.ContainsFunc(id, unicode.IsControl) {
+		return fmt.Errorf("want one customer's id, as one line of 1 to %d bytes", maxIDLength)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func Dial(ctx context.Context, address string) (net.Conn, error) {
 	if proxy == nil {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}
-	conn, err := reach(ctx, proxy)
+	conn, err := dialProxy(ctx, proxy)
 	if err != nil {
 		return nil, fmt.Errorf("reach proxy %s: %w", proxy.Host, err)
 	}
@@ -42,8 +42,8 @@ func Dial(ctx context.Context, address string) (net.Conn, error) {
 	return conn, nil
 }
 
-// reach connects to the proxy itself.
-func reach(ctx context.Context, proxy *url.URL) (net.Conn, error) {
+// dialProxy connects to the proxy itself.
+func dialProxy(ctx context.Context, proxy *url.URL) (net.Conn, error) {
 	port := proxy.Port()
 	switch {
 	case port == "" && proxy.Scheme == "https":
@@ -66,7 +66,7 @@ func connect(ctx context.Context, conn net.Conn, proxy *url.URL, address string)
 		defer close(interrupted)
 		_ = conn.SetDeadline(time.Unix(1, 0))
 	})
-	err := ask(conn, proxy, address)
+	err := sendConnect(conn, proxy, address)
 	if !stop() {
 		<-interrupted
 		return ctx.Err()
@@ -74,7 +74,7 @@ func connect(ctx context.Context, conn net.Conn, proxy *url.URL, address string)
 	return err
 }
 
-func ask(conn net.Conn, proxy *url.URL, address string) error {
+func sendConnect(conn net.Conn, proxy *url.URL, address string) error {
 	req := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: address}, Host: address,
 		Header: http.Header{}}
 	if u := proxy.User; u != nil {
@@ -86,8 +86,8 @@ func ask(conn net.Conn, proxy *url.URL, address string) error {
 	if err := req.Write(conn); err != nil {
 		return err
 	}
-	answer := bufio.NewReader(io.LimitReader(conn, 64<<10))
-	reply, err := http.ReadResponse(answer, req)
+	reader := bufio.NewReader(io.LimitReader(conn, 64<<10))
+	reply, err := http.ReadResponse(reader, req)
 	switch {
 	case err != nil:
 		return err
@@ -95,7 +95,7 @@ func ask(conn net.Conn, proxy *url.URL, address string) error {
 		return errors.New("it wants a user and a password: HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT")
 	case reply.StatusCode != http.StatusOK:
 		return fmt.Errorf("it answers %q; does it allow CONNECT to this port?", reply.Status)
-	case answer.Buffered() > 0: // in TLS the client speaks first
+	case reader.Buffered() > 0: // in TLS the client speaks first
 		return errors.New("the proxy sent data before the client did")
 	}
 	return nil

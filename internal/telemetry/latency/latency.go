@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Buckets is the number of buckets. The last one holds all answers from 25 seconds on.
-const Buckets = 51
+// NumBuckets is the number of buckets. The last one holds all answers from 25 seconds on.
+const NumBuckets = 51
 
 // Bucket returns the bucket of a time. Bucket 0 is below a microsecond. For k from 0, bucket 2k+1
 // begins at 2^k microseconds, and bucket 2k+2 at 1.5 times that.
@@ -20,14 +20,14 @@ func Bucket(took time.Duration) int {
 	}
 	k := bits.Len64(uint64(took/time.Microsecond)) - 1
 	bucket := 2*k + 1
-	if took >= begin(bucket+1) {
+	if took >= lowerBound(bucket+1) {
 		bucket++
 	}
-	return min(bucket, Buckets-1)
+	return min(bucket, NumBuckets-1)
 }
 
-// begin returns the shortest time in a bucket from 1 on.
-func begin(bucket int) time.Duration {
+// lowerBound returns the shortest time in a bucket from 1 on.
+func lowerBound(bucket int) time.Duration {
 	whole := time.Microsecond << ((bucket - 1) / 2)
 	if bucket%2 == 0 {
 		return whole + whole/2
@@ -35,16 +35,16 @@ func begin(bucket int) time.Duration {
 	return whole
 }
 
-// Within returns the time within which a percentage of the answers came, rounded up to the end of
+// Percentile returns the time within which a percentage of the answers came, rounded up to the end of
 // its bucket; 0 if there are none.
-func Within(counts []int64, percent int64) time.Duration {
+func Percentile(counts []int64, percent int64) time.Duration {
 	var all, so int64
 	for _, n := range counts {
 		all += n
 	}
 	for bucket, n := range counts {
 		if so += n; n > 0 && so*100 >= all*percent {
-			return begin(bucket + 1)
+			return lowerBound(bucket + 1)
 		}
 	}
 	return 0

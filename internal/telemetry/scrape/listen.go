@@ -28,8 +28,8 @@ type Config struct {
 	Certificate, Key string // PEM files for TLS; both or neither
 }
 
-// leastToken is the least length of a token in characters, so that nobody guesses it.
-const leastToken = 16
+// minTokenLength is the least length of a token in characters, so that nobody guesses it.
+const minTokenLength = 16
 
 // Check returns an error about the first field that is missing or wrong. The error names it as a
 // setting in the section Metrics.
@@ -73,9 +73,9 @@ func Listen(
 		return nil, fmt.Errorf("token for metrics: %w", err)
 	}
 	token := strings.TrimSpace(string(b))
-	if len(token) < leastToken {
+	if len(token) < minTokenLength {
 		return nil, fmt.Errorf("token for metrics: %s holds %d characters, want at least %d",
-			c.TokenFile, len(token), leastToken)
+			c.TokenFile, len(token), minTokenLength)
 	}
 	config, err := c.tls(private)
 	if err != nil {

@@ -22,8 +22,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
-// About registers the metrics go_*, process_* and choir_build_info.
-func About(r *prometheus.Registry, version string) {
+// RegisterProcess registers the metrics go_*, process_* and choir_build_info.
+func RegisterProcess(r *prometheus.Registry, version string) {
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "choir_build_info",
 		Help: "1; the labels say which program runs here, and the newest protocol that it speaks.",
@@ -35,9 +35,9 @@ func About(r *prometheus.Registry, version string) {
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 }
 
-// Disk registers the size and the free space of the disk that holds a directory. The names of the
+// RegisterDisk registers the size and the free space of the disk that holds a directory. The names of the
 // metrics begin with prefix.
-func Disk(r *prometheus.Registry, prefix, dir string) {
+func RegisterDisk(r *prometheus.Registry, prefix, dir string) {
 	gauge := func(name, help string, pick func(size, free uint64) uint64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + name, Help: help},
 			func() float64 {

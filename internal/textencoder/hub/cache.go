@@ -187,10 +187,10 @@ func (m *cachedModel) store(ctx context.Context, e fileInfo) error {
 func awaitLock(ctx context.Context, path string) (unlock func(), _ error) {
 	for {
 		unlock, err := lockdir.Lock(path)
-		if errors.Is(err, lockdir.ErrNone) {
+		if errors.Is(err, lockdir.ErrUnsupported) {
 			return func() {}, nil // the hash finds what two writers have spoilt
 		}
-		if !errors.Is(err, lockdir.ErrTaken) {
+		if !errors.Is(err, lockdir.ErrLocked) {
 			return unlock, err
 		}
 		select {

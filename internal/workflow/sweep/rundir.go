@@ -186,10 +186,10 @@ func (d *runDir) lock() error {
 // handleLock handles the result of an attempt to lock. Network file systems may have no locks; each
 // machine of a sweep has its own cells, so that is no error.
 func (d *runDir) handleLock(unlock func(), err error) error {
-	if errors.Is(err, lockdir.ErrNone) {
+	if errors.Is(err, lockdir.ErrUnsupported) {
 		unlock, err, d.noLocks = func() {}, nil, true
 	}
-	if errors.Is(err, lockdir.ErrTaken) {
+	if errors.Is(err, lockdir.ErrLocked) {
 		return usererr.WithHint(fmt.Errorf("the run in %s is still running: %w", d.path, err),
 			"wait for it, stop it, or choose another directory")
 	}

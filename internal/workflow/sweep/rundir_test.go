@@ -15,11 +15,11 @@ import (
 func TestRunWithoutLocks(t *testing.T) {
 	t.Parallel()
 	d := &runDir{path: t.TempDir()}
-	if err := d.handleLock(nil, lockdir.ErrNone); err != nil || !d.noLocks {
+	if err := d.handleLock(nil, lockdir.ErrUnsupported); err != nil || !d.noLocks {
 		t.Errorf("%v, alone %v", err, d.noLocks)
 	}
 	d.unlock()
-	if err := d.handleLock(nil, lockdir.ErrTaken); !errors.Is(err, lockdir.ErrTaken) {
+	if err := d.handleLock(nil, lockdir.ErrLocked); !errors.Is(err, lockdir.ErrLocked) {
 		t.Errorf("taken: %v", err)
 	}
 }

@@ -38,7 +38,7 @@ func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
 	b := &embeddingBag{width: in[0][last], bagSize: in[0][last], dim: l.Dim, pool: cmp.Or(l.Pool, "mean"),
 		gain: float32(cmp.Or(l.Gain, 1)), zeros: l.Zeros}
 	if err := cmp.Or(CheckRange("dim", l.Dim, 1, MaxWidth),
-		setting.Within("gain", l.Gain, 0, 1000)); err != nil {
+		setting.CheckRange("gain", l.Gain, 0, 1000)); err != nil {
 		return nil, err
 	}
 	if len(l.Rows) != 1 {
@@ -81,7 +81,7 @@ func RecencyWeights(places int, recency float64) (votes []float32, err error) {
 	for place := range places {
 		votes = append(votes, float32(math.Pow(float64(places-place), -recency)))
 	}
-	return votes, setting.Within("recency", recency, 0, MaxRecency)
+	return votes, setting.CheckRange("recency", recency, 0, MaxRecency)
 }
 
 func (b *embeddingBag) output() []int            { return b.shape }

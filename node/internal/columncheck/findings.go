@@ -19,14 +19,14 @@ type Findings struct {
 	LeftOutRows int64              `json:"left_out_rows,omitempty"`
 	LeftOut     []schemafit.Column `json:"left_out,omitempty"`
 	// columns that are far from the federation's
-	Odd []schemafit.Odd `json:"odd,omitempty"`
+	Odd []schemafit.Outlier `json:"odd,omitempty"`
 	// whether coordinators hear of Odd
 	Told bool `json:"told,omitempty"`
 }
 
 // Lines words the findings for the node's owner, with their cures.
 func (f Findings) Lines() (lines []string) {
-	for _, outlier := range f.Odd[:min(len(f.Odd), schemafit.MostNamed)] {
+	for _, outlier := range f.Odd[:min(len(f.Odd), schemafit.MaxNamed)] {
 		line := fmt.Sprintf("column %s of table %s does not fit job %s: %s; if they are in "+
 			"another unit, such as cents, remove their imports with choir data delete, and "+
 			"import them converted", outlier.Column, f.Table, f.Job, outlier.How)
@@ -39,7 +39,7 @@ func (f Findings) Lines() (lines []string) {
 		lines = append(lines, fmt.Sprintf("the schema of job %s does not cover this "+
 			"node's %d rows: %s; if they are right, run %s, and send FILE to the "+
 			"job's operator; choir job show %s says what to do with it", f.Job, f.Rows,
-			schemafit.LeftOut(f.LeftOutRows, f.LeftOut), schemafit.Export(f.Table), f.Job))
+			schemafit.DescribeExcluded(f.LeftOutRows, f.LeftOut), schemafit.ExportCommand(f.Table), f.Job))
 	}
 	return lines
 }
@@ -87,7 +87,7 @@ func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Finding
 	})
 	for i := range numbers {
 		if d := numbers[i].Check("most of the federation's rows"); d != nil {
-			f.Odd = append(f.Odd, schemafit.Odd{Column: numbers[i].name, How: d.Message})
+			f.Odd = append(f.Odd, schemafit.Outlier{Column: numbers[i].name, How: d.Message})
 		}
 	}
 	f.LeftOutRows = left.LeftOutRows

@@ -210,7 +210,7 @@ func TestAShopInCents(t *testing.T) {
 		const how = "its numbers are about 100 times larger than in most of the federation's rows"
 		want := []Findings{{Job: "daily", Table: "baskets", Rows: 60, Told: true,
 			LeftOut: []schemafit.Column{{Name: "total", Values: 60}},
-			Odd:     []schemafit.Odd{{Column: "total", How: how}}}}
+			Odd:     []schemafit.Outlier{{Column: "total", How: how}}}}
 		told := w.Reportable()
 		if len(told) != 1 || told[0].How != how || strings.Count(log.String(), how) != 1 {
 			t.Errorf("it tells %v, and logs %s", told, &log)

@@ -252,7 +252,7 @@ type Status struct {
 
 // String describes the encoder in one line.
 func (s Status) String() string {
-	has, use := memory.Size(s.Bytes), "; nothing needs it, so it is removed within an hour"
+	has, use := memory.FormatSize(s.Bytes), "; nothing needs it, so it is removed within an hour"
 	switch {
 	case s.Trouble != "":
 		has = "not fetched (" + s.Trouble + ")"

@@ -137,7 +137,7 @@ func lockDir(ctx context.Context, dir string) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
-		if unlock, err = lockdir.Itself(dir); !errors.Is(err, lockdir.ErrTaken) {
+		if unlock, err = lockdir.LockDir(dir); !errors.Is(err, lockdir.ErrLocked) {
 			return unlock, err
 		}
 		if pause.For(ctx, 50*time.Millisecond) != nil {

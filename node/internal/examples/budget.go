@@ -66,7 +66,7 @@ func parseSize(text string) (int64, error) {
 	size, err := memory.ParseSize(text)
 	if err == nil && size < MinMemory {
 		return 0, fmt.Errorf("want at least %s, which the program and a small model need",
-			memory.Size(MinMemory))
+			memory.FormatSize(MinMemory))
 	}
 	return size, err
 }
@@ -94,11 +94,11 @@ func (e *MemoryError) Error() string { return e.text }
 func (b Budget) memoryError(what string, need, enough int64, otherwise string) *MemoryError {
 	if !b.Explicit {
 		return &MemoryError{text: fmt.Sprintf("%s: about %s, too much for this machine; %s", what,
-			memory.Size(need), otherwise)}
+			memory.FormatSize(need), otherwise)}
 	}
 	return &MemoryError{text: fmt.Sprintf("%s: about %s; with the program and its other work that "+
 		"is %s, too much for this node's memory of %s; set memory: %[3]s in its configuration, "+
-		"or %[5]s", what, memory.Size(need), memory.Size(enough), memory.Size(b.Memory), otherwise)}
+		"or %[5]s", what, memory.FormatSize(need), memory.FormatSize(enough), memory.FormatSize(b.Memory), otherwise)}
 }
 
 // forModels is the memory for all models together: served, loading and in training.
@@ -118,16 +118,16 @@ func (b Budget) checkModel(bytes, held, served int64) error {
 	what := "the model and its update"
 	bytes += held + served
 	if held > 0 {
-		what += ", with " + memory.Size(held) + " for updates that wait for their masks"
+		what += ", with " + memory.FormatSize(held) + " for updates that wait for their masks"
 	}
 	if served > 0 && bytes-served <= b.forModels() {
-		what += ", with " + memory.Size(served) + " for the models that the node serves"
+		what += ", with " + memory.FormatSize(served) + " for the models that the node serves"
 	}
 	enough, has := minMemoryFor(bytes), b.Memory
 	if fits, available := memory.Fits(programMemory + bytes); !fits { // no setting helps
 		b.Explicit, enough, has = false, programMemory+bytes, available
-		what += " (the node can get " + memory.Size(available) + ", and the program takes " +
-			memory.Size(programMemory) + ")"
+		what += " (the node can get " + memory.FormatSize(available) + ", and the program takes " +
+			memory.FormatSize(programMemory) + ")"
 	} else if !b.Explicit || bytes <= b.forModels() {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (b Budget) checkModel(bytes, held, served int64) error {
 }
 
 func formatShortage(enough, has int64) string {
-	return fmt.Sprintf("it needs about %s and has %s", memory.Size(enough), memory.Size(has))
+	return fmt.Sprintf("it needs about %s and has %s", memory.FormatSize(enough), memory.FormatSize(has))
 }
 
 // HistoryRows is the number of a table's newest rows from which predictions know what customers

@@ -107,7 +107,7 @@ func (p *Federation) Serve(address string, cred *seal.Credential, root *seal.Roo
 	}
 	config := seal.ServerTLS(cred, roots, time.Now, []string{"h2"},
 		func(seal.Identity) error { return nil })
-	server := grpc.NewServer(append(rpc.Server(), grpc.Creds(credentials.NewTLS(config)))...)
+	server := grpc.NewServer(append(rpc.ServerOptions(), grpc.Creds(credentials.NewTLS(config)))...)
 	choirv1.RegisterNodesServer(server, s)
 	choirv1.RegisterEnrolmentServer(server, s)
 	if s.Register != nil {

@@ -161,7 +161,7 @@ func isRefusal(err error) bool {
 // isUnavailable reports whether a coordinator could not be reached, or cannot answer yet. A server with
 // a wrong certificate is not absent.
 func isUnavailable(err error) bool {
-	if u, ok := errors.AsType[*rpc.Unanswered](err); ok {
+	if u, ok := errors.AsType[*rpc.NoResponseError](err); ok {
 		return u.Unwrap() == nil || errors.Is(u, rpc.ErrClosed)
 	}
 	return rpc.HasCode(err, codes.Unavailable) || rpc.HasCode(err, codes.DeadlineExceeded)

@@ -100,7 +100,7 @@ func (p Dir) Peek(name string) (body []byte, damage int) {
 	}
 	path := filepath.Join(p.dir, name)
 	if info, err := os.Stat(path); err == nil { // the last task's model may still be garbage
-		memory.Release(int(min(info.Size(), memory.Large)))
+		memory.Release(int(min(info.Size(), memory.LargeBytes)))
 	}
 	file, _ := os.ReadFile(path)
 	rest, body := file, file[:0] // the contents move to the front

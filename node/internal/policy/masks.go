@@ -40,9 +40,9 @@ func (p Rules) checkUpdates() error {
 	case !m.On:
 		return nil
 	}
-	return cmp.Or(setting.Within("Policy.MaxShare", cmp.Or(p.MaxShare, 1), 1.0/secagg.MaxGroup, 1),
-		setting.Within("Policy.HideAmong", float64(m.HideAmong), 2, secagg.MaxGroup),
-		setting.Within("Policy.Colluders", float64(m.Colluders), 0,
+	return cmp.Or(setting.CheckRange("Policy.MaxShare", cmp.Or(p.MaxShare, 1), 1.0/secagg.MaxGroup, 1),
+		setting.CheckRange("Policy.HideAmong", float64(m.HideAmong), 2, secagg.MaxGroup),
+		setting.CheckRange("Policy.Colluders", float64(m.Colluders), 0,
 			float64(secagg.MaxGroup-m.HideAmong)))
 }
 

@@ -93,8 +93,8 @@ func (p Rules) Check() error {
 		return setting.Errorf("policy.protect",
 			" is %.40q, want example, or none without epsilon and user", p.Protect)
 	}
-	return cmp.Or(setting.Within("policy.epsilon", p.Epsilon, 0, 1000),
-		setting.Within("policy.delta", p.DeltaOrDefault(), 1e-12, mechanism.MaxDelta), p.checkUpdates())
+	return cmp.Or(setting.CheckRange("policy.epsilon", p.Epsilon, 0, 1000),
+		setting.CheckRange("policy.delta", p.DeltaOrDefault(), 1e-12, mechanism.MaxDelta), p.checkUpdates())
 }
 
 // Forbidden returns a refusal by the policy. It says nothing about rows, so coordinators hear it.

@@ -40,7 +40,7 @@ func (w *Trainer) checkEncoders(job *Spec) error {
 			done, total := w.Encoders.Progress(digest)
 			text := "the node fetches the job's encoder, and takes part afterwards"
 			if total > 0 {
-				text += fmt.Sprintf("; it has %s of %s", memory.Size(done), memory.Size(total))
+				text += fmt.Sprintf("; it has %s of %s", memory.FormatSize(done), memory.FormatSize(total))
 			}
 			return &refusal.Error{Text: text, Public: reasons.New(reasons.FetchesEncoder),
 				Preparing: true}

@@ -167,7 +167,7 @@ func (w *Trainer) dropBuffers(s *ParsedJob) {
 	if s.Query != nil {
 		return
 	}
-	if bytes := 4 * s.Network.Size(); bytes >= memory.Large && w.slot == &w.ownSlot {
+	if bytes := 4 * s.Network.Size(); bytes >= memory.LargeBytes && w.slot == &w.ownSlot {
 		w.ownSlot.client = nil
 		memory.Release(bytes)
 	}

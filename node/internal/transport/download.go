@@ -165,7 +165,7 @@ func (d *Download) addTail(bytes int) bool {
 }
 
 func (d *Download) admit(total uint64) error {
-	if d.CheckSize == nil || total < memory.Large || total > maxBlob {
+	if d.CheckSize == nil || total < memory.LargeBytes || total > maxBlob {
 		return nil
 	}
 	return d.CheckSize(int64(total))

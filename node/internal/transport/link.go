@@ -63,7 +63,7 @@ func (c *Client) connect(address string) (*link, error) {
 		BaseDelay: refusedBackoff, Multiplier: 1, MaxDelay: refusedBackoff}}
 	var err error
 	l.conn, err = rpc.Dial(address, dial, c.TLS(cred),
-		append(rpc.EdgeClient(), grpc.WithConnectParams(params))...)
+		append(rpc.EdgeClientOptions(), grpc.WithConnectParams(params))...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}

@@ -79,7 +79,7 @@ func (l *netPath) maxInlineBytes() uint32 {
 	if l.roundTrip > inlineTime {
 		return minInlineBytes
 	}
-	return uint32(min(max(l.fetched, minInlineBytes), rpc.MaxEnclosed))
+	return uint32(min(max(l.fetched, minInlineBytes), rpc.MaxInlineBytes))
 }
 
 // IsHighLatency reports whether a round trip to the coordinators takes long enough to matter.

@@ -126,7 +126,7 @@ func (c *Client) callAt(
 			c.recordSuccess(address)
 			return nil
 		}
-		wait := min(rpc.WaitOf(err), outageBackoff)
+		wait := min(rpc.RetryAfter(err), outageBackoff)
 		if wait == 0 && !cut || IsPermanent(err) || ctx.Err() != nil ||
 			pause.For(ctx, c.Jitter(wait)) != nil {
 			return err

@@ -24,7 +24,7 @@ func TestBusyCoordinatorIsWaitedFor(t *testing.T) {
 		p.Coordinator("c2", &fedtest.Service{})
 		s.OnUpload = func(stream choirv1.Nodes_UploadServer) error {
 			if tries++; tries < 4 {
-				return rpc.Wait(10*time.Second, "busy")
+				return rpc.RetryAfterError(10*time.Second, "busy")
 			}
 			h, _, _ := fedtest.Drain(stream)
 			for range 10 {

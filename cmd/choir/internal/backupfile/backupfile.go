@@ -10,8 +10,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Hint adds a hint to an error about a backup.
-func Hint(err error) error {
+// WithHint adds a hint to an error about a backup.
+func WithHint(err error) error {
 	for _, known := range []struct {
 		err  error
 		hint string

@@ -72,8 +72,8 @@ func TestBackupHints(t *testing.T) {
 		"something wrong": {errors.New("restore recipient-identity/store.db: input/output error"), ""},
 	} {
 		hint := ""
-		if cure := (*usererr.Hinted)(nil); errors.As(Hint(c.err), &cure) {
-			hint = cure.Hint
+		if hintText := (*usererr.Hinted)(nil); errors.As(WithHint(c.err), &hintText) {
+			hint = hintText.Hint
 		}
 		if c.err == nil || !strings.HasPrefix(hint, c.hint) || (hint == "") != (c.hint == "") {
 			t.Errorf("%s: %v: hint %q, want %q", name, c.err, hint, c.hint)

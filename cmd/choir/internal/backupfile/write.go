@@ -31,10 +31,10 @@ type WriteFlags struct {
 // Lock returns the recipients or the passphrase that encrypt the backup.
 // It is an error if the file exists.
 func (c *WriteFlags) Lock(t *cli.Terminal) (lock seal.Lock, err error) {
-	if err := cli.CheckNew(c.File, c.Force); err != nil {
+	if err := cli.CheckOverwrite(c.File, c.Force); err != nil {
 		return lock, err
 	}
-	lock = seal.Lock{Recipients: c.Recipient, Work: t.Work}
+	lock = seal.Lock{Recipients: c.Recipient, Work: t.ScryptWork}
 	if len(c.Recipient) == 0 {
 		lock.Passphrase, err = cli.BackupPassphrase(t, c.Passphrase, true)
 	}
@@ -49,30 +49,30 @@ func (c *WriteFlags) Write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Wri
 			"choose a file in a directory that you may write to")
 	}
 	defer os.Remove(f.Name()) // nothing to remove once it is renamed
-	shown := cli.NewMeter(t.Err, "writing "+filepath.Base(c.File))
+	meter := cli.NewMeter(t.Err, "writing "+filepath.Base(c.File))
 	sum := sha256.New()
-	out := &countedWriter{w: io.MultiWriter(f, sum), shown: shown}
+	out := &progressWriter{w: io.MultiWriter(f, sum), meter: meter}
 	err = backup(out)
-	shown.Finish()
+	meter.Finish()
 	if err == nil {
 		err = f.Sync()
 	}
 	if err == nil {
-		err = readBack(f, sum.Sum(nil))
+		err = verifyDigest(f, sum.Sum(nil))
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
-		return Hint(err)
+		return WithHint(err)
 	}
 	if err := osfile.Rename(f.Name(), c.File); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
 	facts := map[string]any{"file": c.File, "bytes": out.n}
 	maps.Copy(facts, c.Facts)
-	return o.Tell(t, t.Out, facts, "%s: %s", c.File, format.Bytes(out.n))
+	return o.PrintResult(t, t.Out, facts, "%s: %s", c.File, format.Bytes(out.n))
 }
 
-// readBack checks that a file has the SHA-256 of what was written to it.
-func readBack(f io.ReaderAt, want []byte) error {
+// verifyDigest checks that a file has the SHA-256 of what was written to it.
+func verifyDigest(f io.ReaderAt, want []byte) error {
 	sum := sha256.New()
 	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
 		return fmt.Errorf("read the backup back: %w", err)
@@ -84,16 +84,16 @@ func readBack(f io.ReaderAt, want []byte) error {
 	return nil
 }
 
-// countedWriter tells a meter how much was written.
-type countedWriter struct {
+// progressWriter tells a meter how much was written.
+type progressWriter struct {
 	w     io.Writer
-	shown *cli.Meter
+	meter *cli.Meter
 	n     uint64
 }
 
-func (c *countedWriter) Write(b []byte) (int, error) {
+func (c *progressWriter) Write(b []byte) (int, error) {
 	n, err := c.w.Write(b)
 	c.n += uint64(n)
-	c.shown.Bytes(c.n, 0)
+	c.meter.Bytes(c.n, 0)
 	return n, err
 }

@@ -9,7 +9,7 @@ import (
 func TestBackupIsReadBack(t *testing.T) {
 	sum := sha256.Sum256([]byte("backup"))
 	for _, file := range []string{"backup", "backu", "bockup"} {
-		if err := readBack(strings.NewReader(file), sum[:]); (err == nil) != (file == "backup") {
+		if err := verifyDigest(strings.NewReader(file), sum[:]); (err == nil) != (file == "backup") {
 			t.Errorf("%s: %v", file, err)
 		}
 	}

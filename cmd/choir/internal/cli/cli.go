@@ -16,8 +16,8 @@ import (
 
 // Terminal is where a command writes: data to Out, messages to Err.
 type Terminal struct {
-	Out, Err io.Writer
-	Work     int // scrypt work factor for new passphrases (seal.Lock); 0 outside tests
+	Out, Err   io.Writer
+	ScryptWork int // scrypt work factor for new passphrases (seal.Lock); 0 outside tests
 	// connects commands to coordinators instead of TCP; nil outside tests
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
@@ -28,8 +28,8 @@ type Version string
 // ErrSilent means exit code 1 without a message, because the command has printed all errors.
 var ErrSilent = errors.New("")
 
-// CheckNew returns an error if the file exists and force is false.
-func CheckNew(path string, force bool) error {
+// CheckOverwrite returns an error if the file exists and force is false.
+func CheckOverwrite(path string, force bool) error {
 	if _, err := os.Lstat(path); err == nil && !force {
 		return usererr.WithHint(fmt.Errorf("%s already exists", path),
 			"add --force to write over it, or name another file")
@@ -39,7 +39,7 @@ func CheckNew(path string, force bool) error {
 
 // WriteNew writes a file. It overwrites an existing one only if force is true.
 func WriteNew(path string, body []byte, force bool) error {
-	if err := CheckNew(path, force); err != nil {
+	if err := CheckOverwrite(path, force); err != nil {
 		return err
 	}
 	return seal.WriteFile(path, body)

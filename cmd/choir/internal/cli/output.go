@@ -24,8 +24,8 @@ type OutputFlag struct {
 // JSON reports whether the output is JSON.
 func (o OutputFlag) JSON() bool { return o.Output == "json" }
 
-// Tell prints the object to t.Out if the output is JSON, otherwise the formatted line to w.
-func (o OutputFlag) Tell(
+// PrintResult prints the object to t.Out if the output is JSON, otherwise the formatted line to w.
+func (o OutputFlag) PrintResult(
 	t *Terminal, w io.Writer, object map[string]any, format string, args ...any,
 ) error {
 	if o.JSON() {
@@ -80,8 +80,8 @@ func Timestamp(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
 }
 
-// Pairs formats a map as KEY=VALUE,KEY=VALUE, sorted by key.
-func Pairs(m map[string]string) string {
+// FormatPairs formats a map as KEY=VALUE,KEY=VALUE, sorted by key.
+func FormatPairs(m map[string]string) string {
 	var out []string
 	for _, k := range slices.Sorted(maps.Keys(m)) {
 		out = append(out, k+"="+m[k])
@@ -89,8 +89,8 @@ func Pairs(m map[string]string) string {
 	return strings.Join(out, ",")
 }
 
-// ShellWord quotes a text for a command that a person may copy, if a shell would change it.
-func ShellWord(text string) string {
+// ShellQuote quotes a text for a command that a person may copy, if a shell would change it.
+func ShellQuote(text string) string {
 	special := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("+,-./:@_", r)
 	}

@@ -14,34 +14,34 @@ import (
 // Meter shows the progress of a task that takes more than two seconds: with a bar on a terminal,
 // elsewhere with a line every two seconds.
 type Meter struct {
-	w     io.Writer
-	what  string
-	begun time.Time
-	said  time.Time
-	bar   *progressbar.ProgressBar
+	w           io.Writer
+	label       string
+	start       time.Time
+	lastPrinted time.Time
+	bar         *progressbar.ProgressBar
 }
 
 const (
-	ProgressAfter = 2 * time.Second
-	meterRedraw   = 100 * time.Millisecond
+	ProgressDelay  = 2 * time.Second
+	redrawInterval = 100 * time.Millisecond
 )
 
 // NewMeter starts a meter for a task.
-func NewMeter(w io.Writer, what string) *Meter {
+func NewMeter(w io.Writer, label string) *Meter {
 	now := time.Now()
-	return &Meter{w: w, what: what, begun: now, said: now}
+	return &Meter{w: w, label: label, start: now, lastPrinted: now}
 }
 
 // due reports whether it is time to print.
 func (m *Meter) due() bool {
 	now := time.Now()
 	if IsTerminal(m.w) {
-		return now.Sub(m.begun) > ProgressAfter
+		return now.Sub(m.start) > ProgressDelay
 	}
-	if now.Sub(m.said) < ProgressAfter {
+	if now.Sub(m.lastPrinted) < ProgressDelay {
 		return false
 	}
-	m.said = now
+	m.lastPrinted = now
 	return true
 }
 
@@ -52,49 +52,49 @@ func (m *Meter) Bytes(done, total uint64) {
 	case IsTerminal(m.w):
 		m.draw(done, total, progressbar.OptionShowBytes(true))
 	case total > 0:
-		fmt.Fprintf(m.w, "%s: %s of %s\n", m.what, format.Bytes(done), format.Bytes(total))
+		fmt.Fprintf(m.w, "%s: %s of %s\n", m.label, format.Bytes(done), format.Bytes(total))
 	default:
-		fmt.Fprintf(m.w, "%s: %s\n", m.what, format.Bytes(done))
+		fmt.Fprintf(m.w, "%s: %s\n", m.label, format.Bytes(done))
 	}
 }
 
 // Count shows that done of total things are finished. A total of 0 means unknown.
-func (m *Meter) Count(done, total int64, things string) {
+func (m *Meter) Count(done, total int64, unit string) {
 	switch {
 	case !m.due():
 	case IsTerminal(m.w):
 		m.draw(uint64(done), uint64(total), progressbar.OptionShowCount())
 	case total > 0:
-		fmt.Fprintf(m.w, "%s: %d of %d %s\n", m.what, done, total, things)
+		fmt.Fprintf(m.w, "%s: %d of %d %s\n", m.label, done, total, unit)
 	default:
-		fmt.Fprintf(m.w, "%s: %d %s\n", m.what, done, things)
+		fmt.Fprintf(m.w, "%s: %d %s\n", m.label, done, unit)
 	}
 }
 
 // Rounds shows that done of total rounds are finished, some words about the last one, and the time
 // left. It estimates that time from the rounds since first.
-func (m *Meter) Rounds(first, done, total int, words string) {
+func (m *Meter) Rounds(first, done, total int, detail string) {
 	if !m.due() {
 		return
 	}
 	now := time.Now()
-	each := now.Sub(m.begun) / time.Duration(max(done-first+1, 1))
-	words += leftText(each * time.Duration(total-done))
+	each := now.Sub(m.start) / time.Duration(max(done-first+1, 1))
+	detail += formatTimeLeft(each * time.Duration(total-done))
 	if !IsTerminal(m.w) {
-		fmt.Fprintf(m.w, "%s: round %d of %d, %s\n", m.what, done, total, words)
+		fmt.Fprintf(m.w, "%s: round %d of %d, %s\n", m.label, done, total, detail)
 		return
 	}
-	if m.bar != nil && now.Sub(m.said) < meterRedraw {
+	if m.bar != nil && now.Sub(m.lastPrinted) < redrawInterval {
 		return // rounds may finish faster than a terminal draws
 	}
-	m.said = now
+	m.lastPrinted = now
 	m.draw(uint64(done), uint64(total), progressbar.OptionShowCount(),
 		progressbar.OptionSetPredictTime(false), progressbar.OptionSetElapsedTime(false))
-	m.bar.Describe(m.what + ": " + words)
+	m.bar.Describe(m.label + ": " + detail)
 }
 
-// leftText formats the time left. It is empty if there is none.
-func leftText(left time.Duration) string {
+// formatTimeLeft formats the time left. It is empty if there is none.
+func formatTimeLeft(left time.Duration) string {
 	switch {
 	case left <= 0:
 		return ""
@@ -106,13 +106,13 @@ func leftText(left time.Duration) string {
 
 func (m *Meter) draw(done, total uint64, options ...progressbar.Option) {
 	if m.bar == nil {
-		most := int64(total)
-		if most == 0 {
-			most = -1
+		limit := int64(total)
+		if limit == 0 {
+			limit = -1
 		}
 		options = append(options, progressbar.OptionSetWriter(m.w), progressbar.OptionClearOnFinish(),
-			progressbar.OptionSetWidth(24), progressbar.OptionSetDescription(m.what))
-		m.bar = progressbar.NewOptions64(most, options...)
+			progressbar.OptionSetWidth(24), progressbar.OptionSetDescription(m.label))
+		m.bar = progressbar.NewOptions64(limit, options...)
 	}
 	_ = m.bar.Set64(int64(done)) // an error in drawing must not stop the task
 }
@@ -127,21 +127,21 @@ func (m *Meter) Finish() {
 // Stages prints the current stage every two seconds while there is nothing to count yet: on a
 // terminal in one line, which End removes, elsewhere in new lines.
 type Stages struct {
-	w    io.Writer
-	what string
-	over chan struct{}
-	gone sync.WaitGroup
+	w     io.Writer
+	label string
+	stop  chan struct{}
+	wg    sync.WaitGroup
 
 	mu    sync.Mutex // guards what follows
 	stage string
-	begun time.Time
+	start time.Time
 	ended bool
 }
 
 // NewStages starts a goroutine. Call End to stop it.
-func NewStages(w io.Writer, what string) *Stages {
-	s := &Stages{w: w, what: what, over: make(chan struct{})}
-	s.gone.Go(s.tell)
+func NewStages(w io.Writer, label string) *Stages {
+	s := &Stages{w: w, label: label, stop: make(chan struct{})}
+	s.wg.Go(s.printLoop)
 	return s
 }
 
@@ -149,7 +149,7 @@ func NewStages(w io.Writer, what string) *Stages {
 func (s *Stages) Begin(stage string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stage, s.begun = stage, time.Now()
+	s.stage, s.start = stage, time.Now()
 }
 
 // End waits until nothing more is printed. It may be called again.
@@ -157,34 +157,34 @@ func (s *Stages) End() {
 	s.mu.Lock()
 	if !s.ended {
 		s.ended = true
-		close(s.over)
+		close(s.stop)
 	}
 	s.mu.Unlock()
-	s.gone.Wait()
+	s.wg.Wait()
 }
 
-func (s *Stages) tell() {
-	again := time.NewTicker(ProgressAfter)
-	defer again.Stop()
+func (s *Stages) printLoop() {
+	ticker := time.NewTicker(ProgressDelay)
+	defer ticker.Stop()
 	before, after, clear := "", "\n", ""
 	if IsTerminal(s.w) {
 		before, after, clear = "\r\x1b[K", "", "\r\x1b[K"
 	}
-	told := false
+	printed := false
 	for {
 		select {
-		case <-s.over:
-			if told {
+		case <-s.stop:
+			if printed {
 				fmt.Fprint(s.w, clear)
 			}
 			return
-		case <-again.C:
+		case <-ticker.C:
 			s.mu.Lock()
-			stage, since := s.stage, time.Since(s.begun).Round(time.Second)
+			stage, since := s.stage, time.Since(s.start).Round(time.Second)
 			s.mu.Unlock()
 			if stage != "" {
-				fmt.Fprintf(s.w, "%s%s: %s, %v%s", before, s.what, stage, since, after)
-				told = true
+				fmt.Fprintf(s.w, "%s%s: %s, %v%s", before, s.label, stage, since, after)
+				printed = true
 			}
 		}
 	}

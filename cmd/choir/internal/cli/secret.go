@@ -13,27 +13,27 @@ import (
 	"golang.org/x/term"
 )
 
-// MaxSecret is the largest file of a secret. Tokens with many addresses and labels have a few KiB.
-const MaxSecret = 64 << 10
+// MaxSecretBytes is the largest file of a secret. Tokens with many addresses and labels have a few KiB.
+const MaxSecretBytes = 64 << 10
 
 // ReadSecret reads a file that only its owner may read; "-" means standard input. what names the
 // secret in errors.
-func ReadSecret(what, path string) ([]byte, error) {
+func ReadSecret(label, path string) ([]byte, error) {
 	if path == "-" {
-		b, err := io.ReadAll(io.LimitReader(os.Stdin, MaxSecret))
+		b, err := io.ReadAll(io.LimitReader(os.Stdin, MaxSecretBytes))
 		if err != nil {
-			return nil, fmt.Errorf("read %s from standard input: %w", what, err)
+			return nil, fmt.Errorf("read %s from standard input: %w", label, err)
 		}
 		return b, nil
 	}
 	f, err := seal.OpenPrivate(path)
 	if err != nil {
-		return nil, usererr.WithHint(fmt.Errorf("read %s: %w", what, err), SecretHint(err, path))
+		return nil, usererr.WithHint(fmt.Errorf("read %s: %w", label, err), SecretHint(err, path))
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, MaxSecret))
+	b, err := io.ReadAll(io.LimitReader(f, MaxSecretBytes))
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", what, err)
+		return nil, fmt.Errorf("read %s: %w", label, err)
 	}
 	return b, nil
 }
@@ -50,14 +50,14 @@ func SecretHint(err error, path string) string {
 }
 
 // ReadSecretLine reads the first line of a secret.
-func ReadSecretLine(what, path string) (string, error) {
-	b, err := ReadSecret(what, path)
+func ReadSecretLine(label, path string) (string, error) {
+	b, err := ReadSecret(label, path)
 	if err != nil {
 		return "", err
 	}
 	line, _, _ := strings.Cut(string(b), "\n")
 	if line = strings.TrimRight(line, "\r"); line == "" {
-		return "", fmt.Errorf("%s %s is empty", what, path)
+		return "", fmt.Errorf("%s %s is empty", label, path)
 	}
 	return line, nil
 }

@@ -11,12 +11,12 @@ type WaitFlag struct {
 	Wait time.Duration `help:"Keep trying for this long, such as 30s." placeholder:"DURATION"`
 }
 
-// Until repeats do until it succeeds or the time is over, and returns its last error.
-func (w WaitFlag) Until(ctx context.Context, do func() error) error {
+// Retry repeats do until it succeeds or the time is over, and returns its last error.
+func (w WaitFlag) Retry(ctx context.Context, do func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, w.Wait)
 	defer cancel()
-	again := time.NewTicker(200 * time.Millisecond)
-	defer again.Stop()
+	ticker := time.NewTicker(200 * time.Millisecond)
+	defer ticker.Stop()
 	for {
 		err := do()
 		if err == nil || ctx.Err() != nil {
@@ -24,7 +24,7 @@ func (w WaitFlag) Until(ctx context.Context, do func() error) error {
 		}
 		select {
 		case <-ctx.Done():
-		case <-again.C:
+		case <-ticker.C:
 		}
 	}
 }

@@ -57,7 +57,7 @@ func FetchAuditLogFrom(ctx context.Context, t *cli.Terminal, f *Federation) (*Au
 	if err != nil {
 		return nil, err
 	}
-	f.LearnAddresses(ctx)
+	f.RefreshAddresses(ctx)
 	return VerifyAuditLog("the coordinator's audit log", b, f.Root)
 }
 

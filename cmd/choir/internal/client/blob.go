@@ -17,15 +17,15 @@ import (
 
 // Blob fetches a blob and checks it against its id.
 func (f *Federation) Blob(
-	ctx context.Context, t *cli.Terminal, id []byte, doing string,
+	ctx context.Context, t *cli.Terminal, id []byte, activity string,
 ) ([]byte, error) {
 	stream, err := f.Operators().GetBlob(ctx, &choirv1.BlobRequest{Id: id})
 	if err != nil {
 		return nil, Explain(err)
 	}
-	shown := cli.NewMeter(t.Err, doing)
-	body, err := ReadBlob(stream.Recv, shown.Bytes)
-	shown.Finish()
+	meter := cli.NewMeter(t.Err, activity)
+	body, err := ReadBlob(stream.Recv, meter.Bytes)
+	meter.Finish()
 	if err != nil {
 		return nil, err
 	}
@@ -64,9 +64,9 @@ func ReadBlob(
 // confirm that it is up to date and unconfirmed is true, it takes the first that answers.
 func (f *Federation) Backup(ctx context.Context, unconfirmed bool) (*BackupStream, error) {
 	s, err := f.openBackup(ctx, false)
-	if status.Code(err) == codes.Unavailable && answered(err) {
+	if status.Code(err) == codes.Unavailable && isServerError(err) {
 		if !unconfirmed {
-			return nil, usererr.WithHint(rpc.Said(err), "choir cluster status shows the coordinators' state; "+
+			return nil, usererr.WithHint(rpc.RemoteError(err), "choir cluster status shows the coordinators' state; "+
 				"if their majority is lost, add --unconfirmed to save what one of them knows")
 		}
 		s, err = f.openBackup(ctx, true)

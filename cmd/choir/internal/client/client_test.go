@@ -32,12 +32,12 @@ func TestWaitingIsReported(t *testing.T) {
 	for wait, lines := range map[time.Duration]int{time.Second: 0, 3 * time.Second: 1,
 		11 * time.Second: 1, 30 * time.Second: 3} {
 		synctest.Test(t, func(t *testing.T) {
-			var said strings.Builder
-			done := reportWaiting(&said, "127.0.0.1:7101")
+			var stopped strings.Builder
+			done := reportWaiting(&stopped, "127.0.0.1:7101")
 			time.Sleep(wait) // of the fake clock
 			done()
-			if n := strings.Count(said.String(), "no answer from 127.0.0.1:7101 yet; waiting"); n != lines {
-				t.Errorf("%v: %d lines, want %d: %s", wait, n, lines, said.String())
+			if n := strings.Count(stopped.String(), "no answer from 127.0.0.1:7101 yet; waiting"); n != lines {
+				t.Errorf("%v: %d lines, want %d: %s", wait, n, lines, stopped.String())
 			}
 		})
 	}
@@ -156,7 +156,7 @@ func TestSilentCoordinator(t *testing.T) {
 			t.Fatal(reply, err)
 		}
 	}
-	tier.Limits.Within(t, "calling three times", time.Since(start), 2*awakeTimeout)
+	tier.Limits.Within(t, "calling three times", time.Since(start), 2*probeTimeout)
 	if asked.Load() != 3 {
 		t.Errorf("%d calls, want 3", asked.Load())
 	}

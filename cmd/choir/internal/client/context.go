@@ -60,7 +60,7 @@ func (c ContextFlag) Open(t *cli.Terminal) (*Federation, error) {
 	if err := f.LoadCredential(); err != nil {
 		return nil, err
 	}
-	f.warnOfExpiry(t, clock.Now())
+	f.warnAboutExpiry(t, clock.Now())
 	return f, nil
 }
 
@@ -81,7 +81,7 @@ type Federation struct {
 	Role            seal.Role
 	Name            string
 	Credential      *seal.Credential
-	silent          sync.Map   // addresses that have not answered this command
+	unresponsive    sync.Map   // addresses that have not answered this command
 	Dial            rpc.Dialer // nil: TCP
 }
 
@@ -171,20 +171,20 @@ func CredentialHint(err error, role seal.Role) string {
 	case errors.Is(err, seal.ErrExpired):
 		return fmt.Sprintf("check this machine's clock: it shows %s. If it is right, renew the "+
 			"credential with the root key: choir credential create %s --renew --root-key FILE",
-			clock.Text(), role)
+			clock.NowText(), role)
 	case errors.Is(err, seal.ErrForeign):
 		return "it belongs to another federation; use the context of that federation"
 	}
 	return ""
 }
 
-// ExpiryNotice is how long before a certificate expires its owner is warned.
-const ExpiryNotice = 30 * 24 * time.Hour
+// ExpiryWarningPeriod is how long before a certificate expires its owner is warned.
+const ExpiryWarningPeriod = 30 * 24 * time.Hour
 
-// warnOfExpiry prints a warning if the credential expires soon.
-func (f *Federation) warnOfExpiry(t *cli.Terminal, now time.Time) {
+// warnAboutExpiry prints a warning if the credential expires soon.
+func (f *Federation) warnAboutExpiry(t *cli.Terminal, now time.Time) {
 	leaf, err := x509.ParseCertificate(f.Credential.Chain[0])
-	if err != nil || leaf.NotAfter.Sub(now) >= ExpiryNotice {
+	if err != nil || leaf.NotAfter.Sub(now) >= ExpiryWarningPeriod {
 		return
 	}
 	fmt.Fprintf(t.Err, "choir: warning: the certificate of %s %s ends on %s\n"+
@@ -212,8 +212,8 @@ func Save(dir string, f ContextFile, roots seal.Lineage) error {
 	return seal.WriteFile(filepath.Join(dir, "context.yaml"), []byte(b.String()))
 }
 
-// KeepAddresses stores the coordinators' addresses in the context, for later commands.
-func (f *Federation) KeepAddresses(addresses []string) error {
+// SaveAddresses stores the coordinators' addresses in the context, for later commands.
+func (f *Federation) SaveAddresses(addresses []string) error {
 	addresses = slices.Clone(addresses)
 	slices.Sort(addresses)
 	if len(addresses) == 0 || slices.Equal(addresses, f.Addresses) {

@@ -20,7 +20,7 @@ import (
 // for their files.
 func (f *Federation) SendEncoders(
 	ctx context.Context, spec *choirv1.JobSpec, file func(jobspec.Encoder) ([]byte, error),
-	talk io.Writer,
+	stderr io.Writer,
 ) error {
 	for _, e := range jobspec.Encoders(spec) {
 		stored, err := f.putEncoder(ctx, e, nil, nil)
@@ -34,7 +34,7 @@ func (f *Federation) SendEncoders(
 		if err != nil {
 			return err
 		}
-		meter := cli.NewMeter(talk, "upload "+e.Name)
+		meter := cli.NewMeter(stderr, "upload "+e.Name)
 		_, err = f.putEncoder(ctx, e, body, meter.Bytes)
 		meter.Finish()
 		if err != nil {
@@ -47,7 +47,7 @@ func (f *Federation) SendEncoders(
 func (f *Federation) putEncoder(
 	ctx context.Context, e jobspec.Encoder, file []byte, progress func(done, total uint64),
 ) (stored bool, err error) {
-	err = (&anyCoordinator{f}).tryAll(ctx, func(conn *grpc.ClientConn) error {
+	err = (&failoverConn{f}).tryAll(ctx, func(conn *grpc.ClientConn) error {
 		defer conn.Close()
 		stored, err = rpc.PutEncoder(ctx, choirv1.NewEncodersClient(conn), e.Blob, file, progress)
 		return err

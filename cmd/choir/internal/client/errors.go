@@ -19,7 +19,7 @@ func Explain(err error) error {
 	if err == nil || !ok {
 		return err
 	}
-	text := rpc.Said(err)
+	text := rpc.RemoteError(err)
 	switch s.Code() {
 	case codes.Unavailable:
 		return unavailableHint(err, text)
@@ -42,7 +42,7 @@ func Explain(err error) error {
 func unavailableHint(err, text error) error {
 	switch {
 	case errors.Is(err, seal.ErrIntercepted):
-		return usererr.WithHint(text, passThrough)
+		return usererr.WithHint(text, tlsPassthroughHint)
 	case errors.Is(err, seal.ErrForeign):
 		return usererr.WithHint(text,
 			"the addresses in context.yaml belong to another federation; use the context of that federation")
@@ -50,41 +50,41 @@ func unavailableHint(err, text error) error {
 		return usererr.WithHint(fmt.Errorf("a coordinator closed the connection: %w", text),
 			"the credential may be revoked or expired; choir credential list shows its state; "+
 				"after a rotation of the root, get a new one: choir credential create")
-	case answered(err):
+	case isServerError(err):
 		return usererr.WithHint(fmt.Errorf("the coordinators cannot do that now: %w", text),
 			"a majority of them must run and reach each other; choir cluster status shows their state")
-	case cutInHandshake(text):
+	case closedDuringHandshake(text):
 		return usererr.WithHint(fmt.Errorf("the connection ended during the TLS handshake: %w", text),
-			"check that the coordinators run; "+passThrough)
+			"check that the coordinators run; "+tlsPassthroughHint)
 	}
 	return usererr.WithHint(fmt.Errorf("no coordinator answers: %w", text),
 		"check that a majority of them runs, and the addresses in context.yaml; in the folder of "+
 			"choir up, start that")
 }
 
-// passThrough is the cure for a load balancer that changes the stream.
-const passThrough = "a load balancer or proxy must pass TLS through unchanged: " +
+// tlsPassthroughHint is the cure for a load balancer that changes the stream.
+const tlsPassthroughHint = "a load balancer or proxy must pass TLS through unchanged: " +
 	"TCP mode, without the PROXY protocol"
 
-// cutInHandshake reports whether a server accepted the connection and closed it without showing a
+// closedDuringHandshake reports whether a server accepted the connection and closed it without showing a
 // certificate. gRPC keeps only the text of such an error.
-func cutInHandshake(err error) bool {
+func closedDuringHandshake(err error) bool {
 	return strings.Contains(err.Error(), "EOF") || strings.Contains(err.Error(), "connection reset")
 }
 
-// answered reports whether the error comes from a coordinator and not from the network.
-func answered(err error) bool {
-	each := unavailable{err}
+// isServerError reports whether the error comes from a coordinator and not from the network.
+func isServerError(err error) bool {
+	each := unavailableError{err}
 	errors.As(err, &each)
 	return slices.ContainsFunc(each,
-		func(err error) bool { return !errors.As(err, new(*rpc.Unanswered)) })
+		func(err error) bool { return !errors.As(err, new(*rpc.NoResponseError)) })
 }
 
-// unavailable is the error of a call that no coordinator could answer, with an error for each
+// unavailableError is the error of a call that no coordinator could answer, with an error for each
 // address.
-type unavailable []error
+type unavailableError []error
 
-func (u unavailable) Error() string {
+func (u unavailableError) Error() string {
 	var texts []string
 	for _, err := range u {
 		texts = append(texts, err.Error())
@@ -93,9 +93,11 @@ func (u unavailable) Error() string {
 }
 
 // GRPCStatus has code Unavailable, as all of the errors have.
-func (u unavailable) GRPCStatus() *status.Status { return status.New(codes.Unavailable, u.Error()) }
+func (u unavailableError) GRPCStatus() *status.Status {
+	return status.New(codes.Unavailable, u.Error())
+}
 
-func (u unavailable) Unwrap() []error { return u }
+func (u unavailableError) Unwrap() []error { return u }
 
 // JobError adds a hint to a coordinator's error about a job.
 func JobError(name string, err error) error {

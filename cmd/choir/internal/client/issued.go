@@ -9,8 +9,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// KeepIssued stores a certificate that was issued from this context, for choir credential list.
-func KeepIssued(dir string, der []byte) error {
+// SaveIssued stores a certificate that was issued from this context, for choir credential list.
+func SaveIssued(dir string, der []byte) error {
 	sub := filepath.Join(dir, "issued")
 	if err := os.MkdirAll(sub, 0o700); err != nil {
 		return fmt.Errorf("keep the certificate: %w", err)
@@ -27,14 +27,14 @@ func MarkRevoked(dir, fingerprint string) error {
 	return seal.WriteFile(filepath.Join(sub, fingerprint+".revoked"), nil)
 }
 
-// RevokedHere reports whether a certificate was revoked from this context.
-func RevokedHere(dir, fingerprint string) bool {
+// IsMarkedRevoked reports whether a certificate was revoked from this context.
+func IsMarkedRevoked(dir, fingerprint string) bool {
 	_, err := os.Lstat(filepath.Join(dir, "issued", fingerprint+".revoked"))
 	return err == nil
 }
 
-// KnownHere returns a certificate that belongs to this context or was issued from it, else nil.
-func KnownHere(dir, fingerprint string) []byte {
+// FindCertificate returns a certificate that belongs to this context or was issued from it, else nil.
+func FindCertificate(dir, fingerprint string) []byte {
 	paths, _ := filepath.Glob(filepath.Join(dir, "*.crt")) // the pattern is well-formed
 	for _, path := range append(paths, filepath.Join(dir, "issued", fingerprint+".crt")) {
 		if der, err := ReadPEM(path, "CERTIFICATE"); err == nil &&
@@ -45,7 +45,7 @@ func KnownHere(dir, fingerprint string) []byte {
 	return nil
 }
 
-// Issued reads the certificates that KeepIssued stored.
+// Issued reads the certificates that SaveIssued stored.
 func Issued(dir string) ([]*x509.Certificate, error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "issued", "*.crt"))
 	if err != nil {

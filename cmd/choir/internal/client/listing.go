@@ -15,12 +15,12 @@ type ListFlags struct {
 // Listing says how to get a list from a coordinator and how to print it. E is an entry as the
 // coordinator sends it, T the row that programs get.
 type Listing[E, T any] struct {
-	Key   string // the list's key in JSON
-	None  string // printed in place of an empty table
-	Get   func(*Federation, context.Context) ([]E, error)
-	Row   func(E) T
-	Head  []string // names of the table's columns
-	Cells func(T) []any
+	Key       string // the list's key in JSON
+	EmptyText string // printed in place of an empty table
+	Get       func(*Federation, context.Context) ([]E, error)
+	Row       func(E) T
+	Head      []string // names of the table's columns
+	Cells     func(T) []any
 }
 
 // Print gets the list and prints it as the flags say.
@@ -42,5 +42,5 @@ func (l Listing[E, T]) Print(ctx context.Context, t *cli.Terminal, c ListFlags) 
 	if c.JSON() {
 		return rows, cli.PrintJSON(t.Out, map[string]any{l.Key: rows})
 	}
-	return rows, table.Print(t.Out, l.None)
+	return rows, table.Print(t.Out, l.EmptyText)
 }

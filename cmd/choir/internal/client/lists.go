@@ -17,9 +17,9 @@ import (
 // labels some KiB.
 const pageSize = 500
 
-// pages joins the pages of a list. get fetches the page with a token; the first page has an empty
+// allPages joins the pages of a list. get fetches the page with a token; the first page has an empty
 // one.
-func pages[T any](get func(token string) (page []T, next string, err error)) (all []T, err error) {
+func allPages[T any](get func(token string) (page []T, next string, err error)) (all []T, err error) {
 	for token := ""; ; {
 		page, next, err := get(token)
 		if err != nil {
@@ -35,7 +35,7 @@ func pages[T any](get func(token string) (page []T, next string, err error)) (al
 
 // Jobs lists all jobs.
 func (f *Federation) Jobs(ctx context.Context) ([]*choirv1.JobStatus, error) {
-	return pages(func(token string) ([]*choirv1.JobStatus, string, error) {
+	return allPages(func(token string) ([]*choirv1.JobStatus, string, error) {
 		reply, err := f.Operators().ListJobs(ctx,
 			&choirv1.ListJobsRequest{PageSize: pageSize, PageToken: token})
 		return reply.GetJobs(), reply.GetNextPageToken(), err
@@ -44,7 +44,7 @@ func (f *Federation) Jobs(ctx context.Context) ([]*choirv1.JobStatus, error) {
 
 // Releases lists all releases.
 func (f *Federation) Releases(ctx context.Context) ([]*choirv1.Release, error) {
-	return pages(func(token string) ([]*choirv1.Release, string, error) {
+	return allPages(func(token string) ([]*choirv1.Release, string, error) {
 		reply, err := f.Operators().ListReleases(ctx,
 			&choirv1.ListReleasesRequest{PageSize: pageSize, PageToken: token})
 		return reply.GetReleases(), reply.GetNextPageToken(), err
@@ -59,7 +59,7 @@ func (f *Federation) Joins(ctx context.Context) ([]*choirv1.JoinStatus, error) {
 
 // Nodes lists all nodes.
 func (f *Federation) Nodes(ctx context.Context) ([]*choirv1.NodeStatus, error) {
-	return pages(func(token string) ([]*choirv1.NodeStatus, string, error) {
+	return allPages(func(token string) ([]*choirv1.NodeStatus, string, error) {
 		reply, err := f.Operators().ListNodes(ctx,
 			&choirv1.ListNodesRequest{PageSize: pageSize, PageToken: token})
 		return reply.GetNodes(), reply.GetNextPageToken(), err
@@ -68,7 +68,7 @@ func (f *Federation) Nodes(ctx context.Context) ([]*choirv1.NodeStatus, error) {
 
 // Tokens lists all tokens.
 func (f *Federation) Tokens(ctx context.Context) ([]*choirv1.TokenStatus, error) {
-	return pages(func(token string) ([]*choirv1.TokenStatus, string, error) {
+	return allPages(func(token string) ([]*choirv1.TokenStatus, string, error) {
 		reply, err := f.Operators().ListTokens(ctx,
 			&choirv1.ListTokensRequest{PageSize: pageSize, PageToken: token})
 		return reply.GetTokens(), reply.GetNextPageToken(), err
@@ -88,15 +88,15 @@ func (f *Federation) Status(ctx context.Context) (*choirv1.StatusReply, error) {
 	for _, r := range s.Replicas {
 		addresses = append(addresses, r.Address)
 	}
-	if err := f.KeepAddresses(addresses); err != nil && !os.IsPermission(err) {
+	if err := f.SaveAddresses(addresses); err != nil && !os.IsPermission(err) {
 		return nil, err
 	}
 	return s, nil
 }
 
-// LearnAddresses stores the coordinators' addresses if it can, for officers and auditors. They
+// RefreshAddresses stores the coordinators' addresses if it can, for officers and auditors. They
 // rarely ask for the status, and would be cut off when the coordinator that they know dies.
-func (f *Federation) LearnAddresses(ctx context.Context) {
+func (f *Federation) RefreshAddresses(ctx context.Context) {
 	if f.Role != seal.RoleOperator {
 		_, _ = f.Status(ctx)
 	}
@@ -123,9 +123,9 @@ func (f *Federation) JoinRequest(ctx context.Context, name string) (*choirv1.Joi
 		"start it with choir coordinator --join TOKEN-FILE --config FILE")
 }
 
-// AskLast moves a coordinator to the end of the addresses. A coordinator that is removed may stop
+// DeprioritizeAddress moves a coordinator to the end of the addresses. A coordinator that is removed may stop
 // before it answers.
-func (f *Federation) AskLast(ctx context.Context, name string) error {
+func (f *Federation) DeprioritizeAddress(ctx context.Context, name string) error {
 	s, err := f.Status(ctx)
 	if err != nil {
 		return err

@@ -32,7 +32,7 @@ func OpenPolicy(
 	}
 	o.Policy, err = o.Officers().GetPolicy(ctx, &choirv1.PolicyRequest{})
 	if err == nil {
-		o.LearnAddresses(ctx)
+		o.RefreshAddresses(ctx)
 	}
 	return o, Explain(err)
 }

@@ -8,8 +8,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Give numbers an order, signs it as this person, and commits it. secret may be nil.
-func (f *Federation) Give(ctx context.Context, o *audit.Order, secret []byte) error {
+// SubmitOrder numbers an order, signs it as this person, and commits it. secret may be nil.
+func (f *Federation) SubmitOrder(ctx context.Context, o *audit.Order, secret []byte) error {
 	list, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: o.Action, Model: o.Model})
 	if err != nil {
 		return Explain(err)

@@ -75,13 +75,13 @@ func (f *Federation) TLS(proto string) *tls.Config {
 			nil).VerifyConnection(cs); err != nil {
 			return err
 		}
-		return f.KeepRoots(f.Roots.Learn(cs.PeerCertificates, clock.Now()))
+		return f.SaveRoots(f.Roots.Learn(cs.PeerCertificates, clock.Now()))
 	}
 	return config
 }
 
-// KeepRoots stores new roots in the context and prints a note.
-func (f *Federation) KeepRoots(roots seal.Lineage) error {
+// SaveRoots stores new roots in the context and prints a note.
+func (f *Federation) SaveRoots(roots seal.Lineage) error {
 	if roots.Len() <= f.Roots.Len() {
 		return nil
 	}
@@ -118,11 +118,11 @@ func (f *Federation) Certificates(ctx context.Context) (*choirv1.ListCertificate
 			}
 		}
 	}
-	return reply, f.KeepRoots(f.Roots.Learn(certs, clock.Now()))
+	return reply, f.SaveRoots(f.Roots.Learn(certs, clock.Now()))
 }
 
-// PersonLife is how long a person's certificate is valid.
-const PersonLife = 365 * 24 * time.Hour
+// PersonCertLifetime is how long a person's certificate is valid.
+const PersonCertLifetime = 365 * 24 * time.Hour
 
 // Recertify certifies the credential of this context with a new root, unless it has been.
 func (f *Federation) Recertify(t *cli.Terminal, root *seal.Root) error {
@@ -130,7 +130,7 @@ func (f *Federation) Recertify(t *cli.Terminal, root *seal.Root) error {
 	if err != nil || id.Root == root.Fingerprint() {
 		return err
 	}
-	chain, err := root.Certify(f.Role, f.Name, id.Key, clock.Now(), PersonLife)
+	chain, err := root.Certify(f.Role, f.Name, id.Key, clock.Now(), PersonCertLifetime)
 	if err != nil {
 		return err
 	}
@@ -140,5 +140,5 @@ func (f *Federation) Recertify(t *cli.Terminal, root *seal.Root) error {
 	}
 	fmt.Fprintf(t.Err, "the new root has certified %s %s\n", f.Role, f.Name)
 	f.Credential = &seal.Credential{Chain: chain, Key: f.Credential.Key}
-	return KeepIssued(f.Dir, chain[0])
+	return SaveIssued(f.Dir, chain[0])
 }

@@ -27,7 +27,7 @@ const (
 	dialTimeout  = 3 * time.Second  // for a connection to a coordinator, handshake included
 	replyTimeout = 10 * time.Second // for all of it
 
-	maxPage = 16 << 20 // bytes
+	maxPageBytes = 16 << 20 // bytes
 )
 
 // Proxy lets one browser read a coordinator's pages. The printed address contains a secret that
@@ -40,9 +40,9 @@ type Proxy struct {
 	secret     string
 	session    string
 
-	mu        sync.Mutex // guards the fields below
-	addresses []string   // coordinators' addresses; the last one that answered comes first
-	opened    bool       // the secret is used up
+	mu         sync.Mutex // guards the fields below
+	addresses  []string   // coordinators' addresses; the last one that answered comes first
+	secretUsed bool       // the secret is used up
 }
 
 // New makes a proxy to the coordinators of a context.
@@ -75,7 +75,7 @@ func (p *Proxy) Close() { p.transport.CloseIdleConnections() }
 // Check asks whether a coordinator answers and shows its pages to the person of this context.
 func (p *Proxy) Check(ctx context.Context) error {
 	f := p.federation
-	reply, err := p.ask(ctx, "/style.css")
+	reply, err := p.fetch(ctx, "/style.css")
 	if err != nil {
 		return usererr.WithHint(err,
 			"check that a coordinator runs, and the addresses in "+f.Dir+"/context.yaml")
@@ -102,9 +102,9 @@ func (p *Proxy) ServeAt(host string) { p.host = host }
 // URL is the address to open. It works once.
 func (p *Proxy) URL() string { return "http://" + p.host + "/open/" + p.secret }
 
-// cookie is the name of the session's cookie. It contains the port, because browsers send cookies
+// cookieName is the name of the session's cookie. It contains the port, because browsers send cookies
 // to all ports of a host.
-func (p *Proxy) cookie() string {
+func (p *Proxy) cookieName() string {
 	_, port, _ := strings.Cut(p.host, ":")
 	return "choir-console-" + port
 }
@@ -142,14 +142,14 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		h.Set("Allow", "GET, HEAD")
 		http.Error(w, "the console is for reading only", http.StatusMethodNotAllowed)
-	case p.known(r):
+	case p.hasSession(r):
 		if opening {
 			http.Redirect(w, r, "/", http.StatusSeeOther)
 			return
 		}
 		p.forward(w, r)
-	case opening && r.Method == http.MethodGet && p.open(secret):
-		http.SetCookie(w, &http.Cookie{Name: p.cookie(), Value: p.session, Path: "/", HttpOnly: true,
+	case opening && r.Method == http.MethodGet && p.startSession(secret):
+		http.SetCookie(w, &http.Cookie{Name: p.cookieName(), Value: p.session, Path: "/", HttpOnly: true,
 			SameSite: http.SameSiteStrictMode})
 		h.Set("Content-Type", "text/html; charset=utf-8")
 		// After a redirect the request would still count as cross-site, and browsers would not send the
@@ -162,20 +162,20 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// known reports whether the browser is the one that opened the address.
-func (p *Proxy) known(r *http.Request) bool {
-	cookie, err := r.Cookie(p.cookie())
+// hasSession reports whether the browser is the one that opened the address.
+func (p *Proxy) hasSession(r *http.Request) bool {
+	cookie, err := r.Cookie(p.cookieName())
 	return err == nil && equalSecrets(cookie.Value, p.session)
 }
 
-// open uses the secret up.
-func (p *Proxy) open(secret string) bool {
+// startSession uses the secret up.
+func (p *Proxy) startSession(secret string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.opened || !equalSecrets(secret, p.secret) {
+	if p.secretUsed || !equalSecrets(secret, p.secret) {
 		return false
 	}
-	p.opened = true
+	p.secretUsed = true
 	return true
 }
 
@@ -194,7 +194,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "not a page", http.StatusBadRequest)
 		return
 	}
-	reply, err := p.ask(r.Context(), page)
+	reply, err := p.fetch(r.Context(), page)
 	if err != nil {
 		w.Header().Set("Refresh", "3") // try again, the cluster may restart
 		http.Error(w, err.Error(), http.StatusBadGateway)
@@ -209,31 +209,31 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(reply.body) // the browser is gone
 }
 
-// answer is a whole page.
-type answer struct {
+// response is a whole page.
+type response struct {
 	code   int
 	header http.Header
 	body   []byte
 }
 
-// ask gets a page from the first coordinator that answers completely, starting with the last one
+// fetch gets a page from the first coordinator that answers completely, starting with the last one
 // that did. It returns a page that may be out of date only if no coordinator has a better one.
-func (p *Proxy) ask(ctx context.Context, page string) (*answer, error) {
+func (p *Proxy) fetch(ctx context.Context, page string) (*response, error) {
 	p.mu.Lock()
 	addresses := slices.Clone(p.addresses)
 	p.mu.Unlock()
 	var failed []error
-	var doubtful *answer
+	var doubtful *response
 	for _, address := range addresses {
-		answer, err := p.askOne(ctx, address, page)
+		resp, err := p.fetchFrom(ctx, address, page)
 		switch {
 		case err != nil:
 			failed = append(failed, fmt.Errorf("%s: %w", address, err))
-		case answer.header.Get("Choir-Unconfirmed") != "":
-			doubtful = cmp.Or(doubtful, answer)
+		case resp.header.Get("Choir-Unconfirmed") != "":
+			doubtful = cmp.Or(doubtful, resp)
 		default:
 			p.prefer(address)
-			return answer, nil
+			return resp, nil
 		}
 	}
 	if doubtful != nil {
@@ -242,8 +242,8 @@ func (p *Proxy) ask(ctx context.Context, page string) (*answer, error) {
 	return nil, fmt.Errorf("no coordinator answers: %w", errors.Join(failed...))
 }
 
-// askOne gets a page from one coordinator.
-func (p *Proxy) askOne(ctx context.Context, address, page string) (*answer, error) {
+// fetchFrom gets a page from one coordinator.
+func (p *Proxy) fetchFrom(ctx context.Context, address, page string) (*response, error) {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+page, nil)
@@ -255,11 +255,11 @@ func (p *Proxy) askOne(ctx context.Context, address, page string) (*answer, erro
 		return nil, err
 	}
 	defer reply.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(reply.Body, maxPage+1))
-	if err == nil && len(body) > maxPage {
-		err = fmt.Errorf("a page of more than %d bytes", maxPage)
+	body, err := io.ReadAll(io.LimitReader(reply.Body, maxPageBytes+1))
+	if err == nil && len(body) > maxPageBytes {
+		err = fmt.Errorf("a page of more than %d bytes", maxPageBytes)
 	}
-	return &answer{reply.StatusCode, reply.Header, body}, err
+	return &response{reply.StatusCode, reply.Header, body}, err
 }
 
 // prefer puts an address first.

@@ -26,12 +26,12 @@ func TestLastAnswerIsAskedFirst(t *testing.T) {
 		}}}
 	for _, step := range []struct{ dies, first string }{{"", "c1:443"}, {"c1:443", "c2:443"}} {
 		delete(alive, step.dies)
-		if _, err := p.ask(t.Context(), "/"); err != nil || p.addresses[0] != step.first {
+		if _, err := p.fetch(t.Context(), "/"); err != nil || p.addresses[0] != step.first {
 			t.Errorf("after the death of %q %s is asked first: %v", step.dies, p.addresses[0], err)
 		}
 	}
 	delete(alive, "c2:443")
-	if _, err := p.ask(t.Context(), "/"); err == nil {
+	if _, err := p.fetch(t.Context(), "/"); err == nil {
 		t.Error("nobody is alive, and there is a page")
 	}
 }

@@ -79,13 +79,13 @@ func Read(path string) (File, error) {
 	}
 	yamlfile.ResolvePaths(path, append(f.Metrics.Files(), &f.Dir, &f.PassphraseFile)...)
 	if f.Officer != "optional" && f.Officer != "required" {
-		return f, daemon.InFile(path, f,
+		return f, daemon.LocateError(path, f,
 			setting.Errorf("officer", " is %.40q, want required or optional", f.Officer))
 	}
 	c := f.Config()
 	// the directory has the real values
 	c.Cluster, c.Voters = cmp.Or(c.Cluster, "unknown"), []coordinator.Voter{{Name: c.Name}}
-	return f, daemon.InFile(path, f, cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), c.Validate()))
+	return f, daemon.LocateError(path, f, cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), c.Validate()))
 }
 
 // Config returns the settings that package coordinator takes.

@@ -83,8 +83,8 @@ func FromEnvironment(key, value string) string {
 	return cmp.Or(os.Getenv(environmentKeys()[key]), value)
 }
 
-// InFile adds the file, the line and the key to an error about a field of a configuration.
-func InFile(path string, file any, err error) error {
+// LocateError adds the file, the line and the key to an error about a field of a configuration.
+func LocateError(path string, file any, err error) error {
 	var about *setting.Error
 	if !errors.As(err, &about) {
 		return err
@@ -123,8 +123,8 @@ func StartError(err error) error {
 	return err
 }
 
-// DialOut connects to a coordinator, through the proxy that the environment names, if any.
-func DialOut(ctx context.Context, address string) (net.Conn, error) {
+// DialViaProxy connects to a coordinator, through the proxy that the environment names, if any.
+func DialViaProxy(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	return tunnel.Dial(ctx, address)

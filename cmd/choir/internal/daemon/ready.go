@@ -23,8 +23,8 @@ type AliveFlag struct {
 	Alive bool `help:"Check only that it answers (/healthz), for probes that restart it. A daemon that waits for others is alive but not ready."`
 }
 
-// page returns the path to ask for, and the word for success.
-func (a AliveFlag) page() (path, good string) {
+// endpoint returns the path to ask for, and the word for success.
+func (a AliveFlag) endpoint() (path, successText string) {
 	if a.Alive {
 		return "/healthz", "alive"
 	}
@@ -36,13 +36,13 @@ const ReadyHelp = `For probes that run a command beside the daemon, such as in a
 configuration, and exits 0 if the daemon is ready. Otherwise it prints the reason and exits 1. Scripts that have
 just started the daemon can add --wait.`
 
-// Ask returns an error if the daemon is not ready, or not alive.
-func (a AliveFlag) Ask(ctx context.Context, t *cli.Terminal, who, address string) error {
+// Probe returns an error if the daemon is not ready, or not alive.
+func (a AliveFlag) Probe(ctx context.Context, t *cli.Terminal, who, address string) error {
 	if address == "" {
 		return usererr.WithHint(fmt.Errorf("%s has no health address", who),
 			"set health in its configuration, such as 127.0.0.1:9101, and restart it")
 	}
-	path, good := a.page()
+	path, successText := a.endpoint()
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
@@ -61,13 +61,13 @@ func (a AliveFlag) Ask(ctx context.Context, t *cli.Terminal, who, address string
 	if reply.StatusCode == http.StatusOK {
 		var page struct{ Damaged string }
 		if json.Unmarshal(body, &page) == nil && page.Damaged != "" {
-			good += ", but damaged: " + page.Damaged
+			successText += ", but damaged: " + page.Damaged
 		}
-		_, err = fmt.Fprintln(t.Out, who+" is "+good)
+		_, err = fmt.Fprintln(t.Out, who+" is "+successText)
 		return err
 	}
 	var said node.ErrorReply // a coordinator does not answer in JSON
 	_ = json.Unmarshal(body, &said)
 	said.Error = cmp.Or(said.Error, strings.TrimSpace(string(body)), reply.Status)
-	return fmt.Errorf("%s is not %s: %w", who, good, said.Err())
+	return fmt.Errorf("%s is not %s: %w", who, successText, said.Err())
 }

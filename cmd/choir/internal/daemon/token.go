@@ -56,7 +56,7 @@ func tokenError(err error) error {
 	switch {
 	case refused && errors.Is(err, seal.ErrExpired):
 		return usererr.WithHint(err,
-			"check this machine's clock: it shows "+clock.Text()+". If it is right, ask an operator for "+
+			"check this machine's clock: it shows "+clock.NowText()+". If it is right, ask an operator for "+
 				"a new token: choir token create")
 	case errors.Is(err, seal.ErrForeign) && !rpc.HasCode(err, codes.Unavailable):
 		// the directory is foreign, not the server

@@ -35,8 +35,8 @@ func TestEnrolHints(t *testing.T) {
 		"another server":    {errors.Join(away, foreign), "ask an operator for a new token"},
 	} {
 		hint := ""
-		if cure := (*usererr.Hinted)(nil); errors.As(EnrolError(c.err), &cure) {
-			hint = cure.Hint
+		if hintText := (*usererr.Hinted)(nil); errors.As(EnrolError(c.err), &hintText) {
+			hint = hintText.Hint
 		}
 		if !strings.HasPrefix(hint, c.hint) || (hint == "") != (c.hint == "") {
 			t.Errorf("%s: hint %q, want %q", name, hint, c.hint)

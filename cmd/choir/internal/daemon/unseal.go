@@ -53,9 +53,9 @@ func (k UnsealKeys) Check() error {
 	return nil
 }
 
-// unsealWith reads the secret that opens or seals the keys. fresh is true for a new passphrase.
-func (k UnsealKeys) unsealWith(t *cli.Terminal, dir string, fresh bool) (u seal.Unseal, err error) {
-	u.Work = t.Work
+// readUnsealSecret reads the secret that opens or seals the keys. fresh is true for a new passphrase.
+func (k UnsealKeys) readUnsealSecret(t *cli.Terminal, dir string, fresh bool) (u seal.Unseal, err error) {
+	u.Work = t.ScryptWork
 	switch u.Mode = seal.UnsealMode(k.Unseal); u.Mode {
 	case seal.UnsealCredential:
 		u.Secret, err = readCredential(cmp.Or(k.UnsealCredential, defaultCredential))
@@ -68,23 +68,23 @@ func (k UnsealKeys) unsealWith(t *cli.Terminal, dir string, fresh bool) (u seal.
 // readCredential reads a credential that systemd gives to a unit. It does not check the file's
 // mode: systemd uses an access control list, which looks like access for a group.
 func readCredential(name string) (string, error) {
-	const cure = "the unit needs LoadCredential or LoadCredentialEncrypted for it (deploy/systemd " +
+	const hintText = "the unit needs LoadCredential or LoadCredentialEncrypted for it (deploy/systemd " +
 		"has the line); outside a unit, set CREDENTIALS_DIRECTORY to the directory that contains it"
 	dir := os.Getenv("CREDENTIALS_DIRECTORY")
 	if dir == "" {
 		return "", usererr.WithHint(fmt.Errorf("credential %s is missing: CREDENTIALS_DIRECTORY is not set",
-			name), cure)
+			name), hintText)
 	}
 	f, err := os.Open(filepath.Join(dir, name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", usererr.WithHint(fmt.Errorf("credential %s is missing: %w", name, err), cure)
+		return "", usererr.WithHint(fmt.Errorf("credential %s is missing: %w", name, err), hintText)
 	}
 	if err != nil {
 		return "", usererr.WithHint(fmt.Errorf("read credential %s: %w", name, err),
 			cli.SecretHint(err, filepath.Join(dir, name)))
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, cli.MaxSecret))
+	b, err := io.ReadAll(io.LimitReader(f, cli.MaxSecretBytes))
 	if err != nil {
 		return "", fmt.Errorf("read credential %s: %w", name, err)
 	}
@@ -98,8 +98,8 @@ func unsealPassphrase(t *cli.Terminal, dir, file string, fresh bool) (pass strin
 	} else {
 		pass, err = cli.AskPassphrase(t, "passphrase of "+dir, fresh)
 	}
-	if wrong := (*usererr.UsageError)(nil); errors.As(err, &wrong) {
-		return "", usererr.Usage(wrong.Text,
+	if usageErr := (*usererr.UsageError)(nil); errors.As(err, &usageErr) {
+		return "", usererr.Usage(usageErr.Text,
 			"name a file of mode 0600 in the configuration, such as passphrase_file: /run/choir/passphrase")
 	}
 	return pass, err
@@ -107,16 +107,16 @@ func unsealPassphrase(t *cli.Terminal, dir, file string, fresh bool) (pass strin
 
 // keyring opens the data key of a daemon's directory once and keeps it for all callers.
 type keyring struct {
-	t    *cli.Terminal
-	keys UnsealKeys
-	say  func(text string) // prints that opening takes a moment
-	dir  string
-	box  *seal.Box
+	t      *cli.Terminal
+	keys   UnsealKeys
+	notify func(text string) // prints that opening takes a moment
+	dir    string
+	box    *seal.Box
 }
 
 // NewKeyring returns a keyring that opens directories as the configuration says.
 func NewKeyring(t *cli.Terminal, keys UnsealKeys) *keyring {
-	return &keyring{t: t, keys: keys, say: func(text string) { fmt.Fprintln(t.Err, text) }}
+	return &keyring{t: t, keys: keys, notify: func(text string) { fmt.Fprintln(t.Err, text) }}
 }
 
 // Open returns the data key that is sealed in dir.
@@ -135,15 +135,15 @@ func (k *keyring) Open(dir string) (*seal.Box, error) {
 		return nil, resealHint(fmt.Errorf("open keys in %s: they are sealed by %s, and the "+
 			"configuration says %s: %w", dir, sealedBy, mode, seal.ErrUnseal))
 	}
-	way, err := k.keys.unsealWith(k.t, dir, fresh)
+	unseal, err := k.keys.readUnsealSecret(k.t, dir, fresh)
 	if err != nil {
 		return nil, err
 	}
 	if mode == seal.UnsealPassphrase {
-		k.say("opening the keys with the passphrase; this takes a moment and 128 MiB")
+		k.notify("opening the keys with the passphrase; this takes a moment and 128 MiB")
 		defer debug.FreeOSMemory() // gives back the memory of scrypt
 	}
-	box, err := way.Open(dir, rand.Reader)
+	box, err := unseal.Open(dir, rand.Reader)
 	if err != nil {
 		return nil, resealHint(err)
 	}
@@ -194,7 +194,7 @@ func (r *ResealFlags) Reseal(t *cli.Terminal, dir string, keys UnsealKeys) error
 	if err != nil {
 		return err
 	}
-	to, err := keys.unsealWith(t, dir, true)
+	to, err := keys.readUnsealSecret(t, dir, true)
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (r *ResealFlags) Reseal(t *cli.Terminal, dir string, keys UnsealKeys) error
 	if err := seal.Reseal(dir, from, to); err != nil {
 		return resealHint(err)
 	}
-	return r.Tell(t, t.Out, map[string]any{"path": dir, "unseal": to.Mode, "before": from.Mode},
+	return r.PrintResult(t, t.Out, map[string]any{"path": dir, "unseal": to.Mode, "before": from.Mode},
 		"the keys in %s are now sealed by %s; before, by %s", dir, to.Mode, from.Mode)
 }
 

@@ -40,7 +40,7 @@ func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 	}
 	l.Doubtful = func(path string, skipped validate.Skipped) {
 		if _, seen := warned.LoadOrStore(path, true); !seen {
-			rowsfile.PrintDoubtful(t, skipped, withSetFlags("--numbers 1.249,5 or 1,249.5"))
+			rowsfile.PrintWarnings(t, skipped, withSetFlags("--numbers 1.249,5 or 1,249.5"))
 		}
 	}
 	return l

@@ -32,7 +32,7 @@ func TestLargestCatalogue(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Fatalf("ids of %d bytes: %v, want %s", width, err, want)
 		}
-		if err == nil && len(job.Spec.Schema)+roomForSets(job.Spec.Schema) >= 4<<20 {
+		if err == nil && len(job.Spec.Schema)+maxSetBytes(job.Spec.Schema) >= 4<<20 {
 			t.Error("schema and sets exceed a message")
 		}
 	}

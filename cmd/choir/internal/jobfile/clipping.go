@@ -16,22 +16,22 @@ func (s *source) calibratesByDefault() bool {
 	return s.file.Privacy.Clipping == "" && mechanism.Calibrates(s.file.Privacy)
 }
 
-// fitClipping falls back on plain clipping if the federation needs it, and says what that costs.
+// negotiateClipping falls back on plain clipping if the federation needs it, and says what that costs.
 // A job that names calibrated clipping keeps it, with a note of who cannot take part.
-func (s *Submission) fitClipping(ctx context.Context, to Federation, talk io.Writer) error {
+func (s *Submission) negotiateClipping(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !mechanism.Calibrates(s.file.Privacy) {
 		return nil
 	}
-	why, err := s.whyJobLacks(ctx, to, protocol.CalibratedClipping, "no calibrated clipping")
+	why, err := s.unsupportedJobReason(ctx, to, protocol.CalibratedClipping, "no calibrated clipping")
 	if why == "" || err != nil {
 		return err
 	}
 	if !s.calibratesByDefault() {
-		fmt.Fprintf(talk, "choir: privacy.clipping: calibrated needs protocol %d, so older programs "+
+		fmt.Fprintf(stderr, "choir: privacy.clipping: calibrated needs protocol %d, so older programs "+
 			"cannot take part in the job: %s\n", protocol.CalibratedClipping.Version(), why)
 		return nil
 	}
-	fmt.Fprintf(talk, "choir: the job gets privacy.clipping: plain, so its model will underrate "+
+	fmt.Fprintf(stderr, "choir: the job gets privacy.clipping: plain, so its model will underrate "+
 		"rare classes and large numbers, because %s\n", why)
 	s.file.Privacy.Clipping = mechanism.PlainClipping
 	s.Spec, err = s.resolve()

@@ -36,16 +36,16 @@ func TestCalibratedClippingDoesNotKeepOlderMembersOut(t *testing.T) {
 		{named + "\nprotocol: 4", "calibrated", "", mixed, protocol.V4},
 		{", clipping: plain}", "", "gets no codec", mixed, protocol.V3},
 	} {
-		var talk strings.Builder
+		var stderr strings.Builder
 		s, err := readWindowed(t, "schema: keyed.yaml\n"+private+c.keys)
 		if err == nil {
-			err = s.Fit(t.Context(), withoutZones{c.to}, &talk)
+			err = s.Negotiate(t.Context(), withoutZones{c.to}, &stderr)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		settings, _ := jobspec.Settings(s.Spec)
-		if said := talk.String(); settings.Privacy.Clipping != c.clipping ||
+		if said := stderr.String(); settings.Privacy.Clipping != c.clipping ||
 			s.Spec.Protocol != c.needs || !strings.Contains(said, c.note) || c.note == "" && said != "" {
 			t.Errorf("%+v: clipping %q, protocol %d; %s", c, settings.Privacy.Clipping, s.Spec.Protocol,
 				said)
@@ -66,10 +66,10 @@ func TestAnUpdateKeepsTheClipping(t *testing.T) {
 		}
 		update, err := readWindowed(t, keys)
 		if err == nil {
-			err = job.Fit(t.Context(), withoutZones{c[0]}, io.Discard)
+			err = job.Negotiate(t.Context(), withoutZones{c[0]}, io.Discard)
 		}
 		if err == nil {
-			err = update.FitUpdate(t.Context(), withoutZones{c[1]}, job.Spec, io.Discard)
+			err = update.NegotiateUpdate(t.Context(), withoutZones{c[1]}, job.Spec, io.Discard)
 		}
 		if err != nil || !bytes.Equal(update.Spec.Algorithm, job.Spec.Algorithm) {
 			t.Errorf("%s became %s, %v", job.Spec.Algorithm, update.Spec.Algorithm, err)

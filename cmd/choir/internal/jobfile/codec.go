@@ -16,23 +16,23 @@ import (
 // way, also because another of its settings refuses the codec.
 func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 	named := s.file.Protocol
-	if !s.codec || s.namesCompression() || named > 0 && !protocol.UpdateCodec.In(named) {
+	if !s.codecMayBeDefault || s.setsCompression() || named > 0 && !protocol.UpdateCodec.In(named) {
 		return nil, false
 	}
 	b.Codec, b.HadCodec = true, s.hadCodec
 	d := s.file.Complete(b)
-	if !job.HasCodec(&d.Settings) || !s.protectRunning(&d.Settings) {
+	if !job.HasCodec(&d.Settings) || !s.protectRunningStats(&d.Settings) {
 		return nil, false
 	}
 	spec, err := s.specOf(d)
 	return spec, err == nil
 }
 
-func (s *source) namesCompression() bool { return s.file.NamesCompression() }
+func (s *source) setsCompression() bool { return s.file.NamesCompression() }
 
-// protectRunning keeps a trainer's running statistics off the codec's coarse grids, and reports
+// protectRunningStats keeps a trainer's running statistics off the codec's coarse grids, and reports
 // whether it could.
-func (s *source) protectRunning(coded *fedavg.Settings) bool {
+func (s *source) protectRunningStats(coded *fedavg.Settings) bool {
 	if s.external != nil {
 		return coded.FitTo(s.external) == nil && (len(coded.Running) == 0 || !coded.Privacy.Protects())
 	}
@@ -41,25 +41,25 @@ func (s *source) protectRunning(coded *fedavg.Settings) bool {
 		len(coded.Running) > 0
 }
 
-// fitCodec leaves out the default of the codec if a node or a coordinator is too old for it.
-func (s *Submission) fitCodec(ctx context.Context, to Federation, talk io.Writer) error {
+// negotiateCodec leaves out the default of the codec if a node or a coordinator is too old for it.
+func (s *Submission) negotiateCodec(ctx context.Context, to Federation, stderr io.Writer) error {
 	settings, err := jobspec.Settings(s.Spec)
-	if err != nil || !job.HasCodec(settings) || s.namesCompression() {
+	if err != nil || !job.HasCodec(settings) || s.setsCompression() {
 		return err
 	}
-	why, err := s.whyOlder(ctx, to, protocol.UpdateCodec)
-	toldLater := why != "" && s.file.HasDefaultSettings() // fitProtocol gives the same reason
+	why, err := s.outdatedReason(ctx, to, protocol.UpdateCodec)
+	reportedLater := why != "" && s.file.HasDefaultSettings() // fitProtocol gives the same reason
 	if why == "" && err == nil && settings.Privacy.Protects() {
-		why, err = whyUnsupported(ctx, to, protocol.PrivateCodec, s.file.Protocol,
+		why, err = unsupportedReason(ctx, to, protocol.PrivateCodec, s.file.Protocol,
 			"no fine rounding for private updates")
 	}
 	if why == "" || err != nil {
 		return err
 	}
-	if !toldLater {
-		fmt.Fprintf(talk, "choir: the job gets no codec, because %s\n", why)
+	if !reportedLater {
+		fmt.Fprintf(stderr, "choir: the job gets no codec, because %s\n", why)
 	}
-	s.codec = false
+	s.codecMayBeDefault = false
 	s.Spec, err = s.resolve()
 	return err
 }
@@ -68,12 +68,12 @@ func (s *Submission) fitCodec(ctx context.Context, to Federation, talk io.Writer
 // compression.
 func (s *Submission) keepCodec(present *choirv1.JobSpec) error {
 	settings, err := jobspec.Settings(present)
-	if err != nil || s.namesCompression() {
+	if err != nil || s.setsCompression() {
 		return err
 	}
 	s.hadCodec = job.HasCodec(settings)
-	switch s.codec = s.hadCodec; {
-	case !s.codec:
+	switch s.codecMayBeDefault = s.hadCodec; {
+	case !s.codecMayBeDefault:
 		s.file.Compression.Codec = job.NoCodec
 	case job.IsPrivateAndMasked(settings):
 		s.file.Compression.Codec = fedavg.CodecAdaptive

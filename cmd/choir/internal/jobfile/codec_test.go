@@ -73,7 +73,7 @@ func TestAnExperimentIsSubmittedAsItWasSimulated(t *testing.T) {
 	write(t, path, "name: j\ndata: {schema: toy.yaml}\n")
 	s, err := Read(path, Overrides{}, io.Discard)
 	if err == nil {
-		err = s.Fit(t.Context(), current, io.Discard)
+		err = s.Negotiate(t.Context(), current, io.Discard)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -141,7 +141,7 @@ func TestAnUpdateKeepsTheChoiceOfTheCodec(t *testing.T) {
 		present, was, _ := submitted(t, c.both+c.before, current)
 		s, err := Read(jobFile(t, c.both+c.after), Overrides{}, io.Discard)
 		if err == nil {
-			err = s.FitUpdate(t.Context(), current, present.Spec, io.Discard)
+			err = s.NegotiateUpdate(t.Context(), current, present.Spec, io.Discard)
 		}
 		if err != nil {
 			t.Fatalf("%+v: %v", c, err)
@@ -159,7 +159,7 @@ func TestAnUpdateToEarlierDefaultsKeepsTheCodec(t *testing.T) {
 	present, _, _ := submitted(t, "architecture: {name: mlp, hidden: [32]}\nrounds: 20\n", current)
 	s, err := Read(jobFile(t, ""), Overrides{}, io.Discard)
 	if err == nil {
-		err = s.FitUpdate(t.Context(), current, present.Spec, io.Discard)
+		err = s.NegotiateUpdate(t.Context(), current, present.Spec, io.Discard)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -34,7 +34,7 @@ func experimentKey(err error) string {
 // readExperimentJob reads a job from an experiment's file, after it was refused as a job's file
 // because of key. It prints which sections it left out.
 func readExperimentJob(
-	path, key string, refused error, talk io.Writer,
+	path, key string, refused error, stderr io.Writer,
 ) (j job.Description, err error) {
 	x, err := experimentfile.ReadFile(path)
 	other := unknownTopKey(err)
@@ -52,7 +52,7 @@ func readExperimentJob(
 		return j, yamlfile.Locate(path, err)
 	}
 	if left := simulationSections(x); len(left) > 0 {
-		_, err = fmt.Fprintf(talk,
+		_, err = fmt.Fprintf(stderr,
 			"%s is an experiment; these sections are for simulations only and were left out: %s\n",
 			path, strings.Join(left, ", "))
 	}
@@ -63,8 +63,8 @@ func readExperimentJob(
 func experimentToJob(x *simulate.Experiment) (job.Description, error) {
 	j := job.FromExperiment(x)
 	j.Schema = x.Data.Schema
-	if err := cmp.Or(setting.Within("rounds", float64(x.Rounds), 0, 1e6),
-		setting.Within("stop_early.patience", float64(x.StopEarly.Patience), 0, 1e6)); err != nil {
+	if err := cmp.Or(setting.CheckRange("rounds", float64(x.Rounds), 0, 1e6),
+		setting.CheckRange("stop_early.patience", float64(x.StopEarly.Patience), 0, 1e6)); err != nil {
 		return j, err
 	}
 	if len(x.Seeds) > 0 {
@@ -101,9 +101,9 @@ func experimentToJob(x *simulate.Experiment) (job.Description, error) {
 
 // withExperimentKeys adds a hint with the names that these keys have in an experiment.
 func withExperimentKeys(err error) error {
-	var about *setting.Error
-	if !errors.As(err, &about) ||
-		!slices.Contains([]string{"goal", "minimum_cohort", "over_selection_percent"}, about.Path) {
+	var settingErr *setting.Error
+	if !errors.As(err, &settingErr) ||
+		!slices.Contains([]string{"goal", "minimum_cohort", "over_selection_percent"}, settingErr.Path) {
 		return err
 	}
 	return usererr.WithHint(err,

@@ -46,14 +46,14 @@ func TestExperimentFileIsAJobFile(t *testing.T) {
 	}
 	experiment := "data: {name: rows, path: rows.csv, schema: toy.yaml}\npartition: {nodes: 9}\ncohort: {nodes: 5, draw: numpy}\n" +
 		"fleet: {least: 4, over_selection: 0.2, dropout: 0.1}\nevaluation: {every: 2}\nseeds: [7, 8]\n" + sections
-	var talk bytes.Buffer
-	same, err := Read(written(t, "toy.yml", experiment), Overrides{}, &talk)
+	var stderr bytes.Buffer
+	same, err := Read(written(t, "toy.yml", experiment), Overrides{}, &stderr)
 	if err != nil || same.String() != job.String() {
 		t.Errorf("%v:\n%v\nwant\n%v", err, same, job)
 	}
-	if !strings.Contains(talk.String(),
+	if !strings.Contains(stderr.String(),
 		"were left out: data, partition, fleet, evaluation, cohort: draw\n") {
-		t.Errorf("it says %q", talk.String())
+		t.Errorf("it says %q", stderr.String())
 	}
 
 	plain := written(t, "plain.yaml", "source: nobody\n"+sections)
@@ -61,11 +61,11 @@ func TestExperimentFileIsAJobFile(t *testing.T) {
 		!strings.Contains(err.Error(), "plain.yaml: schema is missing") {
 		t.Errorf("without a schema: %v", err)
 	}
-	talk.Reset()
-	req, err := Read(plain, Overrides{Schema: filepath.Join(filepath.Dir(plain), "toy.yaml")}, &talk)
+	stderr.Reset()
+	req, err := Read(plain, Overrides{Schema: filepath.Join(filepath.Dir(plain), "toy.yaml")}, &stderr)
 	if err != nil || req.Spec.Name != "plain" || req.Spec.Goal != 0 || req.Spec.MinimumCohort != 2 ||
-		!bytes.Equal(req.Spec.Algorithm, job.Spec.Algorithm) || talk.Len() > 0 {
-		t.Errorf("%v: %v, it says %q", err, req, talk.String())
+		!bytes.Equal(req.Spec.Algorithm, job.Spec.Algorithm) || stderr.Len() > 0 {
+		t.Errorf("%v: %v, it says %q", err, req, stderr.String())
 	}
 }
 
@@ -119,9 +119,9 @@ func TestExperimentFileWithFilesBesideIt(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var talk bytes.Buffer
+	var stderr bytes.Buffer
 	req, err := Read(path, Overrides{Schema: filepath.Join(dir, "kinds.yaml"),
-		Public: filepath.Join(dir, "known.csv")}, &talk)
+		Public: filepath.Join(dir, "known.csv")}, &stderr)
 	if err != nil || req.Spec.Publish != "" || req.Spec.Protocol != 2 ||
 		string(req.Public) != "x,y\n0.5,a\n" {
 		t.Errorf("%v, %v", req, err)

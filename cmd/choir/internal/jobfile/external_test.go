@@ -82,22 +82,22 @@ func TestWhenAnExternalJobHasVariants(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		var talk strings.Builder
-		s, err := Read(path, Overrides{}, &talk)
+		var stderr strings.Builder
+		s, err := Read(path, Overrides{}, &stderr)
 		if err == nil {
-			err = s.Fit(t.Context(), c.to, &talk)
+			err = s.Negotiate(t.Context(), c.to, &stderr)
 		}
 		if err != nil {
 			t.Fatalf("%q: %v", c.keys, err)
 		}
-		notes := strings.Replace(talk.String(), fmt.Sprintf(metricAlone, c.to.protocol), "", 1)
+		notes := strings.Replace(stderr.String(), fmt.Sprintf(labelMetricOnlyNote, c.to.protocol), "", 1)
 		variants, needs := 4, uint32(protocol.V3)
 		if c.note != "" {
 			variants, needs = 1, protocol.V2
 		}
 		if got := jobspec.Variants(s.Spec); len(got) != variants || s.Spec.Protocol != needs ||
 			!strings.Contains(notes, c.note) || (notes == "") != (c.note == "") {
-			t.Errorf("%q to %+v: %v in protocol %d; %s", c.keys, c.to, got, s.Spec.Protocol, &talk)
+			t.Errorf("%q to %+v: %v in protocol %d; %s", c.keys, c.to, got, s.Spec.Protocol, &stderr)
 		}
 	}
 }

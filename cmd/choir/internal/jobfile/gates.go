@@ -10,26 +10,26 @@ import (
 	"choir.example/internal/usererr"
 )
 
-const metricAlone = "choir: the gates judge the label's metric alone, because the coordinators " +
+const labelMetricOnlyNote = "choir: the gates judge the label's metric alone, because the coordinators " +
 	"have agreed on protocol %d; upgrade all of them\n"
 
-// fitGates leaves out the default of gate_answers if coordinators are too old for it. Older nodes
+// negotiateGates leaves out the default of gate_answers if coordinators are too old for it. Older nodes
 // just compare no answers.
-func (s *Submission) fitGates(ctx context.Context, to Federation, talk io.Writer) error {
+func (s *Submission) negotiateGates(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.Spec.GateAnswers || s.file.GateAnswers != nil {
 		return nil
 	}
-	fleet, err := to.Older(ctx, protocol.PredictionGates.Version())
+	fleet, err := to.NodesBelowProtocol(ctx, protocol.PredictionGates.Version())
 	if err == nil && !protocol.PredictionGates.In(fleet.Protocol) {
 		s.Spec.GateAnswers = false
-		fmt.Fprintf(talk, metricAlone, protocol.Of(fleet.Protocol))
+		fmt.Fprintf(stderr, labelMetricOnlyNote, protocol.Of(fleet.Protocol))
 	}
 	return err
 }
 
-// FitGates does the same for a pushed model.
-func (p *Pushed) FitGates(ctx context.Context, to Federation) error {
-	fleet, err := to.Older(ctx, protocol.PredictionGates.Version())
+// NegotiateGates does the same for a pushed model.
+func (p *Pushed) NegotiateGates(ctx context.Context, to Federation) error {
+	fleet, err := to.NodesBelowProtocol(ctx, protocol.PredictionGates.Version())
 	if err != nil || protocol.PredictionGates.In(fleet.Protocol) {
 		return err
 	}
@@ -37,10 +37,10 @@ func (p *Pushed) FitGates(ctx context.Context, to Federation) error {
 		return usererr.WithHint(fmt.Errorf("--student is none, and coordinators of protocol %d always make "+
 			"the student of a table", protocol.Of(fleet.Protocol)), "upgrade all of them, or leave it out")
 	}
-	p.earlier = true
-	fmt.Fprintf(p.Talk, metricAlone, protocol.Of(fleet.Protocol))
+	p.olderProtocol = true
+	fmt.Fprintf(p.Stderr, labelMetricOnlyNote, protocol.Of(fleet.Protocol))
 	if p.Model.Schema.ImageInput() != "" && p.Validation+p.Public != "" {
-		fmt.Fprintln(p.Talk, "choir: they also get images as JPEG if 3 MiB do not hold them as PNG, "+
+		fmt.Fprintln(p.Stderr, "choir: they also get images as JPEG if 3 MiB do not hold them as PNG, "+
 			"and may then measure other figures than choir model compress")
 	}
 	return nil

@@ -12,17 +12,17 @@ import (
 func TestGatesOfAnswersAreForNewJobs(t *testing.T) {
 	older := federation{protocol: protocol.V3}
 	for to, want := range map[*federation]bool{&upgraded: true, &mixed: true, &older: false} {
-		var talk strings.Builder
+		var stderr strings.Builder
 		job := zonedJob(t, "every: 24h")
-		if err := job.Fit(t.Context(), withoutZones{*to}, &talk); err != nil ||
-			job.Spec.GateAnswers != want || strings.Contains(talk.String(), "metric alone") == want {
-			t.Fatalf("%+v: %v, %v; %s", *to, job.Spec.GateAnswers, err, &talk)
+		if err := job.Negotiate(t.Context(), withoutZones{*to}, &stderr); err != nil ||
+			job.Spec.GateAnswers != want || strings.Contains(stderr.String(), "metric alone") == want {
+			t.Fatalf("%+v: %v, %v; %s", *to, job.Spec.GateAnswers, err, &stderr)
 		}
 		job.Spec.Personalise = true // so that the newest defaults change least
 		for keys, want := range map[string]bool{"": want, "\ngate_answers: true": true,
 			"\ngate_answers: false": false} {
 			update := zonedJob(t, "every: 24h"+keys)
-			err := update.FitUpdate(t.Context(), withoutZones{upgraded}, job.Spec, io.Discard)
+			err := update.NegotiateUpdate(t.Context(), withoutZones{upgraded}, job.Spec, io.Discard)
 			if err != nil || update.Spec.GateAnswers != want {
 				t.Errorf("%+v, updated%s: %v, %v", *to, keys, update.Spec.GateAnswers, err)
 			}

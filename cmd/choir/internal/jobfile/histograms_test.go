@@ -71,7 +71,7 @@ func TestAnUpdateKeepsTheHistograms(t *testing.T) {
 		present, _, _ := submitted(t, boosted+c.before, current)
 		s, err := Read(jobFile(t, boosted+c.after), Overrides{}, io.Discard)
 		if err == nil {
-			err = s.FitUpdate(t.Context(), current, present.Spec, io.Discard)
+			err = s.NegotiateUpdate(t.Context(), current, present.Spec, io.Discard)
 		}
 		if err != nil {
 			t.Fatalf("%+v: %v", c, err)

@@ -18,24 +18,24 @@ import (
 // readImageSet is readSet for images. The set holds them at the schema's size: as PNG if they fit
 // the room so, or else as the best JPEG that does.
 func readImageSet(
-	path string, schema *schemas.Schema, format readers.Format, how readers.CSV, room int,
+	path string, schema *schemas.Schema, format readers.Format, how readers.CSV, limit int,
 ) ([]byte, error) {
 	file, err := how.Open(path, schema)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	plain := &fewLines{most: jobspec.MostPublicRows(schema)}
+	plain := &lineLimitWriter{maxLines: jobspec.MostPublicRows(schema)}
 	rows, _, err := format.Plain(file, path, schema, how, plain)
 	switch {
 	case err != nil:
 		return nil, err
 	case rows == 0:
 		return nil, fmt.Errorf("%s has no rows", path)
-	case plain.text.Len() <= min(room, roomForSets(nil)):
+	case plain.text.Len() <= min(limit, maxSetBytes(nil)):
 		return plain.text.Bytes(), nil
 	}
-	set, err := compress(plain.text.Bytes(), path, room)
+	set, err := compress(plain.text.Bytes(), path, limit)
 	for _, quality := range []int{95, 85, 75} {
 		if err == nil {
 			break
@@ -43,24 +43,24 @@ func readImageSet(
 		if set, err = asJPEG(plain.text.Bytes(), schema.ImageInput(), quality); err != nil {
 			return nil, err
 		}
-		set, err = compress(set, path, room)
+		set, err = compress(set, path, limit)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w; about %d of its %d images fit", err,
-			int64(rows)*int64(room)/int64(len(set))*19/20, rows)
+			int64(rows)*int64(limit)/int64(len(set))*19/20, rows)
 	}
 	return set, nil
 }
 
-// fewLines takes a header and so many lines.
-type fewLines struct {
-	text        bytes.Buffer
-	lines, most int
+// lineLimitWriter takes a header and so many lines.
+type lineLimitWriter struct {
+	text            bytes.Buffer
+	lines, maxLines int
 }
 
-func (w *fewLines) Write(b []byte) (int, error) {
-	if w.lines += bytes.Count(b, []byte{'\n'}); w.lines > w.most+1 {
-		return 0, fmt.Errorf("coordinators take at most %d images of this size; give fewer", w.most)
+func (w *lineLimitWriter) Write(b []byte) (int, error) {
+	if w.lines += bytes.Count(b, []byte{'\n'}); w.lines > w.maxLines+1 {
+		return 0, fmt.Errorf("coordinators take at most %d images of this size; give fewer", w.maxLines)
 	}
 	return w.text.Write(b)
 }

@@ -32,10 +32,10 @@ func TestImageSetsFitTheirRoom(t *testing.T) {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for room, off := range map[int]int{100_000: 0, 20_000: 12} {
-		set, err := readSet(path, s, "", readers.CSV{}, room)
-		if err != nil || len(set) > room {
-			t.Fatalf("room %d: %d bytes, %v", room, len(set), err)
+	for limit, off := range map[int]int{100_000: 0, 20_000: 12} {
+		set, err := readSet(path, s, "", readers.CSV{}, limit)
+		if err != nil || len(set) > limit {
+			t.Fatalf("room %d: %d bytes, %v", limit, len(set), err)
 		}
 		last, rows := make([]byte, len(pixels)), 0
 		err = readers.ReadCSV(bytes.NewReader(set), "set", s, func(_ int, row schemas.Row) error {
@@ -45,7 +45,7 @@ func TestImageSetsFitTheirRoom(t *testing.T) {
 		})
 		for i, p := range pixels {
 			if d := int(p) - int(last[i]); err != nil || rows != 10 || max(d, -d) > off {
-				t.Fatalf("room %d: %d rows, pixel %d is off by %d: %v", room, rows, i, d, err)
+				t.Fatalf("room %d: %d rows, pixel %d is off by %d: %v", limit, rows, i, d, err)
 			}
 		}
 	}
@@ -53,7 +53,7 @@ func TestImageSetsFitTheirRoom(t *testing.T) {
 		!strings.Contains(err.Error(), "of its 10 images fit") {
 		t.Errorf("too little room: %v", err)
 	}
-	if _, err := (&fewLines{most: 9}).Write([]byte(text)); err == nil {
+	if _, err := (&lineLimitWriter{maxLines: 9}).Write([]byte(text)); err == nil {
 		t.Error("10 rows count as 9")
 	}
 }
@@ -73,9 +73,9 @@ func TestAPushKeepsThePixelsOfManyImages(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &Pushed{Model: &model.Model{Schema: s}}
-	set, err := readSet(path, s, "", readers.CSV{}, p.room())
+	set, err := readSet(path, s, "", readers.CSV{}, p.maxSetBytes())
 	rows, got := rowsOfSet(s, set), make([]byte, len(pixels))
-	if err != nil || len(rows) != 22 || len(set) <= roomForSets(nil) {
+	if err != nil || len(rows) != 22 || len(set) <= maxSetBytes(nil) {
 		t.Fatalf("%d rows in %d bytes, %v", len(rows), len(set), err)
 	}
 	imagefile.Unpack(rows[21][:len(rows[21])-1], got, 1)

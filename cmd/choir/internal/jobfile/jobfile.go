@@ -67,7 +67,7 @@ type Submission struct {
 	Resolved   bool // defaults filled in the architecture or the rounds
 
 	source
-	zoneLeftOut bool // for older members
+	zoneOmitted bool // for older members
 }
 
 // source is a job's file as it was written.
@@ -78,30 +78,30 @@ type source struct {
 	schema *schemas.Schema // nil if the job has none
 	start  *fedavg.Settings
 
-	external *model.External // nil unless the file names an external model's
-	imported bool            // choir runs the job's external model, so its releases have variants
-	codec    bool            // the codec may be a default
-	coarse   bool            // and so may coarse histograms
-	hadCodec bool            // the file updates a job that has the codec
+	external           *model.External // nil unless the file names an external model's
+	imported           bool            // choir runs the job's external model, so its releases have variants
+	codecMayBeDefault  bool            // the codec may be a default
+	coarseMayBeDefault bool            // and so may coarse histograms
+	hadCodec           bool            // the file updates a job that has the codec
 }
 
 // Read reads a job's file or an experiment's, and the files that it names. Their paths are relative
 // to it, except for given, which replaces them. It prints notes to talk. The job has the defaults
 // of an up-to-date federation, until Fit knows better.
-func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
-	return ReadContext(context.Background(), path, given, talk)
+func Read(path string, given Overrides, stderr io.Writer) (*Submission, error) {
+	return ReadContext(context.Background(), path, given, stderr)
 }
 
 // ReadContext is Read, and ctx ends the download of an encoder.
 func ReadContext(
-	ctx context.Context, path string, given Overrides, talk io.Writer,
+	ctx context.Context, path string, given Overrides, stderr io.Writer,
 ) (*Submission, error) {
 	j := job.Defaults()
 	lines, err := yamlfile.ReadLines(path, &j)
 	key := experimentKey(err)
 	if key != "" {
 		lines = nil
-		j, err = readExperimentJob(path, key, err, talk)
+		j, err = readExperimentJob(path, key, err, stderr)
 	}
 	if err != nil {
 		return nil, usererr.FileError("job file", withSectionHint(err))
@@ -122,8 +122,8 @@ func ReadContext(
 	if j.Model == "" {
 		j.Model = j.Name
 	}
-	from := source{path: path, lines: lines, codec: key == "", coarse: key == ""}
-	s, err := newSubmission(ctx, &j, from, talk)
+	from := source{path: path, lines: lines, codecMayBeDefault: key == "", coarseMayBeDefault: key == ""}
+	s, err := newSubmission(ctx, &j, from, stderr)
 	if key != "" {
 		err = withExperimentKeys(err)
 	}
@@ -132,7 +132,7 @@ func ReadContext(
 
 // newSubmission reads the files that a job names, and checks the whole.
 func newSubmission(
-	ctx context.Context, j *job.Description, from source, talk io.Writer,
+	ctx context.Context, j *job.Description, from source, stderr io.Writer,
 ) (_ *Submission, err error) {
 	path := from.path
 	s := &Submission{SubmitJobRequest: &choirv1.SubmitJobRequest{FitDuration: j.Duration == nil},
@@ -141,13 +141,13 @@ func newSubmission(
 		if s.schema, err = rowsfile.ReadSchema(s.SchemaFile); err != nil {
 			return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)
 		}
-		s.schema, s.Encoders, err = encoderloader.Resolve(ctx, &cli.Terminal{Err: talk}, s.schema,
+		s.schema, s.Encoders, err = encoderloader.Resolve(ctx, &cli.Terminal{Err: stderr}, s.schema,
 			filepath.Dir(s.SchemaFile))
 		if err != nil {
 			return nil, err
 		}
 	}
-	if s.Model, err = s.readExternal(j, talk); err != nil {
+	if s.Model, err = s.readExternal(j, stderr); err != nil {
 		return nil, yamlfile.Locate(path, err)
 	}
 	s.file = *j
@@ -158,12 +158,12 @@ func newSubmission(
 		return nil, yamlfile.Locate(path, err)
 	}
 	if j.Rounds > s.Spec.Rounds {
-		fmt.Fprintf(talk, "%s: with %s the job has %d round and not %d\n", path,
+		fmt.Fprintf(stderr, "%s: with %s the job has %d round and not %d\n", path,
 			jobspec.Declare(s.Spec).Family.Name, s.Spec.Rounds, j.Rounds)
 	}
 	view, _ := jobspec.View(&j.Settings, s.schema) // resolve has reported its error
 	if note := jobspec.Unread(view); note != "" {
-		fmt.Fprintf(talk, "%s: %s\n", path, note)
+		fmt.Fprintf(stderr, "%s: %s\n", path, note)
 	}
 	s.Resolved = j.HasDefaultSettings() || j.Rounds == 0 && s.Spec.MinGainPpm > 0
 	return s, readSets(j, path, s.schema, s.SubmitJobRequest)

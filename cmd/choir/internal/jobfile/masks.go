@@ -15,7 +15,7 @@ import (
 func (s *Submission) MasksNote() string {
 	switch {
 	case jobspec.Declare(s.Spec).Masks.On:
-		return s.costOfMasks()
+		return s.maskingCostNote()
 	case s.file.Privacy.Updates == "" && s.couldBeMasked():
 		return "coordinators can read each node's update; privacy: {updates: masked} shows them only " +
 			"sums, but its nodes then tell no live quality and answer no queries, for good"
@@ -36,10 +36,10 @@ func (s *Submission) couldBeMasked() bool {
 	return err == nil
 }
 
-// largeUpdate is the size from which an update takes seconds on a slow line.
-const largeUpdate = 64 << 10
+// largeUpdateBytes is the size from which an update takes seconds on a slow line.
+const largeUpdateBytes = 64 << 10
 
-func (s *Submission) costOfMasks() string {
+func (s *Submission) maskingCostNote() string {
 	j, err := jobspec.Parse(s.Spec, nil)
 	if err != nil || s.Spec.Rounds == 0 {
 		return ""
@@ -48,7 +48,7 @@ func (s *Submission) costOfMasks() string {
 	masked := round.TypicalBytes()
 	sent := "masks make each node send about " + format.Bytes(masked) + " a round"
 	switch plain := j.UpdateBytes(); {
-	case masked < largeUpdate:
+	case masked < largeUpdateBytes:
 		return ""
 	case j.Adaptive && round.Tally == nil && !round.Rotates():
 		return sent + ": with shared noise, or one full step a round, the codec leaves updates exact"

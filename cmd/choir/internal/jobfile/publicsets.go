@@ -22,12 +22,12 @@ import (
 
 var errTooLarge = errors.New("the file is too large")
 
-func tooLarge(path string, limit int64) error {
+func tooLargeError(path string, limit int64) error {
 	return usererr.WithKind(fmt.Errorf("%s has more than %d bytes", path, limit), errTooLarge)
 }
 
-// readSmall reads a file or a folder of Parquet parts that a job names, of at most limit bytes.
-func readSmall(path string, limit int64) ([]byte, error) {
+// readLimited reads a file or a folder of Parquet parts that a job names, of at most limit bytes.
+func readLimited(path string, limit int64) ([]byte, error) {
 	f, err := new(readers.CSV).Open(path, &schemas.Schema{})
 	if err != nil {
 		return nil, err
@@ -35,14 +35,14 @@ func readSmall(path string, limit int64) ([]byte, error) {
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(b)) > limit {
-		err = tooLarge(path, limit)
+		err = tooLargeError(path, limit)
 	}
 	return slices.Clip(b), err
 }
 
-// roomForSets returns the largest size of a job's public sets in bytes. They share a message of
+// maxSetBytes returns the largest size of a job's public sets in bytes. They share a message of
 // 4 MiB with the schema and the rest of the job.
-func roomForSets(schema []byte) int {
+func maxSetBytes(schema []byte) int {
 	return min(3<<20, 4<<20-128<<10-min(len(schema), jobspec.MaxSchema))
 }
 
@@ -54,7 +54,7 @@ func readSets(
 	if err != nil {
 		return fmt.Errorf("%s: %w", yamlfile.Position(path, "read"), setting.At("read", err))
 	}
-	room := roomForSets(req.Spec.Schema)
+	limit := maxSetBytes(req.Spec.Schema)
 	for _, s := range []struct {
 		key, name string
 		set       *[]byte
@@ -62,14 +62,14 @@ func readSets(
 		if s.name == "" {
 			continue
 		}
-		if *s.set, err = readSet(yamlfile.Beside(path, s.name), schema, format, how, room); err != nil {
+		if *s.set, err = readSet(yamlfile.Beside(path, s.name), schema, format, how, limit); err != nil {
 			err = fmt.Errorf("%s: %s: %w", yamlfile.Position(path, s.key), s.key, err)
-			if cure := rowsfile.Hint(err); cure != "" {
-				err = usererr.WithHint(err, experimentfile.WithJobKeys(cure))
+			if hint := rowsfile.Hint(err); hint != "" {
+				err = usererr.WithHint(err, experimentfile.WithJobKeys(hint))
 			}
 			return err
 		}
-		room -= len(*s.set)
+		limit -= len(*s.set)
 	}
 	return nil
 }
@@ -77,57 +77,57 @@ func readSets(
 // readSet reads a public set and returns it in the form that every coordinator reads. It checks the
 // rows before anything leaves this machine, because a wrong file may hold private data.
 func readSet(
-	path string, schema *schemas.Schema, format readers.Format, how readers.CSV, room int,
+	path string, schema *schemas.Schema, format readers.Format, how readers.CSV, limit int,
 ) ([]byte, error) {
 	if schema.ImageInput() != "" {
-		return readImageSet(path, schema, format, how, room)
+		return readImageSet(path, schema, format, how, limit)
 	}
-	set, err := readSmall(path, int64(room))
+	set, err := readLimited(path, int64(limit))
 	if err != nil {
 		return nil, err
 	}
 	how.Own = true
-	plain := &fewBytes{left: mostPacking * room, full: tooLarge(path, int64(room))}
+	plain := &byteLimitWriter{remaining: maxCompressionRatio * limit, errFull: tooLargeError(path, int64(limit))}
 	rows, _, err := format.Plain(bytes.NewReader(set), path, schema, how, plain)
 	switch {
 	case err == nil && rows == 0:
 		return nil, fmt.Errorf("%s has no rows", path)
-	case err == nil && plain.text.Len() > room:
-		return compress(plain.text.Bytes(), path, room)
+	case err == nil && plain.text.Len() > limit:
+		return compress(plain.text.Bytes(), path, limit)
 	}
 	return plain.text.Bytes(), err
 }
 
-// mostPacking is how many times its size a set may unpack to on a coordinator.
-const mostPacking = 200
+// maxCompressionRatio is how many times its size a set may unpack to on a coordinator.
+const maxCompressionRatio = 200
 
-// fewBytes takes so many bytes.
-type fewBytes struct {
-	text bytes.Buffer
-	left int
-	full error
+// byteLimitWriter takes so many bytes.
+type byteLimitWriter struct {
+	text      bytes.Buffer
+	remaining int
+	errFull   error
 }
 
-func (w *fewBytes) Write(b []byte) (int, error) {
-	if w.left -= len(b); w.left < 0 {
-		return 0, w.full
+func (w *byteLimitWriter) Write(b []byte) (int, error) {
+	if w.remaining -= len(b); w.remaining < 0 {
+		return 0, w.errFull
 	}
 	return w.text.Write(b)
 }
 
 // compress compresses a set that is too large otherwise.
-func compress(set []byte, path string, room int) ([]byte, error) {
+func compress(set []byte, path string, limit int) ([]byte, error) {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
 	_, err := w.Write(set)
-	if err = errors.Join(err, w.Close()); err == nil && (out.Len() > room || !unpacks(out.Bytes())) {
-		err = tooLarge(path, int64(room))
+	if err = errors.Join(err, w.Close()); err == nil && (out.Len() > limit || !withinCompressionRatio(out.Bytes())) {
+		err = tooLargeError(path, int64(limit))
 	}
 	return out.Bytes(), err
 }
 
-// unpacks reports whether a coordinator unpacks a compressed set to its end.
-func unpacks(set []byte) bool {
+// withinCompressionRatio reports whether a coordinator unpacks a compressed set to its end.
+func withinCompressionRatio(set []byte) bool {
 	plain, err := readers.Decompress(bytes.NewReader(set))
 	if err == nil {
 		_, err = io.Copy(io.Discard, plain)

@@ -26,7 +26,7 @@ type Pushed struct {
 	Prune      cli.Percent    // share of the weights that pruned-int8 drops; 0: no such variant
 	Validation string         // file of rows to measure variants on; empty: nodes measure them
 	Format     readers.Format // of that file
-	How        readers.CSV
+	CSV        readers.CSV
 	Masks      mechanism.Masks // of the nodes' measurements
 
 	Student       model.Architecture // zero for the usual one
@@ -34,18 +34,18 @@ type Pushed struct {
 	Public        string             // file of rows that the student learns from; may be empty
 	// without such a file, the student may take some of the validation rows
 	WantsStudent bool
-	Talk         io.Writer // gets notes about the student's rows
+	Stderr       io.Writer // gets notes about the student's rows
 
-	earlier bool // the coordinators have not agreed on protocol 4; see FitGates
+	olderProtocol bool // the coordinators have not agreed on protocol 4; see FitGates
 }
 
-// room returns the largest size of the push's sets in bytes. Images travel beside the job, where
+// maxSetBytes returns the largest size of the push's sets in bytes. Images travel beside the job, where
 // as many as coordinators take fit without a loss.
-func (p *Pushed) room() int {
-	if p.Model.Schema.ImageInput() != "" && !p.earlier {
+func (p *Pushed) maxSetBytes() int {
+	if p.Model.Schema.ImageInput() != "" && !p.olderProtocol {
 		return rpc.MaxPushedSets
 	}
-	return roomForSets(p.Model.Schema.Encode())
+	return maxSetBytes(p.Model.Schema.Encode())
 }
 
 // Job returns a job of no rounds that releases the model, and the model's file. The same push
@@ -55,7 +55,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 		return nil, nil, err
 	}
 	j := job.ForPush(p.Model, p.Prune, p.Student, p.StudentEpochs)
-	j.Model, j.Canary, j.GateAnswers = p.Name, p.Canary, new(!p.earlier)
+	j.Model, j.Canary, j.GateAnswers = p.Name, p.Canary, new(!p.olderProtocol)
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
 	masks := "" // part of the name, so that a plain push that waits can be made again
 	if m := p.Masks; m.On {
@@ -65,7 +65,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 		masks = fmt.Sprintf(" masked %d %d", m.HideAmong, m.Colluders)
 	}
 	if p.Validation != "" {
-		req.Validation, err = readSet(p.Validation, p.Model.Schema, p.Format, p.How, p.room())
+		req.Validation, err = readSet(p.Validation, p.Model.Schema, p.Format, p.CSV, p.maxSetBytes())
 		if err != nil {
 			return nil, nil, err
 		}
@@ -74,7 +74,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 		return nil, nil, err
 	}
 	j.Name = fmt.Sprintf("push-%.6x", sha256.Sum256(fmt.Appendf(file, "%q %d %s%s%s", p.Name, p.Prune,
-		req.Validation, masks, p.studentTerms(req.Public))))
+		req.Validation, masks, p.studentSuffix(req.Public))))
 	if req.Spec, err = j.Spec(p.Model.Schema); err != nil {
 		return nil, nil, err
 	}
@@ -85,8 +85,8 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	return req, file, nil
 }
 
-// studentTerms is the part of a job's name that tells students apart; empty for the usual one.
-func (p *Pushed) studentTerms(public []byte) []byte {
+// studentSuffix is the part of a job's name that tells students apart; empty for the usual one.
+func (p *Pushed) studentSuffix(public []byte) []byte {
 	student, _ := json.Marshal(p.Student) // plain numbers and texts
 	if string(student) == "{}" && p.StudentEpochs == 0 && public == nil {
 		return nil

@@ -54,7 +54,7 @@ func TestJobFilesKeepTheirSpecifications(t *testing.T) {
 		}
 		update, err := Read(jobFile(t, c.keys), Overrides{}, io.Discard)
 		if err == nil {
-			err = update.FitUpdate(t.Context(), c.to, s.Spec, io.Discard)
+			err = update.NegotiateUpdate(t.Context(), c.to, s.Spec, io.Discard)
 		}
 		if err != nil {
 			t.Fatalf("case %d: %v", i, err)

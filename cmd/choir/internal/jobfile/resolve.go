@@ -27,7 +27,7 @@ func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
 		Earlier:    !protocol.TunedDefaults.In(version),
 		SharedOnly: !protocol.PersonalModels.In(version),
-		Coarse:     s.coarse && (named == 0 || protocol.CoarseHistograms.In(named))}
+		Coarse:     s.coarseMayBeDefault && (named == 0 || protocol.CoarseHistograms.In(named))}
 	if spec, ok := s.withDefaultCodec(basis); ok {
 		return spec, nil
 	}
@@ -45,54 +45,54 @@ func (s *source) specOf(d job.Description) (*choirv1.JobSpec, error) {
 		spec.Protocol = max(spec.Protocol, n)
 	}
 	if err := cmp.Or(jobspec.Declare(spec).CheckCohort(spec), state.CheckSpec(spec)); err != nil {
-		if about := (*setting.Error)(nil); errors.As(err, &about) {
-			err = about // leave out the job's name
+		if settingErr := (*setting.Error)(nil); errors.As(err, &settingErr) {
+			err = settingErr // leave out the job's name
 		}
 		return nil, yamlfile.Locate(s.path, err)
 	}
 	return spec, nil
 }
 
-// Named returns the job as its file names it, without the defaults that follow from the schema.
-func (s *source) Named() job.Description { return s.file }
+// AsWritten returns the job as its file names it, without the defaults that follow from the schema.
+func (s *source) AsWritten() job.Description { return s.file }
 
 // Federation tells what a job's defaults depend on besides its schema.
 type Federation interface {
-	// Older returns a status with the nodes that lack a protocol.
-	Older(ctx context.Context, than uint32) (*choirv1.StatusReply, error)
-	// Settings returns a release with its algorithm, or nil if there is no such release.
-	Settings(context.Context, *choirv1.ReleaseRef) (*choirv1.Release, error)
+	// NodesBelowProtocol returns a status with the nodes that lack a protocol.
+	NodesBelowProtocol(ctx context.Context, version uint32) (*choirv1.StatusReply, error)
+	// ReleaseWithSettings returns a release with its algorithm, or nil if there is no such release.
+	ReleaseWithSettings(context.Context, *choirv1.ReleaseRef) (*choirv1.Release, error)
 }
 
-// Fit adapts the job's defaults to a federation. A job that starts from a release inherits its
+// Negotiate adapts the job's defaults to a federation. A job that starts from a release inherits its
 // architecture and inputs. Older nodes or coordinators get the earlier defaults, with a note.
-func (s *Submission) Fit(ctx context.Context, to Federation, talk io.Writer) error {
-	if err := s.fitZone(ctx, to, talk); err != nil {
+func (s *Submission) Negotiate(ctx context.Context, to Federation, stderr io.Writer) error {
+	if err := s.negotiateZone(ctx, to, stderr); err != nil {
 		return err
 	}
-	if err := s.fitClipping(ctx, to, talk); err != nil {
+	if err := s.negotiateClipping(ctx, to, stderr); err != nil {
 		return err
 	}
-	version, err := s.inherit(ctx, to)
+	version, err := s.inheritSettings(ctx, to)
 	if err != nil {
 		return err
 	}
-	if err := s.fitImport(ctx, to, talk); err != nil {
+	if err := s.negotiateImport(ctx, to, stderr); err != nil {
 		return err
 	}
-	if err := s.fitCodec(ctx, to, talk); err != nil {
+	if err := s.negotiateCodec(ctx, to, stderr); err != nil {
 		return err
 	}
-	if err := s.fitHistograms(ctx, to, talk); err != nil {
+	if err := s.negotiateHistograms(ctx, to, stderr); err != nil {
 		return err
 	}
-	if err := s.fitProtocol(ctx, to, talk); err != nil {
+	if err := s.negotiateProtocol(ctx, to, stderr); err != nil {
 		return err
 	}
-	if err := s.fitPersonal(ctx, to, talk); err != nil {
+	if err := s.negotiatePersonal(ctx, to, stderr); err != nil {
 		return err
 	}
-	if err := s.fitGates(ctx, to, talk); err != nil {
+	if err := s.negotiateGates(ctx, to, stderr); err != nil {
 		return err
 	}
 	if version > 0 { // not one that is published meanwhile
@@ -101,13 +101,13 @@ func (s *Submission) Fit(ctx context.Context, to Federation, talk io.Writer) err
 	return nil
 }
 
-// inherit returns the version of the release whose settings the job took, or 0.
-func (s *Submission) inherit(ctx context.Context, from Federation) (uint64, error) {
+// inheritSettings returns the version of the release whose settings the job took, or 0.
+func (s *Submission) inheritSettings(ctx context.Context, from Federation) (uint64, error) {
 	ref := s.Spec.Start
 	if ref == nil {
 		return 0, nil
 	}
-	rel, err := from.Settings(ctx, ref)
+	rel, err := from.ReleaseWithSettings(ctx, ref)
 	if err == nil && rel != nil && len(rel.Algorithm) == 0 && !rel.Deleted &&
 		len(s.file.Architecture.Frozen) > 0 {
 		return 0, usererr.WithHint(errors.New("architecture.frozen: the coordinators cannot freeze layers"),
@@ -124,55 +124,55 @@ func (s *Submission) inherit(ctx context.Context, from Federation) (uint64, erro
 	return rel.Version, err
 }
 
-// fitProtocol falls back on the earlier defaults if the federation needs them and they suffice.
-func (s *Submission) fitProtocol(ctx context.Context, to Federation, talk io.Writer) error {
+// negotiateProtocol falls back on the earlier defaults if the federation needs them and they suffice.
+func (s *Submission) negotiateProtocol(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.file.HasDefaultSettings() || !protocol.TunedDefaults.In(s.Spec.Protocol) {
 		return nil
 	}
-	why, err := s.whyOlder(ctx, to, protocol.TunedDefaults)
+	why, err := s.outdatedReason(ctx, to, protocol.TunedDefaults)
 	if why == "" || err != nil {
 		return err
 	}
-	s.codec = false
+	s.codecMayBeDefault = false
 	older, err := s.resolveFor(protocol.TunedDefaults.Version() - 1)
 	if err != nil || protocol.TunedDefaults.In(older.Protocol) {
 		if !protocol.TunedDefaults.In(s.file.Protocol) {
-			fmt.Fprintf(talk, "choir: the job needs protocol %d, but %s\n",
+			fmt.Fprintf(stderr, "choir: the job needs protocol %d, but %s\n",
 				protocol.TunedDefaults.Version(), why)
 		}
 		return nil
 	}
 	s.Spec = older
-	fmt.Fprintf(talk, "choir: the job gets the earlier, weaker defaults, because %s\n", why)
+	fmt.Fprintf(stderr, "choir: the job gets the earlier, weaker defaults, because %s\n", why)
 	return nil
 }
 
-// fitPersonal leaves out the default of personal models if coordinators are too old for it. Older
+// negotiatePersonal leaves out the default of personal models if coordinators are too old for it. Older
 // nodes just serve the shared model.
-func (s *Submission) fitPersonal(ctx context.Context, to Federation, talk io.Writer) error {
+func (s *Submission) negotiatePersonal(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.Spec.Personalise || s.file.Personalise != nil {
 		return nil
 	}
-	fleet, err := to.Older(ctx, protocol.PersonalModels.Version())
+	fleet, err := to.NodesBelowProtocol(ctx, protocol.PersonalModels.Version())
 	if err == nil && !protocol.PersonalModels.In(fleet.Protocol) {
 		s.Spec.Personalise = false
-		fmt.Fprintf(talk, "choir: nodes will serve the shared model as it is, because the "+
+		fmt.Fprintf(stderr, "choir: nodes will serve the shared model as it is, because the "+
 			"coordinators have agreed on protocol %d; upgrade all of them\n",
 			protocol.Of(fleet.Protocol))
 	}
 	return err
 }
 
-// whyOlder says what keeps the job from using a feature and how to fix that, or returns "". Nodes
+// outdatedReason says what keeps the job from using a feature and how to fix that, or returns "". Nodes
 // outside where count, too, because they serve the job's releases.
-func (s *Submission) whyOlder(
+func (s *Submission) outdatedReason(
 	ctx context.Context, to Federation, f protocol.Feature,
 ) (string, error) {
 	named := s.file.Protocol
 	if named > 0 && !f.In(named) {
 		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
 	}
-	fleet, err := to.Older(ctx, f.Version())
+	fleet, err := to.NodesBelowProtocol(ctx, f.Version())
 	switch {
 	case err != nil:
 		return "", err

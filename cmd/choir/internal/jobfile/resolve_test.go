@@ -26,15 +26,15 @@ type federation struct {
 	variants int              // of the release
 }
 
-func (f federation) Older(_ context.Context, than uint32) (*choirv1.StatusReply, error) {
-	if than != protocol.V3 && than != protocol.V4 { // which the defaults need
-		return nil, fmt.Errorf("asked for the nodes that lack protocol %d", than)
+func (f federation) NodesBelowProtocol(_ context.Context, version uint32) (*choirv1.StatusReply, error) {
+	if version != protocol.V3 && version != protocol.V4 { // which the defaults need
+		return nil, fmt.Errorf("asked for the nodes that lack protocol %d", version)
 	}
 	return &choirv1.StatusReply{Protocol: f.protocol, OlderCount: f.older,
 		OlderNodes: []string{"a", "b", "c"}[:min(f.older, 3)]}, nil
 }
 
-func (f federation) Settings(context.Context, *choirv1.ReleaseRef) (r *choirv1.Release, err error) {
+func (f federation) ReleaseWithSettings(context.Context, *choirv1.ReleaseRef) (r *choirv1.Release, err error) {
 	r = &choirv1.Release{Version: 7, Variants: make([]*choirv1.Variant, f.variants)}
 	if f.release != nil {
 		r.Algorithm, err = jobspec.Encode(f.release)
@@ -59,10 +59,10 @@ func jobFile(t *testing.T, keys string) string {
 // submitted returns the job with some keys as a federation gets it, and the notes.
 func submitted(t *testing.T, keys string, to federation) (*Submission, *fedavg.Settings, string) {
 	t.Helper()
-	var talk strings.Builder
-	s, err := Read(jobFile(t, keys), Overrides{}, &talk)
+	var stderr strings.Builder
+	s, err := Read(jobFile(t, keys), Overrides{}, &stderr)
 	if err == nil {
-		err = s.Fit(t.Context(), to, &talk)
+		err = s.Negotiate(t.Context(), to, &stderr)
 	}
 	if err != nil {
 		t.Fatalf("%q: %v", keys, err)
@@ -71,7 +71,7 @@ func submitted(t *testing.T, keys string, to federation) (*Submission, *fedavg.S
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s, settings, talk.String()
+	return s, settings, stderr.String()
 }
 
 // Defaults decide how long a job trains only as far as its file leaves that open.
@@ -168,7 +168,7 @@ func TestStartFromAForestIsRefused(t *testing.T) {
 	forest := &fedavg.Settings{Inputs: "raw-nan", Architecture: model.Architecture{Loss: "logistic",
 		Layers: []model.LayerSpec{{Kind: "forest", Units: 1, Trees: 1, Rows: []int{1, 2}, Dim: 1,
 			Groups: 1}}}}
-	err := s.Fit(t.Context(), federation{protocol: protocol.Current, release: forest}, io.Discard)
+	err := s.Negotiate(t.Context(), federation{protocol: protocol.Current, release: forest}, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "serve the release as it is") {
 		t.Errorf("%v, want a refusal with a cure", err)
 	}

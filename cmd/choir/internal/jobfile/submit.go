@@ -15,11 +15,11 @@ import (
 )
 
 // Submit fits the job to a federation and submits it. It prints notes and warnings to talk.
-func (s *Submission) Submit(ctx context.Context, f *client.Federation, talk io.Writer) (err error) {
-	if err := s.Fit(ctx, f, talk); err != nil {
+func (s *Submission) Submit(ctx context.Context, f *client.Federation, stderr io.Writer) (err error) {
+	if err := s.Negotiate(ctx, f, stderr); err != nil {
 		return client.Explain(err)
 	}
-	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, talk); err != nil {
+	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {
 		return err
 	}
 	var reply *choirv1.SubmitJobReply
@@ -33,31 +33,31 @@ func (s *Submission) Submit(ctx context.Context, f *client.Federation, talk io.W
 	}
 	if settings, err := jobspec.Settings(s.Spec); err == nil {
 		if caveat := protect.Of(settings.Privacy).Caveat(reply.Name); caveat != "" {
-			fmt.Fprintln(talk, "choir:", caveat)
+			fmt.Fprintln(stderr, "choir:", caveat)
 		}
 		if settings.Privacy.Protects() && s.schema != nil {
-			fmt.Fprintln(talk, "choir: note: epsilon does not cover the schema; if it was drafted from "+
+			fmt.Fprintln(stderr, "choir: note: epsilon does not cover the schema; if it was drafted from "+
 				"the nodes' rows, its categories and ranges tell something about them")
 		}
 	}
-	client.PrintWarnings(talk, reply.Warnings)
-	if note := s.VectorsNote(); note != "" {
-		fmt.Fprintln(talk, "choir: note:", note)
+	client.PrintWarnings(stderr, reply.Warnings)
+	if note := s.EmbeddingsNote(); note != "" {
+		fmt.Fprintln(stderr, "choir: note:", note)
 	}
 	if note := s.NoiseNote(ctx, f); note != "" {
-		fmt.Fprintln(talk, "choir:", note)
+		fmt.Fprintln(stderr, "choir:", note)
 	}
 	if note := s.WindowNote(); note != "" {
-		fmt.Fprintln(talk, "choir: note:", note)
+		fmt.Fprintln(stderr, "choir: note:", note)
 	}
 	if note := s.ZoneNote(); note != "" {
-		fmt.Fprintln(talk, "choir: warning:", note)
+		fmt.Fprintln(stderr, "choir: warning:", note)
 	}
 	if note := s.MasksNote(); note != "" {
-		fmt.Fprintln(talk, "choir: note:", note)
+		fmt.Fprintln(stderr, "choir: note:", note)
 	}
-	if note := s.BytesNote(); note != "" {
-		fmt.Fprintln(talk, "choir:", note)
+	if note := s.TrafficNote(); note != "" {
+		fmt.Fprintln(stderr, "choir:", note)
 	}
 	return nil
 }
@@ -66,28 +66,28 @@ func (s *Submission) Submit(ctx context.Context, f *client.Federation, talk io.W
 // choirv1.SubmitJobRequest.
 func (s *Submission) Replace(
 	ctx context.Context, f *client.Federation, present *choirv1.JobStatus, renew, narrow bool,
-	talk io.Writer,
+	stderr io.Writer,
 ) (*choirv1.SubmitJobReply, error) {
 	if present.Spec == nil {
 		return nil, usererr.WithHint(fmt.Errorf("updates of jobs need protocol %d, and this coordinator "+
 			"is older", protocol.JobUpdates.Version()), "upgrade all coordinators")
 	}
-	if err := s.FitUpdate(ctx, f, present.Spec, talk); err != nil {
+	if err := s.NegotiateUpdate(ctx, f, present.Spec, stderr); err != nil {
 		return nil, client.Explain(err)
 	}
-	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, talk); err != nil {
+	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {
 		return nil, err
 	}
-	req, note := s.SubmitJobRequest, s.VectorsNote()
+	req, note := s.SubmitJobRequest, s.EmbeddingsNote()
 	req.Spec, req.Update, req.RenewStatistics, req.Narrow = nil, req.Spec, renew, narrow
 	defer func() { req.Spec, req.Update = req.Update, nil }()
 	reply, err := f.Operators().SubmitJob(ctx, req)
 	if err != nil {
 		return nil, client.JobError(present.Name, err)
 	}
-	client.PrintWarnings(talk, reply.Warnings)
+	client.PrintWarnings(stderr, reply.Warnings)
 	if note != "" && len(jobspec.Encoders(present.Spec)) == 0 {
-		fmt.Fprintln(talk, "choir: note:", note)
+		fmt.Fprintln(stderr, "choir: note:", note)
 	}
 	return reply, nil
 }

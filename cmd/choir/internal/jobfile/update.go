@@ -13,10 +13,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// FitUpdate is Fit for a file that updates a job. The job keeps the defaults that it was submitted
+// NegotiateUpdate is Fit for a file that updates a job. The job keeps the defaults that it was submitted
 // with: of the defaults of all protocol versions, the file gets those that change least.
-func (s *Submission) FitUpdate(
-	ctx context.Context, to Federation, present *choirv1.JobSpec, talk io.Writer,
+func (s *Submission) NegotiateUpdate(
+	ctx context.Context, to Federation, present *choirv1.JobSpec, stderr io.Writer,
 ) (err error) {
 	if s.Spec.Start != nil { // the job has inherited from that release, which may be gone
 		if s.start, err = jobspec.Settings(present); err != nil {
@@ -25,7 +25,7 @@ func (s *Submission) FitUpdate(
 	}
 	// it has no zone, and may have older nodes
 	if !protocol.TimeZones.In(state.SchemaNeeds(present.Schema)) {
-		if err := s.fitZone(ctx, to, talk); err != nil {
+		if err := s.negotiateZone(ctx, to, stderr); err != nil {
 			return err
 		}
 	}
@@ -40,11 +40,11 @@ func (s *Submission) FitUpdate(
 		s.file.GateAnswers = new(present.GateAnswers)
 	}
 	s.imported = s.imported && present.Imported || s.Spec.Start != nil && present.Imported
-	fewest := -1
+	minChanges := -1
 	untuned := protocol.TunedDefaults.Version() - 1 // earlier versions have the same defaults
 	for version := uint32(protocol.Current); version >= untuned; version-- {
 		spec, err := s.resolveFor(version)
-		if err != nil && fewest < 0 {
+		if err != nil && minChanges < 0 {
 			return err
 		} else if err != nil { // the file needs newer defaults
 			continue
@@ -53,23 +53,23 @@ func (s *Submission) FitUpdate(
 		if err != nil {
 			return err
 		}
-		if fewest < 0 || len(changes) < fewest {
-			s.Spec, fewest = spec, len(changes)
+		if minChanges < 0 || len(changes) < minChanges {
+			s.Spec, minChanges = spec, len(changes)
 		}
 	}
-	return s.warnOfOlder(ctx, to, protocol.Of(present.Protocol), talk)
+	return s.warnAboutOlderNodes(ctx, to, protocol.Of(present.Protocol), stderr)
 }
 
-// warnOfOlder says so if an update raises the job's protocol while there are older nodes.
-func (s *Submission) warnOfOlder(
-	ctx context.Context, to Federation, before uint32, talk io.Writer,
+// warnAboutOlderNodes says so if an update raises the job's protocol while there are older nodes.
+func (s *Submission) warnAboutOlderNodes(
+	ctx context.Context, to Federation, before uint32, stderr io.Writer,
 ) error {
 	if s.Spec.Protocol <= before {
 		return nil
 	}
-	fleet, err := to.Older(ctx, s.Spec.Protocol)
+	fleet, err := to.NodesBelowProtocol(ctx, s.Spec.Protocol)
 	if fleet.GetOlderCount() > 0 {
-		fmt.Fprintf(talk, "choir: the update needs protocol %d, and leaves out %s last seen with an "+
+		fmt.Fprintf(stderr, "choir: the update needs protocol %d, and leaves out %s last seen with an "+
 			"older one; see choir cluster nodes\n", s.Spec.Protocol,
 			format.Count(fleet.OlderCount, "node"))
 	}

@@ -133,10 +133,10 @@ func ReadConfig(path string) (File, error) {
 			"choir", "node")
 	}
 	if f.Models != nil && strings.Join(f.Models, "") == "" {
-		return f, daemon.InFile(path, f, setting.Errorf("Models",
+		return f, daemon.LocateError(path, f, setting.Errorf("Models",
 			` is empty; leave it out to serve all models, or write http: "" to serve none`))
 	}
-	return f, daemon.InFile(path, f,
+	return f, daemon.LocateError(path, f,
 		cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), f.checkTrainer(), f.checkKeep(),
 			f.Config().Validate()))
 }
@@ -190,7 +190,7 @@ func (f File) LimitMemory() (undo func()) {
 
 // Deps returns what a deployed node works with.
 func (f File) Deps(t *cli.Terminal, log *slog.Logger, version cli.Version) (node.Deps, error) {
-	deps := node.Deps{Trainer: f.Trainer, Log: log, Dial: daemon.DialOut, Now: clock.Now,
+	deps := node.Deps{Trainer: f.Trainer, Log: log, Dial: daemon.DialViaProxy, Now: clock.Now,
 		Rand: rand.Reader, Keys: daemon.NewKeyring(t, f.UnsealKeys).Open, Version: string(version),
 		KeepTables: f.KeepTables}
 	if f.Replies == "" {

@@ -58,7 +58,7 @@ func (n Flag) OpenData(
 	if err != nil {
 		return nil, nil, err
 	}
-	control, err := reach(ctx, file.Dir, func() (err error) {
+	control, err := connect(ctx, file.Dir, func() (err error) {
 		h, done, err = openStore(t, file)
 		return err
 	})

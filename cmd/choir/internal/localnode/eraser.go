@@ -25,14 +25,14 @@ type Eraser interface {
 // WithEraser calls f with the node, and returns the node's name. If f takes long, it prints doing
 // as a sign of progress.
 func (n Flag) WithEraser(
-	ctx context.Context, t *cli.Terminal, doing string, f func(Eraser) error,
+	ctx context.Context, t *cli.Terminal, activity string, f func(Eraser) error,
 ) (name string, err error) {
 	file, err := n.ReadConfig()
 	if err != nil {
 		return "", err
 	}
 	var stopped *node.Node
-	control, err := reach(ctx, file.Dir, func() (err error) {
+	control, err := connect(ctx, file.Dir, func() (err error) {
 		stopped, err = openStopped(ctx, t, file)
 		return err
 	})
@@ -45,7 +45,7 @@ func (n Flag) WithEraser(
 		defer func() { err = errors.Join(err, stopped.Close()) }()
 	}
 	stages := cli.NewStages(t.Err, "node "+file.Name)
-	stages.Begin(doing)
+	stages.Begin(activity)
 	defer stages.End()
 	return file.Name, f(h)
 }

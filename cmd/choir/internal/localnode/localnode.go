@@ -46,7 +46,7 @@ type Flag struct {
 	Config string `help:"The node's configuration. Default: the one that the context names." placeholder:"FILE" env:"CHOIR_NODE"`
 	Node   string `help:"In the folder of choir up: the shop whose node is meant. Default: the first." placeholder:"NAME"`
 
-	byDefault bool // ChooseNode has set Node to the first of several shops
+	defaulted bool // ChooseNode has set Node to the first of several shops
 }
 
 // ReadConfig reads the node's configuration.

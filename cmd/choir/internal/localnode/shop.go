@@ -19,9 +19,9 @@ import (
 // ChooseNode settles which shop a command in the folder of choir up is about. Where that is open,
 // it takes the first, and says so.
 func (n *Flag) ChooseNode(t *cli.Terminal) error {
-	if shops := n.open(); shops != nil {
-		n.take(t, shops[0].Name)
-		n.byDefault = true
+	if shops := n.selectableShops(); shops != nil {
+		n.selectShop(t, shops[0].Name)
+		n.defaulted = true
 		n.warnIfLeft(t)
 	}
 	return nil
@@ -48,7 +48,7 @@ type LocalShop struct {
 // LocalShops returns the folder's nodes if no flag has chosen one, the default first. They include
 // nodes that shops.yaml no longer lists, because those keep their rows.
 func (n Flag) LocalShops() (all []LocalShop, err error) {
-	if n.Node != "" && !n.byDefault {
+	if n.Node != "" && !n.defaulted {
 		return nil, nil
 	}
 	folder, shops, err := n.shops()
@@ -65,7 +65,7 @@ func (n Flag) LocalShops() (all []LocalShop, err error) {
 		if !slices.ContainsFunc(shops, func(s shopsfile.Shop) bool { return s.Name == name }) {
 			path := folder.NodeConfig(name)
 			all = append(all, LocalShop{Flag{ContextFlag: n.ContextFlag, Config: path}, name,
-				"--config " + cli.ShellWord(path)})
+				"--config " + cli.ShellQuote(path)})
 		}
 	}
 	return all, nil
@@ -74,7 +74,7 @@ func (n Flag) LocalShops() (all []LocalShop, err error) {
 // ChooseNodeFor is ChooseNode for a file that is to be stored. Its name must say whose it is,
 // because nothing later would tell rows in the wrong shop from that shop's own.
 func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
-	shops := n.open()
+	shops := n.selectableShops()
 	if shops == nil {
 		return nil
 	}
@@ -83,17 +83,17 @@ func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
 		return usererr.Usage(fmt.Sprintf("the name %q does not say whose rows these are",
 			filepath.Base(file)), "add --node NAME; the shops are "+namesOf(shops))
 	}
-	n.take(t, shop)
+	n.selectShop(t, shop)
 	return nil
 }
 
-// open returns the shops if there are several, and no flag has chosen. It writes the shop's name in
+// selectableShops returns the shops if there are several, and no flag has chosen. It writes the shop's name in
 // place of another one that --node has.
-func (n *Flag) open() []shopsfile.Shop {
+func (n *Flag) selectableShops() []shopsfile.Shop {
 	_, shops, _ := n.shops() // ReadConfig reports the error, if the command needs a node
 	is := func(name string) bool { return strings.EqualFold(name, n.Node) }
 	if n.Node != "" && !slices.ContainsFunc(shops, func(s shopsfile.Shop) bool { return is(s.Name) }) {
-		if at := slices.IndexFunc(shops, func(s shopsfile.Shop) bool { return is(stem(s)) }); at >= 0 {
+		if at := slices.IndexFunc(shops, func(s shopsfile.Shop) bool { return is(fileStem(s)) }); at >= 0 {
 			n.Node = shops[at].Name
 		}
 	}
@@ -103,14 +103,14 @@ func (n *Flag) open() []shopsfile.Shop {
 	return shops
 }
 
-func (n *Flag) take(t *cli.Terminal, shop string) {
+func (n *Flag) selectShop(t *cli.Terminal, shop string) {
 	n.Node = shop
 	fmt.Fprintf(t.Err, "choir: node %s; --node NAME picks another\n", shop)
 }
 
-// stem is the name of a shop's file without its extensions. It may have letters that the name of a
+// fileStem is the name of a shop's file without its extensions. It may have letters that the name of a
 // node cannot have. For a shop in a combined file it is the shop's first value.
-func stem(s shopsfile.Shop) string {
+func fileStem(s shopsfile.Shop) string {
 	if s.Rows != nil {
 		return s.Rows.Values[0]
 	}
@@ -187,14 +187,14 @@ func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 func shopOf(file string, shops []shopsfile.Shop) string {
 	if info, err := os.Stat(file); err == nil {
 		for _, s := range shops {
-			if its, err := os.Stat(s.File); err == nil && os.SameFile(info, its) && s.Rows == nil {
+			if shopInfo, err := os.Stat(s.File); err == nil && os.SameFile(info, shopInfo) && s.Rows == nil {
 				return s.Name
 			}
 		}
 	}
-	named := mentioned(file, shops, func(s shopsfile.Shop) string { return s.Name })
+	named := shopsInFileName(file, shops, func(s shopsfile.Shop) string { return s.Name })
 	if len(named) == 0 {
-		named = mentioned(file, shops, stem)
+		named = shopsInFileName(file, shops, fileStem)
 	}
 	if len(named) != 1 {
 		return ""
@@ -202,15 +202,15 @@ func shopOf(file string, shops []shopsfile.Shop) string {
 	return named[0]
 }
 
-// mentioned returns the shops whose word a file's name has, other than as a part of another's.
-func mentioned(file string, shops []shopsfile.Shop, word func(shopsfile.Shop) string) []string {
+// shopsInFileName returns the shops whose word a file's name has, other than as a part of another's.
+func shopsInFileName(file string, shops []shopsfile.Shop, word func(shopsfile.Shop) string) []string {
 	found := slices.DeleteFunc(slices.Clone(shops), func(s shopsfile.Shop) bool {
-		return word(s) == "" || !mentions(filepath.Base(file), word(s))
+		return word(s) == "" || !fileNameHasShop(filepath.Base(file), word(s))
 	})
 	var names []string
 	for _, s := range found {
 		hasIt := func(other shopsfile.Shop) bool {
-			return len(word(other)) > len(word(s)) && mentions(word(other), word(s))
+			return len(word(other)) > len(word(s)) && fileNameHasShop(word(other), word(s))
 		}
 		if !slices.ContainsFunc(found, hasIt) {
 			names = append(names, s.Name)
@@ -219,9 +219,9 @@ func mentioned(file string, shops []shopsfile.Shop, word func(shopsfile.Shop) st
 	return names
 }
 
-// mentions reports whether a file's name has a shop's name as a word: south2.csv has south, but
+// fileNameHasShop reports whether a file's name has a shop's name as a word: south2.csv has south, but
 // southwest.csv does not, and shop12.csv does not have shop1.
-func mentions(file, shop string) bool {
+func fileNameHasShop(file, shop string) bool {
 	after := `\pL`
 	if last := shop[len(shop)-1]; '0' <= last && last <= '9' {
 		after = `\d`

@@ -95,12 +95,12 @@ func TestAFileGoesToTheShopThatItIsNamedAfter(t *testing.T) {
 		"shop13.csv":              "",
 	} {
 		var flag Flag
-		var said strings.Builder
+		var probeErr strings.Builder
 		put(t, filepath.Join(dir, file), "")
-		err := flag.ChooseNodeFor(&cli.Terminal{Err: &said}, filepath.Join(dir, file))
+		err := flag.ChooseNodeFor(&cli.Terminal{Err: &probeErr}, filepath.Join(dir, file))
 		if flag.Node != want || (err != nil) != (want == "") ||
-			err == nil && !strings.Contains(said.String(), "node "+want+";") {
-			t.Errorf("%s goes to %s, want %s: %s", file, flag.Node, want, said.String())
+			err == nil && !strings.Contains(probeErr.String(), "node "+want+";") {
+			t.Errorf("%s goes to %s, want %s: %s", file, flag.Node, want, probeErr.String())
 		}
 	}
 }

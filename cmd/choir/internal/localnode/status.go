@@ -17,7 +17,7 @@ import (
 // Status asks the running node, or reads the directory of a stopped one.
 func Status(ctx context.Context, t *cli.Terminal, file File) (*node.Status, error) {
 	var n *node.Node
-	control, err := reach(ctx, file.Dir, func() (err error) {
+	control, err := connect(ctx, file.Dir, func() (err error) {
 		n, err = openStopped(ctx, t, file)
 		return err
 	})
@@ -37,7 +37,7 @@ func openStopped(ctx context.Context, t *cli.Terminal, file File) (*node.Node, e
 	if err != nil {
 		return nil, err
 	}
-	cfg, dial := file.Config(), daemon.DialOut
+	cfg, dial := file.Config(), daemon.DialViaProxy
 	if t.Dial != nil {
 		dial = t.Dial
 	}
@@ -45,30 +45,30 @@ func openStopped(ctx context.Context, t *cli.Terminal, file File) (*node.Node, e
 	n, err := node.New(cfg, node.Deps{Log: log, Dial: dial, Now: clock.Now,
 		Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Trainer: file.Trainer,
 		KeepTables: file.KeepTables})
-	if cure := (*usererr.Hinted)(nil); errors.As(err, &cure) {
+	if hint := (*usererr.Hinted)(nil); errors.As(err, &hint) {
 		return nil, err
 	}
 	if errors.Is(err, node.ErrNotEnrolled) {
-		return nil, notEnrolled(ctx, file, err)
+		return nil, notEnrolledError(ctx, file, err)
 	}
 	if err != nil {
-		return nil, usererr.WithHint(err, whichNode)
+		return nil, usererr.WithHint(err, wrongNodeHint)
 	}
 	return n, nil
 }
 
-const whichNode = "is this the right node? Give its configuration with --config, or enrol a new " +
+const wrongNodeHint = "is this the right node? Give its configuration with --config, or enrol a new " +
 	"node with choir node --join-file"
 
-// notEnrolled explains err. A node that waits for its first coordinator has no control socket yet,
+// notEnrolledError explains err. A node that waits for its first coordinator has no control socket yet,
 // and answers only at its health address, if it has one.
-func notEnrolled(ctx context.Context, file File, err error) error {
+func notEnrolledError(ctx context.Context, file File, err error) error {
 	silent := &cli.Terminal{Out: io.Discard}
-	said := daemon.AliveFlag{}.Ask(ctx, silent, "node "+file.Name, file.Health)
-	if errors.Is(said, reasons.AwaitsEnrolment) {
-		return usererr.WithHint(said, "start the coordinators, or check the addresses and the proxy; the "+
+	probeErr := daemon.AliveFlag{}.Probe(ctx, silent, "node "+file.Name, file.Health)
+	if errors.Is(probeErr, reasons.AwaitsEnrolment) {
+		return usererr.WithHint(probeErr, "start the coordinators, or check the addresses and the proxy; the "+
 			"node waits until its token expires")
 	}
 	return usererr.WithHint(err, "if it was started with a token, it still waits for a coordinator, and "+
-		"its log says why. Otherwise, "+whichNode)
+		"its log says why. Otherwise, "+wrongNodeHint)
 }

@@ -19,15 +19,15 @@ func TestStatusOfANodeThatWaitsToEnrol(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for said, want := range map[string]string{waits: waits, "another daemon": "it is not enrolled"} {
+	for probeErr, want := range map[string]string{waits: waits, "another daemon": "it is not enrolled"} {
 		health := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			inference.ReplyError(w, http.StatusServiceUnavailable, errors.New(said))
+			inference.ReplyError(w, http.StatusServiceUnavailable, errors.New(probeErr))
 		}))
 		file.Name, file.Dir, file.Health = "n1", t.TempDir(), health.Listener.Addr().String()
 		_, err := Status(t.Context(), &cli.Terminal{Out: io.Discard, Err: io.Discard}, file)
 		health.Close()
 		if err == nil || !strings.Contains(err.Error(), want) ||
-			errors.Is(err, node.ErrNotEnrolled) == (said == waits) {
+			errors.Is(err, node.ErrNotEnrolled) == (probeErr == waits) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

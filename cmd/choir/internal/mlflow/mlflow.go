@@ -36,33 +36,33 @@ const (
 )
 
 const (
-	sendEvery  = time.Second     // between deliveries, so that quick rounds share a request
-	retryAfter = 5 * time.Second // after an error
-	// End gives up once the server has owed an answer for patience, but waits at least leastWait for
-	// one, and at most mostWait in all.
-	patience  = 5 * time.Second
-	leastWait = 250 * time.Millisecond
-	mostWait  = time.Minute
-	// maxWaiting bounds the metrics that wait for a server that is down. They take about 60 MB.
-	maxWaiting = 1 << 20
+	flushInterval = time.Second     // between deliveries, so that quick rounds share a request
+	retryDelay    = 5 * time.Second // after an error
+	// End gives up once the server has owed an answer for patience, but waits at least minEndWait for
+	// one, and at most maxEndWait in all.
+	responseTimeout = 5 * time.Second
+	minEndWait      = 250 * time.Millisecond
+	maxEndWait      = time.Minute
+	// maxPendingMetrics bounds the metrics that wait for a server that is down. They take about 60 MB.
+	maxPendingMetrics = 1 << 20
 )
 
 // Run is a run in MLflow. One goroutine calls its methods.
 type Run struct {
 	url    string
-	talk   io.Writer
+	stderr io.Writer
 	warned bool
 	cancel context.CancelFunc
-	news   chan struct{} // there are new entries
+	wake   chan struct{} // there are new entries
 	ending chan struct{} // closed by End
 	done   chan struct{} // closed when the goroutine has ended; then page is set
 	page   string        // address of the run's page, if all was delivered
 
-	mu      sync.Mutex // guards the fields below
-	waiting entries
-	dropped bool      // metrics beyond maxWaiting
-	trouble error     // of the last delivery
-	owed    time.Time // since when the server owes an answer; zero if it owes none
+	mu            sync.Mutex // guards the fields below
+	pending       entries
+	dropped       bool      // metrics beyond maxPendingMetrics
+	lastErr       error     // of the last delivery
+	awaitingSince time.Time // since when the server owes an answer; zero if it owes none
 }
 
 type entries struct {
@@ -73,34 +73,34 @@ type entries struct {
 
 // Start begins to report. It continues the experiment's run with the same identity, if there is
 // one, and adds only what that lacks. Warnings go to talk. The caller must call End.
-func (s *Server) Start(name, identity string, talk io.Writer) *Run {
+func (s *Server) Start(name, identity string, stderr io.Writer) *Run {
 	ctx, cancel := context.WithCancel(context.Background()) // an interrupted run is reported, too
-	r := &Run{url: s.url, talk: talk, cancel: cancel, news: make(chan struct{}, 1),
-		ending: make(chan struct{}), done: make(chan struct{}), waiting: entries{status: running}}
-	d := &delivery{server: s, name: name, id: fmt.Sprintf("%.16x", sha256.Sum256([]byte(identity))),
-		began: time.Now(), answered: func() {
+	r := &Run{url: s.url, stderr: stderr, cancel: cancel, wake: make(chan struct{}, 1),
+		ending: make(chan struct{}), done: make(chan struct{}), pending: entries{status: running}}
+	d := &uploader{server: s, name: name, id: fmt.Sprintf("%.16x", sha256.Sum256([]byte(identity))),
+		startTime: time.Now(), onSuccess: func() {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			r.owed = time.Now() // for the next request
+			r.awaitingSince = time.Now() // for the next request
 		}}
-	go r.deliver(ctx, d)
+	go r.uploadLoop(ctx, d)
 	return r
 }
 
 // Settings reports the leaves of a value's JSON as parameters.
 func (r *Run) Settings(settings any) {
 	leaves := flatten("", settings)
-	r.add(func(e *entries) { e.params = withLatest(e.params, leaves) })
+	r.add(func(e *entries) { e.params = mergePairs(e.params, leaves) })
 }
 
 // Tags reports the leaves of a value's JSON as tags, whose names begin with choir.
 func (r *Run) Tags(tags any) {
 	leaves := flatten("choir", tags)
-	r.add(func(e *entries) { e.tags = withLatest(e.tags, leaves) })
+	r.add(func(e *entries) { e.tags = mergePairs(e.tags, leaves) })
 }
 
-// withLatest returns a new list, in which later pairs replace those with the same key.
-func withLatest(old, later []pair) (all []pair) {
+// mergePairs returns a new list, in which later pairs replace those with the same key.
+func mergePairs(old, later []pair) (all []pair) {
 	replaced := byKey(later)
 	for _, p := range old {
 		if replaced[p.Key] == "" {
@@ -121,7 +121,7 @@ func (r *Run) Metrics(prefix string, step int64, at time.Time, figures any) {
 			if err != nil || value-value != 0 { // a text, even NaN or Inf
 				continue
 			}
-			r.dropped = r.dropped || len(e.metrics) >= maxWaiting
+			r.dropped = r.dropped || len(e.metrics) >= maxPendingMetrics
 			if !r.dropped {
 				e.metrics = append(e.metrics, metric{leaf.Key, value, max(0, at.UnixMilli()), step})
 			}
@@ -132,32 +132,32 @@ func (r *Run) Metrics(prefix string, step int64, at time.Time, figures any) {
 // add changes what waits, and warns of the first trouble.
 func (r *Run) add(change func(*entries)) {
 	r.mu.Lock()
-	change(&r.waiting)
-	trouble := r.trouble
+	change(&r.pending)
+	lastErr := r.lastErr
 	r.mu.Unlock()
 	select {
-	case r.news <- struct{}{}:
+	case r.wake <- struct{}{}:
 	default:
 	}
-	if trouble != nil && !r.warned {
+	if lastErr != nil && !r.warned {
 		r.warned = true
-		r.warn("takes no reports now, and will be tried again", trouble.Error())
+		r.warn("takes no reports now, and will be tried again", lastErr.Error())
 	}
 }
 
 func (r *Run) warn(what, why string) {
-	fmt.Fprintf(r.talk, "warning: MLflow at %s %s: %s\n", r.url, what, format.OneLine(why))
+	fmt.Fprintf(r.stderr, "warning: MLflow at %s %s: %s\n", r.url, what, format.OneLine(why))
 }
 
-// deliver sends what waits, until it has tried twice after End.
-func (r *Run) deliver(ctx context.Context, d *delivery) {
+// uploadLoop sends what waits, until it has tried twice after End.
+func (r *Run) uploadLoop(ctx context.Context, d *uploader) {
 	defer close(r.done)
 	for {
 		select {
-		case <-r.news:
+		case <-r.wake:
 		case <-r.ending:
 		}
-		e := r.take()
+		e := r.takePending()
 		err := d.send(ctx, e)
 		if err != nil && e.status != running { // there is no later chance
 			err = d.send(ctx, e)
@@ -165,18 +165,18 @@ func (r *Run) deliver(ctx context.Context, d *delivery) {
 		if ctx.Err() != nil {
 			return
 		}
-		r.settle(e, err)
+		r.recordOutcome(e, err)
 		if e.status != running {
 			if err == nil {
-				r.page = d.server.page(d.run.Info.Experiment, d.run.Info.ID)
+				r.page = d.server.runURL(d.run.Info.Experiment, d.run.Info.ID)
 			}
 			return
 		}
-		wait := sendEvery
+		wait := flushInterval
 		if err != nil {
-			wait = retryAfter
+			wait = retryDelay
 			select {
-			case r.news <- struct{}{}:
+			case r.wake <- struct{}{}:
 			default:
 			}
 		}
@@ -187,63 +187,63 @@ func (r *Run) deliver(ctx context.Context, d *delivery) {
 	}
 }
 
-// take returns what waits. The metrics stay until they are delivered.
-func (r *Run) take() entries {
+// takePending returns what waits. The metrics stay until they are delivered.
+func (r *Run) takePending() entries {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.owed.IsZero() {
-		r.owed = time.Now()
+	if r.awaitingSince.IsZero() {
+		r.awaitingSince = time.Now()
 	}
-	return r.waiting
+	return r.pending
 }
 
-// settle records how the delivery of e went. Only a server that hangs goes on owing its answer.
-func (r *Run) settle(e entries, err error) {
+// recordOutcome records how the delivery of e went. Only a server that hangs goes on owing its answer.
+func (r *Run) recordOutcome(e entries, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.trouble = err
+	r.lastErr = err
 	if err == nil {
-		r.waiting.metrics = slices.Clone(r.waiting.metrics[len(e.metrics):])
+		r.pending.metrics = slices.Clone(r.pending.metrics[len(e.metrics):])
 	}
-	if err == nil || time.Since(r.owed) < patience {
-		r.owed = time.Time{}
+	if err == nil || time.Since(r.awaitingSince) < responseTimeout {
+		r.awaitingSince = time.Time{}
 	}
 }
 
 // End reports the rest and the status, and says where the run is, or that it is incomplete.
 func (r *Run) End(status Status) {
 	r.mu.Lock()
-	r.waiting.status = status
+	r.pending.status = status
 	r.mu.Unlock()
 	close(r.ending)
-	r.await()
+	r.awaitUpload()
 	r.cancel()
 	<-r.done
 	switch {
 	case r.page == "":
 		why := "it does not answer"
-		if r.trouble != nil {
-			why = r.trouble.Error()
+		if r.lastErr != nil {
+			why = r.lastErr.Error()
 		}
 		r.warn("lacks some or all of this run", why)
-		fmt.Fprintln(r.talk, "hint: to deliver it, repeat job watch, or simulate run with --resume")
+		fmt.Fprintln(r.stderr, "hint: to deliver it, repeat job watch, or simulate run with --resume")
 	case r.dropped:
 		r.warn("lacks the later rounds of this run", "too many metrics had to wait")
 	default:
-		fmt.Fprintln(r.talk, "reported to MLflow:", format.OneLine(r.page))
+		fmt.Fprintln(r.stderr, "reported to MLflow:", format.OneLine(r.page))
 	}
 }
 
-// await waits for the last delivery while the server answers.
-func (r *Run) await() {
-	for end := time.Now().Add(mostWait); time.Now().Before(end); {
+// awaitUpload waits for the last delivery while the server answers.
+func (r *Run) awaitUpload() {
+	for end := time.Now().Add(maxEndWait); time.Now().Before(end); {
 		select {
 		case <-r.done:
 			return
-		case <-time.After(leastWait):
+		case <-time.After(minEndWait):
 		}
 		r.mu.Lock()
-		silent := !r.owed.IsZero() && time.Since(r.owed) >= patience
+		silent := !r.awaitingSince.IsZero() && time.Since(r.awaitingSince) >= responseTimeout
 		r.mu.Unlock()
 		if silent {
 			return

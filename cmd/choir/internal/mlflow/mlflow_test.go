@@ -43,8 +43,8 @@ func (f *faulty) RoundTrip(req *http.Request) (*http.Response, error) {
 	case "update":
 		f.status = body.Status
 	}
-	if answer, err := f.fault(req); answer != nil || err != nil {
-		return answer, err
+	if resp, err := f.fault(req); resp != nil || err != nil {
+		return resp, err
 	}
 	run := object{"info": object{"run_id": "r", "status": f.status},
 		"data": object{"metrics": f.metrics}}
@@ -59,8 +59,8 @@ func train(t *testing.T, url string, f *faulty, rounds int) (string, time.Durati
 		t.Fatal(err)
 	}
 	s.client.Transport = f
-	var talk strings.Builder
-	r, start := s.Start("name", "identity", &talk), time.Now()
+	var stderr strings.Builder
+	r, start := s.Start("name", "identity", &stderr), time.Now()
 	for round := range rounds {
 		time.Sleep(time.Second)
 		r.Metrics("loss", int64(round), time.Now(), 0.5)
@@ -71,7 +71,7 @@ func train(t *testing.T, url string, f *faulty, rounds int) (string, time.Durati
 	}
 	start = time.Now()
 	r.End(Finished)
-	return talk.String(), time.Since(start)
+	return stderr.String(), time.Since(start)
 }
 
 func TestAServerThatHangsDelaysNoRound(t *testing.T) {
@@ -79,8 +79,8 @@ func TestAServerThatHangsDelaysNoRound(t *testing.T) {
 		<-req.Context().Done()
 		return nil, req.Context().Err()
 	}
-	for rounds, most := range map[int]time.Duration{1: patience, 10: leastWait, 33: leastWait,
-		100: leastWait} {
+	for rounds, most := range map[int]time.Duration{1: responseTimeout, 10: minEndWait, 33: minEndWait,
+		100: minEndWait} {
 		synctest.Test(t, func(t *testing.T) {
 			said, took := train(t, "http://tracker.invalid", &faulty{fault: hangs}, rounds)
 			if took > most || !strings.Contains(said, "lacks some or all") ||

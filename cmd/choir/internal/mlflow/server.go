@@ -24,12 +24,12 @@ type Flag struct {
 
 // Server is an MLflow server, and an experiment on it.
 type Server struct {
-	url              string // without credentials
-	user, password   string
-	token            string
-	workspace        string // empty for the server's default
-	experiment, byID string // its name, or else its id
-	client           *http.Client
+	url                        string // without credentials
+	user, password             string
+	token                      string
+	workspace                  string // empty for the server's default
+	experiment, experimentByID string // its name, or else its id
+	client                     *http.Client
 }
 
 // Server returns nil without the flag. It does not contact the server.
@@ -44,18 +44,18 @@ func (f Flag) Server() (*Server, error) {
 		return nil, usererr.Usage("--mlflow wants a server's address, such as http://localhost:5000", "")
 	}
 	s := &Server{
-		workspace:  strings.TrimSpace(os.Getenv("MLFLOW_WORKSPACE")),
-		token:      strings.TrimSpace(os.Getenv("MLFLOW_TRACKING_TOKEN")),
-		experiment: os.Getenv("MLFLOW_EXPERIMENT_NAME"),
-		byID:       os.Getenv("MLFLOW_EXPERIMENT_ID"),
+		workspace:      strings.TrimSpace(os.Getenv("MLFLOW_WORKSPACE")),
+		token:          strings.TrimSpace(os.Getenv("MLFLOW_TRACKING_TOKEN")),
+		experiment:     os.Getenv("MLFLOW_EXPERIMENT_NAME"),
+		experimentByID: os.Getenv("MLFLOW_EXPERIMENT_ID"),
 		// A redirect would turn a POST into a GET, or carry credentials elsewhere.
 		client: &http.Client{Timeout: requestTimeout,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 	}
 	switch {
-	case s.experiment != "" || s.byID != "":
+	case s.experiment != "" || s.experimentByID != "":
 	case s.workspace == "":
-		s.byID = "0" // MLflow's Default
+		s.experimentByID = "0" // MLflow's Default
 	default:
 		s.experiment = "Default" // experiment 0 belongs to the default workspace
 	}
@@ -74,8 +74,8 @@ func (f Flag) Server() (*Server, error) {
 	return s, nil
 }
 
-// page returns the address of a run's page.
-func (s *Server) page(experiment, run string) string {
+// runURL returns the address of a run's page.
+func (s *Server) runURL(experiment, run string) string {
 	page := fmt.Sprintf("%s/#/experiments/%s/runs/%s", s.url, experiment, run)
 	if s.workspace != "" {
 		page += "?workspace=" + url.QueryEscape(s.workspace)
@@ -85,18 +85,18 @@ func (s *Server) page(experiment, run string) string {
 
 const (
 	requestTimeout = 30 * time.Second
-	maxReply       = 16 << 20 // bytes
+	maxReplyBytes  = 16 << 20 // bytes
 )
 
-// refusal is an answer other than 200. It leaves out the server's text, which may quote
+// statusError is an answer other than 200. It leaves out the server's text, which may quote
 // credentials.
-type refusal struct {
+type statusError struct {
 	call      string
 	status    int
 	workspace string
 }
 
-func (r *refusal) Error() string {
+func (r *statusError) Error() string {
 	text := fmt.Sprintf("%s: %d %s", r.call, r.status, http.StatusText(r.status))
 	const credentials = "MLFLOW_TRACKING_TOKEN, MLFLOW_TRACKING_USERNAME and _PASSWORD, or " +
 		"~/.mlflow/credentials"
@@ -113,8 +113,8 @@ func (r *refusal) Error() string {
 	return text
 }
 
-func refusedWith(err error, status int) bool {
-	var r *refusal
+func hasStatus(err error, status int) bool {
+	var r *statusError
 	return errors.As(err, &r) && r.status == status
 }
 
@@ -136,10 +136,10 @@ func (s *Server) checkWorkspaces(ctx context.Context) error {
 		Enabled bool `json:"workspaces_enabled"`
 	}
 	err := s.callVersion(ctx, "3.0", "server-info", nil, &info)
-	if refusedWith(err, http.StatusNotFound) { // the route of earlier servers
+	if hasStatus(err, http.StatusNotFound) { // the route of earlier servers
 		err = s.callVersion(ctx, "3.0", "server-features", nil, &info)
 	}
-	if refusedWith(err, http.StatusNotFound) || err == nil && !info.Enabled {
+	if hasStatus(err, http.StatusNotFound) || err == nil && !info.Enabled {
 		return errors.New("it has no workspaces; start it with --enable-workspaces, or unset " +
 			"MLFLOW_WORKSPACE")
 	}
@@ -168,16 +168,16 @@ func (s *Server) callVersion(
 	} else if s.token != "" {
 		req.Header.Set("Authorization", "Bearer "+s.token)
 	}
-	answer, err := s.client.Do(req)
+	resp, err := s.client.Do(req)
 	if err != nil {
 		return cmp.Or(errors.Unwrap(err), err) // without the address
 	}
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 	name, _, _ := strings.Cut(path, "?")
-	if answer.StatusCode != http.StatusOK {
-		return &refusal{name, answer.StatusCode, s.workspace}
+	if resp.StatusCode != http.StatusOK {
+		return &statusError{name, resp.StatusCode, s.workspace}
 	}
-	if json.NewDecoder(io.LimitReader(answer.Body, maxReply)).Decode(reply) != nil {
+	if json.NewDecoder(io.LimitReader(resp.Body, maxReplyBytes)).Decode(reply) != nil {
 		return fmt.Errorf("%s: the answer is not MLflow's", name)
 	}
 	return nil

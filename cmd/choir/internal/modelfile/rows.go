@@ -35,7 +35,7 @@ func (s Source) Rows(
 func (s Source) read(
 	t *cli.Terminal, path string, schema *schemas.Schema, unlabelled bool,
 ) (all table, _ error) {
-	format, how, err := s.How("")
+	format, how, err := s.ReadOptions("")
 	if err != nil {
 		return all, err
 	}

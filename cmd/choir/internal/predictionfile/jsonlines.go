@@ -14,19 +14,19 @@ import (
 	"choir.example/model/task"
 )
 
-// jsonLines writes an object for each row.
-type jsonLines struct {
-	taken  names
-	header []string // a key for each of the file's columns
-	keys   []string // one for each output, and the last for errors
+// jsonLinesFormat writes an object for each row.
+type jsonLinesFormat struct {
+	usedNames nameSet
+	header    []string // a key for each of the file's columns
+	keys      []string // one for each output, and the last for errors
 }
 
-func (j *jsonLines) Append(
+func (j *jsonLinesFormat) Append(
 	b []byte, layout dialects.Layout, rows []Row, outputs []task.Tensor,
 ) []byte {
 	if j.keys == nil {
-		j.header = distinct(layout.Header)
-		j.keys = answerKeys(maps.Clone(j.taken), outputs)
+		j.header = uniqueNames(layout.Header)
+		j.keys = outputKeys(maps.Clone(j.usedNames), outputs)
 	}
 	answered := 0
 	for _, row := range rows {
@@ -35,7 +35,7 @@ func (j *jsonLines) Append(
 		if layout.JSON {
 			b, keys = j.appendObject(b, row, outputs)
 		} else {
-			for i, cell := range fitted(row, len(j.header), layout.Separator) {
+			for i, cell := range fitToWidth(row, len(j.header), layout.Separator) {
 				b = append(jsonvalue.AppendString(appendKey(b, j.header[i]), cell), ',')
 			}
 		}
@@ -57,8 +57,8 @@ func (j *jsonLines) Append(
 	return b
 }
 
-// distinct gives columns without a name, or with an earlier one's, their number.
-func distinct(header []string) (keys []string) {
+// uniqueNames gives columns without a name, or with an earlier one's, their number.
+func uniqueNames(header []string) (keys []string) {
 	for i, name := range header {
 		if name == "" || slices.Contains(keys, name) {
 			name = fmt.Sprintf("%s#%d", name, i+1)
@@ -68,16 +68,16 @@ func distinct(header []string) (keys []string) {
 	return keys
 }
 
-func answerKeys(taken names, outputs []task.Tensor) (keys []string) {
+func outputKeys(taken nameSet, outputs []task.Tensor) (keys []string) {
 	for _, o := range outputs {
-		keys = append(keys, taken.free(o.Name))
+		keys = append(keys, taken.unique(o.Name))
 	}
-	return append(keys, taken.free(errorName))
+	return append(keys, taken.unique(errorColumn))
 }
 
 // appendObject appends the members of a row of JSON, and returns keys that none of them has. A line
 // that is no object becomes the text of the key "line".
-func (j *jsonLines) appendObject(b []byte, row Row, outputs []task.Tensor) ([]byte, []string) {
+func (j *jsonLinesFormat) appendObject(b []byte, row Row, outputs []task.Tensor) ([]byte, []string) {
 	if len(row.Cells) == 0 {
 		return b, j.keys
 	}
@@ -98,11 +98,11 @@ func (j *jsonLines) appendObject(b []byte, row Row, outputs []task.Tensor) ([]by
 	}
 	var own map[string]json.RawMessage
 	_ = json.Unmarshal([]byte(text), &own) // it is an object
-	taken := maps.Clone(j.taken)
+	taken := maps.Clone(j.usedNames)
 	for key := range own {
 		taken.add(key)
 	}
-	return b, answerKeys(taken, outputs)
+	return b, outputKeys(taken, outputs)
 }
 
 // appendValues appends an output's value for a row, or the list of them.

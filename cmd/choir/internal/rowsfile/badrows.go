@@ -90,9 +90,9 @@ func (b fileBadRows) Take(bad *validate.BadRow) error {
 	if bad.Part != "" {
 		b.file = filepath.Join(b.file, bad.Part)
 	}
-	for _, fault := range bad.Faults() {
-		row := []string{report.Inert(b.file), strconv.Itoa(bad.Line), report.Inert(fault.Column),
-			report.Inert(fault.Err.Error())}
+	for _, cellErr := range bad.Faults() {
+		row := []string{report.Inert(b.file), strconv.Itoa(bad.Line), report.Inert(cellErr.Column),
+			report.Inert(cellErr.Err.Error())}
 		if err := b.out.Write(row); err != nil {
 			return fmt.Errorf("--bad-rows: %w", err)
 		}

@@ -13,12 +13,12 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// fewBadDates says that a column is still one of dates if one in so many of its values is bad.
-const fewBadDates = 20
+// badDateRatio says that a column is still one of dates if one in so many of its values is bad.
+const badDateRatio = 20
 
-// keepDates gives a draft without a time column the one that only a few bad values have spoilt.
+// keepDateColumn gives a draft without a time column the one that only a few bad values have spoilt.
 // Reading the file then names their lines, or leaves them out. It reports whether it has found one.
-func keepDates(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
+func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 	names := slices.Clone(d.Schema.Ignore)
 	for _, c := range d.Schema.Columns {
 		if c.Kind == schemas.Time {
@@ -32,8 +32,8 @@ func keepDates(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 		if from.Period != "" && !strings.EqualFold(name, from.Period) {
 			continue
 		}
-		s := withTime(*d.Schema, name)
-		skipped, err := readDates(d, from.File, s)
+		s := withTimeColumn(*d.Schema, name)
+		skipped, err := checkDates(d, from.File, s)
 		if err != nil || skipped.Rows == d.Skipped.Rows {
 			continue
 		}
@@ -48,8 +48,8 @@ func keepDates(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 	return false
 }
 
-// withTime returns a schema in which a column is the first, and the time column.
-func withTime(s schemas.Schema, name string) *schemas.Schema {
+// withTimeColumn returns a schema in which a column is the first, and the time column.
+func withTimeColumn(s schemas.Schema, name string) *schemas.Schema {
 	s.Ignore = slices.DeleteFunc(slices.Clone(s.Ignore), func(n string) bool { return n == name })
 	s.Columns = slices.DeleteFunc(slices.Clone(s.Columns),
 		func(c schemas.Column) bool { return c.Name == name })
@@ -59,8 +59,8 @@ func withTime(s schemas.Schema, name string) *schemas.Schema {
 
 var errNoDates = errors.New("the column has no dates")
 
-// readDates fails unless nearly all rows have a date in the schema's first column.
-func readDates(d *Drafted, path string, s *schemas.Schema) (skipped validate.Skipped, err error) {
+// checkDates fails unless nearly all rows have a date in the schema's first column.
+func checkDates(d *Drafted, path string, s *schemas.Schema) (skipped validate.Skipped, err error) {
 	format, how, err := readers.Configure(d.Read)
 	if err != nil {
 		return skipped, err
@@ -70,7 +70,7 @@ func readDates(d *Drafted, path string, s *schemas.Schema) (skipped validate.Ski
 		return skipped, err
 	}
 	defer file.Close()
-	few, dates := 1+d.Rows/fewBadDates, 0
+	few, dates := 1+d.Rows/badDateRatio, 0
 	how.SkipBad = d.Skipped.Rows + few
 	skipped, err = format.Read(file, filepath.Base(path), s, how, func(_ int, row schemas.Row) error {
 		if row[0] > 0 && schemas.StoredTime(row[0]).Year() >= 1980 { // smaller numbers are counters

@@ -28,7 +28,7 @@ type Drafted struct {
 func Draft(
 	t *cli.Terminal, path, format string, flags *Flags, want infer.DraftOptions,
 ) (*Drafted, error) {
-	found, how, err := flags.How(format)
+	found, how, err := flags.ReadOptions(format)
 	if err != nil {
 		return nil, err
 	}
@@ -39,26 +39,26 @@ func Draft(
 	defer file.Close()
 	d, err := infer.FromFile(found, file, filepath.Base(path), how, want)
 	if err != nil {
-		return nil, Hinted(err)
+		return nil, WithHint(err)
 	}
-	printDoubts(t, d)
+	printWarnings(t, d)
 	noteLanguages(d, found, file, d.How)
 	if needed := readFlags(d.How); needed != readFlags(how) {
 		fmt.Fprintf(t.Err, "note: import the file with%s\n", needed)
 	}
 	text, err := draftText(d, filepath.Base(path))
-	return &Drafted{d, text, flags.completed(format, d.How)}, err
+	return &Drafted{d, text, flags.withDetected(format, d.How)}, err
 }
 
-func printDoubts(t *cli.Terminal, d *infer.Draft) {
+func printWarnings(t *cli.Terminal, d *infer.Draft) {
 	PrintSkipped(t, d.Skipped)
 	for _, warning := range d.Warnings {
 		fmt.Fprintf(t.Err, "warning: %s\n", warning)
 	}
 }
 
-// completed returns the flags as options, with the settings that a draft has found.
-func (f *Flags) completed(format string, how readers.CSV) dialects.Options {
+// withDetected returns the flags as options, with the settings that a draft has found.
+func (f *Flags) withDetected(format string, how readers.CSV) dialects.Options {
 	read := f.options(format)
 	read.Numbers, read.Dates, read.Encoding = how.Numbers, how.Dates, how.Encoding
 	read.Missing, read.Positive, read.SkipBad = how.Missing, how.Positive, how.SkipBad

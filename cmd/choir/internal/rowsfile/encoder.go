@@ -20,30 +20,30 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// notEnglish is the note on a text column of which at least a tenth of the letters are not ASCII.
-const notEnglish = "many letters are not ASCII"
+// nonASCIINote is the note on a text column of which at least a tenth of the letters are not ASCII.
+const nonASCIINote = "many letters are not ASCII"
 
 // encoderAdvice is the comment on a drafted text column without an encoder. --encoder sets all text
 // columns, so one that is not English decides.
 func encoderAdvice(d *infer.Draft) string {
 	name := hub.Supported[0]
 	for _, note := range d.Notes {
-		if strings.Contains(note, notEnglish) {
+		if strings.Contains(note, nonASCIINote) {
 			name = hub.Multilingual
 		}
 	}
 	return "hashed n-grams; a pretrained encoder learns from fewer rows: --encoder " + name
 }
 
-// noteLanguages gives the note notEnglish to a draft's columns, by the first rows of a file.
+// noteLanguages gives the note nonASCIINote to a draft's columns, by the first rows of a file.
 func noteLanguages(d *infer.Draft, format readers.Format, file io.ReadSeeker, how readers.CSV) {
 	const sample = 1000
 	s := *d.Schema
 	s.Columns = slices.Clone(s.Columns)
-	texts := map[string]*letters{}
+	texts := map[string]*letterCounts{}
 	for i := range s.Columns {
-		if c := &s.Columns[i]; hashesText(*c) && !strings.Contains(d.Notes[c.Name], notEnglish) {
-			c.Keep, texts[c.Name] = true, &letters{}
+		if c := &s.Columns[i]; hashesText(*c) && !strings.Contains(d.Notes[c.Name], nonASCIINote) {
+			c.Keep, texts[c.Name] = true, &letterCounts{}
 		}
 	}
 	if len(texts) == 0 {
@@ -65,23 +65,23 @@ func noteLanguages(d *infer.Draft, format readers.Format, file io.ReadSeeker, ho
 		return nil
 	})
 	for name, seen := range texts {
-		if seen.other > 0 && 10*seen.other >= seen.all {
-			d.Notes[name] = strings.TrimPrefix(d.Notes[name]+"; "+notEnglish, "; ")
+		if seen.nonASCII > 0 && 10*seen.nonASCII >= seen.all {
+			d.Notes[name] = strings.TrimPrefix(d.Notes[name]+"; "+nonASCIINote, "; ")
 		}
 	}
 }
 
-// letters counts all letters of texts, and those that are not ASCII.
-type letters struct{ all, other int }
+// letterCounts counts all letters of texts, and those that are not ASCII.
+type letterCounts struct{ all, nonASCII int }
 
-func (l *letters) add(text string) {
+func (l *letterCounts) add(text string) {
 	for _, r := range text {
 		if !unicode.IsLetter(r) {
 			continue
 		}
 		l.all++
 		if r > unicode.MaxASCII {
-			l.other++
+			l.nonASCII++
 		}
 	}
 }

@@ -25,17 +25,17 @@ func TestAdvisedEncoderReadsTheLanguage(t *testing.T) {
 		if err := os.WriteFile(path, []byte(rows), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		var said strings.Builder
-		talk, label := &cli.Terminal{Err: &said}, infer.DraftOptions{Label: "topic"}
-		d, err := Draft(talk, path, "", &Flags{}, label)
+		var warned strings.Builder
+		stderr, label := &cli.Terminal{Err: &warned}, infer.DraftOptions{Label: "topic"}
+		d, err := Draft(stderr, path, "", &Flags{}, label)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = DraftChain(talk, []shopsfile.Shop{{Name: "north", File: path}},
+		_, err = DraftShared(stderr, []shopsfile.Shop{{Name: "north", File: path}},
 			SchemaSource{Flags: &Flags{}, Draft: label})
 		if err != nil || !strings.Contains(string(d.Text), want) ||
-			!strings.Contains(said.String(), want) {
-			t.Errorf("%v; want %s in\n%s\nand in\n%s", err, want, d.Text, &said)
+			!strings.Contains(warned.String(), want) {
+			t.Errorf("%v; want %s in\n%s\nand in\n%s", err, want, d.Text, &warned)
 		}
 	}
 }
@@ -51,14 +51,14 @@ func TestShortQuestionsThatRepeatGetTheEncoder(t *testing.T) {
 	if err := os.WriteFile(path, []byte(rows), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var said strings.Builder
-	c, err := DraftChain(&cli.Terminal{Err: &said}, []shopsfile.Shop{{Name: "north", File: path}},
+	var warned strings.Builder
+	c, err := DraftShared(&cli.Terminal{Err: &warned}, []shopsfile.Shop{{Name: "north", File: path}},
 		SchemaSource{Flags: &Flags{}, Encoder: hub.Multilingual})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if c.Schema.Columns[0].Encoder != hub.Multilingual ||
-		!strings.Contains(said.String(), "the encoder reads only 问题;") {
-		t.Errorf("%s\n%s", c.Text, &said)
+		!strings.Contains(warned.String(), "the encoder reads only 问题;") {
+		t.Errorf("%s\n%s", c.Text, &warned)
 	}
 }

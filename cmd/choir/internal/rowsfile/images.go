@@ -51,9 +51,9 @@ func OpenTable(path string) (io.ReadSeekCloser, error) {
 	return file, nil
 }
 
-// NamesImages reports whether a file from CSV.Open has a field with whole images, and not one for
+// HasImageField reports whether a file from CSV.Open has a field with whole images, and not one for
 // each pixel. It leaves the file at its start.
-func NamesImages(file io.ReadSeeker, s *schemas.Schema) (bool, error) {
+func HasImageField(file io.ReadSeeker, s *schemas.Schema) (bool, error) {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return false, err
 	}

@@ -4,7 +4,7 @@ import "choir.example/internal/data/dialects"
 
 // Options returns the flags as the key read of jobs and experiments has them.
 func (f *Flags) Options(format string) (dialects.Options, error) {
-	_, _, err := f.How(format)
+	_, _, err := f.ReadOptions(format)
 	read := f.options(format)
 	if f.DecimalComma {
 		read.Numbers = dialects.NumbersComma

@@ -42,17 +42,17 @@ func (o Output) Write(name string, body []byte) error {
 	return cli.WriteNew(o.Path(name), body, o.force)
 }
 
-// Keep writes one of its files, unless that is there already.
-func (o Output) Keep(name string, body []byte) error {
+// WriteIfChanged writes one of its files, unless that is there already.
+func (o Output) WriteIfChanged(name string, body []byte) error {
 	if o.has(name, body) {
 		return nil
 	}
 	return o.Write(name, body)
 }
 
-// CanKeep returns the error with which Keep would refuse to write over a file.
-func (o Output) CanKeep(name string, body []byte) error {
-	return cli.CheckNew(o.Path(name), o.force || o.has(name, body))
+// CheckWrite returns the error with which Keep would refuse to write over a file.
+func (o Output) CheckWrite(name string, body []byte) error {
+	return cli.CheckOverwrite(o.Path(name), o.force || o.has(name, body))
 }
 
 func (o Output) has(name string, body []byte) bool {
@@ -60,9 +60,9 @@ func (o Output) has(name string, body []byte) bool {
 	return err == nil && bytes.Equal(old, body)
 }
 
-// Undo returns a function that removes those of the files that do not exist yet, and the directory
+// Rollback returns a function that removes those of the files that do not exist yet, and the directory
 // if that is new and then empty.
-func (o Output) Undo(names ...string) func() {
+func (o Output) Rollback(names ...string) func() {
 	var paths []string
 	for _, name := range append(slices.Clip(names), "") {
 		if _, err := os.Lstat(o.Path(name)); os.IsNotExist(err) {
@@ -102,12 +102,12 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 	if from.Draft.Label == "" {
 		fmt.Fprintf(t.Err, "the label is %s; name another with --label\n", d.Schema.Label)
 	}
-	if from.Dated && keepDates(t, d, from) || ignorePeriod(d.Draft, from.Period) {
+	if from.Dated && keepDateColumn(t, d, from) || ignorePeriod(d.Draft, from.Period) {
 		if d.Text, err = draftText(d.Draft, filepath.Base(from.File)); err != nil {
 			return d.Read, err
 		}
 	}
-	return d.Read, o.Keep(SchemaFile, d.Text)
+	return d.Read, o.WriteIfChanged(SchemaFile, d.Text)
 }
 
 // ignorePeriod takes a column such as the year out of a draft: each new value would be one that no
@@ -127,18 +127,18 @@ func ignorePeriod(d *infer.Draft, name string) bool {
 }
 
 func (o Output) copySchema(from SchemaSource) (read dialects.Options, err error) {
-	_, text, err := from.given()
+	_, text, err := from.readUserSchema()
 	if err != nil {
 		return read, err
 	}
 	if read, err = from.Flags.Options(from.Format); err != nil {
 		return read, err
 	}
-	return read, o.Keep(SchemaFile, text)
+	return read, o.WriteIfChanged(SchemaFile, text)
 }
 
-// given reads the user's schema, and also returns the text for its copy.
-func (from SchemaSource) given() (*schemas.Schema, []byte, error) {
+// readUserSchema reads the user's schema, and also returns the text for its copy.
+func (from SchemaSource) readUserSchema() (*schemas.Schema, []byte, error) {
 	s, err := ReadTableSchema(from.Schema)
 	if err != nil {
 		return nil, nil, err

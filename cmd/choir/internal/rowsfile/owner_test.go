@@ -29,29 +29,29 @@ func TestOwnerOfAChain(t *testing.T) {
 		flag, label, schema string
 		files               []string
 		owner, has, not     string // the last two: in the schema's text
-		said, refusal       string
+		warned, refusal     string
 	}{
 		"recognised": {files: []string{customers}, owner: "customer_id",
 			has: "\n  - {name: customer_id, kind: id, hashed: true, owner: true}", not: "ignore",
-			said: "note: the owner column is customer_id"},
+			warned: "note: the owner column is customer_id"},
 		"numbers": {files: []string{with("Kundennummer", recurring("%d"))}, owner: "Kundennummer"},
 		"another name in one file": {files: []string{customers, with("Customer ID", recurring("D%d"))},
 			owner: "customer_id", has: "aliases: [Customer ID]", not: "ignore"},
 		"absent in one file": {files: []string{customers, labelled("yes no")},
-			said: "cannot be the owner: b.csv has no column customer_id"},
+			warned: "cannot be the owner: b.csv has no column customer_id"},
 		"guests": {files: []string{strings.Replace(customers, "C1000", "", 2)}, owner: "customer_id",
-			not: "owner: true, required", said: "column customer_id is empty in 2 rows"},
+			not: "owner: true, required", warned: "column customer_id is empty in 2 rows"},
 		"also the key": {files: []string{rows("customer_id,total,back", 120, func(i int) string {
 			return fmt.Sprintf("C%d,%d.5,%v", 7000+3*i, i%50, i%3 == 0)
 		})}, owner: "customer_id", has: "owner: true, key: true"},
-		"two candidates": {files: []string{two}, owner: "user_id", said: `identified by "account"`},
+		"two candidates": {files: []string{two}, owner: "user_id", warned: `identified by "account"`},
 		"one of two":     {flag: "account", files: []string{two}, owner: "account"},
 		"none": {flag: NoOwner, files: []string{customers},
 			has: "# - {name: customer_id, owner: true}"},
-		"not recognised": {files: []string{unknown}, has: "Kettlewell", said: "--owner COLUMN"},
+		"not recognised": {files: []string{unknown}, has: "Kettlewell", warned: "--owner COLUMN"},
 		"named": {flag: "Card Ref", files: []string{unknown, unknown}, owner: "card_ref",
 			not: "Kettlewell"},
-		"an input":      {files: []string{input}, said: "the model reads it; --owner makes it"},
+		"an input":      {files: []string{input}, warned: "the model reads it; --owner makes it"},
 		"a named input": {flag: "customer_id", files: []string{input}, owner: "customer_id"},
 		"a recommender": {label: "item", files: []string{log}, owner: "customer_id"},
 		"its other user": {flag: "session_user", label: "item", files: []string{log},
@@ -85,9 +85,9 @@ func TestOwnerOfAChain(t *testing.T) {
 			text := string(d.Text)
 			if got := strings.Join(ownerNames(d.Schema), " "); got != c.owner ||
 				!strings.Contains(text, c.has) || c.not != "" && strings.Contains(text, c.not) ||
-				!strings.Contains(d.said, c.said) {
+				!strings.Contains(d.warned, c.warned) {
 				t.Errorf("the owner is %q, want %q, with %q and %q, without %q:\n%s%s", got, c.owner,
-					c.has, c.said, c.not, d.said, text)
+					c.has, c.warned, c.not, d.warned, text)
 			}
 		})
 	}

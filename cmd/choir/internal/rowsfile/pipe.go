@@ -32,8 +32,8 @@ func OpenOrPipe(ctx context.Context, path string) (io.ReadSeekCloser, int64, err
 // PipeError returns why a pipe from OpenOrPipe was refused; nil for other files. Errors of those
 // who read the pipe may only be its effects.
 func PipeError(file io.Reader) error {
-	if p, ok := file.(*pipe); ok && p.refusal.Load() != nil {
-		return *p.refusal.Load()
+	if p, ok := file.(*pipe); ok && p.err.Load() != nil {
+		return *p.err.Load()
 	}
 	return nil
 }
@@ -41,7 +41,7 @@ func PipeError(file io.Reader) error {
 // pipe is the output of another program, whose exit status is unknown.
 type pipe struct {
 	*io.PipeReader
-	refusal atomic.Pointer[error]
+	err atomic.Pointer[error]
 }
 
 // newPipe copies in a goroutine, because nothing interrupts a read of standard input.
@@ -51,11 +51,11 @@ func newPipe(ctx context.Context, r io.Reader) *pipe {
 	stop := context.AfterFunc(ctx, func() { in.CloseWithError(ctx.Err()) })
 	go func() {
 		defer stop()
-		var seen ends
+		var seen streamEnds
 		_, err := io.Copy(io.MultiWriter(in, &seen), r)
 		if cut := seen.check(); err == nil && cut != nil {
 			err = cut
-			p.refusal.Store(&cut)
+			p.err.Store(&cut)
 		}
 		in.CloseWithError(err)
 	}()
@@ -64,13 +64,13 @@ func newPipe(ctx context.Context, r io.Reader) *pipe {
 
 func (*pipe) Seek(int64, int) (int64, error) { return 0, errors.ErrUnsupported }
 
-// ends remembers how a stream begins and ends.
-type ends struct {
+// streamEnds remembers how a stream begins and ends.
+type streamEnds struct {
 	head []byte // up to 8 bytes
 	last byte   // the last one that is no blank, and no half of an ASCII character in UTF-16
 }
 
-func (e *ends) Write(b []byte) (int, error) {
+func (e *streamEnds) Write(b []byte) (int, error) {
 	e.head = append(e.head, b[:min(len(b), 8-len(e.head))]...)
 	if text := bytes.TrimRight(b, "\x00 "); len(text) > 0 {
 		e.last = text[len(text)-1]
@@ -78,16 +78,16 @@ func (e *ends) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// packed are the beginnings of gzip, xlsx and Parquet, whose readers notice a missing end.
-var packed = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
+// selfCheckingMagics are the beginnings of gzip, xlsx and Parquet, whose readers notice a missing end.
+var selfCheckingMagics = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
 
 // check refuses a stream that an exporter has probably not finished.
-func (e *ends) check() error {
+func (e *streamEnds) check() error {
 	begins := func(with string) bool { return bytes.HasPrefix(e.head, []byte(with)) }
 	switch {
 	case len(e.head) == 0:
 		return newCutPipeError("standard input is empty", "")
-	case e.last == '\n' || e.last == '\r' || slices.ContainsFunc(packed, begins):
+	case e.last == '\n' || e.last == '\r' || slices.ContainsFunc(selfCheckingMagics, begins):
 		return nil
 	case begins("{") && e.last == '}', begins("[") && e.last == ']':
 		return nil

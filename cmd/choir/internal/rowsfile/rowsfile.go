@@ -41,16 +41,16 @@ func (f *Flags) options(format string) dialects.Options {
 	}
 }
 
-// How returns the format and its settings. Errors name the flag.
-func (f *Flags) How(format string) (readers.Format, readers.CSV, error) {
+// ReadOptions returns the format and its settings. Errors name the flag.
+func (f *Flags) ReadOptions(format string) (readers.Format, readers.CSV, error) {
 	found, how, err := readers.Configure(f.options(format))
 	how.DecimalComma, how.Own = f.DecimalComma, true
 	if err == nil {
 		err = how.Check()
 	}
-	if wrong := (*setting.Error)(nil); errors.As(err, &wrong) {
-		flag := "--" + strings.ReplaceAll(wrong.Path, "_", "-")
-		return found, how, usererr.Usage(flag+wrong.Err.Error(), "")
+	if settingErr := (*setting.Error)(nil); errors.As(err, &settingErr) {
+		flag := "--" + strings.ReplaceAll(settingErr.Path, "_", "-")
+		return found, how, usererr.Usage(flag+settingErr.Err.Error(), "")
 	}
 	return found, how, err
 }
@@ -74,7 +74,7 @@ func Open(path string) (*os.File, int64, error) {
 // hints are the hints for errors about files of rows.
 var hints = []struct {
 	kind error
-	cure string
+	hint string
 }{
 	{validate.ErrRejected, "correct the file; if it is right as it is, say so with --as-is"},
 	{validate.ErrTotals,
@@ -97,30 +97,30 @@ var hints = []struct {
 		"list it under ignore in the schema"},
 }
 
-// Growth is the hint for an id that the schema does not have.
-const Growth = "if the id is new, let the schema grow: add it to the column's categories or " +
+// GrowthHint is the hint for an id that the schema does not have.
+const GrowthHint = "if the id is new, let the schema grow: add it to the column's categories or " +
 	"raise its max, raise the max of a history of it, and give a node that schema with " +
 	"choir data schema FILE; its rows stay"
 
-const strictCure = "with grow: true in its schema, a table takes new values, further or absent " +
+const strictHint = "with grow: true in its schema, a table takes new values, further or absent " +
 	"columns, and days or rows without an outcome"
 
 // Hint returns the hint for an error about a file of rows. It is empty if only another file helps.
 func Hint(err error) string {
-	var cures []string
+	var matched []string
 	for _, c := range hints {
 		if errors.Is(err, c.kind) {
-			cures = append(cures, c.cure)
+			matched = append(matched, c.hint)
 		}
 	}
-	if len(cures) == 0 && errors.Is(err, schemas.ErrNewID) { // the causes above are likelier
-		cures = append(cures, Growth)
+	if len(matched) == 0 && errors.Is(err, schemas.ErrNewID) { // the causes above are likelier
+		matched = append(matched, GrowthHint)
 	}
 	if errors.Is(err, growth.ErrStrict) {
-		cures = append(cures, strictCure)
+		matched = append(matched, strictHint)
 	}
-	if len(cures) > 0 {
-		return strings.Join(cures, "; ")
+	if len(matched) > 0 {
+		return strings.Join(matched, "; ")
 	}
 	if errors.As(err, new(*validate.BadRow)) {
 		return "correct the file, or leave bad rows out with --skip-bad N"
@@ -128,21 +128,21 @@ func Hint(err error) string {
 	return ""
 }
 
-// Hinted adds its hint to an error about a file of rows, if it has one.
-func Hinted(err error) error {
-	if cure := Hint(err); cure != "" {
-		return usererr.WithHint(err, cure)
+// WithHint adds its hint to an error about a file of rows, if it has one.
+func WithHint(err error) error {
+	if hint := Hint(err); hint != "" {
+		return usererr.WithHint(err, hint)
 	}
 	return err
 }
 
 // PrintSkipped prints which rows were left out, and warnings about the others.
 func PrintSkipped(t *cli.Terminal, skipped validate.Skipped) {
-	PrintDoubtful(t, skipped, "--numbers 1.249,5 or 1,249.5")
+	PrintWarnings(t, skipped, "--numbers 1.249,5 or 1,249.5")
 }
 
-// PrintDoubtful is PrintSkipped for commands with another setting in place of --numbers.
-func PrintDoubtful(t *cli.Terminal, skipped validate.Skipped, numbers string) {
+// PrintWarnings is PrintSkipped for commands with another setting in place of --numbers.
+func PrintWarnings(t *cli.Terminal, skipped validate.Skipped, numbers string) {
 	for _, bad := range skipped.First {
 		fmt.Fprintf(t.Err, "left out: %s\n", bad)
 	}
@@ -165,9 +165,9 @@ func PrintDoubtful(t *cli.Terminal, skipped validate.Skipped, numbers string) {
 	for _, warning := range skipped.Warnings {
 		fmt.Fprintf(t.Err, "warning: %s\n", warning)
 	}
-	for _, doubt := range skipped.Doubts {
+	for _, warning := range skipped.Doubts {
 		fmt.Fprintf(t.Err,
-			"warning: %s; if points or commas separate thousands, read the file again with %s\n", doubt,
+			"warning: %s; if points or commas separate thousands, read the file again with %s\n", warning,
 			numbers)
 	}
 }

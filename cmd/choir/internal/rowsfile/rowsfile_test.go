@@ -32,7 +32,7 @@ func TestRowsFromSpreadsheetsAndDatabases(t *testing.T) {
 		t.Fatal(err)
 	}
 	read := func(file string, flags Flags) (text string, err error) {
-		format, how, err := flags.How("")
+		format, how, err := flags.ReadOptions("")
 		if err != nil {
 			return "", err
 		}

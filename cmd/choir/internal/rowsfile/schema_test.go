@@ -73,8 +73,8 @@ func TestSchemaFileErrors(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %s", c.column, err, c.want)
 		}
-		if cure := (*usererr.Hinted)(nil); strings.Contains(c.want, "UTF-8") &&
-			(!errors.As(err, &cure) || !strings.Contains(cure.Hint, "save the file as UTF-8")) {
+		if hint := (*usererr.Hinted)(nil); strings.Contains(c.want, "UTF-8") &&
+			(!errors.As(err, &hint) || !strings.Contains(hint.Hint, "save the file as UTF-8")) {
 			t.Errorf("%s: no cure with %v", c.column, err)
 		}
 	}

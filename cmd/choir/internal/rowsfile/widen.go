@@ -73,10 +73,10 @@ func widened(c schemas.Column, draft *schemas.Column) schemas.Column {
 	return c
 }
 
-// KeepReading returns a schema with which a table goes on reading what it does: with its aliases,
+// KeepAliases returns a schema with which a table goes on reading what it does: with its aliases,
 // and without an open that it has dropped. So a nightly import under the first draft undoes no
 // later change. The store keeps the table's values and columns.
-func KeepReading(held, schema *schemas.Schema) *schemas.Schema {
+func KeepAliases(held, schema *schemas.Schema) *schemas.Schema {
 	kept := *schema
 	kept.Columns = slices.Clone(schema.Columns)
 	named := map[string]bool{} // the fields of which the schema says something

@@ -35,13 +35,13 @@ func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err erro
 	if err != nil {
 		return err
 	}
-	counts, err := countAtAny(ctx, t, each)
+	counts, err := countValuesAtAnyShop(ctx, t, each)
 	switch {
 	case errors.Is(err, readers.ErrNoColumn), len(counts) == 1 && counts[""] > 0:
 		return c.importWhole(ctx, t)
 	case err != nil:
 		for _, one := range each {
-			one.noteAtNode(ctx, t, importlog.KindOf(err))
+			one.recordRejectionAtNode(ctx, t, importlog.KindOf(err))
 		}
 		return importHint(TableHint(err))
 	}
@@ -95,8 +95,8 @@ func (c *Command) hasLeft() bool {
 	return left != nil
 }
 
-// countAtAny calls CountValues for the first shop for which that works.
-func countAtAny(
+// countValuesAtAnyShop calls CountValues for the first shop for which that works.
+func countValuesAtAnyShop(
 	ctx context.Context, t *cli.Terminal, each []*Command,
 ) (_ map[string]int, first error) {
 	for _, one := range each {
@@ -117,7 +117,7 @@ func (e fileError) Unwrap() error { return e.error }
 // CountValues returns the number of the file's rows for each value of the filter's column. It reads
 // the file as the node would. With --bad-rows it also lists the bad rows of all shops.
 func (c *Command) CountValues(ctx context.Context, t *cli.Terminal) (map[string]int, error) {
-	schema, src, err := c.readingAtNode(ctx, t)
+	schema, src, err := c.nodeReadOptions(ctx, t)
 	if err != nil {
 		return nil, err
 	}
@@ -128,8 +128,8 @@ func (c *Command) CountValues(ctx context.Context, t *cli.Terminal) (map[string]
 	return counts, nil
 }
 
-// readingAtNode returns the schema and the format options with which the node reads the file.
-func (c *Command) readingAtNode(
+// nodeReadOptions returns the schema and the format options with which the node reads the file.
+func (c *Command) nodeReadOptions(
 	ctx context.Context, t *cli.Terminal,
 ) (schema *schemas.Schema, src node.Source, err error) {
 	if src, err = c.source(); err != nil {
@@ -141,10 +141,10 @@ func (c *Command) readingAtNode(
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	quiet := &cli.Terminal{Out: io.Discard, Err: io.Discard} // the import prints the same notes
-	if _, schema, err = c.choose(ctx, quiet, newDryData(h)); err != nil {
+	if _, schema, err = c.chooseTable(ctx, quiet, newDryRunData(h)); err != nil {
 		return nil, src, err
 	}
-	src, err = readAs(ctx, h, schema.Name, src)
+	src, err = withStoredDialect(ctx, h, schema.Name, src)
 	return schema, src, err
 }
 
@@ -163,7 +163,7 @@ func (c *Command) countValues(
 			return ctx.Err()
 		})
 	if c.BadRows != "" && !errors.Is(err, readers.ErrNoColumn) {
-		err = cmp.Or(c.listBad(t, file, schema, src), err)
+		err = cmp.Or(c.listBadRows(t, file, schema, src), err)
 	}
 	return counts, err
 }

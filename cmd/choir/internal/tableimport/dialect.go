@@ -13,8 +13,8 @@ import (
 	"choir.example/node/store"
 )
 
-// readAs returns a source with what its table remembers, to read it here as the node will.
-func readAs(
+// withStoredDialect returns a source with what its table remembers, to read it here as the node will.
+func withStoredDialect(
 	ctx context.Context, h localnode.Data, table string, src node.Source,
 ) (node.Source, error) {
 	all, err := h.Tables(ctx)
@@ -30,7 +30,7 @@ func readAs(
 // because shops share one schema file.
 func zoneFor(w io.Writer, all []store.Table, table string, schema *schemas.Schema) *schemas.Schema {
 	for _, t := range all {
-		if zone := schema.Zone(); t.Name == table && RowsIn(t) > 0 && zone != "" && zone != t.Zone {
+		if zone := schema.Zone(); t.Name == table && CountRows(t) > 0 && zone != "" && zone != t.Zone {
 			if timezone.IsUTC(zone) { // a draft writes it if it knows no other
 				return schema.WithZone(t.Zone)
 			}

@@ -11,54 +11,56 @@ import (
 	"choir.example/node"
 )
 
-// dryData is a node's data in a dry run. It keeps the schema that it is given to itself, and asks
+// dryRunData is a node's data in a dry run. It keeps the schema that it is given to itself, and asks
 // the node what an import with that schema would do.
-type dryData struct {
+type dryRunData struct {
 	localnode.Data
-	table string
-	given *givenSchema
+	table   string
+	pending *pendingSchema
 }
 
-// givenSchema is a call of SetSchema.
-type givenSchema struct {
+// pendingSchema is a call of SetSchema.
+type pendingSchema struct {
 	to     localnode.Data
 	table  string
 	schema *schemas.Schema
 }
 
-func newDryData(h localnode.Data) dryData { return dryData{Data: h, given: &givenSchema{}} }
+func newDryRunData(h localnode.Data) dryRunData {
+	return dryRunData{Data: h, pending: &pendingSchema{}}
+}
 
-func (d dryData) WithTable(name string) localnode.Data {
+func (d dryRunData) WithTable(name string) localnode.Data {
 	d.Data, d.table = d.Data.WithTable(name), name
 	return d
 }
 
-func (d dryData) SetSchema(_ context.Context, schema *schemas.Schema) error {
-	*d.given = givenSchema{d.Data, cmp.Or(d.table, schema.Name), schema}
+func (d dryRunData) SetSchema(_ context.Context, schema *schemas.Schema) error {
+	*d.pending = pendingSchema{d.Data, cmp.Or(d.table, schema.Name), schema}
 	return nil
 }
 
-func (dryData) SetDialect(context.Context, dialects.Dialect) error { return nil }
+func (dryRunData) SetDialect(context.Context, dialects.Dialect) error { return nil }
 
 // Schema returns the given schema. It lacks the values that the table has taken from rows.
-func (d dryData) Schema(ctx context.Context) (*schemas.Schema, error) {
-	if d.given.schema == nil {
+func (d dryRunData) Schema(ctx context.Context) (*schemas.Schema, error) {
+	if d.pending.schema == nil {
 		return d.Data.Schema(ctx)
 	}
-	schema := *d.given.schema
-	schema.Name = d.given.table
+	schema := *d.pending.schema
+	schema.Name = d.pending.table
 	return &schema, nil
 }
 
-func (d dryData) Import(
+func (d dryRunData) Import(
 	ctx context.Context, file io.Reader, src node.Source,
 ) (node.Imported, error) {
-	return cmp.Or(d.given.to, d.Data).DryRun(ctx, d.given.schema, file, nil, src)
+	return cmp.Or(d.pending.to, d.Data).DryRun(ctx, d.pending.schema, file, nil, src)
 }
 
-func (d dryData) ImportIDX(
+func (d dryRunData) ImportIDX(
 	ctx context.Context, images io.Reader, length int64, labels io.Reader, src node.Source,
 ) (node.Imported, error) {
-	return cmp.Or(d.given.to, d.Data).DryRun(ctx, d.given.schema, io.LimitReader(images, length),
+	return cmp.Or(d.pending.to, d.Data).DryRun(ctx, d.pending.schema, io.LimitReader(images, length),
 		labels, src)
 }

@@ -110,8 +110,8 @@ func (c *Command) chooseShop(t *cli.Terminal) error {
 	return nil
 }
 
-// idx reports whether the flags describe an IDX file of images.
-func (c *Command) idx() (bool, error) {
+// isIDX reports whether the flags describe an IDX file of images.
+func (c *Command) isIDX() (bool, error) {
 	rows := c.Flags
 	rows.Positive = ""
 	switch {
@@ -141,7 +141,7 @@ func (c *Command) source() (node.Source, error) {
 	} else if c.RefuseOverlap {
 		src.Overlap = store.OverlapRefuse
 	}
-	idx, err := c.idx()
+	idx, err := c.isIDX()
 	switch {
 	case err != nil:
 		return src, err
@@ -155,7 +155,7 @@ func (c *Command) source() (node.Source, error) {
 		}
 	case !idx:
 		var format readers.Format
-		format, src.CSV, err = c.How(c.Format)
+		format, src.CSV, err = c.ReadOptions(c.Format)
 		src.Format, src.CSV.Filter = data.Format(format), c.Filter
 	}
 	if c.Labels != "" {
@@ -186,7 +186,7 @@ func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error)
 	var file io.ReadSeekCloser // nil for a folder
 	if c.Labels != "" || !rowsfile.IsFolder(c.File) {
 		if file, src.Size, err = rowsfile.OpenOrPipe(ctx, c.File); err != nil {
-			c.noteUnreadable(ctx, t)
+			c.recordUnreadable(ctx, t)
 			return err
 		}
 		defer file.Close()
@@ -201,21 +201,21 @@ func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error)
 		return err
 	}
 	if c.DryRun {
-		h = newDryData(h)
+		h = newDryRunData(h)
 	}
-	table, schema, err := c.choose(ctx, t, h)
+	table, schema, err := c.chooseTable(ctx, t, h)
 	if err != nil {
-		c.noteRefusal(ctx, h, importlog.OtherColumns)
+		c.recordRejection(ctx, h, importlog.OtherColumns)
 		return TableHint(err)
 	}
-	judged := &verdict{Data: table}
+	outcome := &outcomeRecorder{Data: table}
 	if file == nil || schema.ImageInput() != "" && c.Labels == "" && src.Size > 0 && c.File != "-" {
-		err = c.loadImages(ctx, t, judged, schema, src)
+		err = c.loadImages(ctx, t, outcome, schema, src)
 	} else {
-		err = c.load(ctx, t, judged, schema, file, src)
+		err = c.load(ctx, t, outcome, schema, file, src)
 	}
-	if err != nil && !judged.given {
-		c.noteRefusal(ctx, h, importlog.KindOf(err))
+	if err != nil && !outcome.decided {
+		c.recordRejection(ctx, h, importlog.KindOf(err))
 	}
 	if !c.DryRun {
 		reportNewTable(ctx, t, table, schema.Name, before, err != nil)
@@ -231,23 +231,23 @@ func (c *Command) load(
 	src node.Source,
 ) (err error) {
 	if c.BadRows != "" {
-		as, err := readAs(ctx, h, schema.Name, src)
+		as, err := withStoredDialect(ctx, h, schema.Name, src)
 		if err != nil {
 			return err
 		}
-		if err := c.listBad(t, file, schema, as); err != nil {
+		if err := c.listBadRows(t, file, schema, as); err != nil {
 			return importHint(err)
 		}
 	}
-	shown := cli.NewMeter(t.Err, "importing "+src.Name)
-	watched := cli.WatchFile(file, src.Size, shown)
+	meter := cli.NewMeter(t.Err, "importing "+src.Name)
+	watched := cli.WithProgress(file, src.Size, meter)
 	var got node.Imported
 	if c.Labels == "" {
 		got, err = h.Import(ctx, watched, src)
 	} else {
 		got, err = c.importIDX(ctx, h, watched, src.Size, src)
 	}
-	shown.Finish()
+	meter.Finish()
 	if ctx.Err() != nil {
 		return errors.New("interrupted; nothing was imported")
 	}
@@ -285,7 +285,7 @@ func (c *Command) report(
 	where := "node " + file.Name
 	all, _ := h.Tables(ctx) // an error here does not undo the import
 	if slices.ContainsFunc(all,
-		func(t store.Table) bool { return t.Name != table && RowsIn(t) > 0 }) {
+		func(t store.Table) bool { return t.Name != table && CountRows(t) > 0 }) {
 		where += ", table " + table
 	}
 	if c.DryRun {
@@ -295,9 +295,9 @@ func (c *Command) report(
 	return err
 }
 
-// listBad reads the file before the import and lists its bad rows. It returns an error if there are
+// listBadRows reads the file before the import and lists its bad rows. It returns an error if there are
 // too many.
-func (c *Command) listBad(
+func (c *Command) listBadRows(
 	t *cli.Terminal, file io.ReadSeeker, schema *schemas.Schema, src node.Source,
 ) error {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
@@ -336,33 +336,33 @@ func (c *Command) importIDX(
 
 // importHint adds a hint to an error about a file.
 func importHint(err error) error {
-	cure := rowsfile.Hint(err)
+	hint := rowsfile.Hint(err)
 	switch {
 	case errors.As(err, new(*usererr.Hinted)):
 		return err
 	case errors.Is(err, store.ErrWhichTable):
 		return TableHint(err)
 	case errors.Is(err, node.ErrDiskFull):
-		cure = "free disk space and import the file again"
+		hint = "free disk space and import the file again"
 	case errors.Is(err, store.ErrTooLarge):
-		cure = "delete older imports with choir data delete, or use a 64-bit choir"
+		hint = "delete older imports with choir data delete, or use a 64-bit choir"
 	case errors.Is(err, node.ErrNotStored):
-		cure = "the file is fine: give the node more memory or disk space, and import the file again"
+		hint = "the file is fine: give the node more memory or disk space, and import the file again"
 	case errors.Is(err, store.ErrOverlap):
-		cure = "--allow-overlap imports the file all the same"
+		hint = "--allow-overlap imports the file all the same"
 	case errors.Is(err, store.ErrRepeatedKey):
-		cure = "a key may have several columns; see docs/how-to/keys.md"
-	case cure != "":
+		hint = "a key may have several columns; see docs/how-to/keys.md"
+	case hint != "":
 	case errors.Is(err, node.ErrNotImported):
-		cure = "is it the right file, in the right --format, for the right schema?"
+		hint = "is it the right file, in the right --format, for the right schema?"
 	default:
 		return err // not about the file's contents
 	}
-	return usererr.WithHint(err, "nothing was imported; "+cure)
+	return usererr.WithHint(err, "nothing was imported; "+hint)
 }
 
-// choose returns the table of an import, and its schema.
-func (c *Command) choose(
+// chooseTable returns the table of an import, and its schema.
+func (c *Command) chooseTable(
 	ctx context.Context, t *cli.Terminal, h localnode.Data,
 ) (localnode.Data, *schemas.Schema, error) {
 	h, schema, err := c.SchemaOf(ctx, t, h, c.Schema, true)

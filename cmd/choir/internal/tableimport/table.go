@@ -73,13 +73,13 @@ func (f TableFlag) setSchema(
 			return nil, err
 		}
 		if hasRows(all, name) {
-			read = stillRead(held, schema)
+			read = ignoredButStored(held, schema)
 		}
 		if widen {
 			schema, err = widened(ctx, t, table, held, schema, hasRows(all, name))
 		} else if read != nil {
 			err = usererr.WithHint(fmt.Errorf("table %s holds rows with column %s, and cannot ignore it",
-				name, read[0]), ignoreCure)
+				name, read[0]), ignoreHint)
 		}
 		if err != nil {
 			return nil, err
@@ -94,7 +94,7 @@ func (f TableFlag) setSchema(
 	}
 	for _, column := range read {
 		fmt.Fprintf(t.Err, "warning: table %s still reads column %s, which the schema ignores; %s\n",
-			name, column, ignoreCure)
+			name, column, ignoreHint)
 	}
 	if all, err = h.Tables(ctx); err != nil || len(all) == 1 {
 		return h, err // an older node knows no names
@@ -102,10 +102,10 @@ func (f TableFlag) setSchema(
 	return h.WithTable(name), nil
 }
 
-const ignoreCure = "to be rid of the column, delete all imports, set the schema, and import again"
+const ignoreHint = "to be rid of the column, delete all imports, set the schema, and import again"
 
-// stillRead returns the names that a schema ignores, but that a table with rows would still read.
-func stillRead(held, schema *schemas.Schema) (names []string) {
+// ignoredButStored returns the names that a schema ignores, but that a table with rows would still read.
+func ignoredButStored(held, schema *schemas.Schema) (names []string) {
 	joined, _ := schema.Join(held)
 	for _, name := range schema.Ignore {
 		if !slices.Contains(joined.Ignore, name) {
@@ -131,7 +131,7 @@ func widened(
 		}
 		return rowsfile.WithAliases(rowsfile.Widen(declared, schema), schema)
 	case held.Grow && rows:
-		return rowsfile.KeepReading(held, schema), nil
+		return rowsfile.KeepAliases(held, schema), nil
 	}
 	return schema, nil
 }
@@ -143,7 +143,7 @@ func reportNewTable(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table,
 	failed bool,
 ) {
-	filled := func(table store.Table) bool { return RowsIn(table) > 0 }
+	filled := func(table store.Table) bool { return CountRows(table) > 0 }
 	switch {
 	case len(before) == 0 || hasTable(before, name):
 	case failed && slices.ContainsFunc(before, filled):
@@ -162,10 +162,10 @@ func hasTable(all []store.Table, name string) bool {
 
 func hasRows(all []store.Table, name string) bool {
 	return slices.ContainsFunc(all,
-		func(table store.Table) bool { return table.Name == name && RowsIn(table) > 0 })
+		func(table store.Table) bool { return table.Name == name && CountRows(table) > 0 })
 }
 
-// RowsIn counts the rows of all parts.
-func RowsIn(table store.Table) int {
+// CountRows counts the rows of all parts.
+func CountRows(table store.Table) int {
 	return table.Rows[node.Train] + table.Rows[node.Validation] + table.Rows[node.Held]
 }

@@ -2,5 +2,5 @@
 
 package upfolder
 
-// isOwn trusts every file where files have no numeric owner.
-func isOwn(string) bool { return true }
+// isOwnedByUser trusts every file where files have no numeric owner.
+func isOwnedByUser(string) bool { return true }

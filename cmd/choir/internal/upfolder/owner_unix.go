@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// isOwn reports whether a file belongs to this process's user, or to root.
-func isOwn(path string) bool {
+// isOwnedByUser reports whether a file belongs to this process's user, or to root.
+func isOwnedByUser(path string) bool {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return false

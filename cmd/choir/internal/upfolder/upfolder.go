@@ -59,9 +59,9 @@ func Find() (Folder, error) {
 		dir = above
 	}
 	f := Folder(dir)
-	if !isOwn(f.CoordinatorConfig()) || !isOwn(f.Path(shopsfile.Name)) {
+	if !isOwnedByUser(f.CoordinatorConfig()) || !isOwnedByUser(f.Path(shopsfile.Name)) {
 		return "", usererr.WithHint(fmt.Errorf("the federation in %s belongs to another user", dir),
-			"if you trust it, give --context "+cli.ShellWord(f.Context()))
+			"if you trust it, give --context "+cli.ShellQuote(f.Context()))
 	}
 	if err := f.CheckOriginal(); err != nil {
 		return "", err

@@ -20,11 +20,11 @@ func PrintBudget(w io.Writer, s *node.Spent) {
 		fmt.Fprintf(w, "privacy budget: the rows keep their spending, epsilon %.2f at delta %v\n",
 			s.Epsilon, s.Delta)
 	}
-	PrintStanding(w, s.Standing)
+	PrintLedgerState(w, s.Standing)
 }
 
-// PrintStanding says what restores and retirement mean for private jobs, and what to do about it.
-func PrintStanding(w io.Writer, s *node.Standing) {
+// PrintLedgerState says what restores and retirement mean for private jobs, and what to do about it.
+func PrintLedgerState(w io.Writer, s *node.Standing) {
 	if s == nil {
 		return
 	}

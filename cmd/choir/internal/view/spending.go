@@ -56,19 +56,19 @@ func SpendingOfReport(r audit.Report) []Spending {
 	return all
 }
 
-// DescribeMost names the node that has spent most, and its periods. It is empty if none has spent.
-func DescribeMost(all []Spending, delta float64) string {
-	var most Spending
+// DescribeMaxSpending names the node that has spent most, and its periods. It is empty if none has spent.
+func DescribeMaxSpending(all []Spending, delta float64) string {
+	var highest Spending
 	for _, v := range all {
-		if v.Epsilon > most.Epsilon {
-			most = v
+		if v.Epsilon > highest.Epsilon {
+			highest = v
 		}
 	}
-	if most.Epsilon == 0 {
+	if highest.Epsilon == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%s has spent most: epsilon %.2f at delta %v", most.Node, most.Epsilon, delta)
-	return strings.Join(append([]string{text}, DescribePeriods(most)...), "\n")
+	text := fmt.Sprintf("%s has spent most: epsilon %.2f at delta %v", highest.Node, highest.Epsilon, delta)
+	return strings.Join(append([]string{text}, DescribePeriods(highest)...), "\n")
 }
 
 // DescribePeriods describes spending by period. Nodes with the same figures share a line.

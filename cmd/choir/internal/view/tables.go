@@ -32,8 +32,8 @@ func PrintTableRows(w io.Writer, tables []store.Table) {
 				format.Count(table.Rows[node.Train], "row"),
 				table.Rows[node.Validation], table.Rows[node.Held])
 		}
-		for _, doubt := range table.Doubts {
-			fmt.Fprintf(w, "warning: table %s, %s\n", table.Name, doubt)
+		for _, warning := range table.Doubts {
+			fmt.Fprintf(w, "warning: table %s, %s\n", table.Name, warning)
 		}
 		if len(table.Doubts) > 0 {
 			fmt.Fprintln(w, "hint: if those rows are right, send them again with --as-is or ?as_is; "+

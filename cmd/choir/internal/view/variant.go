@@ -17,19 +17,19 @@ func AnyPublished(variants []Variant) bool {
 // WithheldHint says how the job's next release can be published. Withheld variants lack examples to
 // measure an AUC.
 func WithheldHint(job string, variants []Variant) string {
-	again := fmt.Sprintf("choir data import --part validation FILE, then choir job continue %s "+
+	retryHint := fmt.Sprintf("choir data import --part validation FILE, then choir job continue %s "+
 		"--rounds 1", job)
 	switch m := variants[0].Metrics; {
 	case variants[0].Synthetic:
 		return "the model gives all made-up rows one class; submit the job with a validation file"
 	case m.Examples == 0:
-		return "import validation rows on more nodes: " + again +
+		return "import validation rows on more nodes: " + retryHint +
 			"; a trainer without a schema needs an evaluator instead"
 	case m.Nodes == 0: // measured on the job's public set
 		return "the job's validation file has only one class; submit the job under another name with " +
 			"a file that has both"
 	}
-	return "the nodes' validation rows have only one class; import rows of the other class: " + again
+	return "the nodes' validation rows have only one class; import rows of the other class: " + retryHint
 }
 
 // Variant is one form of a released model, such as float32 or int8.

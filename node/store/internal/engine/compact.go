@@ -20,7 +20,7 @@ import (
 // the caller and writers wait. If there is no room for the copy, the space stays in the file
 // for later rows.
 func (db *DB) shrink() error {
-	if !osfile.ReplacesMapped {
+	if !osfile.CanReplaceMapped {
 		return nil // see shrinkClosed
 	}
 	var old *bbolt.DB

@@ -70,7 +70,7 @@ func (db *DB) start() error {
 		return OpenError(db.path, err)
 	}
 	err = db.prepare(errors.Is(missing, fs.ErrNotExist))
-	if err == nil && !osfile.ReplacesMapped {
+	if err == nil && !osfile.CanReplaceMapped {
 		err = db.shrinkClosed()
 	}
 	if err != nil {

@@ -151,7 +151,7 @@ func (c *verifyCommand) printTable(t *cli.Terminal, r audit.Report) error {
 	for _, key := range r.Officers {
 		fmt.Fprintf(t.Out, "officer's key %s\n", key)
 	}
-	if most := view.DescribeMost(view.SpendingOfReport(r), r.Delta); most != "" {
+	if most := view.DescribeMaxSpending(view.SpendingOfReport(r), r.Delta); most != "" {
 		fmt.Fprintln(t.Out, most)
 	}
 	_, err := fmt.Fprintf(t.Out, "%d records, %d closed rounds\n", r.Records, r.Rounds)

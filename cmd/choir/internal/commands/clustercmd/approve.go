@@ -40,16 +40,16 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	var join *choirv1.JoinStatus
-	if err := c.Until(ctx, func() (err error) {
+	if err := c.Retry(ctx, func() (err error) {
 		join, err = f.JoinRequest(ctx, c.Name)
 		return err
 	}); err != nil {
 		return err
 	}
-	print := client.KeyFingerprint(join.PublicKey)
+	fingerprint := client.KeyFingerprint(join.PublicKey)
 	fmt.Fprintf(t.Err, "%s at %s asks to join; fingerprint of its key: %s\n", join.Name, join.Address,
-		print)
-	if !strings.HasPrefix(print, strings.ToLower(c.Key)) {
+		fingerprint)
+	if !strings.HasPrefix(fingerprint, strings.ToLower(c.Key)) {
 		return usererr.WithHint(fmt.Errorf("the key's fingerprint does not start with %s", c.Key),
 			"do not approve it: somebody else may have the token; revoke the token with choir token revoke")
 	}
@@ -59,12 +59,12 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	now := clock.Now()
 	chain, err := root.Certify(seal.RoleCoordinator, join.Name, ed25519.PublicKey(join.PublicKey), now,
-		coordinatorLife)
+		coordinatorCertLifetime)
 	if err != nil {
 		return err
 	}
 	issuer, err := root.CertifyIssuer(join.Name, ed25519.PublicKey(join.IssuerKey), now,
-		coordinatorLife)
+		coordinatorCertLifetime)
 	if err != nil {
 		return err
 	}
@@ -72,8 +72,8 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		&choirv1.ApproveCoordinatorRequest{Name: join.Name, Chain: chain, Issuer: issuer}); err != nil {
 		return client.Explain(err)
 	}
-	if err := c.Tell(t, t.Err, map[string]any{"name": join.Name, "address": join.Address,
-		"key": print}, "%s is now a coordinator", join.Name); err != nil {
+	if err := c.PrintResult(t, t.Err, map[string]any{"name": join.Name, "address": join.Address,
+		"key": fingerprint}, "%s is now a coordinator", join.Name); err != nil {
 		return err
 	}
 	_, err = f.Status(ctx) // stores its address

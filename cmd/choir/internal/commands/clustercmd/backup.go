@@ -67,7 +67,7 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) error {
 // copyVerified copies a cluster's backup and verifies it on the way, because the command cannot
 // decrypt a file that it wrote for a recipient.
 func copyVerified(w io.Writer, backup io.Reader, warnings io.Writer) error {
-	copied := &failedReader{r: io.TeeReader(backup, w)}
+	copied := &errTrackingReader{r: io.TeeReader(backup, w)}
 	_, err := coordinator.VerifyBackup(copied)
 	switch {
 	case copied.err != nil:
@@ -83,13 +83,13 @@ func copyVerified(w io.Writer, backup io.Reader, warnings io.Writer) error {
 	return err
 }
 
-// failedReader remembers a read error, to tell a broken line or disk from damaged content.
-type failedReader struct {
+// errTrackingReader remembers a read error, to tell a broken line or disk from damaged content.
+type errTrackingReader struct {
 	r   io.Reader
 	err error
 }
 
-func (f *failedReader) Read(b []byte) (int, error) {
+func (f *errTrackingReader) Read(b []byte) (int, error) {
 	n, err := f.r.Read(b)
 	if err != nil && !errors.Is(err, io.EOF) {
 		f.err = err

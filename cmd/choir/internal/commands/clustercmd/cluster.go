@@ -23,5 +23,5 @@ type Command struct {
 	RotateRoot rotateRootCommand `cmd:"" help:"Replace the root key."`
 }
 
-// coordinatorLife is how long a coordinator's certificate is valid.
-const coordinatorLife = coordinator.CertificateLife
+// coordinatorCertLifetime is how long a coordinator's certificate is valid.
+const coordinatorCertLifetime = coordinator.CertificateLife

@@ -25,7 +25,7 @@ type joinRow struct {
 // Run lists requests.
 func (c *joinsCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err := client.Listing[*choirv1.JoinStatus, joinRow]{
-		Key: "joins", None: "no coordinator asks to join", Get: (*client.Federation).Joins,
+		Key: "joins", EmptyText: "no coordinator asks to join", Get: (*client.Federation).Joins,
 		Row: func(j *choirv1.JoinStatus) joinRow {
 			return joinRow{j.Name, j.Address, client.KeyFingerprint(j.PublicKey), cli.Timestamp(j.TimeMs)}
 		},

@@ -42,10 +42,10 @@ type nodeRow struct {
 	NewRows float64            `json:"epsilon_of_new_rows"`
 	Periods []node.SpentPeriod `json:"periods,omitempty"`
 
-	Protocol uint32      `json:"protocol"`  // the newest that it speaks; 0 if it is away
-	TookPart uint64      `json:"took_part"` // training rounds that counted its update
-	Rounds   uint64      `json:"rounds"`    // training rounds that it could have taken part in
-	LeftOut  []leftOutOf `json:"left_out,omitempty"`
+	Protocol uint32         `json:"protocol"`  // the newest that it speaks; 0 if it is away
+	TookPart uint64         `json:"took_part"` // training rounds that counted its update
+	Rounds   uint64         `json:"rounds"`    // training rounds that it could have taken part in
+	LeftOut  []jobExclusion `json:"left_out,omitempty"`
 
 	LastContact string          `json:"last_contact,omitempty"`
 	Expires     string          `json:"certificate_expires,omitempty"`
@@ -73,7 +73,7 @@ func newNodeRow(n *choirv1.NodeStatus) nodeRow {
 		r.Releases = append(r.Releases, view.NewDelivery(u))
 	}
 	for _, job := range n.LeftOut {
-		r.LeftOut = append(r.LeftOut, leftOutOf{job.Job, reasonpb.Of(job).String()})
+		r.LeftOut = append(r.LeftOut, jobExclusion{job.Job, reasonpb.Of(job).String()})
 	}
 	if r.Labels == nil {
 		r.Labels = map[string]string{}
@@ -84,14 +84,14 @@ func newNodeRow(n *choirv1.NodeStatus) nodeRow {
 // Run lists nodes.
 func (c *nodesCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	nodes, err := client.Listing[*choirv1.NodeStatus, nodeRow]{
-		Key: "nodes", None: "no nodes", Get: (*client.Federation).Nodes, Row: newNodeRow,
+		Key: "nodes", EmptyText: "no nodes", Get: (*client.Federation).Nodes, Row: newNodeRow,
 		Head: []string{"NODE", "STATE", "TOOK PART", "ROUNDS CHARGED", "PROTOCOL", "VERSION",
 			"LAST CONTACT", "CERTIFICATE ENDS", "EPSILON", "SERVES", "LABELS"},
 		Cells: func(n nodeRow) []any {
-			return []any{n.Name, n.state(), n.tookPart(), n.Spent, formatProtocol(n.Protocol),
+			return []any{n.Name, n.state(), n.participation(), n.Spent, formatProtocol(n.Protocol),
 				n.Version, n.LastContact, n.Expires, fmt.Sprintf("%.2f", n.Epsilon),
-				strings.Join(rollout.Serves(n.status), ", "),
-				cli.Pairs(n.Labels)}
+				strings.Join(rollout.ServedReleases(n.status), ", "),
+				cli.FormatPairs(n.Labels)}
 		},
 	}.Print(ctx, t, c.ListFlags)
 	if err != nil || c.JSON() {
@@ -127,8 +127,8 @@ func printNodeNotes(w io.Writer, nodes []nodeRow) {
 	}
 }
 
-// leftOutOf is a running job that does not invite a node although it is present.
-type leftOutOf struct {
+// jobExclusion is a running job that does not invite a node although it is present.
+type jobExclusion struct {
 	Job    string `json:"job"`
 	Reason string `json:"reason"`
 }
@@ -141,8 +141,8 @@ func (n *nodeRow) state() string {
 	return n.State
 }
 
-// tookPart formats the share of training rounds that counted the node's update.
-func (n *nodeRow) tookPart() string {
+// participation formats the share of training rounds that counted the node's update.
+func (n *nodeRow) participation() string {
 	if n.Rounds == 0 {
 		return ""
 	}

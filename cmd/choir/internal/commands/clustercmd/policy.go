@@ -50,7 +50,7 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	d, err := c.decision(o.Policy)
 	if err == nil {
-		err = c.decideMasks(d, client.RequiredMasks(o.Policy))
+		err = c.applyMaskFlags(d, client.RequiredMasks(o.Policy))
 	}
 	if err == nil && changes {
 		err = o.Decide(ctx, d)
@@ -73,28 +73,28 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil && !changes {
 		return client.Explain(err)
 	}
-	spending, most := []view.Spending{}, 0.0
+	spending, maxEpsilon := []view.Spending{}, 0.0
 	for _, n := range nodes {
-		spending, most = append(spending, view.SpendingOfStatus(n)), max(most, n.Epsilon)
+		spending, maxEpsilon = append(spending, view.SpendingOfStatus(n)), max(maxEpsilon, n.Epsilon)
 	}
-	all["spending"], all["most_spent"] = spending, most
-	spent := view.DescribeMost(spending, protect.TotalsDelta(d.Delta))
+	all["spending"], all["most_spent"] = spending, maxEpsilon
+	spent := view.DescribeMaxSpending(spending, protect.TotalsDelta(d.Delta))
 	text := strings.TrimSpace(d.Policy() + "\n" + spent)
-	return c.Tell(t, t.Out, all, "%s", text)
+	return c.PrintResult(t, t.Out, all, "%s", text)
 }
 
-// decideMasks adds the masks in force to a decision, changed by the flags. Where none are or were
+// applyMaskFlags adds the masks in force to a decision, changed by the flags. Where none are or were
 // required it adds nothing, because older coordinators could not read that.
-func (c *policyCommand) decideMasks(d *audit.Decision, old audit.Masks) error {
-	were := old != audit.Masks{}
+func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error {
+	hadMasks := old != audit.Masks{}
 	switch {
 	case c.Masks != "" && c.Masks != "required" && c.Masks != "optional":
 		return usererr.Usage(fmt.Sprintf("--masks is %q, want required or optional", c.Masks), "")
-	case c.Masks == "required" || c.Masks == "" && were:
+	case c.Masks == "required" || c.Masks == "" && hadMasks:
 	case c.HideAmong != nil || c.Colluders != nil:
 		return usererr.Usage("--hide-among and --colluders are for required masks", "give --masks required")
 	default:
-		d.LiftsMasks = were
+		d.LiftsMasks = hadMasks
 		return nil
 	}
 	m := cmp.Or(old, audit.Masks{HideAmong: 2, Colluders: 1})

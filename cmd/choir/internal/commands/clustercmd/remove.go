@@ -34,14 +34,14 @@ func (c *removeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.Confirm(t, c.Yes, "remove coordinator "+c.Name+" for good?"); err != nil {
 		return err
 	}
-	if err := f.AskLast(ctx, c.Name); err != nil {
+	if err := f.DeprioritizeAddress(ctx, c.Name); err != nil {
 		return err
 	}
 	if _, err := f.Operators().RemoveCoordinator(ctx,
 		&choirv1.RemoveCoordinatorRequest{Name: c.Name}); err != nil {
 		return client.Explain(err)
 	}
-	if err := c.Tell(t, t.Err, map[string]any{"name": c.Name, "state": "removed"},
+	if err := c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "state": "removed"},
 		"%s is no longer a coordinator", c.Name); err != nil {
 		return err
 	}

@@ -30,10 +30,10 @@ func certifyCoordinator(
 	}
 	out := &choirv1.CertifiedCoordinator{Name: c.Name}
 	if out.Chain, err = root.Certify(seal.RoleCoordinator, c.Name, ed25519.PublicKey(keys.Key), now,
-		coordinatorLife); err != nil {
+		coordinatorCertLifetime); err != nil {
 		return nil, err
 	}
-	out.Issuer, err = root.CertifyIssuer(c.Name, ed25519.PublicKey(keys.Issuer), now, coordinatorLife)
+	out.Issuer, err = root.CertifyIssuer(c.Name, ed25519.PublicKey(keys.Issuer), now, coordinatorCertLifetime)
 	return out, err
 }
 
@@ -74,21 +74,21 @@ func (c *renewCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if err != nil {
 			return err
 		}
-		anew, err := certifyCoordinator(root, e, clock.Now())
+		renewed, err := certifyCoordinator(root, e, clock.Now())
 		if err != nil {
 			return err
 		}
 		if _, err := f.Operators().RenewCoordinator(ctx,
-			&choirv1.RenewCoordinatorRequest{Coordinator: anew}); err != nil {
+			&choirv1.RenewCoordinatorRequest{Coordinator: renewed}); err != nil {
 			return client.Explain(err)
 		}
-		leaf, err := x509.ParseCertificate(anew.Chain[0])
+		leaf, err := x509.ParseCertificate(renewed.Chain[0])
 		if err != nil {
 			return err
 		}
-		ends := cli.Timestamp(leaf.NotAfter.UnixMilli())
-		return c.Tell(t, t.Err, map[string]any{"name": c.Name, "expires": ends},
-			"the certificates of %s are valid until %s", c.Name, ends)
+		expiry := cli.Timestamp(leaf.NotAfter.UnixMilli())
+		return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "expires": expiry},
+			"the certificates of %s are valid until %s", c.Name, expiry)
 	}
 	return usererr.WithHint(fmt.Errorf("there is no coordinator %q", c.Name), usererr.Suggest(c.Name, names))
 }

@@ -63,8 +63,8 @@ func (c *restoreCommand) Run(t *cli.Terminal, version cli.Version) error {
 	if err != nil {
 		return err
 	}
-	shown := cli.NewMeter(t.Err, "restoring "+filepath.Base(c.File))
-	plain, err := seal.OpenStream(cli.WatchFile(file, size, shown), unlock)
+	meter := cli.NewMeter(t.Err, "restoring "+filepath.Base(c.File))
+	plain, err := seal.OpenStream(cli.WithProgress(file, size, meter), unlock)
 	if err != nil {
 		return restoreHint(err)
 	}
@@ -73,12 +73,12 @@ func (c *restoreCommand) Run(t *cli.Terminal, version cli.Version) error {
 		Keys:    daemon.NewKeyring(t, conf.UnsealKeys).Open,
 		Version: string(version)}
 	r, err := coordinator.Restore(cfg, deps, root, plain, c.Number)
-	shown.Finish()
+	meter.Finish()
 	if err != nil {
-		return restoreHint(daemon.StartError(daemon.InFile(c.Config, conf, err)))
+		return restoreHint(daemon.StartError(daemon.LocateError(c.Config, conf, err)))
 	}
 	cfg.Cluster = r.Cluster
-	if err := c.context(cfg, root); err != nil {
+	if err := c.updateContext(cfg, root); err != nil {
 		return err
 	}
 	if !r.Known {
@@ -88,16 +88,16 @@ func (c *restoreCommand) Run(t *cli.Terminal, version cli.Version) error {
 	}
 	fmt.Fprintln(t.Err, "repeat each recall and erasure that was ordered after the backup; "+
 		"choir cluster nodes names the recalls that nodes remember")
-	return c.Tell(t, t.Err, map[string]any{"cluster": r.Cluster, "number": r.Number,
+	return c.PrintResult(t, t.Err, map[string]any{"cluster": r.Cluster, "number": r.Number,
 		"records": r.Records, "lost": r.Lost},
 		"federation %s is restored (restore %d, %d records); no longer members: %s\n"+
 			"start it: choir coordinator --config %s", r.Cluster, r.Number, r.Records,
 		strings.Join(r.Lost, ", "), c.Config)
 }
 
-// context adds the new coordinator's address to the operator's context, or makes the context if
+// updateContext adds the new coordinator's address to the operator's context, or makes the context if
 // there is none.
-func (c *restoreCommand) context(cfg coordinator.Config, root *seal.Root) error {
+func (c *restoreCommand) updateContext(cfg coordinator.Config, root *seal.Root) error {
 	dir, err := c.ContextFlag.Dir()
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func (c *restoreCommand) context(cfg coordinator.Config, root *seal.Root) error 
 	if err != nil || f.Cluster != cfg.Cluster || slices.Contains(f.Addresses, cfg.Address) {
 		return nil // it belongs to another federation, or has the address already
 	}
-	return f.KeepAddresses(append(f.Addresses, cfg.Address))
+	return f.SaveAddresses(append(f.Addresses, cfg.Address))
 }
 
 // restoreHint adds a hint to an error about a cluster's backup.
@@ -129,5 +129,5 @@ func restoreHint(err error) error {
 		return usererr.WithHint(err,
 			"name the root key that was in use at the time of the backup with --root-key")
 	}
-	return backupfile.Hint(err)
+	return backupfile.WithHint(err)
 }

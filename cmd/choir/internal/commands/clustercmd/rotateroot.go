@@ -55,7 +55,7 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.Confirm(t, c.Yes, "rotate the root of federation "+f.Cluster+"?"); err != nil {
 		return err
 	}
-	next, err := c.nextRoot(t, f)
+	next, err := c.openNewRoot(t, f)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := f.Recertify(t, next); err != nil {
 		return err
 	}
-	return c.Tell(t, t.Err, map[string]any{"cluster": f.Cluster, "root": next.Fingerprint(),
+	return c.PrintResult(t, t.Err, map[string]any{"cluster": f.Cluster, "root": next.Fingerprint(),
 		"root_key": c.New},
 		"the new root of federation %s\n"+
 			"  root key     %s (keep it off this machine, and destroy copies of the old one)\n"+
@@ -100,11 +100,11 @@ func (c *rotateRootCommand) rotateRoot(
 		return err
 	}
 	for _, e := range list.Coordinators {
-		anew, err := certifyCoordinator(next, e, now)
+		renewed, err := certifyCoordinator(next, e, now)
 		if err != nil {
 			return err
 		}
-		req.Coordinators = append(req.Coordinators, anew)
+		req.Coordinators = append(req.Coordinators, renewed)
 	}
 	_, err = f.Operators().RotateRoot(ctx, req)
 	if err != nil {
@@ -121,11 +121,11 @@ func (c *rotateRootCommand) rotateRoot(
 	if err != nil {
 		return err
 	}
-	return f.KeepRoots(roots)
+	return f.SaveRoots(roots)
 }
 
-// nextRoot opens or makes the new root key.
-func (c *rotateRootCommand) nextRoot(t *cli.Terminal, f *client.Federation) (*seal.Root, error) {
+// openNewRoot opens or makes the new root key.
+func (c *rotateRootCommand) openNewRoot(t *cli.Terminal, f *client.Federation) (*seal.Root, error) {
 	flags := client.RootFlags{RootKey: c.New, Passphrase: c.NewPassphrase}
 	if flags.Passphrase == "" && c.Passphrase != "-" {
 		flags.Passphrase = c.Passphrase
@@ -154,5 +154,5 @@ func (c *rotateRootCommand) nextRoot(t *cli.Terminal, f *client.Federation) (*se
 	if err != nil {
 		return nil, err
 	}
-	return root, seal.WriteRootKey(c.New, root, pass, t.Work)
+	return root, seal.WriteRootKey(c.New, root, pass, t.ScryptWork)
 }

@@ -46,11 +46,11 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if s.Unconfirmed != "" {
 		fmt.Fprintf(t.Err, "choir: warning: this status may be out of date: %s\n", s.Unconfirmed)
 	}
-	replicas := []statusReplica{}
+	replicas := []replicaStatus{}
 	tab := cli.NewTable("COORDINATOR", "ADDRESS", "STATE", "APPLIED", "ON DISK", "CERTIFIED UNTIL",
 		"PROTOCOL", "VERSION")
 	for _, r := range s.Replicas {
-		replicas = append(replicas, statusReplica{r.Name, r.Address, r.State, r.Applied,
+		replicas = append(replicas, replicaStatus{r.Name, r.Address, r.State, r.Applied,
 			cli.Timestamp(r.ExpiresMs), r.Version, r.Protocol, r.Trouble, r.DiskBytes})
 		onDisk := "" // unknown for older coordinators
 		if r.DiskBytes > 0 {
@@ -59,9 +59,9 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		tab.Add(r.Name, r.Address, r.State, r.Applied, onDisk, cli.Timestamp(r.ExpiresMs),
 			formatProtocol(r.Protocol), r.Version)
 	}
-	root, rootEnds := "", ""
+	root, rootExpiry := "", ""
 	if cert, err := x509.ParseCertificate(s.Root); err == nil {
-		root, rootEnds = seal.Fingerprint(s.Root), cli.Timestamp(cert.NotAfter.UnixMilli())
+		root, rootExpiry = seal.Fingerprint(s.Root), cli.Timestamp(cert.NotAfter.UnixMilli())
 	}
 	officers := []string{}
 	for _, key := range s.Officers {
@@ -71,7 +71,7 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		all := map[string]any{
 			"cluster": s.Cluster, "leader": s.Leader, "term": s.Term, "applied": s.Applied,
 			"replicas": replicas, "nodes": s.Nodes, "records": s.Records,
-			"root": root, "root_expires": rootEnds, "officers": officers,
+			"root": root, "root_expires": rootExpiry, "officers": officers,
 			"protocol": protocol.Of(s.Protocol),
 		}
 		if s.Unconfirmed != "" {
@@ -79,7 +79,7 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 		return cli.PrintJSON(t.Out, all)
 	}
-	printStatus(t.Out, s, root, rootEnds, officers)
+	printStatus(t.Out, s, root, rootExpiry, officers)
 	if err := tab.Print(t.Out, "no coordinators"); err != nil {
 		return err
 	}
@@ -91,8 +91,8 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// statusReplica is a coordinator in JSON.
-type statusReplica struct {
+// replicaStatus is a coordinator in JSON.
+type replicaStatus struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
 	State   string `json:"state"`
@@ -108,7 +108,7 @@ type statusReplica struct {
 
 // printStatus prints what the cluster agrees on.
 func printStatus(
-	w io.Writer, s *choirv1.StatusReply, root, rootEnds string, officers []string,
+	w io.Writer, s *choirv1.StatusReply, root, rootExpiry string, officers []string,
 ) {
 	leader := s.Leader
 	if leader == "" {
@@ -124,7 +124,7 @@ func printStatus(
 		fmt.Fprintf(w,
 			"%d log entries wait until a majority of the coordinators runs: start the others\n", s.Unread)
 	}
-	fmt.Fprintf(w, "root %s, valid until %s\n", root, rootEnds)
+	fmt.Fprintf(w, "root %s, valid until %s\n", root, rootExpiry)
 	for _, key := range officers {
 		fmt.Fprintf(w, "officer's key %s\n", key)
 	}

@@ -33,19 +33,19 @@ func (c *verifyBackupCommand) Run(t *cli.Terminal) error {
 		return err
 	}
 	defer file.Close()
-	shown := cli.NewMeter(t.Err, "verifying "+filepath.Base(c.File))
+	meter := cli.NewMeter(t.Err, "verifying "+filepath.Base(c.File))
 	var b *coordinator.BackupSummary
-	plain, err := seal.OpenStream(cli.WatchFile(file, size, shown), unlock)
+	plain, err := seal.OpenStream(cli.WithProgress(file, size, meter), unlock)
 	if err == nil {
 		b, err = coordinator.VerifyBackup(plain)
 	}
-	shown.Finish()
+	meter.Finish()
 	if errors.Is(err, seal.ErrRecipient) {
-		return backupfile.Hint(err) // restore has another flag for the passphrase
+		return backupfile.WithHint(err) // restore has another flag for the passphrase
 	} else if err != nil {
 		return restoreHint(fmt.Errorf("verify %s: %w", c.File, err))
 	}
-	return c.Tell(t, t.Out, map[string]any{"file": c.File, "cluster": b.Cluster, "root": b.Root,
+	return c.PrintResult(t, t.Out, map[string]any{"file": c.File, "cluster": b.Cluster, "root": b.Root,
 		"records": b.Records, "nodes": b.Nodes, "jobs": b.Jobs, "blobs": b.Blobs},
 		"%s is intact: federation %s, %d records, %d nodes, %d jobs, %d blobs\n"+
 			"a restore needs the key of root %s",

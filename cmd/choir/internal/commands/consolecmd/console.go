@@ -54,7 +54,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	fmt.Fprintf(t.Err, "console of %s, for %s %s; Ctrl-C ends it\n", f.Cluster, f.Role, f.Name)
-	if err := c.Tell(t, t.Out, map[string]any{"url": p.URL()}, "%s", p.URL()); err != nil {
+	if err := c.PrintResult(t, t.Out, map[string]any{"url": p.URL()}, "%s", p.URL()); err != nil {
 		return err
 	}
 	if !c.NoBrowser {

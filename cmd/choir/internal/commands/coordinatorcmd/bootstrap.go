@@ -33,11 +33,11 @@ func (c *runCommand) FoundFederation(
 	if err != nil {
 		return err
 	}
-	root, err := c.root(t, cfg, dir)
+	root, err := c.openOrCreateRoot(t, cfg, dir)
 	if err != nil {
 		return err
 	}
-	if cfg.Officers, err = c.officers(t, root); err != nil {
+	if cfg.Officers, err = c.certifyOfficers(t, root); err != nil {
 		return err
 	}
 	if err := coordinator.Found(cfg, deps, root); err != nil {
@@ -51,14 +51,14 @@ func (c *runCommand) FoundFederation(
 	return nil
 }
 
-// officers certifies the officers' requests and returns the fingerprints of their keys.
-func (c *runCommand) officers(t *cli.Terminal, root *seal.Root) (prints [][]byte, err error) {
+// certifyOfficers certifies the officers' requests and returns the fingerprints of their keys.
+func (c *runCommand) certifyOfficers(t *cli.Terminal, root *seal.Root) (fingerprints [][]byte, err error) {
 	for _, path := range c.Officers {
 		name, key, err := client.ReadRequest(path)
 		if err != nil {
 			return nil, err
 		}
-		chain, err := root.Certify(seal.RoleOfficer, name, key, clock.Now(), client.PersonLife)
+		chain, err := root.Certify(seal.RoleOfficer, name, key, clock.Now(), client.PersonCertLifetime)
 		if err != nil {
 			return nil, err
 		}
@@ -66,17 +66,17 @@ func (c *runCommand) officers(t *cli.Terminal, root *seal.Root) (prints [][]byte
 		if err := client.WritePEM(out, "CERTIFICATE", chain...); err != nil {
 			return nil, err
 		}
-		print := seal.KeyFingerprint(key)
+		fingerprint := seal.KeyFingerprint(key)
 		fmt.Fprintf(t.Err, "officer %s: certificate %s; fingerprint of the pinned key: %x\n", name, out,
-			print)
-		prints = append(prints, print[:])
+			fingerprint)
+		fingerprints = append(fingerprints, fingerprint[:])
 	}
-	slices.SortFunc(prints, bytes.Compare)
-	return slices.CompactFunc(prints, bytes.Equal), nil
+	slices.SortFunc(fingerprints, bytes.Compare)
+	return slices.CompactFunc(fingerprints, bytes.Equal), nil
 }
 
-// root makes the root key and the context, or opens those of an interrupted bootstrap.
-func (c *runCommand) root(
+// openOrCreateRoot makes the root key and the context, or opens those of an interrupted bootstrap.
+func (c *runCommand) openOrCreateRoot(
 	t *cli.Terminal, cfg coordinator.Config, dir string,
 ) (*seal.Root, error) {
 	_, noRoot := os.Lstat(c.RootKey)
@@ -107,7 +107,7 @@ func (c *runCommand) root(
 	if err != nil {
 		return nil, err
 	}
-	if err := seal.WriteRootKey(c.RootKey, root, pass, t.Work); err != nil {
+	if err := seal.WriteRootKey(c.RootKey, root, pass, t.ScryptWork); err != nil {
 		return nil, err
 	}
 	return root, client.CreateContext(dir, c.Operator, cfg.Cluster, cfg.Address, root, at)

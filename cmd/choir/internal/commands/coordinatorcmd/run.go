@@ -60,7 +60,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	if !coordinator.Furnished(cfg.Dir) && (c.Bootstrap || c.Join != "") {
 		// Listen before anything is written or sent that fixes the address.
 		if deps.Listener, err = net.Listen("tcp", cmp.Or(cfg.Listen, cfg.Address)); err != nil {
-			return c.explain(file, err)
+			return c.addHint(file, err)
 		}
 		defer deps.Listener.Close() // Run closes it, unless something fails before
 	}
@@ -72,24 +72,24 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		err = c.JoinFederation(ctx, cfg, deps)
 	}
 	if err != nil {
-		return c.explain(file, err)
+		return c.addHint(file, err)
 	}
 	replica, err := coordinator.New(cfg, deps)
 	if err != nil {
-		return c.explain(file, err)
+		return c.addHint(file, err)
 	}
 	daemon.ReloadOnHangup(ctx, log, level, file,
 		func() (any, error) { return coordinatorfile.Read(c.Config) })
 	log.Info("coordinator starts", "address", file.Address, "version", string(version))
 	if err := replica.Run(ctx); err != nil {
-		return c.explain(file, err)
+		return c.addHint(file, err)
 	}
 	log.Info("coordinator has stopped")
 	return nil
 }
 
-// explain adds the file, the line and a hint to an error.
-func (c *runCommand) explain(file coordinatorfile.File, err error) error {
+// addHint adds the file, the line and a hint to an error.
+func (c *runCommand) addHint(file coordinatorfile.File, err error) error {
 	if errors.Is(err, coordinator.ErrNoIdentity) {
 		return usererr.WithHint(err,
 			"start it the first time with choir coordinator --bootstrap or --join TOKEN-FILE")
@@ -98,7 +98,7 @@ func (c *runCommand) explain(file coordinatorfile.File, err error) error {
 		return usererr.WithHint(err,
 			"install the version that the other coordinators run and start again; no data is lost")
 	}
-	return daemon.StartError(daemon.InFile(c.Config, file, err))
+	return daemon.StartError(daemon.LocateError(c.Config, file, err))
 }
 
 // JoinFederation asks to join and waits for the approval. It does nothing if the coordinator has

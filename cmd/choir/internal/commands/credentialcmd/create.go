@@ -46,7 +46,7 @@ Example: choir credential create operator --name ada --root-key root.key --out a
 
 // Run certifies a person.
 func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	if c.Life < time.Minute || c.Life > 5*client.PersonLife {
+	if c.Life < time.Minute || c.Life > 5*client.PersonCertLifetime {
 		return usererr.Usage(fmt.Sprintf("--life is %v, want 1m to 43800h", c.Life), "")
 	}
 	dir, err := c.ContextFlag.Dir()
@@ -103,7 +103,7 @@ func (c *createCommand) createCredential(t *cli.Terminal, f *client.Federation) 
 		&seal.Credential{Chain: chain, Key: key}); err != nil {
 		return err
 	}
-	return c.tell(t, chain, c.Out)
+	return c.printCreated(t, chain, c.Out)
 }
 
 // renew renews the certificate of this context, even if it has expired.
@@ -134,7 +134,7 @@ func (c *createCommand) renew(t *cli.Terminal, f *client.Federation) error {
 	if err := client.WritePEM(crt, "CERTIFICATE", chain...); err != nil {
 		return err
 	}
-	return c.tell(t, chain, f.Dir)
+	return c.printCreated(t, chain, f.Dir)
 }
 
 // certifyRequest certifies the key in a request.
@@ -166,7 +166,7 @@ func (c *createCommand) certifyRequest(
 	if err := client.WritePEM(c.Out, "CERTIFICATE", chain...); err != nil {
 		return err
 	}
-	return c.tell(t, chain, c.Out)
+	return c.printCreated(t, chain, c.Out)
 }
 
 func (c *createCommand) certify(
@@ -186,10 +186,10 @@ func (c *createCommand) certifyBy(
 	if err != nil {
 		return nil, err
 	}
-	return chain, client.KeepIssued(f.Dir, chain[0])
+	return chain, client.SaveIssued(f.Dir, chain[0])
 }
 
-func (c *createCommand) tell(t *cli.Terminal, chain [][]byte, where string) error {
+func (c *createCommand) printCreated(t *cli.Terminal, chain [][]byte, where string) error {
 	cert, err := x509.ParseCertificate(chain[0])
 	if err != nil {
 		return err
@@ -209,7 +209,7 @@ func (c *createCommand) registerOfficer(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, root *seal.Root, name string,
 	key ed25519.PublicKey,
 ) error {
-	print := seal.KeyFingerprint(key)
+	fingerprint := seal.KeyFingerprint(key)
 	var replaces [32]byte
 	if c.Replace != "" {
 		b, err := hex.DecodeString(strings.ToLower(c.Replace))
@@ -230,7 +230,7 @@ func (c *createCommand) registerOfficer(
 		return err
 	}
 	for _, o := range list.Officers {
-		if string(o.Key) == string(print[:]) && !o.Replaced && c.Replace == "" {
+		if string(o.Key) == string(fingerprint[:]) && !o.Replaced && c.Replace == "" {
 			return nil
 		}
 	}
@@ -238,8 +238,8 @@ func (c *createCommand) registerOfficer(
 		return usererr.WithHint(fmt.Errorf("%s is the root key %s, which was replaced by %s", c.RootKey,
 			root.Fingerprint(), f.Root), "name the new root key with --root-key")
 	}
-	req := &choirv1.AdmitOfficerRequest{Key: print[:], Name: name,
-		Signature: root.AdmitOfficer(print, replaces, name)}
+	req := &choirv1.AdmitOfficerRequest{Key: fingerprint[:], Name: name,
+		Signature: root.AdmitOfficer(fingerprint, replaces, name)}
 	if c.Replace != "" {
 		req.Replaces = replaces[:]
 	}

@@ -53,7 +53,7 @@ func newCertificateView(cert *x509.Certificate) certificateView {
 	switch now := clock.Now(); {
 	case now.After(cert.NotAfter):
 		v.State = "expired"
-	case cert.NotAfter.Sub(now) < client.ExpiryNotice:
+	case cert.NotAfter.Sub(now) < client.ExpiryWarningPeriod:
 		v.State = "expires soon"
 	}
 	return v
@@ -93,9 +93,9 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			views = append(views, v)
 		}
 	}
-	revoked, why := c.revoked(ctx, t)
+	revoked, why := c.fetchRevoked(ctx, t)
 	for i, v := range views {
-		if revoked[v.Fingerprint] || client.RevokedHere(dir, v.Fingerprint) {
+		if revoked[v.Fingerprint] || client.IsMarkedRevoked(dir, v.Fingerprint) {
 			views[i].State = "revoked"
 		}
 	}
@@ -113,9 +113,9 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return tab.Print(t.Out, "no credentials in "+dir)
 }
 
-// revoked asks the cluster for the fingerprints of revoked certificates, for a few seconds. It
+// fetchRevoked asks the cluster for the fingerprints of revoked certificates, for a few seconds. It
 // returns nil if the cluster does not answer, or if the person is not an operator.
-func (c *listCommand) revoked(ctx context.Context, t *cli.Terminal) (map[string]bool, error) {
+func (c *listCommand) fetchRevoked(ctx context.Context, t *cli.Terminal) (map[string]bool, error) {
 	f, err := c.Open(t)
 	if err != nil || f.Role != seal.RoleOperator {
 		return nil, err
@@ -127,8 +127,8 @@ func (c *listCommand) revoked(ctx context.Context, t *cli.Terminal) (map[string]
 		return nil, err
 	}
 	out := map[string]bool{}
-	for _, print := range reply.Revoked {
-		out[hex.EncodeToString(print)] = true
+	for _, fingerprint := range reply.Revoked {
+		out[hex.EncodeToString(fingerprint)] = true
 	}
 	return out, nil
 }

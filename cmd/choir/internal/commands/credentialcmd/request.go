@@ -69,13 +69,13 @@ func (c *requestCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := client.WritePEM(c.Out, "CERTIFICATE REQUEST", der); err != nil {
 		return err
 	}
-	print := client.KeyFingerprint(key.Public().(ed25519.PublicKey))
-	text := fmt.Sprintf("%s: request of %s; fingerprint of the key: %s", c.Out, c.Name, print)
+	fingerprint := client.KeyFingerprint(key.Public().(ed25519.PublicKey))
+	text := fmt.Sprintf("%s: request of %s; fingerprint of the key: %s", c.Out, c.Name, fingerprint)
 	if c.Wait > 0 {
 		fmt.Fprintf(t.Err, "%s\nwaiting for %s\n", text, client.CertificatePath(c.Out))
 		return c.install(ctx, t)
 	}
-	return c.Tell(t, t.Out, map[string]any{"name": c.Name, "role": c.Role, "key": print,
+	return c.PrintResult(t, t.Out, map[string]any{"name": c.Name, "role": c.Role, "key": fingerprint,
 		"path": c.Out}, "%s", text)
 }
 

@@ -34,27 +34,27 @@ func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	print := strings.ToLower(c.Fingerprint)
-	if print == seal.Fingerprint(f.Credential.Chain[0]) && !c.Yes {
+	fingerprint := strings.ToLower(c.Fingerprint)
+	if fingerprint == seal.Fingerprint(f.Credential.Chain[0]) && !c.Yes {
 		return usererr.Usage("this is the credential you are using",
 			"add --yes to confirm; you will need the root key for a new one")
 	}
-	certificate := client.KnownHere(f.Dir, print)
+	certificate := client.FindCertificate(f.Dir, fingerprint)
 	if certificate == nil {
 		fmt.Fprintln(t.Err,
 			"no certificate with this fingerprint was issued from this context; check it, because the "+
 				"cluster also accepts unknown fingerprints")
 	}
-	if err := cli.Confirm(t, c.Yes, "revoke the certificate "+print+" for good?"); err != nil {
+	if err := cli.Confirm(t, c.Yes, "revoke the certificate "+fingerprint+" for good?"); err != nil {
 		return err
 	}
 	if _, err := f.Operators().RevokePerson(ctx,
-		&choirv1.RevokePersonRequest{Fingerprint: print, Certificate: certificate}); err != nil {
+		&choirv1.RevokePersonRequest{Fingerprint: fingerprint, Certificate: certificate}); err != nil {
 		return client.Explain(err)
 	}
-	if err := client.MarkRevoked(f.Dir, print); err != nil {
+	if err := client.MarkRevoked(f.Dir, fingerprint); err != nil {
 		return err
 	}
-	return c.Tell(t, t.Err, map[string]any{"fingerprint": print, "state": "revoked"},
-		"the certificate %s is revoked", print)
+	return c.PrintResult(t, t.Err, map[string]any{"fingerprint": fingerprint, "state": "revoked"},
+		"the certificate %s is revoked", fingerprint)
 }

@@ -41,16 +41,16 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	gone, err := h.WithTable(cmp.Or(c.Table, tableOfImport(ctx, h, c.ID))).Delete(ctx, c.ID)
+	removed, err := h.WithTable(cmp.Or(c.Table, tableOfImport(ctx, h, c.ID))).Delete(ctx, c.ID)
 	if errors.Is(err, store.ErrWhichTable) {
 		return tableimport.TableHint(err)
 	} else if err != nil {
 		return usererr.WithHint(err, "choir data list shows the imports")
 	}
 	if c.JSON() {
-		return cli.PrintJSON(t.Out, gone)
+		return cli.PrintJSON(t.Out, removed)
 	}
-	_, err = fmt.Fprintf(t.Out, "import %s is deleted: %s of %s\n", gone.ID,
-		format.Count(gone.Rows, "row"), gone.File)
+	_, err = fmt.Fprintf(t.Out, "import %s is deleted: %s of %s\n", removed.ID,
+		format.Count(removed.Rows, "row"), removed.File)
 	return err
 }

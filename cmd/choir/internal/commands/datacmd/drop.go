@@ -41,17 +41,17 @@ func (c *dropCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	gone, err := h.WithTable(c.Table).Drop(ctx)
+	removed, err := h.WithTable(c.Table).Drop(ctx)
 	switch {
 	case err != nil:
 		return err
 	case c.JSON():
-		return cli.PrintJSON(t.Out, gone)
-	case len(gone.Rows) == 0:
-		_, err = fmt.Fprintf(t.Out, "table %s is dropped\n", gone.Name)
+		return cli.PrintJSON(t.Out, removed)
+	case len(removed.Rows) == 0:
+		_, err = fmt.Fprintf(t.Out, "table %s is dropped\n", removed.Name)
 	default:
-		_, err = fmt.Fprintf(t.Out, "table %s is dropped: %s\n", gone.Name,
-			format.Count(tableimport.RowsIn(gone), "row"))
+		_, err = fmt.Fprintf(t.Out, "table %s is dropped: %s\n", removed.Name,
+			format.Count(tableimport.CountRows(removed), "row"))
 	}
 	return err
 }

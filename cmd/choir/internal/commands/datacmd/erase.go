@@ -45,7 +45,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			return fmt.Errorf("nothing was erased: %w", err)
 		}
 	}
-	name, o, err := find(ctx, t, c.Flag, c.OutputFlag, func(h localnode.Eraser) (*store.Owned, error) {
+	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag, func(h localnode.Eraser) (*store.Owned, error) {
 		switch {
 		case c.Ownerless:
 			return h.EraseOwnerless(ctx, c.Yes)
@@ -66,17 +66,17 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	fmt.Fprintln(t.Err, "older backups still hold the rows, and no shared model has changed; "+
 		"these answer until the node has trained its personal models again")
-	var whys, cures []string
+	var reasons, hints []string
 	for _, name := range o.Gaps() {
-		whys, cures = append(whys, oversight.GapOf(name).Why), append(cures, gapFix(name, c.Node))
+		reasons, hints = append(reasons, oversight.GapOf(name).Why), append(hints, gapHint(name, c.Node))
 	}
-	if len(whys) == 0 || c.Ownerless {
+	if len(reasons) == 0 || c.Ownerless {
 		return nil
 	}
 	partial := "the erasure is partial, and rows of the customer may remain: " +
-		strings.Join(whys, "; ")
+		strings.Join(reasons, "; ")
 	if len(o.Unowned)+len(o.Colliding) > 0 {
-		return usererr.WithHint(errors.New(partial), cures[0])
+		return usererr.WithHint(errors.New(partial), hints[0])
 	}
 	// The other gaps are everyday ones, such as a guest's row, and scripts must go on beside them.
 	fmt.Fprintln(t.Err, "warning: "+partial)
@@ -85,7 +85,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 
 // commandLine returns the command for a hint.
 func (c *eraseCommand) commandLine() string {
-	line := "choir data erase --owner " + cli.ShellWord(c.Owner)
+	line := "choir data erase --owner " + cli.ShellQuote(c.Owner)
 	if c.Yes {
 		line += " --yes"
 	}

@@ -29,8 +29,8 @@ Example: choir data expire --yes`
 // Run shows or destroys expired rows.
 func (c *expireCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	var all []store.Expiry
-	const doing = "looking for expired rows"
-	name, err := c.WithEraser(ctx, t, doing, func(h localnode.Eraser) (err error) {
+	const activity = "looking for expired rows"
+	name, err := c.WithEraser(ctx, t, activity, func(h localnode.Eraser) (err error) {
 		all, err = h.Expire(ctx, c.Yes)
 		return err
 	})

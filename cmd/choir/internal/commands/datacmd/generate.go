@@ -54,7 +54,7 @@ func (c *generateCommand) Run(t *cli.Terminal) error {
 	return nil
 }
 
-const otherDirectory = "name another directory with --to"
+const otherDirectoryHint = "name another directory with --to"
 
 func (c *generateCommand) writeShop(t *cli.Terminal, dir string) ([]string, error) {
 	shop, err := samples.GenerateShop(c.Seed, c.Users, c.Items, c.Sessions)
@@ -65,7 +65,7 @@ func (c *generateCommand) writeShop(t *cli.Terminal, dir string) ([]string, erro
 	paths, err := shop.Write(dir, func(done, all int64) { m.Count(done, all, "sessions") })
 	m.Finish()
 	if err != nil {
-		return nil, usererr.WithHint(err, otherDirectory)
+		return nil, usererr.WithHint(err, otherDirectoryHint)
 	}
 	return paths, nil
 }
@@ -75,13 +75,13 @@ func (c *generateCommand) writeOrders(_ *cli.Terminal, dir string) (paths []stri
 	for _, f := range files {
 		path := filepath.Join(dir, f.Path)
 		if _, err := os.Lstat(path); err == nil {
-			return nil, usererr.WithHint(fmt.Errorf("%s exists", path), otherDirectory)
+			return nil, usererr.WithHint(fmt.Errorf("%s exists", path), otherDirectoryHint)
 		}
 		paths = append(paths, path)
 	}
 	for i, path := range paths {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			return nil, usererr.WithHint(err, otherDirectory)
+			return nil, usererr.WithHint(err, otherDirectoryHint)
 		}
 		if err := cli.WriteNew(path, files[i].Text, false); err != nil {
 			return nil, err

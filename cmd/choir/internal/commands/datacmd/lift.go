@@ -26,17 +26,17 @@ Example: choir data lift --owner u247`
 
 // Run lifts a tombstone.
 func (c *liftCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	var stone *store.Tombstone
+	var tombstone *store.Tombstone
 	name, err := c.WithEraser(ctx, t, "lifting", func(h localnode.Eraser) (err error) {
-		stone, err = h.LiftTombstone(ctx, c.Owner, c.Earlier)
+		tombstone, err = h.LiftTombstone(ctx, c.Owner, c.Earlier)
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	if c.JSON() {
-		return cli.PrintJSON(t.Out, map[string]any{"node": name, "tombstone": stone})
+		return cli.PrintJSON(t.Out, map[string]any{"node": name, "tombstone": tombstone})
 	}
-	_, err = fmt.Fprintf(t.Out, "node %s: %s\n", name, tombstoneText(stone))
+	_, err = fmt.Fprintf(t.Out, "node %s: %s\n", name, tombstoneText(tombstone))
 	return err
 }

@@ -35,13 +35,13 @@ func checkOtherShops(
 		switch found := searchShop(ctx, t, shop.Flag, id); {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case found.held != "":
-			findings = append(findings, fmt.Sprintf("shop %s holds %s of this id", shop.Name, found.held))
+		case found.found != "":
+			findings = append(findings, fmt.Sprintf("shop %s holds %s of this id", shop.Name, found.found))
 			commands, elsewhere = append(commands, command+" "+shop.Option), true
 		case found.err != nil:
 			findings = append(findings,
 				fmt.Sprintf("shop %s cannot be searched: %v", shop.Name, found.err))
-		case found.ownerless && own.held == "": // otherwise those rows are probably guests'
+		case found.ownerless && own.found == "": // otherwise those rows are probably guests'
 			findings = append(findings, fmt.Sprintf("shop %s has rows without an owner, which may be "+
 				"this customer's", shop.Name))
 			commands = append(commands, command+" "+shop.Option)
@@ -50,10 +50,10 @@ func checkOtherShops(
 	if findings == nil {
 		return nil
 	}
-	if own.held != "" {
-		findings = append(findings, fmt.Sprintf("shop %s also holds %s", first.Name, own.held))
+	if own.found != "" {
+		findings = append(findings, fmt.Sprintf("shop %s also holds %s", first.Name, own.found))
 	}
-	if own.held != "" || !elsewhere {
+	if own.found != "" || !elsewhere {
 		commands = slices.Insert(commands, 0, command+" "+first.Option)
 	}
 	return usererr.WithHint(errors.New(strings.Join(findings, "; ")),
@@ -61,16 +61,16 @@ func checkOtherShops(
 			strings.Join(commands, "\n  "))
 }
 
-// holdings is the result of searching a shop for an id.
-type holdings struct {
-	held      string // what was found; empty if nothing
+// shopSearchResult is the result of searching a shop for an id.
+type shopSearchResult struct {
+	found     string // what was found; empty if nothing
 	ownerless bool   // the shop has rows that no search for an owner finds
 	err       error  // why not everything was searched
 }
 
-func searchShop(ctx context.Context, t *cli.Terminal, shop localnode.Flag, id string) holdings {
+func searchShop(ctx context.Context, t *cli.Terminal, shop localnode.Flag, id string) shopSearchResult {
 	if hasNoRows(shop) {
-		return holdings{}
+		return shopSearchResult{}
 	}
 	var o *store.Owned
 	_, err := shop.WithEraser(ctx, t, "searching all tables", func(h localnode.Eraser) (err error) {
@@ -78,7 +78,7 @@ func searchShop(ctx context.Context, t *cli.Terminal, shop localnode.Flag, id st
 		return err
 	})
 	if err != nil {
-		return holdings{err: err}
+		return shopSearchResult{err: err}
 	}
 	var parts []string
 	if o.Count() > 0 {
@@ -93,7 +93,7 @@ func searchShop(ctx context.Context, t *cli.Terminal, shop localnode.Flag, id st
 	}
 	ownerless := len(o.Unowned)+len(o.Colliding) > 0 ||
 		slices.ContainsFunc(o.Tables, func(r store.OwnedRows) bool { return r.Ownerless > 0 })
-	return holdings{strings.Join(parts, " and "), ownerless, o.Err()}
+	return shopSearchResult{strings.Join(parts, " and "), ownerless, o.Err()}
 }
 
 // hasNoRows reports whether a shop was never started, or has left and destroyed its rows.

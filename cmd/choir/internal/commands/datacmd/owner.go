@@ -22,20 +22,20 @@ type ownerFlags struct {
 	Owner string `required:"" help:"The customer's id, as files have it in a column with owner: true." placeholder:"ID"`
 }
 
-// search is a call that finds or erases rows.
-type search func(localnode.Eraser) (*store.Owned, error)
+// ownerQuery is a call that finds or erases rows.
+type ownerQuery func(localnode.Eraser) (*store.Owned, error)
 
-// find calls the node. With -o json it also prints the result, which includes the rows only if
+// runOwnerQuery calls the node. With -o json it also prints the result, which includes the rows only if
 // values is set.
-func find(
-	ctx context.Context, t *cli.Terminal, node localnode.Flag, out cli.OutputFlag, do search,
+func runOwnerQuery(
+	ctx context.Context, t *cli.Terminal, node localnode.Flag, out cli.OutputFlag, do ownerQuery,
 	erases, values bool,
 ) (name string, o *store.Owned, err error) {
-	doing := "searching all tables"
+	activity := "searching all tables"
 	if erases {
-		doing = "erasing"
+		activity = "erasing"
 	}
-	name, err = node.WithEraser(ctx, t, doing, func(h localnode.Eraser) (err error) {
+	name, err = node.WithEraser(ctx, t, activity, func(h localnode.Eraser) (err error) {
 		o, err = do(h)
 		return err
 	})
@@ -61,16 +61,16 @@ func find(
 // customer's tombstone keeps out. shop is the value of --node.
 func printLimits(w io.Writer, o *store.Owned, shop string) {
 	for _, gap := range o.Gaps() {
-		fmt.Fprintf(w, "%s\n  cure: %s\n", gapText(gap, o), gapFix(gap, shop))
+		fmt.Fprintf(w, "%s\n  cure: %s\n", gapText(gap, o), gapHint(gap, shop))
 	}
 	if o.Tombstone != nil {
 		fmt.Fprintln(w, tombstoneText(o.Tombstone))
 	}
 }
 
-// gapFix says how to close a gap. Some fixes end in a command, which without --node would act on
+// gapHint says how to close a gap. Some fixes end in a command, which without --node would act on
 // the first shop.
-func gapFix(gap, shop string) string {
+func gapHint(gap, shop string) string {
 	fix := oversight.GapOf(gap).Cure
 	if shop != "" && (gap == audit.GapRows || gap == audit.GapDamage) {
 		fix += " --node " + shop

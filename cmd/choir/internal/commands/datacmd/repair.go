@@ -80,9 +80,9 @@ func confirmLoss(ctx context.Context, t *cli.Terminal, h localnode.Data) error {
 }
 
 func printRepairs(w io.Writer, all []store.Repair, dryRun bool) {
-	dropped, mended := "dropped", "mended"
+	dropped, repaired := "dropped", "mended"
 	if dryRun {
-		dropped, mended = "would drop", "would mend"
+		dropped, repaired = "would drop", "would mend"
 	}
 	if len(all) == 0 {
 		fmt.Fprintln(w, "nothing is imported")
@@ -95,7 +95,7 @@ func printRepairs(w io.Writer, all []store.Repair, dryRun bool) {
 			continue
 		}
 		if len(r.Mended) > 0 {
-			fmt.Fprintf(w, "table %s: %s %s\n", r.Table, mended, strings.Join(r.Mended, ", "))
+			fmt.Fprintf(w, "table %s: %s %s\n", r.Table, repaired, strings.Join(r.Mended, ", "))
 		}
 		for _, l := range r.Lost {
 			fmt.Fprintf(w, "table %s: %s %s\n", r.Table, dropped, describeLoss(l))

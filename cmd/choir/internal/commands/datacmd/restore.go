@@ -55,12 +55,12 @@ func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return err
 	}
-	shown := cli.NewMeter(t.Err, "restoring "+filepath.Base(c.File))
-	_, err = h.WithTable(c.Table).Restore(ctx, cli.WatchFile(file, size, shown),
+	meter := cli.NewMeter(t.Err, "restoring "+filepath.Base(c.File))
+	_, err = h.WithTable(c.Table).Restore(ctx, cli.WithProgress(file, size, meter),
 		unlock, size)
-	shown.Finish()
+	meter.Finish()
 	if err != nil {
-		return backupfile.Hint(err)
+		return backupfile.WithHint(err)
 	}
 	spent, err := b.Succeed(ctx, claim)
 	if err != nil && c.Given() {

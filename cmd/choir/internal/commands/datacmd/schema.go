@@ -102,7 +102,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	if !c.All {
-		if schema, err = toShare(ctx, t, h, schema); err != nil {
+		if schema, err = shareableSchema(ctx, t, h, schema); err != nil {
 			return usererr.WithHint(err, "--all shows the schema without reading its rows")
 		}
 	}
@@ -130,27 +130,27 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	return tab.Print(t.Out, "no columns")
 }
 
-// toShare returns a table's schema as it may go into a job, and says what that leaves out.
-func toShare(
+// shareableSchema returns a table's schema as it may go into a job, and says what that leaves out.
+func shareableSchema(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, whole *schemas.Schema,
 ) (*schemas.Schema, error) {
 	shared, err := h.SchemaToShare(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if left := listed(whole) - listed(shared); left > 0 {
+	if left := countListedValues(whole) - countListedValues(shared); left > 0 {
 		fmt.Fprintf(t.Err, "note: the table also has %s that came with rows; --all shows them\n",
 			format.Count(left, "rare or personal value"))
 	}
-	if shared.Grow && listed(shared) > 0 {
+	if shared.Grow && countListedValues(shared) > 0 {
 		fmt.Fprintln(t.Err, "note: in a job, every value listed here reaches all nodes and "+
 			"coordinators; check that none is personal")
 	}
 	return shared, nil
 }
 
-// listed counts the categories and listed ids of a schema.
-func listed(s *schemas.Schema) (n int) {
+// countListedValues counts the categories and listed ids of a schema.
+func countListedValues(s *schemas.Schema) (n int) {
 	for i := range s.Columns {
 		n += len(s.Columns[i].Categories)
 	}

@@ -35,13 +35,13 @@ Example: choir data show --owner u247`
 
 // Run prints a customer's rows.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	name, o, err := find(ctx, t, c.Flag, c.OutputFlag,
+	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag,
 		func(h localnode.Eraser) (*store.Owned, error) { return h.ShowOwner(ctx, c.Owner) }, false, true)
 	if err != nil {
 		return err
 	}
 	elsewhere := checkOtherShops(ctx, t, c.Flag, c.Owner,
-		"choir data show --owner "+cli.ShellWord(c.Owner))
+		"choir data show --owner "+cli.ShellQuote(c.Owner))
 	if c.JSON() {
 		return errors.Join(o.Err(), elsewhere)
 	}

@@ -68,17 +68,17 @@ Failed checks are printed on standard error.
 Example: choir demo --rounds 10 --keep /tmp/choir-demo`
 }
 
-// check refuses what cannot work.
-func (c *Command) check() error {
-	about, err := demo.Find(c.Name)
+// checkFlags refuses what cannot work.
+func (c *Command) checkFlags() error {
+	description, err := demo.Find(c.Name)
 	if err != nil {
 		return usererr.Usage(err.Error(), "")
 	}
 	if c.Rounds == nil {
-		c.Rounds = &about.Rounds
+		c.Rounds = &description.Rounds
 	}
 	if c.Nodes == nil {
-		c.Nodes = &about.Nodes
+		c.Nodes = &description.Nodes
 	}
 	switch {
 	case *c.Rounds < 1 || *c.Rounds > 1000:
@@ -104,10 +104,10 @@ func (c *Command) check() error {
 
 // Run runs the demo.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
-	if err := c.check(); err != nil {
+	if err := c.checkFlags(); err != nil {
 		return err
 	}
-	dir, report, cleanup, err := c.directories()
+	dir, report, cleanup, err := c.workDir()
 	if err != nil {
 		return err
 	}
@@ -148,9 +148,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	return err
 }
 
-// directories returns the directory for the files: --keep, or a temporary one. cleanup removes the
+// workDir returns the directory for the files: --keep, or a temporary one. cleanup removes the
 // temporary one, but not a finished page.
-func (c *Command) directories() (dir, report string, cleanup func(made bool) error, err error) {
+func (c *Command) workDir() (dir, report string, cleanup func(made bool) error, err error) {
 	if c.Keep != "" {
 		if entries, err := os.ReadDir(c.Keep); err == nil && len(entries) > 0 {
 			return "", "", nil, usererr.WithHint(fmt.Errorf("%s is not empty", c.Keep),

@@ -20,7 +20,7 @@ import (
 
 // approveCommand is `choir job approve`.
 type approveCommand struct {
-	jobDecision
+	decisionFlags
 	Until string `help:"The approval's last day in UTC, such as 2027-03-31, or never. Default: a year from today for a recurring job, otherwise the end date that the job has." placeholder:"DAY"`
 	Yes   bool   `help:"Do not ask before signing. Without a terminal the command never asks."`
 
@@ -80,15 +80,15 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := o.Decide(ctx, d); err != nil {
 		return err
 	}
-	return c.Tell(t, t.Err, map[string]any{"name": c.Name, "approved_by": o.Name, "terms": terms},
+	return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "approved_by": o.Name, "terms": terms},
 		"job %s is approved", c.Name)
 }
 
 // limits returns the limits of the approval, none if the coordinators could not read them.
 func (c *approveCommand) limits(
-	terms *oversight.Terms, speaks uint32, now time.Time,
+	terms *oversight.Terms, protocolVersion uint32, now time.Time,
 ) (audit.Limits, error) {
-	if !protocol.ScopedApprovals.In(speaks) {
+	if !protocol.ScopedApprovals.In(protocolVersion) {
 		if c.Until != "" && c.Until != "never" {
 			return audit.Limits{}, usererr.WithHint(
 				fmt.Errorf("an end date needs protocol %d", protocol.ScopedApprovals.Version()),

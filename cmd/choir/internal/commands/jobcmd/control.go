@@ -12,16 +12,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// jobName is the argument of commands that control a job.
-type jobName struct {
+// jobNameFlags is the argument of commands that control a job.
+type jobNameFlags struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Name string `arg:"" help:"The job's name."`
 }
 
 // control asks for the action and prints what will happen.
-func (c jobName) control(
-	ctx context.Context, t *cli.Terminal, action string, rounds uint64, says string,
+func (c jobNameFlags) control(
+	ctx context.Context, t *cli.Terminal, action string, rounds uint64, message string,
 ) error {
 	f, err := c.Open(t)
 	if err != nil {
@@ -34,16 +34,16 @@ func (c jobName) control(
 	}
 	client.PrintWarnings(t.Err, reply.Warnings)
 	if reply.Early {
-		says = "begins its next run"
+		message = "begins its next run"
 	} else if action == state.ActionResume || action == state.ActionContinue {
-		says += fmt.Sprintf(" to round %d", reply.Rounds)
+		message += fmt.Sprintf(" to round %d", reply.Rounds)
 	}
-	return c.Tell(t, t.Err, map[string]any{"name": c.Name, "action": action,
-		"last_round": reply.Rounds}, "job %s %s", c.Name, says)
+	return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "action": action,
+		"last_round": reply.Rounds}, "job %s %s", c.Name, message)
 }
 
 // stopCommand is `choir job stop`.
-type stopCommand struct{ jobName }
+type stopCommand struct{ jobNameFlags }
 
 // Help is the text of --help.
 func (stopCommand) Help() string { return "Example: choir job stop purchase" }
@@ -54,7 +54,7 @@ func (c *stopCommand) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // pauseCommand is `choir job pause`.
-type pauseCommand struct{ jobName }
+type pauseCommand struct{ jobNameFlags }
 
 // Help is the text of --help.
 func (pauseCommand) Help() string { return "Example: choir job pause purchase" }
@@ -65,7 +65,7 @@ func (c *pauseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // resumeCommand is `choir job resume`.
-type resumeCommand struct{ jobName }
+type resumeCommand struct{ jobNameFlags }
 
 // Help is the text of --help.
 func (resumeCommand) Help() string { return "Example: choir job resume purchase" }
@@ -77,7 +77,7 @@ func (c *resumeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 
 // continueCommand is `choir job continue`.
 type continueCommand struct {
-	jobName
+	jobNameFlags
 	Rounds uint64 `help:"Extra rounds to train. 0 resumes a job that was stopped or has failed, and finishes its planned rounds." default:"0" placeholder:"N"`
 }
 

@@ -10,7 +10,7 @@ import (
 
 // deleteCommand is `choir job delete`.
 type deleteCommand struct {
-	jobName
+	jobNameFlags
 	Yes bool `help:"Do not ask for confirmation."`
 }
 
@@ -35,6 +35,6 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if _, err := f.Upkeep().DeleteJob(ctx, &choirv1.DeleteJobRequest{Name: c.Name}); err != nil {
 		return client.JobError(c.Name, err)
 	}
-	return c.Tell(t, t.Err, map[string]any{"name": c.Name, "deleted": true},
+	return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "deleted": true},
 		"job %s is deleted; its releases and records stay", c.Name)
 }

@@ -8,14 +8,14 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// jobDecision has the arguments of an officer's commands about a job.
-type jobDecision struct {
-	jobName
+// decisionFlags has the arguments of an officer's commands about a job.
+type decisionFlags struct {
+	jobNameFlags
 	Reason string `help:"A note for the audit log." placeholder:"TEXT"`
 }
 
 // haltCommand is `choir job halt`.
-type haltCommand struct{ jobDecision }
+type haltCommand struct{ decisionFlags }
 
 // Help is the text of --help.
 func (haltCommand) Help() string {
@@ -36,6 +36,6 @@ func (c *haltCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := o.Decide(ctx, d); err != nil {
 		return err
 	}
-	return c.Tell(t, t.Err, map[string]any{"name": c.Name, "halted_by": o.Name},
+	return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "halted_by": o.Name},
 		"job %s is halted and opens no further round", c.Name)
 }

@@ -13,7 +13,7 @@ import (
 
 // keepCommand is `choir job keep`.
 type keepCommand struct {
-	jobName
+	jobNameFlags
 	Models uint32 `help:"How many past models to keep." required:"" placeholder:"N"`
 }
 
@@ -39,6 +39,6 @@ func (c *keepCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		Action: state.ActionKeep, KeepModels: c.Models}); err != nil {
 		return client.JobError(c.Name, err)
 	}
-	return c.Tell(t, t.Err, map[string]any{"name": c.Name, "keep_models": c.Models},
+	return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "keep_models": c.Models},
 		"job %s now keeps the models of its last %d rounds", c.Name, c.Models)
 }

@@ -30,7 +30,7 @@ type jobRow struct {
 // Run lists jobs.
 func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err := client.Listing[*choirv1.JobStatus, jobRow]{
-		Key: "jobs", None: "no jobs", Get: (*client.Federation).Jobs,
+		Key: "jobs", EmptyText: "no jobs", Get: (*client.Federation).Jobs,
 		Row: func(j *choirv1.JobStatus) jobRow {
 			return jobRow{j.Name, j.State, reasonpb.Of(j).String(), j.Round, j.Release,
 				timing.UsageOf(j.Usage)}

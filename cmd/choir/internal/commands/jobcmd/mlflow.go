@@ -16,7 +16,7 @@ import (
 // tracker reports a job to MLflow. Without a server it does nothing.
 type tracker struct {
 	server  *mlflow.Server
-	talk    io.Writer
+	stderr  io.Writer
 	cluster string
 	root    string // tells federations of the same name apart
 
@@ -28,13 +28,13 @@ type tracker struct {
 	released []byte
 }
 
-// report reports what is new in a status.
-func (t *tracker) report(s *choirv1.JobStatus) {
+// reportStatus reports what is new in a status.
+func (t *tracker) reportStatus(s *choirv1.JobStatus) {
 	if t.server == nil {
 		return
 	}
 	if t.run == nil {
-		t.run = t.server.Start(s.Name, t.root+" "+s.Name, t.talk)
+		t.run = t.server.Start(s.Name, t.root+" "+s.Name, t.stderr)
 	}
 	if plan := newPlanView(s); plan != nil {
 		plan.LastRound = plan.Rounds // a setting must not move with each run
@@ -68,7 +68,7 @@ func (t *tracker) report(s *choirv1.JobStatus) {
 
 func (t *tracker) reportRounds(rounds []*choirv1.RoundStatus) {
 	for _, r := range rounds {
-		if r.Round <= t.round || !madeModel(r) {
+		if r.Round <= t.round || !producedModel(r) {
 			continue
 		}
 		t.round, t.model = r.Round, r.Model
@@ -81,7 +81,7 @@ func (t *tracker) reportRounds(rounds []*choirv1.RoundStatus) {
 func (t *tracker) reportVariants(s *choirv1.JobStatus, variants []view.Variant) {
 	var at time.Time
 	for _, r := range s.Rounds {
-		if r.Round == s.ReleasedRound && madeModel(r) {
+		if r.Round == s.ReleasedRound && producedModel(r) {
 			at = closedAt(r)
 		}
 	}
@@ -94,7 +94,7 @@ func (t *tracker) reportVariants(s *choirv1.JobStatus, variants []view.Variant) 
 	}
 }
 
-func madeModel(r *choirv1.RoundStatus) bool {
+func producedModel(r *choirv1.RoundStatus) bool {
 	return r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && r.State == state.PhaseClosed
 }
 

@@ -45,8 +45,8 @@ func track(t *testing.T, s *choirv1.JobStatus) (map[trackedMetric]int64, map[str
 	if err != nil {
 		t.Fatal(err)
 	}
-	job := tracker{server: server, talk: io.Discard}
-	job.report(s)
+	job := tracker{server: server, stderr: io.Discard}
+	job.reportStatus(s)
 	job.end()
 	return times, tags
 }

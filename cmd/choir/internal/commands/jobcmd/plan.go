@@ -19,7 +19,7 @@ type planView struct {
 	fedavg.Settings
 	Personalise bool `json:"personalise,omitempty" yaml:"personalise"`
 
-	Rounds    uint64        `json:"-" yaml:"rounds"` // see givenRounds
+	Rounds    uint64        `json:"-" yaml:"rounds"` // see configuredRounds
 	LastRound uint64        `json:"rounds" yaml:"-"` // as planned now
 	StopEarly job.StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
 	Release   string        `json:"release,omitempty" yaml:"release"`
@@ -27,7 +27,7 @@ type planView struct {
 
 // newPlanView returns nil if the status has no settings that this program can read.
 func newPlanView(s *choirv1.JobStatus) *planView {
-	p := &planView{Rounds: givenRounds(s), LastRound: s.LastRound, Personalise: s.Personalise,
+	p := &planView{Rounds: configuredRounds(s), LastRound: s.LastRound, Personalise: s.Personalise,
 		StopEarly: job.StopEarlyOf(stopping.Rule{Patience: s.Patience, MinGain: s.MinGainPpm})}
 	if json.Unmarshal(s.Algorithm, &p.Settings) != nil {
 		return nil
@@ -41,10 +41,10 @@ func newPlanView(s *choirv1.JobStatus) *planView {
 	return p
 }
 
-// givenRounds returns the rounds of a job's file: those of one run if it recurs, and otherwise with
+// configuredRounds returns the rounds of a job's file: those of one run if it recurs, and otherwise with
 // those that operators added. The last planned round moves with each run and each early end, so it
 // serves only where the status has no terms.
-func givenRounds(s *choirv1.JobStatus) uint64 {
+func configuredRounds(s *choirv1.JobStatus) uint64 {
 	t, err := termsOf(s)
 	if err != nil || t == nil || t.Rounds == 0 {
 		return s.LastRound
@@ -62,23 +62,23 @@ func (p *planView) String() string {
 	return text
 }
 
-// watchedTerms fetches a job's terms, which the statuses of a watch lack.
-type watchedTerms struct {
-	get func(context.Context) (*choirv1.JobStatus, error)
-	got *choirv1.JobStatus // nil before the first answer
+// termsCache fetches a job's terms, which the statuses of a watch lack.
+type termsCache struct {
+	fetch  func(context.Context) (*choirv1.JobStatus, error)
+	cached *choirv1.JobStatus // nil before the first answer
 }
 
 // addTo gives a status the terms, which it fetches whenever the plan has moved. Until it has them,
 // it removes the status's settings, because their rounds would be wrong.
-func (w *watchedTerms) addTo(ctx context.Context, s *choirv1.JobStatus) {
-	if w.got == nil || w.got.LastRound != s.LastRound || !bytes.Equal(w.got.Algorithm, s.Algorithm) {
-		got, err := w.get(ctx)
+func (w *termsCache) addTo(ctx context.Context, s *choirv1.JobStatus) {
+	if w.cached == nil || w.cached.LastRound != s.LastRound || !bytes.Equal(w.cached.Algorithm, s.Algorithm) {
+		got, err := w.fetch(ctx)
 		if err == nil { // otherwise the next status tries again
-			w.got = got
+			w.cached = got
 		}
 	}
-	if w.got == nil {
+	if w.cached == nil {
 		s.Algorithm = nil
 	}
-	s.TermRecords = w.got.GetTermRecords()
+	s.TermRecords = w.cached.GetTermRecords()
 }

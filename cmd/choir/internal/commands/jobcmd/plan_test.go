@@ -33,7 +33,7 @@ func TestSettingsHaveTheGivenRounds(t *testing.T) {
 
 func TestAWatchHasTheGivenRoundsOrNoSettings(t *testing.T) {
 	calls := 0
-	terms := watchedTerms{get: func(context.Context) (*choirv1.JobStatus, error) {
+	terms := termsCache{fetch: func(context.Context) (*choirv1.JobStatus, error) {
 		calls++
 		if calls == 1 {
 			return nil, errors.New("down")

@@ -8,8 +8,8 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// regroupReveals is the price of a regrouping. The command prints it, also with --yes.
-const regroupReveals = `Sums over the old sets and the new ones can be subtracted. Coordinators can then work out, exactly,
+// regroupWarning is the price of a regrouping. The command prints it, also with --yes.
+const regroupWarning = `Sums over the old sets and the new ones can be subtracted. Coordinators can then work out, exactly,
 the label totals, evaluations and statistics of a node that has left or joined a set. The same holds
 for its histograms of trees and a recommender's item counts, which can show single rows. Readers of
 the audit log can work out some of this. It cannot be undone.
@@ -19,7 +19,7 @@ A regrouping also ends an officer's approval: a job that needs one waits for a n
 
 // regroupCommand is `choir job regroup`.
 type regroupCommand struct {
-	jobName
+	jobNameFlags
 	Yes bool `help:"Do not ask for confirmation."`
 }
 
@@ -30,14 +30,14 @@ all its members take part. Regroup the job if a member has moved, or is gone for
 round on, the nodes of incomplete sets and nodes without a set get new ones, or join a whole set.
 An update that switches a job to masks waits for this command, too.
 
-` + regroupReveals + `
+` + regroupWarning + `
 
 Example: choir job regroup purchase --yes`
 }
 
 // Run regroups the job.
 func (c *regroupCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	fmt.Fprintln(t.Err, regroupReveals)
+	fmt.Fprintln(t.Err, regroupWarning)
 	if err := cli.Confirm(t, c.Yes, "regroup job "+c.Name+"?"); err != nil {
 		return err
 	}

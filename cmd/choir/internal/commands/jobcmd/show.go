@@ -25,37 +25,37 @@ type showCommand struct {
 	Last *int   `help:"Show only the latest N attempts at rounds; 0 shows all that the job keeps. A recurring job keeps the last 512 or more, and choir audit log has the rest. Default: 100 in a table, all in JSON." placeholder:"N"`
 }
 
-// tableRounds is the default number of attempts in a table.
-const tableRounds = 100
+// defaultTableRounds is the default number of attempts in a table.
+const defaultTableRounds = 100
 
 // Help is the text of --help.
 func (showCommand) Help() string { return "Example: choir job show purchase --last 10" }
 
-// last is how many attempts to show; 0 means all.
-func (c *showCommand) last() int {
+// maxAttempts is how many attempts to show; 0 means all.
+func (c *showCommand) maxAttempts() int {
 	switch {
 	case c.Last != nil:
 		return *c.Last
 	case c.JSON():
 		return 0
 	}
-	return tableRounds
+	return defaultTableRounds
 }
 
 // Run shows a job.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	if c.last() < 0 {
-		return usererr.Usage(fmt.Sprintf("--last is %d, want 0 or more", c.last()), "")
+	if c.maxAttempts() < 0 {
+		return usererr.Usage(fmt.Sprintf("--last is %d, want 0 or more", c.maxAttempts()), "")
 	}
 	f, err := c.Open(t)
 	if err != nil {
 		return err
 	}
-	s, err := jobwatch.Get(ctx, f.Operators(), c.Name, c.last())
+	s, err := jobwatch.Get(ctx, f.Operators(), c.Name, c.maxAttempts())
 	if err != nil {
 		return client.JobError(c.Name, err)
 	}
-	f.LearnAddresses(ctx)
+	f.RefreshAddresses(ctx)
 	v := newJobView(s)
 	if v.Terms, err = termsOf(s); err != nil {
 		return err
@@ -67,7 +67,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.PrintJSON(t.Out, v)
 	}
 	fmt.Fprintf(t.Out, "%s: %s, last trained in round %d%s%s\n", v.Name, v.State, v.Round,
-		inBrackets(v.Reason), v.releaseText())
+		parenthesized(v.Reason), v.releaseText())
 	if v.Terms != nil {
 		fmt.Fprint(t.Out, v.Terms)
 	} else if s.Terms != "" { // older coordinators tell less, or nothing
@@ -81,13 +81,13 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		v.Update.print(t.Out)
 	}
 	if v.Epsilon > 0 {
-		fmt.Fprintln(t.Out, v.spentText())
+		fmt.Fprintln(t.Out, v.epsilonText())
 	}
 	if v.Plan != nil {
 		fmt.Fprintln(t.Out, "settings:", v.Plan)
 	}
 	for _, line := range slices.Concat(v.Run.text(), v.endText(), v.Share.text(), timing.Lines(s),
-		v.stepText(), v.slowText()) {
+		v.stepText(), v.stragglersText()) {
 		fmt.Fprintln(t.Out, line)
 	}
 	for _, f := range v.TrainerFailures {
@@ -103,7 +103,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			v.Rounds[i].Round, 100*v.Rounds[i].Cut)
 	}
 	if i := slices.IndexFunc(v.Rounds, func(r roundView) bool { return r.Erased > 0 }); i >= 0 {
-		fmt.Fprintln(t.Out, v.Rounds[i].erasedText())
+		fmt.Fprintln(t.Out, v.Rounds[i].zeroedText())
 	}
 	if s.Earlier > 0 {
 		fmt.Fprintf(t.Out, "%d earlier attempts at rounds are not shown; --last 0 shows them\n",

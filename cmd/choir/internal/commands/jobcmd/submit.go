@@ -62,12 +62,12 @@ func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	} else if note := req.CompressionNote(); note != "" {
 		fmt.Fprintln(t.Err, "choir:", note)
 	}
-	most := ""
+	atMost := ""
 	if spec.MinGainPpm > 0 {
-		most = "at most "
+		atMost = "at most "
 	}
 	_, err = fmt.Fprintf(t.Out,
 		"job %s is submitted with %s%d rounds; follow it with choir job watch %s\n",
-		spec.Name, most, spec.Rounds, spec.Name)
+		spec.Name, atMost, spec.Rounds, spec.Name)
 	return err
 }

@@ -47,7 +47,7 @@ Example: choir job update purchase job.yaml --schema grown.yaml`
 func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	file, err := jobfile.ReadContext(ctx, c.File, c.Overrides, t.Err)
 	if err != nil {
-		return c.explain(err)
+		return c.addSchemaHint(err)
 	}
 	if file.Spec.Name != c.Name {
 		return usererr.WithHint(fmt.Errorf("%s is the file of job %s, not of %s", c.File, file.Spec.Name,
@@ -91,8 +91,8 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// explain replaces the error of reading the job's file if that is a schema.
-func (c *updateCommand) explain(err error) error {
+// addSchemaHint replaces the error of reading the job's file if that is a schema.
+func (c *updateCommand) addSchemaHint(err error) error {
 	if _, notSchema := rowsfile.ReadSchema(c.File); notSchema != nil {
 		return err
 	}

@@ -18,16 +18,16 @@ import (
 
 // jobView is a job in JSON.
 type jobView struct {
-	Name    string      `json:"name"`
-	State   string      `json:"state"`
-	Reason  string      `json:"reason,omitempty"`
-	Round   uint64      `json:"round"`
-	Release uint64      `json:"release,omitempty"`
-	Rounds  []roundView `json:"rounds"`
-	LeftOut []leftOut   `json:"left_out,omitempty"`
+	Name    string         `json:"name"`
+	State   string         `json:"state"`
+	Reason  string         `json:"reason,omitempty"`
+	Round   uint64         `json:"round"`
+	Release uint64         `json:"release,omitempty"`
+	Rounds  []roundView    `json:"rounds"`
+	LeftOut []excludedNode `json:"left_out,omitempty"`
 
-	Slow      []slowNode `json:"slow,omitempty"`       // the nodes that are furthest behind
-	SlowNodes uint32     `json:"slow_nodes,omitempty"` // how many nodes the open round waits for
+	Slow      []straggler `json:"slow,omitempty"`       // the nodes that are furthest behind
+	SlowNodes uint32      `json:"slow_nodes,omitempty"` // how many nodes the open round waits for
 
 	EarlyRound uint64 `json:"early_round,omitempty"` // last round before stop_early ended the job
 	BestRound  uint64 `json:"best_round,omitempty"`
@@ -54,7 +54,7 @@ type jobView struct {
 
 	TrainerFailures []trainerFailure `json:"trainer_failures,omitempty"` // only for operators
 
-	Share *shareView `json:"largest_share,omitempty"` // of a masked job
+	Share *maxShareView `json:"largest_share,omitempty"` // of a masked job
 
 	// variants of its last release, published or not
 	Variants []view.Variant `json:"variants,omitempty"`
@@ -65,8 +65,8 @@ type jobView struct {
 	why *reasons.Reason // Reason with its code
 }
 
-// leftOut is a node that is present but not invited.
-type leftOut struct {
+// excludedNode is a node that is present but not invited.
+type excludedNode struct {
 	Node   string `json:"node"`
 	Reason string `json:"reason"`
 }
@@ -110,10 +110,10 @@ func newJobView(s *choirv1.JobStatus) jobView {
 		})
 	}
 	for _, n := range s.LeftOut {
-		v.LeftOut = append(v.LeftOut, leftOut{n.Node, reasonpb.Of(n).String()})
+		v.LeftOut = append(v.LeftOut, excludedNode{n.Node, reasonpb.Of(n).String()})
 	}
-	v.Slow, v.SlowNodes = newSlowNodes(s), s.SlowNodes
-	v.Share, v.Run, v.Fit = newShareView(s), newRunView(s), schemafit.Of(s.Review, s.OddNodes)
+	v.Slow, v.SlowNodes = newStragglers(s), s.SlowNodes
+	v.Share, v.Run, v.Fit = newMaxShareView(s), newRunView(s), schemafit.Of(s.Review, s.OddNodes)
 	v.TrainerFailures = newTrainerFailures(s)
 	v.Usage, v.TotalUsage = timing.UsageOf(s.Usage), timing.UsageOf(s.TotalUsage)
 	v.Variants = view.Variants(s.Variants)
@@ -130,10 +130,10 @@ func (v *jobView) stepText() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("round %d is at the step %s%s", r.Round, r.Masking.Step,
-		inBrackets(r.Masking.Summary()))}
+		parenthesized(r.Masking.Summary()))}
 }
 
-func inBrackets(reason string) string {
+func parenthesized(reason string) string {
 	if reason == "" {
 		return ""
 	}
@@ -150,7 +150,7 @@ func (v *jobView) releaseText() string {
 	return fmt.Sprintf(", published as release %d", v.Release)
 }
 
-func (v *jobView) spentText() string {
+func (v *jobView) epsilonText() string {
 	text := fmt.Sprintf("each node has spent at most epsilon %.3f in this job",
 		math.Ceil(v.Epsilon*1e3)/1e3)
 	if v.HonestPeers > 0 {

@@ -56,35 +56,35 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	track := tracker{server: server, talk: t.Err, cluster: f.Cluster, root: f.Root}
+	track := tracker{server: server, stderr: t.Err, cluster: f.Cluster, root: f.Root}
 	defer track.end()
 	w := watcher{out: t.Out, printed: map[[2]uint64]bool{}}
-	terms := watchedTerms{get: func(ctx context.Context) (*choirv1.JobStatus, error) {
+	terms := termsCache{fetch: func(ctx context.Context) (*choirv1.JobStatus, error) {
 		return f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
 	}}
-	last, err := follow(ctx, f, c.Name, func(s *choirv1.JobStatus) error {
+	last, err := watchJob(ctx, f, c.Name, func(s *choirv1.JobStatus) error {
 		if server != nil { // only MLflow gets the given rounds
 			terms.addTo(ctx, s)
 		}
-		track.report(s)
+		track.reportStatus(s)
 		if c.JSON() {
 			return cli.PrintJSON(t.Out, newJobView(s))
 		}
 		v := newJobView(s)
-		return cmp.Or(w.print(v), w.printSlow(v, time.Now()))
+		return cmp.Or(w.print(v), w.printStragglers(v, time.Now()))
 	})
 	if err != nil {
 		return err
 	}
 	v := newJobView(last)
 	if !c.JSON() {
-		fmt.Fprintf(t.Out, "%s: %s after round %d%s%s\n", v.Name, v.State, v.Round, inBrackets(v.Reason),
+		fmt.Fprintf(t.Out, "%s: %s after round %d%s%s\n", v.Name, v.State, v.Round, parenthesized(v.Reason),
 			v.releaseText())
 		for _, line := range v.endText() {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, line)
 		}
 		if v.Epsilon > 0 {
-			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, v.spentText())
+			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, v.epsilonText())
 		}
 		for _, line := range append(v.qualityText(), v.withheldText()...) {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, line)
@@ -92,7 +92,7 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	switch {
 	case v.State != "finished":
-		return usererr.WithHint(fmt.Errorf("job %s: %s%s", v.Name, v.State, inBrackets(v.Reason)),
+		return usererr.WithHint(fmt.Errorf("job %s: %s%s", v.Name, v.State, parenthesized(v.Reason)),
 			v.failureHint())
 	case len(v.Variants) > 0 && !view.AnyPublished(v.Variants):
 		return usererr.WithHint(fmt.Errorf("job %s: %s", v.Name, v.Reason),
@@ -103,14 +103,14 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 
 // watcher prints what has changed in a job since the last status.
 type watcher struct {
-	out     io.Writer
-	state   string // last printed state
-	printed map[[2]uint64]bool
-	left    map[leftOut]bool // nodes that were printed as left out
-	slow    []string         // last printed lines about slow nodes
-	slowAt  time.Time
-	warned  bool   // whether it has printed a gridWarning
-	release uint64 // the job's, in the last status
+	out               io.Writer
+	state             string // last printed state
+	printed           map[[2]uint64]bool
+	excluded          map[excludedNode]bool // nodes that were printed as left out
+	stragglerLines    []string              // last printed lines about slow nodes
+	stragglersPrinted time.Time
+	warned            bool   // whether it has printed a quantisationWarning
+	release           uint64 // the job's, in the last status
 }
 
 // print prints the job's state and the finished attempts that it has not printed before.
@@ -135,8 +135,8 @@ func (w *watcher) print(v jobView) error {
 		if text := r.Masking.Summary(); text != "" {
 			line += "; " + text
 		}
-		line += inBrackets(r.Reason)
-		if warning := r.gridWarning(); warning != "" && !w.warned {
+		line += parenthesized(r.Reason)
+		if warning := r.quantisationWarning(); warning != "" && !w.warned {
 			line, w.warned = fmt.Sprintf("%s\n%s: %s", line, v.Name, warning), true
 		}
 		if _, err := fmt.Fprintln(w.out, line); err != nil {
@@ -144,13 +144,13 @@ func (w *watcher) print(v jobView) error {
 		}
 	}
 	for _, n := range v.LeftOut {
-		if w.left[n] {
+		if w.excluded[n] {
 			continue
 		}
-		if w.left == nil {
-			w.left = map[leftOut]bool{}
+		if w.excluded == nil {
+			w.excluded = map[excludedNode]bool{}
 		}
-		w.left[n] = true
+		w.excluded[n] = true
 		if _, err := fmt.Fprintf(w.out, "%s: %s is left out: %s\n", v.Name, n.Node,
 			n.Reason); err != nil {
 			return err
@@ -165,12 +165,12 @@ func (w *watcher) print(v jobView) error {
 		}
 	}
 	w.release = v.Release
-	stands := v.State + inBrackets(v.Reason)
-	if stands == w.state {
+	stateText := v.State + parenthesized(v.Reason)
+	if stateText == w.state {
 		return nil
 	}
-	w.state = stands
-	lines := []string{stands}
+	w.state = stateText
+	lines := []string{stateText}
 	if v.State == state.JobResting {
 		lines = slices.Concat(lines, v.Notes, v.qualityText())
 	} else if v.Reason != "" {
@@ -184,41 +184,41 @@ func (w *watcher) print(v jobView) error {
 	return nil
 }
 
-// harmfulClipping is the share of clipped coordinates that harms a model. It is small, because
+// clippedShareThreshold is the share of clipped coordinates that harms a model. It is small, because
 // clipping hits the largest coordinates.
-const harmfulClipping = .001
+const clippedShareThreshold = .001
 
-// gridWarning returns a warning if quantisation spoilt the round's updates, and "" otherwise.
-func (r roundView) gridWarning() string {
+// quantisationWarning returns a warning if quantisation spoilt the round's updates, and "" otherwise.
+func (r roundView) quantisationWarning() string {
 	switch {
 	case r.Erased > 0:
-		return "warning: " + r.erasedText()
-	case r.Cut >= harmfulClipping:
+		return "warning: " + r.zeroedText()
+	case r.Cut >= clippedShareThreshold:
 		return fmt.Sprintf("warning: in round %d the grid clipped %.3g %% of the updates' coordinates; "+
 			"set a larger compression.range, or compression: {codec: adaptive}", r.Round, 100*r.Cut)
 	}
 	return ""
 }
 
-func (r roundView) erasedText() string {
+func (r roundView) zeroedText() string {
 	return fmt.Sprintf("in round %d the grid rounded %.3g %% of the coordinates to zero in all "+
 		"updates; set compression: {codec: adaptive}, or more bits, a smaller range or rounding: "+
 		"stochastic", r.Round, 100*r.Erased)
 }
 
-// follow calls each with every status of a job until the job ends. If a coordinator dies, it asks
+// watchJob calls each with every status of a job until the job ends. If a coordinator dies, it asks
 // another one; it gives up after a minute without an answer.
-func follow(
+func watchJob(
 	ctx context.Context, f *client.Federation, name string, each func(*choirv1.JobStatus) error,
 ) (*choirv1.JobStatus, error) {
 	var last *choirv1.JobStatus
-	heard := time.Now()
+	lastStatusAt := time.Now()
 	for {
 		stream, err := jobwatch.Open(ctx, f.Operators(), name)
 		for err == nil {
 			var s *choirv1.JobStatus
 			if s, err = stream.Recv(); err == nil {
-				last, heard = s, time.Now()
+				last, lastStatusAt = s, time.Now()
 				if err := each(s); err != nil {
 					return nil, err
 				}
@@ -229,7 +229,7 @@ func follow(
 			return nil, errors.New("interrupted; the job goes on")
 		case errors.Is(err, io.EOF) && last != nil:
 			return last, nil
-		case status.Code(err) != codes.Unavailable || last == nil || time.Since(heard) > time.Minute:
+		case status.Code(err) != codes.Unavailable || last == nil || time.Since(lastStatusAt) > time.Minute:
 			return nil, client.JobError(name, err)
 		}
 		f.Addresses = append(f.Addresses[1:], f.Addresses[0]) // ask another one first

@@ -104,7 +104,7 @@ func (c *compressCommand) prepareOut(variants []string) error {
 		return nil
 	}
 	for _, name := range variants {
-		if err := cli.CheckNew(c.path(name), c.Force); err != nil {
+		if err := cli.CheckOverwrite(c.path(name), c.Force); err != nil {
 			return err
 		}
 	}

@@ -45,7 +45,7 @@ func (c *promoteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if r.Canary != nil {
 		newCanaryView(r.Canary).noteNoOutcomes(t.Err)
 	}
-	return c.Tell(t, t.Out, map[string]any{"model": r.Model, "version": r.Version},
+	return c.PrintResult(t, t.Out, map[string]any{"model": r.Model, "version": r.Version},
 		"%s, release %d: all nodes fetch it", r.Model, r.Version)
 }
 

@@ -84,8 +84,8 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	p := jobfile.Pushed{Canary: c.Canary, Validation: c.Validation, Talk: t.Err}
-	if p.Format, p.How, err = c.How(""); err != nil {
+	p := jobfile.Pushed{Canary: c.Canary, Validation: c.Validation, Stderr: t.Err}
+	if p.Format, p.CSV, err = c.ReadOptions(""); err != nil {
 		return err
 	}
 	if p.Model, err = c.loadModel(ctx, t); err != nil {
@@ -105,10 +105,10 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if p.Masks, err = c.requiredMasks(ctx, t, f); err != nil {
 		return err
 	}
-	if err := p.FitZone(ctx, f); err != nil {
+	if err := p.NegotiateZone(ctx, f); err != nil {
 		return client.Explain(err)
 	}
-	if err := p.FitGates(ctx, f); err != nil {
+	if err := p.NegotiateGates(ctx, f); err != nil {
 		return client.Explain(err)
 	}
 	req, file, err := p.Job()

@@ -126,7 +126,7 @@ func (c *recallCommand) issueOrders(
 			return nil, issued, err
 		}
 		for _, one := range orders {
-			if err := f.Give(ctx, one, nil); err != nil && one != o {
+			if err := f.SubmitOrder(ctx, one, nil); err != nil && one != o {
 				return nil, issued, usererr.WithHint(
 					fmt.Errorf("recall the copy %s, release %d: %w", one.Model, one.Version, err),
 					"run this command again; it recalls the copies that are left")

@@ -42,7 +42,7 @@ func newReleaseView(r *choirv1.Release) releaseView {
 	v.NewestRows = !review.WindowOf(r.JudgeWindow).All()
 	if len(v.Variants) > 0 && !v.Variants[0].Synthetic {
 		m := v.Variants[0].Metrics
-		v.Basis = rollout.Basis(int64(m.Nodes), int64(m.Examples), v.NewestRows)
+		v.Basis = rollout.DescribeEvaluationData(int64(m.Nodes), int64(m.Examples), v.NewestRows)
 	}
 	if r.Canary != nil {
 		v.Canary = newCanaryView(r.Canary)

@@ -55,7 +55,7 @@ func (f *StudentFlags) applyToPush(p *jobfile.Pushed, imported bool) (err error)
 	switch {
 	case f.TeacherOutputs != "": // the flags have made the model
 		if p.Validation != "" && (f.Public == "" || jobfile.SameFile(f.Public, p.Validation)) {
-			fmt.Fprintln(p.Talk, "the release is measured on all validation rows, most of which the "+
+			fmt.Fprintln(p.Stderr, "the release is measured on all validation rows, most of which the "+
 				"student has learnt from; trust the figures above")
 		}
 		return nil

@@ -61,12 +61,12 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	tab := cli.NewTable("ORDER", "TIME", "OFFICER", "REASON", "CUSTOMER", "ROWS ARE DESTROYED")
 	for _, e := range pending {
-		tab.Add(e.Order, e.Time.Format(time.RFC3339), e.Officer, e.Reason, e.Owner, whenDestroyed(e))
+		tab.Add(e.Order, e.Time.Format(time.RFC3339), e.Officer, e.Reason, e.Owner, destructionTime(e))
 	}
 	return tab.Print(t.Out, "no ordered erasure waits on this node")
 }
 
-func whenDestroyed(e node.Erasure) string {
+func destructionTime(e node.Erasure) string {
 	text := fmt.Sprintf("after %v of running", time.Duration(e.SecondsLeft)*time.Second)
 	switch {
 	case e.Failure != "":
@@ -81,11 +81,11 @@ func whenDestroyed(e node.Erasure) string {
 func printErasures(w io.Writer, pending []node.Erasure) {
 	var texts []string
 	for _, e := range pending {
-		texts = append(texts, fmt.Sprintf("order %d %s", e.Order, whenDestroyed(e)))
+		texts = append(texts, fmt.Sprintf("order %d %s", e.Order, destructionTime(e)))
 	}
 	if len(texts) > 0 {
 		fmt.Fprintf(w, "hides rows for %s, and will destroy them: %s; choir node erasures shows or "+
 			"cancels them\n", format.Count(len(texts), "ordered erasure"),
-			oversight.Some(texts, view.MaxNamedNodes))
+			oversight.JoinFirst(texts, view.MaxNamedNodes))
 	}
 }

@@ -57,7 +57,7 @@ func (c *leaveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.WithHint(fmt.Errorf("the node has left, but its files are not all destroyed: %w",
 			err), "run the command again")
 	}
-	return c.report(t, left)
+	return c.writeReceipt(t, left)
 }
 
 func (c *leaveCommand) leave(ctx context.Context, h localnode.Eraser, name string) error {
@@ -72,8 +72,8 @@ func (c *leaveCommand) leave(ctx context.Context, h localnode.Eraser, name strin
 		"add --yes if you are sure")
 }
 
-// report writes the receipt, and says what has happened.
-func (c *leaveCommand) report(t *cli.Terminal, left *node.Left) error {
+// writeReceipt writes the receipt, and says what has happened.
+func (c *leaveCommand) writeReceipt(t *cli.Terminal, left *node.Left) error {
 	all := map[string]any{"node": left.Node, "kept_rows": left.KeepRows, "receipt": nil}
 	text := "its rows, models and keys are destroyed"
 	if left.KeepRows {
@@ -93,5 +93,5 @@ func (c *leaveCommand) report(t *cli.Terminal, left *node.Left) error {
 	}
 	fmt.Fprintln(t.Err, "backups still hold the rows, and no trained model has changed; "+
 		"disable the service that starts this node")
-	return c.Tell(t, t.Out, all, "node %s has left; %s", left.Node, text)
+	return c.PrintResult(t, t.Out, all, "node %s has left; %s", left.Node, text)
 }

@@ -31,7 +31,7 @@ Example: choir node retire --successor n2 n1.final`
 
 // Run writes the final ledger.
 func (c *retireCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	if err := cli.CheckNew(c.File, c.Force); err != nil {
+	if err := cli.CheckOverwrite(c.File, c.Force); err != nil {
 		return err
 	}
 	return c.WithBudget(ctx, t, func(b localnode.Budget) error {
@@ -42,7 +42,7 @@ func (c *retireCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if err := cli.WriteNew(c.File, final, c.Force); err != nil {
 			return usererr.WithHint(err, "the node has retired; repeat the command with another file")
 		}
-		return c.Tell(t, t.Out, map[string]any{"file": c.File, "successor": c.Successor},
+		return c.PrintResult(t, t.Out, map[string]any{"file": c.File, "successor": c.Successor},
 			"the node has retired from private jobs; restore its backup on %s, and run there: "+
 				"choir node succeed --final-ledger %s", c.Successor, c.File)
 	})

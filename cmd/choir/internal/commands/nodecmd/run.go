@@ -62,15 +62,15 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 			log.Info("node has stopped")
 			return nil
 		case err != nil:
-			return daemon.StartError(daemon.InFile(c.Config, file, err))
+			return daemon.StartError(daemon.LocateError(c.Config, file, err))
 		}
 	}
 	n, err := node.New(cfg, deps)
 	if err != nil {
 		if errors.Is(err, node.ErrNotEnrolled) {
-			return c.notEnrolled(err)
+			return c.notEnrolledHint(err)
 		}
-		return daemon.StartError(daemon.InFile(c.Config, file, err))
+		return daemon.StartError(daemon.LocateError(c.Config, file, err))
 	}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	daemon.ReloadOnHangup(ctx, log, level, file,
@@ -83,9 +83,9 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	return nil
 }
 
-// notEnrolled adds a hint. If --join-file was given, the error is that its file is missing: Enrol
+// notEnrolledHint adds a hint. If --join-file was given, the error is that its file is missing: Enrol
 // ignores that for enrolled nodes.
-func (c *runCommand) notEnrolled(err error) error {
+func (c *runCommand) notEnrolledHint(err error) error {
 	if _, missing := daemon.ReadToken(c.Join); c.Join != "" && missing != nil {
 		return missing
 	}

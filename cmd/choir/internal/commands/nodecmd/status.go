@@ -26,8 +26,8 @@ type statusCommand struct {
 	All bool `help:"List all recorded updates, declined tasks, days and columns, not only the last."`
 }
 
-// recentLines is the length of a list without --all, so that what needs a person stays in sight.
-const recentLines = 10
+// maxRecentLines is the length of a list without --all, so that what needs a person stays in sight.
+const maxRecentLines = 10
 
 // Help is the text of --help.
 func (statusCommand) Help() string {
@@ -112,7 +112,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	if s.Spent != nil {
 		printSpent(t, s.Spent)
-		view.PrintStanding(t.Out, s.Spent.Standing)
+		view.PrintLedgerState(t.Out, s.Spent.Standing)
 	}
 	printMasks(t.Out, s)
 	if s.Trainer != "" {
@@ -141,7 +141,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 			fmt.Fprintln(t.Out, line)
 		}
 	}
-	c.printTold(t.Out, s.Told)
+	c.printReported(t.Out, s.Told)
 	for _, x := range s.Serving {
 		fmt.Fprintf(t.Out,
 			"tells coordinators about model %s, release %d: %d requests, %d failed; %d outcomes, %d "+
@@ -151,8 +151,8 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	return c.printSent(t, s)
 }
 
-// printTold lists what leaves with the node's polls. Without --all it shortens lists of figures.
-func (c *statusCommand) printTold(out io.Writer, lines []string) {
+// printReported lists what leaves with the node's polls. Without --all it shortens lists of figures.
+func (c *statusCommand) printReported(out io.Writer, lines []string) {
 	const shown = 3
 	if len(lines) > 0 {
 		fmt.Fprintln(out, "tells coordinators (report: false stops live metrics, but not rounds):")
@@ -205,7 +205,7 @@ func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
 	fmt.Fprintf(t.Out, "%d updates wait for an answer\n\nwhat left this machine\n", s.Waiting)
 	tab := cli.NewTable("TIME", "JOB", "ROUND", "KIND", "BYTES", "POLICY", "NOISE", "CLIP", "OUTCOME",
 		"DIGEST")
-	shown := s.Sent[c.skip(t.Out, len(s.Sent)):]
+	shown := s.Sent[c.skipOldest(t.Out, len(s.Sent)):]
 	for _, x := range shown {
 		if x.Among > 0 {
 			x.Policy += fmt.Sprintf(" among %d, threshold %d", x.Among, x.Threshold)
@@ -233,20 +233,20 @@ func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
 	}
 	fmt.Fprintln(t.Out, "\nwhat it declined")
 	tab = cli.NewTable("TIME", "JOB", "ROUND", "REASON")
-	for _, x := range s.Declined[c.skip(t.Out, len(s.Declined)):] {
+	for _, x := range s.Declined[c.skipOldest(t.Out, len(s.Declined)):] {
 		tab.Add(x.Time.UTC().Format(time.RFC3339), x.Job, fmt.Sprintf("%d.%d", x.Round, x.Attempt),
 			x.Reason)
 	}
 	return tab.Print(t.Out, "nothing")
 }
 
-// skip returns how many of a list's oldest lines are left out, and says how to see them.
-func (c *statusCommand) skip(out io.Writer, lines int) int {
-	if c.All || lines <= recentLines {
+// skipOldest returns how many of a list's oldest lines are left out, and says how to see them.
+func (c *statusCommand) skipOldest(out io.Writer, lines int) int {
+	if c.All || lines <= maxRecentLines {
 		return 0
 	}
-	fmt.Fprintf(out, "the last %d of %d; --all lists the others\n", recentLines, lines)
-	return lines - recentLines
+	fmt.Fprintf(out, "the last %d of %d; --all lists the others\n", maxRecentLines, lines)
+	return lines - maxRecentLines
 }
 
 // printLocalEvaluations prints how good released models are on the node's own rows, and which it

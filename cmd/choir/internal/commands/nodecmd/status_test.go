@@ -14,7 +14,7 @@ func TestStatusListsTheLastUpdates(t *testing.T) {
 	for round := range uint64(1000) {
 		s.Sent = append(s.Sent, node.Sent{Job: "toy", Round: round + 1})
 	}
-	for all, want := range map[bool]int{false: recentLines, true: 1000} {
+	for all, want := range map[bool]int{false: maxRecentLines, true: 1000} {
 		var out strings.Builder
 		if err := (&statusCommand{All: all}).printNode(&cli.Terminal{Out: &out}, s); err != nil {
 			t.Fatal(err)

@@ -46,7 +46,7 @@ func (c *FeedbackCommand) ChooseNode(t *cli.Terminal) error {
 
 // Run sends the outcome.
 func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	s, err := c.server()
+	s, err := c.newClient()
 	if err != nil {
 		return err
 	}
@@ -66,29 +66,29 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, taken)
 	}
-	did := fmt.Sprintf("%d examples kept", taken.Examples)
+	summary := fmt.Sprintf("%d examples kept", taken.Examples)
 	if taken.Examples == 1 {
-		did = "1 example kept"
+		summary = "1 example kept"
 	}
 	if c.Replace {
-		did += fmt.Sprintf(", %d corrected", taken.Corrected)
+		summary += fmt.Sprintf(", %d corrected", taken.Corrected)
 	}
 	if taken.Expired > 0 {
-		did += fmt.Sprintf(", %d older than keep left out", taken.Expired)
+		summary += fmt.Sprintf(", %d older than keep left out", taken.Expired)
 	}
 	if taken.Blocked > 0 {
-		did += fmt.Sprintf(", %d of erased customers blocked", taken.Blocked)
+		summary += fmt.Sprintf(", %d of erased customers blocked", taken.Blocked)
 	}
 	if taken.Grown != nil {
-		did += "; " + taken.Grown.String()
+		summary += "; " + taken.Grown.String()
 	}
 	_, err = fmt.Fprintf(t.Out, "prediction %s of model %s: %s\n", taken.PredictionID, taken.Model,
-		did)
+		summary)
 	return err
 }
 
 // send sends the outcome to a model.
-func (c *FeedbackCommand) send(ctx context.Context, s *server, model string, taken any) error {
+func (c *FeedbackCommand) send(ctx context.Context, s *predictionClient, model string, taken any) error {
 	path, body := "/v2/models/"+url.PathEscape(model), c.body()
 	if len(c.Values) > 0 {
 		inputs, err := s.inputs(ctx, path, c.Values)

@@ -21,10 +21,10 @@ import (
 )
 
 // A node fetches a new release a moment after its job has finished. So the command repeats its
-// request for a missing model, every releaseAgain, until releaseArrives has passed.
+// request for a missing model, every releasePollInterval, until releaseWait has passed.
 const (
-	releaseArrives = 2 * time.Second
-	releaseAgain   = 100 * time.Millisecond
+	releaseWait         = 2 * time.Second
+	releasePollInterval = 100 * time.Millisecond
 )
 
 // modelInputs is what a prediction request needs to know of a model.
@@ -39,7 +39,7 @@ type tensorName struct {
 }
 
 // inputs asks for the model's inputs and fills them from KEY=VALUE.
-func (s *server) inputs(
+func (s *predictionClient) inputs(
 	ctx context.Context, path string, values []string,
 ) (a modelInputs, err error) {
 	var meta struct {
@@ -53,8 +53,8 @@ func (s *server) inputs(
 	}
 	err = s.call(ctx, http.MethodGet, path, nil, &meta)
 	var missing *notFoundError
-	for left := releaseArrives; errors.As(err, &missing) && left > 0; left -= releaseAgain {
-		if pause.For(ctx, releaseAgain) != nil {
+	for left := releaseWait; errors.As(err, &missing) && left > 0; left -= releasePollInterval {
+		if pause.For(ctx, releasePollInterval) != nil {
 			break
 		}
 		err = s.call(ctx, http.MethodGet, path, nil, &meta)
@@ -126,14 +126,14 @@ func parseInputs(known []tensorView, ignored, values []string) ([]tensorView, er
 	}
 	if len(out) == 0 {
 		return nil, usererr.Usage("there are no inputs",
-			"give KEY=VALUE for the inputs that you know: "+firstOf(inputNames(known))+
+			"give KEY=VALUE for the inputs that you know: "+joinFirst(inputNames(known))+
 				"; or give a file of rows")
 	}
 	return out, nil
 }
 
-// firstOf joins the first words of a long list.
-func firstOf(words []string) string {
+// joinFirst joins the first words of a long list.
+func joinFirst(words []string) string {
 	const most = 20
 	if len(words) <= most {
 		return strings.Join(words, ", ")

@@ -39,7 +39,7 @@ type Command struct {
 	Wait   time.Duration `help:"How long a file waits for the node and its model. Default: 15s for the node, 2m for its first model." placeholder:"DURATION"`
 	rowsfile.Flags
 
-	node *server // that has answered the last batch of a file
+	node *predictionClient // that has answered the last batch of a file
 }
 
 // Help is the text of --help.
@@ -77,16 +77,16 @@ type prediction struct {
 
 // Run asks for a prediction.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
-	if len(c.Values) == 0 && isTable(c.Name) {
+	if len(c.Values) == 0 && hasTableExtension(c.Name) {
 		return usererr.Usage(c.Name+" is a file of rows, and no model",
-			"name the model first: choir predict MODEL "+cli.ShellWord(c.Name))
+			"name the model first: choir predict MODEL "+cli.ShellQuote(c.Name))
 	}
-	if !c.namesFile() && c.URL == "" && c.Wait == 0 {
+	if !c.isModelFile() && c.URL == "" && c.Wait == 0 {
 		if err := c.AwaitUp(ctx, t); err != nil {
 			return err
 		}
 	}
-	switch at := slices.IndexFunc(c.Values, namesRows); {
+	switch at := slices.IndexFunc(c.Values, isRowsFile); {
 	case at >= 0 && len(c.Values) == 1:
 		return c.scoreFile(ctx, t, c.Values[0])
 	case at >= 0 && !strings.Contains(c.Values[at], "="):
@@ -94,10 +94,10 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 			"score one file at a time, or give KEY=VALUE for each input")
 	case c.Flags != rowsfile.Flags{} || c.Format != "" || c.Schema != "" || c.Wait != 0:
 		return usererr.Usage("flags about a file of rows need such a file", "choir predict MODEL FILE")
-	case c.namesFile():
-		return c.fromFile(t)
+	case c.isModelFile():
+		return c.predictFromFile(t)
 	}
-	s, err := c.server()
+	s, err := c.newClient()
 	if err != nil {
 		return err
 	}
@@ -114,34 +114,34 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Reasons {
 		request["outputs"] = append(inputs.outputs, tensorName{"reasons"})
 	}
-	var answer prediction
-	if err := s.call(ctx, http.MethodPost, path+"/infer", request, &answer); err != nil {
+	var response prediction
+	if err := s.call(ctx, http.MethodPost, path+"/infer", request, &response); err != nil {
 		return err
 	}
 	if c.JSON() {
-		return cli.PrintJSON(t.Out, answer)
+		return cli.PrintJSON(t.Out, response)
 	}
-	if warnings := answer.Parameters["warnings"]; warnings != "" {
+	if warnings := response.Parameters["warnings"]; warnings != "" {
 		for line := range strings.SplitSeq(warnings, "\n") {
 			fmt.Fprintf(t.Err, "choir: warning: %s\n", line)
 		}
 	}
-	answer.print(t.Out, inputs.labels)
-	if answer.Parameters["answer"] == "personal" {
+	response.print(t.Out, inputs.labels)
+	if response.Parameters["answer"] == "personal" {
 		note := "the answer is personal: the node has adapted the release to its own rows"
 		if c.Reasons {
 			note += "; the reasons are the shared model's"
 		}
 		fmt.Fprintln(t.Err, "choir:", note)
 	}
-	_, err = fmt.Fprintf(t.Out, "model %s, release %s, %s; prediction %s\n", answer.ModelName,
-		answer.ModelVersion, answer.Parameters["variant"], answer.Parameters["prediction_id"])
+	_, err = fmt.Fprintf(t.Out, "model %s, release %s, %s; prediction %s\n", response.ModelName,
+		response.ModelVersion, response.Parameters["variant"], response.Parameters["prediction_id"])
 	return err
 }
 
 // modelPath returns the path of the model on a node. The name may also be a label, after which
 // choir try has named the model.
-func (c *Command) modelPath(ctx context.Context, node *server) string {
+func (c *Command) modelPath(ctx context.Context, node *predictionClient) string {
 	name := c.Name
 	if named := shopsfile.ModelName(name); named != name {
 		served, _ := node.models(ctx) // an error recurs in the request for the model
@@ -154,10 +154,10 @@ func (c *Command) modelPath(ctx context.Context, node *server) string {
 
 // ChooseNode names no node if a model file or another server answers.
 func (c *Command) ChooseNode(t *cli.Terminal) error {
-	if c.namesFile() || c.URL != "" {
+	if c.isModelFile() || c.URL != "" {
 		return nil
 	}
-	if c.Node == "" && c.Combined("") != nil && slices.ContainsFunc(c.Values, namesRows) && !c.Shared {
+	if c.Node == "" && c.Combined("") != nil && slices.ContainsFunc(c.Values, isRowsFile) && !c.Shared {
 		c.Shared = true // one shop's personal model must not predict for the others
 		fmt.Fprintln(t.Err, "choir: the shared model scores the file, which may have rows of all "+
 			"shops; --node NAME uses one shop's personal model")
@@ -165,14 +165,14 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	return c.ChooseNodeBy(t, c.Values)
 }
 
-// namesFile reports whether the model is a file, and no name.
-func (c *Command) namesFile() bool {
+// isModelFile reports whether the model is a file, and no name.
+func (c *Command) isModelFile() bool {
 	return strings.HasSuffix(c.Name, modelfile.Suffix) ||
 		strings.ContainsRune(c.Name, filepath.Separator)
 }
 
-// labelsShown is how many labels people see with their probabilities.
-const labelsShown = 3
+// maxLabelsShown is how many labels people see with their probabilities.
+const maxLabelsShown = 3
 
 // print prints the outputs for one row. Of several probabilities it prints the highest, with the
 // labels that they belong to.
@@ -188,7 +188,7 @@ func (p *prediction) print(w io.Writer, labels []string) {
 		}
 		number := func(i int) float64 { x, _ := o.Data[i].(float64); return x }
 		slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(number(b), number(a)) })
-		for _, i := range order[:min(len(order), labelsShown)] {
+		for _, i := range order[:min(len(order), maxLabelsShown)] {
 			fmt.Fprintf(w, "%.4f %s\n", number(i), labels[i])
 		}
 	}

@@ -23,12 +23,12 @@ import (
 // scorer answers the batches of a file, all with the same model.
 type scorer struct {
 	scoring.Model
-	source  string // says which model that is
-	strange string // says why an owner has no history
-	score   func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error)
+	source           string // says which model that is
+	unknownOwnerNote string // says why an owner has no history
+	score            func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error)
 }
 
-func (c *Command) question() scoring.Request {
+func (c *Command) scoringOptions() scoring.Request {
 	return scoring.Request{Items: c.Items, Reasons: c.Reasons, Exclude: c.Exclude,
 		Candidates: c.Candidates}
 }
@@ -58,23 +58,23 @@ func (c *Command) fileScorer() (*scorer, error) {
 		return nil, err
 	}
 	s := &scorer{Model: scoring.Describe(m),
-		source:  fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
-		strange: "a model file has no histories; give them in a column, or ask a node"}
-	nobody, q := schemas.NewHoldings(m.Schema, nil), c.question()
+		source:           fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
+		unknownOwnerNote: "a model file has no histories; give them in a column, or ask a node"}
+	emptyHistory, q := schemas.NewHoldings(m.Schema, nil), c.scoringOptions()
 	quiet := &cli.Terminal{Err: io.Discard} // the reader of the file shows the progress
 	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error) {
 		cut, err := files.Put(ctx, quiet, m.Schema, rows)
 		if err != nil {
 			return scoring.Predictions{}, err
 		}
-		strangers := 0
-		for i := 0; nobody != nil && i < len(rows); i++ {
-			if _, stranger := nobody.Complete(rows[i], 0); stranger {
-				strangers++
+		unknownOwners := 0
+		for i := 0; emptyHistory != nil && i < len(rows); i++ {
+			if _, isUnknown := emptyHistory.Complete(rows[i], 0); isUnknown {
+				unknownOwners++
 			}
 		}
 		a, err := scoring.Scorer{Model: m, Release: release}.Score(q, rows, nil)
-		a.Strangers, a.Cut = strangers, cut
+		a.Strangers, a.Cut = unknownOwners, cut
 		return a, err
 	}
 	return s, nil
@@ -83,9 +83,9 @@ func (c *Command) fileScorer() (*scorer, error) {
 // nodeScorer asks a node. If the node has no personal model yet, the shared one answers the whole
 // file.
 func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
-	s := &scorer{strange: "the node has no rows of them that the model knows"}
+	s := &scorer{unknownOwnerNote: "the node has no rows of them that the model knows"}
 	var path string
-	err := c.patiently(ctx, t, func(node *server) error {
+	err := c.withRetry(ctx, t, func(node *predictionClient) error {
 		path = c.modelPath(ctx, node) + "/scores"
 		return node.call(ctx, http.MethodGet, path, nil, &s.Model)
 	})
@@ -95,7 +95,7 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 	if s.Schema == nil || s.Schema.Validate() != nil {
 		return nil, errors.New("the node answered no valid schema")
 	}
-	q, kind := c.question(), "shared"
+	q, kind := c.scoringOptions(), "shared"
 	q.Model = s.Shared
 	if s.Personal != "" && !c.Shared {
 		q.Model, kind = s.Personal, "personal"
@@ -104,7 +104,7 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error) {
 		var reply []byte
 		request := scoring.EncodeRequest(q, rows)
-		err := c.patiently(ctx, t, func(node *server) (err error) {
+		err := c.withRetry(ctx, t, func(node *predictionClient) (err error) {
 			reply, err = node.send(ctx, http.MethodPost, path, "application/octet-stream", request)
 			return err
 		})
@@ -118,47 +118,47 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 
 // How long to wait without --wait: for a node to start, and for its first release.
 const (
-	nodeStarts   = 15 * time.Second
-	firstRelease = 2 * time.Minute
+	nodeStartTimeout    = 15 * time.Second
+	firstReleaseTimeout = 2 * time.Minute
 )
 
-// patiently repeats a request while the node is away or serves no model. It reads the node's
+// withRetry repeats a request while the node is away or serves no model. It reads the node's
 // configuration again, because a node that starts may have a new port.
-func (c *Command) patiently(ctx context.Context, t *cli.Terminal, ask func(*server) error) error {
-	said := ""
+func (c *Command) withRetry(ctx context.Context, t *cli.Terminal, request func(*predictionClient) error) error {
+	lastReason := ""
 	for start := time.Now(); ; c.node = nil {
 		var err error
 		if c.node == nil {
-			c.node, err = c.server()
+			c.node, err = c.newClient()
 		}
 		if err == nil {
-			err = ask(c.node)
+			err = request(c.node)
 		}
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		why, limit, err := c.diagnose(ctx, err)
+		why, limit, err := c.retryReason(ctx, err)
 		if limit = cmp.Or(c.Wait, limit); why == "" || time.Since(start) >= limit {
 			return err
 		}
-		if why != said && time.Since(start) >= releaseAgain {
+		if why != lastReason && time.Since(start) >= releasePollInterval {
 			fmt.Fprintf(t.Err, "choir: %s; waiting for up to %v\n", why, limit)
-			said = why
+			lastReason = why
 		}
-		if pause.For(ctx, releaseAgain) != nil {
+		if pause.For(ctx, releasePollInterval) != nil {
 			return err
 		}
 	}
 }
 
-// diagnose says why and how long it is worth waiting after an error; why is empty if it is not. It
+// retryReason says why and how long it is worth waiting after an error; why is empty if it is not. It
 // returns the error with its cure.
-func (c *Command) diagnose(ctx context.Context, err error) (why string, _ time.Duration, _ error) {
-	if errors.As(err, new(*absentError)) {
-		return "the node does not answer", nodeStarts, err
+func (c *Command) retryReason(ctx context.Context, err error) (why string, _ time.Duration, _ error) {
+	if errors.As(err, new(*unreachableError)) {
+		return "the node does not answer", nodeStartTimeout, err
 	}
 	if c.node == nil && c.Config == "" && c.URL == "" && cli.Exists(shopsfile.Name) {
-		return "choir up has not started this node yet", nodeStarts, err
+		return "choir up has not started this node yet", nodeStartTimeout, err
 	}
 	missing, ok := errors.AsType[*notFoundError](err)
 	if !ok {
@@ -169,13 +169,13 @@ func (c *Command) diagnose(ctx context.Context, err error) (why string, _ time.D
 		return "", 0, err
 	}
 	switch {
-	case missing.path:
+	case missing.unknownPath:
 		return "", 0, usererr.WithHint(errors.New("the node is too old to score files"),
 			"update it, or score with a file of choir model pull")
 	case len(served) == 0:
-		return "the node serves no model yet", firstRelease, usererr.WithHint(missing,
+		return "the node serves no model yet", firstReleaseTimeout, usererr.WithHint(missing,
 			"choir job list shows whether it is trained yet, and choir node status what the node does")
 	}
-	return "the node does not serve " + c.Name, releaseArrives,
+	return "the node does not serve " + c.Name, releaseWait,
 		usererr.WithHint(missing, usererr.Suggest(c.Name, served))
 }

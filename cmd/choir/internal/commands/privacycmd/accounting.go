@@ -61,7 +61,7 @@ func (c *epsilonCommand) Run(t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	return c.Tell(t, t.Out, map[string]any{"epsilon": e, "delta": c.Delta}, "%s", c.describe(e))
+	return c.PrintResult(t, t.Out, map[string]any{"epsilon": e, "delta": c.Delta}, "%s", c.describe(e))
 }
 
 // noiseCommand is `choir privacy noise`.
@@ -98,5 +98,5 @@ func (c *noiseCommand) Run(t *cli.Terminal) error {
 		return err
 	}
 	object := map[string]any{"noise_multiplier": multiplier, "epsilon": e, "delta": c.Delta}
-	return c.Tell(t, t.Out, object, "noise multiplier %g\n%s", multiplier, c.describe(e))
+	return c.PrintResult(t, t.Out, object, "noise multiplier %g\n%s", multiplier, c.describe(e))
 }

@@ -47,7 +47,7 @@ func (c *auditCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	found := func(r simulate.CanaryResult) string {
 		return fmt.Sprintf("epsilon at least %.2f (%d of %d guesses right)", r.Bound, r.Right, r.Guesses)
 	}
-	err = c.Tell(t, t.Out, map[string]any{"canaries": c.Canaries, "with_noise": on,
+	err = c.PrintResult(t, t.Out, map[string]any{"canaries": c.Canaries, "with_noise": on,
 		"without_noise": off},
 		"accountant:    epsilon at most %.2f\nwith noise:    %s\nwithout noise: %s",
 		on.Spent.Epsilon, found(on), found(off))

@@ -66,7 +66,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.Usage("want either --nodes or --all-nodes",
 			"the same id may be another customer in another shop, so name the nodes that you mean")
 	}
-	secret, err := c.secret()
+	secret, err := c.packOwnerID()
 	if err != nil {
 		return err
 	}
@@ -76,37 +76,37 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	order := &audit.Order{Action: audit.OrderErase, Reason: c.Reason, Secret: blob.ID(secret)}
 	if c.Again > 0 {
-		if order.Repeats, err = c.repeat(ctx, o.Federation); err != nil {
+		if order.Repeats, err = c.repeatedOrder(ctx, o.Federation); err != nil {
 			return err
 		}
 	}
-	if order.Nodes, err = c.nodes(ctx, o.Federation); err != nil {
+	if order.Nodes, err = c.targetNodes(ctx, o.Federation); err != nil {
 		return err
 	}
-	if err := warnOfWeights(ctx, t, o.Federation); err != nil {
+	if err := warnAboutExactWeights(ctx, t, o.Federation); err != nil {
 		return err
 	}
 	if c.DryRun {
-		return c.Tell(t, t.Out, map[string]any{"nodes": order.Nodes, "dry_run": true},
+		return c.PrintResult(t, t.Out, map[string]any{"nodes": order.Nodes, "dry_run": true},
 			"an order would tell %s to erase this customer: %s\nnothing was ordered",
-			format.Count(len(order.Nodes), "node"), oversight.Some(order.Nodes, view.MaxNamedNodes))
+			format.Count(len(order.Nodes), "node"), oversight.JoinFirst(order.Nodes, view.MaxNamedNodes))
 	}
-	if err := o.Give(ctx, order, secret); err != nil {
+	if err := o.SubmitOrder(ctx, order, secret); err != nil {
 		return err
 	}
 	fmt.Fprintln(t.Err, "erasure changes no shared model; choir model recall and retraining do")
 	if c.Wait > 0 {
-		return c.await(ctx, t, o.Federation, order)
+		return c.awaitConfirmations(ctx, t, o.Federation, order)
 	}
-	return c.Tell(t, t.Out, map[string]any{"order": order.Number, "nodes": order.Nodes},
+	return c.PrintResult(t, t.Out, map[string]any{"order": order.Number, "nodes": order.Nodes},
 		"order %d tells %s to erase this customer: %s\nnote its number, because the log does not "+
 			"have the id; choir privacy erasures lists who is outstanding", order.Number,
-		format.Count(len(order.Nodes), "node"), oversight.Some(order.Nodes, view.MaxNamedNodes))
+		format.Count(len(order.Nodes), "node"), oversight.JoinFirst(order.Nodes, view.MaxNamedNodes))
 }
 
-// warnOfWeights says what an erasure can reveal. It asks no question, because scripts give orders.
-func warnOfWeights(ctx context.Context, t *cli.Terminal, f *client.Federation) error {
-	plain, err := exactlyWeighed(ctx, f)
+// warnAboutExactWeights says what an erasure can reveal. It asks no question, because scripts give orders.
+func warnAboutExactWeights(ctx context.Context, t *cli.Terminal, f *client.Federation) error {
+	plain, err := jobsWithExactWeights(ctx, f)
 	if err != nil {
 		return client.Explain(err)
 	}
@@ -114,21 +114,21 @@ func warnOfWeights(ctx context.Context, t *cli.Terminal, f *client.Federation) e
 		fmt.Fprintf(t.Err, "warning: the audit log has each node's weight in %s without differential "+
 			"privacy: %s\nafter this order, the next such round can show every reader of the log which "+
 			"node had the customer, and how many rows\n", format.Count(len(plain), "job"),
-			oversight.Some(plain, view.MaxNamedNodes))
+			oversight.JoinFirst(plain, view.MaxNamedNodes))
 	}
 	fmt.Fprintln(t.Err, "without differential privacy, also in deleted jobs, sums and weights from "+
 		"before and after reveal the erased rows")
 	return nil
 }
 
-// exactlyWeighed returns the jobs that have logged exact numbers of rows, or may do so again. A
+// jobsWithExactWeights returns the jobs that have logged exact numbers of rows, or may do so again. A
 // masked job's weights are coarse, except those of older nodes.
-func exactlyWeighed(ctx context.Context, f *client.Federation) (names []string, _ error) {
+func jobsWithExactWeights(ctx context.Context, f *client.Federation) (names []string, _ error) {
 	jobs, err := f.Jobs(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s, err := f.Older(ctx, protocol.WeightShares.Version())
+	s, err := f.NodesBelowProtocol(ctx, protocol.WeightShares.Version())
 	if err != nil {
 		return nil, err
 	}
@@ -145,8 +145,8 @@ func exactlyWeighed(ctx context.Context, f *client.Federation) (names []string, 
 	return names, nil
 }
 
-// secret returns the id as it travels to the nodes.
-func (c *eraseCommand) secret() ([]byte, error) {
+// packOwnerID returns the id as it travels to the nodes.
+func (c *eraseCommand) packOwnerID() ([]byte, error) {
 	id, in := c.Owner, os.Stdin
 	if c.OwnerFile != "" {
 		var err error
@@ -173,9 +173,9 @@ func (c *eraseCommand) secret() ([]byte, error) {
 	return secret, nil
 }
 
-// repeat returns the number of the first order for the customer of --again. Without --nodes it
+// repeatedOrder returns the number of the first order for the customer of --again. Without --nodes it
 // chooses the members that are outstanding.
-func (c *eraseCommand) repeat(ctx context.Context, f *client.Federation) (uint64, error) {
+func (c *eraseCommand) repeatedOrder(ctx context.Context, f *client.Federation) (uint64, error) {
 	reply, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: audit.OrderErase})
 	if err != nil {
 		return 0, client.Explain(err)
@@ -201,8 +201,8 @@ func (c *eraseCommand) repeat(ctx context.Context, f *client.Federation) (uint64
 	return 0, usererr.WithHint(fmt.Errorf("no erasure has the number %d", c.Again), hint)
 }
 
-// nodes returns the names for the order, sorted. All of them are members.
-func (c *eraseCommand) nodes(ctx context.Context, f *client.Federation) ([]string, error) {
+// targetNodes returns the names for the order, sorted. All of them are members.
+func (c *eraseCommand) targetNodes(ctx context.Context, f *client.Federation) ([]string, error) {
 	all, err := f.Nodes(ctx)
 	if err != nil {
 		return nil, client.Explain(err)

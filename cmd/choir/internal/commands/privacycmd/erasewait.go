@@ -20,9 +20,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// await waits until all members have answered an erasure, or --wait is over, and lists the answers.
+// awaitConfirmations waits until all members have answered an erasure, or --wait is over, and lists the answers.
 // It keeps waiting while coordinators are down, since nodes may take days.
-func (c *eraseCommand) await(
+func (c *eraseCommand) awaitConfirmations(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order,
 ) error {
 	fmt.Fprintf(t.Err, "order %d is given; note its number, because the log does not have the id\n"+
@@ -30,7 +30,7 @@ func (c *eraseCommand) await(
 	silent := func(n oversight.Outstanding) bool { return n.Outcome == "" && !n.Revoked }
 	end := time.Now().Add(c.Wait)
 	for step := 250 * time.Millisecond; ; step = min(2*step, time.Minute) {
-		answers, err := answersTo(ctx, f, o)
+		answers, err := fetchConfirmations(ctx, f, o)
 		waits := err != nil || slices.ContainsFunc(answers.Outstanding, silent)
 		if left := time.Until(end); waits && left > 0 && pause.For(ctx, min(step, left)) == nil {
 			continue
@@ -39,12 +39,12 @@ func (c *eraseCommand) await(
 			return usererr.WithHint(fmt.Errorf("order %d is given, but: %w", o.Number, err),
 				"choir privacy erasures lists the answers")
 		}
-		return c.tellAnswers(t, answers)
+		return c.checkConfirmations(t, answers)
 	}
 }
 
-// answersTo returns how far an order is.
-func answersTo(ctx context.Context, f *client.Federation, o *audit.Order) (oversight.Order, error) {
+// fetchConfirmations returns how far an order is.
+func fetchConfirmations(ctx context.Context, f *client.Federation, o *audit.Order) (oversight.Order, error) {
 	reply, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: o.Action})
 	if err != nil {
 		return oversight.Order{}, client.Explain(err)
@@ -55,12 +55,12 @@ func answersTo(ctx context.Context, f *client.Federation, o *audit.Order) (overs
 	if i < 0 {
 		return oversight.Order{}, errors.New("the coordinator does not list it")
 	}
-	return progressOf(o, reply.Orders[i]), nil
+	return orderProgress(o, reply.Orders[i]), nil
 }
 
-// tellAnswers fails if a node has given another answer than "done". One that is silent may still
+// checkConfirmations fails if a node has given another answer than "done". One that is silent may still
 // be waiting for its delay.
-func (c *eraseCommand) tellAnswers(t *cli.Terminal, o oversight.Order) error {
+func (c *eraseCommand) checkConfirmations(t *cli.Terminal, o oversight.Order) error {
 	done, failed := slices.Clone(o.Nodes), 0
 	for _, n := range o.Outstanding {
 		done = slices.DeleteFunc(done, func(name string) bool { return name == n.Node })
@@ -73,12 +73,12 @@ func (c *eraseCommand) tellAnswers(t *cli.Terminal, o oversight.Order) error {
 	older := ""
 	if len(o.Unchecked) > 0 {
 		object["unchecked"] = o.Unchecked
-		older = "\ndone by the older rules: " + oversight.Some(o.Unchecked, view.MaxNamedNodes)
+		older = "\ndone by the older rules: " + oversight.JoinFirst(o.Unchecked, view.MaxNamedNodes)
 	}
-	err := c.Tell(t, t.Out, object, "order %d: %d of %s signed \"done\": %s\noutstanding: %s%s",
+	err := c.PrintResult(t, t.Out, object, "order %d: %d of %s signed \"done\": %s\noutstanding: %s%s",
 		o.Number, len(done), format.Count(len(o.Nodes), "node"),
-		cmp.Or(oversight.Some(done, view.MaxNamedNodes), "none"),
-		cmp.Or(oversight.Some(o.Outstanding, view.MaxNamedNodes), "none"), older)
+		cmp.Or(oversight.JoinFirst(done, view.MaxNamedNodes), "none"),
+		cmp.Or(oversight.JoinFirst(o.Outstanding, view.MaxNamedNodes), "none"), older)
 	printAdvice(t, o)
 	if err != nil || failed == 0 {
 		return err

@@ -60,7 +60,7 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if !ok {
 			return errors.New("a coordinator lists a record that is no order; try another")
 		}
-		p := progressOf(o, status)
+		p := orderProgress(o, status)
 		if !c.All && len(p.Outstanding) == 0 {
 			older += min(len(p.Unchecked), 1)
 			continue
@@ -70,10 +70,10 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		all, listed = append(all, e), append(listed, p)
 		done := fmt.Sprintf("%d of %d", int(status.Asked)-len(p.Outstanding), status.Asked)
 		if len(p.Unchecked) > 0 {
-			done += " (by the older rules: " + oversight.Some(p.Unchecked, view.MaxNamedNodes) + ")"
+			done += " (by the older rules: " + oversight.JoinFirst(p.Unchecked, view.MaxNamedNodes) + ")"
 		}
 		tab.Add(e.Order, e.Time.Format(time.RFC3339), e.Officer, e.Reason, done,
-			oversight.Some(p.Outstanding, view.MaxNamedNodes))
+			oversight.JoinFirst(p.Outstanding, view.MaxNamedNodes))
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, all)
@@ -81,13 +81,13 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	err = tab.Print(t.Out, "no erasure is open")
 	printAdvice(t, listed...)
 	if older > 0 {
-		fmt.Fprintln(t.Err, oversight.CountOlder(older))
+		fmt.Fprintln(t.Err, oversight.DescribeLegacyErasures(older))
 	}
 	return err
 }
 
-// progressOf returns the number and nodes of an order, and what a coordinator lists of its answers.
-func progressOf(o *audit.Order, status *choirv1.OrderStatus) oversight.Order {
+// orderProgress returns the number and nodes of an order, and what a coordinator lists of its answers.
+func orderProgress(o *audit.Order, status *choirv1.OrderStatus) oversight.Order {
 	open := []oversight.Outstanding{}
 	for _, n := range status.Outstanding {
 		open = append(open,

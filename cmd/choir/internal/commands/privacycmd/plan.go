@@ -67,18 +67,18 @@ func (c *planCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	x.Data.Path, x.Partition.Nodes = cmp.Or(c.Data, x.Data.Path), cmp.Or(c.Nodes, x.Partition.Nodes)
 	var runs []plannedRun
-	shown := cli.NewStatusLine(t.Err)
+	statusLine := cli.NewStatusLine(t.Err)
 	for i, epsilon := range append(slices.Sorted(slices.Values(c.Epsilon)), 0) {
-		shown.Show(int64(i), int64(len(c.Epsilon)+1), "simulating")
-		r, err := simulate.Run(ctx, atEpsilon(x, epsilon), cfg)
+		statusLine.Show(int64(i), int64(len(c.Epsilon)+1), "simulating")
+		r, err := simulate.Run(ctx, withEpsilon(x, epsilon), cfg)
 		if err != nil && (r == nil || !errors.Is(err, model.ErrDiverged)) {
-			shown.Finish()
+			statusLine.Finish()
 			return err
 		}
 		p := cmp.Or(r.Privacy, &simulate.PrivacySpent{})
 		runs = append(runs, plannedRun{epsilon, p.NoiseMultiplier, r.Figures, r.Decides, p.Alone})
 	}
-	shown.Finish()
+	statusLine.Finish()
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"runs": runs})
 	}
@@ -87,7 +87,7 @@ func (c *planCommand) Run(ctx context.Context, t *cli.Terminal) error {
 
 // experimentOfJob returns the job as an experiment: on --data, or on built-in rows of its schema.
 func (c *planCommand) experimentOfJob(
-	cfg simulate.RunConfig, talk io.Writer,
+	cfg simulate.RunConfig, stderr io.Writer,
 ) (x simulate.Experiment, err error) {
 	file, err := jobfile.Read(c.Job, jobfile.Overrides{}, io.Discard)
 	if err != nil {
@@ -97,7 +97,7 @@ func (c *planCommand) experimentOfJob(
 	if err != nil {
 		return x, err
 	}
-	named := file.Named()
+	named := file.AsWritten()
 	if named.HasDefaultSettings() && named.Recommend == "" {
 		d.Settings, d.Rounds = named.Settings, named.Rounds // defaults differ with and without privacy
 	}
@@ -110,7 +110,7 @@ func (c *planCommand) experimentOfJob(
 		if x.Local.Optimiser == (model.Optimiser{}) { // the job's default suits only its own epsilon
 			x.Local.LearningRate = named.Local.LearningRate
 		}
-		fmt.Fprintf(talk, "choir: note: %s\nchoir: note: simulating the %d rounds that read one row, "+
+		fmt.Fprintf(stderr, "choir: note: %s\nchoir: note: simulating the %d rounds that read one row, "+
 			"with the data as one window; the noise is that of each run\n", file.WindowNote(), x.Rounds)
 	}
 	x.Cohort.Nodes = int(file.Spec.Goal)
@@ -128,8 +128,8 @@ func (c *planCommand) experimentOfJob(
 		"give public or made-up rows of its schema with --data FILE")
 }
 
-// atEpsilon returns the experiment with another epsilon; 0: without privacy.
-func atEpsilon(x simulate.Experiment, epsilon float64) simulate.Experiment {
+// withEpsilon returns the experiment with another epsilon; 0: without privacy.
+func withEpsilon(x simulate.Experiment, epsilon float64) simulate.Experiment {
 	if x.Privacy.Protects() != (epsilon > 0) {
 		x.Privacy, x.Local.Epochs, x.Local.Batch = fedavg.Privacy{}, 0, 0
 	}
@@ -150,16 +150,16 @@ func drawPlan(w io.Writer, runs []plannedRun) error {
 	}
 	table := cli.NewTable("EPSILON", "NOISE", strings.ToUpper(key), "LEAST TO MOST")
 	for _, r := range runs {
-		epsilon, figure, bar := fmt.Sprint(r.Epsilon), "diverged", ""
+		epsilon, metric, bar := fmt.Sprint(r.Epsilon), "diverged", ""
 		if r.Epsilon == 0 {
 			epsilon = "no privacy"
 		} else if r.Alone > 0 {
 			epsilon += fmt.Sprintf(" (%.2f without honest peers)", math.Ceil(r.Alone*100)/100)
 		}
 		if v, ok := r.Figures[key]; ok {
-			figure, bar = fmt.Sprintf("%.4f", v), strings.Repeat("#", 1+int(39*(v-low)/(high-low+1e-12)))
+			metric, bar = fmt.Sprintf("%.4f", v), strings.Repeat("#", 1+int(39*(v-low)/(high-low+1e-12)))
 		}
-		table.Add(epsilon, fmt.Sprint(r.NoiseMultiplier), figure, bar)
+		table.Add(epsilon, fmt.Sprint(r.NoiseMultiplier), metric, bar)
 	}
 	if err := table.Print(w, ""); err != nil {
 		return err

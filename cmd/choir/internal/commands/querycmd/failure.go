@@ -15,13 +15,13 @@ import (
 
 var errInterrupted = errors.New("interrupted")
 
-func howToResume(name string) string {
+func resumeHint(name string) string {
 	return "choir query --resume " + name + " prints its answer, and choir job stop " + name +
 		" ends it"
 }
 
-// explain words the error of the call that asks a query.
-func explain(err error) error {
+// submitError words the error of the call that asks a query.
+func submitError(err error) error {
 	if rpc.HasCode(err, codes.PermissionDenied) && rpc.Cause(err).Is(reasons.WrongRole) {
 		return usererr.WithHint(errors.New("only an operator asks queries"),
 			"choose an operator's credential with --context; choir credential list shows your roles")
@@ -44,8 +44,8 @@ var declineHints = []struct {
 	{reasons.PolicyCohort, "raise --minimum-cohort to what the nodes' policy demands"},
 }
 
-// failure returns the error of a failed query, with a hint for each kind of reason that nodes gave.
-func failure(name string, why *reasons.Reason) error {
+// failureError returns the error of a failed query, with a hint for each kind of reason that nodes gave.
+func failureError(name string, why *reasons.Reason) error {
 	if why.Is(reasons.RoundAbandoned) && len(why.Args) == 3 { // a query's user knows of no rounds
 		why = why.Args[2]
 	}

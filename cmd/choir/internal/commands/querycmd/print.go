@@ -16,28 +16,28 @@ import (
 	"choir.example/simulate/report"
 )
 
-// short is what every answer says about its cells.
-const short = "cells may be short: a node leaves out those with fewer than ten owners, " +
+// suppressionNote is what every answer says about its cells.
+const suppressionNote = "cells may be short: a node leaves out those with fewer than ten owners, " +
 	"or ten rows if its table has no owners"
 
 func (c *Command) print(t *cli.Terminal, r *result) (err error) {
-	cure := "fewer cells get finer bins"
+	hint := "fewer cells get finer bins"
 	if r.plan.Refined(r.Answer) != nil {
-		cure = "choir query --resume " + r.Name + " --finer asks again with finer bins"
+		hint = "choir query --resume " + r.Name + " --finer asks again with finer bins"
 	}
 	r.DropCoarse()
-	notes := r.notes(cure)
+	notes := r.notes(hint)
 	switch c.Output {
 	case "json":
 		return printJSON(t.Out, r, notes)
 	case "csv":
-		err = printCSV(t.Out, c.sheet(r))
+		err = printCSV(t.Out, c.resultTable(r))
 	default:
-		err = printTable(t.Out, c.sheet(r))
+		err = printTable(t.Out, c.resultTable(r))
 	}
 	fmt.Fprintf(t.Err, "choir: %s answered %s\n", format.Count(r.Nodes, "node"), r.Name)
 	for _, s := range r.Silent {
-		fmt.Fprintf(t.Err, "choir: no answer from %s: %s\n", some(s.Nodes), format.OneLine(s.Reason))
+		fmt.Fprintf(t.Err, "choir: no answer from %s: %s\n", joinFirst(s.Nodes), format.OneLine(s.Reason))
 	}
 	for _, note := range notes {
 		fmt.Fprintln(t.Err, "choir: note:", format.OneLine(note))
@@ -46,8 +46,8 @@ func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 }
 
 // notes says where the figures are not what they seem. cure says how to get coarse quantiles.
-func (r *result) notes(cure string) []string {
-	notes := []string{short}
+func (r *result) notes(hint string) []string {
+	notes := []string{suppressionNote}
 	add := func(text string, args ...any) {
 		if note := fmt.Sprintf(text, args...); !slices.Contains(notes, note) {
 			notes = append(notes, note)
@@ -72,7 +72,7 @@ func (r *result) notes(cure string) []string {
 				}
 				if len(m.Coarse) > 0 {
 					add("some quantiles of %s are left out: they may be off by more than 1 %% of rank; %s",
-						m.Column, cure)
+						m.Column, hint)
 				}
 			}
 		}
@@ -96,64 +96,64 @@ func printJSON(w io.Writer, r *result, notes []string) error {
 	}{r, notes})
 }
 
-// sheet is an answer as a header and lines.
-type sheet struct {
-	head  []heading
+// resultTable is an answer as a header and lines.
+type resultTable struct {
+	head  []columnHeader
 	lines [][]string
 }
 
-// heading is a figure, a column, or a figure of a column.
-type heading struct{ figure, column string }
+// columnHeader is a figure, a column, or a figure of a column.
+type columnHeader struct{ statistic, column string }
 
-func (c *Command) sheet(r *result) (s sheet) {
+func (c *Command) resultTable(r *result) (s resultTable) {
 	if r.plan.Describes {
-		return c.description(r)
+		return c.summaryTable(r)
 	}
-	t, asked := r.Tables[0], r.plan.Parts[0].Measures
+	t, measures := r.Tables[0], r.plan.Parts[0].Measures
 	for _, name := range t.By {
 		if name == columnOf(r.plan.Schema, byDay) {
 			name = byDay
 		}
-		s.head = append(s.head, heading{"", name})
+		s.head = append(s.head, columnHeader{"", name})
 	}
-	s.head = append(s.head, heading{figure: "rows"}, heading{figure: "nodes"})
+	s.head = append(s.head, columnHeader{statistic: "rows"}, columnHeader{statistic: "nodes"})
 	for _, cell := range t.Cells {
-		s.lines = append(s.lines, append(slices.Clone(cell.Group), whole(cell.Rows), whole(cell.Nodes)))
+		s.lines = append(s.lines, append(slices.Clone(cell.Group), formatInt(cell.Rows), formatInt(cell.Nodes)))
 	}
-	for i, m := range asked {
-		add := func(figure string, of func(query.Measured) string) {
-			s.head = append(s.head, heading{figure, m.Column})
+	for i, m := range measures {
+		add := func(statistic string, of func(query.Measured) string) {
+			s.head = append(s.head, columnHeader{statistic, m.Column})
 			for k, cell := range t.Cells {
 				s.lines[k] = append(s.lines[k], of(cell.Measures[i]))
 			}
 		}
 		lacks := func(c query.Cell) bool { return c.Measures[i].Values != c.Rows }
 		if c.Output == "csv" || slices.ContainsFunc(t.Cells, lacks) {
-			add("values", func(m query.Measured) string { return whole(m.Values) })
-			add("nodes", func(m query.Measured) string { return whole(m.Nodes) })
+			add("values", func(m query.Measured) string { return formatInt(m.Values) })
+			add("nodes", func(m query.Measured) string { return formatInt(m.Nodes) })
 		}
 		if m.Sum && (c.Resume != "" || slices.Contains(c.Sum, m.Column)) {
 			add("sum", func(m query.Measured) string { return string(m.Sum) })
 		}
 		if m.Sum && (c.Resume != "" || slices.Contains(c.Mean, m.Column)) {
-			add("mean", c.mean)
+			add("mean", c.formatMean)
 		}
 		for _, percent := range m.Percents {
-			add("p"+number(percent), func(m query.Measured) string { return quantile(m, percent) })
+			add("p"+formatFloat(percent), func(m query.Measured) string { return formatQuantile(m, percent) })
 		}
 	}
 	return s
 }
 
-// description has a line for all rows, for each column of numbers, and for each listed value.
-func (c *Command) description(r *result) sheet {
-	var s sheet
-	for _, figure := range strings.Fields("column value rows nodes mean p25 p50 p75") {
-		s.head = append(s.head, heading{figure: figure})
+// summaryTable has a line for all rows, for each column of numbers, and for each listed value.
+func (c *Command) summaryTable(r *result) resultTable {
+	var s resultTable
+	for _, statistic := range strings.Fields("column value rows nodes mean p25 p50 p75") {
+		s.head = append(s.head, columnHeader{statistic: statistic})
 	}
 	add := func(column, value string, rows, nodes int64, m query.Measured) {
-		s.lines = append(s.lines, []string{column, value, whole(rows), whole(nodes), c.mean(m),
-			quantile(m, 25), quantile(m, 50), quantile(m, 75)})
+		s.lines = append(s.lines, []string{column, value, formatInt(rows), formatInt(nodes), c.formatMean(m),
+			formatQuantile(m, 25), formatQuantile(m, 50), formatQuantile(m, 75)})
 	}
 	for _, all := range r.Tables[0].Cells {
 		add("(all)", "", all.Rows, all.Nodes, query.Measured{})
@@ -164,7 +164,7 @@ func (c *Command) description(r *result) sheet {
 	for _, t := range r.Tables[1:] {
 		cells := t.Cells
 		if t.By[0] == query.TimeColumn(r.plan.Schema) {
-			cells = withDaysJoined(cells)
+			cells = mergeDays(cells)
 		}
 		for _, cell := range cells {
 			add(t.By[0], cell.Group[0], cell.Rows, cell.Nodes, query.Measured{})
@@ -173,8 +173,8 @@ func (c *Command) description(r *result) sheet {
 	return s
 }
 
-// withDaysJoined joins the cells of days into one, which has the nodes of the best-covered day.
-func withDaysJoined(cells []query.Cell) []query.Cell {
+// mergeDays joins the cells of days into one, which has the nodes of the best-covered day.
+func mergeDays(cells []query.Cell) []query.Cell {
 	var days query.Cell
 	n := 0
 	for ; n < len(cells) && !slices.Contains([]string{query.Other, query.Missing},
@@ -188,38 +188,38 @@ func withDaysJoined(cells []query.Cell) []query.Cell {
 	return append([]query.Cell{days}, cells[n:]...)
 }
 
-func whole(n int64) string { return strconv.FormatInt(n, 10) }
+func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
 
-func number(x float64) string {
+func formatFloat(x float64) string {
 	if size := math.Abs(x); size != 0 && (size < 1e-6 || size >= 1e21) {
 		return strconv.FormatFloat(x, 'g', -1, 64)
 	}
 	return strconv.FormatFloat(x, 'f', -1, 64)
 }
 
-// mean has all digits for programs. People get six, and at least two after the point.
-func (c *Command) mean(m query.Measured) string {
+// formatMean has all digits for programs. People get six, and at least two after the point.
+func (c *Command) formatMean(m query.Measured) string {
 	switch {
 	case m.Mean == nil:
 		return ""
 	case c.Output == "csv":
-		return number(*m.Mean)
+		return formatFloat(*m.Mean)
 	case math.Abs(*m.Mean) >= 1e4:
-		return number(math.Round(*m.Mean*100) / 100)
+		return formatFloat(math.Round(*m.Mean*100) / 100)
 	}
 	x, _ := strconv.ParseFloat(strconv.FormatFloat(*m.Mean, 'e', 5, 64), 64)
-	return number(x)
+	return formatFloat(x)
 }
 
-func quantile(m query.Measured, percent float64) string {
+func formatQuantile(m query.Measured, percent float64) string {
 	i := slices.IndexFunc(m.Quantiles, func(q query.Quantile) bool { return q.Percent == percent })
 	if i < 0 {
 		return ""
 	}
-	return number(m.Quantiles[i].Value)
+	return formatFloat(m.Quantiles[i].Value)
 }
 
-func printTable(w io.Writer, s sheet) error {
+func printTable(w io.Writer, s resultTable) error {
 	var head []string
 	for _, h := range s.head {
 		head = append(head, format.OneLine(strings.ToUpper(h.join(" "))))
@@ -235,14 +235,14 @@ func printTable(w io.Writer, s sheet) error {
 	return table.Print(w, "no cells")
 }
 
-func (h heading) join(separator string) string {
-	if h.figure == "" || h.column == "" {
-		return cmp.Or(h.figure, h.column)
+func (h columnHeader) join(separator string) string {
+	if h.statistic == "" || h.column == "" {
+		return cmp.Or(h.statistic, h.column)
 	}
-	return h.figure + separator + h.column
+	return h.statistic + separator + h.column
 }
 
-func printCSV(w io.Writer, s sheet) error {
+func printCSV(w io.Writer, s resultTable) error {
 	var head []string
 	for _, h := range s.head {
 		head = append(head, h.join("_"))

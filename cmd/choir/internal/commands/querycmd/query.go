@@ -64,36 +64,36 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	var r *result
 	if spec == nil {
-		r, err = await(ctx, f, watcher{name: c.Resume, talk: t.Err})
+		r, err = awaitResult(ctx, f, watcher{name: c.Resume, stderr: t.Err})
 	} else {
-		r, err = ask(ctx, f, spec, t.Err)
+		r, err = submitQuery(ctx, f, spec, t.Err)
 	}
 	if err != nil {
 		return err
 	}
 	if spec != nil || c.Finer {
-		if r, err = refine(ctx, f, r, t.Err); err != nil {
+		if r, err = refineQuantiles(ctx, f, r, t.Err); err != nil {
 			return err
 		}
 	}
 	return c.print(t, r)
 }
 
-// refine asks again until all quantiles are near enough. If that fails, it returns the last answer.
-func refine(ctx context.Context, f *client.Federation, r *result, talk io.Writer) (*result, error) {
+// refineQuantiles asks again until all quantiles are near enough. If that fails, it returns the last answer.
+func refineQuantiles(ctx context.Context, f *client.Federation, r *result, stderr io.Writer) (*result, error) {
 	for range query.MaxRefinements {
 		finer := r.plan.Refined(r.Answer)
 		if finer == nil {
 			break
 		}
-		fmt.Fprintln(talk, "choir: many values lie close to a quantile; asking again with finer bins")
+		fmt.Fprintln(stderr, "choir: many values lie close to a quantile; asking again with finer bins")
 		r.spec.Query = finer.Encode()
-		next, err := ask(ctx, f, r.spec, talk)
+		next, err := submitQuery(ctx, f, r.spec, stderr)
 		if err != nil && ctx.Err() != nil {
 			return nil, err
 		}
 		if err != nil {
-			fmt.Fprintln(talk, "choir: warning: no finer answer:", format.OneLine(err.Error()))
+			fmt.Fprintln(stderr, "choir: warning: no finer answer:", format.OneLine(err.Error()))
 			break
 		}
 		r = next

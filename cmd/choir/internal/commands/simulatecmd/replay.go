@@ -74,10 +74,10 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return usererr.Usage(fmt.Sprintf("--coordinators is %d, want 1 to 7", c.Coordinators), "")
 	}
 	out := rowsfile.NewOutput(c.File, c.Out, "-replay", c.Force)
-	if err := cli.CheckNew(out.Path(replayPage), c.Force); err != nil {
+	if err := cli.CheckOverwrite(out.Path(replayPage), c.Force); err != nil {
 		return err
 	}
-	undo := out.Undo(rowsfile.SchemaFile, replayJob)
+	undo := out.Rollback(rowsfile.SchemaFile, replayJob)
 	defer func() {
 		if err != nil { // the next attempt may draft another schema
 			undo()
@@ -148,7 +148,7 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 	source.File = rows
 	file, err := replay.Read(source)
 	if err != nil {
-		return nil, rowsfile.Hinted(err)
+		return nil, rowsfile.WithHint(err)
 	}
 	if c.Schema != "" { // otherwise the draft has said the same
 		rowsfile.PrintSkipped(t, file.Skipped)
@@ -171,7 +171,7 @@ func (c *replayCommand) job(
 		case "counts":
 			text += "recommend: counts\n"
 		}
-		if err := out.Keep(replayJob, []byte(text)); err != nil {
+		if err := out.WriteIfChanged(replayJob, []byte(text)); err != nil {
 			return nil, err
 		}
 	}

@@ -9,15 +9,15 @@ import (
 
 // overviewView is the overview in JSON. Its lists are never null.
 type overviewView struct {
-	Cluster    string        `json:"cluster"`
-	Time       string        `json:"time"`
-	Confirmed  bool          `json:"confirmed"` // by a leader; otherwise it has no nodes or models
-	Nodes      uint32        `json:"nodes"`
-	Present    uint32        `json:"present"`
-	Resting    uint32        `json:"resting"`
-	Models     []modelView   `json:"models"`
-	Concerns   []concernView `json:"concerns"`
-	BlindSpots []string      `json:"blind_spots"`
+	Cluster    string      `json:"cluster"`
+	Time       string      `json:"time"`
+	Confirmed  bool        `json:"confirmed"` // by a leader; otherwise it has no nodes or models
+	Nodes      uint32      `json:"nodes"`
+	Present    uint32      `json:"present"`
+	Resting    uint32      `json:"resting"`
+	Models     []modelView `json:"models"`
+	Concerns   []alertView `json:"concerns"`
+	BlindSpots []string    `json:"blind_spots"`
 }
 
 type modelView struct {
@@ -55,7 +55,7 @@ type releaseView struct {
 	Promised *float64 `json:"promised"`
 }
 
-type concernView struct {
+type alertView struct {
 	Kind      string   `json:"kind"`
 	Critical  bool     `json:"critical"`
 	Text      string   `json:"text"`
@@ -68,12 +68,12 @@ type concernView struct {
 
 func newOverviewView(o *choirv1.Overview, confirmed bool) overviewView {
 	v := overviewView{o.Cluster, cli.Timestamp(o.TimeMs), confirmed, o.Nodes, o.Present, o.Resting,
-		[]modelView{}, []concernView{}, append([]string{}, o.BlindSpots...)}
+		[]modelView{}, []alertView{}, append([]string{}, o.BlindSpots...)}
 	for _, m := range o.Models {
 		v.Models = append(v.Models, newModelView(m))
 	}
 	for _, c := range o.Concerns {
-		v.Concerns = append(v.Concerns, concernView{c.Kind, c.Critical, c.Text, c.Cure, c.Model, c.Job,
+		v.Concerns = append(v.Concerns, alertView{c.Kind, c.Critical, c.Text, c.Cure, c.Model, c.Job,
 			append([]string{}, c.Nodes...), c.NodeCount})
 	}
 	return v
@@ -82,8 +82,8 @@ func newOverviewView(o *choirv1.Overview, confirmed bool) overviewView {
 func newModelView(m *choirv1.ModelOverview) modelView {
 	v := modelView{Model: m.Model, Release: m.Release, Released: cli.Timestamp(m.ReleasedMs),
 		Canary: m.Canary, Job: m.Job, JobState: m.JobState, LastRun: cli.Timestamp(m.LastRunMs),
-		NextRun: cli.Timestamp(m.NextRunMs), Metric: m.Promised.GetKey(), Promised: value(m.Promised),
-		Live: value(m.Live), LiveRows: m.LiveRows, LiveNodes: m.LiveNodes, Blind: m.Blind,
+		NextRun: cli.Timestamp(m.NextRunMs), Metric: m.Promised.GetKey(), Promised: metricValue(m.Promised),
+		Live: metricValue(m.Live), LiveRows: m.LiveRows, LiveNodes: m.LiveNodes, Blind: m.Blind,
 		LiveRelease: m.LiveRelease,
 		Serving:     m.Serving, Due: m.Due, Curve: []pointView{}, Releases: []releaseView{}}
 	if m.Live != nil {
@@ -95,12 +95,12 @@ func newModelView(m *choirv1.ModelOverview) modelView {
 	}
 	for _, r := range m.Releases {
 		v.Releases = append(v.Releases,
-			releaseView{r.Version, cli.Timestamp(r.TimeMs), value(r.Promised)})
+			releaseView{r.Version, cli.Timestamp(r.TimeMs), metricValue(r.Promised)})
 	}
 	return v
 }
 
-func value(f *choirv1.Figure) *float64 {
+func metricValue(f *choirv1.Figure) *float64 {
 	if f == nil {
 		return nil
 	}

@@ -15,16 +15,16 @@ import (
 )
 
 // The most that one screen shows.
-const mostModels, mostConcerns = 10, 8
+const maxModels, maxAlerts = 10, 8
 
 func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
-	models, concerns := o.Models, o.Concerns
+	models, alerts := o.Models, o.Concerns
 	if !all {
-		models, concerns = firstModels(o), concerns[:min(len(concerns), mostConcerns)]
+		models, alerts = firstModels(o), alerts[:min(len(alerts), maxAlerts)]
 	}
 	var b strings.Builder
 	if confirmed {
-		fmt.Fprintf(&b, "%s has %s\n\n", o.Cluster, overview.Fleet(o))
+		fmt.Fprintf(&b, "%s has %s\n\n", o.Cluster, overview.DescribeFleet(o))
 		if err := modelTable(models, o.TimeMs).Print(&b, "no models yet"); err != nil {
 			return err
 		}
@@ -32,15 +32,15 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 	} else {
 		fmt.Fprintf(&b, "%s has no leader\n", o.Cluster)
 	}
-	if len(concerns) == 0 {
+	if len(alerts) == 0 {
 		b.WriteString("\nNothing needs you.\n")
 	} else {
 		fmt.Fprintf(&b, "\n%s:\n", format.Count(len(o.Concerns), "concern"))
 	}
-	for _, c := range concerns {
+	for _, c := range alerts {
 		fmt.Fprintf(&b, "%-9s %s\n%9s cure: %s\n", overview.Severity(c), c.Text, "", c.Cure)
 	}
-	printMore(&b, len(o.Concerns)-len(concerns), "concern")
+	printMore(&b, len(o.Concerns)-len(alerts), "concern")
 	blind := slices.Clone(o.BlindSpots)
 	for _, m := range models {
 		if all && m.Release > 0 && m.Live != nil && m.Blind != "" {
@@ -62,7 +62,7 @@ func printMore(w io.Writer, n int, noun string) {
 
 // firstModels returns a screen of models. If not all fit, those with concerns come first.
 func firstModels(o *choirv1.Overview) []*choirv1.ModelOverview {
-	if len(o.Models) <= mostModels {
+	if len(o.Models) <= maxModels {
 		return o.Models
 	}
 	rank := func(m *choirv1.ModelOverview) int {
@@ -73,14 +73,14 @@ func firstModels(o *choirv1.Overview) []*choirv1.ModelOverview {
 		return at
 	}
 	return slices.SortedStableFunc(slices.Values(o.Models),
-		func(a, b *choirv1.ModelOverview) int { return rank(a) - rank(b) })[:mostModels]
+		func(a, b *choirv1.ModelOverview) int { return rank(a) - rank(b) })[:maxModels]
 }
 
 func modelTable(models []*choirv1.ModelOverview, nowMs int64) *cli.Table {
 	tab := cli.NewTable("MODEL", "RELEASE", "AGE", "LAST RUN", "NEXT RUN", "PROMISED", "LIVE",
 		"SERVED BY")
 	for _, m := range models {
-		release, age, live, served := "", "", figure(m.Live), ""
+		release, age, live, served := "", "", formatMetric(m.Live), ""
 		if m.Release > 0 {
 			release, served = fmt.Sprint(m.Release), fmt.Sprintf("%d of %d", m.Serving, m.Due)
 		}
@@ -88,7 +88,7 @@ func modelTable(models []*choirv1.ModelOverview, nowMs int64) *cli.Table {
 			release += " (canary)"
 		}
 		if m.ReleasedMs > 0 {
-			age = overview.Span(time.Duration(nowMs-m.ReleasedMs) * time.Millisecond)
+			age = overview.FormatDuration(time.Duration(nowMs-m.ReleasedMs) * time.Millisecond)
 		}
 		if m.Live != nil {
 			live += " on " + format.Count(m.LiveNodes, "node")
@@ -96,13 +96,13 @@ func modelTable(models []*choirv1.ModelOverview, nowMs int64) *cli.Table {
 				live += fmt.Sprintf(", release %d", m.LiveRelease)
 			}
 		}
-		tab.Add(m.Model, release, age, overview.Relative(m.LastRunMs, nowMs),
-			overview.NextRun(m, nowMs), figure(m.Promised), live, served)
+		tab.Add(m.Model, release, age, overview.RelativeTime(m.LastRunMs, nowMs),
+			overview.NextRun(m, nowMs), formatMetric(m.Promised), live, served)
 	}
 	return tab
 }
 
-func figure(f *choirv1.Figure) string {
+func formatMetric(f *choirv1.Figure) string {
 	if f == nil {
 		return ""
 	}

@@ -41,12 +41,12 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	o, confirmed, err := fetch(ctx, f.Monitoring(), f.Operators())
+	o, confirmed, err := fetchOverview(ctx, f.Monitoring(), f.Operators())
 	if err != nil {
 		return err
 	}
 	if confirmed {
-		f.LearnAddresses(ctx)
+		f.RefreshAddresses(ctx)
 	}
 	if c.JSON() {
 		err = cli.PrintJSON(t.Out, newOverviewView(o, confirmed))
@@ -59,8 +59,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// fetch returns the overview, or one of the coordinators alone if no leader confirms any.
-func fetch(
+// fetchOverview returns the overview, or one of the coordinators alone if no leader confirms any.
+func fetchOverview(
 	ctx context.Context, monitoring choirv1.MonitoringClient, operators choirv1.OperatorsClient,
 ) (o *choirv1.Overview, confirmed bool, err error) {
 	o, err = monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
@@ -72,7 +72,7 @@ func fetch(
 	case codes.Unavailable:
 		s, failed := operators.GetStatus(ctx, &choirv1.StatusRequest{Unconfirmed: true})
 		if failed == nil && s.Unconfirmed != "" {
-			return withoutLeader(s), false, nil
+			return overviewWithoutLeader(s), false, nil
 		}
 		if failed == nil { // an election has just ended
 			o, err = monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
@@ -81,9 +81,9 @@ func fetch(
 	return o, err == nil, client.Explain(err)
 }
 
-func withoutLeader(s *choirv1.StatusReply) *choirv1.Overview {
+func overviewWithoutLeader(s *choirv1.StatusReply) *choirv1.Overview {
 	now := clock.Now()
-	others := overview.OfCoordinators(s.Replicas, now)
+	others := overview.CoordinatorAlerts(s.Replicas, now)
 	slices.SortStableFunc(others, overview.Compare)
 	leader := &choirv1.Concern{Kind: overview.Coordinator, Critical: true,
 		Text: "no leader answers, so nothing trains; nodes go on predicting",

@@ -38,7 +38,7 @@ func (refusing) GetStatus(
 
 func TestAnOlderCoordinator(t *testing.T) {
 	old := refusing{code: codes.Unimplemented}
-	_, _, err := fetch(t.Context(), old, old)
+	_, _, err := fetchOverview(t.Context(), old, old)
 	if hinted, ok := errors.AsType[*usererr.Hinted](err); !ok ||
 		!strings.Contains(err.Error(), "too old") || !strings.Contains(hinted.Hint, "upgrade") {
 		t.Error(err)
@@ -47,7 +47,7 @@ func TestAnOlderCoordinator(t *testing.T) {
 
 func TestWithoutALeader(t *testing.T) {
 	alone := refusing{code: codes.Unavailable}
-	o, confirmed, err := fetch(t.Context(), alone, alone)
+	o, confirmed, err := fetchOverview(t.Context(), alone, alone)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -60,7 +60,7 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 				"--label region=north")
 		}
 	}
-	files, err := c.files()
+	files, err := c.outputPaths()
 	if err != nil {
 		return err
 	}
@@ -97,9 +97,9 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.print(t, tokens, nil)
 }
 
-// files returns the files for the tokens. It checks them before a token is made, because the secret
+// outputPaths returns the files for the tokens. It checks them before a token is made, because the secret
 // of a token that cannot be written is lost.
-func (c *createCommand) files() (files []string, err error) {
+func (c *createCommand) outputPaths() (files []string, err error) {
 	if c.Out == "" {
 		return nil, nil
 	}

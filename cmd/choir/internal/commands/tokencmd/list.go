@@ -20,10 +20,10 @@ func (listCommand) Help() string { return "Example: choir token list" }
 // Run lists tokens.
 func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err := client.Listing[*choirv1.TokenStatus, tokenRow]{
-		Key: "tokens", None: "no tokens", Get: (*client.Federation).Tokens, Row: newTokenRow,
+		Key: "tokens", EmptyText: "no tokens", Get: (*client.Federation).Tokens, Row: newTokenRow,
 		Head: []string{"TOKEN", "ROLE", "STATE", "USED BY", "EXPIRES", "LABELS"},
 		Cells: func(r tokenRow) []any {
-			return []any{r.ID, r.Role, r.State, r.usedBy(), r.Expires, cli.Pairs(r.Labels)}
+			return []any{r.ID, r.Role, r.State, r.usedBy(), r.Expires, cli.FormatPairs(r.Labels)}
 		},
 	}.Print(ctx, t, c.ListFlags)
 	return err

@@ -24,7 +24,7 @@ func tokenRevokeError(err error) error {
 }
 
 // revokeCommand is `choir token revoke`.
-type revokeCommand struct{ tokenID }
+type revokeCommand struct{ tokenFlags }
 
 // Help is the text of --help.
 func (revokeCommand) Help() string { return "Example: choir token revoke 4f1c09ab77d2e310" }
@@ -38,6 +38,6 @@ func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if _, err := f.Operators().RevokeToken(ctx, &choirv1.RevokeTokenRequest{Id: c.ID}); err != nil {
 		return tokenRevokeError(err)
 	}
-	return c.Tell(t, t.Err, map[string]any{"id": c.ID, "state": "revoked"}, "token %s is revoked",
+	return c.PrintResult(t, t.Err, map[string]any{"id": c.ID, "state": "revoked"}, "token %s is revoked",
 		c.ID)
 }

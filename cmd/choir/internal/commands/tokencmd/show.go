@@ -12,15 +12,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// tokenID has the flags of commands about one token.
-type tokenID struct {
+// tokenFlags has the flags of commands about one token.
+type tokenFlags struct {
 	client.ContextFlag
 	cli.OutputFlag
 	ID string `arg:"" help:"The token's id, from choir token list."`
 }
 
 // showCommand is `choir token show`.
-type showCommand struct{ tokenID }
+type showCommand struct{ tokenFlags }
 
 // Help is the text of --help.
 func (showCommand) Help() string { return "Example: choir token show 4f1c09ab77d2e310" }

@@ -109,7 +109,7 @@ func (r *rowReader) read(ctx context.Context, t *cli.Terminal) (_ *central.Rows,
 		err = r.bad.Close(err)
 	}
 	if err != nil {
-		return nil, rowsfile.Hinted(err)
+		return nil, rowsfile.WithHint(err)
 	}
 	truncated, err := r.encoders.Put(ctx, t, rows.Schema, slices.Concat(rows.Train, rows.Test))
 	encoderloader.WarnTruncated(t, truncated)
@@ -118,7 +118,7 @@ func (r *rowReader) read(ctx context.Context, t *cli.Terminal) (_ *central.Rows,
 }
 
 func (r *rowReader) readFile(path string, schema *schemas.Schema) (rows []schemas.Row, err error) {
-	format, how, err := r.flags.How(r.flags.Format)
+	format, how, err := r.flags.ReadOptions(r.flags.Format)
 	if err != nil {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ func (p *progress) finish() {
 // printValidation prints the validation metrics, at most every two seconds. Outputs that are not
 // finite are no error here, because the training reports them.
 func (p *progress) printValidation(s central.Step) {
-	if time.Since(cmp.Or(p.validated, p.start)) < cli.ProgressAfter {
+	if time.Since(cmp.Or(p.validated, p.start)) < cli.ProgressDelay {
 		return
 	}
 	texts := []string{"outputs that are not finite"}

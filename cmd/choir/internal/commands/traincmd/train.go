@@ -184,7 +184,7 @@ func (c *Command) check() error {
 	if err := cmp.Or(c.scheduleFlags.check(), c.checkTrees()); err != nil || c.Out == "" {
 		return err
 	}
-	if err := cli.CheckNew(c.Out, c.Force); err != nil {
+	if err := cli.CheckOverwrite(c.Out, c.Force); err != nil {
 		return err
 	}
 	if info, err := os.Stat(filepath.Dir(c.Out)); err != nil || !info.IsDir() {

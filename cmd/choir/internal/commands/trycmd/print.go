@@ -33,7 +33,7 @@ func (c *Command) print(
 	}
 	_, err := fmt.Fprintf(t.Out,
 		"\npage: %s\nread the comments in %s; then train and serve the model %s:\n  choir up %s\n",
-		report, schema, shopsfile.ModelName(r.Label), cli.ShellWord(out.Path("")))
+		report, schema, shopsfile.ModelName(r.Label), cli.ShellQuote(out.Path("")))
 	return err
 }
 

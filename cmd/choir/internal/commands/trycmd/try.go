@@ -72,13 +72,13 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	chain, err := rowsfile.DraftChain(t, shops, rowsfile.SchemaSource{Format: c.Format,
+	chain, err := rowsfile.DraftShared(t, shops, rowsfile.SchemaSource{Format: c.Format,
 		Flags: &c.Flags, Schema: c.Schema, Owner: c.Owner, Encoder: c.Encoder, Out: out.Path(""),
 		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
 	if err != nil {
 		return err
 	}
-	if err := out.CanKeep(shopsfile.Schema, chain.Text); err != nil {
+	if err := out.CheckWrite(shopsfile.Schema, chain.Text); err != nil {
 		return err
 	}
 	r, err := c.compare(ctx, t, chain, out)
@@ -169,7 +169,7 @@ func (c *Command) outputFolder() (rowsfile.Output, error) {
 		return out, usererr.WithHint(fmt.Errorf("%s is a file", out.Path("")), "name a folder with --out")
 	}
 	for _, file := range []string{shopsfile.Job, reportFile, shopsfile.Name} {
-		if err := cli.CheckNew(out.Path(file), c.Force); err != nil {
+		if err := cli.CheckOverwrite(out.Path(file), c.Force); err != nil {
 			return out, err
 		}
 	}
@@ -177,7 +177,7 @@ func (c *Command) outputFolder() (rowsfile.Output, error) {
 }
 
 // writeFiles writes all files, or leaves no new one.
-func writeFiles(out rowsfile.Output, chain *rowsfile.Chain, r *tryout.Result) error {
+func writeFiles(out rowsfile.Output, chain *rowsfile.SharedDraft, r *tryout.Result) error {
 	shops, err := shopsfile.Encode(out.Path(""), chain.Shops)
 	if err != nil {
 		return err
@@ -187,10 +187,10 @@ func writeFiles(out rowsfile.Output, chain *rowsfile.Chain, r *tryout.Result) er
 		return err
 	}
 	names := []string{shopsfile.Schema, shopsfile.Job, reportFile, shopsfile.Name}
-	undo := out.Undo(names...)
+	undo := out.Rollback(names...)
 	job := r.BestModel.JobFile(shopsfile.ModelName(r.Label), shopsfile.Schema)
 	for i, body := range [][]byte{chain.Text, job, report.Bytes(), shops} {
-		if err := out.Keep(names[i], body); err != nil {
+		if err := out.WriteIfChanged(names[i], body); err != nil {
 			undo()
 			return err
 		}
@@ -200,7 +200,7 @@ func writeFiles(out rowsfile.Output, chain *rowsfile.Chain, r *tryout.Result) er
 
 // compare trains the models, and shows the progress.
 func (c *Command) compare(
-	ctx context.Context, t *cli.Terminal, chain *rowsfile.Chain, out rowsfile.Output,
+	ctx context.Context, t *cli.Terminal, chain *rowsfile.SharedDraft, out rowsfile.Output,
 ) (*tryout.Result, error) {
 	schema, files, err := encoderloader.Resolve(ctx, t, chain.Schema.WithoutKeys(), out.Path(""))
 	if err != nil {
@@ -232,5 +232,5 @@ func (c *Command) compare(
 	if ctx.Err() != nil {
 		return nil, errors.New("interrupted")
 	}
-	return r, rowsfile.Hinted(err)
+	return r, rowsfile.WithHint(err)
 }

@@ -24,63 +24,63 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-const askAgain = 100 * time.Millisecond
+const pollInterval = 100 * time.Millisecond
 
-const removed = "coordinator %s was removed; the nodes use the others"
+const removedFormat = "coordinator %s was removed; the nodes use the others"
 
 // startCoordinator founds the federation if it is new, and runs its coordinator. address and at
 // are the flags --address and --listen.
-func (ch *chain) startCoordinator(ctx context.Context, address, at string) error {
-	if err := ch.writeCoordinatorConfig(); err != nil {
+func (d *deployment) startCoordinator(ctx context.Context, address, at string) error {
+	if err := d.writeCoordinatorConfig(); err != nil {
 		return err
 	}
-	file, err := coordinatorfile.Read(ch.folder.CoordinatorConfig())
+	file, err := coordinatorfile.Read(d.folder.CoordinatorConfig())
 	if err != nil {
 		return err
 	}
-	log, err := ch.openLog("coordinator", file.LogKeys)
+	log, err := d.openLog("coordinator", file.LogKeys)
 	if err != nil {
 		return err
 	}
-	cfg, deps := file.Config(), file.Deps(ch.t, log, ch.version)
+	cfg, deps := file.Config(), file.Deps(d.t, log, d.version)
 	cfg.MayMove = true
 	if address != "" && (address != cfg.Address || at != "") {
-		cfg.Address, cfg.Listen = address, cmp.Or(at, listenFor(address))
+		cfg.Address, cfg.Listen = address, cmp.Or(at, listenAddressFor(address))
 	}
-	ch.done.Opened = ch.done.Opened || address != "" || !isLoopback(cfg.Address)
-	if deps.Listener, err = ch.listenAsCoordinator(&cfg); err != nil {
+	d.state.Opened = d.state.Opened || address != "" || !isLoopback(cfg.Address)
+	if deps.Listener, err = d.listenAsCoordinator(&cfg); err != nil {
 		return err
 	}
-	ch.parts.closeAtEnd(deps.Listener)
-	if err := ch.found(cfg, deps); err != nil {
+	d.supervisor.closeOnExit(deps.Listener)
+	if err := d.bootstrap(cfg, deps); err != nil {
 		return err
 	}
 	replica, err := coordinator.New(cfg, deps)
 	if errors.Is(err, coordinator.ErrRemoved) {
-		ch.say(removed, cfg.Name)
-		ch.dial = daemon.DialOut
+		d.printf(removedFormat, cfg.Name)
+		d.dial = daemon.DialViaProxy
 		return deps.Listener.Close()
 	} else if err != nil {
 		return err
 	}
-	ch.parts.spawn(ctx, func(ctx context.Context) error {
+	d.supervisor.spawn(ctx, func(ctx context.Context) error {
 		if err := replica.Run(ctx); !errors.Is(err, coordinator.ErrRemoved) {
 			return err
 		}
-		ch.say(removed, cfg.Name)
+		d.printf(removedFormat, cfg.Name)
 		return nil
 	})
-	ch.shortenWay(file.Address, cfg.Address, deps.Listener.Addr())
+	d.dialLocally(file.Address, cfg.Address, deps.Listener.Addr())
 	if cfg.Address != file.Address || cfg.Listen != file.Listen {
-		return ch.finishMove(ctx, file.Address, cfg)
+		return d.finishAddressChange(ctx, file.Address, cfg)
 	}
-	return ch.saveProgress()
+	return d.saveState()
 }
 
 // listenAsCoordinator opens the coordinator's port. It takes another one only while no other
 // machine can know the old one.
-func (ch *chain) listenAsCoordinator(cfg *coordinator.Config) (net.Listener, error) {
-	if !ch.done.Opened && cfg.Listen == "" {
+func (d *deployment) listenAsCoordinator(cfg *coordinator.Config) (net.Listener, error) {
+	if !d.state.Opened && cfg.Listen == "" {
 		l, moved, err := listen(cfg.Address)
 		if moved && err == nil {
 			cfg.Address = l.Addr().String()
@@ -100,39 +100,39 @@ func (ch *chain) listenAsCoordinator(cfg *coordinator.Config) (net.Listener, err
 	return l, nil
 }
 
-// shortenWay makes the parts of this process reach the coordinator where it listens, by whichever
+// dialLocally makes the parts of this process reach the coordinator where it listens, by whichever
 // of its addresses they know it. So they follow a move, and need neither name server nor proxy.
-func (ch *chain) shortenWay(was, address string, listens net.Addr) {
-	ch.address = address
-	known := append(slices.Clone(ch.done.Addresses), was, address)
+func (d *deployment) dialLocally(was, address string, listens net.Addr) {
+	d.address = address
+	known := append(slices.Clone(d.state.Addresses), was, address)
 	slices.Sort(known)
 	known = slices.Compact(known)
-	ch.done.Addresses = known
+	d.state.Addresses = known
 	here := listens.String()
 	if tcp, is := listens.(*net.TCPAddr); is && tcp.IP.IsUnspecified() {
 		here = net.JoinHostPort(loopback, strconv.Itoa(tcp.Port))
 	}
-	ch.dial = func(ctx context.Context, address string) (net.Conn, error) {
+	d.dial = func(ctx context.Context, address string) (net.Conn, error) {
 		if slices.Contains(known, address) {
 			return daemon.DialTCP(ctx, here)
 		}
-		return daemon.DialOut(ctx, address)
+		return daemon.DialViaProxy(ctx, address)
 	}
 }
 
-// finishMove waits until the federation knows the coordinator's new address, and only then writes
+// finishAddressChange waits until the federation knows the coordinator's new address, and only then writes
 // it into the configuration.
-func (ch *chain) finishMove(ctx context.Context, was string, cfg coordinator.Config) error {
-	before, err := readProgress(ch.folder)
+func (d *deployment) finishAddressChange(ctx context.Context, was string, cfg coordinator.Config) error {
+	before, err := readState(d.folder)
 	if err != nil {
 		return err
 	}
-	opened := ch.done.Opened
-	ch.done.Opened = before.Opened
-	if err := ch.saveProgress(); err != nil { // nodes may learn the address from now on
+	opened := d.state.Opened
+	d.state.Opened = before.Opened
+	if err := d.saveState(); err != nil { // nodes may learn the address from now on
 		return err
 	}
-	f, err := ch.asOperator(ctx)
+	f, err := d.operatorClient(ctx)
 	if err != nil {
 		return err
 	}
@@ -141,60 +141,60 @@ func (ch *chain) finishMove(ctx context.Context, was string, cfg coordinator.Con
 		return fmt.Errorf("coordinator %s cannot move to %s; only a federation's sole coordinator "+
 			"can move", cfg.Name, cfg.Address)
 	}
-	err = setKeys(ch.folder.CoordinatorConfig(),
+	err = setKeys(d.folder.CoordinatorConfig(),
 		map[string]string{"address": cfg.Address, "listen": cfg.Listen})
 	if err != nil {
 		return err
 	}
-	ch.say("the coordinator is now at %s", cfg.Address)
+	d.printf("the coordinator is now at %s", cfg.Address)
 	if before.Opened {
-		ch.say("machines that have joined need a new invitation to find it: choir invite NAME")
+		d.printf("machines that have joined need a new invitation to find it: choir invite NAME")
 	}
-	ch.done.Opened = opened
-	return ch.saveProgress()
+	d.state.Opened = opened
+	return d.saveState()
 }
 
-// asOperator returns the client of the folder's context, once the coordinators can decide.
-func (ch *chain) asOperator(ctx context.Context) (*client.Federation, error) {
-	if ch.operator != nil {
-		return ch.operator, nil
+// operatorClient returns the client of the folder's context, once the coordinators can decide.
+func (d *deployment) operatorClient(ctx context.Context) (*client.Federation, error) {
+	if d.operator != nil {
+		return d.operator, nil
 	}
-	if err := ch.renewOperator(); err != nil {
+	if err := d.renewOperator(); err != nil {
 		return nil, err
 	}
-	f, err := client.ContextFlag{Context: ch.folder.Context()}.Open(ch.t)
+	f, err := client.ContextFlag{Context: d.folder.Context()}.Open(d.t)
 	if err != nil {
 		return nil, err
 	}
-	f.Dial, f.Messages = ch.dial, io.Discard
-	slow := time.NewTimer(patience)
+	f.Dial, f.Messages = d.dial, io.Discard
+	slow := time.NewTimer(stallTimeout)
 	defer slow.Stop()
 	for {
 		s, err := f.Operators().GetStatus(ctx, &choirv1.StatusRequest{})
 		if err != nil && status.Code(err) != codes.Unavailable {
 			return nil, client.Explain(err)
 		}
-		if addresses := addressesOf(s); ch.isReady(s, addresses) {
-			ch.operator = f
-			return f, f.KeepAddresses(addresses)
+		if addresses := addressesOf(s); d.isReady(s, addresses) {
+			d.operator = f
+			return f, f.SaveAddresses(addresses)
 		}
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-slow.C:
-			ch.say("waiting for a majority of the coordinators; start the others, or see %s",
-				ch.folder.Path("logs", "coordinator.log"))
-			ch.started()
-		case <-time.After(askAgain):
+			d.printf("waiting for a majority of the coordinators; start the others, or see %s",
+				d.folder.Path("logs", "coordinator.log"))
+			d.signalStarted()
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
 // isReady reports whether the federation knows where its coordinator is. One that is alone must
 // also have adopted its protocol, or a job would get older defaults.
-func (ch *chain) isReady(s *choirv1.StatusReply, addresses []string) bool {
+func (d *deployment) isReady(s *choirv1.StatusReply, addresses []string) bool {
 	return len(addresses) > 1 || len(addresses) == 1 &&
-		(ch.address == "" || addresses[0] == ch.address && s.Protocol >= protocol.Current)
+		(d.address == "" || addresses[0] == d.address && s.Protocol >= protocol.Current)
 }
 
 func addressesOf(s *choirv1.StatusReply) (addresses []string) {

@@ -21,13 +21,13 @@ func TestOnlyAnAgreedAddressIsSaved(t *testing.T) {
 		{[]string{"a:1", "b:1", "c:1"}, before},
 		{[]string{"a:1", "a:2", "a:3"}, before}, // another coordinator's address
 	} {
-		ch := &chain{t: &cli.Terminal{Err: io.Discard}, folder: upfolder.Folder(t.TempDir()),
+		d := &deployment{t: &cli.Terminal{Err: io.Discard}, folder: upfolder.Folder(t.TempDir()),
 			operator: &client.Federation{ContextFile: client.ContextFile{Addresses: c.agreed}}}
-		path := ch.folder.CoordinatorConfig()
+		path := d.folder.CoordinatorConfig()
 		if err := os.WriteFile(path, []byte(before), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		err := ch.finishMove(t.Context(), "a:1", coordinator.Config{Name: "c1", Address: "a:2"})
+		err := d.finishAddressChange(t.Context(), "a:1", coordinator.Config{Name: "c1", Address: "a:2"})
 		got, _ := os.ReadFile(path)
 		if string(got) != c.want || (err == nil) != (c.want == after) {
 			t.Errorf("coordinators at %v: saved %q, error %v; want %q", c.agreed, got, err, c.want)

@@ -36,8 +36,8 @@ type tensor struct {
 	Data     []any  `json:"data"`
 }
 
-// exampleInputs is how many inputs an example has, beside the required ones.
-const exampleInputs = 4
+// maxExampleInputs is how many inputs an example has, beside the required ones.
+const maxExampleInputs = 4
 
 // exampleOwner is the made-up customer of an example. A node remembers each prediction, and one
 // without an owner would make every erasure partial.
@@ -53,32 +53,32 @@ func predictExample(
 	}
 	address := urlOf(file) + "/v2/models/" + url.PathEscape(model)
 	var known example
-	if err := ask(ctx, file, address, nil, &known); err != nil {
+	if err := postPrediction(ctx, file, address, nil, &known); err != nil {
 		return nil, err
 	}
 	e := &example{}
 	for _, c := range schema.Columns {
 		i := slices.IndexFunc(known.Inputs, func(in tensor) bool { return in.Name == c.Name })
-		if i < 0 || c.Of != "" || c.Key || c.Owner || len(e.Inputs) >= exampleInputs && !c.Required {
+		if i < 0 || c.Of != "" || c.Key || c.Owner || len(e.Inputs) >= maxExampleInputs && !c.Required {
 			continue
 		}
-		if value := madeUp(c, known.Inputs[i].Datatype); value != nil {
+		if value := exampleValue(c, known.Inputs[i].Datatype); value != nil {
 			e.Inputs = append(e.Inputs, tensor{c.Name, known.Inputs[i].Datatype, []int{1}, []any{value}})
 		}
 	}
 	if len(e.Inputs) == 0 && !schema.Gathers() { // a recommender needs only the owner
 		return nil, nil
 	}
-	e.Inputs = append(e.Inputs, madeUpOwners(table)...)
-	if err := ask(ctx, file, address+"/infer", map[string]any{"inputs": e.Inputs}, e); err != nil {
+	e.Inputs = append(e.Inputs, exampleOwnerInputs(table)...)
+	if err := postPrediction(ctx, file, address+"/infer", map[string]any{"inputs": e.Inputs}, e); err != nil {
 		return nil, err
 	}
 	return e, nil
 }
 
-// madeUpOwners returns an input for each owner column. A node takes these also if the release does
+// exampleOwnerInputs returns an input for each owner column. A node takes these also if the release does
 // not know them.
-func madeUpOwners(schema *schemas.Schema) (inputs []tensor) {
+func exampleOwnerInputs(schema *schemas.Schema) (inputs []tensor) {
 	for _, c := range schema.Columns {
 		switch {
 		case !c.Owner:
@@ -93,8 +93,8 @@ func madeUpOwners(schema *schemas.Schema) (inputs []tensor) {
 	return inputs
 }
 
-// madeUp returns a value that a column takes, or nil if the example does better without.
-func madeUp(c schemas.Column, datatype string) any {
+// exampleValue returns a value that a column takes, or nil if the example does better without.
+func exampleValue(c schemas.Column, datatype string) any {
 	switch {
 	case datatype == "BOOL":
 		return true
@@ -116,8 +116,8 @@ func madeUp(c schemas.Column, datatype string) any {
 	return low
 }
 
-// ask posts body to a node's prediction server. Without a body it gets the address.
-func ask(ctx context.Context, file localnode.File, address string, body, into any) error {
+// postPrediction posts body to a node's prediction server. Without a body it gets the address.
+func postPrediction(ctx context.Context, file localnode.File, address string, body, into any) error {
 	text, err := json.Marshal(body)
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func ask(ctx context.Context, file localnode.File, address string, body, into an
 	if body == nil {
 		method, text = http.MethodGet, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(text))
 	if err != nil {
@@ -145,22 +145,22 @@ func ask(ctx context.Context, file localnode.File, address string, body, into an
 	if reply.StatusCode == http.StatusOK {
 		return json.NewDecoder(reply.Body).Decode(into)
 	}
-	said := node.ErrorReply{Error: reply.Status}
-	_ = json.NewDecoder(reply.Body).Decode(&said) // otherwise the status says it
-	return said.Err()
+	errorReply := node.ErrorReply{Error: reply.Status}
+	_ = json.NewDecoder(reply.Body).Decode(&errorReply) // otherwise the status says it
+	return errorReply.Err()
 }
 
 // command returns the command that asks for the example.
 func (e *example) command(model string) string {
 	line := "choir predict " + model
 	for _, in := range e.Inputs {
-		line += " " + cli.ShellWord(in.Name) + "=" + cli.ShellWord(fmt.Sprint(in.Data[0]))
+		line += " " + cli.ShellQuote(in.Name) + "=" + cli.ShellQuote(fmt.Sprint(in.Data[0]))
 	}
 	return format.OneLine(line)
 }
 
-// answer returns the outputs in one line, each with its first few values.
-func (e *example) answer() string {
+// formatOutputs returns the outputs in one line, each with its first few values.
+func (e *example) formatOutputs() string {
 	const most = 3
 	var parts []string
 	for _, out := range e.Outputs {

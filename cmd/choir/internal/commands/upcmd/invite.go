@@ -66,15 +66,15 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.WithHint(fmt.Errorf("%s exists, and is no invitation", out),
 			"name another file with --out")
 	}
-	ch, err := c.openChain(ctx, t)
+	d, err := c.openDeployment(ctx, t)
 	if err != nil {
 		return err
 	}
-	inv, err := c.describe(ctx, ch)
+	inv, err := c.newInvitation(ctx, d)
 	if err != nil {
 		return err
 	}
-	f, err := client.ContextFlag{Context: ch.folder.Context()}.Open(t)
+	f, err := client.ContextFlag{Context: d.folder.Context()}.Open(t)
 	if err != nil {
 		return err
 	}
@@ -88,65 +88,65 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := seal.WriteFile(out, append(text, '\n')); err != nil {
 		return err
 	}
-	return c.report(t, out, inv)
+	return c.printInstructions(t, out, inv)
 }
 
-// openChain returns the running federation around the working directory, if others can reach it.
-func (c *InviteCommand) openChain(ctx context.Context, t *cli.Terminal) (*chain, error) {
+// openDeployment returns the running federation around the working directory, if others can reach it.
+func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*deployment, error) {
 	folder := upfolder.Nearest()
 	if folder == "" {
 		return nil, usererr.WithHint(errors.New("this is not the folder of choir up"),
 			"change to it; in other federations, choir token create admits a node")
 	}
-	ch, err := openChain(string(folder), t, "")
+	d, err := openDeployment(string(folder), t, "")
 	if err != nil {
 		return nil, err
 	}
-	if err := ch.readJob(ctx); err != nil {
+	if err := d.readJob(ctx); err != nil {
 		return nil, err
 	}
-	runsApart := func() bool { return ch.firstAnswering(ctx) != "" }
-	if err := folder.Await(ctx, t.Err, runsApart); err != nil {
+	runsSeparately := func() bool { return d.firstRunningShop(ctx) != "" }
+	if err := folder.Await(ctx, t.Err, runsSeparately); err != nil {
 		return nil, err
 	}
-	if ch.done, err = readProgress(folder); err != nil {
+	if d.state, err = readState(folder); err != nil {
 		return nil, err
 	}
-	if !ch.done.Opened {
+	if !d.state.Opened {
 		return nil, usererr.WithHint(errors.New("no other machine can reach this federation"),
 			"stop choir up with Ctrl-C, start it with choir up --address HOST:PORT, and invite again")
 	}
-	return ch, nil
+	return d, nil
 }
 
-// describe returns the invitation without its token.
-func (c *InviteCommand) describe(ctx context.Context, ch *chain) (inv invitation, err error) {
-	for _, s := range ch.shops {
+// newInvitation returns the invitation without its token.
+func (c *InviteCommand) newInvitation(ctx context.Context, d *deployment) (inv invitation, err error) {
+	for _, s := range d.shops {
 		if strings.EqualFold(s.Name, c.Name) {
 			return inv, usererr.WithHint(fmt.Errorf("shop %s has its node on this machine", s.Name),
 				"names are not reused, so invite another, such as "+s.Name+"-2; see docs/how-to/grow.md")
 		}
 	}
-	names := ch.shopNames()
-	like := cmp.Or(c.Like, ch.firstAnswering(ctx), names[0])
+	names := d.shopNames()
+	like := cmp.Or(c.Like, d.firstRunningShop(ctx), names[0])
 	if !slices.Contains(names, like) {
 		return inv, usererr.Usage(fmt.Sprintf("--like: there is no shop %q", like), usererr.Suggest(like, names))
 	}
-	table, err := ch.tableOf(ctx, like)
+	table, err := d.tableOf(ctx, like)
 	if err != nil {
 		return inv, err
 	}
-	schema, err := os.ReadFile(ch.job.SchemaFile)
-	inv = invitation{Name: c.Name, Job: ch.written.Name, Model: ch.model, Schema: string(schema),
+	schema, err := os.ReadFile(d.job.SchemaFile)
+	inv = invitation{Name: c.Name, Job: d.jobOnDisk.Name, Model: d.model, Schema: string(schema),
 		Spelling: table.Dialect}
 	inv.Spelling.Odd = dialects.Dialect{}.Odd
 	return inv, err
 }
 
-// firstAnswering returns the first shop whose node runs and has the table, or "".
-func (ch *chain) firstAnswering(ctx context.Context) string {
-	for _, s := range ch.shops {
-		if _, err := ch.tableOf(ctx, s.Name); err == nil {
+// firstRunningShop returns the first shop whose node runs and has the table, or "".
+func (d *deployment) firstRunningShop(ctx context.Context) string {
+	for _, s := range d.shops {
+		if _, err := d.tableOf(ctx, s.Name); err == nil {
 			return s.Name
 		}
 	}
@@ -154,8 +154,8 @@ func (ch *chain) firstAnswering(ctx context.Context) string {
 }
 
 // tableOf asks a shop's running node for its table.
-func (ch *chain) tableOf(ctx context.Context, shop string) (store.Table, error) {
-	file, err := localnode.ReadConfig(ch.folder.NodeConfig(shop))
+func (d *deployment) tableOf(ctx context.Context, shop string) (store.Table, error) {
+	file, err := localnode.ReadConfig(d.folder.NodeConfig(shop))
 	if err != nil {
 		return store.Table{}, err
 	}
@@ -165,14 +165,14 @@ func (ch *chain) tableOf(ctx context.Context, shop string) (store.Table, error) 
 	}
 	tables, err := control.Tables(ctx)
 	for _, table := range tables {
-		if table.Name == ch.schema.Name {
+		if table.Name == d.schema.Name {
 			return table, nil
 		}
 	}
-	return store.Table{}, cmp.Or(err, fmt.Errorf("node %s has no table %s", shop, ch.schema.Name))
+	return store.Table{}, cmp.Or(err, fmt.Errorf("node %s has no table %s", shop, d.schema.Name))
 }
 
-func (c *InviteCommand) report(t *cli.Terminal, out string, inv invitation) error {
+func (c *InviteCommand) printInstructions(t *cli.Terminal, out string, inv invitation) error {
 	token, err := seal.ParseToken(inv.Token)
 	if err != nil {
 		return fmt.Errorf("the coordinator's answer: %w", err)
@@ -182,14 +182,14 @@ func (c *InviteCommand) report(t *cli.Terminal, out string, inv invitation) erro
 			"choir up with another --address, and invite again\n", token.Addresses[0])
 	}
 	expires := token.Expires.UTC().Format(time.RFC3339)
-	return c.Tell(t, t.Out, map[string]any{"name": c.Name, "file": out, "id": token.ID,
+	return c.PrintResult(t, t.Out, map[string]any{"name": c.Name, "file": out, "id": token.ID,
 		"expires": expires, "addresses": token.Addresses},
 		"%s admits one machine until %s; send it by a way you trust, and run there:\n"+
-			"  choir join %s [FILE OF ROWS]", out, expires, cli.ShellWord(filepath.Base(out)))
+			"  choir join %s [FILE OF ROWS]", out, expires, cli.ShellQuote(filepath.Base(out)))
 }
 
-// maxInvitation is the largest file in bytes. Schemas may list many ids.
-const maxInvitation = 16 << 20
+// maxInvitationBytes is the largest file in bytes. Schemas may list many ids.
+const maxInvitationBytes = 16 << 20
 
 func readInvitation(path string) (inv invitation, err error) {
 	file, err := os.Open(path)
@@ -197,7 +197,7 @@ func readInvitation(path string) (inv invitation, err error) {
 		return inv, usererr.FileError("invitation", err)
 	}
 	defer file.Close()
-	err = json.NewDecoder(io.LimitReader(file, maxInvitation)).Decode(&inv)
+	err = json.NewDecoder(io.LimitReader(file, maxInvitationBytes)).Decode(&inv)
 	// The names get into paths, a unit for systemd, and commands that people paste.
 	err = cmp.Or(err, setting.CheckName(inv.Name), setting.CheckName(inv.Job),
 		setting.CheckName(inv.Model))

@@ -32,91 +32,91 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// patience is how long a start waits for something that makes no progress, before it says so.
-const patience = 15 * time.Second
+// stallTimeout is how long a start waits for something that makes no progress, before it says so.
+const stallTimeout = 15 * time.Second
 
-const tellAgain = 3 * time.Second // between lines of progress
+const progressInterval = 3 * time.Second // between lines of progress
 
 // readJob reads job.yaml and its schema. A single shop trains alone, unless the file forbids that.
 // If only the file's protection is invalid, a federation that exists starts all the same, so that
 // it serves and its job can be paused.
-func (ch *chain) readJob(ctx context.Context) (err error) {
-	path := ch.folder.Path(shopsfile.Job)
+func (d *deployment) readJob(ctx context.Context) (err error) {
+	path := d.folder.Path(shopsfile.Job)
 	adapt := func(j *job.Description) {
-		if ch.trainsAlone() {
+		if d.hasSingleNode() {
 			j.MinimumCohort = 1
 		}
-		ch.privacy = j.Privacy
-		if ch.invalid != nil {
+		d.privacy = j.Privacy
+		if d.jobErr != nil {
 			j.Privacy, j.Window = fedavg.Privacy{}, ""
 		}
 	}
-	ch.job, err = jobfile.ReadContext(ctx, path, jobfile.Overrides{Adapt: adapt}, ch.t.Err)
-	if err != nil && ch.asksForProtection() && ch.folder.Started() {
-		ch.invalid = err
-		ch.job, err = jobfile.ReadContext(ctx, path, jobfile.Overrides{Adapt: adapt}, io.Discard)
+	d.job, err = jobfile.ReadContext(ctx, path, jobfile.Overrides{Adapt: adapt}, d.t.Err)
+	if err != nil && d.requiresProtection() && d.folder.Started() {
+		d.jobErr = err
+		d.job, err = jobfile.ReadContext(ctx, path, jobfile.Overrides{Adapt: adapt}, io.Discard)
 	}
 	if err != nil {
-		return cmp.Or(ch.invalid, err)
+		return cmp.Or(d.jobErr, err)
 	}
-	if ch.invalid == nil {
-		settings, err := jobspec.Settings(ch.job.Spec)
+	if d.jobErr == nil {
+		settings, err := jobspec.Settings(d.job.Spec)
 		if err != nil {
 			return err
 		}
-		ch.privacy = settings.Privacy // with its defaults, and the epsilon of its noise
+		d.privacy = settings.Privacy // with its defaults, and the epsilon of its noise
 	}
-	if ch.job.SchemaFile == "" {
+	if d.job.SchemaFile == "" {
 		return usererr.WithHint(fmt.Errorf("%s: schema is missing", path), "write schema: schema.yaml")
 	}
-	ch.model = ch.job.Spec.Model
-	if ch.schema, err = rowsfile.ReadTableSchema(ch.job.SchemaFile); err != nil {
+	d.model = d.job.Spec.Model
+	if d.schema, err = rowsfile.ReadTableSchema(d.job.SchemaFile); err != nil {
 		return err
 	}
 	file, err := digestOf(path)
 	if err != nil {
 		return err
 	}
-	schema, err := digestOf(ch.job.SchemaFile)
-	ch.written = applied{ch.job.Spec.Name,
-		fmt.Sprint(file, " ", schema, " ", ch.job.Spec.MinimumCohort)}
+	schema, err := digestOf(d.job.SchemaFile)
+	d.jobOnDisk = appliedJob{d.job.Spec.Name,
+		fmt.Sprint(file, " ", schema, " ", d.job.Spec.MinimumCohort)}
 	return err
 }
 
-func (ch *chain) trainsAlone() bool {
-	path := ch.folder.Path(shopsfile.Job)
-	return len(ch.shops) == 1 && yamlfile.Position(path, "minimum_cohort") == path
+func (d *deployment) hasSingleNode() bool {
+	path := d.folder.Path(shopsfile.Job)
+	return len(d.shops) == 1 && yamlfile.Position(path, "minimum_cohort") == path
 }
 
-// updateEarly applies an edit of the job before the nodes start, so that a run that is due has the
+// updateBeforeStart applies an edit of the job before the nodes start, so that a run that is due has the
 // new settings. It does not wait for other coordinators, and leaves it to train to report a
 // refusal.
-func (ch *chain) updateEarly(ctx context.Context) {
-	if ch.done.Job.Name != ch.written.Name || ch.done.Job == ch.written {
+func (d *deployment) updateBeforeStart(ctx context.Context) {
+	if d.state.Job.Name != d.jobOnDisk.Name || d.state.Job == d.jobOnDisk {
 		return
 	}
-	if known, err := client.Open(ch.folder.Context()); err != nil || len(known.Addresses) > 1 {
+	if known, err := client.Open(d.folder.Context()); err != nil || len(known.Addresses) > 1 {
 		return
 	}
-	if f, err := ch.asOperator(ctx); err == nil {
-		_ = ch.applyJob(ctx, f)
+	if f, err := d.operatorClient(ctx); err == nil {
+		_ = d.applyJob(ctx, f)
 	}
 }
 
 // train brings the job up to date with its file, and follows it until the nodes serve or something
 // needs a person. It returns how the job stands, in words.
-func (ch *chain) train(ctx context.Context) (standing string, err error) {
-	f, err := ch.asOperator(ctx)
+func (d *deployment) train(ctx context.Context) (jobStatus string, err error) {
+	f, err := d.operatorClient(ctx)
 	if err != nil {
 		return "", err
 	}
-	name, least := ch.job.Spec.Name, ch.job.Spec.MinimumCohort
-	if err := ch.applyJob(ctx, f); err != nil {
-		return "", fmt.Errorf("%s is not applied: %w", ch.folder.Path(shopsfile.Job), err)
+	name, minCohort := d.job.Spec.Name, d.job.Spec.MinimumCohort
+	if err := d.applyJob(ctx, f); err != nil {
+		return "", fmt.Errorf("%s is not applied: %w", d.folder.Path(shopsfile.Job), err)
 	}
-	last, since, told, toldVectors := "", time.Now(), time.Time{}, time.Time{}
+	last, since, lastPrinted, lastEmbeddingNote := "", time.Now(), time.Time{}, time.Time{}
 	leftOut := func(s *choirv1.JobStatus) int {
-		if vectors.NeedsEncoder(ch.schema) { // nodes are left out until they have the encoder
+		if vectors.NeedsEncoder(d.schema) { // nodes are left out until they have the encoder
 			return 0
 		}
 		return len(s.LeftOut)
@@ -126,145 +126,145 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 		if err != nil && status.Code(err) != codes.Unavailable {
 			return "", client.JobError(name, err)
 		}
-		if now := stepOf(s); now != last {
+		if now := describeStep(s); now != last {
 			last, since = now, time.Now()
 		}
 		failed := s.GetState() == state.JobFailed || s.GetState() == state.JobResting && s.FailedRuns > 0
 		switch {
 		case s == nil:
-		case len(ch.unserved()) == 0:
-			return standingOf(s), nil
-		case failed && !retried && told.IsZero() && !s.UpdatePending: // the cause may be gone by now
+		case len(d.nodesNotServing()) == 0:
+			return describeJob(s), nil
+		case failed && !retried && lastPrinted.IsZero() && !s.UpdatePending: // the cause may be gone by now
 			retried = true
-			ch.say("job %s has failed, and tries again: %s", name, reasonpb.Of(s))
+			d.printf("job %s has failed, and tries again: %s", name, reasonpb.Of(s))
 			_, err := f.Operators().ControlJob(ctx,
 				&choirv1.ControlJobRequest{Name: name, Action: state.ActionContinue})
 			if err != nil {
 				return "", client.JobError(name, err)
 			}
 			since = time.Now()
-		case failed && s.Release == 0 && (!told.IsZero() || time.Since(since) > patience):
+		case failed && s.Release == 0 && (!lastPrinted.IsZero() || time.Since(since) > stallTimeout):
 			return "", usererr.WithHint(fmt.Errorf("job %s: %s", name, reasonpb.Of(s)), "edit "+
-				ch.folder.Path(shopsfile.Job)+" or the rows, and run the same command again; "+
-				ch.folder.Path("logs")+" has the logs")
-		case awaitsVectors(s):
+				d.folder.Path(shopsfile.Job)+" or the rows, and run the same command again; "+
+				d.folder.Path("logs")+" has the logs")
+		case awaitsEmbeddings(s):
 			since = time.Now()
-			if time.Since(toldVectors) > tellAgain {
-				toldVectors = since
-				ch.say("job %s %s", name, format.OneLine(reasonpb.Of(s).String()))
+			if time.Since(lastEmbeddingNote) > progressInterval {
+				lastEmbeddingNote = since
+				d.printf("job %s %s", name, format.OneLine(reasonpb.Of(s).String()))
 			}
 		case s.State == state.JobPaused || s.State == state.JobStopped,
-			s.Release == 0 && int(least) > len(ch.running())-leftOut(s) && s.Reason != "" && !failed,
-			!isWorking(s) && time.Since(since) > patience:
-			return standingOf(s), nil
-		case isWorking(s) && time.Since(told) > tellAgain:
-			told = time.Now()
-			ch.say("training %s: %s", name, last)
+			s.Release == 0 && int(minCohort) > len(d.runningShops())-leftOut(s) && s.Reason != "" && !failed,
+			!hasOpenRound(s) && time.Since(since) > stallTimeout:
+			return describeJob(s), nil
+		case hasOpenRound(s) && time.Since(lastPrinted) > progressInterval:
+			lastPrinted = time.Now()
+			d.printf("training %s: %s", name, last)
 		}
-		if err := pause.For(ctx, askAgain); err != nil {
+		if err := pause.For(ctx, pollInterval); err != nil {
 			return "", err
 		}
 	}
 }
 
 // applyJob submits the job, or updates it if its files have been edited.
-func (ch *chain) applyJob(ctx context.Context, f *client.Federation) error {
-	if err := ch.pauseWeakerJobs(ctx, f); err != nil {
+func (d *deployment) applyJob(ctx context.Context, f *client.Federation) error {
+	if err := d.pauseWeakerJobs(ctx, f); err != nil {
 		return err
 	}
-	if ch.invalid != nil {
-		return ch.invalidProtection()
+	if d.jobErr != nil {
+		return d.invalidProtectionError()
 	}
-	name, before, now := ch.written.Name, ch.done.Job, ch.written
+	name, before, now := d.jobOnDisk.Name, d.state.Job, d.jobOnDisk
 	present, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
 	switch {
 	case status.Code(err) == codes.NotFound:
-		ch.done.Job = now // before, so that a start that is killed takes it for no edit
-		if err := ch.saveProgress(); err != nil {
+		d.state.Job = now // before, so that a start that is killed takes it for no edit
+		if err := d.saveState(); err != nil {
 			return err
 		}
-		return ch.submit(ctx, f, before.Name)
+		return d.submit(ctx, f, before.Name)
 	case err != nil:
 		return client.JobError(name, err)
 	}
-	gap, err := ch.gapOf(present)
+	gap, err := d.gapOf(present)
 	switch {
 	case err != nil:
 		return err
 	case gap.needsNewJob:
-		return ch.needsNewJob(gap)
+		return d.newJobError(gap)
 	case now == before:
 		return nil
 	}
-	err = ch.update(ctx, f, present)
+	err = d.update(ctx, f, present)
 	if err != nil && gap.what != "" {
-		return usererr.WithHint(err, ch.howToGoBack())
+		return usererr.WithHint(err, d.revertHint())
 	} else if err != nil {
 		return err
 	}
-	ch.done.Job = now
-	return ch.saveProgress()
+	d.state.Job = now
+	return d.saveState()
 }
 
-func (ch *chain) submit(ctx context.Context, f *client.Federation, earlier string) error {
-	name := ch.job.Spec.Name
-	if err := ch.job.Submit(ctx, f, ch.t.Err); err != nil {
+func (d *deployment) submit(ctx context.Context, f *client.Federation, earlier string) error {
+	name := d.job.Spec.Name
+	if err := d.job.Submit(ctx, f, d.t.Err); err != nil {
 		return err
 	}
-	ch.say("job %s is submitted", name)
-	if ch.trainsAlone() {
-		ch.say("its only shop trains alone, with minimum_cohort: 1; further shops go into %s, or "+
+	d.printf("job %s is submitted", name)
+	if d.hasSingleNode() {
+		d.printf("its only shop trains alone, with minimum_cohort: 1; further shops go into %s, or "+
 			"join with choir invite", shopsfile.Name)
 	}
 	if earlier != "" && earlier != name {
-		ch.say("the earlier job still exists; choir job stop %s ends it", earlier)
+		d.printf("the earlier job still exists; choir job stop %s ends it", earlier)
 	}
 	return nil
 }
 
-func (ch *chain) update(ctx context.Context, f *client.Federation, to *choirv1.JobStatus) error {
+func (d *deployment) update(ctx context.Context, f *client.Federation, to *choirv1.JobStatus) error {
 	if to.Spec == nil {
 		return usererr.WithHint(fmt.Errorf("job %s does not recur, so it cannot change", to.Name),
-			fmt.Sprintf("to train anew, give the job another name, and write model: %s", ch.model))
+			fmt.Sprintf("to train anew, give the job another name, and write model: %s", d.model))
 	}
-	reply, err := ch.job.Replace(ctx, f, to, false, false, ch.t.Err)
+	reply, err := d.job.Replace(ctx, f, to, false, false, d.t.Err)
 	if err != nil {
 		return usererr.WithHint(err, cmp.Or(hintOf(err), fmt.Sprintf("undo the edit, or try it with flags: "+
 			"choir job update %s %s", to.Name, shopsfile.Job)))
 	}
 	if len(reply.Update.GetChanges()) > 0 {
-		ch.say("job %s is updated for its next run:", to.Name)
+		d.printf("job %s is updated for its next run:", to.Name)
 	}
 	for _, c := range reply.Update.GetChanges() {
-		ch.say("  %s", format.OneLine(c.Key+": "+c.How))
+		d.printf("  %s", format.OneLine(c.Key+": "+c.How))
 	}
 	// The summary says what an update waits for.
-	if reply.Update.GetWaits() == "" && len(reply.Update.GetChanges()) > 0 && ch.beginsOnRequest() {
-		ch.say("choir job continue %s begins that run now", to.Name)
+	if reply.Update.GetWaits() == "" && len(reply.Update.GetChanges()) > 0 && d.canStartEarly() {
+		d.printf("choir job continue %s begins that run now", to.Name)
 	}
 	return nil
 }
 
-// beginsOnRequest reports whether choir job continue can begin the job's next run early. A private
+// canStartEarly reports whether choir job continue can begin the job's next run early. A private
 // or masked job keeps its calendar.
-func (ch *chain) beginsOnRequest() bool {
-	return ch.job.Spec.EveryMs > 0 && !jobspec.Declare(ch.job.Spec).Guarded()
+func (d *deployment) canStartEarly() bool {
+	return d.job.Spec.EveryMs > 0 && !jobspec.Declare(d.job.Spec).Guarded()
 }
 
-// awaitsVectors reports whether a job waits for nodes that fetch its encoder or encode their texts.
+// awaitsEmbeddings reports whether a job waits for nodes that fetch its encoder or encode their texts.
 // That ends by itself, but may take long.
-func awaitsVectors(s *choirv1.JobStatus) bool {
+func awaitsEmbeddings(s *choirv1.JobStatus) bool {
 	return reasonpb.Of(s).Is(reasons.AwaitsEncoder)
 }
 
-// isWorking reports whether a job has a round under way.
-func isWorking(s *choirv1.JobStatus) bool {
+// hasOpenRound reports whether a job has a round under way.
+func hasOpenRound(s *choirv1.JobStatus) bool {
 	return slices.ContainsFunc(s.Rounds,
 		func(r *choirv1.RoundStatus) bool { return r.State == "open" || r.State == "cut" })
 }
 
-// stepOf says where a job is. It may be nil.
-func stepOf(s *choirv1.JobStatus) string {
+// describeStep says where a job is. It may be nil.
+func describeStep(s *choirv1.JobStatus) string {
 	rounds := s.GetRounds()
 	if len(rounds) == 0 {
 		return s.GetState()
@@ -277,8 +277,8 @@ func stepOf(s *choirv1.JobStatus) string {
 	return step + " with " + format.Count(r.Invited, "node")
 }
 
-// standingOf says what a job does, and when it trains again.
-func standingOf(s *choirv1.JobStatus) string {
+// describeJob says what a job does, and when it trains again.
+func describeJob(s *choirv1.JobStatus) string {
 	text := s.State
 	if s.Reason != "" {
 		text += " (" + reasonpb.Of(s).String() + ")"

@@ -65,14 +65,14 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 		return err
 	}
 	m := &member{t: t, invitation: inv, dir: dir}
-	err = m.parts.run(ctx, func(ctx context.Context) error {
+	err = m.supervisor.run(ctx, func(ctx context.Context) error {
 		if err := m.start(ctx, version); err != nil {
 			return err
 		}
 		if err := c.fillTable(ctx, m); err != nil {
 			return err
 		}
-		return c.report(m)
+		return c.printSummary(m)
 	})
 	if errors.Is(err, errLeft) {
 		fmt.Fprintf(t.Err, "node %s has left the federation\n", m.Name)
@@ -88,9 +88,9 @@ var errLeft = errors.New("the node has left")
 type member struct {
 	t *cli.Terminal
 	invitation
-	dir    string
-	config localnode.File
-	parts  parts
+	dir        string
+	config     localnode.File
+	supervisor supervisor
 }
 
 func (m *member) configPath() string { return filepath.Join(m.dir, "node.yaml") }
@@ -121,8 +121,8 @@ func (m *member) start(ctx context.Context, version cli.Version) error {
 	if err != nil {
 		return err
 	}
-	m.parts.closeAtEnd(n)
-	m.parts.spawn(ctx, func(ctx context.Context) error {
+	m.supervisor.closeOnExit(n)
+	m.supervisor.spawn(ctx, func(ctx context.Context) error {
 		defer m.config.LimitMemory()()
 		if err := n.Run(ctx); err != nil || ctx.Err() != nil {
 			return err
@@ -178,20 +178,20 @@ func joinError(err error) error {
 	return daemon.EnrolError(err)
 }
 
-// invitedSchema is the copy of the schema that the table got from an invitation. It is not called
+// invitedSchemaFile is the copy of the schema that the table got from an invitation. It is not called
 // schema.yaml, because the folder may have its owner's file of that name.
-const invitedSchema = "invited-schema.yaml"
+const invitedSchemaFile = "invited-schema.yaml"
 
 // fillTable sets the invitation's schema, unless it has done so before, and imports the file.
 func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 	flag := localnode.Flag{Config: m.configPath()}
-	path := filepath.Join(m.dir, invitedSchema)
+	path := filepath.Join(m.dir, invitedSchemaFile)
 	if had, _ := os.ReadFile(path); string(had) != m.Schema {
-		pending := filepath.Join(m.dir, "pending-"+invitedSchema)
+		pending := filepath.Join(m.dir, "pending-"+invitedSchemaFile)
 		if err := seal.WriteFile(pending, []byte(m.Schema)); err != nil {
 			return err
 		}
-		if err := setSchema(ctx, m.t, flag, pending, c.spelling(m.Spelling)); err != nil {
+		if err := setSchema(ctx, m.t, flag, pending, c.dialect(m.Spelling)); err != nil {
 			return err
 		}
 		if err := osfile.Rename(pending, path); err != nil {
@@ -202,16 +202,16 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 		return nil
 	}
 	rows := tableimport.Command{Flag: flag, File: c.File, Flags: c.Flags, RefuseOverlap: true}
-	err := rows.Run(ctx, talking(m.t))
+	err := rows.Run(ctx, stderrTerminal(m.t))
 	if errors.Is(err, store.ErrOverlap) {
 		return usererr.WithHint(err, "nothing was imported; join without the file, and see choir data list")
 	}
 	return err
 }
 
-// spelling returns the invitation's without what the flags say otherwise, so that the table
+// dialect returns the invitation's without what the flags say otherwise, so that the table
 // remembers the flags at once.
-func (c *JoinCommand) spelling(d dialects.Dialect) *dialects.Dialect {
+func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 	if c.Separator != "" || c.Numbers != "" || c.DecimalComma {
 		d.Separator, d.Numbers = "", ""
 	}
@@ -227,35 +227,35 @@ func (c *JoinCommand) spelling(d dialects.Dialect) *dialects.Dialect {
 	return &d
 }
 
-// remember makes the node the one that this user's commands mean. It returns the flag that they
+// saveDefaultNode makes the node the one that this user's commands mean. It returns the flag that they
 // need if they mean another.
-func (c *JoinCommand) remember(m *member) (flag string) {
-	flag = " --config " + cli.ShellWord(m.configPath())
+func (c *JoinCommand) saveDefaultNode(m *member) (flag string) {
+	flag = " --config " + cli.ShellQuote(m.configPath())
 	if folder, err := upfolder.Find(); err != nil || folder != "" && c.Context == "" {
 		return flag // there commands mean the folder's shops
 	}
 	if err := localnode.RememberConfig(c.ContextFlag, m.configPath()); err != nil {
 		return flag
 	}
-	meant, err := localnode.Flag{ContextFlag: c.ContextFlag, Config: os.Getenv("CHOIR_NODE")}.
+	defaultNode, err := localnode.Flag{ContextFlag: c.ContextFlag, Config: os.Getenv("CHOIR_NODE")}.
 		ReadConfig()
-	if err != nil || meant.Dir != m.config.Dir {
+	if err != nil || defaultNode.Dir != m.config.Dir {
 		return flag
 	}
 	return ""
 }
 
-func (c *JoinCommand) report(m *member) error {
-	flag := c.remember(m)
+func (c *JoinCommand) printSummary(m *member) error {
+	flag := c.saveDefaultNode(m)
 	unit, install, err := m.writeUnit()
 	if err != nil {
 		return err
 	}
-	spelling := ""
+	dialect := ""
 	if flags := m.Spelling.String(); flags != "" && c.File == "" {
-		spelling = "Its first file is expected to be written as: " + flags + "\n"
+		dialect = "Its first file is expected to be written as: " + flags + "\n"
 	}
-	return c.Tell(m.t, m.t.Out, map[string]any{"name": m.Name, "config": m.configPath(),
+	return c.PrintResult(m.t, m.t.Out, map[string]any{"name": m.Name, "config": m.configPath(),
 		"url": urlOf(m.config), "model": m.Model, "unit": unit},
 		"\nNode %s has joined, and answers at %s. Its keys and rows are in %s.\n%s"+
 			"\nThis runs until Ctrl-C. In a second terminal:\n"+
@@ -263,5 +263,5 @@ func (c *JoinCommand) report(m *member) error {
 			"\nIts rows count from the job's next run. To begin that now, in the folder of choir up:\n"+
 			"  choir job continue %[7]s\n"+
 			"\nTo make it a service, press Ctrl-C, and %[8]s",
-		m.Name, urlOf(m.config), m.dir, spelling, flag, m.Model, m.Job, install)
+		m.Name, urlOf(m.config), m.dir, dialect, flag, m.Model, m.Job, install)
 }

@@ -9,16 +9,16 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// maxLog is the size in bytes from which a log is set aside, in place of the one before.
-const maxLog = 16 << 20
+// maxLogBytes is the size in bytes from which a log is set aside, in place of the one before.
+const maxLogBytes = 16 << 20
 
 // openLog opens the log of a part. Its file is closed when all parts have ended.
-func (ch *chain) openLog(name string, keys daemon.LogKeys) (*slog.Logger, error) {
-	file := &logFile{path: ch.folder.Path("logs", name+".log"), limit: maxLog}
+func (d *deployment) openLog(name string, keys daemon.LogKeys) (*slog.Logger, error) {
+	file := &logFile{path: d.folder.Path("logs", name+".log"), limit: maxLogBytes}
 	if err := file.open(); err != nil {
 		return nil, err
 	}
-	ch.parts.closeAtEnd(file)
+	d.supervisor.closeOnExit(file)
 	log, _, err := keys.Start(file)
 	return log, err
 }

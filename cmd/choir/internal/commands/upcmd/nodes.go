@@ -25,7 +25,7 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-const nodeConfig = `# A shop's node. choir %s runs it, or choir node --config.
+const nodeConfigTemplate = `# A shop's node. choir %s runs it, or choir node --config.
 # docs/reference/configuration.md explains all keys.
 name: %q
 dir: %q
@@ -41,12 +41,12 @@ func writeNodeConfig(path, by, name, dir string) error {
 	if err != nil {
 		return err
 	}
-	return seal.WriteFile(path, fmt.Appendf(nil, nodeConfig, by, name, dir, address))
+	return seal.WriteFile(path, fmt.Appendf(nil, nodeConfigTemplate, by, name, dir, address))
 }
 
 // openNode opens a node and its port. If the port has been taken, the configuration gets another.
 func openNode(
-	path string, file *localnode.File, deps node.Deps, talk io.Writer,
+	path string, file *localnode.File, deps node.Deps, stderr io.Writer,
 ) (n *node.Node, err error) {
 	moved, was := false, file.HTTP
 	if was != "" {
@@ -58,7 +58,7 @@ func openNode(
 		if deps.Listener != nil {
 			_ = deps.Listener.Close()
 		}
-		return nil, daemon.StartError(daemon.InFile(path, *file, err))
+		return nil, daemon.StartError(daemon.LocateError(path, *file, err))
 	}
 	if !moved {
 		return n, nil
@@ -67,7 +67,7 @@ func openNode(
 	if err := setKeys(path, map[string]string{"http": file.HTTP}); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
-	fmt.Fprintf(talk, "node %s now answers at %s, because %s is taken\n", file.Name, file.HTTP, was)
+	fmt.Fprintf(stderr, "node %s now answers at %s, because %s is taken\n", file.Name, file.HTTP, was)
 	return n, nil
 }
 
@@ -80,27 +80,27 @@ func checkStopped(ctx context.Context, file localnode.File) error {
 }
 
 // startNodes runs the nodes that are ready, and waits until each answers or has failed.
-func (ch *chain) startNodes(ctx context.Context) error {
-	settled := make(chan struct{}, len(ch.shops))
+func (d *deployment) startNodes(ctx context.Context) error {
+	settled := make(chan struct{}, len(d.shops))
 	var runs []func(context.Context) error
-	for _, s := range ch.shops {
+	for _, s := range d.shops {
 		if !s.ready {
 			continue
 		}
 		settle := sync.OnceFunc(func() { settled <- struct{}{} })
 		s.deps.Observe.Started = settle
-		n, err := openNode(ch.folder.NodeConfig(s.Name), &s.config, s.deps, ch.t.Err)
+		n, err := openNode(d.folder.NodeConfig(s.Name), &s.config, s.deps, d.t.Err)
 		if err != nil {
-			ch.warnOfShop(s, err)
+			d.warnShopNotStarted(s, err)
 			continue
 		}
 		s.setNode(n)
 		runs = append(runs, func(ctx context.Context) error {
 			defer settle()
-			return ch.runNode(ctx, s, n)
+			return d.runNode(ctx, s, n)
 		})
 	}
-	ch.parts.spawn(ctx, runs...)
+	d.supervisor.spawn(ctx, runs...)
 	for range runs {
 		select {
 		case <-settled:
@@ -108,12 +108,12 @@ func (ch *chain) startNodes(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	return ch.checkAnyRuns()
+	return d.checkAnyRunning()
 }
 
 // runNode runs a shop's node. It closes the node as soon as that ends, because choir node leave
 // waits for its directory.
-func (ch *chain) runNode(ctx context.Context, s *shop, n *node.Node) error {
+func (d *deployment) runNode(ctx context.Context, s *shop, n *node.Node) error {
 	err := n.Run(ctx)
 	s.setNode(nil)
 	_ = n.Close() // what it has stored is durable already
@@ -121,82 +121,82 @@ func (ch *chain) runNode(ctx context.Context, s *shop, n *node.Node) error {
 	case ctx.Err() != nil:
 		return nil
 	case err == nil:
-		ch.say("node %s has left the federation; %s", s.Name, ch.removal(s))
+		d.printf("node %s has left the federation; %s", s.Name, d.removalHint(s))
 		return nil
 	}
-	ch.warn(usererr.WithHint(fmt.Errorf("node %s has stopped: %w", s.Name, err),
+	d.warn(usererr.WithHint(fmt.Errorf("node %s has stopped: %w", s.Name, err),
 		"fix that, and restart choir up"))
-	return ch.checkAnyRuns()
+	return d.checkAnyRunning()
 }
 
-// noteUnlisted names the nodes whose shops are gone from shops.yaml.
-func (ch *chain) noteUnlisted() {
-	configs, _ := fs.Glob(os.DirFS(ch.folder.Path("nodes")), "*.yaml") // the pattern is well-formed
+// warnAboutUnlistedNodes names the nodes whose shops are gone from shops.yaml.
+func (d *deployment) warnAboutUnlistedNodes() {
+	configs, _ := fs.Glob(os.DirFS(d.folder.Path("nodes")), "*.yaml") // the pattern is well-formed
 	for _, config := range configs {
 		name := strings.TrimSuffix(config, ".yaml")
-		left, _ := node.HasLeft(ch.folder.Path("nodes", name))
-		if !slices.Contains(ch.shopNames(), name) && left == nil &&
-			cli.Exists(ch.folder.Path("nodes", name)) {
-			ch.say("node %s is not started, because %s does not list it; its rows stay in %s", name,
-				shopsfile.Name, ch.folder.Path("nodes", name))
+		left, _ := node.HasLeft(d.folder.Path("nodes", name))
+		if !slices.Contains(d.shopNames(), name) && left == nil &&
+			cli.Exists(d.folder.Path("nodes", name)) {
+			d.printf("node %s is not started, because %s does not list it; its rows stay in %s", name,
+				shopsfile.Name, d.folder.Path("nodes", name))
 		}
 	}
 }
 
 // enrolNodes enrols the nodes that are new, or whose certificates have expired. It warns about
 // those that cannot start.
-func (ch *chain) enrolNodes(ctx context.Context) error {
-	ch.noteUnlisted()
-	for _, s := range ch.shops {
-		err := ch.prepareNode(ctx, s)
+func (d *deployment) enrolNodes(ctx context.Context) error {
+	d.warnAboutUnlistedNodes()
+	for _, s := range d.shops {
+		err := d.prepareNode(ctx, s)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if s.ready = err == nil; !s.ready {
-			ch.warnOfShop(s, err)
+			d.warnShopNotStarted(s, err)
 		}
 	}
 	return nil
 }
 
-func (ch *chain) prepareNode(ctx context.Context, s *shop) error {
-	if err := ch.configure(ctx, s); err != nil {
+func (d *deployment) prepareNode(ctx context.Context, s *shop) error {
+	if err := d.loadNodeConfig(ctx, s); err != nil {
 		return err
 	}
-	if err := ch.checkNotLeft(s); err != nil {
+	if err := d.checkNotLeft(s); err != nil {
 		return err
 	}
 	cfg := s.config.Config()
 	cfg.HTTP, cfg.GRPC, cfg.Health = "", "", "" // it is only looked at
 	n, err := node.New(cfg, s.deps)
-	had := ch.done.Shops[s.Name]
+	had := d.state.Shops[s.Name]
 	switch {
-	case errors.Is(err, node.ErrNotEnrolled) && had == loaded{}:
-		if err := ch.noteLoaded(s, had); err != nil {
+	case errors.Is(err, node.ErrNotEnrolled) && had == importState{}:
+		if err := d.saveImportState(s, had); err != nil {
 			return err
 		}
-		return ch.enrol(ctx, s)
+		return d.enrol(ctx, s)
 	case errors.Is(err, node.ErrNotEnrolled):
-		return ch.lostNode(s, fmt.Errorf("its directory or identity is missing: %s", cfg.Dir))
+		return d.lostNodeError(s, fmt.Errorf("its directory or identity is missing: %s", cfg.Dir))
 	case errors.Is(err, seal.ErrKeyLost):
-		return ch.lostNode(s, fmt.Errorf("its keys in %s are lost", filepath.Join(cfg.Dir, "keys")))
+		return d.lostNodeError(s, fmt.Errorf("its keys in %s are lost", filepath.Join(cfg.Dir, "keys")))
 	case err != nil:
 		return err
 	}
 	status, _ := n.Status() // an error is about other fields
-	s.before = storedIn(n, status, ch.schema.Name)
+	s.initial = contentsOf(n, status, d.schema.Name)
 	if err := n.Close(); err != nil || clock.Now().Before(status.CertificateExpires) {
 		return err
 	}
-	if err := ch.enrol(ctx, s); err != nil && ctx.Err() == nil { // it can still answer predictions
-		ch.warn(fmt.Errorf("the certificate of node %s has expired: %w", s.Name, err))
+	if err := d.enrol(ctx, s); err != nil && ctx.Err() == nil { // it can still answer predictions
+		d.warn(fmt.Errorf("the certificate of node %s has expired: %w", s.Name, err))
 	}
 	return ctx.Err()
 }
 
-// configure writes a node's configuration unless it is there, and reads it.
-func (ch *chain) configure(ctx context.Context, s *shop) (err error) {
-	path := ch.folder.NodeConfig(s.Name)
+// loadNodeConfig writes a node's configuration unless it is there, and reads it.
+func (d *deployment) loadNodeConfig(ctx context.Context, s *shop) (err error) {
+	path := d.folder.NodeConfig(s.Name)
 	if err := writeNodeConfig(path, "up", s.Name, s.Name); err != nil {
 		return err
 	}
@@ -206,24 +206,24 @@ func (ch *chain) configure(ctx context.Context, s *shop) (err error) {
 	if err := checkStopped(ctx, s.config); err != nil {
 		return err
 	}
-	log, err := ch.openLog("node-"+s.Name, s.config.LogKeys)
+	log, err := d.openLog("node-"+s.Name, s.config.LogKeys)
 	if err != nil {
 		return err
 	}
-	s.deps, err = s.config.Deps(ch.t, log, ch.version)
-	s.deps.Dial = ch.dial
+	s.deps, err = s.config.Deps(d.t, log, d.version)
+	s.deps.Dial = d.dial
 	return err
 }
 
-// ownTokenLife is for tokens that never leave this process.
-const ownTokenLife = 10 * time.Minute
+// localTokenLifetime is for tokens that never leave this process.
+const localTokenLifetime = 10 * time.Minute
 
-func (ch *chain) enrol(ctx context.Context, s *shop) error {
-	f, err := ch.asOperator(ctx)
+func (d *deployment) enrol(ctx context.Context, s *shop) error {
+	f, err := d.operatorClient(ctx)
 	if err != nil {
 		return err
 	}
-	text, err := newToken(ctx, f, ownTokenLife)
+	text, err := newToken(ctx, f, localTokenLifetime)
 	if err != nil {
 		return err
 	}
@@ -233,16 +233,16 @@ func (ch *chain) enrol(ctx context.Context, s *shop) error {
 	}
 	err = node.AwaitEnrolment(ctx, s.config.Config(), s.deps, token)
 	if rpc.HasCode(err, codes.AlreadyExists) {
-		return ch.lostNode(s, err)
+		return d.lostNodeError(s, err)
 	}
 	return err
 }
 
-// release returns the version of the job's model that a shop's node serves, 0 if none.
-func (ch *chain) release(s *shop) uint64 {
+// servedRelease returns the version of the job's model that a shop's node serves, 0 if none.
+func (d *deployment) servedRelease(s *shop) uint64 {
 	if status := s.status(); status != nil {
 		for _, m := range status.Models {
-			if m.Name == ch.model {
+			if m.Name == d.model {
 				return m.Version
 			}
 		}
@@ -250,10 +250,10 @@ func (ch *chain) release(s *shop) uint64 {
 	return 0
 }
 
-// unserved names the running nodes that do not serve the job's model.
-func (ch *chain) unserved() (names []string) {
-	for _, s := range ch.running() {
-		if ch.release(s) == 0 {
+// nodesNotServing names the running nodes that do not serve the job's model.
+func (d *deployment) nodesNotServing() (names []string) {
+	for _, s := range d.runningShops() {
+		if d.servedRelease(s) == 0 {
 			names = append(names, s.Name)
 		}
 	}

@@ -27,7 +27,7 @@ func TestSetKeysKeepsTheOwnersLines(t *testing.T) {
 func TestOnlyAHostNameListensEverywhere(t *testing.T) {
 	for address, want := range map[string]string{"hq.example:7100": ":7100", "localhost:7100": "",
 		"10.0.0.1:7100": "", "127.0.0.2:7100": "", "[::1]:7100": ""} {
-		if got := listenFor(address); got != want {
+		if got := listenAddressFor(address); got != want {
 			t.Errorf("%s listens at %q, want %q", address, got, want)
 		}
 	}
@@ -39,12 +39,12 @@ func TestAnOpenedCoordinatorKeepsItsPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	ch, cfg := &chain{done: progress{Opened: true}}, coordinator.Config{Address: taken.Addr().String()}
-	if _, err := ch.listenAsCoordinator(&cfg); !sockets.IsInUse(err) {
+	d, cfg := &deployment{state: upState{Opened: true}}, coordinator.Config{Address: taken.Addr().String()}
+	if _, err := d.listenAsCoordinator(&cfg); !sockets.IsInUse(err) {
 		t.Errorf("opened: error %v, address %s", err, cfg.Address)
 	}
-	ch.done.Opened = false
-	l, err := ch.listenAsCoordinator(&cfg)
+	d.state.Opened = false
+	l, err := d.listenAsCoordinator(&cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

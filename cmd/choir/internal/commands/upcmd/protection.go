@@ -49,41 +49,41 @@ func gapBetween(has, want fedavg.Privacy) protectionGap {
 	return protectionGap{}
 }
 
-func (ch *chain) asksForProtection() bool {
-	return ch.privacy.Protects() || mechanism.MasksOf(ch.privacy).On
+func (d *deployment) requiresProtection() bool {
+	return d.privacy.Protects() || mechanism.MasksOf(d.privacy).On
 }
 
 // gapOf compares a job with job.yaml. The status must come from GetJob.
-func (ch *chain) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
+func (d *deployment) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 	has, err := jobspec.Settings(&choirv1.JobSpec{Name: s.Name, Algorithm: s.Algorithm})
 	if err != nil {
 		return protectionGap{}, err
 	}
-	gap := gapBetween(has.Privacy, ch.privacy)
-	if s.Name == ch.written.Name && ch.done.Job == ch.written && s.Update != nil &&
+	gap := gapBetween(has.Privacy, d.privacy)
+	if s.Name == d.jobOnDisk.Name && d.state.Job == d.jobOnDisk && s.Update != nil &&
 		s.Update.Waits == "" && !gap.needsNewJob { // its next round has the file's settings
 		return protectionGap{}, nil
 	}
 	return gap, nil
 }
 
-// pauseEarly pauses weaker jobs before a run that is due can begin. Without a majority of the
+// pauseBeforeStart pauses weaker jobs before a run that is due can begin. Without a majority of the
 // coordinators no round opens either, so it does not wait long, and leaves errors to train.
-func (ch *chain) pauseEarly(ctx context.Context) {
-	if ch.done.Job == ch.written || !ch.asksForProtection() {
+func (d *deployment) pauseBeforeStart(ctx context.Context) {
+	if d.state.Job == d.jobOnDisk || !d.requiresProtection() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	if f, err := ch.asOperator(ctx); err == nil {
-		_ = ch.pauseWeakerJobs(ctx, f)
+	if f, err := d.operatorClient(ctx); err == nil {
+		_ = d.pauseWeakerJobs(ctx, f)
 	}
 }
 
 // pauseWeakerJobs pauses the jobs that job.yaml stands for, if they protect less than it asks for:
 // the job of its name, that of its earlier name, and recurring jobs of its model.
-func (ch *chain) pauseWeakerJobs(ctx context.Context, f *client.Federation) error {
-	if !ch.asksForProtection() {
+func (d *deployment) pauseWeakerJobs(ctx context.Context, f *client.Federation) error {
+	if !d.requiresProtection() {
 		return nil
 	}
 	list, err := f.Operators().ListJobs(ctx, &choirv1.ListJobsRequest{})
@@ -93,7 +93,7 @@ func (ch *chain) pauseWeakerJobs(ctx context.Context, f *client.Federation) erro
 	for _, listed := range list.Jobs {
 		switch listed.State {
 		case state.JobQueued, state.JobRunning, state.JobResting:
-			if err := ch.pauseIfWeaker(ctx, f, listed.Name); err != nil {
+			if err := d.pauseIfWeaker(ctx, f, listed.Name); err != nil {
 				return usererr.WithHint(client.JobError(listed.Name, err), "job "+listed.Name+" may still "+
 					"train with less protection; pause it with choir job pause "+listed.Name)
 			}
@@ -102,52 +102,52 @@ func (ch *chain) pauseWeakerJobs(ctx context.Context, f *client.Federation) erro
 	return nil
 }
 
-func (ch *chain) pauseIfWeaker(ctx context.Context, f *client.Federation, name string) error {
+func (d *deployment) pauseIfWeaker(ctx context.Context, f *client.Federation, name string) error {
 	s, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
 	if err != nil {
 		return err
 	}
-	if name != ch.written.Name && name != ch.done.Job.Name && s.Spec.GetModel() != ch.model {
+	if name != d.jobOnDisk.Name && name != d.state.Job.Name && s.Spec.GetModel() != d.model {
 		return nil
 	}
-	gap, err := ch.gapOf(s)
+	gap, err := d.gapOf(s)
 	if err != nil || gap.what == "" {
 		return err
 	}
 	_, err = f.Operators().ControlJob(ctx,
 		&choirv1.ControlJobRequest{Name: name, Action: state.ActionPause, ForProtection: true})
 	if err == nil {
-		ch.say("choir: warning: job %s is paused, because it lacks the %s that %s asks for; nodes "+
+		d.printf("choir: warning: job %s is paused, because it lacks the %s that %s asks for; nodes "+
 			"keep serving its last release", name, gap.what, shopsfile.Job)
 	}
 	return err
 }
 
-// needsNewJob is the error for protection that no update can give a job.
-func (ch *chain) needsNewJob(gap protectionGap) error {
-	err := fmt.Errorf("job %s cannot get %s after it has started", ch.written.Name, gap.what)
-	return usererr.WithHint(err, fmt.Sprintf("write %s in %s, and restart choir up; %s", ch.newJobKeys(),
-		shopsfile.Job, ch.howToGoBack()))
+// newJobError is the error for protection that no update can give a job.
+func (d *deployment) newJobError(gap protectionGap) error {
+	err := fmt.Errorf("job %s cannot get %s after it has started", d.jobOnDisk.Name, gap.what)
+	return usererr.WithHint(err, fmt.Sprintf("write %s in %s, and restart choir up; %s", d.newJobKeys(),
+		shopsfile.Job, d.revertHint()))
 }
 
-// invalidProtection is the error for a job.yaml whose protection does not fit its other keys.
-func (ch *chain) invalidProtection() error {
-	steps := cmp.Or(hintOf(ch.invalid), "correct the file")
-	if ch.privacy.Protects() && ch.job.Spec.EveryMs > 0 {
+// invalidProtectionError is the error for a job.yaml whose protection does not fit its other keys.
+func (d *deployment) invalidProtectionError() error {
+	steps := cmp.Or(hintOf(d.jobErr), "correct the file")
+	if d.privacy.Protects() && d.job.Spec.EveryMs > 0 {
 		steps = "a private job that recurs needs window: 30d and a file of public rows as validation; " +
 			"without every it trains once, and needs neither"
 	}
-	if ch.privacy.Protects() && ch.written.Name == ch.done.Job.Name {
-		steps += ". It must also be a new job: write " + ch.newJobKeys()
+	if d.privacy.Protects() && d.jobOnDisk.Name == d.state.Job.Name {
+		steps += ". It must also be a new job: write " + d.newJobKeys()
 	}
-	return usererr.WithHint(ch.invalid, steps+". Then restart choir up; "+ch.howToGoBack())
+	return usererr.WithHint(d.jobErr, steps+". Then restart choir up; "+d.revertHint())
 }
 
-func (ch *chain) newJobKeys() string {
-	return fmt.Sprintf("name: %s-private and model: %s", ch.written.Name, ch.model)
+func (d *deployment) newJobKeys() string {
+	return fmt.Sprintf("name: %s-private and model: %s", d.jobOnDisk.Name, d.model)
 }
 
-func (ch *chain) howToGoBack() string {
+func (d *deployment) revertHint() string {
 	return "to go on as before, undo the edit and run choir job resume " +
-		cmp.Or(ch.done.Job.Name, ch.written.Name)
+		cmp.Or(d.state.Job.Name, d.jobOnDisk.Name)
 }

@@ -15,10 +15,10 @@ import (
 )
 
 // renewDaily keeps the operator's certificate valid in a folder whose choir up never stops.
-func (ch *chain) renewDaily(ctx context.Context) error {
+func (d *deployment) renewDaily(ctx context.Context) error {
 	for pause.For(ctx, 24*time.Hour) == nil {
-		if err := ch.renewOperator(); err != nil {
-			ch.warn(err)
+		if err := d.renewOperator(); err != nil {
+			d.warn(err)
 		}
 	}
 	return nil
@@ -26,32 +26,32 @@ func (ch *chain) renewDaily(ctx context.Context) error {
 
 // renewOperator renews the context's certificate if it ends soon and the root key is at hand.
 // Otherwise opening the context says how to renew it.
-func (ch *chain) renewOperator() error {
-	path := filepath.Join(ch.folder.Context(), "operator.crt")
+func (d *deployment) renewOperator() error {
+	path := filepath.Join(d.folder.Context(), "operator.crt")
 	chain, err := client.ReadPEM(path, "CERTIFICATE")
 	if err != nil {
 		return nil
 	}
 	old, err := x509.ParseCertificate(chain[0])
-	if err != nil || old.NotAfter.Sub(clock.Now()) >= client.ExpiryNotice {
+	if err != nil || old.NotAfter.Sub(clock.Now()) >= client.ExpiryWarningPeriod {
 		return nil
 	}
-	f, err := client.Open(ch.folder.Context())
-	if err != nil || client.RevokedHere(f.Dir, seal.Fingerprint(old.Raw)) {
+	f, err := client.Open(d.folder.Context())
+	if err != nil || client.IsMarkedRevoked(f.Dir, seal.Fingerprint(old.Raw)) {
 		return nil
 	}
-	root, err := ch.rootFlags().OpenRoot(ch.t, f)
+	root, err := d.rootFlags().OpenRoot(d.t, f)
 	if err != nil {
 		return nil
 	}
 	id, err := f.Roots.VerifyChain(chain, old.NotAfter)
 	if err == nil {
-		chain, err = root.Certify(id.Role, id.Name, id.Key, clock.Now(), client.PersonLife)
+		chain, err = root.Certify(id.Role, id.Name, id.Key, clock.Now(), client.PersonCertLifetime)
 	}
 	if err != nil {
 		return fmt.Errorf("renew %s: %w", path, err)
 	}
-	ch.say("the certificate of operator %s is renewed", id.Name)
+	d.printf("the certificate of operator %s is renewed", id.Name)
 	return errors.Join(client.WritePEM(path, "CERTIFICATE", chain...),
-		client.KeepIssued(f.Dir, chain[0]))
+		client.SaveIssued(f.Dir, chain[0]))
 }

@@ -13,21 +13,21 @@ import (
 
 func TestTheOperatorOutlivesAYearWithoutAStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ch := &chain{t: &cli.Terminal{Err: io.Discard}, folder: upfolder.Folder(t.TempDir())}
-		if err := ch.makeRoot("chain"); err != nil {
+		d := &deployment{t: &cli.Terminal{Err: io.Discard}, folder: upfolder.Folder(t.TempDir())}
+		if err := d.makeRoot("chain"); err != nil {
 			t.Fatal(err)
 		}
-		root, err := ch.readRoot()
+		root, err := d.readRoot()
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = client.CreateContext(ch.folder.Context(), "olga", "chain", anyPort, root, time.Now())
+		err = client.CreateContext(d.folder.Context(), "olga", "chain", anyPort, root, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
-		go ch.renewDaily(t.Context())
+		go d.renewDaily(t.Context())
 		time.Sleep(400*24*time.Hour + time.Hour)
-		if _, err := (client.ContextFlag{Context: ch.folder.Context()}).Open(ch.t); err != nil {
+		if _, err := (client.ContextFlag{Context: d.folder.Context()}).Open(d.t); err != nil {
 			t.Error(err)
 		}
 	})

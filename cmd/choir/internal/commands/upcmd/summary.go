@@ -25,9 +25,9 @@ type summary struct {
 	Prediction  *example   `json:"prediction,omitempty"`
 	RootKey     string     `json:"root_key,omitempty"` // absent once it has been taken away
 
-	opened   bool
-	combined bool   // the shops share one file
-	again    string // the job, if choir job continue can begin its next run
+	opened         bool
+	combined       bool   // the shops share one file
+	continuableJob string // the job, if choir job continue can begin its next run
 }
 
 type nodeLine struct {
@@ -38,33 +38,33 @@ type nodeLine struct {
 }
 
 // summarise starts the console, and asks for a first prediction.
-func (ch *chain) summarise(ctx context.Context, standing string) summary {
-	sum := summary{Folder: ch.dir(), Coordinator: ch.address, Model: ch.model, Job: standing,
-		Nodes: []nodeLine{}, opened: ch.done.Opened, combined: ch.listed.Column() != ""}
-	if ch.beginsOnRequest() {
-		sum.again = ch.written.Name
+func (d *deployment) summarise(ctx context.Context, jobStatus string) summary {
+	sum := summary{Folder: d.dir(), Coordinator: d.address, Model: d.model, Job: jobStatus,
+		Nodes: []nodeLine{}, opened: d.state.Opened, combined: d.shopsFile.Column() != ""}
+	if d.canStartEarly() {
+		sum.continuableJob = d.jobOnDisk.Name
 	}
-	if cli.Exists(ch.folder.RootKey()) {
-		sum.RootKey = ch.folder.RootKey()
+	if cli.Exists(d.folder.RootKey()) {
+		sum.RootKey = d.folder.RootKey()
 	}
 	var err error
-	if sum.Console, err = ch.startConsole(ctx); err != nil {
-		ch.warn(err)
+	if sum.Console, err = d.startConsole(ctx); err != nil {
+		d.warn(err)
 	}
-	for _, s := range ch.shops {
+	for _, s := range d.shops {
 		status := s.status()
 		if status == nil {
 			sum.NotStarted = append(sum.NotStarted, s.Name)
 			continue
 		}
-		line := nodeLine{Name: s.Name, URL: urlOf(s.config), Release: ch.release(s)}
+		line := nodeLine{Name: s.Name, URL: urlOf(s.config), Release: d.servedRelease(s)}
 		for _, table := range status.Tables {
-			line.Rows += tableimport.RowsIn(table)
+			line.Rows += tableimport.CountRows(table)
 		}
 		if len(sum.Nodes) == 0 && line.Release > 0 {
-			sum.Prediction, err = predictExample(ctx, s.config, ch.model, ch.schema, ch.schemaAt(s))
+			sum.Prediction, err = predictExample(ctx, s.config, d.model, d.schema, d.schemaAt(s))
 			if err != nil {
-				ch.warn(fmt.Errorf("no first prediction: %w", err))
+				d.warn(fmt.Errorf("no first prediction: %w", err))
 			}
 		}
 		sum.Nodes = append(sum.Nodes, line)
@@ -73,15 +73,15 @@ func (ch *chain) summarise(ctx context.Context, standing string) summary {
 }
 
 // schemaAt returns the schema of a shop's table, which may have an owner that the job's lacks.
-func (ch *chain) schemaAt(s *shop) *schemas.Schema {
+func (d *deployment) schemaAt(s *shop) *schemas.Schema {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.node == nil { // it has just left or failed
-		return ch.schema
+		return d.schema
 	}
-	table, err := s.node.Tables().Find(ch.schema.Name)
+	table, err := s.node.Tables().Find(d.schema.Name)
 	if err != nil || table.Schema() == nil {
-		return ch.schema
+		return d.schema
 	}
 	return table.Schema()
 }
@@ -96,16 +96,16 @@ func urlOf(file localnode.File) string {
 	return "http://" + file.HTTP
 }
 
-func (ch *chain) startConsole(ctx context.Context) (url string, err error) {
-	if ch.operator == nil { // the start has said why
+func (d *deployment) startConsole(ctx context.Context) (url string, err error) {
+	if d.operator == nil { // the start has said why
 		return "", nil
 	}
-	p := console.New(ch.operator)
+	p := console.New(d.operator)
 	l, err := p.Listen()
 	if err != nil {
 		return "", err
 	}
-	ch.parts.spawn(ctx, func(ctx context.Context) error {
+	d.supervisor.spawn(ctx, func(ctx context.Context) error {
 		defer p.Close()
 		return p.Serve(ctx, l)
 	})
@@ -137,11 +137,11 @@ func (s summary) print(t *cli.Terminal, asJSON bool) error {
 		fmt.Fprintf(&b, "root key     %s, with its passphrase in %s beside it\n"+
 			"             Whoever has both controls the federation. Daily work needs neither, so move\n"+
 			"             them to a drive that you lock away: mv %s DRIVE\n", s.RootKey, passphraseFile,
-			cli.ShellWord(filepath.Join(s.Folder, "root."))+"*")
+			cli.ShellQuote(filepath.Join(s.Folder, "root."))+"*")
 	}
 	if s.Prediction != nil {
 		fmt.Fprintf(&b, "\nA first prediction, for made-up values:\n  %s\n  %s\n",
-			s.Prediction.command(s.Model), s.Prediction.answer())
+			s.Prediction.command(s.Model), s.Prediction.formatOutputs())
 	}
 	s.printNext(&b)
 	_, err := t.Out.Write(b.Bytes())
@@ -166,7 +166,7 @@ func (s summary) printNodes(b *bytes.Buffer) {
 func (s summary) printNext(b *bytes.Buffer) {
 	b.WriteString("\nThis runs until Ctrl-C. In a second terminal:\n")
 	if dir, err := filepath.Abs(s.Folder); err == nil {
-		fmt.Fprintf(b, "  cd %s\n", cli.ShellWord(dir))
+		fmt.Fprintf(b, "  cd %s\n", cli.ShellQuote(dir))
 	}
 	if len(s.Nodes) > 0 {
 		node := " --node " + s.Nodes[0].Name
@@ -181,7 +181,7 @@ func (s summary) printNext(b *bytes.Buffer) {
 			predictAt, importAt)
 	}
 	b.WriteString("  choir status\n")
-	if s.again != "" {
-		fmt.Fprintf(b, "  choir job continue %s    # begins the next run now\n", s.again)
+	if s.continuableJob != "" {
+		fmt.Fprintf(b, "  choir job continue %s    # begins the next run now\n", s.continuableJob)
 	}
 }

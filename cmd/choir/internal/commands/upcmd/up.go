@@ -52,31 +52,31 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 	if err := c.checkFlags(); err != nil {
 		return err
 	}
-	ch, err := openChain(c.Dir, t, version)
+	d, err := openDeployment(c.Dir, t, version)
 	if err != nil {
 		return err
 	}
 	for _, name := range c.Reimport {
-		if names := ch.shopNames(); !slices.Contains(names, name) {
+		if names := d.shopNames(); !slices.Contains(names, name) {
 			return usererr.Usage(fmt.Sprintf("--reimport: there is no shop %q", name),
 				usererr.Suggest(name, names))
 		}
 	}
-	if err := ch.folder.CheckOriginal(); err != nil {
+	if err := d.folder.CheckOriginal(); err != nil {
 		return err
 	}
-	started, unlock, err := ch.folder.Lock(ctx)
+	started, unlock, err := d.folder.Lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if err := ch.readJob(ctx); err != nil { // under the lock: public rows may take long to read
+	if err := d.readJob(ctx); err != nil { // under the lock: public rows may take long to read
 		return err
 	}
-	ch.started = started
-	err = ch.parts.run(ctx, func(ctx context.Context) error { return c.start(ctx, ch) })
+	d.signalStarted = started
+	err = d.supervisor.run(ctx, func(ctx context.Context) error { return c.start(ctx, d) })
 	if err == nil {
-		fmt.Fprintf(t.Err, "stopped; choir up %s goes on from here\n", cli.ShellWord(ch.dir()))
+		fmt.Fprintf(t.Err, "stopped; choir up %s goes on from here\n", cli.ShellQuote(d.dir()))
 	}
 	return err
 }
@@ -91,53 +91,53 @@ func (c *Command) checkFlags() error {
 	cfg := coordinator.DefaultConfig()
 	cfg.Name, cfg.Cluster, cfg.Dir, cfg.Voters = "c1", "any", ".", []coordinator.Voter{{Name: "c1"}}
 	cfg.Address, cfg.Listen = c.Address, c.Listen
-	if wrong, is := errors.AsType[*setting.Error](cfg.Validate()); is {
-		return usererr.Usage("--"+strings.ToLower(wrong.Path)+wrong.Err.Error(),
+	if cause, is := errors.AsType[*setting.Error](cfg.Validate()); is {
+		return usererr.Usage("--"+strings.ToLower(cause.Path)+cause.Err.Error(),
 			"give the name or address at which other machines reach this one, such as hq.example:7100")
 	}
 	return nil
 }
 
 // start brings the federation from wherever it was to served answers.
-func (c *Command) start(ctx context.Context, ch *chain) error {
-	if err := ch.prepareFolder(); err != nil {
+func (c *Command) start(ctx context.Context, d *deployment) error {
+	if err := d.prepareFolder(); err != nil {
 		return err
 	}
-	if err := ch.startCoordinator(ctx, c.Address, c.Listen); err != nil {
+	if err := d.startCoordinator(ctx, c.Address, c.Listen); err != nil {
 		return err
 	}
-	if err := ch.folder.RecordLocation(); err != nil {
+	if err := d.folder.RecordLocation(); err != nil {
 		return err
 	}
-	ch.pauseEarly(ctx)
-	if err := ch.enrolNodes(ctx); err != nil {
+	d.pauseBeforeStart(ctx)
+	if err := d.enrolNodes(ctx); err != nil {
 		return err
 	}
 	// The nodes start last, because a run of the job may be due, and should have the new rows and
 	// settings.
-	if err := ch.importRows(ctx, c.Reimport); err != nil {
+	if err := d.importRows(ctx, c.Reimport); err != nil {
 		return err
 	}
-	ch.updateEarly(ctx)
-	if err := ch.startNodes(ctx); err != nil {
+	d.updateBeforeStart(ctx)
+	if err := d.startNodes(ctx); err != nil {
 		return err
 	}
-	ch.warnOfHashes()
-	if len(ch.unserved()) == 0 { // predictions need no coordinator
-		ch.started()
+	d.warnAboutHashedTexts()
+	if len(d.nodesNotServing()) == 0 { // predictions need no coordinator
+		d.signalStarted()
 	}
-	standing, err := ch.train(ctx)
-	if err != nil && len(ch.unserved()) == len(ch.running()) || ctx.Err() != nil {
+	jobStatus, err := d.train(ctx)
+	if err != nil && len(d.nodesNotServing()) == len(d.runningShops()) || ctx.Err() != nil {
 		return err
 	} else if err != nil {
-		ch.warn(err)
+		d.warn(err)
 	}
-	if late := ch.unserved(); len(late) > 0 {
-		ch.say("choir: warning: %s does not serve %s yet; see choir job show %s and choir node status "+
-			"--node %[1]s", late[0], ch.model, ch.written.Name)
+	if notServing := d.nodesNotServing(); len(notServing) > 0 {
+		d.printf("choir: warning: %s does not serve %s yet; see choir job show %s and choir node status "+
+			"--node %[1]s", notServing[0], d.model, d.jobOnDisk.Name)
 	}
-	ch.warnOfRevoked(ctx)
-	ch.parts.spawn(ctx, ch.renewDaily)
-	defer ch.started()
-	return ch.summarise(ctx, standing).print(ch.t, c.JSON())
+	d.warnAboutRevoked(ctx)
+	d.supervisor.spawn(ctx, d.renewDaily)
+	defer d.signalStarted()
+	return d.summarise(ctx, jobStatus).print(d.t, c.JSON())
 }

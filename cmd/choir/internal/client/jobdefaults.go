@@ -1,0 +1,27 @@
+package client
+
+import (
+	"context"
+
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// NodesBelowProtocol returns the federation's status with the nodes that lack a protocol.
+func (f *Federation) NodesBelowProtocol(ctx context.Context, version uint32) (*choirv1.StatusReply, error) {
+	return f.Operators().GetStatus(ctx, &choirv1.StatusRequest{OlderNodes: true, OlderThan: version})
+}
+
+// ReleaseWithSettings returns a release with the settings of its model, or nil if there is no such release.
+func (f *Federation) ReleaseWithSettings(
+	ctx context.Context, ref *choirv1.ReleaseRef,
+) (*choirv1.Release, error) {
+	rel, err := f.Operators().GetRelease(ctx,
+		&choirv1.ReleaseRequest{Model: ref.Model, Version: ref.Version, Algorithm: true})
+	if status.Code(err) == codes.NotFound {
+		return nil, nil
+	}
+	return rel, err
+}

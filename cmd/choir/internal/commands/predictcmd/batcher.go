@@ -1,0 +1,192 @@
+package predictcmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/predictionfile"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/predict/scoring"
+	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
+)
+
+// batch is some rows of a file, in their order.
+type batch struct {
+	layout dialects.Layout
+	rows   []predictionfile.Row
+	values []schemas.Row // of the rows without an error
+	cells  []string      // of all rows
+	bytes  int           // in those
+}
+
+const (
+	maxBatchBytes   = 256 << 10 // of cells, at which a batch is full however few its rows are
+	cellOverhead    = 16        // what an empty cell takes
+	maxBadRowsShown = 20        // bad rows that standard error names
+)
+
+// batcher reads a file into batches. It also receives the file's bad rows.
+type batcher struct {
+	t          *cli.Terminal
+	path       string
+	name       string
+	schema     *schemas.Schema
+	maxRows    int // rows of a batch
+	batches    chan batch
+	done       <-chan struct{} // closed when nobody takes batches any more
+	meter      *cli.Meter
+	countsRows bool // whether the meter shows rows, and not bytes
+
+	file          readers.Scoring
+	next          batch
+	rows, badRows int
+	firstBad      error
+	pending       []unknownValue // in the present row
+	unknownValues []unknownValue // one for each column that has any
+}
+
+// unknownValue is a column's first value that the model does not know.
+type unknownValue struct {
+	column, reason, treatedAs string
+	line, rows                int
+}
+
+func newBatcher(t *cli.Terminal, path string, s *scorer) *batcher {
+	b := &batcher{t: t, path: path, name: filepath.Base(path), schema: s.Schema,
+		maxRows: scoring.MaxBatchRows(s.Schema), batches: make(chan batch, 1)}
+	if path == "-" {
+		b.name = "standard input"
+	}
+	if !s.Refuses {
+		b.file.Unknown = func(column, why, taken string) {
+			if !slices.ContainsFunc(b.pending, func(u unknownValue) bool { return u.column == column }) {
+				b.pending = append(b.pending, unknownValue{column: column, reason: why, treatedAs: taken})
+			}
+		}
+	}
+	return b
+}
+
+// read sends all batches, at least one, and closes their channel.
+func (b *batcher) read(
+	ctx context.Context, file io.ReadSeeker, size int64, kind readers.Format, how readers.CSV,
+) (validate.Skipped, error) {
+	defer close(b.batches)
+	b.done, b.meter = ctx.Done(), cli.NewMeter(b.t.Err, "scoring "+b.name)
+	defer b.meter.Finish()
+	head, from := readHead(b.path), file
+	// A workbook or Parquet file is not read from start to end.
+	b.countsRows = size == 0 || bytes.HasPrefix(head, []byte("PK")) ||
+		bytes.HasPrefix(head, []byte("PAR1"))
+	if !b.countsRows {
+		from = cli.WithProgress(file, size, b.meter)
+	}
+	skipped, err := kind.ReadForScoring(from, b.name, b.schema, how, &b.file, b.addValidRow)
+	if cut, ok := errors.AsType[*rowsfile.CutPipeError](rowsfile.PipeError(file)); ok {
+		return skipped, usererr.WithHint(cut, cut.Advice)
+	}
+	if err == nil {
+		return skipped, b.send()
+	}
+	if hint := rowsHint(err, b.schema); hint != "" {
+		err = usererr.WithHint(err, hint)
+	}
+	return skipped, err
+}
+
+func (b *batcher) addValidRow(line int, row schemas.Row) error {
+	for _, u := range b.pending {
+		at := slices.IndexFunc(b.unknownValues, func(old unknownValue) bool { return old.column == u.column })
+		if at < 0 {
+			at, u.line = len(b.unknownValues), line
+			b.unknownValues = append(b.unknownValues, u)
+		}
+		b.unknownValues[at].rows++
+	}
+	b.next.values = append(b.next.values, row)
+	return b.add("")
+}
+
+// Take receives a bad row.
+func (b *batcher) Take(bad *validate.BadRow) error {
+	b.badRows, b.firstBad = b.badRows+1, cmp.Or(b.firstBad, error(bad))
+	if b.badRows <= maxBadRowsShown {
+		fmt.Fprintf(b.t.Err, "no answer: %s\n", format.ShowBidi([]byte(bad.Error())))
+	}
+	var reasons []string
+	for _, f := range bad.Faults() {
+		if f.Column == "" {
+			reasons = append(reasons, f.Err.Error())
+		} else {
+			reasons = append(reasons, fmt.Sprintf("column %s: %v", f.Column, f.Err))
+		}
+	}
+	return b.add(strings.Join(reasons, "; "))
+}
+
+// add appends the present row to the next batch, and sends that if it is full.
+func (b *batcher) add(reason string) error {
+	n, from := &b.next, len(b.next.cells)
+	n.cells = append(n.cells, b.file.Cells...)
+	n.rows = append(n.rows, predictionfile.Row{Cells: slices.Clip(n.cells[from:]), Error: reason})
+	for _, cell := range b.file.Cells {
+		n.bytes += cellOverhead + len(cell)
+	}
+	b.rows, b.pending = b.rows+1, b.pending[:0]
+	if len(n.rows) < b.maxRows && n.bytes < maxBatchBytes {
+		return nil
+	}
+	return b.send()
+}
+
+func (b *batcher) send() error {
+	full := b.next
+	full.layout = b.file.Layout
+	b.next = batch{rows: make([]predictionfile.Row, 0, len(full.rows)),
+		values: make([]schemas.Row, 0, len(full.rows)), cells: make([]string, 0, len(full.cells))}
+	if b.countsRows {
+		b.meter.Count(int64(b.rows), 0, "rows")
+	}
+	select {
+	case b.batches <- full:
+		return nil
+	case <-b.done:
+		return context.Canceled
+	}
+}
+
+// warn says what was not read as it is written, once for the whole file.
+func (b *batcher) warn(skipped validate.Skipped) {
+	if more := b.badRows - maxBadRowsShown; more > 0 {
+		fmt.Fprintf(b.t.Err, "no answer: %d more\n", more)
+	}
+	if len(skipped.Absent) > 0 {
+		fmt.Fprintf(b.t.Err, "warning: absent inputs are taken as missing: %s\n",
+			strings.Join(skipped.Absent, ", "))
+	}
+	rowsfile.PrintSkipped(b.t, validate.Skipped{Warnings: skipped.Warnings, Doubts: skipped.Doubts})
+	for _, u := range b.unknownValues[:min(len(b.unknownValues), maxBadRowsShown)] {
+		fmt.Fprintf(b.t.Err, "warning: %s:%d: column %s: %s; %s", b.name, u.line, u.column, u.reason,
+			u.treatedAs)
+		if u.rows > 1 {
+			fmt.Fprintf(b.t.Err, " (%d such rows)", u.rows)
+		}
+		fmt.Fprintln(b.t.Err)
+	}
+	if more := len(b.unknownValues) - maxBadRowsShown; more > 0 {
+		fmt.Fprintf(b.t.Err, "warning: %d more columns have such values\n", more)
+	}
+}

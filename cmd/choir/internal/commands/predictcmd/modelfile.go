@@ -1,0 +1,109 @@
+package predictcmd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/usererr"
+	"choir.example/model"
+	"choir.example/model/predict"
+	"choir.example/model/task"
+)
+
+// predictFromFile predicts with the model in a file, as a node would, without a node.
+func (c *Command) predictFromFile(t *cli.Terminal) error {
+	var schema *schemas.Schema
+	release, err := loadRelease(c, func(file []byte) (*predict.Release, error) {
+		head, _, _ := safetensors.Detach(file) // an error recurs in Load
+		if m, err := model.Decode(head); err == nil {
+			schema = m.Schema
+		}
+		return predict.Load(file)
+	})
+	if err != nil {
+		return err
+	}
+	var known []tensorView
+	for _, name := range release.Inputs {
+		known = append(known, tensorView{Name: name, Datatype: "BYTES"})
+	}
+	if release.Image != "" {
+		known = append(known, tensorView{Name: release.Image, Datatype: "BYTES"})
+		if c.Values, err = rowsfile.WithImage(c.Values, release.Image, nil); err != nil {
+			return err
+		}
+	}
+	inputs, err := parseInputs(known, append(schema.Ignore, schema.Label), c.Values)
+	if err != nil {
+		return err
+	}
+	values := map[string]any{}
+	for _, in := range inputs {
+		values[in.Name] = in.Data[0]
+	}
+	got, err := release.Predict(values, predict.Options{Items: c.Items, Reasons: c.Reasons,
+		Filter: &predict.Filter{Exclude: c.Exclude, Candidates: c.Candidates}})
+	if err != nil {
+		return err
+	}
+	for _, line := range got.Warnings {
+		fmt.Fprintf(t.Err, "choir: warning: %s\n", line)
+	}
+	response := prediction{ModelName: release.Name, Outputs: tensorViews(got.Outputs),
+		Parameters: map[string]string{"variant": release.Variant}}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, response)
+	}
+	response.print(t.Out, release.Labels)
+	_, err = fmt.Fprintf(t.Out, "model %s, %s, from %s\n", release.Name, release.Variant, c.Name)
+	return err
+}
+
+// loadRelease reads a model file that can answer without a node.
+func loadRelease[R any](c *Command, load func(file []byte) (*R, error)) (*R, error) {
+	if c.URL != "" || c.Token != "" || c.CA != "" {
+		return nil, usererr.Usage("--url, --token-file and --ca cannot be used with a model file",
+			"choir predict "+filepath.Base(c.Name)+" KEY=VALUE …")
+	}
+	if c.Items < 1 {
+		return nil, usererr.Usage(fmt.Sprintf("--items is %d, want at least 1", c.Items), "")
+	}
+	path := c.Name
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return nil, usererr.FileError("model", err)
+	}
+	release, err := load(file)
+	if err == nil {
+		return release, nil
+	}
+	if m, bad := model.DecodeAny(file); bad == nil && m.Schema == nil {
+		return nil, usererr.WithHint(fmt.Errorf("%s has no schema, which says what the inputs mean", path),
+			"choir train writes the schema for models of rows")
+	}
+	if err = fmt.Errorf("%s: %w", path, err); errors.Is(err, model.ErrExternal) {
+		return nil, usererr.WithHint(err, "ask a node that has the trainer")
+	}
+	return nil, err
+}
+
+// tensorViews returns an answer for one row.
+func tensorViews(response []task.Tensor) (views []tensorView) {
+	for _, a := range response {
+		v := tensorView{Name: a.Name, Datatype: a.Datatype(), Shape: []int{1}}
+		if a.Width > 0 {
+			v.Shape = append(v.Shape, a.Width)
+		}
+		for i := range a.Len() {
+			v.Data = append(v.Data, a.Value(i))
+		}
+		views = append(views, v)
+	}
+	return views
+}

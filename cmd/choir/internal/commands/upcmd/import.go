@@ -1,0 +1,304 @@
+package upcmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/tableimport"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
+	"choir.example/internal/present/format"
+	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
+	"choir.example/node/store"
+)
+
+// importRows gives each node the schema and its shop's file, as far as it has not had them. The
+// shops in reimport get their files in any case. A refused file ends the first start, because the
+// first model should know all shops. Later it is a warning, because the others must go on serving.
+func (d *deployment) importRows(ctx context.Context, reimport []string) error {
+	var refused, missing []string
+	first, loaded := d.state.Job.Name == "", 0
+	for _, s := range d.shops {
+		if !s.ready {
+			continue
+		}
+		first = first && !s.initial.trained
+		err := d.syncTable(ctx, s, slices.Contains(reimport, s.Name))
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err == nil:
+			loaded++
+			continue
+		case errors.Is(err, os.ErrNotExist):
+			missing = append(missing, s.Name)
+		default:
+			refused = append(refused, s.Name)
+		}
+		d.warn(fmt.Errorf("shop %s: %w", s.Name, err))
+	}
+	if err := d.warnAboutUnlistedValues(ctx, slices.Concat(refused, missing)); err != nil {
+		return err
+	}
+	if loaded == 0 {
+		refused = append(refused, missing...)
+	}
+	if len(refused) > 0 && first {
+		return usererr.WithHint(fmt.Errorf("no rows of %s", strings.Join(refused, ", ")),
+			"mend the file or the shop's line in "+d.folder.Path(shopsfile.Name)+", where flags go "+
+				"under read, as in read: {skip_bad: 10}; then run the same command again")
+	}
+	return nil
+}
+
+// warnAboutHashedTexts names the running nodes with rows that the job's encoder cannot read.
+func (d *deployment) warnAboutHashedTexts() {
+	if !vectors.NeedsEncoder(d.schema) {
+		return
+	}
+	for _, s := range d.shops {
+		status := s.status()
+		if status == nil {
+			continue
+		}
+		for _, texts := range status.Texts {
+			if texts.Table != d.schema.Name || texts.HashedRows == 0 {
+				continue
+			}
+			err := fmt.Errorf("node %s has only hashes of %s in %s, which the encoder cannot read",
+				s.Name, strings.Join(texts.HashedColumns, ", "), format.Count(texts.HashedRows, "row"))
+			d.warn(usererr.WithHint(err, fmt.Sprintf("import their files again%s: choir data import "+
+				"--node %s FILE", d.folderSuffix(), s.Name)))
+		}
+	}
+}
+
+// warnAboutUnlistedValues reports the rows of combined files that belong to no shop. It reads each
+// file once, with a shop that has not failed, unless the last start found no such rows in it.
+func (d *deployment) warnAboutUnlistedValues(ctx context.Context, failed []string) error {
+	listed, err := json.Marshal(d.shopsFile)
+	if err != nil {
+		return err
+	}
+	seen, checked := map[string]bool{}, []string(nil)
+	for _, s := range d.shops {
+		if s.Rows == nil || !s.ready || slices.Contains(failed, s.Name) || seen[s.File] {
+			continue
+		}
+		seen[s.File] = true
+		file, err := digestOf(s.File)
+		if err != nil { // importIfNew has reported it
+			continue
+		}
+		digest := fmt.Sprintf("%x", sha256.Sum256(append([]byte(file), listed...)))
+		if !slices.Contains(d.state.Checked, digest) {
+			var counts map[string]int
+			counts, err = d.importCommand(s, s.Read, s.Rows).CountValues(ctx, d.t)
+			err = cmp.Or(err, d.shopsFile.CheckUnlisted(s.File, counts))
+		}
+		if err == nil {
+			checked = append(checked, digest)
+		} else if ctx.Err() == nil {
+			d.warn(err)
+		}
+	}
+	if slices.Equal(checked, d.state.Checked) {
+		return nil
+	}
+	d.state.Checked = checked
+	return d.saveState()
+}
+
+// syncTable brings one shop's table up to date.
+func (d *deployment) syncTable(ctx context.Context, s *shop, reimport bool) error {
+	schema, err := digestOf(d.job.SchemaFile)
+	if err != nil {
+		return err
+	}
+	had, err := d.reconcile(s, schema)
+	if err != nil {
+		return err
+	}
+	if had.Lost && !reimport {
+		d.warn(d.lostTableWarning(s))
+	}
+	if had.Schema != schema {
+		if err := setSchema(ctx, d.t, d.nodeFlag(s), d.job.SchemaFile, nil); err != nil {
+			return fmt.Errorf("its table does not take %s: %w", d.job.SchemaFile, err)
+		}
+		if had.Schema != "" {
+			d.printf("node %s has the edited schema", s.Name)
+		}
+		had.Schema = schema
+		if err := d.saveImportState(s, had); err != nil {
+			return err
+		}
+	}
+	if had.Lost && !reimport { // rows would keep a restore out
+		return nil
+	}
+	return d.importIfNew(ctx, s, had, reimport)
+}
+
+// importIfNew imports a shop's file if it is known to be new. An old file would undo later changes.
+func (d *deployment) importIfNew(ctx context.Context, s *shop, had importState, reimport bool) error {
+	file, err := digestOf(s.File)
+	rows := s.Rows.Digest(file)
+	same := file == had.fileDigest()
+	switch {
+	case errors.Is(err, os.ErrNotExist) && had.Rows != "" && !reimport:
+		d.printf("node %s keeps its rows; %s is gone", s.Name, s.File)
+		return nil
+	case errors.Is(err, os.ErrNotExist):
+		return usererr.WithHint(fmt.Errorf("read its file: %w", err), fmt.Sprintf("put the file there, or "+
+			"correct its path in %s; then restart choir up", d.folder.Path(shopsfile.Name)))
+	case err != nil:
+		return usererr.FileError("its file", err)
+	case reimport, same && s.Read != had.Read && !s.initial.hasLaterImport(had.Rows):
+		err = d.importFile(ctx, s, had.optionsFor(file, s.Read), s.Rows)
+	case same:
+		return d.applyEdits(ctx, s, had)
+	case slices.Contains(s.initial.files, rows) && (had.Rows == unknownRows || s.Read == had.Read):
+		d.printf("node %s has imported %s before; --reimport %[1]s imports it again", s.Name, s.File)
+	case had.Rows == unknownRows:
+		d.warn(d.unknownFileWarning(s))
+	default:
+		err = d.importFile(ctx, s, had.optionsFor(file, s.Read), s.Rows)
+	}
+	if err != nil {
+		return err
+	}
+	had.Rows, had.Read, had.Lost = rows, s.Read, false
+	had.File, had.Imported = "", s.Rows
+	if s.Rows != nil {
+		had.File = file
+	}
+	return d.saveImportState(s, had)
+}
+
+// applyEdits follows changes of a shop's line in shops.yaml when its file has not changed. It
+// imports only the rows of added values, because the others may have been corrected since.
+func (d *deployment) applyEdits(ctx context.Context, s *shop, had importState) error {
+	now, old := had, had.Imported
+	now.Read = s.Read
+	switch {
+	case old == nil: // the node has had the whole file
+	case s.Rows == nil || s.Rows.Column != old.Column:
+		d.warn(d.editedKeyWarning(s, "rows"))
+		now.Imported = s.Rows
+	default:
+		added := &readers.Filter{Column: old.Column}
+		added.Values = slices.DeleteFunc(slices.Clone(s.Rows.Values),
+			func(value string) bool { return slices.Contains(old.Values, value) })
+		if len(added.Values) == 0 {
+			break
+		}
+		if err := d.importFile(ctx, s, s.Read, added); err != nil {
+			return err
+		}
+		now.Imported = &readers.Filter{Column: old.Column,
+			Values: slices.Concat(old.Values, added.Values)}
+	}
+	if s.Read != had.Read {
+		d.warn(d.editedKeyWarning(s, "read"))
+	}
+	if now == had {
+		return nil
+	}
+	return d.saveImportState(s, now)
+}
+
+// editedKeyWarning is the warning about a changed key in shops.yaml that leaves stored rows as they are.
+func (d *deployment) editedKeyWarning(s *shop, key string) error {
+	err := fmt.Errorf("shop %s: %s has changed in %s, but %s is not imported again, because that "+
+		"could undo later imports", s.Name, key, shopsfile.Name, s.File)
+	return usererr.WithHint(err, fmt.Sprintf("to import it again, restart with: choir up %s --reimport "+
+		"%s; then repeat the later imports", cli.ShellQuote(d.dir()), s.Name))
+}
+
+// hasLaterImport reports whether the table's newest file is another than the one with a digest.
+func (s nodeContents) hasLaterImport(digest string) bool {
+	return len(s.files) > 0 && s.files[len(s.files)-1] != digest
+}
+
+// fileDigest returns the digest of the file alone.
+func (had importState) fileDigest() string { return cmp.Or(had.File, had.Rows) }
+
+// optionsFor returns how to read the file with a digest. as_is vouches for one file, so it
+// must not switch off the checks of all later exports.
+func (had importState) optionsFor(file string, read dialects.Options) dialects.Options {
+	read.AsIs = read.AsIs && (!had.Read.AsIs || file == had.fileDigest())
+	return read
+}
+
+func (d *deployment) saveImportState(s *shop, now importState) error {
+	d.state.Shops[s.Name] = now
+	return d.saveState()
+}
+
+func (d *deployment) nodeFlag(s *shop) localnode.Flag {
+	return localnode.Flag{Config: d.folder.NodeConfig(s.Name)}
+}
+
+// importCommand returns the import of the rows that a filter selects in a shop's file.
+func (d *deployment) importCommand(s *shop, read dialects.Options, rows *readers.Filter) *tableimport.Command {
+	c := &tableimport.Command{Flag: d.nodeFlag(s), File: s.File, Format: read.Format,
+		Flags: rowsfile.FlagsFor(read), Filter: rows, RefuseOverlap: true}
+	c.Table = d.schema.Name
+	return c
+}
+
+func (d *deployment) importFile(
+	ctx context.Context, s *shop, read dialects.Options, rows *readers.Filter,
+) error {
+	err := d.importCommand(s, read, rows).Run(ctx, stderrTerminal(d.t))
+	if errors.Is(err, store.ErrOverlap) {
+		return usererr.WithHint(err, fmt.Sprintf("nothing was imported, because without a key those rows "+
+			"would count twice. If the file replaces an earlier one, find that with choir data list "+
+			"--node %s, and run choir data delete --node %[1]s ID and choir data import --node %[1]s FILE",
+			s.Name))
+	}
+	return err
+}
+
+// stderrTerminal returns a terminal on which a command's results are messages.
+func stderrTerminal(t *cli.Terminal) *cli.Terminal {
+	stderr := *t
+	stderr.Out = t.Err
+	return &stderr
+}
+
+// setSchema gives a node's table the schema in a file, as an import does. A table that has no rows
+// also gets the spelling, unless that is nil.
+func setSchema(
+	ctx context.Context, t *cli.Terminal, flag localnode.Flag, path string, dialect *dialects.Dialect,
+) (err error) {
+	h, done, err := flag.OpenData(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, done()) }()
+	table, schema, err := tableimport.TableFlag{}.SchemaOf(ctx, t, h, path, true)
+	if err != nil || dialect == nil {
+		return err
+	}
+	tables, err := h.Tables(ctx)
+	for _, held := range tables {
+		if held.Name == schema.Name && tableimport.CountRows(held) == 0 {
+			return table.SetDialect(ctx, *dialect)
+		}
+	}
+	return err
+}

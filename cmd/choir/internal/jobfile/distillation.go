@@ -1,0 +1,96 @@
+package jobfile
+
+import (
+	"bytes"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"os"
+
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/modelcompress"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// SameFile reports whether two paths name one file.
+func SameFile(a, b string) bool {
+	x, err := os.Stat(a)
+	y, other := os.Stat(b)
+	return err == nil && other == nil && os.SameFile(x, y)
+}
+
+// readPublic adds the rows that the student of a push learns from, after the validation rows.
+func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
+	if p.Public == "" && !p.WantsStudent {
+		return nil
+	}
+	s, same := p.Model.Schema, SameFile(p.Public, p.Validation)
+	limit := p.maxSetBytes()
+	if same || p.Public == "" && p.Validation != "" {
+		return p.splitValidation(req, limit, same)
+	} else if p.Public == "" {
+		return nil
+	}
+	how := p.CSV
+	how.Unlabelled, limit = true, limit-len(req.Validation)
+	req.Public, err = readSet(p.Public, s, p.Format, how, limit)
+	if errors.Is(err, errTooLarge) {
+		return usererr.WithHint(err, "for more rows make the student here, with choir model compress "+
+			"--public FILE --out DIR, and push DIR/student.safetensors")
+	} else if err != nil {
+		return err
+	}
+	warning := modelcompress.OverlapWarning(s, rowsOfSet(s, req.Public),
+		rowsOfSet(s, req.Validation))
+	if warning != "" {
+		fmt.Fprintln(p.Stderr, warning)
+	}
+	return nil
+}
+
+// rowsOfSet returns the rows of a set that readSet has checked; none if it is empty.
+func rowsOfSet(s *schemas.Schema, set []byte) (rows []schemas.Row) {
+	how := readers.CSV{Numbers: dialects.NumbersPoint, Unlabelled: true, AsIs: true}
+	_, _ = how.Read(bytes.NewReader(set), "set", s, func(_ int, row schemas.Row) error {
+		rows = append(rows, row)
+		return nil
+	})
+	return rows
+}
+
+// splitValidation moves validation rows to the public set, as SplitValidation says.
+func (p *Pushed) splitValidation(req *choirv1.SubmitJobRequest, limit int, requested bool) error {
+	plain, err := readers.Decompress(bytes.NewReader(req.Validation))
+	if err != nil {
+		return err
+	}
+	lines, err := csv.NewReader(plain).ReadAll()
+	if err != nil {
+		return err
+	}
+	split := modelcompress.SplitValidation(p.Model.Schema, len(lines)-1, requested)
+	if split.Note != "" {
+		fmt.Fprintln(p.Stderr, split.Note)
+	}
+	if len(split.Train) == 0 {
+		return nil
+	}
+	sets := map[*[]byte][]int{&req.Public: split.Train, &req.Validation: split.Gate}
+	for set, indices := range sets {
+		some := [][]string{lines[0]}
+		for _, i := range indices {
+			some = append(some, lines[i+1])
+		}
+		var out bytes.Buffer
+		if err := csv.NewWriter(&out).WriteAll(some); err != nil {
+			return err
+		}
+		if *set, err = compress(out.Bytes(), p.Validation, limit); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package plot
+
+import (
+	"fmt"
+	"html"
+	"math"
+	"strings"
+	"unicode/utf8"
+)
+
+// Heatmap is a heat map: a table of cells, where a larger number gives a darker cell. A page with it
+// needs Style.
+type Heatmap struct {
+	Title          string
+	XLabel, YLabel string
+	Columns, Rows  []string    // names of the columns and the rows; may be empty
+	Cells          [][]float64 // by row; a value that is not finite is left out
+	Format         string      // how tooltips print a value; empty: %g
+}
+
+// Space for the names of rows and columns.
+const (
+	heatLeft, heatTop = 74.0, 34.0
+	maxHeatCellSize   = 22.0 // largest side of a cell
+)
+
+// SVG returns the heat map as an svg element. The lightest shade is for the lowest value, or for 0
+// if no value is negative.
+func (h Heatmap) SVG() string {
+	var b strings.Builder
+	rows, columns := len(h.Rows), len(h.Columns)
+	side := min((width-heatLeft-right)/float64(max(columns, 1)), maxHeatCellSize)
+	rowHeight := min(side, maxHeatCellSize, 420/float64(max(rows, 1)))
+	high := heatTop + rowHeight*float64(rows) + bottom
+	fmt.Fprintf(&b, `<svg class="chart" viewBox="0 0 %g %.1f" role="img" aria-label="%s">`, width,
+		high, html.EscapeString(h.Title))
+	fmt.Fprintf(&b, `<text x="%g" y="18" font-weight="600">%s</text>`, heatLeft,
+		html.EscapeString(h.Title))
+	low, top, any := h.extent()
+	if !any {
+		fmt.Fprintf(&b, `<text x="%g" y="%.1f" text-anchor="middle">no data</text></svg>`, width/2,
+			high-bottom/2)
+		return b.String()
+	}
+	for r, cells := range h.Cells {
+		for c, v := range cells {
+			if drawable(v) {
+				h.cell(&b, r, c, side, rowHeight, (v-low)/(top-low))
+			}
+		}
+	}
+	for r, name := range h.Rows {
+		if r%labelStride(7, rowHeight) != 0 {
+			continue
+		}
+		fmt.Fprintf(&b, `<text x="%g" y="%.1f" text-anchor="end" font-size="%.1f">%s</text>`,
+			heatLeft-6, heatTop+rowHeight*(float64(r)+.5)+min(4, rowHeight*.4), min(12, max(rowHeight, 5)),
+			html.EscapeString(truncateName(name)))
+	}
+	baseY := heatTop + rowHeight*float64(rows)
+	for c, name := range h.Columns {
+		if c%labelStride(maxNameLength(h.Columns)*min(12, max(side*.6, 5))*.6, side) != 0 {
+			continue
+		}
+		fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle" font-size="%.1f">%s</text>`,
+			heatLeft+side*(float64(c)+.5), baseY+14, min(12, max(side*.6, 5)), html.EscapeString(name))
+	}
+	fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle">%s</text>`,
+		heatLeft+side*float64(columns)/2, baseY+32, html.EscapeString(h.XLabel))
+	fmt.Fprintf(&b, `<text transform="translate(12 %.1f) rotate(-90)" text-anchor="middle">%s</text></svg>`, heatTop+rowHeight*float64(rows)/2, html.EscapeString(h.YLabel))
+	return b.String()
+}
+
+// truncateName shortens a row's name to the space that there is. The tooltips have all of it.
+func truncateName(name string) string {
+	const maxTotal = 9
+	if letters := []rune(name); len(letters) > maxTotal {
+		return string(letters[:maxTotal-1]) + "…"
+	}
+	return name
+}
+
+// cell draws one cell, with a tooltip.
+func (h Heatmap) cell(b *strings.Builder, r, c int, side, rowHeight, share float64) {
+	format := h.Format
+	if format == "" {
+		format = "%g"
+	}
+	words := fmt.Sprintf("%s %s, %s %s: "+format, h.YLabel, nameOf(h.Rows, r), h.XLabel,
+		nameOf(h.Columns, c), h.Cells[r][c])
+	fmt.Fprintf(b, `<rect class="k0" x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill-opacity="%.3f"><title>%s</title></rect>`,
+		heatLeft+side*float64(c), heatTop+rowHeight*float64(r), side, rowHeight, share, html.EscapeString(words))
+}
+
+// labelStride returns n if only every n-th cell can have its name beside it, because a name takes more
+// space than the side of a cell.
+func labelStride(room, side float64) int { return max(1, int(math.Ceil(room/side))) }
+
+// maxNameLength returns the length of the longest name in letters, plus one.
+func maxNameLength(names []string) float64 {
+	n := 0
+	for _, name := range names {
+		n = max(n, utf8.RuneCountInString(name)+1)
+	}
+	return float64(n)
+}
+
+func nameOf(names []string, i int) string {
+	if i < len(names) && names[i] != "" {
+		return names[i]
+	}
+	return fmt.Sprint(i + 1)
+}
+
+// extent returns the values for the lightest and the darkest shade. any is false if there is no
+// value.
+func (h Heatmap) extent() (low, high float64, any bool) {
+	high = math.Inf(-1)
+	for _, cells := range h.Cells {
+		for _, v := range cells {
+			if drawable(v) {
+				low, high, any = min(low, v), max(high, v), true
+			}
+		}
+	}
+	return low, widen(low, high, 1e-3), any
+}

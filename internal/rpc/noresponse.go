@@ -1,0 +1,131 @@
+package rpc
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/stats"
+	"google.golang.org/grpc/status"
+)
+
+// ErrClosed means that a server with a valid certificate closed the connection without an answer.
+// With TLS 1.3 this is how a client learns that the server refused its certificate: by then the
+// client has already finished its side of the handshake.
+var ErrClosed = errors.New("the server closed the connection")
+
+// NoResponseError is the error of a call that no server answered, with gRPC's code. It wraps ErrClosed,
+// or the error in the server's certificate, or nothing if the network was the cause.
+type NoResponseError struct {
+	status *status.Status
+	cause  error
+}
+
+func (u *NoResponseError) Error() string { return u.status.Message() }
+
+// GRPCStatus returns gRPC's status.
+func (u *NoResponseError) GRPCStatus() *status.Status { return u.status }
+
+// Unwrap returns the cause, or nil if it was the network.
+func (u *NoResponseError) Unwrap() error { return u.cause }
+
+// DialOnce is like Dial, for a connection that has only one call or stream at a time. If no server
+// answered, the call's error is an *Unanswered. gRPC itself only has a text about what happened to
+// the connection.
+func DialOnce(address string, dial Dialer, config *tls.Config,
+	options ...grpc.DialOption) (*grpc.ClientConn, error) {
+	o := &callTracker{}
+	return Dial(address, dial, o.wrapTLS(config), append(options, grpc.WithStatsHandler(o),
+		grpc.WithChainUnaryInterceptor(o.unary), grpc.WithChainStreamInterceptor(o.stream))...)
+}
+
+// callTracker records how far a call came.
+type callTracker struct {
+	mu        sync.Mutex // guards the fields below
+	cause     error      // as in Unanswered
+	gotStatus bool       // the call's status came from the server
+}
+
+// wrapTLS returns a copy of config that also records whether the server's certificate was valid.
+func (o *callTracker) wrapTLS(config *tls.Config) *tls.Config {
+	config = config.Clone()
+	verify := config.VerifyConnection
+	config.VerifyConnection = func(cs tls.ConnectionState) error {
+		err := verify(cs)
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.cause = err
+		if err == nil {
+			o.cause = ErrClosed // if no answer follows
+		}
+		return err
+	}
+	return config
+}
+
+// HandleRPC records that the server's status arrived, at the end of its answer. This method and the
+// next three implement stats.Handler.
+func (o *callTracker) HandleRPC(_ context.Context, event stats.RPCStats) {
+	if _, ok := event.(*stats.InTrailer); ok {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.gotStatus = true
+	}
+}
+
+// TagRPC does nothing.
+func (*callTracker) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }
+
+// TagConn does nothing.
+func (*callTracker) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+
+// HandleConn does nothing.
+func (*callTracker) HandleConn(context.Context, stats.ConnStats) {}
+
+// begin prepares for the next call.
+func (o *callTracker) begin() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.gotStatus = false
+}
+
+func (o *callTracker) unary(
+	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, call grpc.UnaryInvoker,
+	opts ...grpc.CallOption,
+) error {
+	o.begin()
+	return o.explain(call(ctx, method, req, reply, conn, opts...))
+}
+
+func (o *callTracker) stream(
+	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
+	open grpc.Streamer, opts ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	o.begin()
+	s, err := open(ctx, desc, conn, method, opts...)
+	if err != nil {
+		return nil, o.explain(err)
+	}
+	return &explainedStream{s, o}, nil
+}
+
+// explainedStream is a stream whose last error explain has changed.
+type explainedStream struct {
+	grpc.ClientStream
+	call *callTracker
+}
+
+func (s *explainedStream) RecvMsg(m any) error { return s.call.explain(s.ClientStream.RecvMsg(m)) }
+
+// explain turns an error that did not come from the server into an *Unanswered.
+func (o *callTracker) explain(err error) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err == nil || errors.Is(err, io.EOF) || o.gotStatus {
+		return err
+	}
+	return &NoResponseError{status.Convert(err), o.cause}
+}
