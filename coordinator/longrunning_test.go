@@ -195,13 +195,13 @@ func liveOn(t *testing.T, at string) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	if most := int64(100+6*thousandRounds()) << 20; peak > most && !race.Watches {
+	if most := int64(100+6*thousandRounds()) << 20; peak > most && !race.Enabled {
 		t.Errorf("it took %d bytes of memory, want %d at most", peak, most)
 	}
 	if most := int64(thousandRounds()) << 20; metas[0].Size > most {
 		t.Errorf("its snapshot has %d bytes, want %d at most", metas[0].Size, most)
 	}
-	if took > 10*time.Second && !race.Watches {
+	if took > 10*time.Second && !race.Enabled {
 		t.Errorf("it was ready after %v, want 10s at most", took)
 	}
 	t.Logf("%d thousand rounds: started in %v, snapshot %d MB, memory %d MB at the start, %d MB at most", thousandRounds(), took, metas[0].Size>>20, begun>>20, peak>>20)

@@ -52,7 +52,7 @@ type maskedFleet struct {
 	all   sync.WaitGroup
 
 	mu    sync.Mutex // guards the fields below
-	held  map[sentBy]*updatecodec.Held
+	held  map[sentBy]*updatecodec.PendingUpdate
 	ended map[sentBy]string // reason with which a session was over
 }
 
@@ -65,7 +65,7 @@ type maskedNode struct {
 	*testNode
 	fleet  *maskedFleet
 	demand secagg.Demand
-	line   slowline.Line
+	line   slowline.Link
 	// it says that it has validation rows
 	validates bool
 	// it announces an evaluation for its set, and sends none
@@ -91,7 +91,7 @@ func withMaskedFleet(t *testing.T, coordinators, nodes int, test func(*testing.T
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := &maskedFleet{testFederation: startFederation(t, coordinators),
-			held: map[sentBy]*updatecodec.Held{}, ended: map[sentBy]string{}}
+			held: map[sentBy]*updatecodec.PendingUpdate{}, ended: map[sentBy]string{}}
 		f.wait(f.leader(), "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		var names []string
 		for i := range nodes {
@@ -196,7 +196,7 @@ func (f *maskedFleet) sums(j *state.Job, number uint64, groups ...[]*maskedNode)
 	e := p.Round(r.Kind, number, 0)
 	want := fedavg.NewSum(e.Shape)
 	for _, group := range groups {
-		var held []*updatecodec.Held
+		var held []*updatecodec.PendingUpdate
 		for _, n := range group {
 			held = append(held, f.held[sentBy{n.name, number}])
 		}
@@ -229,7 +229,7 @@ func (n *maskedNode) hangUp() {
 func (n *maskedNode) call(ctx context.Context, do func(*grpc.ClientConn) error) error {
 	for _, v := range n.f.voters[len(n.conns):] {
 		conn, err := grpc.NewClient("passthrough:///"+v.Address, append(rpc.ClientOptions(),
-			grpc.WithContextDialer(n.line.Over(n.f.place.Dial)),
+			grpc.WithContextDialer(n.line.WrapDialer(n.f.place.Dial)),
 			grpc.WithTransportCredentials(credentials.NewTLS(seal.ClientTLS(n.cred,
 				n.f.root.Certificate(), time.Now, cluster.ProtoGRPC, nil))))...)
 		if err != nil {
@@ -340,12 +340,12 @@ func (s *maskedSession) header() fedavg.Header {
 }
 
 // work makes an update whose deltas differ from node to node.
-func (s *maskedSession) work() (*updatecodec.Held, jobspec.Job, error) {
+func (s *maskedSession) work() (*updatecodec.PendingUpdate, jobspec.Job, error) {
 	job, err := jobspec.Parse(s.task.Job, nil)
 	if err != nil {
 		return nil, job, err
 	}
-	e := job.In(s.task).Round(s.task.Kind, s.task.Key.Round, len(s.task.Candidates))
+	e := job.ForTask(s.task).Round(s.task.Kind, s.task.Key.Round, len(s.task.Candidates))
 	u := &fedavg.Update{Weight: min(2, e.Shape.WeightCap), Scalars: make([]int64, e.Shape.Scalars),
 		Evaluations: make([]model.Evaluation, e.Shape.Evaluations)}
 	for _, length := range e.Shape.Vectors {
@@ -355,7 +355,7 @@ func (s *maskedSession) work() (*updatecodec.Held, jobspec.Job, error) {
 	if s.task.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
 		u.Scalars = schemas.Collect(job.Schema, s.rows)
 	}
-	held, err := e.Hold(u, 1)
+	held, err := e.NewPending(u, 1)
 	s.fleet.mu.Lock()
 	defer s.fleet.mu.Unlock()
 	s.fleet.held[sentBy{s.name, s.task.Key.Round}] = held

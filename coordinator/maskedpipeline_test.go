@@ -22,7 +22,7 @@ import (
 // keysAhead returns keys for an attempt, made during the session's.
 func (s *maskedSession) keysAhead(attempt *choirv1.RoundKey) []byte {
 	node, err := secagg.NewNode(secagg.Config{Key: s.cred.Key, Ahead: true, Weight: 2,
-		Work: jobspec.AheadDigest(s.task, attempt), Job: secagg.Terms{HideAmong: 2, Colluders: 1}},
+		Work: jobspec.PreparedKeysDigest(s.task, attempt), Job: secagg.Terms{HideAmong: 2, Colluders: 1}},
 		testseed.Reader(s.f.t, s.name))
 	if err != nil {
 		panic(err)

@@ -54,14 +54,14 @@ func (c successionsService) Succeed(
 }
 
 // paidByJob returns for each job the most that any of some nodes has paid.
-func paidByJob(l audit.Ledger, nodes []string) map[string]protect.Paid {
-	jobs := map[string]protect.Paid{}
+func paidByJob(l audit.Ledger, nodes []string) map[string]protect.Spent {
+	jobs := map[string]protect.Spent{}
 	for job, a := range l.Accounts {
 		for _, node := range nodes {
 			if days := a.Days[node]; days != nil {
-				jobs[job] = jobs[job].Max(protect.Paid{Days: days.Rounds, Entry: days.Entry})
+				jobs[job] = jobs[job].Max(protect.Spent{Days: days.Rounds, Entry: days.Entry})
 			} else if paid, ok := a.Paid[node]; ok {
-				jobs[job] = jobs[job].Max(protect.Paid{Rounds: paid.Rounds})
+				jobs[job] = jobs[job].Max(protect.Spent{Rounds: paid.Rounds})
 			}
 		}
 	}

@@ -73,7 +73,7 @@ func (c *Coordinator) submit(
 		return nil, rpcError("submit job", err)
 	}
 	if s, err := jobspec.Settings(req.Spec); err == nil {
-		c.deps.Log.Info("job has "+mechanism.Of(s.Privacy).Promise(s.Privacy), "job", req.Spec.Name,
+		c.deps.Log.Info("job has "+mechanism.Of(s.Privacy).Guarantee(s.Privacy), "job", req.Spec.Name,
 			"memory", memory.FormatSize(needs))
 	}
 	s := c.replica.State()

@@ -37,10 +37,10 @@ type Algorithm struct {
 	Began   uint64    // number from which the rounds of a recurring job's present run count
 	First   []float32 // parameters of the first model; nil: Initial makes them
 
-	running []model.Range // see Settings.Running
-	steps   []int32       // see At
-	head    model.Head
-	written written
+	runningStats []model.Range // see Settings.Running
+	steps        []int32       // see At
+	head         model.Head
+	explicit     explicitSettings
 }
 
 // Initial returns the parameters of the first model. t are the statistics of the federation's rows;
@@ -64,7 +64,7 @@ func (a *Algorithm) Check() error {
 	if err := a.Strategy.Needs().check(); err != nil {
 		return err
 	}
-	if err := cmp.Or(a.checkParts(), a.checkRunning(), a.checkSharedNoise()); err != nil {
+	if err := cmp.Or(a.checkParts(), a.checkRunningStats(), a.checkSharedNoise()); err != nil {
 		return err
 	}
 	if s, ok := a.Strategy.(Asynchronous); ok {
@@ -84,7 +84,7 @@ func (a *Algorithm) Check() error {
 		}
 	}
 	if a.Local.Negatives > 0 {
-		if err := a.trained().CheckNegatives(); err != nil {
+		if err := a.trainedNetwork().CheckNegatives(); err != nil {
 			return setting.At("local.negatives", fmt.Errorf("local: %w", err))
 		}
 	}
@@ -97,9 +97,9 @@ func (a *Algorithm) Check() error {
 	return nil
 }
 
-// checkTravel rejects local optimisers whose total step length is unknown, for strategies that
+// checkLocalOptimiser rejects local optimisers whose total step length is unknown, for strategies that
 // divide by it.
-func (a *Algorithm) checkTravel(mu float64) error {
+func (a *Algorithm) checkLocalOptimiser(mu float64) error {
 	_, err := a.Local.Travel(1, mu)
 	return setting.In("local", err)
 }
@@ -115,7 +115,7 @@ func (a *Algorithm) Shape() Shape {
 	needs := a.Strategy.Needs()
 	s := Shape{Scalars: a.scalarsLen(), WeightCap: a.maxWeight(), Sparse: a.Sparse,
 		Summed: mechanism.SharesNoise(a.Privacy), Coded: a.Adaptive, Ballots: a.ballots()}
-	if a.Grid.Bits <= mostBits {
+	if a.Grid.Bits <= maxBits {
 		s.Bits = a.Grid.Bits
 	}
 	for range 1 + needs.Vectors {
@@ -136,7 +136,7 @@ func (a *Algorithm) maxWeight() int64 {
 		return 1
 	}
 	if p := a.Privacy; mechanism.SharesNoise(p) {
-		return min(a.WeightCap, int64(mechanism.MostSampled/p.SampleRate))
+		return min(a.WeightCap, int64(mechanism.MaxSampled/p.SampleRate))
 	}
 	return a.WeightCap
 }
@@ -158,13 +158,13 @@ func (a *Algorithm) FirstState() [][]float32 { return a.zeros(a.stateVectors()) 
 // stateVectors is the number of vectors in the server's state.
 func (a *Algorithm) stateVectors() int {
 	needs := a.Strategy.Needs()
-	if a.remembers() {
+	if a.hasClientState() {
 		return needs.State + 1 + needs.Vectors
 	}
 	return needs.State
 }
 
-func (a *Algorithm) remembers() bool { return a.Rule != nil && a.Rule.Needs().Memory }
+func (a *Algorithm) hasClientState() bool { return a.Rule != nil && a.Rule.Needs().Memory }
 
 // Trusts reports whether a round needs an update made by the server itself.
 func (a *Algorithm) Trusts() bool { return a.Rule != nil && a.Rule.Needs().Trusted }
@@ -186,8 +186,8 @@ func (a *Algorithm) Shared(state [][]float32) [][]float32 {
 // FirstMemory is what a node remembers before its first round: zeros.
 func (a *Algorithm) FirstMemory() [][]float32 { return a.zeros(a.Strategy.Needs().Memory) }
 
-// trained is the network that strategies see.
-func (a *Algorithm) trained() *model.Network {
+// trainedNetwork is the network that strategies see.
+func (a *Algorithm) trainedNetwork() *model.Network {
 	if a.Network == nil {
 		return nil
 	}
@@ -196,4 +196,4 @@ func (a *Algorithm) trained() *model.Network {
 
 // Size is the length of a delta, and of the vectors that a strategy keeps. They cover the
 // parameters that learn by gradients, in order: not those of frozen layers, and no counts.
-func (a *Algorithm) Size() int { return a.trained().Size() - a.trained().Frozen() }
+func (a *Algorithm) Size() int { return a.trainedNetwork().Size() - a.trainedNetwork().Frozen() }

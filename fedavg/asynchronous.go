@@ -79,8 +79,8 @@ type Buffered struct {
 // FirstState, in place. ErrServerDiverged is returned if a result is not finite.
 func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]float32, error) {
 	strategy, ok := a.Strategy.(Asynchronous)
-	s, selected := b.Sum, a.selection(len(global))
-	vector := selected.of(global)
+	s, selected := b.Sum, a.trainable(len(global))
+	vector := selected.extract(global)
 	switch {
 	case !ok:
 		return nil, errors.New("combine: the strategy is not asynchronous")
@@ -94,14 +94,14 @@ func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]
 			len(b.Each), s.Count)
 	}
 	arrival := &Arrival{
-		Global: vector, Next: append([]float32(nil), vector...), Begun: selected.of(b.Begun),
+		Global: vector, Next: append([]float32(nil), vector...), Begun: selected.extract(b.Begun),
 		Discount: float64(s.Weight) / float64(s.Count*discountUnit), Count: int(s.Count), Fleet: b.Fleet,
 	}
 	each := b.Each
 	if a.Rule != nil {
 		each, arrival.Discount = applyDiscounts(each), 1
 	}
-	delta, err := a.combine(0, &Counted{Sum: s, Seed: b.Seed}, each, state)
+	delta, err := a.combineVector(0, &Counted{Sum: s, Seed: b.Seed}, each, state)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]
 	if err := strategy.Arrive(arrival); err != nil {
 		return nil, serverError(err)
 	}
-	next := selected.with(global, arrival.Next)
+	next := selected.merged(global, arrival.Next)
 	if err := a.checkStep(next, state); err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ type Bulyan struct {
 
 // Check implements Rule.
 func (r Bulyan) Check(updates int) error {
-	return atLeast("bulyan", r.F, updates, fourTimesPlusThree)
+	return checkMinUpdates("bulyan", r.F, updates, fourTimesPlusThree)
 }
 
 // Needs implements Rule.
@@ -29,18 +29,18 @@ func (r Bulyan) Combine(c *Combination) error {
 		k.remove(best)
 		chosen = append(chosen, best)
 	}
-	aroundMedian(pick(c.Vectors, chosen), len(chosen)-2*r.F, c.Out)
+	meanAroundMedian(pick(c.Vectors, chosen), len(chosen)-2*r.F, c.Out)
 	return nil
 }
 
-// aroundMedian writes to out, coordinate by coordinate, the mean of the count values closest to the
+// meanAroundMedian writes to out, coordinate by coordinate, the mean of the count values closest to the
 // median. Sorted, these values lie side by side. The window starts at the smallest values and moves
 // up while the next value is closer to the median than the one it would leave behind; this is done
 // for all columns at once, without a branch.
-func aroundMedian(vectors [][]int32, count int, out []float64) {
+func meanAroundMedian(vectors [][]int32, count int, out []float64) {
 	n := len(vectors)
 	network := kernel.NewNetwork(n, 0, n)
-	tiles(vectors, func(at, lanes int, tile []int32) {
+	forEachTile(vectors, func(at, lanes int, tile []int32) {
 		network.Sort(tile)
 		row := func(i int) *[kernel.Lanes]int32 { return (*[kernel.Lanes]int32)(tile[i*kernel.Lanes:]) }
 		var sum, twice [kernel.Lanes]int64 // twice the median
@@ -48,9 +48,9 @@ func aroundMedian(vectors [][]int32, count int, out []float64) {
 		kernel.AddRows(&twice, row(n / 2)[:])
 		kernel.AddRows(&sum, tile[:count*kernel.Lanes])
 		for i := range n - count {
-			leaves, comes := row(i), row(i+count)
+			outgoing, incoming := row(i), row(i+count)
 			for l := range sum {
-				x, y := int64(leaves[l]), int64(comes[l])
+				x, y := int64(outgoing[l]), int64(incoming[l])
 				closer := (x + y - twice[l]) >> 63 // all ones if y - median < median - x
 				sum[l] += (y - x) & closer
 			}

@@ -18,7 +18,7 @@ type CentredClipping struct {
 
 // Check implements Rule.
 func (r CentredClipping) Check(updates int) error {
-	return atLeast("centred-clipping", r.F, updates, majority)
+	return checkMinUpdates("centred-clipping", r.F, updates, majority)
 }
 
 // Needs implements Rule.
@@ -33,7 +33,7 @@ func (r CentredClipping) Combine(c *Combination) error {
 		for i, v := range c.Vectors {
 			lengths[i] = distance(c.Out, v)
 		}
-		shares, total := clipShares(lengths, c.onGrid(r.Radius)), 0.
+		shares, total := clipFactors(lengths, c.onGrid(r.Radius)), 0.
 		for i, s := range shares {
 			shares[i] = s / n
 			total += shares[i]
@@ -41,14 +41,14 @@ func (r CentredClipping) Combine(c *Combination) error {
 		for i, v := range c.Out { // v + Σ share·(x − v)
 			c.Out[i] = float64(v * (1 - total))
 		}
-		weighted(c.Vectors, shares, c.Out)
+		addWeighted(c.Vectors, shares, c.Out)
 	}
 	return nil
 }
 
-// clipShares returns, for vectors of these lengths, the factors that shorten each to the bound. A
+// clipFactors returns, for vectors of these lengths, the factors that shorten each to the bound. A
 // bound of 0 stands for the median length.
-func clipShares(lengths []float64, bound float64) []float64 {
+func clipFactors(lengths []float64, bound float64) []float64 {
 	if bound == 0 {
 		order := slices.Sorted(slices.Values(lengths))
 		bound = (order[(len(order)-1)/2] + order[len(order)/2]) / 2

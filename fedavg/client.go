@@ -17,17 +17,17 @@ import (
 // its buffers and is not for concurrent use. A simulation runs one on each core, for any number of
 // nodes in turn.
 type Client struct {
-	a         *Algorithm
-	round     *Algorithm // a at the steps of the last update
-	selection selection
-	engine    engine
-	learner   learner // of the last update
-	local     Local
-	q         [][]int32     // the update's vectors
-	changed   []model.Range // the last update's vectors are zero outside of these
-	scalars   []int64
-	running   []float64 // the trained values of running statistics
-	saturated int
+	a            *Algorithm
+	round        *Algorithm // a at the steps of the last update
+	trainable    trainableRanges
+	engine       trainEngine
+	learner      learner // of the last update
+	local        Local
+	quantised    [][]int32     // the update's vectors
+	changed      []model.Range // the last update's vectors are zero outside of these
+	scalars      []int64
+	runningStats []float64 // the trained values of running statistics
+	saturated    int
 }
 
 // NewClient returns a client. It keeps the algorithm and only reads it.
@@ -36,21 +36,21 @@ func NewClient(a *Algorithm) (*Client, error) {
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	needs := a.Strategy.Needs()
-	c := &Client{a: a, learner: gradients{a}, scalars: make([]int64, a.scalarsLen()),
-		running: make([]float64, a.scalarCount()-needs.Scalars)}
-	c.selection = a.selection(a.Network.Size())
+	c := &Client{a: a, learner: gradientLearner{a}, scalars: make([]int64, a.scalarsLen()),
+		runningStats: make([]float64, a.scalarCount()-needs.Scalars)}
+	c.trainable = a.trainable(a.Network.Size())
 	c.local = Local{
-		Network: a.trained(), Memory: a.FirstMemory(), Vectors: a.zeros(needs.Vectors),
+		Network: a.trainedNetwork(), Memory: a.FirstMemory(), Vectors: a.zeros(needs.Vectors),
 		Scalars: make([]float64, needs.Scalars), client: c,
 	}
-	trainer, err := model.NewTrainer(a.trained(), a.Batch)
+	trainer, err := model.NewTrainer(a.trainedNetwork(), a.Batch)
 	switch {
 	case errors.Is(err, model.ErrExternal):
-		c.engine = &foreign{Client: c}
+		c.engine = &externalEngine{Client: c}
 	case err != nil:
 		return nil, fmt.Errorf("client: %w", err)
 	default:
-		c.engine = newNative(c, trainer)
+		c.engine = newNativeEngine(c, trainer)
 	}
 	return c, nil
 }
@@ -96,7 +96,7 @@ func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
 		return nil, err
 	}
 	c.round, c.learner = c.a.At(w.Steps), c.a.learner(w.Round)
-	u, err := c.learner.contribute(c, &w)
+	u, err := c.learner.clientUpdate(c, &w)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 			return nil, err
 		}
 	}
-	return c.selection.with(w.Global, l.Params), nil
+	return c.trainable.merged(w.Global, l.Params), nil
 }
 
 // begin checks a node's input and prepares the strategy's view of it.
@@ -172,7 +172,7 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 		clear(v)
 	}
 	clear(l.Scalars)
-	l.Global, l.Shared, l.work = c.selection.of(w.Global), w.Shared, w
+	l.Global, l.Shared, l.work = c.trainable.extract(w.Global), w.Shared, w
 	l.Scale, l.Examples, l.Epochs, l.Config = 1, len(w.X)/c.a.Network.Inputs(), c.a.Local.Epochs,
 		c.a.Local
 	if w.Source != nil {
@@ -203,26 +203,26 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 		}
 	}
 	c.saturated = 0
-	for i, q := range c.q {
+	for i, q := range c.quantised {
 		v := l.Params
 		if i > 0 {
 			v = l.Vectors[i-1]
 		}
-		if a.follows() {
-			c.prepare(v, i)
+		if a.usesAdaptiveSteps() {
+			c.prepareVector(v, i)
 		}
 		if err := c.quantise(v, q, seed, i); err != nil {
 			return nil, fmt.Errorf("vector %d of the update: %w", i, err)
 		}
 	}
 	for i, v := range l.Memory {
-		if k := notFinite(v); k >= 0 {
+		if k := firstNonFinite(v); k >= 0 {
 			return nil, fmt.Errorf("coordinate %d of vector %d of the node's memory is %v: %w",
 				k, i, v[k], model.ErrDiverged)
 		}
 	}
-	u := &Update{Vectors: c.q, Scalars: c.scalars, Weight: min(max(l.Weight, 1), l.Cap)}
-	for i, s := range slices.Concat(l.Scalars, c.running) {
+	u := &Update{Vectors: c.quantised, Scalars: c.scalars, Weight: min(max(l.Weight, 1), l.Cap)}
+	for i, s := range slices.Concat(l.Scalars, c.runningStats) {
 		var err error
 		if u.Scalars[2*i], u.Scalars[2*i+1], err = scalarParts(s, u.Weight); err != nil {
 			return nil, fmt.Errorf("scalar %d %w", i, err)
@@ -235,10 +235,10 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 func (c *Client) quantise(v []float32, q []int32, seed uint64, i int) error {
 	a, grid, random := c.round, c.round.GridOf(i), rand.NewPCG(seed, 0x726f756e64+uint64(i))
 	for _, r := range c.changed {
-		part := c.engine.apart(v[r.From:r.To])
+		part := c.engine.unaliased(v[r.From:r.To])
 		var saturated int
 		var err error
-		if a.Stochastic || a.follows() {
+		if a.Stochastic || a.usesAdaptiveSteps() {
 			saturated, err = grid.QuantiseRandomly(part, q[r.From:r.To], random)
 		} else {
 			saturated, err = grid.Quantise(part, q[r.From:r.To])
@@ -248,12 +248,12 @@ func (c *Client) quantise(v []float32, q []int32, seed uint64, i int) error {
 			return fmt.Errorf("from parameter %d on: %w: %w", r.From, err, model.ErrDiverged)
 		}
 		c.saturated += saturated
-		if a.follows() {
+		if a.usesAdaptiveSteps() {
 			c.mirrorRounding(i, r.From, part, q[r.From:r.To])
 		}
 	}
-	if a.Clip > 0 && a.follows() {
-		trim(q, grid.ClipSquared(a.Clip), random)
+	if a.Clip > 0 && a.usesAdaptiveSteps() {
+		trimToNorm(q, grid.ClipSquared(a.Clip), random)
 	}
 	if a.Clip > 0 {
 		codec.Clip(q, grid.ClipSquared(a.Clip))

@@ -69,13 +69,13 @@ func (c Compression) checkCodec() error {
 	return nil
 }
 
-// shapesDeltas reports whether c names a key of a fixed grid.
-func (c Compression) shapesDeltas() bool {
+// setsFixedGrid reports whether c names a key of a fixed grid.
+func (c Compression) setsFixedGrid() bool {
 	return c != Compression{Codec: c.Codec, Histograms: c.Histograms}
 }
 
-// coarse reports whether a model learns from coarse histograms.
-func (c Compression) coarse(n *model.Network) (bool, error) {
+// usesCoarseHistograms reports whether a model learns from coarse histograms.
+func (c Compression) usesCoarseHistograms(n *model.Network) (bool, error) {
 	_, trees := family.Of(n.Family()).(family.Coarsening)
 	switch {
 	case c.Histograms == "":

@@ -85,8 +85,8 @@ func mean(vectors [][]int32, out []float64) {
 // meanBlock is the number of sums that fit the first-level cache.
 const meanBlock = 2048
 
-// weighted adds Σ weights·vectors to out, in order of the vectors.
-func weighted(vectors [][]int32, weights []float64, out []float64) {
+// addWeighted adds Σ weights·vectors to out, in order of the vectors.
+func addWeighted(vectors [][]int32, weights []float64, out []float64) {
 	for from := 0; from < len(out); from += meanBlock {
 		to := min(from+meanBlock, len(out))
 		for i, v := range vectors {

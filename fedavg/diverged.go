@@ -10,15 +10,15 @@ import (
 
 // ErrServerDiverged means that the server's own step produced numbers that are not finite. Such an
 // error is also a model.ErrDiverged.
-var ErrServerDiverged error = serverDiverged{}
+var ErrServerDiverged error = divergedError{}
 
-type serverDiverged struct{}
+type divergedError struct{}
 
-func (serverDiverged) Error() string {
+func (divergedError) Error() string {
 	return "the server's step diverged; lower its learning rate"
 }
 
-func (serverDiverged) Is(target error) bool { return target == model.ErrDiverged }
+func (divergedError) Is(target error) bool { return target == model.ErrDiverged }
 
 // serverError turns a diverged training inside Strategy.Server into ErrServerDiverged: its learning
 // rate is not that of the nodes.
@@ -36,7 +36,7 @@ func serverError(err error) error {
 // checkStep returns an error if the next model or the server's state is not finite: it could be
 // neither trained nor stored.
 func (a *Algorithm) checkStep(next []float32, state [][]float32) error {
-	if i := notFinite(next); i >= 0 {
+	if i := firstNonFinite(next); i >= 0 {
 		what := fmt.Sprintf("parameter %d", i)
 		for _, t := range a.Network.Tensors() {
 			if i >= t.Offset && i < t.Offset+t.Len() {
@@ -46,7 +46,7 @@ func (a *Algorithm) checkStep(next []float32, state [][]float32) error {
 		return fmt.Errorf("%s would be %v: %w", what, next[i], ErrServerDiverged)
 	}
 	for k, v := range state {
-		if i := notFinite(v); i >= 0 {
+		if i := firstNonFinite(v); i >= 0 {
 			return fmt.Errorf("coordinate %d of vector %d of the server's state would be %v: %w",
 				i, k, v[i], ErrServerDiverged)
 		}
@@ -54,8 +54,8 @@ func (a *Algorithm) checkStep(next []float32, state [][]float32) error {
 	return nil
 }
 
-// notFinite is the index of the first value that is NaN or infinite, -1 if there is none.
-func notFinite(x []float32) int {
+// firstNonFinite is the index of the first value that is NaN or infinite, -1 if there is none.
+func firstNonFinite(x []float32) int {
 	if model.Finite(x) {
 		return -1
 	}

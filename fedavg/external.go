@@ -31,37 +31,37 @@ type LocalConfig struct {
 	Shift  []float32 // nil for none
 }
 
-// correction describes a strategy's TrainConfig.Adjust for trainers, which cannot call it.
-type correction struct {
+// gradientCorrection describes a strategy's TrainConfig.Adjust for trainers, which cannot call it.
+type gradientCorrection struct {
 	mu      float64
 	shifted bool // whether it changes the gradient at the global model, too
 }
 
-// pull adds FedProx's term to the node's loss.
-func (l *Local) pull(mu float64) {
-	l.Config.Adjust, l.correction = model.Proximal(l.Global, mu), &correction{mu: mu}
+// addProximalTerm adds FedProx's term to the node's loss.
+func (l *Local) addProximalTerm(mu float64) {
+	l.Config.Adjust, l.correction = model.Proximal(l.Global, mu), &gradientCorrection{mu: mu}
 }
 
-// foreign is the engine of external models. It lets the work's Trainer train.
-type foreign struct {
+// externalEngine is the engine of external models. It lets the work's Trainer train.
+type externalEngine struct {
 	*Client
 	inPlace bool      // whether training leaves the delta in local.Params, see begin
 	copied  []float32 // see apart
 }
 
-func (c *foreign) touched() []model.Range { return c.changed }
+func (c *externalEngine) touchedRanges() []model.Range { return c.changed }
 
-func (c *foreign) loss(ctx context.Context) (float64, error) {
+func (c *externalEngine) loss(ctx context.Context) (float64, error) {
 	return c.local.work.Trainer.Loss(ctx)
 }
 
-func (c *foreign) subtract() {
+func (c *externalEngine) subtract() {
 	if !c.inPlace {
 		kernel.Axpy(c.local.Params, -1, c.local.Global)
 	}
 }
 
-func (c *foreign) apart(part []float32) []float32 {
+func (c *externalEngine) unaliased(part []float32) []float32 {
 	c.copied = append(c.copied[:0], part...)
 	return c.copied
 }
@@ -69,7 +69,7 @@ func (c *foreign) apart(part []float32) []float32 {
 // begin gives the client its buffers for one update. Such models may be large, so there is
 // only one if the work allows it and the strategy needs nothing but the delta: the global model
 // becomes the delta, and then its integers.
-func (c *foreign) begin(w *Work) error {
+func (c *externalEngine) begin(w *Work) error {
 	if w.Trainer == nil {
 		return model.ErrExternal
 	}
@@ -79,21 +79,21 @@ func (c *foreign) begin(w *Work) error {
 	if !c.inPlace {
 		c.local.Params = make([]float32, c.a.Size())
 	}
-	c.q = [][]int32{raw.Ints(c.local.Params)}
+	c.quantised = [][]int32{raw.Ints(c.local.Params)}
 	for _, v := range c.local.Vectors {
-		c.q = append(c.q, raw.Ints(v))
+		c.quantised = append(c.quantised, raw.Ints(v))
 	}
 	c.changed = c.changed[:0]
-	for at := 0; at < c.a.Size(); at += externalPart {
-		c.changed = append(c.changed, model.Range{From: at, To: min(at+externalPart, c.a.Size())})
+	for at := 0; at < c.a.Size(); at += externalChunkSize {
+		c.changed = append(c.changed, model.Range{From: at, To: min(at+externalChunkSize, c.a.Size())})
 	}
 	return nil
 }
 
-// externalPart is how many parameters are turned into integers at a time, through a copy.
-const externalPart = 1 << 16
+// externalChunkSize is how many parameters are turned into integers at a time, through a copy.
+const externalChunkSize = 1 << 16
 
-func (c *foreign) train(
+func (c *externalEngine) train(
 	ctx context.Context, cfg model.TrainConfig,
 ) (done model.Training, err error) {
 	l := &c.local
@@ -118,8 +118,8 @@ func (c *foreign) train(
 		} else {
 			copy(part, trained)
 		}
-		c.takeRunning(at, trained)
+		c.extractRunningStats(at, trained)
 	})
 	l.Weight = min(int64(l.Examples), l.Cap)
-	return done, cmp.Or(err, c.checkRunning())
+	return done, cmp.Or(err, c.checkRunningStats())
 }

@@ -42,17 +42,17 @@ func (f FedDF) Server(r *Round) error {
 		return err
 	}
 	params := r.withFrozen(r.Next)
-	_, err = student.Train(context.Background(), params, r.Public, r.teacher(), model.TrainConfig{
+	_, err = student.Train(context.Background(), params, r.Public, r.softTargets(), model.TrainConfig{
 		Epochs: f.Epochs, Rate: f.LearningRate, Optimiser: model.Optimiser{Kind: "adam"},
 		Schedule: model.Schedule{Kind: "cosine"},
 	})
-	r.selection.gather(r.Next[:0], params)
+	r.trainable.gather(r.Next[:0], params)
 	return err
 }
 
-// teacher returns the soft targets of the public inputs: the probabilities that follow from the
+// softTargets returns the soft targets of the public inputs: the probabilities that follow from the
 // mean of all models' logits.
-func (r *Round) teacher() []float32 {
+func (r *Round) softTargets() []float32 {
 	n := r.Network
 	sum := make([]float64, len(r.Public)/n.Inputs()*n.Outputs())
 	params, out := make([]float32, len(r.Global)), make([]float32, len(sum))

@@ -77,7 +77,7 @@ func TestTeacherByHand(t *testing.T) {
 	must(t, err)
 	r := &Round{Network: n, Global: []float32{1, 0, 0, 0}, Public: []float32{1},
 		Each: []Single{{Delta: []float32{1, 0, 0, 0}}, {Delta: []float32{-2, 1, 0, 0}}}}
-	if got := r.teacher(); math.Abs(float64(got[0])-.5) > 1e-6 || math.Abs(float64(got[1])-.5) > 1e-6 {
+	if got := r.softTargets(); math.Abs(float64(got[0])-.5) > 1e-6 || math.Abs(float64(got[1])-.5) > 1e-6 {
 		t.Errorf("%v, want a half each", got)
 	}
 }

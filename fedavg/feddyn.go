@@ -23,7 +23,7 @@ func (f FedDyn) Local(l *Local) error {
 		kernel.Axpy(grad, alpha, params)
 		kernel.Axpy(grad, -alpha, l.Global[at:][:len(grad)])
 	}
-	l.correction = &correction{mu: f.Alpha, shifted: true}
+	l.correction = &gradientCorrection{mu: f.Alpha, shifted: true}
 	if _, err := l.Train(); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func (f FedNova) Needs() Needs { return Needs{Uniform: f.Uniform, Partial: true,
 // Local implements Strategy.
 func (f FedNova) Local(l *Local) error {
 	if f.Mu > 0 {
-		l.pull(f.Mu)
+		l.addProximalTerm(f.Mu)
 	}
 	done, err := l.Train()
 	if err != nil || done.Steps == 0 || l.Config.Rate == 0 {
@@ -52,5 +52,5 @@ func (f FedNova) Server(r *Round) error {
 // Check rejects optimisers without a known ‖a‖₁, and clipping: the length of a direction does not
 // say how far a node moved.
 func (f FedNova) Check(a *Algorithm) error {
-	return cmp.Or(a.checkTravel(f.Mu), a.checkUnclipped("fednova"))
+	return cmp.Or(a.checkLocalOptimiser(f.Mu), a.checkUnclipped("fednova"))
 }

@@ -31,7 +31,7 @@ func (f FedPer) Needs() Needs { return Needs{Uniform: f.Uniform, Memory: 1} }
 
 // Personal implements Personal.
 func (f FedPer) Personal(l *Local) error {
-	layers, err := f.layers(l.Network)
+	layers, err := f.personalRanges(l.Network)
 	for _, r := range layers {
 		for i := r.From; i < r.To; i++ {
 			l.Params[i] = l.Global[i] + l.Memory[0][i]
@@ -42,7 +42,7 @@ func (f FedPer) Personal(l *Local) error {
 
 // Local implements Strategy.
 func (f FedPer) Local(l *Local) error {
-	layers, err := f.layers(l.Network)
+	layers, err := f.personalRanges(l.Network)
 	if err := cmp.Or(err, f.Personal(l)); err != nil {
 		return err
 	}
@@ -65,12 +65,12 @@ func (f FedPer) Check(a *Algorithm) error {
 		return setting.Errorf("local.logit_adjustment",
 			" is not for fedper, whose nodes predict with layers of their own")
 	}
-	_, err := f.layers(a.trained())
+	_, err := f.personalRanges(a.trainedNetwork())
 	return err
 }
 
-// layers returns the parameter ranges of the personal layers.
-func (f FedPer) layers(n *model.Network) ([]model.Range, error) {
+// personalRanges returns the parameter ranges of the personal layers.
+func (f FedPer) personalRanges(n *model.Network) ([]model.Range, error) {
 	all := slices.DeleteFunc(n.Layers(),
 		func(l model.LayerInfo) bool { return l.Parameters == 0 || l.Frozen })
 	var known []string

@@ -13,6 +13,6 @@ func (f FedProx) Needs() Needs { return Needs{Uniform: f.Uniform, Partial: true}
 
 // Local implements Strategy.
 func (f FedProx) Local(l *Local) error {
-	l.pull(f.Mu)
+	l.addProximalTerm(f.Mu)
 	return f.FedAvg.Local(l)
 }

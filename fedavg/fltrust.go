@@ -10,7 +10,7 @@ import "fmt"
 type FLTrust struct{}
 
 // Check implements Rule.
-func (FLTrust) Check(updates int) error { return atLeast("fltrust", 0, updates, majority) }
+func (FLTrust) Check(updates int) error { return checkMinUpdates("fltrust", 0, updates, majority) }
 
 // Needs implements Rule.
 func (FLTrust) Needs() RuleNeeds { return RuleNeeds{Trusted: true} }
@@ -37,6 +37,6 @@ func (FLTrust) Combine(c *Combination) error {
 	for i := range shares {
 		shares[i] /= total
 	}
-	weighted(c.Vectors, shares, c.Out)
+	addWeighted(c.Vectors, shares, c.Out)
 	return nil
 }

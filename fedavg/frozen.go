@@ -7,19 +7,19 @@ import (
 	"choir.example/model"
 )
 
-// selection lists the parts of a model's parameters that learn by gradients: all but frozen layers
+// trainableRanges lists the parts of a model's parameters that learn by gradients: all but frozen layers
 // and counts. Strategies, rules and updates see only a vector of these parts, one behind the other.
 // So nothing that they do can change the rest.
-type selection []model.Range
+type trainableRanges []model.Range
 
-// selection returns that of a model with so many parameters.
-func (a *Algorithm) selection(parameters int) (s selection) {
-	n := a.trained()
+// trainable returns that of a model with so many parameters.
+func (a *Algorithm) trainable(parameters int) (s trainableRanges) {
+	n := a.trainedNetwork()
 	switch {
 	case n == nil: // most strategies need no network on the server
-		return selection{{To: parameters}}
+		return trainableRanges{{To: parameters}}
 	case n.Frozen() == 0 || parameters < n.Size(): // callers refuse a wrong length
-		return selection{{To: min(n.Size(), parameters)}}
+		return trainableRanges{{To: min(n.Size(), parameters)}}
 	}
 	for _, t := range n.Tensors() {
 		if !t.Frozen {
@@ -38,8 +38,8 @@ func appendRange(to []model.Range, from, length int) []model.Range {
 	return append(to, model.Range{From: from, To: from + length})
 }
 
-// of returns the vector of a model's parameters. It may share their memory.
-func (s selection) of(params []float32) []float32 {
+// extract returns the vector of a model's parameters. It may share their memory.
+func (s trainableRanges) extract(params []float32) []float32 {
 	if len(s) == 1 {
 		return params[s[0].From:s[0].To]
 	}
@@ -47,7 +47,7 @@ func (s selection) of(params []float32) []float32 {
 }
 
 // gather appends the vector of a model's parameters.
-func (s selection) gather(vector, params []float32) []float32 {
+func (s trainableRanges) gather(vector, params []float32) []float32 {
 	for _, r := range s {
 		vector = append(vector, params[r.From:r.To]...)
 	}
@@ -55,15 +55,15 @@ func (s selection) gather(vector, params []float32) []float32 {
 }
 
 // scatter writes a vector to its places among a model's parameters.
-func (s selection) scatter(params, vector []float32) {
+func (s trainableRanges) scatter(params, vector []float32) {
 	for _, r := range s {
 		vector = vector[copy(params[r.From:r.To], vector):]
 	}
 }
 
-// with returns a model that has the vector, and otherwise params, which it only reads. That is the
+// merged returns a model that has the vector, and otherwise params, which it only reads. That is the
 // vector itself if there are no other parameters.
-func (s selection) with(params, vector []float32) []float32 {
+func (s trainableRanges) merged(params, vector []float32) []float32 {
 	if len(vector) == len(params) {
 		return vector
 	}
@@ -73,7 +73,7 @@ func (s selection) with(params, vector []float32) []float32 {
 }
 
 // index returns the place in the vector of a selected parameter.
-func (s selection) index(parameter int) (at int) {
+func (s trainableRanges) index(parameter int) (at int) {
 	for _, r := range s {
 		at += max(min(parameter, r.To)-r.From, 0)
 	}
@@ -85,48 +85,48 @@ func (r *Round) withFrozen(vector []float32) []float32 {
 	if r.Network.Frozen() == 0 {
 		return vector
 	}
-	return r.selection.with(r.params[:r.Network.Size()], vector)
+	return r.trainable.merged(r.params[:r.Network.Size()], vector)
 }
 
-// partial is the engine of networks with frozen layers. Its trainer works on the whole network, and
+// frozenEngine is the engine of networks with frozen layers. Its trainer works on the whole network, and
 // the strategy on the vector.
-type partial struct {
-	*native
+type frozenEngine struct {
+	*nativeEngine
 	params []float32 // of the whole network
 	sum    []float32 // the vector of a private step's gradient
 	ranges []model.Range
 }
 
-func (c *partial) train(ctx context.Context, cfg model.TrainConfig) (model.Training, error) {
-	l, s := &c.local, c.selection
+func (c *frozenEngine) train(ctx context.Context, cfg model.TrainConfig) (model.Training, error) {
+	l, s := &c.local, c.trainable
 	c.params = append(c.params[:0], c.global()...)
 	s.scatter(c.params, l.Params)
 	if adjust := cfg.Adjust; adjust != nil {
 		cfg.Adjust = func(at int, params, grad []float32) { adjust(s.index(at), params, grad) }
 	}
-	done, err := c.trainParams(ctx, c.params, cfg, c.private(l.work.Private))
+	done, err := c.trainParams(ctx, c.params, cfg, c.maskNoise(l.work.Private))
 	s.gather(l.Params[:0], c.params)
 	return done, err
 }
 
-// private returns p with a Noise that sees only the vector. p may be nil.
-func (c *partial) private(p *model.Private) *model.Private {
+// maskNoise returns p with a Noise that sees only the vector. p may be nil.
+func (c *frozenEngine) maskNoise(p *model.Private) *model.Private {
 	if p == nil {
 		return nil
 	}
 	own := *p
 	own.Noise = func(sum []float32) {
-		c.sum = c.selection.gather(c.sum[:0], sum)
+		c.sum = c.trainable.gather(c.sum[:0], sum)
 		p.Noise(c.sum)
-		c.selection.scatter(sum, c.sum)
+		c.trainable.scatter(sum, c.sum)
 	}
 	return &own
 }
 
-func (c *partial) touched() []model.Range {
+func (c *frozenEngine) touchedRanges() []model.Range {
 	c.ranges = c.ranges[:0]
 	for _, r := range c.trainer.Touched() {
-		c.ranges = appendRange(c.ranges, c.selection.index(r.From), r.To-r.From)
+		c.ranges = appendRange(c.ranges, c.trainable.index(r.From), r.To-r.From)
 	}
 	return c.ranges
 }

@@ -20,7 +20,7 @@ type GeometricMedian struct {
 
 // Check implements Rule.
 func (r GeometricMedian) Check(updates int) error {
-	return atLeast("geometric-median", r.F, updates, majority)
+	return checkMinUpdates("geometric-median", r.F, updates, majority)
 }
 
 // Needs implements Rule.
@@ -29,12 +29,12 @@ func (GeometricMedian) Needs() RuleNeeds { return RuleNeeds{} }
 // Combine implements Rule.
 func (r GeometricMedian) Combine(c *Combination) error {
 	r.Smoothing = c.onGrid(r.Smoothing)
-	weighted(c.Vectors, r.weights(squaredDistances(c.Vectors), len(c.Vectors)), c.Out)
+	addWeighted(c.Vectors, r.weights(squaredDistances(c.Vectors), len(c.Vectors)), c.Out)
 	return nil
 }
 
-// settled is the largest change of a weight at which the iterations stop.
-const settled = 1e-12
+// weiszfeldTolerance is the largest change of a weight at which the iterations stop.
+const weiszfeldTolerance = 1e-12
 
 // weights returns the weights, with sum 1, whose weighted mean is the geometric median of n
 // vectors.
@@ -45,7 +45,7 @@ func (r GeometricMedian) weights(squared []float64, n int) []float64 {
 	}
 	for range cmp.Or(r.Iterations, 100) {
 		var total float64
-		for i, d := range fromMean(squared, w) {
+		for i, d := range distancesFromMean(squared, w) {
 			next[i] = 1 / max(math.Sqrt(max(d, 0)), r.Smoothing)
 			total += next[i]
 		}
@@ -55,16 +55,16 @@ func (r GeometricMedian) weights(squared []float64, n int) []float64 {
 			change = max(change, math.Abs(next[i]-w[i]))
 		}
 		w, next = next, w
-		if change < settled {
+		if change < weiszfeldTolerance {
 			break
 		}
 	}
 	return w
 }
 
-// fromMean returns the squared distances between the vectors and their mean with weights w: for
+// distancesFromMean returns the squared distances between the vectors and their mean with weights w: for
 // each j, Σ w_k·D_kj − ½·Σ w_k·w_l·D_kl.
-func fromMean(squared, w []float64) []float64 {
+func distancesFromMean(squared, w []float64) []float64 {
 	n := len(w)
 	out := make([]float64, n)
 	var spread float64

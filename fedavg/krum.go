@@ -16,7 +16,7 @@ type Krum struct {
 }
 
 // Check implements Rule.
-func (r Krum) Check(updates int) error { return atLeast("krum", r.F, updates, twicePlusThree) }
+func (r Krum) Check(updates int) error { return checkMinUpdates("krum", r.F, updates, twicePlusThree) }
 
 // Needs implements Rule.
 func (Krum) Needs() RuleNeeds { return RuleNeeds{} }
@@ -37,12 +37,12 @@ type MultiKrum struct {
 
 // Check implements Rule.
 func (r MultiKrum) Check(updates int) error {
-	if err := atLeast("multi-krum", r.F, updates, twicePlusThree); err != nil {
+	if err := checkMinUpdates("multi-krum", r.F, updates, twicePlusThree); err != nil {
 		return err
 	}
-	if most := updates - r.F; r.Select > most {
+	if maxN := updates - r.F; r.Select > maxN {
 		return setting.At("select",
-			fmt.Errorf("multi-krum: select is %d, want at most %d of %d updates", r.Select, most, updates))
+			fmt.Errorf("multi-krum: select is %d, want at most %d of %d updates", r.Select, maxN, updates))
 	}
 	return nil
 }
@@ -64,20 +64,20 @@ func (r MultiKrum) Combine(c *Combination) error {
 // neighbours holds, for each vector of a round, the others sorted by distance. Removed vectors are
 // skipped.
 type neighbours struct {
-	squared []float64 // distances, n×n
-	near    [][]int   // for each vector the others, the closest first
-	removed []bool
-	n, left int
-	f       int
+	squared      []float64 // distances, n×n
+	nearest      [][]int   // for each vector the others, the closest first
+	removed      []bool
+	n, remaining int
+	f            int
 }
 
 func newNeighbours(squared []float64, n, f int) *neighbours {
-	k := &neighbours{squared: squared, removed: make([]bool, n), n: n, left: n, f: f}
+	k := &neighbours{squared: squared, removed: make([]bool, n), n: n, remaining: n, f: f}
 	for i := range n {
 		near := slices.DeleteFunc(indices(n), func(j int) bool { return j == i })
 		slices.SortStableFunc(near,
 			func(a, b int) int { return cmp.Compare(squared[i*n+a], squared[i*n+b]) })
-		k.near = append(k.near, near)
+		k.nearest = append(k.nearest, near)
 	}
 	return k
 }
@@ -85,8 +85,8 @@ func newNeighbours(squared []float64, n, f int) *neighbours {
 // score is the sum of the squared distances to the left-f-2 nearest remaining vectors, at least
 // one.
 func (k *neighbours) score(i int) (sum float64) {
-	count := max(k.left-k.f-2, 1)
-	for _, j := range k.near[i] {
+	count := max(k.remaining-k.f-2, 1)
+	for _, j := range k.nearest[i] {
 		if k.removed[j] {
 			continue
 		}
@@ -100,13 +100,13 @@ func (k *neighbours) score(i int) (sum float64) {
 
 // best returns the remaining vector with the lowest score, of several the first.
 func (k *neighbours) best() int {
-	best, least := -1, 0.
+	best, minN := -1, 0.
 	for i, removed := range k.removed {
 		if removed {
 			continue
 		}
-		if s := k.score(i); best < 0 || s < least {
-			best, least = i, s
+		if s := k.score(i); best < 0 || s < minN {
+			best, minN = i, s
 		}
 	}
 	return best
@@ -115,7 +115,7 @@ func (k *neighbours) best() int {
 // remove takes vector i out.
 func (k *neighbours) remove(i int) {
 	k.removed[i] = true
-	k.left--
+	k.remaining--
 }
 
 // indices returns 0 to n-1.

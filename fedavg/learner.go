@@ -14,29 +14,29 @@ import (
 type learner interface {
 	// shape describes the round's updates, without evaluations and without their encoding.
 	shape() Shape
-	// contribute makes a node's update, after Client.begin.
-	contribute(c *Client, w *Work) (*Update, error)
+	// clientUpdate makes a node's update, after Client.begin.
+	clientUpdate(c *Client, w *Work) (*Update, error)
 	// changed returns the parts of that update's vectors that may differ from zero.
 	changed(c *Client) []model.Range
-	// advance returns the next model.
-	advance(global []float32, state [][]float32, c Counted) ([]float32, error)
+	// serverUpdate returns the next model.
+	serverUpdate(global []float32, state [][]float32, c Counted) ([]float32, error)
 }
 
 func (a *Algorithm) learner(round uint64) learner {
 	if t := a.tally(round); t != nil {
-		return tally{t}
+		return tallyLearner{t}
 	}
 	if mechanism.SharesNoise(a.Privacy) {
-		return noisedSum{gradients{a}}
+		return sharedNoiseLearner{gradientLearner{a}}
 	}
-	return gradients{a}
+	return gradientLearner{a}
 }
 
 func (a *Algorithm) tally(round uint64) family.Tally {
 	if a.Network == nil { // most strategies need none on the server
 		return nil
 	}
-	return family.Learning(a.Network.Family(), a.Coarse).Tally(family.InRun(round, a.Began), a.Recount)
+	return family.ForTraining(a.Network.Family(), a.Coarse).Tally(family.RoundInRun(round, a.Began), a.Recount)
 }
 
 // Counts reports whether nodes count in a training round, from 1, instead of training.
@@ -49,13 +49,13 @@ func (a *Algorithm) ShapeIn(round uint64) Shape {
 	return s
 }
 
-// gradients learns by the algorithm's strategy and robust rule.
-type gradients struct{ *Algorithm }
+// gradientLearner learns by the algorithm's strategy and robust rule.
+type gradientLearner struct{ *Algorithm }
 
-func (g gradients) shape() Shape                  { return g.Shape() }
-func (gradients) changed(c *Client) []model.Range { return c.changed }
+func (g gradientLearner) shape() Shape                  { return g.Shape() }
+func (gradientLearner) changed(c *Client) []model.Range { return c.changed }
 
-func (g gradients) contribute(c *Client, w *Work) (*Update, error) {
+func (g gradientLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
 	copy(c.local.Params, c.local.Global)
 	if err := g.Strategy.Local(&c.local); err != nil {
 		return nil, err
@@ -63,19 +63,19 @@ func (g gradients) contribute(c *Client, w *Work) (*Update, error) {
 	return c.encode(w.Seed)
 }
 
-func (g gradients) advance(global []float32, state [][]float32, c Counted) ([]float32, error) {
-	return g.step(global, state, c, func(i int) float64 { return g.GridOf(i).Step() })
+func (g gradientLearner) serverUpdate(global []float32, state [][]float32, c Counted) ([]float32, error) {
+	return g.combineGradients(global, state, c, func(i int) float64 { return g.GridOf(i).Step() })
 }
 
-// tally learns from the plain sum of one vector of each node.
-type tally struct{ family.Tally }
+// tallyLearner learns from the plain sum of one vector of each node.
+type tallyLearner struct{ family.Tally }
 
-func (t tally) shape() Shape {
+func (t tallyLearner) shape() Shape {
 	return Shape{Vectors: []int{t.Len()}, WeightCap: 1}
 }
-func (t tally) changed(*Client) []model.Range { return []model.Range{{To: t.Len()}} }
+func (t tallyLearner) changed(*Client) []model.Range { return []model.Range{{To: t.Len()}} }
 
-func (t tally) contribute(c *Client, w *Work) (_ *Update, err error) {
+func (t tallyLearner) clientUpdate(c *Client, w *Work) (_ *Update, err error) {
 	var vector []int32
 	if w.Source != nil {
 		vector, err = t.ContributeFrom(w.Global, w.Source, w.Cache)
@@ -89,7 +89,7 @@ func (t tally) contribute(c *Client, w *Work) (_ *Update, err error) {
 	return &Update{Vectors: [][]int32{vector}, Weight: 1}, nil
 }
 
-func (t tally) advance(global []float32, _ [][]float32, c Counted) ([]float32, error) {
+func (t tallyLearner) serverUpdate(global []float32, _ [][]float32, c Counted) ([]float32, error) {
 	if s := c.Sum; s.Count == 0 || len(s.Vectors) != 1 || len(s.Vectors[0]) != t.Len() {
 		return nil, fmt.Errorf("combine: the sum is not a table of %d counts", t.Len())
 	}

@@ -9,7 +9,7 @@ type CoordinateMedian struct {
 
 // Check implements Rule.
 func (r CoordinateMedian) Check(updates int) error {
-	return atLeast("median", r.F, updates, majority)
+	return checkMinUpdates("median", r.F, updates, majority)
 }
 
 // Needs implements Rule.
@@ -18,6 +18,6 @@ func (CoordinateMedian) Needs() RuleNeeds { return RuleNeeds{} }
 // Combine implements Rule.
 func (CoordinateMedian) Combine(c *Combination) error {
 	n := len(c.Vectors)
-	sortedMean(c.Vectors, (n-1)/2, n/2+1, c.Out)
+	meanOfRanks(c.Vectors, (n-1)/2, n/2+1, c.Out)
 	return nil
 }

@@ -10,7 +10,9 @@ type NormBound struct {
 }
 
 // Check implements Rule.
-func (r NormBound) Check(updates int) error { return atLeast("norm-bound", r.F, updates, majority) }
+func (r NormBound) Check(updates int) error {
+	return checkMinUpdates("norm-bound", r.F, updates, majority)
+}
 
 // Needs implements Rule.
 func (NormBound) Needs() RuleNeeds { return RuleNeeds{} }
@@ -21,10 +23,10 @@ func (r NormBound) Combine(c *Combination) error {
 	for i, v := range c.Vectors {
 		norms[i] = norm(v)
 	}
-	shares := clipShares(norms, c.onGrid(r.Norm))
+	shares := clipFactors(norms, c.onGrid(r.Norm))
 	for i := range shares {
 		shares[i] /= float64(len(shares))
 	}
-	weighted(c.Vectors, shares, c.Out)
+	addWeighted(c.Vectors, shares, c.Out)
 	return nil
 }

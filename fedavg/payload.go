@@ -47,8 +47,8 @@ func versionFor(c Cut, es []model.Evaluation) uint64 {
 	return versionCut
 }
 
-// writeEnd writes what the versions after versionPlain have at their end.
-func (f format) writeEnd(w *canon.Writer, c Cut, es []model.Evaluation) {
+// writeTrailer writes what the versions after versionPlain have at their end.
+func (f wireFormat) writeTrailer(w *canon.Writer, c Cut, es []model.Evaluation) {
 	version := versionFor(c, es)
 	if version >= versionCut {
 		w.Int(c.Updates)
@@ -66,14 +66,14 @@ func (f format) writeEnd(w *canon.Writer, c Cut, es []model.Evaluation) {
 	}
 }
 
-// readEnd reads what writeEnd wrote into an encoding of the version.
-func (f format) readEnd(r *canon.Reader, version uint64, es []model.Evaluation) (c Cut) {
+// readTrailer reads what writeTrailer wrote into an encoding of the version.
+func (f wireFormat) readTrailer(r *canon.Reader, version uint64, es []model.Evaluation) (c Cut) {
 	if version >= versionCut {
 		c = Cut{r.Int(), r.Int()}
 	}
 	if version >= versionSums {
 		for i := range es {
-			es[i].Sums = f.counts(maxSums)(r)
+			es[i].Sums = f.countsReader(maxSums)(r)
 		}
 	}
 	if version >= versionReported {
@@ -99,7 +99,7 @@ func readVersion(r *canon.Reader) (uint64, error) {
 // Encode returns the encoding of the payload: the bytes that a node signs. The result
 // belongs to the caller.
 func (p *Payload) Encode() []byte {
-	w := canon.Writer{Buf: make([]byte, 0, roomBefore)}
+	w := canon.Writer{Buf: make([]byte, 0, prefixBytes)}
 	f := p.format()
 	f.write(&w)
 	w.Uint(versionFor(p.Cut, p.Evaluations))
@@ -107,7 +107,7 @@ func (p *Payload) Encode() []byte {
 	f.writeVectors(&w, p.Vectors)
 	f.writeScalars(&w, &p.Update)
 	f.writeEvaluations(&w, p.Evaluations)
-	f.writeEnd(&w, p.Cut, p.Evaluations)
+	f.writeTrailer(&w, p.Cut, p.Evaluations)
 	if f.coded {
 		writePadding(&w)
 	}
@@ -118,28 +118,30 @@ func (p *Payload) Encode() []byte {
 // have several encodings with Bits or Coded. The result shares no memory with b. Counts larger
 // than b can hold are an error. It does not know the shape: call Check on the result.
 func DecodePayload(b []byte) (*Payload, error) {
-	return decodePayload(b, room{maxCoordinates, maxCoordinates, MaxParts})
+	return decodePayload(b, decodeLimits{maxCoordinates, maxCoordinates, MaxParts})
 }
 
 // Decode is DecodePayload for bytes from somebody else. Sparse, packed and coded integers get no
 // more memory than the shape needs.
-func (s Shape) Decode(b []byte) (*Payload, error) { return decodePayload(b, s.room()) }
+func (s Shape) Decode(b []byte) (*Payload, error) { return decodePayload(b, s.decodeLimits()) }
 
-// room bounds what a payload may have in formats with more integers than bytes.
-type room struct{ coordinates, scalars, evaluations int }
+// decodeLimits bounds what a payload may have in formats with more integers than bytes.
+type decodeLimits struct{ coordinates, scalars, evaluations int }
 
-func (s Shape) room() room { return room{int(s.coordinates()), s.Scalars, s.Evaluations} }
+func (s Shape) decodeLimits() decodeLimits {
+	return decodeLimits{int(s.coordinates()), s.Scalars, s.Evaluations}
+}
 
-func decodePayload(b []byte, most room) (*Payload, error) {
-	return readPayload(canon.NewReader(b), most, func(r *canon.Reader, f format, p *Payload) {
-		p.Vectors = f.readVectors(r, most.coordinates)
+func decodePayload(b []byte, maxN decodeLimits) (*Payload, error) {
+	return readPayload(canon.NewReader(b), maxN, func(r *canon.Reader, f wireFormat, p *Payload) {
+		p.Vectors = f.readVectors(r, maxN.coordinates)
 	})
 }
 
 // readPayload reads a payload to its end. vectors reads the vectors into p, which has all that
 // comes before them.
 func readPayload(
-	r *canon.Reader, most room, vectors func(r *canon.Reader, f format, p *Payload),
+	r *canon.Reader, maxN decodeLimits, vectors func(r *canon.Reader, f wireFormat, p *Payload),
 ) (*Payload, error) {
 	size := r.Left()
 	f := readFormat(r)
@@ -150,9 +152,9 @@ func readPayload(
 	h, weight := intcodec.ReadHeader(r)
 	p := &Payload{Header(h), Update{Weight: weight, Sparse: f.sparse, Bits: f.bits, Coded: f.coded}}
 	vectors(r, f, p)
-	p.Scalars = f.readScalars(r, len(p.Vectors), most.scalars)
-	p.Evaluations = f.readEvaluations(r, most.evaluations)
-	p.Cut = f.readEnd(r, version, p.Evaluations)
+	p.Scalars = f.readScalars(r, len(p.Vectors), maxN.scalars)
+	p.Evaluations = f.readEvaluations(r, maxN.evaluations)
+	p.Cut = f.readTrailer(r, version, p.Evaluations)
 	if f.coded {
 		readPadding(r, size-r.Left())
 	}
@@ -164,15 +166,15 @@ func readPayload(
 
 // Bytes to reserve before and after the vectors of an encoding; more is rarely needed.
 const (
-	roomBefore = 512
-	roomAfter  = 16 << 10
+	prefixBytes = 512
+	suffixBytes = 16 << 10
 )
 
 // writeVectors writes a count and the vectors. It reserves room for what follows, so that they need
 // not be copied again.
 func writeVectors[T codec.Int](w *canon.Writer, vs [][]T) {
 	w.Uint(uint64(len(vs)))
-	widths, size := make([]int, len(vs)), roomAfter
+	widths, size := make([]int, len(vs)), suffixBytes
 	for i, v := range vs {
 		widths[i] = codec.Width(v)
 		size += widths[i]*len(v) + 32
@@ -238,7 +240,7 @@ func readParts(r *canon.Reader) int {
 	return n
 }
 
-func (f format) writeEvaluations(w *canon.Writer, es []model.Evaluation) {
+func (f wireFormat) writeEvaluations(w *canon.Writer, es []model.Evaluation) {
 	w.Uint(uint64(len(es)))
 	for i := range es {
 		e := &es[i]
@@ -251,14 +253,14 @@ func (f format) writeEvaluations(w *canon.Writer, es []model.Evaluation) {
 }
 
 // readEvaluations reads what writeEvaluations wrote. If they are coded, it reads at most most.
-func (f format) readEvaluations(r *canon.Reader, most int) []model.Evaluation {
+func (f wireFormat) readEvaluations(r *canon.Reader, maxN int) []model.Evaluation {
 	var es []model.Evaluation
 	n := readParts(r)
-	if f.coded && n > most {
-		r.Fail("%d evaluations, want at most %d", n, most)
+	if f.coded && n > maxN {
+		r.Fail("%d evaluations, want at most %d", n, maxN)
 	}
 	for len(es) < n && r.Err() == nil {
-		histogram := f.counts(2 * model.Bins)
+		histogram := f.countsReader(2 * model.Bins)
 		es = append(es, model.Evaluation{
 			Examples: r.Int(), Correct: r.Int(), Loss: r.Int(),
 			Positives: histogram(r), Negatives: histogram(r),

@@ -24,9 +24,9 @@ const UpdatesMasked = mechanism.Masked
 // NoColluders is the value of Privacy.Colluders for none, because 0 stands for the default.
 const NoColluders = mechanism.NoColluders
 
-// protect gives an algorithm with a strategy and a grid its protection. It does not check the
+// applyPrivacy gives an algorithm with a strategy and a grid its protection. It does not check the
 // settings of the noise.
-func (s *Settings) protect(a *Algorithm) error {
+func (s *Settings) applyPrivacy(a *Algorithm) error {
 	if err := mechanism.CheckMasks(s.Privacy); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (s *Settings) protect(a *Algorithm) error {
 	case p.Mechanism != "" && p.Mechanism != "none":
 		return setting.Errorf("privacy.mechanism", " %.40q, want none", p.Mechanism)
 	case p.Protects():
-		return s.protectExamples(a)
+		return s.applyDPSGD(a)
 	case cmp.Or(p.Protect, ProtectNone) != ProtectNone:
 		return setting.Errorf("privacy.protect", " is %.40q, want example or none", p.Protect)
 	case p != unprotected:
@@ -54,13 +54,13 @@ func (s *Settings) protect(a *Algorithm) error {
 	return nil
 }
 
-// protectExamples sets up DP-SGD, which clips gradients and not updates. Clipped gradients are
+// applyDPSGD sets up DP-SGD, which clips gradients and not updates. Clipped gradients are
 // short, so it has a usual learning rate of its own.
-func (s *Settings) protectExamples(a *Algorithm) error {
+func (s *Settings) applyDPSGD(a *Algorithm) error {
 	p, l := s.Privacy, s.Local
 	a.Privacy = p
 	if p.Clip > 0 && l.LearningRate == 0 && l.Optimiser == (model.Optimiser{}) {
-		a.Local.Rate = mechanism.UsualRate(p)
+		a.Local.Rate = mechanism.DefaultLearningRate(p)
 	}
 	if _, oneStep := a.Strategy.(FedSGD); oneStep && p.Steps != 1 {
 		return setting.Errorf("privacy.steps", " is %d, and fedsgd takes 1", p.Steps)

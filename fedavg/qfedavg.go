@@ -12,9 +12,9 @@ type QFedAvg struct {
 	Q float64 // q, at least 0: a larger q is fairer; 0 is uniform FedAvg
 }
 
-// fairLoss is the loss, in nat, that gives an update the largest weight: that of a model that
+// maxFairLoss is the loss, in nat, that gives an update the largest weight: that of a model that
 // guesses among 54 classes. Higher losses get the same weight. The smallest weight is 1.
-const fairLoss = 4
+const maxFairLoss = 4
 
 // Needs implements Strategy.
 func (q QFedAvg) Needs() Needs { return Needs{Scalars: 1} }
@@ -28,16 +28,16 @@ func (q QFedAvg) Local(l *Local) error {
 	if _, err := l.Train(); err != nil {
 		return err
 	}
-	l.Weight = int64(math.Round(float64(l.Cap) * math.Min(1, math.Pow(loss/fairLoss, q.Q))))
+	l.Weight = int64(math.Round(float64(l.Cap) * math.Min(1, math.Pow(loss/maxFairLoss, q.Q))))
 	l.Scalars[0] = 1
-	if square := l.moved(); q.Q > 0 && square > 0 && loss > 0 {
+	if square := l.squaredDeltaNorm(); q.Q > 0 && square > 0 && loss > 0 {
 		l.Scalars[0] = math.Min(MaxScalar, 1+q.Q*square/(l.Config.Rate*loss))
 	}
 	return nil
 }
 
-// moved is ‖Params − Global‖².
-func (l *Local) moved() (square float64) {
+// squaredDeltaNorm is ‖Params − Global‖².
+func (l *Local) squaredDeltaNorm() (square float64) {
 	for _, r := range l.Touched() {
 		for i := r.From; i < r.To; i++ {
 			d := float64(l.Params[i]) - float64(l.Global[i])

@@ -144,16 +144,16 @@ func (s RobustSettings) RootExamples() int {
 	return cmp.Or(s.Root, DefaultRootExamples)
 }
 
-// A bound returns the number of updates that a rule needs to withstand f liars.
-type bound func(f int) int
+// A minUpdatesFunc returns the number of updates that a rule needs to withstand f liars.
+type minUpdatesFunc func(f int) int
 
 func majority(f int) int           { return 2*f + 1 }
 func twicePlusThree(f int) int     { return 2*f + 3 }
 func fourTimesPlusThree(f int) int { return 4*f + 3 }
 
-// atLeast returns an error if there are fewer updates than the rule needs. It names numbers that
+// checkMinUpdates returns an error if there are fewer updates than the rule needs. It names numbers that
 // would work.
-func atLeast(rule string, f, updates int, needs bound) error {
+func checkMinUpdates(rule string, f, updates int, needs minUpdatesFunc) error {
 	want := needs(f)
 	if updates >= want {
 		return nil

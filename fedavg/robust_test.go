@@ -242,12 +242,12 @@ func TestRulesMatchTheirDefinitions(t *testing.T) {
 	tier.Long.Require(t)
 	for _, r := range robustRules() {
 		for _, size := range []int{1, 5, 130, 700} {
-			for _, liars := range []int{0, liarsInTests} {
-				t.Run(fmt.Sprint(r.name, "/", size, "/", liars), func(t *testing.T) {
-					rng := rand.New(rand.NewPCG(uint64(size), uint64(liars)))
+			for _, byzantine := range []int{0, liarsInTests} {
+				t.Run(fmt.Sprint(r.name, "/", size, "/", byzantine), func(t *testing.T) {
+					rng := rand.New(rand.NewPCG(uint64(size), uint64(byzantine)))
 					v, trusted, last := cloud(rng, 23, size), cloud(rng, 1, size)[0],
 						asFloats(cloud(rng, 1, size)[0])
-					for i := range liars {
+					for i := range byzantine {
 						for k := range v[5*i] {
 							v[5*i][k] = int32(rng.IntN(2*MaxQ) - MaxQ)
 						}
@@ -398,7 +398,7 @@ func TestAroundMedian(t *testing.T) {
 			v = append(v, []int32{x})
 		}
 		out := []float64{0}
-		aroundMedian(v, c.count, out)
+		meanAroundMedian(v, c.count, out)
 		if out[0] != c.want {
 			t.Errorf("%d of %v: %v, want %v", c.count, c.values, out, c.want)
 		}

@@ -8,28 +8,28 @@ import (
 	"choir.example/model/kernel"
 )
 
-// A mirror is a strategy whose server keeps the mean of the nodes' memories, by adding up a vector
+// A stateMirror is a strategy whose server keeps the mean of the nodes' memories, by adding up a vector
 // of their updates. A memory must then follow the rounded vector, or the two would drift apart.
-type mirror interface {
-	// mirrors returns the vector that is added to the first memory, and its factor.
-	mirrors() (vector int, factor float64)
+type stateMirror interface {
+	// mirroredVector returns the vector that is added to the first memory, and its factor.
+	mirroredVector() (vector int, factor float64)
 }
 
-func (Scaffold) mirrors() (int, float64) { return 1, 1 }
-func (f FedDyn) mirrors() (int, float64) { return 0, -f.Alpha }
+func (Scaffold) mirroredVector() (int, float64) { return 1, 1 }
+func (f FedDyn) mirroredVector() (int, float64) { return 0, -f.Alpha }
 
-// prepare votes on the i-th vector's next step. It first shortens the vector to the clip norm,
+// prepareVector votes on the i-th vector's next step. It first shortens the vector to the clip norm,
 // with room for what rounding adds.
-func (c *Client) prepare(v []float32, i int) {
+func (c *Client) prepareVector(v []float32, i int) {
 	a, norm := c.round, normWithin(v, c.changed)
 	if a.Clip > 0 {
 		grid := a.GridOf(i)
 		room := float64(grid.ClipSquared(a.Clip)) - float64(len(v))/4
-		if most := grid.Step() * math.Sqrt(max(room, 0)); norm > most {
+		if maxN := grid.Step() * math.Sqrt(max(room, 0)); norm > maxN {
 			for _, r := range c.changed {
-				kernel.Scale(v[r.From:r.To], float32(most/norm))
+				kernel.Scale(v[r.From:r.To], float32(maxN/norm))
 			}
-			norm = most
+			norm = maxN
 		}
 	}
 	a.vote(ballotOf(c.scalars, i, a.ballots()), i, norm)
@@ -48,11 +48,11 @@ func normWithin(v []float32, parts []model.Range) float64 {
 // mirrorRounding adds the rounding errors of a part of the i-th vector to the memory that mirrors
 // it. The part begins at parameter at.
 func (c *Client) mirrorRounding(i, at int, part []float32, q []int32) {
-	m, ok := c.a.Strategy.(mirror)
+	m, ok := c.a.Strategy.(stateMirror)
 	if !ok {
 		return
 	}
-	vector, factor := m.mirrors()
+	vector, factor := m.mirroredVector()
 	if vector != i {
 		return
 	}
@@ -62,10 +62,10 @@ func (c *Client) mirrorRounding(i, at int, part []float32, q []int32) {
 	}
 }
 
-// trim brings integers that rounding took just beyond a squared norm back within it. It moves as
+// trimToNorm brings integers that rounding took just beyond a squared norm back within it. It moves as
 // few as it must one step toward zero, from a random place on. codec.Clip would move them all, and
 // erase an update of ones.
-func trim(q []int32, clipSquared int64, random *rand.PCG) {
+func trimToNorm(q []int32, clipSquared int64, random *rand.PCG) {
 	excess := -float64(clipSquared)
 	for _, v := range q {
 		excess += float64(int64(v) * int64(v))

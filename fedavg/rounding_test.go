@@ -21,14 +21,14 @@ func along(got, want []float32) (share, off float64) {
 
 // Most coordinates round to zero, and the mean of many updates is still the delta.
 func TestCoarseRoundingIsUnbiased(t *testing.T) {
-	v := newVoters(t, largeModel, Settings{})
+	v := newVoters(t, largeModelParams, Settings{})
 	v.honest(.01)
 	delta := v.delta(.01)
 	var updates []*Update
 	for range 25 {
 		updates = append(updates, v.update(delta))
 	}
-	if bits := 8 * float64(updates[0].Bytes()) / largeModel; bits > 1.3 {
+	if bits := 8 * float64(updates[0].Bytes()) / largeModelParams; bits > 1.3 {
 		t.Errorf("%.2f bits a parameter", bits)
 	}
 	if share, off := along(v.round(updates...), delta); math.Abs(share-1) > .01 || off > .35 {
@@ -38,7 +38,7 @@ func TestCoarseRoundingIsUnbiased(t *testing.T) {
 
 // Coordinators accept a clipped update, and it keeps nearly all of its length.
 func TestClipWithAdaptiveSteps(t *testing.T) {
-	for _, size := range []int{2, 300, largeModel} {
+	for _, size := range []int{2, 300, largeModelParams} {
 		v := newVoters(t, size, Settings{Privacy: Privacy{Clip: 1}})
 		for _, norm := range []float64{30, 30, 1, 1, .3, .1} {
 			delta := v.delta(1)
@@ -67,7 +67,7 @@ func lengthOf(v []float32) (length float64) {
 
 func TestTrimMovesFewIntegers(t *testing.T) {
 	q := []int32{1, -1, 0, 1, -1, 1, 0, -1}
-	trim(q, 4, rand.NewPCG(1, 1))
+	trimToNorm(q, 4, rand.NewPCG(1, 1))
 	if squared := dot(q, q); squared != 4 {
 		t.Errorf("%v, want four ones", q)
 	}
@@ -80,9 +80,9 @@ func TestRulesWithAdaptiveSteps(t *testing.T) {
 		{Rule: "median"}, {Rule: "trimmed-mean", F: 1}, {Rule: "geometric-median", Smoothing: .1},
 		{Rule: "centred-clipping", Radius: .5}, {Rule: "norm-bound", Norm: 1},
 	} {
-		v := newVoters(t, largeModel, Settings{Robust: rule})
+		v := newVoters(t, largeModelParams, Settings{Robust: rule})
 		exact, err := (&Settings{Robust: rule, Architecture: v.a.Network.Architecture()}).Algorithm(
-			[]int{largeModel - 1}, 1)
+			[]int{largeModelParams - 1}, 1)
 		must(t, err)
 		exact.Strategy = v.a.Strategy
 		plain := *v

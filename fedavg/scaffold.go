@@ -31,7 +31,7 @@ func (s Scaffold) Local(l *Local) error {
 		kernel.Axpy(grad, -1, ci[at:][:len(grad)])
 		kernel.Axpy(grad, 1, c[at:][:len(grad)])
 	}
-	l.correction = &correction{shifted: true}
+	l.correction = &gradientCorrection{shifted: true}
 	done, err := l.Train()
 	if err != nil {
 		return err
@@ -62,5 +62,5 @@ func (s Scaffold) Server(r *Round) error {
 // Check rejects optimisers whose steps are not a sum of gradients, and clipping, after which c
 // would no longer be the mean of all c_i.
 func (Scaffold) Check(a *Algorithm) error {
-	return cmp.Or(a.checkTravel(0), a.checkUnclipped("scaffold"))
+	return cmp.Or(a.checkLocalOptimiser(0), a.checkUnclipped("scaffold"))
 }

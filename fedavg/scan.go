@@ -15,7 +15,7 @@ import (
 // ever holding a vector: those of the result are empty. If the bytes are a payload that does not
 // fit the shape, Scan returns it together with the error.
 func (s Shape) Scan(r io.Reader, size int64) (*Payload, error) {
-	return (&scan{shape: s}).read(r, size)
+	return (&payloadScanner{shape: s}).read(r, size)
 }
 
 // AddFrom adds the payload that r holds while it reads it as Scan does. After an error the sum may
@@ -25,7 +25,7 @@ func (s *Sum) AddFrom(shape Shape, r io.Reader, size int64) (*Payload, error) {
 	if !slices.EqualFunc(s.Vectors, shape.Vectors, fits) {
 		return nil, errors.New("fold update: its shape is not the sum's")
 	}
-	p, err := (&scan{shape: shape, into: s}).read(r, size)
+	p, err := (&payloadScanner{shape: shape, into: s}).read(r, size)
 	if err != nil {
 		return p, err
 	}
@@ -40,95 +40,95 @@ func (s *Sum) withoutVectors(f func() error) error {
 	return f()
 }
 
-// scan checks the vectors of one payload block by block, and may add them to a sum.
-type scan struct {
-	shape  Shape
-	into   *Sum  // may be nil
-	factor int32 // of the coordinates in that sum
-	misfit error // the first reason why the update does not fit the shape; nothing is added after it
-	block  []int32
+// payloadScanner checks the vectors of one payload block by block, and may add them to a sum.
+type payloadScanner struct {
+	shape    Shape
+	into     *Sum  // may be nil
+	factor   int32 // of the coordinates in that sum
+	shapeErr error // the first reason why the update does not fit the shape; nothing is added after it
+	block    []int32
 
-	vector  int     // the one being read
-	squared float64 // its norm so far, added up as checkVector does
+	vector      int     // the one being read
+	squaredNorm float64 // its norm so far, added up as checkVector does
 }
 
-func (c *scan) read(from io.Reader, size int64) (*Payload, error) {
+func (c *payloadScanner) read(from io.Reader, size int64) (*Payload, error) {
 	s := c.shape
-	r := canon.NewStream(from, size, besideVectors(s.Scalars, s.Evaluations))
-	p, err := readPayload(r, s.room(), c.vectors)
+	r := canon.NewStream(from, size, maxNonVectorBytes(s.Scalars, s.Evaluations))
+	p, err := readPayload(r, s.decodeLimits(), c.vectors)
 	if err != nil {
 		return nil, err
 	}
-	return p, cmp.Or(c.misfit, p.checkTail(s))
+	return p, cmp.Or(c.shapeErr, p.checkTail(s))
 }
 
-// besideVectors bounds the bytes of a payload or a sum that are held while it is read as a stream:
+// maxNonVectorBytes bounds the bytes of a payload or a sum that are held while it is read as a stream:
 // names, scalars, and the histograms and further sums of evaluations.
-func besideVectors(scalars, evaluations int) int { return 128<<10 + 8*scalars + evaluations<<17 }
+func maxNonVectorBytes(scalars, evaluations int) int { return 128<<10 + 8*scalars + evaluations<<17 }
 
 // vectors reads the vectors of a payload.
-func (c *scan) vectors(r *canon.Reader, f format, p *Payload) {
-	most := int(c.shape.coordinates())
+func (c *payloadScanner) vectors(r *canon.Reader, f wireFormat, p *Payload) {
+	maxN := int(c.shape.coordinates())
 	if n := readParts(r); n > 0 {
 		p.Vectors = make([][]int32, n)
-		c.block = make([]int32, min(blockLength, most+1))
+		c.block = make([]int32, min(blockLength, maxN+1))
 	}
-	c.misfit = p.checkHead(c.shape)
+	c.shapeErr = p.checkHead(c.shape)
 	c.factor = int32(p.Weight)
 	if c.into != nil && c.into.summed {
 		c.factor = 1
 	}
 	for c.vector = 0; c.vector < len(p.Vectors) && r.Err() == nil; c.vector++ {
-		c.squared = 0
+		c.squaredNorm = 0
 		if f.sparse {
-			most -= c.sparse(r, f, most)
+			maxN -= c.sparse(r, f, maxN)
 		} else {
-			most = max(0, most-c.dense(f.openValues(r, most)))
+			maxN = max(0, maxN-c.dense(f.openValues(r, maxN)))
 		}
-		if clip := c.shape.ClipSquared; clip > 0 && c.squared > float64(clip) {
-			c.refuse("norm exceeds the clip norm")
+		if clip := c.shape.ClipSquared; clip > 0 && c.squaredNorm > float64(clip) {
+			c.fail("norm exceeds the clip norm")
 		}
 	}
 }
 
-func (c *scan) refuse(format string, args ...any) {
-	if c.misfit == nil {
-		c.misfit = fmt.Errorf("vector %d: %s", c.vector, fmt.Sprintf(format, args...))
+func (c *payloadScanner) fail(format string, args ...any) {
+	if c.shapeErr == nil {
+		c.shapeErr = fmt.Errorf("vector %d: %s", c.vector, fmt.Sprintf(format, args...))
 	}
 }
 
 // begin checks the length of the vector that is being read.
-func (c *scan) begin(length int) {
-	if c.misfit == nil && length != c.shape.Vectors[c.vector] {
-		c.refuse("length %d, want %d", length, c.shape.Vectors[c.vector])
+func (c *payloadScanner) begin(length int) {
+	if c.shapeErr == nil && length != c.shape.Vectors[c.vector] {
+		c.fail("length %d, want %d", length, c.shape.Vectors[c.vector])
 	}
 }
 
 // check checks the next values of the vector. at is the coordinate of the first, or -1 if that is
 // not known. narrow says that they are known to lie within the shape's limit.
-func (c *scan) check(q []int32, at int, narrow bool) {
-	limit := c.shape.limit()
+func (c *payloadScanner) check(q []int32, at int, narrow bool) {
+	limit := c.shape.maxMagnitude()
 	if !narrow {
 		i := slices.IndexFunc(q, func(x int32) bool { return x > limit || x < -limit })
 		if i >= 0 && at < 0 {
-			c.refuse("%s", outside(q[i], limit))
+			c.fail("%s", outOfRangeError(q[i], limit))
 		} else if i >= 0 {
-			c.refuse("coordinate %d: %s", at+i, outside(q[i], limit))
+			c.fail("coordinate %d: %s", at+i, outOfRangeError(q[i], limit))
 		}
 	}
 	if c.shape.ClipSquared > 0 {
-		squared := c.squared
+		squared := c.squaredNorm
 		for _, x := range q {
 			squared += float64(int64(x) * int64(x))
 		}
-		c.squared = squared
+		c.squaredNorm = squared
 	}
 }
 
-func (c *scan) adds() bool { return c.into != nil && c.misfit == nil }
+func (c *payloadScanner) adds() bool { return c.into != nil && c.shapeErr == nil }
 
-// take checks the coordinates from at on, and adds them.
-func (c *scan) take(q []int32, at int, narrow bool) {
+// accumulate checks the coordinates from at on, and adds them.
+func (c *payloadScanner) accumulate(q []int32, at int, narrow bool) {
 	c.check(q, at, narrow)
 	if c.adds() {
 		kernel.AddScaled(c.into.Vectors[c.vector][at:at+len(q)], q, c.factor)
@@ -136,13 +136,13 @@ func (c *scan) take(q []int32, at int, narrow bool) {
 }
 
 // dense reads a vector with all its coordinates, and returns its length.
-func (c *scan) dense(v *ints[int32]) int {
+func (c *payloadScanner) dense(v *intReader[int32]) int {
 	c.begin(v.length)
-	limit := int64(c.shape.limit())
+	limit := int64(c.shape.maxMagnitude())
 	for at, q := range v.blocks(c.block) {
-		c.take(q, at, v.within(limit))
+		c.accumulate(q, at, v.within(limit))
 		if !c.adds() && c.shape.ClipSquared == 0 {
-			v.skim(limit)
+			v.skipBlocks(limit)
 		}
 	}
 	return v.length
@@ -150,18 +150,18 @@ func (c *scan) dense(v *ints[int32]) int {
 
 // sparse reads one vector that writeSparse wrote, and returns its length. To add the values it
 // holds the runs, as they are packed.
-func (c *scan) sparse(r *canon.Reader, f format, most int) int {
+func (c *payloadScanner) sparse(r *canon.Reader, f wireFormat, maxN int) int {
 	length := r.Uint()
-	if length > uint64(most) {
-		r.Fail("a sparse vector of %d coordinates, want at most %d", length, most)
+	if length > uint64(maxN) {
+		r.Fail("a sparse vector of %d coordinates, want at most %d", length, maxN)
 		return 0
 	}
 	c.begin(int(length))
-	runs := openInts[int32](r)
-	var place scatter
+	runs := newIntReader[int32](r)
+	var place sparseAdder
 	if c.adds() {
-		again := runs.hold()
-		place = scatter{runs: again, block: make([]int32, len(c.block)+len(c.block)%2)}
+		again := runs.buffered()
+		place = sparseAdder{runs: again, block: make([]int32, len(c.block)+len(c.block)%2)}
 	}
 	fit, sums := runs.length%2 == 0, [2]int64{}
 	for at, q := range runs.blocks(c.block) {
@@ -173,11 +173,11 @@ func (c *scan) sparse(r *canon.Reader, f format, most int) int {
 	if err := runs.r.Err(); err != nil {
 		r.Fail("%v", err)
 	}
-	values := f.openValues(r, most)
+	values := f.openValues(r, maxN)
 	fit = fit && sums[0]+sums[1] <= int64(length) && sums[1] == int64(values.length)
 	for _, q := range values.blocks(c.block) {
 		fit = fit && !slices.Contains(q, 0)
-		c.check(q, -1, values.within(int64(c.shape.limit())))
+		c.check(q, -1, values.within(int64(c.shape.maxMagnitude())))
 		if fit && c.adds() {
 			place.add(c.into.Vectors[c.vector], q, int64(c.factor))
 		}
@@ -188,15 +188,15 @@ func (c *scan) sparse(r *canon.Reader, f format, most int) int {
 	return int(length)
 }
 
-// scatter adds the values of a sparse vector where its runs, which fit, put them.
-type scatter struct {
-	runs     *ints[int32]
+// sparseAdder adds the values of a sparse vector where its runs, which fit, put them.
+type sparseAdder struct {
+	runs     *intReader[int32]
 	block    []int32 // of an even length
 	pairs    []int32 // the runs in block that are still to come
 	at, left int     // the next coordinate, and the rest of its run
 }
 
-func (s *scatter) add(sum []int64, values []int32, factor int64) {
+func (s *sparseAdder) add(sum []int64, values []int32, factor int64) {
 	for _, x := range values {
 		if s.left == 0 {
 			if len(s.pairs) == 0 {

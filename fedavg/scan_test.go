@@ -87,12 +87,12 @@ func TestStreamsOfPackedBits(t *testing.T) {
 		for _, bits := range []int{2, 5, 12, 23} {
 			s := scanShape(2*blockLength+3, 0, 5)
 			s.Bits = bits
-			p := scanPayload(s, s.limit(), format)
+			p := scanPayload(s, s.maxMagnitude(), format)
 			p.Bits = bits
 			if !agree(t, s, p.Encode(), inPlace) || !agree(t, s, p.Encode(), inPieces) {
 				t.Errorf("%s with %d bits is refused", name, bits)
 			}
-			for _, beyond := range []int32{-s.limit() - 1, s.limit() + 1} {
+			for _, beyond := range []int32{-s.maxMagnitude() - 1, s.maxMagnitude() + 1} {
 				p.Vectors[2][4] = beyond
 				if agree(t, s, p.Encode(), inPieces) {
 					t.Errorf("%s with %d bits: %d passes", name, bits, beyond)
@@ -154,9 +154,9 @@ func TestStreamsHoldNoVector(t *testing.T) {
 	s := scanShape(1 << 20)
 	for name, format := range scanFormats {
 		b, sum, other := scanPayload(s, 1000, format).Encode(), NewSum(s), NewSum(s)
-		most := uint64(512 << 10)
+		maxN := uint64(512 << 10)
 		if name == "sparse" {
-			most += 1 << 19 // its runs, a byte each
+			maxN += 1 << 19 // its runs, a byte each
 		}
 		var stored bytes.Buffer
 		stored.Grow(3 << 20)
@@ -167,8 +167,8 @@ func TestStreamsHoldNoVector(t *testing.T) {
 		size, writeErr := sum.WriteTo(&stored)
 		err := errors.Join(scanErr, addErr, writeErr, other.MergeFrom(inPieces(stored.Bytes()), size))
 		runtime.ReadMemStats(&after)
-		if took := after.TotalAlloc - before.TotalAlloc; err != nil || took > most {
-			t.Errorf("%s: %d bytes allocated, want at most %d: %v", name, took, most, err)
+		if took := after.TotalAlloc - before.TotalAlloc; err != nil || took > maxN {
+			t.Errorf("%s: %d bytes allocated, want at most %d: %v", name, took, maxN, err)
 		}
 		if !bytes.Equal(stored.Bytes(), sum.Encode()) || other.Digest() != DigestOf(sum.Encode()) {
 			t.Errorf("%s: the sum changed on its way", name)

@@ -23,37 +23,37 @@ type Counted struct {
 // slice. It only reads global, and changes state, which starts as FirstState, in place.
 // ErrServerDiverged is returned if a result is not finite.
 func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]float32, error) {
-	return a.learner(c.Round).advance(global, state, c)
+	return a.learner(c.Round).serverUpdate(global, state, c)
 }
 
-// step is Combine for a round of gradients. An integer of the mean update's i-th vector stands for
+// combineGradients is Combine for a round of gradients. An integer of the mean update's i-th vector stands for
 // step(i).
-func (a *Algorithm) step(
+func (a *Algorithm) combineGradients(
 	params []float32, state [][]float32, c Counted, step func(i int) float64,
 ) ([]float32, error) {
-	needs, s, selected := a.Strategy.Needs(), c.Sum, a.selection(len(params))
-	global := selected.of(params)
+	needs, s, selected := a.Strategy.Needs(), c.Sum, a.trainable(len(params))
+	global := selected.extract(params)
 	if err := a.checkRound(global, state, &c); err != nil {
 		return nil, fmt.Errorf("combine: %w", err)
 	}
 	each := slices.SortedFunc(slices.Values(c.Each),
 		func(x, y Named) int { return strings.Compare(x.Node, y.Node) })
 	r := &Round{
-		Network: a.trained(), Global: global, State: state[:needs.State],
+		Network: a.trainedNetwork(), Global: global, State: state[:needs.State],
 		Next:  append(memory.Make[float32](len(global))[:0], global...),
-		Count: int(s.Count), Fleet: c.Fleet, Public: a.Public, params: params, selection: selected,
+		Count: int(s.Count), Fleet: c.Fleet, Public: a.Public, params: params, trainable: selected,
 	}
 	for i := range needs.Scalars {
-		r.scalars = append(r.scalars, a.scalar(i, s, each))
+		r.scalars = append(r.scalars, a.combineScalar(i, s, each))
 	}
 	if needs.Each {
-		r.Each = singles(each, step(0))
+		r.Each = toSingles(each, step(0))
 	}
-	if err := a.serve(r, &c, each, state[needs.State:], step); err != nil {
+	if err := a.serverStep(r, &c, each, state[needs.State:], step); err != nil {
 		return nil, err
 	}
-	a.combineRunning(r.Next, s, each)
-	next := selected.with(params, r.Next)
+	a.combineRunningStats(r.Next, s, each)
+	next := selected.merged(params, r.Next)
 	if err := a.checkStep(next, state); err != nil {
 		return nil, err
 	}
@@ -88,9 +88,9 @@ type Named struct {
 	*Update
 }
 
-// combine returns the mean of the i-th vectors, or what the robust rule makes of them, on the grid.
+// combineVector returns the mean of the i-th vectors, or what the robust rule makes of them, on the grid.
 // memory belongs to the rule.
-func (a *Algorithm) combine(
+func (a *Algorithm) combineVector(
 	i int, c *Counted, each []Named, memory [][]float32,
 ) ([]float64, error) {
 	s := c.Sum
@@ -106,7 +106,7 @@ func (a *Algorithm) combine(
 		return nil, err
 	}
 	rc := &Combination{Out: out, Seed: c.Seed}
-	if a.follows() {
+	if a.usesAdaptiveSteps() {
 		rc.Finer = a.Grid.Step() / a.GridOf(i).Step()
 	}
 	for _, u := range each {
@@ -115,7 +115,7 @@ func (a *Algorithm) combine(
 	if a.Trusts() {
 		rc.Trusted = c.Trusted.Vectors[i]
 	}
-	if !a.remembers() {
+	if !a.hasClientState() {
 		return out, a.Rule.Combine(rc)
 	}
 	rc.Last = make([]float64, 0, len(memory[i]))
@@ -131,22 +131,22 @@ func (a *Algorithm) combine(
 	return out, nil
 }
 
-// scalar combines the i-th scalars: their weighted mean or, with a robust rule, their unweighted
+// combineScalar combines the i-th scalars: their weighted mean or, with a robust rule, their unweighted
 // median.
-func (a *Algorithm) scalar(i int, s *Sum, each []Named) float64 {
+func (a *Algorithm) combineScalar(i int, s *Sum, each []Named) float64 {
 	if a.Rule == nil {
 		return scalarMean(s.Scalars[2*i], s.Scalars[2*i+1], s.Weight)
 	}
-	var said []float64
+	var values []float64
 	for _, u := range each {
-		said = append(said, scalarMean(u.Scalars[2*i], u.Scalars[2*i+1], u.Weight))
+		values = append(values, scalarMean(u.Scalars[2*i], u.Scalars[2*i+1], u.Weight))
 	}
-	slices.Sort(said)
-	return (said[(len(said)-1)/2] + said[len(said)/2]) / 2
+	slices.Sort(values)
+	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// singles converts updates to what a strategy sees.
-func singles(each []Named, step float64) []Single {
+// toSingles converts updates to what a strategy sees.
+func toSingles(each []Named, step float64) []Single {
 	out := make([]Single, len(each))
 	for i, u := range each {
 		out[i] = Single{Node: u.Node, Weight: u.Weight, Delta: make([]float32, len(u.Vectors[0]))}

@@ -104,9 +104,9 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	a := &Algorithm{
 		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic",
 		Adaptive:  s.Compression.Codec == CodecAdaptive,
-		WeightCap: MaxWeight, Sparse: s.Compression.Sparse, running: s.Running,
-		written: written{s.Strategy.Name, s.Robust.Rule, s.Local.Epochs != 0, s.Local.Batch != 0,
-			s.Local != LocalSettings{}, s.Compression.shapesDeltas(),
+		WeightCap: MaxWeight, Sparse: s.Compression.Sparse, runningStats: s.Running,
+		explicit: explicitSettings{s.Strategy.Name, s.Robust.Rule, s.Local.Epochs != 0, s.Local.Batch != 0,
+			s.Local != LocalSettings{}, s.Compression.setsFixedGrid(),
 			len(s.ForTrainer) > 0},
 		head: s.Head,
 		Local: model.TrainConfig{
@@ -123,16 +123,16 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if a.Grid, err = s.Compression.grid(); err != nil {
 		return nil, err
 	}
-	if a.Coarse, err = s.Compression.coarse(a.Network); err != nil {
+	if a.Coarse, err = s.Compression.usesCoarseHistograms(a.Network); err != nil {
 		return nil, err
 	}
 	if a.Strategy, err = s.Strategy.Strategy(); err != nil {
 		return nil, err
 	}
-	if err := s.protect(a); err != nil {
+	if err := s.applyPrivacy(a); err != nil {
 		return nil, err
 	}
-	if a.follows() && s.Compression.Range == 0 {
+	if a.usesAdaptiveSteps() && s.Compression.Range == 0 {
 		a.Grid = gridAt(intcodec.FirstStep)
 	}
 	if a.Rule, err = s.Robust.rule(a.Grid.Step()); err != nil {

@@ -183,11 +183,11 @@ func TestStrategiesAreDocumented(t *testing.T) {
 		if name == "fedyogi" && strings.Contains(row, "as `fedadam`") {
 			continue
 		}
-		for parameter, usual := range of.takes {
+		for parameter, defaults := range of.takes {
 			want := "`" + parameter + "`"
-			if usual > 0 {
-				want += fmt.Sprintf(" %v", usual)
-			} else if usual == required {
+			if defaults > 0 {
+				want += fmt.Sprintf(" %v", defaults)
+			} else if defaults == required {
 				want += " (must be given)"
 			}
 			if !strings.Contains(row, want) {

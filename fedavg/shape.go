@@ -54,7 +54,7 @@ func (u *Update) Check(s Shape) error {
 		return err
 	}
 	for i, v := range u.Vectors {
-		if err := checkVector(v, s.Vectors[i], s.limit(), s.ClipSquared); err != nil {
+		if err := checkVector(v, s.Vectors[i], s.maxMagnitude(), s.ClipSquared); err != nil {
 			return fmt.Errorf("vector %d: %w", i, err)
 		}
 	}
@@ -83,16 +83,16 @@ func (u *Update) checkTail(s Shape) error {
 	if len(u.Evaluations) != s.Evaluations {
 		return fmt.Errorf("%d evaluations, want %d", len(u.Evaluations), s.Evaluations)
 	}
-	judge := s.Task
-	if judge == nil {
-		judge = task.ForClasses(s.Classes)
+	labelTask := s.Task
+	if labelTask == nil {
+		labelTask = task.ForClasses(s.Classes)
 	}
 	for i := range u.Evaluations {
 		e := &u.Evaluations[i]
 		if len(e.Reported) > 0 && !s.Reported {
 			return errors.New("a trainer's metrics, which the job does not ask for")
 		}
-		if err := cmp.Or(checkSums(e, MaxExamples), judge.Check(e, MaxExamples),
+		if err := cmp.Or(checkSums(e, MaxExamples), labelTask.Check(e, MaxExamples),
 			trainermetrics.Check(e.Reported, 1)); err != nil {
 			return fmt.Errorf("evaluation %d: %w", i, err)
 		}
@@ -131,8 +131,8 @@ func (u *Update) checkFormat(s Shape) error {
 	return nil
 }
 
-// limit is the largest magnitude of a coordinate.
-func (s Shape) limit() int32 { return codec.Grid{Bits: s.Bits}.Limit() }
+// maxMagnitude is the largest magnitude of a coordinate.
+func (s Shape) maxMagnitude() int32 { return codec.Grid{Bits: s.Bits}.Limit() }
 
 func checkVector(v []int32, length int, limit int32, clipSquared int64) error {
 	if len(v) != length {
@@ -140,7 +140,7 @@ func checkVector(v []int32, length int, limit int32, clipSquared int64) error {
 	}
 	if int64(1)<<(entropy.Width(v)-1) > int64(limit) {
 		if i := slices.IndexFunc(v, func(q int32) bool { return q > limit || q < -limit }); i >= 0 {
-			return fmt.Errorf("coordinate %d: %s", i, outside(v[i], limit))
+			return fmt.Errorf("coordinate %d: %s", i, outOfRangeError(v[i], limit))
 		}
 	}
 	if clipSquared <= 0 {
@@ -157,8 +157,8 @@ func checkVector(v []int32, length int, limit int32, clipSquared int64) error {
 	return nil
 }
 
-// outside says that q is beyond the grid's limit.
-func outside(q, limit int32) string {
+// outOfRangeError says that q is beyond the grid's limit.
+func outOfRangeError(q, limit int32) string {
 	if limit == MaxQ {
 		return fmt.Sprintf("%d is outside ±2^23", q)
 	}
@@ -167,19 +167,19 @@ func outside(q, limit int32) string {
 
 // CheckEvaluation returns an error for counts that no model gives on up to most examples. With more
 // than one class there are no histograms.
-func CheckEvaluation(e *model.Evaluation, most int64, classes int) error {
-	return task.ForClasses(classes).Check(e, most)
+func CheckEvaluation(e *model.Evaluation, maxN int64, classes int) error {
+	return task.ForClasses(classes).Check(e, maxN)
 }
 
 // maxSums is the largest number of further sums in an evaluation.
 const maxSums = 1 << 13
 
 // checkSums keeps an evaluation's further sums in bounds, whatever they mean.
-func checkSums(e *model.Evaluation, most int64) error {
+func checkSums(e *model.Evaluation, maxN int64) error {
 	if n := len(e.Sums); n > maxSums {
 		return fmt.Errorf("%d further sums, want at most %d", n, maxSums)
 	}
-	if bound := min(e.Examples, most) << 26; !within(e.Sums, bound) {
+	if bound := min(e.Examples, maxN) << 26; !allWithin(e.Sums, bound) {
 		return fmt.Errorf("further sums are outside ±%d", bound)
 	}
 	return nil

@@ -8,16 +8,16 @@ import (
 	"choir.example/model/kernel"
 )
 
-// noisedSum learns from sums of clipped gradients, each with a share of the noise. A node takes no
+// sharedNoiseLearner learns from sums of clipped gradients, each with a share of the noise. A node takes no
 // step: whatever it did to the noised integers, the shares would no longer add up to the whole
 // noise. The server divides the sum by the noised counts, and hands the step to the strategy.
-type noisedSum struct{ gradients }
+type sharedNoiseLearner struct{ gradientLearner }
 
-func (n noisedSum) contribute(c *Client, w *Work) (*Update, error) {
+func (n sharedNoiseLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
 	if w.Private == nil || w.Private.Steps != 1 {
 		return nil, errors.New("shared noise needs private work of one step")
 	}
-	l, q := &c.local, c.q[0]
+	l, q := &c.local, c.quantised[0]
 	private, addNoise := *w.Private, w.Private.Noise
 	private.Noise = func(sum []float32) {
 		if l.Weight < int64(l.Examples) {
@@ -35,17 +35,17 @@ func (n noisedSum) contribute(c *Client, w *Work) (*Update, error) {
 		return nil, err
 	}
 	c.changed, c.saturated = append(c.changed[:0], model.Range{To: len(q)}), 0
-	return &Update{Vectors: c.q, Weight: max(l.Weight, 1)}, nil
+	return &Update{Vectors: c.quantised, Weight: max(l.Weight, 1)}, nil
 }
 
-func (n noisedSum) advance(global []float32, state [][]float32, c Counted) ([]float32, error) {
+func (n sharedNoiseLearner) serverUpdate(global []float32, state [][]float32, c Counted) ([]float32, error) {
 	p := n.Privacy
 	grid, err := mechanism.SharedGrid(p, n.Size())
 	if err != nil {
 		return nil, err
 	}
 	step := -n.Local.Rate * p.Clip / float64(grid.Clip) / p.SampleRate
-	return n.step(global, state, c, func(int) float64 { return step })
+	return n.combineGradients(global, state, c, func(int) float64 { return step })
 }
 
 // checkSharedNoise refuses a model and a noise that no grid holds.

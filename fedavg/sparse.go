@@ -13,8 +13,8 @@ import (
 // maxCoordinates bounds the sparse and coded vectors of a payload whose shape is not known.
 const maxCoordinates = 1 << 28
 
-// runsOf returns the lengths of a vector's runs, and its values without the zeros.
-func runsOf(v []int32) (runs, values []int32) {
+// encodeRuns returns the lengths of a vector's runs, and its values without the zeros.
+func encodeRuns(v []int32) (runs, values []int32) {
 	for {
 		zeros := slices.IndexFunc(v, func(q int32) bool { return q != 0 })
 		if zeros < 0 {
@@ -29,21 +29,21 @@ func runsOf(v []int32) (runs, values []int32) {
 	}
 }
 
-func (f format) writeSparse(w *canon.Writer, v []int32) {
-	runs, values := runsOf(v)
+func (f wireFormat) writeSparse(w *canon.Writer, v []int32) {
+	runs, values := encodeRuns(v)
 	w.Uint(uint64(len(v)))
 	writeInts(w, runs)
 	f.writeValues(w, values)
 }
 
 // readSparse reads what writeSparse wrote, up to most coordinates.
-func (f format) readSparse(r *canon.Reader, most int) []int32 {
+func (f wireFormat) readSparse(r *canon.Reader, maxN int) []int32 {
 	length := r.Uint()
-	if length > uint64(most) {
-		r.Fail("a sparse vector of %d coordinates, want at most %d", length, most)
+	if length > uint64(maxN) {
+		r.Fail("a sparse vector of %d coordinates, want at most %d", length, maxN)
 	}
-	runs, values := readInts[int32](r), f.readValues(r, most)
-	if !runsFit(int64(length), runs, values) {
+	runs, values := readInts[int32](r), f.readValues(r, maxN)
+	if !validRuns(int64(length), runs, values) {
 		r.Fail("the runs of a sparse vector do not fit its length and values")
 	}
 	if r.Err() != nil {
@@ -57,8 +57,8 @@ func (f format) readSparse(r *canon.Reader, most int) []int32 {
 	return v
 }
 
-// runsFit reports whether runsOf returns these runs and values for a vector of the length.
-func runsFit(length int64, runs, values []int32) bool {
+// validRuns reports whether encodeRuns returns these runs and values for a vector of the length.
+func validRuns(length int64, runs, values []int32) bool {
 	var sums [2]int64
 	for i, n := range runs {
 		if n < 0 || n == 0 && i > 0 {
@@ -93,10 +93,10 @@ func writeSparseScalars(w *canon.Writer, v []int64) {
 }
 
 // readSparseScalars reads what writeSparseScalars wrote, up to most scalars.
-func readSparseScalars(r *canon.Reader, most int) []int64 {
+func readSparseScalars(r *canon.Reader, maxN int) []int64 {
 	length := r.Uint()
-	if most = min(most, maxScalars); length > uint64(most) {
-		r.Fail("%d sparse scalars, want at most %d", length, most)
+	if maxN = min(maxN, maxScalars); length > uint64(maxN) {
+		r.Fail("%d sparse scalars, want at most %d", length, maxN)
 	}
 	if length == 0 || r.Err() != nil {
 		return nil

@@ -56,8 +56,8 @@ type StrategySettings struct {
 	DistilRate float64 `json:"distil_rate,omitempty" yaml:"distil_rate" usual:"the strategy's"`
 }
 
-// takes maps the parameters of a strategy to their usual values.
-type takes map[string]float64
+// paramDefaults maps the parameters of a strategy to their usual values.
+type paramDefaults map[string]float64
 
 // Instead of a usual value: a required parameter must be given, an optional one may be absent.
 const (
@@ -68,49 +68,49 @@ const (
 // strategies is the table of strategies by name: the parameters that each takes, and how it is made
 // from them.
 var strategies = map[string]struct {
-	takes takes
+	takes paramDefaults
 	build func(s StrategySettings) Strategy
 }{
-	"fedavg": {takes{"server_rate": 1, "uniform": optional},
+	"fedavg": {paramDefaults{"server_rate": 1, "uniform": optional},
 		func(s StrategySettings) Strategy { return s.fedavg() }},
-	"fedsgd": {takes{"server_rate": 1, "uniform": optional},
+	"fedsgd": {paramDefaults{"server_rate": 1, "uniform": optional},
 		func(s StrategySettings) Strategy { return FedSGD{s.fedavg()} }},
-	"fedprox": {takes{"server_rate": 1, "uniform": optional, "mu": required},
+	"fedprox": {paramDefaults{"server_rate": 1, "uniform": optional, "mu": required},
 		func(s StrategySettings) Strategy { return FedProx{s.fedavg(), s.Mu} }},
-	"scaffold": {takes{"server_rate": 1, "uniform": optional},
+	"scaffold": {paramDefaults{"server_rate": 1, "uniform": optional},
 		func(s StrategySettings) Strategy { return Scaffold{s.fedavg()} }},
-	"fednova": {takes{"server_rate": 1, "uniform": optional, "mu": optional},
+	"fednova": {paramDefaults{"server_rate": 1, "uniform": optional, "mu": optional},
 		func(s StrategySettings) Strategy { return FedNova{s.fedavg(), s.Mu} }},
-	"fedavgm": {takes{"server_rate": 1, "uniform": optional, "momentum": .9},
+	"fedavgm": {paramDefaults{"server_rate": 1, "uniform": optional, "momentum": .9},
 		func(s StrategySettings) Strategy { return FedAvgM{s.fedavg(), s.Momentum} }},
-	"fedadagrad": {adaptive(.1, optional),
+	"fedadagrad": {adaptiveParams(.1, optional),
 		func(s StrategySettings) Strategy { return FedAdagrad{s.fedopt()} }},
-	"fedadam": {adaptive(.01, .99),
+	"fedadam": {adaptiveParams(.01, .99),
 		func(s StrategySettings) Strategy { return FedAdam{s.fedopt(), s.Beta2} }},
-	"fedyogi": {adaptive(.01, .99),
+	"fedyogi": {adaptiveParams(.01, .99),
 		func(s StrategySettings) Strategy { return FedYogi{s.fedopt(), s.Beta2} }},
-	"feddyn":   {takes{"alpha": .01}, func(s StrategySettings) Strategy { return FedDyn{s.Alpha} }},
-	"q-fedavg": {takes{"q": required}, func(s StrategySettings) Strategy { return QFedAvg{s.Q} }},
-	"fedper": {takes{"server_rate": 1, "uniform": optional, "personal": optional,
+	"feddyn":   {paramDefaults{"alpha": .01}, func(s StrategySettings) Strategy { return FedDyn{s.Alpha} }},
+	"q-fedavg": {paramDefaults{"q": required}, func(s StrategySettings) Strategy { return QFedAvg{s.Q} }},
+	"fedper": {paramDefaults{"server_rate": 1, "uniform": optional, "personal": optional,
 		"personal_last": optional}, func(s StrategySettings) Strategy {
 		return FedPer{s.fedavg(), s.Personal, s.PersonalLast}
 	}},
-	"fedbuff": {takes{"server_rate": 1, "buffer": 10},
+	"fedbuff": {paramDefaults{"server_rate": 1, "buffer": 10},
 		func(s StrategySettings) Strategy { return FedBuff{s.ServerRate, s.Buffer} }},
-	"fedasync": {takes{"mixing": .6, "mu": optional, "staleness": optional},
+	"fedasync": {paramDefaults{"mixing": .6, "mu": optional, "staleness": optional},
 		func(s StrategySettings) Strategy {
 			return FedAsync{s.Mixing, s.Mu, s.Staleness}
 		}},
-	"feddf": {takes{"uniform": optional, "distil_epochs": 5, "distil_rate": .001},
+	"feddf": {paramDefaults{"uniform": optional, "distil_epochs": 5, "distil_rate": .001},
 		func(s StrategySettings) Strategy {
 			return FedDF{FedAvg{1, s.Uniform}, s.DistilEpochs, s.DistilRate}
 		}},
 }
 
-// adaptive returns the parameters of the adaptive strategies. Adagrad has no beta1 and beta2, as it
+// adaptiveParams returns the parameters of the adaptive strategies. Adagrad has no beta1 and beta2, as it
 // forgets nothing.
-func adaptive(rate, beta2 float64) takes {
-	t := takes{"server_rate": rate, "uniform": optional, "tau": .001}
+func adaptiveParams(rate, beta2 float64) paramDefaults {
+	t := paramDefaults{"server_rate": rate, "uniform": optional, "tau": .001}
 	if beta2 != optional {
 		t["beta1"], t["beta2"] = .9, beta2
 	}
@@ -122,8 +122,8 @@ func (s StrategySettings) fedavg() FedAvg { return FedAvg{s.ServerRate, s.Unifor
 
 func (s StrategySettings) fedopt() FedOpt { return FedOpt{s.ServerRate, s.Uniform, s.Beta1, s.Tau} }
 
-// below1 lists the parameters that must be below 1. The others have no upper bound.
-var below1 = map[string]bool{"momentum": true, "beta1": true, "beta2": true}
+// paramsBelowOne lists the parameters that must be below 1. The others have no upper bound.
+var paramsBelowOne = map[string]bool{"momentum": true, "beta1": true, "beta2": true}
 
 // Strategies are the names of all strategies, in order.
 func Strategies() []string { return slices.Sorted(maps.Keys(strategies)) }
@@ -142,30 +142,30 @@ func (s StrategySettings) Strategy() (Strategy, error) {
 		if parameter == "name" {
 			continue
 		}
-		if err := of.takes.settle(name, parameter, fields.Field(i)); err != nil {
+		if err := of.takes.resolve(name, parameter, fields.Field(i)); err != nil {
 			return nil, setting.In("strategy", err)
 		}
 	}
 	return of.build(s), nil
 }
 
-// settle checks one parameter, and sets it to its usual value if it is absent.
-func (t takes) settle(strategy, parameter string, v reflect.Value) error {
-	usual, taken := t[parameter]
+// resolve checks one parameter, and sets it to its usual value if it is absent.
+func (t paramDefaults) resolve(strategy, parameter string, v reflect.Value) error {
+	defaults, taken := t[parameter]
 	switch {
-	case v.IsZero() && usual == required:
+	case v.IsZero() && defaults == required:
 		return setting.At(parameter, fmt.Errorf("%s needs %s, above 0", strategy, parameter))
 	case !taken && !v.IsZero():
 		return setting.Errorf(parameter, " is for %s, not for %s",
 			strings.Join(strategiesWith(parameter), ", "), strategy)
 	case v.CanFloat():
 		if v.IsZero() {
-			v.SetFloat(usual)
+			v.SetFloat(defaults)
 		}
 		return checkRange(parameter, v.Float(), v.IsZero())
 	case v.CanInt():
 		if v.IsZero() {
-			v.SetInt(int64(usual))
+			v.SetInt(int64(defaults))
 		}
 		return checkRange(parameter, float64(v.Int()), v.IsZero())
 	}
@@ -177,7 +177,7 @@ func checkRange(parameter string, x float64, absent bool) error {
 	switch {
 	case absent || x > 0 && x < 1:
 		return nil
-	case below1[parameter]:
+	case paramsBelowOne[parameter]:
 		return setting.Errorf(parameter, " is %v, want above 0 and below 1", x)
 	case !(x > 0) || math.IsInf(x, 1):
 		return setting.Errorf(parameter, " is %v, want a finite number above 0", x)

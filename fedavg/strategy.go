@@ -67,7 +67,7 @@ type Local struct {
 	work       *Work
 	train      func(cfg model.TrainConfig) (model.Training, error)
 	loss       func() (float64, error)
-	correction *correction // what Config.Adjust does; nil if unknown
+	correction *gradientCorrection // what Config.Adjust does; nil if unknown
 }
 
 // Train trains Params by Config on the node's examples.
@@ -79,7 +79,7 @@ func (l *Local) Loss() (float64, error) { return l.loss() }
 // Touched returns the parts of Params that Train may have changed: everything except the embedding
 // rows that no example of the node reads. A strategy that only touches these parts of its vectors
 // and memory costs no more than what is learnt.
-func (l *Local) Touched() []model.Range { return l.client.engine.touched() }
+func (l *Local) Touched() []model.Range { return l.client.engine.touchedRanges() }
 
 // Round is a cohort's combined updates, as the strategy's method Server sees them.
 type Round struct {
@@ -98,8 +98,8 @@ type Round struct {
 	means   [][]float64 // combined vectors, the delta first
 	scalars []float64
 
-	params    []float32 // the received model with its frozen tensors; read only
-	selection selection // of Global in params
+	params    []float32       // the received model with its frozen tensors; read only
+	trainable trainableRanges // of Global in params
 }
 
 // Single is one node's update.

@@ -57,7 +57,7 @@ func NewSum(s Shape) *Sum {
 
 // Add adds one update, which must have passed Check for the sum's shape. It keeps no reference to
 // u.
-func (s *Sum) Add(u *Update) error { return s.fold(u, 1, nil) }
+func (s *Sum) Add(u *Update) error { return s.accumulate(u, 1, nil) }
 
 // AddWithin is Add for an update whose vectors are zero outside the given parts, see
 // Client.Changed. It only reads these parts.
@@ -65,14 +65,14 @@ func (s *Sum) AddWithin(u *Update, parts []model.Range) error {
 	if parts == nil {
 		parts = []model.Range{}
 	}
-	return s.fold(u, 1, parts)
+	return s.accumulate(u, 1, parts)
 }
 
 // Sub subtracts an update that was added. It returns an error if the update cannot be in the sum.
-func (s *Sum) Sub(u *Update) error { return s.fold(u, -1, nil) }
+func (s *Sum) Sub(u *Update) error { return s.accumulate(u, -1, nil) }
 
-// fold adds or subtracts an update; parts is nil for whole vectors.
-func (s *Sum) fold(u *Update, sign int64, parts []model.Range) error {
+// accumulate adds or subtracts an update; parts is nil for whole vectors.
+func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 	scalars := len(u.Scalars) == len(s.Scalars) || s.reviewed && len(u.Scalars) == 0
 	if len(u.Vectors) != len(s.Vectors) || !scalars || len(u.Evaluations) != len(s.Evaluations) {
 		return fmt.Errorf("fold update: its shape is not the sum's")
@@ -95,10 +95,10 @@ func (s *Sum) fold(u *Update, sign int64, parts []model.Range) error {
 		}
 	}
 	for i := range u.Evaluations {
-		if !countsFit(&s.Evaluations[i], &u.Evaluations[i]) {
+		if !countsCompatible(&s.Evaluations[i], &u.Evaluations[i]) {
 			return fmt.Errorf("fold update: the counts of evaluation %d do not fit", i)
 		}
-		if s.Evaluated[i]+sign*evaluated(&u.Evaluations[i]) < 0 {
+		if s.Evaluated[i]+sign*evaluatedCount(&u.Evaluations[i]) < 0 {
 			return fmt.Errorf("fold update: its evaluation %d was not in the sum", i)
 		}
 	}
@@ -118,8 +118,8 @@ func (s *Sum) fold(u *Update, sign int64, parts []model.Range) error {
 		s.Scalars[i] += sign * v
 	}
 	for i := range u.Evaluations {
-		foldEvaluation(&s.Evaluations[i], &u.Evaluations[i], sign)
-		s.Evaluated[i] += sign * evaluated(&u.Evaluations[i])
+		addEvaluation(&s.Evaluations[i], &u.Evaluations[i], sign)
+		s.Evaluated[i] += sign * evaluatedCount(&u.Evaluations[i])
 	}
 	s.Cut = cut
 	s.Weight += sign * u.Weight
@@ -127,9 +127,9 @@ func (s *Sum) fold(u *Update, sign int64, parts []model.Range) error {
 	return nil
 }
 
-// evaluated is 1 for an evaluation with examples. A node without validation examples adds nothing
+// evaluatedCount is 1 for an evaluation with examples. A node without validation examples adds nothing
 // to a sum, so it does not help to hide others in it.
-func evaluated(e *model.Evaluation) int64 { return min(e.Examples, 1) }
+func evaluatedCount(e *model.Evaluation) int64 { return min(e.Examples, 1) }
 
 // AddDelta puts a delta on the grid and adds it to a sum of one vector. It returns how many
 // coordinates saturated. A delta that is not finite is an error and leaves the sum as it was.
@@ -162,7 +162,7 @@ func (s *Sum) Merge(o *Sum) error {
 		s.Scalars[i] += v
 	}
 	for i := range o.Evaluations {
-		foldEvaluation(&s.Evaluations[i], &o.Evaluations[i], 1)
+		addEvaluation(&s.Evaluations[i], &o.Evaluations[i], 1)
 		s.Evaluated[i] += o.Evaluated[i]
 	}
 	s.Cut.add(o.Cut, 1)
@@ -192,40 +192,40 @@ func (s *Sum) sameShape(o *Sum) error {
 		}
 	}
 	for i := range o.Evaluations {
-		if !countsFit(&s.Evaluations[i], &o.Evaluations[i]) {
+		if !countsCompatible(&s.Evaluations[i], &o.Evaluations[i]) {
 			return fmt.Errorf("merge sums: the counts of evaluation %d do not fit", i)
 		}
 	}
 	return nil
 }
 
-// countsFit reports whether the histograms and further sums of src can be added to those of dst.
-func countsFit(dst, src *model.Evaluation) bool {
+// countsCompatible reports whether the histograms and further sums of src can be added to those of dst.
+func countsCompatible(dst, src *model.Evaluation) bool {
 	fit := func(dst, src []int64) bool { return len(src) == 0 || dst == nil || len(dst) == len(src) }
 	return len(src.Positives) == len(src.Negatives) && fit(dst.Positives, src.Positives) &&
 		fit(dst.Sums, src.Sums)
 }
 
-// foldEvaluation adds sign times src. Both histograms are nil if they hold only zeros, so that a
+// addEvaluation adds sign times src. Both histograms are nil if they hold only zeros, so that a
 // sum over empty evaluations has one encoding. If only one of them holds only zeros, it keeps them.
-func foldEvaluation(dst, src *model.Evaluation, sign int64) {
+func addEvaluation(dst, src *model.Evaluation, sign int64) {
 	dst.Examples += sign * src.Examples
 	dst.Correct += sign * src.Correct
 	dst.Loss += sign * src.Loss
-	dst.Reported = trainermetrics.Fold(dst.Reported, src.Reported, sign)
-	positives, negatives := foldCounts(&dst.Positives, src.Positives, sign),
-		foldCounts(&dst.Negatives, src.Negatives, sign)
+	dst.Reported = trainermetrics.Accumulate(dst.Reported, src.Reported, sign)
+	positives, negatives := addCounts(&dst.Positives, src.Positives, sign),
+		addCounts(&dst.Negatives, src.Negatives, sign)
 	if !positives && !negatives {
 		dst.Positives, dst.Negatives = nil, nil
 	}
-	if !foldCounts(&dst.Sums, src.Sums, sign) {
+	if !addCounts(&dst.Sums, src.Sums, sign) {
 		dst.Sums = nil
 	}
 }
 
-// foldCounts adds sign times src to dst, which may be nil, and reports whether the result has a
+// addCounts adds sign times src to dst, which may be nil, and reports whether the result has a
 // value other than zero.
-func foldCounts(dst *[]int64, src []int64, sign int64) bool {
+func addCounts(dst *[]int64, src []int64, sign int64) bool {
 	if *dst == nil && len(src) > 0 {
 		*dst = make([]int64, len(src))
 	}
@@ -242,17 +242,17 @@ func (s *Sum) Encode() []byte {
 
 // encode returns the buffer of a Writer that got the encoding. vectors writes the vectors.
 func (s *Sum) encode(vectors func(*canon.Writer)) []byte {
-	w := canon.Writer{Buf: make([]byte, 0, roomBefore)}
+	w := canon.Writer{Buf: make([]byte, 0, prefixBytes)}
 	w.Uint(versionFor(s.Cut, s.Evaluations))
 	w.Int(s.Weight)
 	w.Int(s.Count)
 	vectors(&w)
 	writeInts(&w, s.Scalars)
-	format{}.writeEvaluations(&w, s.Evaluations)
+	wireFormat{}.writeEvaluations(&w, s.Evaluations)
 	for _, n := range s.Evaluated {
 		w.Int(n)
 	}
-	format{}.writeEnd(&w, s.Cut, s.Evaluations)
+	wireFormat{}.writeTrailer(&w, s.Cut, s.Evaluations)
 	return w.Buf
 }
 
@@ -278,11 +278,11 @@ func readSum(r *canon.Reader, vectors func(s *Sum)) (*Sum, error) {
 	s := &Sum{Weight: r.Int(), Count: r.Int()}
 	vectors(s)
 	s.Scalars = readInts[int64](r)
-	s.Evaluations = format{}.readEvaluations(r, MaxParts)
+	s.Evaluations = wireFormat{}.readEvaluations(r, MaxParts)
 	for range s.Evaluations {
 		s.Evaluated = append(s.Evaluated, r.Int())
 	}
-	s.Cut = format{}.readEnd(r, version, s.Evaluations)
+	s.Cut = wireFormat{}.readTrailer(r, version, s.Evaluations)
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decode sum: %w", err)
 	}
@@ -300,11 +300,11 @@ func (s *Sum) check(coordinates int64) error {
 	}
 	bound := s.Weight * MaxQ
 	for i, v := range s.Vectors {
-		if !within(v, bound) {
+		if !allWithin(v, bound) {
 			return fmt.Errorf("vector %d is outside ±weight·2^23", i)
 		}
 	}
-	if !within(s.Scalars, bound) {
+	if !allWithin(s.Scalars, bound) {
 		return fmt.Errorf("scalars are outside ±weight·2^23")
 	}
 	for i := range s.Evaluations {
@@ -330,8 +330,8 @@ func (s *Sum) check(coordinates int64) error {
 	return s.Cut.check(s.Count, coordinates)
 }
 
-// within reports whether all of v lie in [-bound, bound].
-func within(v []int64, bound int64) bool {
+// allWithin reports whether all of v lie in [-bound, bound].
+func allWithin(v []int64, bound int64) bool {
 	for _, x := range v {
 		if x > bound || x < -bound {
 			return false

@@ -8,7 +8,7 @@ type TrimmedMean struct {
 
 // Check implements Rule.
 func (r TrimmedMean) Check(updates int) error {
-	return atLeast("trimmed-mean", r.F, updates, majority)
+	return checkMinUpdates("trimmed-mean", r.F, updates, majority)
 }
 
 // Needs implements Rule.
@@ -16,6 +16,6 @@ func (TrimmedMean) Needs() RuleNeeds { return RuleNeeds{} }
 
 // Combine implements Rule.
 func (r TrimmedMean) Combine(c *Combination) error {
-	sortedMean(c.Vectors, r.F, len(c.Vectors)-r.F, c.Out)
+	meanOfRanks(c.Vectors, r.F, len(c.Vectors)-r.F, c.Out)
 	return nil
 }

@@ -389,19 +389,19 @@ func (a *attempt) shares(m *member) []byte {
 // unmask returns the sum of the survivors, after checking it against their unmasked updates.
 func (a *attempt) unmask() *fedavg.Sum {
 	a.t.Helper()
-	round := fedtest.Must(jobspec.Parse(a.Job, nil)).In(a.Task).Round(a.Kind, a.Key.Round,
+	round := fedtest.Must(jobspec.Parse(a.Job, nil)).ForTask(a.Task).Round(a.Kind, a.Key.Round,
 		len(a.Candidates))
 	sharers := a.all(stepShares).Senders()
 	masked := fedtest.Must(round.Masked(a.roster, []secagg.Set{sharers}))
 	sum, answers := masked.NewSum(), make(secagg.Messages, len(a.in))
-	var plain []*updatecodec.Held
+	var plain []*updatecodec.PendingUpdate
 	for i := range a.survivors.All() {
 		m := a.in[i]
 		payload := a.message(m, a.Task, stepInput)
 		fedtest.Must(sum.AddFrom(bytes.NewReader(payload), int64(len(payload))))
 		answers[i] = a.shares(m)
 		plain = append(plain,
-			fedtest.Must(round.Hold(&fedtest.Must(fedavg.DecodePayload(m.held)).Update,
+			fedtest.Must(round.NewPending(&fedtest.Must(fedavg.DecodePayload(m.held)).Update,
 				training.NodeSeed(a.Task, m.name))))
 	}
 	total, _, err := masked.Unmask(a.t.Context(), 0, sum, a.all(stepShares), answers)

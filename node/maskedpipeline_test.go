@@ -35,7 +35,7 @@ func (c *puppet) preparing(round uint64) *choirv1.Task {
 func (a *attempt) prepare(t *choirv1.Task) *attempt {
 	a.t.Helper()
 	early := &attempt{puppet: a.puppet, Task: &choirv1.Task{Key: aheadOf(a.Key)}, in: a.in}
-	work := jobspec.AheadDigest(a.Task, a.Next)
+	work := jobspec.PreparedKeysDigest(a.Task, a.Next)
 	var announced []*secagg.Announcement
 	for _, m := range a.in {
 		announced = append(announced,

@@ -52,9 +52,9 @@ func TestNodeThatRefusesARosterIsQuiet(t *testing.T) {
 			for name, cred := range now {
 				p.ServeRosters(name, &fedtest.RosterServer{Cred: cred, Chain: chain})
 			}
-			var line slowline.Line
+			var line slowline.Link
 			n := p.holding(old.Link(5, all),
-				func(_ *Config, deps *Deps) { deps.Dial = line.Over(deps.Dial) })
+				func(_ *Config, deps *Deps) { deps.Dial = line.WrapDialer(deps.Dial) })
 			time.Sleep(x.age)
 			ctx, cancel := context.WithTimeout(t.Context(), day)
 			defer cancel()

@@ -37,23 +37,23 @@ type asyncEngine struct {
 	lastStart float64     // clock time at which the last node started
 	buffer    *fedavg.Sum
 	// updates that enter the buffer together, because Byzantine nodes or a rule must see all of them
-	arrived   []*asyncTask
-	sinceStep roundSummary // since the last server step
+	arrived        []*asyncTask
+	pendingSummary roundSummary // since the last server step
 }
 
 // asyncTask is one node's training, from its start to the arrival of its update.
 type asyncTask struct {
 	participant
-	number    uint64 // of the task, in order of start
-	outcome   outcome
-	wakeUp    bool // no training: time to look again for available nodes
-	model     []float32
-	version   int // version of model
-	arrives   float64
-	update    *fedavg.Update // nil before training, and if training failed
-	state     []byte         // the trainer's, after training; kept on arrival, as a resumed run trains again
-	failed    error          // why there is no update; reported when it would arrive
-	saturated int            // coordinates of the update outside the grid
+	number      uint64 // of the task, in order of start
+	outcome     nodeOutcome
+	wakeUp      bool // no training: time to look again for available nodes
+	model       []float32
+	version     int // version of model
+	arrivalTime float64
+	update      *fedavg.Update // nil before training, and if training failed
+	state       []byte         // the trainer's, after training; kept on arrival, as a resumed run trains again
+	err         error          // why there is no update; reported when it would arrive
+	saturated   int            // coordinates of the update outside the grid
 }
 
 // taskQueue is a heap of tasks; the next arrival comes first.
@@ -74,13 +74,13 @@ func (q *taskQueue) Pop() any {
 
 // before orders tasks by arrival, and tasks that arrive at the same time by start.
 func (f *asyncTask) before(g *asyncTask) int {
-	return cmp.Or(cmp.Compare(f.arrives, g.arrives), cmp.Compare(f.number, g.number))
+	return cmp.Or(cmp.Compare(f.arrivalTime, g.arrivalTime), cmp.Compare(f.number, g.number))
 }
 
 // checkAsynchronous refuses settings that only make sense in rounds if the strategy is
 // asynchronous.
-func (c *sampler) checkAsynchronous() error {
-	t, s := c.trial, &c.trial.x.Fleet
+func (c *cohortSampler) checkAsynchronous() error {
+	t, s := c.trial, &c.trial.exp.Fleet
 	strategy, ok := t.algorithm.Strategy.(fedavg.Asynchronous)
 	if !ok {
 		return nil
@@ -88,17 +88,17 @@ func (c *sampler) checkAsynchronous() error {
 	switch {
 	case t.result.Fidelity == System:
 		return errors.New("asynchronous strategies need fidelity math: fidelity system works in rounds")
-	case !s.timed():
+	case !s.modelsTime():
 		return setting.Errorf("fleet",
 			": asynchronous strategies need speed or bandwidth: arrival times decide the order of updates")
 	case s.OverSelection != 0 || s.Deadline != 0 || s.Interval != 0 || s.Least != 0:
 		return setting.Errorf("fleet",
 			": over_selection, deadline, interval and least need rounds, which an asynchronous strategy does not have; remove them")
-	case t.x.Cohort.Draw == drawByNumPy:
+	case t.exp.Cohort.Draw == selectByNumPy:
 		return setting.Errorf("cohort.draw",
-			" %s needs rounds, which an asynchronous strategy does not have; want %s", drawByNumPy,
-			drawBySeed)
-	case s.Dropout+s.stragglersLate() >= 1:
+			" %s needs rounds, which an asynchronous strategy does not have; want %s", selectByNumPy,
+			selectBySeed)
+	case s.Dropout+s.lateShare() >= 1:
 		return setting.Errorf("fleet.dropout",
 			" of %v and stragglers of %v leave no updates; their sum must be below 1", s.Dropout,
 			s.Stragglers)
@@ -109,27 +109,27 @@ func (c *sampler) checkAsynchronous() error {
 	return t.checkBuffer(strategy.Buffer())
 }
 
-// stragglersLate is the share of nodes whose updates come too late because they straggle.
-func (s *FleetSettings) stragglersLate() float64 {
+// lateShare is the share of nodes whose updates come too late because they straggle.
+func (s *FleetSettings) lateShare() float64 {
 	if s.Partial {
 		return 0
 	}
 	return s.Stragglers
 }
 
-// asynchronous runs the trial with an asynchronous strategy. A server step counts as a round.
-func (t *trial) asynchronous(ctx context.Context, strategy fedavg.Asynchronous) error {
-	e, err := newEngine(t)
+// runAsync runs the trial with an asynchronous strategy. A server step counts as a round.
+func (t *trial) runAsync(ctx context.Context, strategy fedavg.Asynchronous) error {
+	e, err := newSyncEngine(t)
 	if err != nil {
 		return err
 	}
 	a := &asyncEngine{trial: t, strategy: strategy, workers: e.workers, global: e.global,
 		busy: make([]bool, len(t.parts)), buffer: fedavg.NewSum(t.algorithm.Shape())}
 	t.summary = func(int) roundSummary {
-		told := a.sinceStep
-		told.seconds = a.clock
-		a.sinceStep = roundSummary{}
-		return told
+		summary := a.pendingSummary
+		summary.seconds = a.clock
+		a.pendingSummary = roundSummary{}
+		return summary
 	}
 	if s := t.cfg.Start; s != nil {
 		if err := e.restore(s); err != nil {
@@ -159,11 +159,11 @@ func (t *trial) asynchronous(ctx context.Context, strategy fedavg.Asynchronous) 
 			break
 		}
 		a.buffer = fedavg.NewSum(t.algorithm.Shape())
-		if err := e.keep(a.version, a.snapshot()); err != nil {
+		if err := e.saveSnapshot(a.version, a.snapshot()); err != nil {
 			return err
 		}
 	}
-	return e.personal(ctx)
+	return e.evaluatePersonal(ctx)
 }
 
 // startNodes starts nodes until the cohort is full or no free node is available.
@@ -201,7 +201,7 @@ func (a *asyncEngine) drawIdle(rng *rand.Rand) (node int, found bool) {
 func (a *asyncEngine) available(node int) bool {
 	t := a.trial
 	return !a.busy[node] &&
-		t.x.Fleet.Availability.available(t.cfg.Seed, federation.NodeName(node), t.sampler.devices[node],
+		t.exp.Fleet.Availability.available(t.cfg.Seed, federation.NodeName(node), t.sampler.devices[node],
 			a.clock)
 }
 
@@ -218,31 +218,31 @@ func (a *asyncEngine) scheduleWakeUp() error {
 		return setting.Errorf("fleet.availability", ": no node was available for %d hours", maxEmptyHours)
 	}
 	heap.Push(&a.running,
-		&asyncTask{wakeUp: true, number: a.started, arrives: (math.Floor(a.clock/3600) + 1) * 3600})
+		&asyncTask{wakeUp: true, number: a.started, arrivalTime: (math.Floor(a.clock/3600) + 1) * 3600})
 	return nil
 }
 
 // start makes a node train from the current model.
 func (a *asyncEngine) start(node int) {
-	t, s := a.trial, &a.trial.x.Fleet
+	t, s := a.trial, &a.trial.exp.Fleet
 	f := &asyncTask{participant: participant{name: federation.NodeName(node), node: node},
 		number: a.started, model: a.global, version: a.version}
 	seed := t.cfg.Seed
 	switch {
-	case uniform("choir/dropout/v1", seed, f.name, f.number) < s.Dropout:
-		f.outcome = dropped
-	case uniform("choir/straggler/v1", seed, f.name, f.number) >= s.Stragglers:
+	case drawUniform("choir/dropout/v1", seed, f.name, f.number) < s.Dropout:
+		f.outcome = outcomeDropped
+	case drawUniform("choir/straggler/v1", seed, f.name, f.number) >= s.Stragglers:
 	case s.Partial:
 		f.epochs = 1 + int(seeds.Derive("choir/epochs/v1", seed, f.name,
 			f.number)%uint64(t.algorithm.Local.Epochs-1))
 	default:
-		f.outcome = late
+		f.outcome = outcomeLate
 	}
 	d := t.sampler.devices[node]
 	epochs := cmp.Or(f.epochs, t.algorithm.Local.Epochs)
-	f.arrives = a.clock + d.transfer(t.sampler.payload) + d.train*float64(epochs*len(t.parts[node]))
+	f.arrivalTime = a.clock + d.transferSeconds(t.sampler.payload) + d.trainSeconds*float64(epochs*len(t.parts[node]))
 	a.busy[node], a.started, a.lastStart = true, a.started+1, a.clock
-	a.sinceStep.received += t.sampler.payload.down
+	a.pendingSummary.received += t.sampler.payload.down
 	heap.Push(&a.running, f)
 }
 
@@ -257,30 +257,30 @@ func (a *asyncEngine) nextArrival(ctx context.Context) error {
 			return err
 		}
 	}
-	if f.failed != nil {
-		return fmt.Errorf("%s: %w", f.name, f.failed)
+	if f.err != nil {
+		return fmt.Errorf("%s: %w", f.name, f.err)
 	}
 	heap.Pop(&a.running)
-	a.clock = f.arrives
+	a.clock = f.arrivalTime
 	if f.wakeUp {
 		return nil
 	}
 	a.busy[f.node] = false
 	switch f.outcome {
-	case dropped:
-		a.sinceStep.dropped++
+	case outcomeDropped:
+		a.pendingSummary.dropped++
 		return nil
-	case late:
-		a.sinceStep.late++
+	case outcomeLate:
+		a.pendingSummary.late++
 		return nil
 	}
-	a.trial.trainers.keepState(f.node, f.state)
+	a.trial.trainers.storeState(f.node, f.state)
 	return a.receive(f)
 }
 
 // needsTraining reports whether a worker still has to train the node.
 func (f *asyncTask) needsTraining() bool {
-	return f.outcome == inTime && !f.wakeUp && f.update == nil && f.failed == nil
+	return f.outcome == outcomeOnTime && !f.wakeUp && f.update == nil && f.err == nil
 }
 
 // tasksPerWorker is how many nodes each worker trains before the clock advances, so that a slow
@@ -318,7 +318,7 @@ func (a *asyncEngine) trainNext(ctx context.Context) error {
 // trainTask trains one node. It returns only errors of ctx; other errors belong to the task.
 func (w *worker) trainTask(ctx context.Context, f *asyncTask) error {
 	t := w.trial
-	w.gather("train", f.node, t.parts[f.node])
+	w.loadExamples("train", f.node, t.parts[f.node])
 	u, state, err := w.update(ctx, f.node, fedavg.Work{
 		Global: f.model, X: w.x, Y: w.y, Source: w.source, Epochs: f.epochs,
 		Seed: seeds.Derive("choir/node/v1", t.cfg.Seed, f.name, f.number),
@@ -327,7 +327,7 @@ func (w *worker) trainTask(ctx context.Context, f *asyncTask) error {
 		return ctx.Err()
 	}
 	if err != nil {
-		f.failed = err
+		f.err = err
 		return nil
 	}
 	f.update, f.state, f.saturated = u.Clone(), state, w.client.Saturated()

@@ -76,7 +76,7 @@ func (a *asyncEngine) fillBuffer() (each []fedavg.Named, err error) {
 
 // checkBuffer refuses attacks that depend on other nodes' updates if the buffer holds only one.
 func (t *trial) checkBuffer(buffer int) error {
-	name, alone := t.x.Fleet.Liars.Attack, attack.Alone()
+	name, alone := t.exp.Fleet.Liars.Attack, attack.Alone()
 	if name == "" || buffer > 1 || slices.Contains(alone, name) {
 		return nil
 	}

@@ -15,21 +15,21 @@ type asyncState struct {
 	Clock     float64         `json:"clock"`
 	Started   uint64          `json:"begun"`
 	LastStart float64         `json:"lastly"`
-	Tasks     []asyncTaskLine `json:"flights"`
+	Tasks     []asyncTaskJSON `json:"flights"`
 	Models    []int           `json:"models"` // versions of the models that tasks started from
 
 	models [][]float32 // in the order of Models
 }
 
-// asyncTaskLine is an asyncTask in JSON.
-type asyncTaskLine struct {
-	Node    int     `json:"node"`
-	Number  uint64  `json:"number"`
-	Epochs  int     `json:"epochs,omitempty"`
-	Outcome outcome `json:"fate,omitempty"`
-	WakeUp  bool    `json:"wake,omitempty"`
-	Model   int     `json:"model"` // version
-	Arrives float64 `json:"arrives"`
+// asyncTaskJSON is an asyncTask in JSON.
+type asyncTaskJSON struct {
+	Node    int         `json:"node"`
+	Number  uint64      `json:"number"`
+	Epochs  int         `json:"epochs,omitempty"`
+	Outcome nodeOutcome `json:"fate,omitempty"`
+	WakeUp  bool        `json:"wake,omitempty"`
+	Model   int         `json:"model"` // version
+	Arrives float64     `json:"arrives"`
 }
 
 // snapshot returns the engine's state after a server step, when its buffer is empty. It shares the
@@ -38,7 +38,7 @@ func (a *asyncEngine) snapshot() *asyncState {
 	s := &asyncState{Clock: a.clock, Started: a.started, LastStart: a.lastStart}
 	for _, f := range a.running {
 		s.Tasks = append(s.Tasks,
-			asyncTaskLine{f.node, f.number, f.epochs, f.outcome, f.wakeUp, f.version, f.arrives})
+			asyncTaskJSON{f.node, f.number, f.epochs, f.outcome, f.wakeUp, f.version, f.arrivalTime})
 		if !f.wakeUp && !slices.Contains(s.Models, f.version) {
 			s.Models, s.models = append(s.Models, f.version), append(s.models, f.model)
 		}
@@ -55,11 +55,11 @@ func (a *asyncEngine) restore(s *Snapshot) error {
 	a.version, a.global = s.Round, s.global
 	for _, l := range s.async.Tasks {
 		f := &asyncTask{number: l.Number, outcome: l.Outcome, wakeUp: l.WakeUp, version: l.Model,
-			arrives: l.Arrives}
+			arrivalTime: l.Arrives}
 		if !l.WakeUp {
 			model := slices.Index(s.async.Models, l.Model)
 			if model < 0 || l.Model > s.Round || l.Node < 0 || l.Node >= len(a.busy) || a.busy[l.Node] ||
-				l.Epochs < 0 || l.Outcome < inTime || l.Outcome > late {
+				l.Epochs < 0 || l.Outcome < outcomeOnTime || l.Outcome > outcomeLate {
 				return errSnapshotMismatch
 			}
 			f.participant = participant{name: federation.NodeName(l.Node), node: l.Node, epochs: l.Epochs}

@@ -100,7 +100,7 @@ func eventList(t *testing.T, x Experiment, seed uint64) (digests []string) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			took := tr.sampler.devices[node].train * float64(len(tr.parts[node])*5)
+			took := tr.sampler.devices[node].trainSeconds * float64(len(tr.parts[node])*5)
 			events = append(events, event{node, number, version, clock + took, slices.Clone(u.Vectors[0])})
 			number++
 		}
@@ -139,7 +139,7 @@ func eventList(t *testing.T, x Experiment, seed uint64) (digests []string) {
 			next[i] = float32(float64(global[i]) + float64(rate*mean))
 		}
 		global, version, buffer = next, version+1, nil
-		digests = append(digests, digestOf(global))
+		digests = append(digests, paramsDigest(global))
 	}
 	return digests
 }
@@ -200,7 +200,7 @@ func TestAsynchronousRefusals(t *testing.T) {
 			"the snapshot belongs to another experiment"},
 		{func(x *Experiment, _ *RunConfig) { x.Fleet = FleetSettings{} },
 			"asynchronous strategies need speed or bandwidth"},
-		{func(x *Experiment, _ *RunConfig) { x.Cohort.Draw = drawByNumPy },
+		{func(x *Experiment, _ *RunConfig) { x.Cohort.Draw = selectByNumPy },
 			"cohort: draw numpy needs rounds"},
 		{func(x *Experiment, _ *RunConfig) { x.Fleet.Interval = 3 },
 			"need rounds, which an asynchronous strategy does not have"},

@@ -63,7 +63,7 @@ func BenchmarkSimulate(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			e, err := newEngine(t)
+			e, err := newSyncEngine(t)
 			if err != nil {
 				b.Fatal(err)
 			}

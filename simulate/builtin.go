@@ -52,8 +52,8 @@ const (
 
 // Builtins returns all built-in experiments in order of their names.
 func Builtins() []Builtin {
-	all := slices.Concat(quickBuiltins(), regionBuiltins(), questionBuiltins(), shopBuiltins(),
-		mcmahanBuiltins(), niidBuiltins(), fedproxBuiltins(), reddiBuiltins(), bytesBuiltins(),
+	all := slices.Concat(quickBuiltins(), regionBuiltins(), bankingBuiltins(), shopBuiltins(),
+		mcmahanBuiltins(), niidBuiltins(), fedproxBuiltins(), reddiBuiltins(), quantisationBuiltins(),
 		robustBuiltins())
 	slices.SortStableFunc(all, func(a, b Builtin) int { return cmp.Compare(a.Name, b.Name) })
 	return all
@@ -103,38 +103,38 @@ func (e Expected) Unit(value float64) string {
 	return fmt.Sprintf("%.1f\u00a0%%", 100*value)
 }
 
-// plain rounds away the digits that come from dividing percentages by 100.
-func plain(share float64) float64 { return math.Round(share*1e4) / 1e4 }
+// trimFloatNoise rounds away the digits that come from dividing percentages by 100.
+func trimFloatNoise(share float64) float64 { return math.Round(share*1e4) / 1e4 }
 
-// after expects an accuracy after a round.
-func after(round int, value float64, from string) Expected {
-	return Expected{Metric: accuracyMetric, Rounds: []int{round}, Value: plain(value), From: from,
+// expectAfterRound expects an accuracy after a round.
+func expectAfterRound(round int, value float64, from string) Expected {
+	return Expected{Metric: accuracyMetric, Rounds: []int{round}, Value: trimFloatNoise(value), From: from,
 		Text: fmt.Sprintf("%.1f %% after round %d (%s)", 100*value, round, from)}
 }
 
-// reached expects an accuracy to be reached in a round.
-func reached(level float64, round int, from string) Expected {
+// expectReachedIn expects an accuracy to be reached in a round.
+func expectReachedIn(level float64, round int, from string) Expected {
 	return Expected{
 		Metric: roundsToMetric, Level: level, Value: float64(round), From: from,
 		Text: fmt.Sprintf("%.0f %% in round %d (%s)", 100*level, round, from),
 	}
 }
 
-// onAverage expects a mean accuracy over some of the last rounds, for accuracies that jump.
-func onAverage(value float64, rounds []int, from string) Expected {
+// expectMean expects a mean accuracy over some of the last rounds, for accuracies that jump.
+func expectMean(value float64, rounds []int, from string) Expected {
 	return Expected{
-		Metric: accuracyMetric, Rounds: rounds, Value: plain(value), From: from,
+		Metric: accuracyMetric, Rounds: rounds, Value: trimFloatNoise(value), From: from,
 		Text: fmt.Sprintf("%.1f %%, mean of rounds %d to %d (%s)", 100*value, rounds[0],
 			rounds[len(rounds)-1], from),
 	}
 }
 
-// claim is a statement of the source that has no number for this task.
-func claim(text string) Expected { return Expected{Metric: claimMetric, Text: text} }
+// expectClaim is a statement of the source that has no number for this task.
+func expectClaim(text string) Expected { return Expected{Metric: claimMetric, Text: text} }
 
-// final expects an accuracy after the last round. spread is its standard deviation, or 0.
-func final(value, spread float64, from string) Expected {
-	e := Expected{Metric: accuracyMetric, Value: plain(value), Spread: plain(spread), From: from,
+// expectFinal expects an accuracy after the last round. spread is its standard deviation, or 0.
+func expectFinal(value, spread float64, from string) Expected {
+	e := Expected{Metric: accuracyMetric, Value: trimFloatNoise(value), Spread: trimFloatNoise(spread), From: from,
 		Text: fmt.Sprintf("%.1f %%", 100*value)}
 	if spread > 0 {
 		e.Text += fmt.Sprintf(" ± %.1f", 100*spread)

@@ -12,10 +12,10 @@ import (
 // fedproxSource is the source of the experiments with stragglers.
 const fedproxSource = "Li et al. 2020, FedProx, §5.1: 30 devices, 10 a round, E = 20, B = 10, rate .01; FedAvg drops stragglers, FedProx with μ = 1 keeps what they did"
 
-// fedproxFound has accuracies in percent that a NumPy program found on data from the same recipe:
+// fedproxReference has accuracies in percent that a NumPy program found on data from the same recipe:
 // the mean over rounds 60, 70, 80, 90 and 100 and over seeds 0 to 2, for stragglers of 0, .5 and
 // .9. 0 means not measured.
-var fedproxFound = []struct {
+var fedproxReference = []struct {
 	short, row string
 	data       dataset.DataSettings
 	fedavg     [3]float64
@@ -32,7 +32,7 @@ var fedproxFound = []struct {
 // the data from the run's seed by the paper's recipe; the numbers differ from NumPy's. Devices and
 // stragglers are those of the paper's program.
 func fedproxBuiltins() (all []Builtin) {
-	for _, row := range fedproxFound {
+	for _, row := range fedproxReference {
 		for i, share := range []float64{0, .5, .9} {
 			for _, s := range []fedavg.StrategySettings{{Name: "fedavg"}, {Name: "fedprox", Mu: 1}} {
 				data := row.data
@@ -49,16 +49,16 @@ func fedproxBuiltins() (all []Builtin) {
 						Architecture: model.Architecture{Name: "logistic"}, Strategy: s,
 						Fleet:  FleetSettings{Stragglers: share, Partial: share > 0 && s.Name == "fedprox"},
 						Local:  fedavg.LocalSettings{Epochs: 20, Batch: 10, LearningRate: .01},
-						Cohort: CohortSettings{Nodes: 10, Draw: drawByNumPy}, Rounds: 100,
+						Cohort: CohortSettings{Nodes: 10, Draw: selectByNumPy}, Rounds: 100,
 						Seeds: []uint64{0, 1, 2},
 					},
 					Table: "FedProx " + row.row, Row: fmt.Sprintf("%d %% stragglers", percent), Column: s.Name,
 				}
 				if found > 0 {
-					b.Expected = []Expected{onAverage(found/100, []int{60, 70, 80, 90, 100},
+					b.Expected = []Expected{expectMean(found/100, []int{60, 70, 80, 90, 100},
 						"numpy, its own draws of data, seeds 0 to 2")}
 				} else {
-					b.Expected = []Expected{claim("no stragglers, for comparison with the other rows")}
+					b.Expected = []Expected{expectClaim("no stragglers, for comparison with the other rows")}
 				}
 				all = append(all, b)
 			}

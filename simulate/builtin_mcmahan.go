@@ -22,7 +22,7 @@ func quickBuiltins() []Builtin {
 			Rounds:       20,
 			Evaluation:   EvaluationSettings{RoundsTo: []float64{.86, .88}},
 		},
-		Expected:    []Expected{final(.8888, 0, "all data in one place, choir demo")},
+		Expected:    []Expected{expectFinal(.8888, 0, "all data in one place, choir demo")},
 		FollowsData: true,
 	}}
 }
@@ -35,7 +35,7 @@ const mcmahanSource = "McMahan et al. 2017, Table 1: 2NN on 100 clients"
 func mcmahanBuiltins() (all []Builtin) {
 	for _, kind := range []string{"iid", "shards"} {
 		all = append(all, fashionBuiltins(kind)...)
-		all = append(all, digitBuiltins(kind)...)
+		all = append(all, mnistBuiltins(kind)...)
 	}
 	return all
 }
@@ -55,19 +55,19 @@ func mcmahan(
 	}
 }
 
-// wholeBatch is a client's 600 examples, the table's B = ∞.
-const wholeBatch = 600
+// fullBatch is a client's 600 examples, the table's B = ∞.
+const fullBatch = 600
 
 func batchName(batch int) string {
-	if batch == wholeBatch {
+	if batch == fullBatch {
 		return "∞"
 	}
 	return fmt.Sprint(batch)
 }
 
-// digitBuiltins run on MNIST. They expect the published number of rounds to 97 %. The learning
+// mnistBuiltins run on MNIST. They expect the published number of rounds to 97 %. The learning
 // rates are ours: the paper tunes them for each cell on a grid that it does not print.
-func digitBuiltins(kind string) (all []Builtin) {
+func mnistBuiltins(kind string) (all []Builtin) {
 	published := map[string][4]int{"iid": {87, 77, 75, 70}, "shards": {664, 619, 443, 380}}[kind]
 	rate := map[string]float64{"iid": .1, "shards": .05}[kind]
 	for i, share := range []float64{.1, .2, .5, 1} {
@@ -81,7 +81,7 @@ func digitBuiltins(kind string) (all []Builtin) {
 		}
 		x.Target.Accuracy = .97
 		all = append(all, Builtin{Experiment: x,
-			Expected: []Expected{reached(.97, published[i], "McMahan 2017")}})
+			Expected: []Expected{expectReachedIn(.97, published[i], "McMahan 2017")}})
 	}
 	return all
 }
@@ -100,12 +100,12 @@ func fashionBuiltins(kind string) (all []Builtin) {
 		"iid": {
 			{"", 1, 10, .05, [3]int{4, 8, 44}, [4]float64{81.2, 85.2, 86.7, 88.1}},
 			{"-e5", 5, 10, .05, [3]int{1, 2, 11}, [4]float64{84.5, 87.5, 88.3, 0}},
-			{"-whole", 1, wholeBatch, .5, [3]int{74, 133, 0}, [4]float64{50.3, 68.1, 78.1, 81.0}},
+			{"-whole", 1, fullBatch, .5, [3]int{74, 133, 0}, [4]float64{50.3, 68.1, 78.1, 81.0}},
 		},
 		"shards": {
 			{"", 1, 10, .05, [3]int{34, 56, 0}, [4]float64{62.8, 78.3, 81.0, 79.4}},
 			{"-e5", 5, 10, .05, [3]int{15, 36, 0}, [4]float64{59.7, 81.4, 84.1, 0}},
-			{"-whole", 1, wholeBatch, .1, [3]int{92, 0, 0}, [4]float64{52.2, 69.6, 74.3, 76.5}},
+			{"-whole", 1, fullBatch, .1, [3]int{92, 0, 0}, [4]float64{52.2, 69.6, 74.3, 76.5}},
 		},
 	}[kind]
 	levels := []float64{.75, .80, .85}
@@ -114,13 +114,13 @@ func fashionBuiltins(kind string) (all []Builtin) {
 			r.batch, r.rate, .1, 200, levels...)}
 		for i, round := range r.reached {
 			if round > 0 {
-				b.Expected = append(b.Expected, reached(levels[i], round, "numpy, seed 0"))
+				b.Expected = append(b.Expected, expectReachedIn(levels[i], round, "numpy, seed 0"))
 			}
 		}
 		for i, accuracy := range r.after {
 			round := []int{10, 50, 100, 200}[i]
 			if accuracy > 0 {
-				b.Expected = append(b.Expected, after(round, accuracy/100, "numpy, seed 0"))
+				b.Expected = append(b.Expected, expectAfterRound(round, accuracy/100, "numpy, seed 0"))
 			} else {
 				b.Rounds = 100
 			}

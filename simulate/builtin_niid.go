@@ -58,7 +58,7 @@ func niidBuiltins() (all []Builtin) {
 					},
 					Rounds: 50, Seeds: []uint64{0, 1, 2},
 				},
-				Expected: []Expected{final(row.cells[i][0]/100, row.cells[i][1]/100, "Li 2022")},
+				Expected: []Expected{expectFinal(row.cells[i][0]/100, row.cells[i][1]/100, "Li 2022")},
 				Table:    "NIID-Bench, Fashion-MNIST", Row: row.row, Column: s.Name,
 			})
 		}

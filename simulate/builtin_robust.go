@@ -84,7 +84,7 @@ func robustBuiltins() []Builtin {
 						Local:        fedavg.LocalSettings{Epochs: 1, Batch: 32, LearningRate: .1},
 						Robust:       rule, Rounds: 30, Evaluation: EvaluationSettings{Every: 5},
 					},
-					Expected: []Expected{claim("if the rule withstands the attack, nearly the accuracy of robust-mean-none" + deal.suffix + "; robust-mean-ATTACK shows what the attack does to the mean")},
+					Expected: []Expected{expectClaim("if the rule withstands the attack, nearly the accuracy of robust-mean-none" + deal.suffix + "; robust-mean-ATTACK shows what the attack does to the mean")},
 					Table:    deal.table, Row: robustName(rule), Column: column,
 				})
 			}

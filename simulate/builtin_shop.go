@@ -22,7 +22,7 @@ func shopBuiltins() []Builtin {
 			Local:        fedavg.LocalSettings{Epochs: 1, Batch: 16, LearningRate: .1},
 			Rounds:       60, Evaluation: EvaluationSettings{Every: 10}, Seeds: []uint64{0, 1, 2},
 		},
-		Expected: []Expected{claim("AUC .802 with all data in one place (bench/pooled.py)")},
+		Expected: []Expected{expectClaim("AUC .802 with all data in one place (bench/pooled.py)")},
 	}, {
 		Experiment: Experiment{
 			Name:         "delivery-by-zone",
@@ -35,7 +35,7 @@ func shopBuiltins() []Builtin {
 			Head:         model.Head{Quantiles: []float64{.1, .9}},
 			Rounds:       100, Evaluation: EvaluationSettings{Every: 20}, Seeds: []uint64{0, 1, 2},
 		},
-		Expected: []Expected{claim("RMSE 3.84 minutes with all data in one place (bench/pooled.py)")},
+		Expected: []Expected{expectClaim("RMSE 3.84 minutes with all data in one place (bench/pooled.py)")},
 	}}, recommendBuiltins()...)
 }
 
@@ -65,8 +65,8 @@ func recommendBuiltins() []Builtin {
 	customers.Strategy = fedavg.StrategySettings{Name: "fedadam", ServerRate: .02, Tau: 1e-5}
 	customers.Rounds, customers.Evaluation.Every = 400, 50
 
-	pooled := []Expected{claim("HR@10 .2858 by counts and .2806 by a network with all data in one place; .0358 by popularity")}
+	pooled := []Expected{expectClaim("HR@10 .2858 by counts and .2806 by a network with all data in one place; .0358 by popularity")}
 	return []Builtin{{Experiment: item, Expected: pooled}, {Experiment: both, Expected: pooled},
 		{Experiment: customers, Expected: pooled}, {Experiment: visit,
-			Expected: []Expected{claim("HR@10 .0418 by counts with all data in one place; .0154 by popularity")}}}
+			Expected: []Expected{expectClaim("HR@10 .0418 by counts with all data in one place; .0154 by popularity")}}}
 }

@@ -133,21 +133,21 @@ func TestExpectedFindsItsValue(t *testing.T) {
 		want float64
 		ok   bool
 	}{
-		{final(.1, .2, "x"), .9, true},
-		{after(6, .1, "x"), .7, true},
-		{after(5, .1, "x"), 0, false}, // not measured
-		{onAverage(.1, []int{4, 6, 8}, "x"), .6, true},
-		{onAverage(.1, []int{8, 10, 12}, "x"), 0, false},
-		{reached(.6, 1, "x"), 6, true},
-		{reached(.91, 1, "x"), 0, false},
-		{claim("x"), 0, false},
+		{expectFinal(.1, .2, "x"), .9, true},
+		{expectAfterRound(6, .1, "x"), .7, true},
+		{expectAfterRound(5, .1, "x"), 0, false}, // not measured
+		{expectMean(.1, []int{4, 6, 8}, "x"), .6, true},
+		{expectMean(.1, []int{8, 10, 12}, "x"), 0, false},
+		{expectReachedIn(.6, 1, "x"), 6, true},
+		{expectReachedIn(.91, 1, "x"), 0, false},
+		{expectClaim("x"), 0, false},
 	} {
 		got, ok := c.e.Found(r)
 		if ok != c.ok || ok && (got < c.want-1e-12 || got > c.want+1e-12) {
 			t.Errorf("%+v: %v, %t, want %v, %t", c.e, got, ok, c.want, c.ok)
 		}
 	}
-	if got := final(.881, .006, "Li").Text; !strings.HasPrefix(got, "88.1 % ± 0.6 in the end (Li") {
+	if got := expectFinal(.881, .006, "Li").Text; !strings.HasPrefix(got, "88.1 % ± 0.6 in the end (Li") {
 		t.Errorf("text %q", got)
 	}
 }

@@ -17,8 +17,8 @@ import (
 
 // setUpAttack decides which nodes are Byzantine, and how they attack.
 func (t *trial) setUpAttack() (err error) {
-	s, set := t.x.Fleet.Liars, &t.data.Train
-	if t.attack = t.x.Own.Attack; t.attack == nil {
+	s, set := t.exp.Fleet.Liars, &t.data.Train
+	if t.attack = t.exp.Own.Attack; t.attack == nil {
 		if t.attack, err = s.Build(attack.Data{Input: set.Input, Classes: set.Classes,
 			Targets: set.Targets, IDs: t.data.Tables != nil}); err != nil {
 			return setting.In("fleet.liars", err)
@@ -89,14 +89,14 @@ func (t *trial) forge(number int, steps []int32, each []fedavg.Named) error {
 				return fmt.Errorf("%s: the attack sends %d coordinates, want %d", byzantine[k].Node, len(v),
 					len(byzantine[k].Vectors[i]))
 			}
-			toGrid(v, byzantine[k].Vectors[i], a.GridOf(i), shape.ClipSquared)
+			quantise(v, byzantine[k].Vectors[i], a.GridOf(i), shape.ClipSquared)
 		}
 	}
 	return nil
 }
 
-// toGrid rounds a vector to the grid and clips it to its bounds. NaN becomes zero.
-func toGrid(v []float64, q []int32, grid codec.Grid, clipSquared int64) {
+// quantise rounds a vector to the grid and clips it to its bounds. NaN becomes zero.
+func quantise(v []float64, q []int32, grid codec.Grid, clipSquared int64) {
 	limit := float64(grid.Limit())
 	for k, x := range v {
 		if x != x {

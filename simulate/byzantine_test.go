@@ -266,13 +266,13 @@ func TestRootIsKeptFromNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen := map[int32]int{}
-	for _, part := range append(trial.parts, trial.root) {
+	for _, part := range append(trial.parts, trial.rootData) {
 		for _, e := range part {
 			seen[e]++
 		}
 	}
-	if len(trial.root) != 150 || len(seen) != 2000 {
-		t.Errorf("%d of %d examples are the server's, want 150 of 2000", len(trial.root), len(seen))
+	if len(trial.rootData) != 150 || len(seen) != 2000 {
+		t.Errorf("%d of %d examples are the server's, want 150 of 2000", len(trial.rootData), len(seen))
 	}
 	for e, n := range seen {
 		if n != 1 {

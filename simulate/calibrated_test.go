@@ -83,19 +83,19 @@ func (l madeUpLabel) experiment(t *testing.T, rows int) (x Experiment) {
 
 // calibration runs an experiment. Its answers are calibrated if their mean is within 15 % of the
 // mean label; for classes, if their calibration error is below .03.
-func calibration(t *testing.T, x Experiment, seed uint64) (figures string, calibrated bool) {
+func calibration(t *testing.T, x Experiment, seed uint64) (metrics string, calibrated bool) {
 	t.Helper()
 	r, err := Run(t.Context(), x, RunConfig{Seed: seed})
 	if err != nil {
 		t.Fatal(err)
 	}
-	figures = fmt.Sprintf("%s %.3f", r.Decides, r.Figures[r.Decides])
+	metrics = fmt.Sprintf("%s %.3f", r.Decides, r.Figures[r.Decides])
 	if ratio, ok := r.Figures[eval.MeanRatioKey]; ok {
-		return fmt.Sprintf("%s, ratio %.2f", figures, ratio),
+		return fmt.Sprintf("%s, ratio %.2f", metrics, ratio),
 			math.Abs(ratio-1) <= .15 && !r.Chance && r.Figures["r2"] >= 0
 	}
 	off := r.Figures["calibration_error"]
-	return fmt.Sprintf("%s, error %.3f", figures, off), off > 0 && off < .03
+	return fmt.Sprintf("%s, error %.3f", metrics, off), off > 0 && off < .03
 }
 
 func TestOnlyPlainClippingBiasesAnswers(t *testing.T) {
@@ -105,8 +105,8 @@ func TestOnlyPlainClippingBiasesAnswers(t *testing.T) {
 		x := label.experiment(t, 6000)
 		for clip, want := range map[float64]bool{0: true, 1: false} {
 			x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3, Clip: clip}
-			if figures, calibrated := calibration(t, x, 1); calibrated != want {
-				t.Errorf("%s, clip %v: %s", label.name, clip, figures)
+			if metrics, calibrated := calibration(t, x, 1); calibrated != want {
+				t.Errorf("%s, clip %v: %s", label.name, clip, metrics)
 			}
 		}
 	}
@@ -157,8 +157,8 @@ func TestCustomersWithOneLabelBiasNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3, User: "customer"}
-	if figures, calibrated := calibration(t, x, 1); !calibrated {
-		t.Error(figures)
+	if metrics, calibrated := calibration(t, x, 1); !calibrated {
+		t.Error(metrics)
 	}
 }
 
@@ -177,8 +177,8 @@ func TestPrivateAnswersAreCalibrated(t *testing.T) {
 			{"customers", own(3, "customer")}, {"shared noise", sharedNoise(3, 3)}} {
 			x.Privacy = c.privacy
 			for seed := range uint64(tier.Size(3)) {
-				figures, calibrated := calibration(t, x, seed)
-				t.Logf("%s, %s, seed %d: %s", label.name, c.name, seed, figures)
+				metrics, calibrated := calibration(t, x, seed)
+				t.Logf("%s, %s, seed %d: %s", label.name, c.name, seed, metrics)
 				if !calibrated {
 					t.Errorf("%s, %s, seed %d: not calibrated", label.name, c.name, seed)
 				}

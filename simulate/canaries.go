@@ -50,12 +50,12 @@ func AuditCanaries(
 	if err != nil {
 		return r, err
 	}
-	if err := t.system(ctx); err != nil {
+	if err := t.runSystem(ctx); err != nil {
 		return r, err
 	}
 	r.Guesses, r.Right = guessCanaries(t.algorithm.Network.Initial(seed), t.lastModel, has)
 	r.Bound = dp.AuditBound(canaries, r.Guesses, r.Right, delta, .95)
-	r.Spent, err = t.guard.spent()
+	r.Spent, err = t.privacy.spent()
 	return r, err
 }
 

@@ -19,18 +19,18 @@ type collusion struct {
 	expected []string      // nodes whose updates will count
 	done     chan struct{} // closed when the forged updates are ready, or cannot be made
 
-	mu         sync.Mutex // guards the fields below
-	computed   map[string]*fedavg.Update
-	steps      []int32 // of the adaptive codec
-	knowsSteps bool    // a resumed run learns them from the first node that trains again
-	err        error   // why nothing was forged; final once done is closed
+	mu       sync.Mutex // guards the fields below
+	computed map[string]*fedavg.Update
+	steps    []int32 // of the adaptive codec
+	hasSteps bool    // a resumed run learns them from the first node that trains again
+	err      error   // why nothing was forged; final once done is closed
 }
 
-// collude returns the collusion of a round, or nil if no Byzantine node takes part.
-func (t *trial) collude(m *participation) *collusion {
+// newCollusion returns the collusion of a round, or nil if no Byzantine node takes part.
+func (t *trial) newCollusion(m *participation) *collusion {
 	c := &collusion{trial: t, round: m.number, done: make(chan struct{}),
-		computed: map[string]*fedavg.Update{}, knowsSteps: !t.algorithm.Adaptive}
-	for _, p := range m.trainers() {
+		computed: map[string]*fedavg.Update{}, hasSteps: !t.algorithm.Adaptive}
+	for _, p := range m.trainingNodes() {
 		c.expected = append(c.expected, p.name)
 	}
 	attacks := func(name string) bool { return t.isByzantine(t.nodeIndex[name]) }
@@ -43,7 +43,7 @@ func (t *trial) collude(m *participation) *collusion {
 // restore takes in updates from before an interruption, and keeps new ones in kept.
 func (c *collusion) restore(kept *updateStore) {
 	c.store = kept
-	if err := kept.forget(c.round); err != nil {
+	if err := kept.prune(c.round); err != nil {
 		c.finish(err)
 		return
 	}
@@ -67,8 +67,8 @@ func (c *collusion) add(
 	err := c.store.put(c.round, node, u)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	waited := !c.knowsSteps
-	c.steps, c.knowsSteps = steps, true
+	waited := !c.hasSteps
+	c.steps, c.hasSteps = steps, true
 	switch {
 	case err != nil:
 		c.finish(err)
@@ -94,7 +94,7 @@ func (c *collusion) add(
 // record takes in an update. The caller holds mu, or is the only one with access.
 func (c *collusion) record(node string, u *fedavg.Update) {
 	c.computed[node] = u
-	if len(c.computed) == len(c.expected) && c.knowsSteps {
+	if len(c.computed) == len(c.expected) && c.hasSteps {
 		c.finish(c.trial.forge(c.round, c.steps, c.updates()))
 	}
 }

@@ -37,7 +37,7 @@ func TestDataSets(t *testing.T) {
 				"test.csv":  "text,category\nhow far,time\n",
 			})}, model.Architecture{Name: "text"}, "", ""},
 		{"tinyshakespeare", dataset.DataSettings{Name: "tinyshakespeare", Length: 2,
-			Path: fixture.Files(t, map[string]string{"input.txt": fixture.Play})},
+			Path: fixture.Files(t, map[string]string{"input.txt": fixture.ShakespeareText})},
 			model.Architecture{Layers: []model.LayerSpec{
 				{Kind: "embedding", Rows: []int{29}, Dim: 4}, {Kind: "rnn", Units: 4, Sequence: true},
 				{Kind: "dense", Units: 29}}, Loss: "softmax"}, "role", "role"},

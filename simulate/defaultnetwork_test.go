@@ -45,10 +45,10 @@ func madeUpTable(
 			Schema: filepath.Join(dir, "schema.json")}}
 }
 
-func numberColumns(n int, most float64) (columns []schemas.Column) {
+func numberColumns(n int, maxN float64) (columns []schemas.Column) {
 	for i := range n {
 		columns = append(columns,
-			schemas.Column{Name: fmt.Sprint("x", i), Kind: schemas.Numeric, Min: -most, Max: most})
+			schemas.Column{Name: fmt.Sprint("x", i), Kind: schemas.Numeric, Min: -maxN, Max: maxN})
 	}
 	return columns
 }
@@ -168,7 +168,7 @@ func TestDefaultsBearOddTables(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		columns, rows, nodes int
-		tail, most           float64 // of the label's logarithm; of the loss
+		tail, maxN           float64 // of the label's logarithm; of the loss
 	}{
 		"40 rows":          {3, 40, 2, 0, .2},
 		"500 like columns": {500, 300, 2, 0, .1},
@@ -189,8 +189,8 @@ func TestDefaultsBearOddTables(t *testing.T) {
 		x.Rounds, x.Release = 25, "best"
 		r, _ := releasedBy(t, x, Math)
 		t.Logf("%s: loss %.3f", name, r.Final.Loss)
-		if !(r.Final.Loss <= c.most) {
-			t.Errorf("%s: want a loss of at most %v", name, c.most)
+		if !(r.Final.Loss <= c.maxN) {
+			t.Errorf("%s: want a loss of at most %v", name, c.maxN)
 		}
 	}
 }

@@ -10,32 +10,32 @@ import (
 // device is how fast a node computes and communicates. It follows from the run's seed and the
 // node's name alone.
 type device struct {
-	train    float64 // seconds per example and epoch
-	down, up float64 // seconds per byte
-	latency  float64 // seconds each way
-	zone     float64 // hours ahead of zone 0
+	trainSeconds           float64 // seconds per example and epoch
+	downSeconds, upSeconds float64 // seconds per byte
+	latency                float64 // seconds each way
+	zoneOffset             float64 // hours ahead of zone 0
 }
 
-// deviceOf draws a node's device. It draws every number whether or not a setting needs it, so that
+// drawDevice draws a node's device. It draws every number whether or not a setting needs it, so that
 // one setting does not change the effect of another.
-func (s *FleetSettings) deviceOf(seed uint64, name string) (d device) {
+func (s *FleetSettings) drawDevice(seed uint64, name string) (d device) {
 	rng := rand.New(rand.NewPCG(seeds.Derive("choir/device/v1", seed, name, 0), 0))
 	speed, bandwidth := math.Exp(s.Speed.Spread*rng.NormFloat64()),
 		math.Exp(s.Bandwidth.Spread*rng.NormFloat64())
-	speed *= s.factor(rng.Float64())
+	speed *= s.speedFactor(rng.Float64())
 	zones := s.Availability.Zones
 	if zones == 0 {
 		zones = 24
 	}
-	d.zone = math.Floor(rng.Float64()*float64(zones)) * 24 / float64(zones)
+	d.zoneOffset = math.Floor(rng.Float64()*float64(zones)) * 24 / float64(zones)
 	d.latency = s.Bandwidth.Latency
-	d.train = inverse(s.Speed.Examples * speed)
-	d.down, d.up = inverse(s.Bandwidth.Down*bandwidth), inverse(s.Bandwidth.Up*bandwidth)
+	d.trainSeconds = inverseOrZero(s.Speed.Examples * speed)
+	d.downSeconds, d.upSeconds = inverseOrZero(s.Bandwidth.Down*bandwidth), inverseOrZero(s.Bandwidth.Up*bandwidth)
 	return d
 }
 
-// factor is the speed factor of the class into which x, from 0 to 1, falls.
-func (s *FleetSettings) factor(x float64) float64 {
+// speedFactor is the speed factor of the class into which x, from 0 to 1, falls.
+func (s *FleetSettings) speedFactor(x float64) float64 {
 	for _, c := range s.Speed.Classes {
 		if x -= c.Share; x < 0 {
 			return c.Factor
@@ -44,38 +44,38 @@ func (s *FleetSettings) factor(x float64) float64 {
 	return 1
 }
 
-// inverse is 1/v, or 0 if v is 0: then it takes no time.
-func inverse(v float64) float64 {
+// inverseOrZero is 1/v, or 0 if v is 0: then it takes no time.
+func inverseOrZero(v float64) float64 {
 	if v == 0 {
 		return 0
 	}
 	return 1 / v
 }
 
-// transfer is how many seconds the model to the node and the update back take.
-func (d device) transfer(load payload) float64 {
-	return 2*d.latency + d.down*float64(load.down) + d.up*float64(load.up)
+// transferSeconds is how many seconds the model to the node and the update back take.
+func (d device) transferSeconds(load payloadSize) float64 {
+	return 2*d.latency + d.downSeconds*float64(load.down) + d.upSeconds*float64(load.up)
 }
 
-// payload is the size of the model and of the update, in bytes.
-type payload struct{ down, up int64 }
+// payloadSize is the size of the model and of the update, in bytes.
+type payloadSize struct{ down, up int64 }
 
 // available reports whether a node can take part at a time, in seconds since the first midnight in
 // zone 0.
 func (s AvailabilitySettings) available(seed uint64, name string, d device, clock float64) bool {
-	if s.always() {
+	if s.alwaysAvailable() {
 		return true
 	}
 	hour := math.Floor(clock / 3600)
-	own := math.Mod(hour+d.zone, 24)
+	own := math.Mod(hour+d.zoneOffset, 24)
 	share := s.Day
 	if own >= 22 || own < 6 {
 		share = s.Night
 	}
-	return uniform("choir/there/v1", seed, name, uint64(hour)) < share
+	return drawUniform("choir/there/v1", seed, name, uint64(hour)) < share
 }
 
-// uniform draws a number in [0, 1) for one purpose.
-func uniform(domain string, seed uint64, name string, number uint64) float64 {
+// drawUniform draws a number in [0, 1) for one purpose.
+func drawUniform(domain string, seed uint64, name string, number uint64) float64 {
 	return float64(seeds.Derive(domain, seed, name, number)>>11) / (1 << 53)
 }

@@ -36,8 +36,8 @@ func checkLoss(m Measured) error {
 	return nil
 }
 
-// diverge records the run's error if the run diverged.
-func (r *Result) diverge(err error) {
+// recordDivergence records the run's error if the run diverged.
+func (r *Result) recordDivergence(err error) {
 	if !errors.Is(err, model.ErrDiverged) {
 		return
 	}
@@ -54,27 +54,27 @@ func (r *Result) Err() error {
 	if r.Diverged == "" {
 		return nil
 	}
-	return &savedError{r.Diverged, r.ServerDiverged}
+	return &savedDivergence{r.Diverged, r.ServerDiverged}
 }
 
-// savedError is a divergence in its file form.
-type savedError struct {
+// savedDivergence is a divergence in its file form.
+type savedDivergence struct {
 	Text   string `json:"text"`
 	Server bool   `json:"server"` // the server's step diverged
 }
 
-func (e *savedError) Error() string { return e.Text }
+func (e *savedDivergence) Error() string { return e.Text }
 
 // Is implements errors.Is.
-func (e *savedError) Is(target error) bool {
+func (e *savedDivergence) Is(target error) bool {
 	return target == model.ErrDiverged || e.Server && target == fedavg.ErrServerDiverged
 }
 
-// failedStep is a round for which coordinators could make no model. It is kept in a file, because
+// loadFailedStep is a round for which coordinators could make no model. It is kept in a file, because
 // coordinators give up such a round and do not repeat the reason when the run is resumed.
 type failedStep struct {
-	Round int        `json:"round"`
-	Why   savedError `json:"why"`
+	Round int             `json:"round"`
+	Why   savedDivergence `json:"why"`
 }
 
 // saveFailedStep saves a step that diverged. If that fails, a run that is stopped just then has to
@@ -84,13 +84,13 @@ func (s *runDir) saveFailedStep(round int, err error) {
 		return
 	}
 	if b, failed := json.Marshal(failedStep{round,
-		savedError{err.Error(), errors.Is(err, fedavg.ErrServerDiverged)}}); failed == nil {
+		savedDivergence{err.Error(), errors.Is(err, fedavg.ErrServerDiverged)}}); failed == nil {
 		_ = os.WriteFile(filepath.Join(s.testbed, failedStepFile), b, 0o600)
 	}
 }
 
-// failedStep returns what saveFailedStep saved, or nil.
-func (s *runDir) failedStep() *failedStep {
+// loadFailedStep returns what saveFailedStep saved, or nil.
+func (s *runDir) loadFailedStep() *failedStep {
 	step := &failedStep{}
 	b, err := os.ReadFile(filepath.Join(s.testbed, failedStepFile))
 	if s.testbed == "" || err != nil || json.Unmarshal(b, step) != nil {

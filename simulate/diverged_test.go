@@ -140,9 +140,9 @@ func ends(t *testing.T, x Experiment, cfg RunConfig, words string) *Result {
 		!strings.HasSuffix(err.Error(), ": "+r.Diverged)) {
 		t.Errorf("%v, want that it diverged: %s", err, r.Diverged)
 	}
-	if told := r.Err(); errors.Is(told, model.ErrDiverged) != (err != nil) ||
-		errors.Is(told, fedavg.ErrServerDiverged) != errors.Is(err, fedavg.ErrServerDiverged) {
-		t.Errorf("the result says %v, and the run %v", told, err)
+	if summary := r.Err(); errors.Is(summary, model.ErrDiverged) != (err != nil) ||
+		errors.Is(summary, fedavg.ErrServerDiverged) != errors.Is(err, fedavg.ErrServerDiverged) {
+		t.Errorf("the result says %v, and the run %v", summary, err)
 	}
 	if n := len(points); cfg.Start == nil &&
 		(n != r.Rounds || n > 0 && points[n-1].Digest != r.ModelDigest) {
@@ -289,8 +289,8 @@ func TestFirstFailureByNameIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := openTestbed(t, trial, "")
-	var told []string
-	l.failed = func(_ int, err error) { told = append(told, err.Error()) }
+	var summary []string
+	l.onFailure = func(_ int, err error) { summary = append(summary, err.Error()) }
 	l.mu.Lock()
 	want := l.round(1).expected
 	l.mu.Unlock()
@@ -299,12 +299,12 @@ func TestFirstFailureByNameIsReported(t *testing.T) {
 		return lie != nil
 	}
 	if !computed(3, errors.New("late")) || !computed(1, errors.New("early")) || computed(4, nil) ||
-		told != nil {
-		t.Errorf("told %q before it is known that the first is fine", told)
+		summary != nil {
+		t.Errorf("told %q before it is known that the first is fine", summary)
 	}
 	l.sending(want[0], 1, nil) // computed before an interruption
-	if len(told) != 1 || told[0] != want[1]+": early" {
-		t.Errorf("told %q, want of %s alone", told, want[1])
+	if len(summary) != 1 || summary[0] != want[1]+": early" {
+		t.Errorf("told %q, want of %s alone", summary, want[1])
 	}
 	if computed(2, context.Canceled) {
 		t.Error("a node that was stopped stays")
@@ -335,11 +335,11 @@ func TestResultThatDiverged(t *testing.T) {
 func TestDivergedStepIsSaved(t *testing.T) {
 	s := &runDir{testbed: t.TempDir()}
 	s.saveFailedStep(2, errors.New("another reason"))
-	if got := s.failedStep(); got != nil {
+	if got := s.loadFailedStep(); got != nil {
 		t.Errorf("%+v, want nothing", got)
 	}
 	s.saveFailedStep(3, fmt.Errorf("parameter 0 would be NaN: %w", fedavg.ErrServerDiverged))
-	got := s.failedStep()
+	got := s.loadFailedStep()
 	if got == nil || got.Round != 3 || !errors.Is(&got.Why, fedavg.ErrServerDiverged) ||
 		!strings.HasPrefix(got.Why.Error(), "parameter 0 would be NaN: the server's step") {
 		t.Errorf("%+v", got)

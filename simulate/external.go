@@ -24,13 +24,13 @@ import (
 // TrainerSettings name the program that trains an external model, as in a node's configuration.
 type TrainerSettings = node.TrainerConfig
 
-// trainers is the pool of processes that trains an external model. There is one for each worker,
+// trainerPool is the pool of processes that trains an external model. There is one for each worker,
 // and each works for any node in turn.
-type trainers struct {
-	first    *model.Model
-	running  []model.Range // see fedavg.Settings
-	programs []*trainer.Program
-	settings []byte // the experiment's, as JSON; nil if it has none
+type trainerPool struct {
+	initialParams *model.Model
+	runningStats  []model.Range // see fedavg.Settings
+	programs      []*trainer.Program
+	settings      []byte // the experiment's, as JSON; nil if it has none
 
 	statesLost bool // see refuseStates
 
@@ -41,8 +41,8 @@ type trainers struct {
 	trained   map[string][]trainermetrics.Metric // in that round, by node
 }
 
-// note keeps the metrics of the latest round's trainings.
-func (p *trainers) note(who trainer.Who, metrics []trainermetrics.Metric) {
+// recordMetrics keeps the metrics of the latest round's trainings.
+func (p *trainerPool) recordMetrics(who trainer.Caller, metrics []trainermetrics.Metric) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if who.Round > p.round || p.trained == nil {
@@ -53,14 +53,14 @@ func (p *trainers) note(who trainer.Who, metrics []trainermetrics.Metric) {
 	}
 }
 
-// report puts the trainer's own metrics into a result, after the last round.
-func (p *trainers) report(r *Result) {
+// addMetricsTo puts the trainer's own metrics into a result, after the last round.
+func (p *trainerPool) addMetricsTo(r *Result) {
 	if p == nil {
 		return
 	}
 	sum := p.evaluated
 	for _, metrics := range p.trained {
-		sum = trainermetrics.Fold(sum, metrics, 1)
+		sum = trainermetrics.Accumulate(sum, metrics, 1)
 	}
 	r.Metrics = map[string]float64{}
 	for _, m := range sum {
@@ -74,14 +74,14 @@ func (p *trainers) report(r *Result) {
 	}
 }
 
-// ownData reports whether the trainer has the data, because the experiment names none.
-func (x *Experiment) ownData() bool {
+// usesTrainerData reports whether the trainer has the data, because the experiment names none.
+func (x *Experiment) usesTrainerData() bool {
 	return x.Architecture.IsExternal() && x.Own.Data == nil && x.Data == dataset.DataSettings{}
 }
 
-// placeholders stands in for the trainer's own data with one empty example for each node, so that
+// placeholderData stands in for the trainer's own data with one empty example for each node, so that
 // nodes are counted and drawn as always.
-func (x *Experiment) placeholders() (*dataset.Dataset, error) {
+func (x *Experiment) placeholderData() (*dataset.Dataset, error) {
 	n := x.Partition.Nodes
 	if n < 1 || n > fedavg.MaxUpdates || x.Partition.Kind != "" {
 		return nil, setting.Errorf("partition",
@@ -94,15 +94,15 @@ func (x *Experiment) placeholders() (*dataset.Dataset, error) {
 
 // setUpTrainers reads the model that an external architecture starts from. It starts no process.
 func (t *trial) setUpTrainers() error {
-	a, cfg := t.x.Architecture, t.x.Trainer
+	a, cfg := t.exp.Architecture, t.exp.Trainer
 	alone := capability.Setting("trainer", !cfg.IsSet(), capability.Native).
-		Or("set trainer: {command: [python3, train.py]}")
+		WithAlternative("set trainer: {command: [python3, train.py]}")
 	alone.Name = "an experiment without a trainer"
-	unfit := capability.Check(family.Part(t.x.Head.Family(a)), alone,
+	capErr := capability.Check(family.Part(t.exp.Head.Family(a)), alone,
 		capability.Setting("trainer", cfg.IsSet(), capability.Trainer))
 	switch {
-	case unfit != nil:
-		return unfit
+	case capErr != nil:
+		return capErr
 	case !cfg.IsSet():
 		return cfg.Check()
 	case cfg.Models != nil:
@@ -110,38 +110,38 @@ func (t *trial) setUpTrainers() error {
 	case t.data.Train.Targets != 1:
 		return setting.Errorf("data", ": a trainer gets examples with one label each")
 	}
-	first, err := a.ReadExternal(t.x.Head, t.data.Train.Input, t.data.Train.Classes, t.data.Schema)
+	first, err := a.ReadExternal(t.exp.Head, t.data.Train.Input, t.data.Train.Classes, t.data.Schema)
 	if err != nil {
 		return err
 	}
 	first.External.Job = jobName
-	s := t.x.settings()
+	s := t.exp.settings()
 	if err := s.FitTo(first.External); err != nil {
 		return err
 	}
-	t.trainers = &trainers{first: first, running: s.Running, states: nodeStates{}}
-	if len(t.x.Settings) > 0 {
-		t.trainers.settings, _ = json.Marshal(t.x.Settings) // the algorithm refuses what is not JSON
+	t.trainers = &trainerPool{initialParams: first, runningStats: s.Running, states: nodeStates{}}
+	if len(t.exp.Settings) > 0 {
+		t.trainers.settings, _ = json.Marshal(t.exp.Settings) // the algorithm refuses what is not JSON
 	}
 	// the pool fills the cores, so libraries must not do that, too
 	cfg.Env = append([]string{"OMP_NUM_THREADS=1", "OPENBLAS_NUM_THREADS=1"}, cfg.Env...)
 	for range t.cfg.Workers {
 		p := trainer.New(cfg)
-		p.Nodes, p.Trained = t.names, t.trainers.note
+		p.Nodes, p.Trained = t.names, t.trainers.recordMetrics
 		t.trainers.programs = append(t.trainers.programs, p)
 	}
 	return cfg.Check()
 }
 
 // program returns the process of a worker; nil for a model of choir's own.
-func (p *trainers) program(worker int) *trainer.Program {
+func (p *trainerPool) program(worker int) *trainer.Program {
 	if p == nil {
 		return nil
 	}
 	return p.programs[worker]
 }
 
-func (p *trainers) close() {
+func (p *trainerPool) close() {
 	if p != nil {
 		for _, program := range p.programs {
 			_ = program.Close() // only temporary files can stay
@@ -149,24 +149,24 @@ func (p *trainers) close() {
 	}
 }
 
-// firstParams returns the parameters that the run starts from.
-func (t *trial) firstParams() []float32 {
+// initialParams returns the parameters that the run starts from.
+func (t *trial) initialParams() []float32 {
 	if t.trainers != nil {
-		return t.trainers.first.Params
+		return t.trainers.initialParams.Params
 	}
 	return t.algorithm.Initial(t.data.Statistics, t.cfg.Seed)
 }
 
-// nobody stands for the server where a node's index is wanted.
-const nobody = -1
+// serverIndex stands for the server where a node's index is wanted.
+const serverIndex = -1
 
 // withSession hands a model to a process for a node, and calls use.
 func (t *trial) withSession(
 	p *trainer.Program, params []float32, node int, round uint64, use func(*trainer.Session) error,
 ) error {
-	m, who := *t.trainers.first, trainer.Who{Job: jobName, Round: round}
+	m, who := *t.trainers.initialParams, trainer.Caller{Job: jobName, Round: round}
 	m.Params = params
-	if node != nobody {
+	if node != serverIndex {
 		who.Node = t.names[node]
 	}
 	s, err := p.Open(&m, who)
@@ -180,20 +180,20 @@ func (t *trial) withSession(
 	return use(s)
 }
 
-// trainerPatience is how long a trainer may work for one node in one round.
-const trainerPatience = time.Hour
+// trainerTimeout is how long a trainer may work for one node in one round.
+const trainerTimeout = time.Hour
 
 // update makes a node's update, by the worker's process if the model is external. It also
 // returns the trainer's new state for the node, which the caller passes to keepState.
 func (w *worker) update(
 	ctx context.Context, node int, work fedavg.Work,
 ) (u *fedavg.Update, state []byte, err error) {
-	w.trial.guard.protect(node, &work)
+	w.trial.privacy.protect(node, &work)
 	if w.program == nil {
 		u, err = w.client.Update(ctx, work)
 		return u, nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, trainerPatience)
+	ctx, cancel := context.WithTimeout(ctx, trainerTimeout)
 	defer cancel()
 	err = w.trial.withSession(w.program, work.Global, node, work.Round,
 		func(s *trainer.Session) error {
@@ -219,8 +219,8 @@ func (t *trial) predictor(ctx context.Context, params []float32, node int) *task
 	}}
 }
 
-// measureOwnData adds up how the trainer says that a round's model does on each node's data.
-func (t *trial) measureOwnData(ctx context.Context, round int, params []float32) (Measured, error) {
+// evaluateTrainerData adds up how the trainer says that a round's model does on each node's data.
+func (t *trial) evaluateTrainerData(ctx context.Context, round int, params []float32) (Measured, error) {
 	var sum model.Evaluation
 	for node := range t.names {
 		err := t.withSession(t.trainers.program(0), params, node, uint64(round),
@@ -237,8 +237,8 @@ func (t *trial) measureOwnData(ctx context.Context, round int, params []float32)
 	return Measured{Accuracy: sum.Accuracy(), Loss: sum.MeanLoss()}, nil
 }
 
-// countsNoAnswers reports whether a trainer was measured, and never told of a correct answer.
-func countsNoAnswers(series []Measurement) bool {
+// lacksCorrectCounts reports whether a trainer was measured, and never told of a correct answer.
+func lacksCorrectCounts(series []Measurement) bool {
 	return len(series) > 0 &&
 		!slices.ContainsFunc(series, func(m Measurement) bool { return m.Accuracy > 0 })
 }
@@ -248,7 +248,7 @@ func (t *trial) encodeModel(params []float32) ([]byte, error) {
 	if t.trainers == nil {
 		return model.EncodeTrained(t.algorithm.Network, params, t.data.Schema, t.data.Statistics)
 	}
-	m := *t.trainers.first
+	m := *t.trainers.initialParams
 	m.Params = params
 	if t.data.Schema != nil {
 		m.Name, m.Variant = t.data.Schema.Name, model.VariantFloat32

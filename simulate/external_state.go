@@ -18,14 +18,14 @@ import (
 type nodeStates map[int][]byte
 
 // stateOf returns a node's state, or nil if it has none.
-func (p *trainers) stateOf(node int) []byte {
+func (p *trainerPool) stateOf(node int) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.states[node]
 }
 
-// keepState stores the state that a node's training has left.
-func (p *trainers) keepState(node int, state []byte) {
+// storeState stores the state that a node's training has left.
+func (p *trainerPool) storeState(node int, state []byte) {
 	if p == nil {
 		return
 	}
@@ -36,7 +36,7 @@ func (p *trainers) keepState(node int, state []byte) {
 
 // snapshot returns the states for a snapshot. It returns nil if there is no trainer, or if the run
 // was resumed without them.
-func (p *trainers) snapshot() nodeStates {
+func (p *trainerPool) snapshot() nodeStates {
 	if p == nil || p.statesLost {
 		return nil
 	}
@@ -49,22 +49,22 @@ var errStatesLost = errors.New("the trainer keeps state for each node, and the e
 	"of choir that began this run did not save it")
 
 // restore continues from the states of a snapshot.
-func (p *trainers) restore(states nodeStates) {
+func (p *trainerPool) restore(states nodeStates) {
 	switch {
 	case p == nil:
 	case states == nil:
-		p.refuseStates(fmt.Errorf("%w; remove the run's directory to start again", errStatesLost))
+		p.rejectStates(fmt.Errorf("%w; remove the run's directory to start again", errStatesLost))
 	default:
 		p.states = maps.Clone(states)
 	}
 }
 
-// refuseStates makes the first training that leaves a state fail. Nothing else tells whether a
+// rejectStates makes the first training that leaves a state fail. Nothing else tells whether a
 // trainer has state, and one without any can go on.
-func (p *trainers) refuseStates(why error) {
+func (p *trainerPool) rejectStates(why error) {
 	p.statesLost = true
 	for _, program := range p.programs {
-		program.RefuseState = why
+		program.RejectState = why
 	}
 }
 
@@ -73,7 +73,7 @@ func (p *trainers) refuseStates(why error) {
 const statesMarker = "trainer-states"
 
 // checkRunDir marks a new directory of fidelity system, and refuses states in an unmarked one.
-func (p *trainers) checkRunDir(dir *runDir) error {
+func (p *trainerPool) checkRunDir(dir *runDir) error {
 	if p == nil || dir.testbed == "" {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (p *trainers) checkRunDir(dir *runDir) error {
 	}
 	_, err := os.Stat(marker)
 	if errors.Is(err, fs.ErrNotExist) {
-		p.refuseStates(fmt.Errorf("%w: %w", errStatesLost, federation.ErrFederation))
+		p.rejectStates(fmt.Errorf("%w: %w", errStatesLost, federation.ErrFederation))
 		return nil
 	}
 	return err
@@ -101,8 +101,8 @@ func (s nodeStates) encode() (sizes map[int]int, parts [][]byte) {
 	return sizes, parts
 }
 
-// cutStates takes the states off the end of a snapshot's body.
-func cutStates(body []byte, sizes map[int]int) (rest []byte, _ nodeStates, _ error) {
+// splitStates takes the states off the end of a snapshot's body.
+func splitStates(body []byte, sizes map[int]int) (rest []byte, _ nodeStates, _ error) {
 	if sizes == nil {
 		return body, nil, nil
 	}

@@ -36,7 +36,7 @@ func logisticPair(t *testing.T) (own, external Experiment) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := trial.firstParams()
+	first := trial.initialParams()
 	weights, _ := json.Marshal(first[:len(first)-1])
 	return own, withTrainer(t, own, "json",
 		strings.Replace(python.Example(t, "plain.py"), "[0] * FEATURES", string(weights), 1))

@@ -124,7 +124,7 @@ func TestFidelitiesAgreeOnFleets(t *testing.T) {
 		t.Parallel()
 		x := small()
 		x.Local.Epochs, x.Rounds, x.Fleet, x.Cohort.Draw = 3, 4,
-			FleetSettings{Stragglers: .5, Partial: true, Dropout: .2}, drawByNumPy
+			FleetSettings{Stragglers: .5, Partial: true, Dropout: .2}, selectByNumPy
 		sameModels(t, x, RunConfig{Seed: 2})
 	})
 }

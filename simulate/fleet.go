@@ -76,14 +76,14 @@ type AvailabilitySettings struct {
 	Zones int `json:"zones,omitempty" yaml:"zones" usual:"24"`
 }
 
-// timed reports whether training or transfers take time.
-func (s *FleetSettings) timed() bool {
+// modelsTime reports whether training or transfers take time.
+func (s *FleetSettings) modelsTime() bool {
 	return s.Speed.Examples > 0 || s.Bandwidth.Down > 0 || s.Bandwidth.Up > 0 ||
 		s.Bandwidth.Latency > 0
 }
 
-// always reports whether nodes are always available.
-func (s AvailabilitySettings) always() bool { return s.Day == 0 && s.Night == 0 }
+// alwaysAvailable reports whether nodes are always available.
+func (s AvailabilitySettings) alwaysAvailable() bool { return s.Day == 0 && s.Night == 0 }
 
 // check names the first setting that is invalid or has no effect.
 func (s *FleetSettings) check() error {
@@ -103,16 +103,16 @@ func (s *FleetSettings) check() error {
 	case s.Bandwidth.Down == 0 && s.Bandwidth.Up == 0 && s.Bandwidth.Spread != 0:
 		return setting.Errorf("fleet.bandwidth.spread",
 			" has no effect without up or down, the bytes per second of a typical node")
-	case s.Deadline > 0 && !s.timed():
+	case s.Deadline > 0 && !s.modelsTime():
 		return setting.Errorf("fleet.deadline",
 			" has no effect without speed or bandwidth: nothing takes time")
 	case s.Partial && s.Stragglers == 0 && s.Deadline == 0:
 		return setting.Errorf("fleet.partial",
 			" has no effect without stragglers or a deadline: all nodes finish their epochs")
-	case !s.Availability.always() && !s.timed() && s.Interval == 0:
+	case !s.Availability.alwaysAvailable() && !s.modelsTime() && s.Interval == 0:
 		return setting.Errorf("fleet.availability",
 			" has no effect without speed, bandwidth or interval: the clock stands still")
-	case s.Availability.always() && s.Availability.Zones != 0:
+	case s.Availability.alwaysAvailable() && s.Availability.Zones != 0:
 		return setting.Errorf("fleet.availability.zones",
 			" have no effect without day or night, the shares of available nodes")
 	}
@@ -121,7 +121,7 @@ func (s *FleetSettings) check() error {
 
 // checkNumbers names the first number that is out of range.
 func (s *FleetSettings) checkNumbers() error {
-	for _, n := range []number{
+	for _, n := range []rangeCheck{
 		{"dropout", s.Dropout, 0, 1}, {"stragglers", s.Stragglers, 0, 1},
 		{"over_selection", s.OverSelection, 0, 10},
 		{"deadline", s.Deadline, 0, 1e9}, {"interval", s.Interval, 0, 1e9},
@@ -139,8 +139,8 @@ func (s *FleetSettings) checkNumbers() error {
 		}
 	}
 	for i, c := range s.Speed.Classes {
-		if err := cmp.Or(number{"share", c.Share, 0, 1}.check(),
-			number{"factor", c.Factor, 1e-6, 1e6}.check()); err != nil {
+		if err := cmp.Or(rangeCheck{"share", c.Share, 0, 1}.check(),
+			rangeCheck{"factor", c.Factor, 1e-6, 1e6}.check()); err != nil {
 			return setting.At(fmt.Sprintf("fleet.speed.classes.%d", i),
 				fmt.Errorf("fleet: speed: class %d: %w", i+1, err))
 		}
@@ -148,16 +148,16 @@ func (s *FleetSettings) checkNumbers() error {
 	return nil
 }
 
-// number is a setting with its range.
-type number struct {
-	path        string
-	value       float64
-	least, most float64
+// rangeCheck is a setting with its range.
+type rangeCheck struct {
+	path     string
+	value    float64
+	min, max float64
 }
 
-func (n number) check() error {
-	if n.value >= n.least && n.value <= n.most {
+func (n rangeCheck) check() error {
+	if n.value >= n.min && n.value <= n.max {
 		return nil
 	}
-	return setting.Errorf(n.path, " is %v, want %.10g to %.10g", n.value, n.least, n.most)
+	return setting.Errorf(n.path, " is %v, want %.10g to %.10g", n.value, n.min, n.max)
 }

@@ -54,24 +54,24 @@ func TestParticipationDependsOnSeedAndRound(t *testing.T) {
 			t.Errorf("round %d: %+v, want %+v", round, got, want[round-1])
 		}
 	}
-	if other := newFleetTrial(t, everything, 4).participation(5); reflect.DeepEqual(other.drawn,
-		want[4].drawn) {
+	if other := newFleetTrial(t, everything, 4).participation(5); reflect.DeepEqual(other.sampled,
+		want[4].sampled) {
 		t.Error("another seed drew the same")
 	}
-	fates := map[outcome]int{}
+	fates := map[nodeOutcome]int{}
 	for _, m := range want {
-		for _, d := range m.drawn {
-			fates[d.outcome]++
+		for _, d := range m.sampled {
+			fates[d.nodeOutcome]++
 		}
-		if !slices.IsSortedFunc(m.drawn,
-			func(a, b drawnNode) int { return strings.Compare(a.name, b.name) }) {
+		if !slices.IsSortedFunc(m.sampled,
+			func(a, b sampledNode) int { return strings.Compare(a.name, b.name) }) {
 			t.Errorf("round %d is not in order of names", m.number)
 		}
 		if m.end < m.begin+30 {
 			t.Errorf("round %d takes %v seconds, want at least the interval", m.number, m.end-m.begin)
 		}
 	}
-	if fates[inTime] == 0 || fates[dropped] == 0 || fates[late] == 0 {
+	if fates[outcomeOnTime] == 0 || fates[outcomeDropped] == 0 || fates[outcomeLate] == 0 {
 		t.Errorf("fates %v, want all kinds", fates)
 	}
 }
@@ -83,15 +83,15 @@ func TestSharesAreExact(t *testing.T) {
 		map[int]int{}
 	for round := 1; round <= 400; round++ {
 		m, slow := tr.participation(round), 0
-		for _, d := range m.drawn {
+		for _, d := range m.sampled {
 			if d.epochs > 0 {
 				slow++
 				epochs[d.epochs]++
 			}
 		}
-		if slow != 3 || m.count(dropped) != 2 || m.count(inTime) != 8 || len(m.counted()) != 8 {
-			t.Fatalf("round %d: %d straggle, %d drop out, %d are heard", round, slow, m.count(dropped),
-				m.count(inTime))
+		if slow != 3 || m.count(outcomeDropped) != 2 || m.count(outcomeOnTime) != 8 || len(m.counted()) != 8 {
+			t.Fatalf("round %d: %d straggle, %d drop out, %d are heard", round, slow, m.count(outcomeDropped),
+				m.count(outcomeOnTime))
 		}
 	}
 	for e := 1; e <= 4; e++ { // 1200 draws of 4: 300 ± 5 × 15
@@ -104,8 +104,8 @@ func TestSharesAreExact(t *testing.T) {
 	}
 	// Without partial, stragglers are late, and their epochs do not matter.
 	tr = newFleetTrial(t, FleetSettings{Stragglers: .5}, 5)
-	if m := tr.participation(1); m.count(late) != 5 || len(m.counted()) != 5 {
-		t.Errorf("%d late", m.count(late))
+	if m := tr.participation(1); m.count(outcomeLate) != 5 || len(m.counted()) != 5 {
+		t.Errorf("%d late", m.count(outcomeLate))
 	}
 }
 
@@ -114,7 +114,7 @@ func TestSharesAreExact(t *testing.T) {
 func TestSharesAreExactOnAverage(t *testing.T) {
 	tr, of := newFleetTrial(t, FleetSettings{Dropout: .25}, 5), map[int]int{}
 	for round := 1; round <= 400; round++ {
-		of[tr.participation(round).count(dropped)]++
+		of[tr.participation(round).count(outcomeDropped)]++
 	}
 	if of[2] < 150 || of[2] > 250 || of[2]+of[3] != 400 {
 		t.Errorf("drop-outs %v, want 2 or 3, each 200 times", of)
@@ -126,8 +126,8 @@ func TestSharesAreExactOnAverage(t *testing.T) {
 func TestNodesStraggleEquallyOften(t *testing.T) {
 	tr, of := newFleetTrial(t, FleetSettings{Stragglers: .3}, 9), map[int]int{}
 	for round := 1; round <= 2000; round++ {
-		for _, d := range tr.participation(round).drawn {
-			if d.outcome == late {
+		for _, d := range tr.participation(round).sampled {
+			if d.nodeOutcome == outcomeLate {
 				of[d.node]++
 			}
 		}
@@ -171,20 +171,20 @@ func TestRoundTimeByHand(t *testing.T) {
 		s := s
 		c.change(&s)
 		m := newFleetTrial(t, s, 1).participation(1)
-		if got := m.counted(); m.end != c.seconds || len(got) != c.counted || m.skipped != c.skipped ||
+		if got := m.counted(); m.end != c.seconds || len(got) != c.counted || m.skipReason != c.skipped ||
 			len(got) > 0 && got[0].epochs != c.epochs {
 			t.Errorf("%+v: %d counted after %v s, skipped %q, want %d after %v s, %q", s, len(got), m.end,
-				m.skipped, c.counted, c.seconds, c.skipped)
+				m.skipReason, c.counted, c.seconds, c.skipped)
 		}
 	}
 	m := newFleetTrial(t, s, 1)
 	m.participation(7)
-	if a := m.summary(7); a.seconds != 7*26 || a.received != 10*396 || a.tooLate != 0 {
+	if a := m.summary(7); a.seconds != 7*26 || a.received != 10*396 || a.lateBytes != 0 {
 		t.Errorf("%+v", a)
 	}
 	s.OverSelection = .5
 	if a := newFleetTrial(t, s, 1).summary(1); a.late != 5 || a.received != 15*396 ||
-		a.tooLate != 5*297 {
+		a.lateBytes != 5*297 {
 		t.Errorf("five of fifteen came after the ten that were wanted: %+v", a)
 	}
 }
@@ -198,19 +198,19 @@ func TestFirstArrivalsCount(t *testing.T) {
 		for round := 1; round <= 20; round++ {
 			m := tr.participation(round)
 			last, first := 0.0, math.Inf(1)
-			for i, d := range m.drawn {
-				if d.outcome == inTime {
-					last = max(last, d.arrives)
+			for i, d := range m.sampled {
+				if d.nodeOutcome == outcomeOnTime {
+					last = max(last, d.arrivalTime)
 					if i < 10 {
 						byName++
 					}
 				} else {
-					first = min(first, d.arrives)
+					first = min(first, d.arrivalTime)
 				}
 			}
-			if len(m.drawn) != 30 || len(m.counted()) != 10 || last > first ||
+			if len(m.sampled) != 30 || len(m.counted()) != 10 || last > first ||
 				math.Abs(m.end-m.begin-last) > 1e-9 {
-				t.Errorf("%d drawn, %d counted until %v, the next came at %v; the round took %v", len(m.drawn),
+				t.Errorf("%d drawn, %d counted until %v, the next came at %v; the round took %v", len(m.sampled),
 					len(m.counted()), last, first, m.end-m.begin)
 			}
 		}
@@ -230,15 +230,15 @@ func TestDevices(t *testing.T) {
 	classes := map[int]float64{}
 	var sum, squares, ways, zones float64
 	for i := range 4000 {
-		d := s.deviceOf(7, federation.NodeName(i))
-		log := math.Log(1 / d.train / 100)
+		d := s.drawDevice(7, federation.NodeName(i))
+		log := math.Log(1 / d.trainSeconds / 100)
 		class := int(math.Round(log / math.Log(1e3)))
 		classes[class] += 1. / 4000
 		log -= float64(class) * math.Log(1e3)
 		sum, squares = sum+log/4000, squares+log*log/4000
-		ways += math.Abs(math.Log(d.down*10)) / 4000
-		zones += d.zone / 4000
-		if d.up != 0 || d.latency != 0 || d.zone != math.Trunc(d.zone) || d.zone < 0 || d.zone > 23 {
+		ways += math.Abs(math.Log(d.downSeconds*10)) / 4000
+		zones += d.zoneOffset / 4000
+		if d.upSeconds != 0 || d.latency != 0 || d.zoneOffset != math.Trunc(d.zoneOffset) || d.zoneOffset < 0 || d.zoneOffset > 23 {
 			t.Fatalf("%+v", d)
 		}
 	}
@@ -274,9 +274,9 @@ func TestAvailability(t *testing.T) {
 			t.Errorf("who is there changes within the hour of %v", hour)
 		}
 	}
-	if a.available(1, "n", device{zone: 0}, 12*3600) &&
-		a.available(1, "n", device{zone: 0}, 13*3600) &&
-		a.available(1, "n", device{zone: 0}, 14*3600) && a.available(1, "n", device{zone: 0}, 15*3600) {
+	if a.available(1, "n", device{zoneOffset: 0}, 12*3600) &&
+		a.available(1, "n", device{zoneOffset: 0}, 13*3600) &&
+		a.available(1, "n", device{zoneOffset: 0}, 14*3600) && a.available(1, "n", device{zoneOffset: 0}, 15*3600) {
 		t.Error("a node is there four hours of the day in a row, of which each is one of five: take another seed")
 	}
 	if !(AvailabilitySettings{}).available(1, "n", device{}, 0) {
@@ -285,7 +285,7 @@ func TestAvailability(t *testing.T) {
 	// In a time zone 12 hours ahead, noon is midnight.
 	there := 0
 	for i := range 1000 {
-		if a.available(1, federation.NodeName(i), device{zone: 12}, 12*3600) {
+		if a.available(1, federation.NodeName(i), device{zoneOffset: 12}, 12*3600) {
 			there++
 		}
 	}
@@ -375,8 +375,8 @@ func TestStragglersChangeTheModelOnly(t *testing.T) {
 	}
 	slow := func(partial bool) (names []string) {
 		for _, d := range newFleetTrial(t, FleetSettings{Stragglers: .5, Partial: partial},
-			1).participation(3).drawn {
-			if d.epochs > 0 || d.outcome == late {
+			1).participation(3).sampled {
+			if d.epochs > 0 || d.nodeOutcome == outcomeLate {
 				names = append(names, d.name)
 			}
 		}

@@ -47,7 +47,7 @@ func TestFootprint(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e, err := newEngine(trial)
+	e, err := newSyncEngine(trial)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func TestExperimentsKeepTheirIdentities(t *testing.T) {
 		if err != nil {
 			t.Fatalf("case %d: %v", i, err)
 		}
-		got, err := blankTrial(x, cfg).identity()
+		got, err := newEmptyTrial(x, cfg).identity()
 		if err != nil || got[:12] != c.want {
 			t.Errorf("case %d: identity %.12s, want %s: %v\n%+v", i, got, c.want, err, x)
 		}

@@ -12,102 +12,102 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// outcome is what happens to a node that was drawn for a round.
-type outcome int
+// nodeOutcome is what happens to a node that was drawn for a round.
+type nodeOutcome int
 
 const (
-	inTime  outcome = iota // its update is in the next model, unless masks lose it
-	dropped                // it never answers
-	late                   // its update, if it sends one, arrives after the round is over
+	outcomeOnTime  nodeOutcome = iota // its update is in the next model, unless masks lose it
+	outcomeDropped                    // it never answers
+	outcomeLate                       // its update, if it sends one, arrives after the round is over
 )
 
-// drawnNode is a node that was drawn for a round.
-type drawnNode struct {
+// sampledNode is a node that was drawn for a round.
+type sampledNode struct {
 	participant
-	outcome
-	sends   bool    // it sends an update, even if too late
-	leaves  string  // step of a masked round at which it drops out after its keys; "": it stays
-	arrives float64 // seconds after the round began
-	before  int     // last round in which it was drawn, and got the model; 0: none
+	nodeOutcome
+	sends       bool    // it sends an update, even if too late
+	dropoutStep string  // step of a masked round at which it drops out after its keys; "": it stays
+	arrivalTime float64 // seconds after the round began
+	lastRound   int     // last round in which it was drawn, and got the model; 0: none
 }
 
 // participation says who is drawn for a round and what happens to them. It follows from the
 // experiment and its seed alone, so both fidelities agree on it.
 type participation struct {
 	number     int
-	drawn      []drawnNode // by name
-	skipped    string      // why the round makes no model; empty if it makes one
-	begin, end float64     // on the virtual clock
+	sampled    []sampledNode // by name
+	skipReason string        // why the round makes no model; empty if it makes one
+	begin, end float64       // on the virtual clock
 
 	groups, groupsCounted int   // of a masked round
-	impossible            error // why the experiment cannot have such a round
+	err                   error // why the experiment cannot have such a round
 }
 
 // counted returns the nodes whose updates make the next model, by name. It returns none if the
 // round is skipped.
 func (m *participation) counted() []participant {
-	return slices.DeleteFunc(m.trainers(), func(p participant) bool { return p.lost })
+	return slices.DeleteFunc(m.trainingNodes(), func(p participant) bool { return p.lost })
 }
 
-// trainers is like counted, with the nodes whose updates a masked round loses.
-func (m *participation) trainers() (ps []participant) {
-	if m.skipped != "" {
+// trainingNodes is like counted, with the nodes whose updates a masked round loses.
+func (m *participation) trainingNodes() (ps []participant) {
+	if m.skipReason != "" {
 		return nil
 	}
-	for i := range m.drawn {
-		if m.drawn[i].outcome == inTime {
-			ps = append(ps, m.drawn[i].participant)
+	for i := range m.sampled {
+		if m.sampled[i].nodeOutcome == outcomeOnTime {
+			ps = append(ps, m.sampled[i].participant)
 		}
 	}
 	return ps
 }
 
 // count returns how many nodes have an outcome.
-func (m *participation) count(f outcome) (n int) {
-	for i := range m.drawn {
-		if m.drawn[i].outcome == f {
+func (m *participation) count(f nodeOutcome) (n int) {
+	for i := range m.sampled {
+		if m.sampled[i].nodeOutcome == f {
 			n++
 		}
 	}
 	return n
 }
 
-// sampler draws cohorts in order of rounds, because each round begins when the one before it ends.
-type sampler struct {
-	trial     *trial
-	selection selection
-	devices   []device // by node index; nil if nothing takes time and all nodes are always available
-	payload   payload
-	last      participation
-	drawnIn   map[int]int // by node index: the last round in which it was drawn
+// cohortSampler draws cohorts in order of rounds, because each round begins when the one before it ends.
+type cohortSampler struct {
+	trial       *trial
+	selector    selector
+	devices     []device // by node index; nil if nothing takes time and all nodes are always available
+	payload     payloadSize
+	last        participation
+	lastSampled map[int]int // by node index: the last round in which it was drawn
 }
 
-// newSampler draws the devices, and refuses a fleet that cannot fill its rounds.
-func newSampler(t *trial) (*sampler, error) {
-	c := &sampler{trial: t, payload: payload{t.algorithm.ModelBytes(), t.carrier.updateBytes()}}
+// newCohortSampler draws the devices, and refuses a fleet that cannot fill its rounds.
+func newCohortSampler(t *trial) (*cohortSampler, error) {
+	c := &cohortSampler{trial: t, payload: payloadSize{t.algorithm.ModelBytes(), t.aggregator.updateBytes()}}
 	var err error
-	if c.selection, err = t.x.Cohort.selection(); err != nil {
+	if c.selector, err = t.exp.Cohort.selector(); err != nil {
 		return nil, err
 	}
-	s := &t.x.Fleet
-	if s.timed() || !s.Availability.always() {
+	s := &t.exp.Fleet
+	if s.modelsTime() || !s.Availability.alwaysAvailable() {
 		for i := range t.parts {
-			c.devices = append(c.devices, s.deviceOf(t.cfg.Seed, federation.NodeName(i)))
+			c.devices = append(c.devices, s.drawDevice(t.cfg.Seed, federation.NodeName(i)))
 		}
 	}
 	return c, c.check()
 }
 
 // check compares the fleet's settings with the rest of the experiment.
-func (c *sampler) check() error {
-	t, s := c.trial, &c.trial.x.Fleet
+func (c *cohortSampler) check() error {
+	t, s := c.trial, &c.trial.exp.Fleet
 	if err := s.check(); err != nil {
 		return err
 	}
 	if err := c.checkAsynchronous(); err != nil {
 		return err
 	}
-	wanted := c.wanted()
+	wanted := c.sampleSize()
 	switch epochs := t.algorithm.Local.Epochs; {
 	case s.Partial && s.Stragglers > 0 && epochs < 2:
 		return setting.Errorf("fleet.stragglers",
@@ -127,98 +127,98 @@ func (c *sampler) check() error {
 	if err := t.algorithm.CheckCohort(t.cohortSize); err != nil {
 		return err
 	}
-	if fastest := c.fastest(); s.Deadline > 0 && fastest > s.Deadline {
+	if fastest := c.minResponseSeconds(); s.Deadline > 0 && fastest > s.Deadline {
 		return setting.Errorf("fleet.deadline",
 			" is %v seconds, but the fastest node takes %.4g; want at least that", s.Deadline, fastest)
 	}
-	most := c.maxUpdates(wanted)
+	maxN := c.maxUpdates(wanted)
 	switch {
-	case most == 0:
+	case maxN == 0:
 		return setting.Errorf("fleet.dropout",
 			" of %v and stragglers of %v leave none of %d updates; want each below 1", s.Dropout,
 			s.Stragglers, wanted)
-	case most < t.leastGroup():
+	case maxN < t.minGroupSize():
 		return setting.Errorf("privacy.updates", " is masked, which needs %d updates in a round, and at "+
-			"most %d arrive; want more nodes, or a smaller hide_among", t.leastGroup(), most)
-	case s.Least > most:
+			"most %d arrive; want more nodes, or a smaller hide_among", t.minGroupSize(), maxN)
+	case s.Least > maxN:
 		return setting.Errorf("fleet.least",
 			" is %d, but dropout of %v and stragglers of %v leave at most %d updates; want at most that",
-			s.Least, s.Dropout, s.Stragglers, most)
+			s.Least, s.Dropout, s.Stragglers, maxN)
 	}
-	return t.algorithm.CheckCohort(most)
+	return t.algorithm.CheckCohort(maxN)
 }
 
 // maxUpdates is the most updates that can arrive in a round if this many nodes are drawn.
-func (c *sampler) maxUpdates(drawn int) int {
-	s := &c.trial.x.Fleet
+func (c *cohortSampler) maxUpdates(drawn int) int {
+	s := &c.trial.exp.Fleet
 	away := int(s.Dropout * float64(drawn))
 	if !s.Partial {
-		away = max(away, c.selection.fewest(s.Stragglers, drawn))
+		away = max(away, c.selector.minStragglers(s.Stragglers, drawn))
 	}
 	return min(c.trial.cohortSize, drawn-away)
 }
 
-// wanted is how many nodes to draw for a round, if enough are available.
-func (c *sampler) wanted() int {
-	return int(math.Ceil(float64(c.trial.cohortSize)*(1+c.trial.x.Fleet.OverSelection) - 1e-9))
+// sampleSize is how many nodes to draw for a round, if enough are available.
+func (c *cohortSampler) sampleSize() int {
+	return int(math.Ceil(float64(c.trial.cohortSize)*(1+c.trial.exp.Fleet.OverSelection) - 1e-9))
 }
 
-// fastest is the shortest time in which any node can answer, in seconds.
-func (c *sampler) fastest() float64 {
-	least, epochs := math.Inf(1), c.trial.algorithm.Local.Epochs
-	if c.trial.x.Fleet.Partial {
+// minResponseSeconds is the shortest time in which any node can answer, in seconds.
+func (c *cohortSampler) minResponseSeconds() float64 {
+	minN, epochs := math.Inf(1), c.trial.algorithm.Local.Epochs
+	if c.trial.exp.Fleet.Partial {
 		epochs = min(epochs, 1)
 	}
 	for node, d := range c.devices {
-		least = min(least, d.transfer(c.payload)+d.train*float64(epochs*len(c.trial.parts[node])))
+		minN = min(minN, d.transferSeconds(c.payload)+d.trainSeconds*float64(epochs*len(c.trial.parts[node])))
 	}
-	return least
+	return minN
 }
 
 // round returns who takes part in a round. It draws the rounds before it if needed.
-func (c *sampler) round(number int) *participation {
+func (c *cohortSampler) round(number int) *participation {
 	if number < c.last.number {
 		c.last = participation{}
 	}
 	for c.last.number < number {
-		c.drawNext()
+		c.sampleNext()
 	}
 	return &c.last
 }
 
-// drawNext draws the next round.
-func (c *sampler) drawNext() {
+// sampleNext draws the next round.
+func (c *cohortSampler) sampleNext() {
 	t := c.trial
 	m := participation{number: c.last.number + 1, begin: c.last.end}
 	names := c.available(m.begin)
 	goal := min(t.cohortSize, len(names))
 	seed := t.seed(m.number)
-	want := selected(goal, t.x.Fleet.OverSelection, len(names))
-	drawn := c.selection.cohort(m.number, seed, names, want)
-	if _, usual := c.selection.(seedSelection); usual && t.fixedSets() != nil && want < len(names) {
-		drawn = drawSets(t.fixedSets(), seed, names, want)
+	want := overSelected(goal, t.exp.Fleet.OverSelection, len(names))
+	drawn := c.selector.cohort(m.number, seed, names, want)
+	if _, seeded := c.selector.(seedSelector); seeded && t.fixedSets() != nil && want < len(names) {
+		drawn = sampleSets(t.fixedSets(), seed, names, want)
 	}
 	for _, name := range slices.Sorted(slices.Values(drawn)) {
-		m.drawn = append(m.drawn,
-			drawnNode{participant: participant{name: name, node: t.nodeIndex[name]}, sends: true})
+		m.sampled = append(m.sampled,
+			sampledNode{participant: participant{name: name, node: t.nodeIndex[name]}, sends: true})
 	}
-	c.noteDrawn(&m)
+	c.recordSampled(&m)
 	c.drawFailures(&m, seed, drawn)
 	c.decideOutcomes(&m, goal, seed)
-	if m.skipped == "" {
-		m.impossible = t.carrier.settle(&m)
+	if m.skipReason == "" {
+		m.err = t.aggregator.resolveGroups(&m)
 		if m.groups > 0 {
-			m.skipped = c.tooFew(len(m.drawn), len(m.counted()))
+			m.skipReason = c.tooFewReason(len(m.sampled), len(m.counted()))
 		}
 	}
 	c.last = m
 }
 
 // available returns the names of the nodes that can take part, in order of their index.
-func (c *sampler) available(clock float64) []string {
+func (c *cohortSampler) available(clock float64) []string {
 	t := c.trial
-	a := t.x.Fleet.Availability
-	if a.always() {
+	a := t.exp.Fleet.Availability
+	if a.alwaysAvailable() {
 		return t.names
 	}
 	var names []string
@@ -232,57 +232,57 @@ func (c *sampler) available(clock float64) []string {
 
 // candidates returns the nodes from which a federation draws the cohort. If the experiment draws in
 // a way of its own, these are the nodes that it drew.
-func (c *sampler) candidates(m *participation) (names []string) {
+func (c *cohortSampler) candidates(m *participation) (names []string) {
 	sets := c.trial.fixedSets() != nil || c.trial.groupsAreSets(1) // a federation's would differ
-	if _, same := c.selection.(seedSelection); same && !sets {
+	if _, same := c.selector.(seedSelector); same && !sets {
 		return c.available(m.begin)
 	}
-	for i := range m.drawn {
-		names = append(names, m.drawn[i].name)
+	for i := range m.sampled {
+		names = append(names, m.sampled[i].name)
 	}
 	return names
 }
 
-// selected is how many nodes to draw for a goal.
-func selected(goal int, over float64, fleet int) int {
+// overSelected is how many nodes to draw for a goal.
+func overSelected(goal int, over float64, fleet int) int {
 	return min(int(math.Ceil(float64(goal)*(1+over)-1e-9)), fleet)
 }
 
 // decideOutcomes decides whose updates arrive in time, and when the round ends.
-func (c *sampler) decideOutcomes(m *participation, goal int, seed uint64) {
-	s := &c.trial.x.Fleet
-	for i := range m.drawn {
-		c.setArrival(&m.drawn[i], m.number)
+func (c *cohortSampler) decideOutcomes(m *participation, goal int, seed uint64) {
+	s := &c.trial.exp.Fleet
+	for i := range m.sampled {
+		c.setArrival(&m.sampled[i], m.number)
 	}
 	arrivals := m.arrivals(seed)
 	for _, d := range arrivals[min(goal, len(arrivals)):] {
-		d.outcome = late // the goal was reached before
+		d.nodeOutcome = outcomeLate // the goal was reached before
 	}
 	arrivals = arrivals[:min(goal, len(arrivals))]
 	took := 0.0
 	if n := len(arrivals); n > 0 {
-		took = arrivals[n-1].arrives
+		took = arrivals[n-1].arrivalTime
 	}
-	if s.Deadline > 0 && len(arrivals) < min(goal, len(m.drawn)) {
+	if s.Deadline > 0 && len(arrivals) < min(goal, len(m.sampled)) {
 		took = s.Deadline // the round waits for the missing ones
 	}
-	m.skipped = c.tooFew(len(m.drawn), len(arrivals))
-	if len(m.drawn) < max(s.Least, 1) &&
-		!s.Availability.always() {
+	m.skipReason = c.tooFewReason(len(m.sampled), len(arrivals))
+	if len(m.sampled) < max(s.Least, 1) &&
+		!s.Availability.alwaysAvailable() {
 		took = max(took, 3600-math.Mod(m.begin, 3600)) // the next hour may bring other nodes
 	}
 	m.end = m.begin + max(took, s.Interval)
 }
 
-// tooFew says why a round with few updates makes no model. It is empty if the round makes one.
-func (c *sampler) tooFew(drawn, updates int) string {
-	least := max(c.trial.x.Fleet.Least, c.trial.leastGroup())
+// tooFewReason says why a round with few updates makes no model. It is empty if the round makes one.
+func (c *cohortSampler) tooFewReason(drawn, updates int) string {
+	minN := max(c.trial.exp.Fleet.Least, c.trial.minGroupSize())
 	switch {
-	case drawn < least:
+	case drawn < minN:
 		return fmt.Sprintf("%d of %d nodes are available, at least %d are needed", drawn,
-			len(c.trial.parts), least)
-	case updates < least:
-		return fmt.Sprintf("%d of %d updates arrived, at least %d are needed", updates, drawn, least)
+			len(c.trial.parts), minN)
+	case updates < minN:
+		return fmt.Sprintf("%d of %d updates arrived, at least %d are needed", updates, drawn, minN)
 	case c.trial.algorithm.Rule != nil:
 		if err := c.trial.algorithm.Rule.Check(updates); err != nil {
 			return err.Error()
@@ -293,26 +293,26 @@ func (c *sampler) tooFew(drawn, updates int) string {
 
 // drawFailures draws who drops out and who does not finish all epochs. drawn is in the order of
 // drawing.
-func (c *sampler) drawFailures(m *participation, seed uint64, drawn []string) {
-	s := &c.trial.x.Fleet
-	of := func(name string) *drawnNode {
-		at, _ := slices.BinarySearchFunc(m.drawn, name,
-			func(d drawnNode, name string) int { return cmp.Compare(d.name, name) })
-		return &m.drawn[at]
+func (c *cohortSampler) drawFailures(m *participation, seed uint64, drawn []string) {
+	s := &c.trial.exp.Fleet
+	of := func(name string) *sampledNode {
+		at, _ := slices.BinarySearchFunc(m.sampled, name,
+			func(d sampledNode, name string) int { return cmp.Compare(d.name, name) })
+		return &m.sampled[at]
 	}
-	for _, slow := range c.selection.stragglers(m.number, seed, drawn, s.Stragglers,
+	for _, slow := range c.selector.stragglers(m.number, seed, drawn, s.Stragglers,
 		c.trial.algorithm.Local.Epochs) {
 		d := of(slow.name)
 		if s.Partial {
 			d.epochs = slow.epochs
 		} else {
-			d.outcome, d.sends = late, false
+			d.nodeOutcome, d.sends = outcomeLate, false
 		}
 	}
-	for _, name := range drawShare("dropout", m.number, seed, drawn, s.Dropout) {
+	for _, name := range sampleShare("dropout", m.number, seed, drawn, s.Dropout) {
 		d := of(name)
-		if d.leaves = c.trial.carrier.leaves(seed, name); d.leaves == "" || d.outcome != inTime {
-			d.outcome, d.sends = dropped, false
+		if d.dropoutStep = c.trial.aggregator.dropoutStep(seed, name); d.dropoutStep == "" || d.nodeOutcome != outcomeOnTime {
+			d.nodeOutcome, d.sends = outcomeDropped, false
 		}
 	}
 }
@@ -324,42 +324,42 @@ func shareOf(share float64, n int, seed uint64) int {
 	if whole := math.Round(exact); math.Abs(exact-whole) < 1e-9 {
 		return int(whole)
 	}
-	return int(exact + uniform("choir/part/v1", seed, "", 0))
+	return int(exact + drawUniform("choir/part/v1", seed, "", 0))
 }
 
 // setArrival sets when an update arrives. One that would miss the deadline has fewer epochs or is
 // late.
-func (c *sampler) setArrival(d *drawnNode, round int) {
+func (c *cohortSampler) setArrival(d *sampledNode, round int) {
 	if c.devices == nil {
 		return
 	}
-	s, node := &c.trial.x.Fleet, c.devices[d.node]
-	epoch := node.train * float64(len(c.trial.parts[d.node]))
+	s, node := &c.trial.exp.Fleet, c.devices[d.node]
+	epoch := node.trainSeconds * float64(len(c.trial.parts[d.node]))
 	epochs := cmp.Or(d.epochs, c.trial.algorithm.Local.Epochs)
-	transfer := node.transfer(c.expectedPayload(d.before, round))
-	d.arrives = transfer + float64(epochs)*epoch
-	if d.outcome != inTime || s.Deadline == 0 || d.arrives <= s.Deadline {
+	transfer := node.transferSeconds(c.expectedPayload(d.lastRound, round))
+	d.arrivalTime = transfer + float64(epochs)*epoch
+	if d.nodeOutcome != outcomeOnTime || s.Deadline == 0 || d.arrivalTime <= s.Deadline {
 		return
 	}
 	if fit := (s.Deadline - transfer) / epoch; s.Partial && fit >= 1 {
 		d.epochs = int(fit)
-		d.arrives = transfer + float64(d.epochs)*epoch
+		d.arrivalTime = transfer + float64(d.epochs)*epoch
 		return
 	}
-	d.outcome = late
+	d.nodeOutcome = outcomeLate
 }
 
 // arrivals returns the updates that arrive in time, in order of arrival. The seed decides between
 // updates that arrive at the same time.
-func (m *participation) arrivals(seed uint64) []*drawnNode {
-	var in []*drawnNode
-	for i := range m.drawn {
-		if m.drawn[i].outcome == inTime {
-			in = append(in, &m.drawn[i])
+func (m *participation) arrivals(seed uint64) []*sampledNode {
+	var in []*sampledNode
+	for i := range m.sampled {
+		if m.sampled[i].nodeOutcome == outcomeOnTime {
+			in = append(in, &m.sampled[i])
 		}
 	}
-	slices.SortFunc(in, func(a, b *drawnNode) int {
-		return cmp.Or(cmp.Compare(a.arrives, b.arrives),
+	slices.SortFunc(in, func(a, b *sampledNode) int {
+		return cmp.Or(cmp.Compare(a.arrivalTime, b.arrivalTime),
 			cmp.Compare(seeds.Derive("choir/arrival/v1", seed, a.name, 0),
 				seeds.Derive("choir/arrival/v1", seed, b.name, 0)))
 	})
@@ -372,22 +372,22 @@ type roundSummary struct {
 	groups, groupsCounted int
 	skipped               string
 	seconds               float64 // on the virtual clock, at the round's end
-	received, tooLate     int64   // bytes of models sent to nodes, and of updates that do not count
+	received, lateBytes   int64   // bytes of models sent to nodes, and of updates that do not count
 }
 
-func (c *sampler) summary(round int) roundSummary {
+func (c *cohortSampler) summary(round int) roundSummary {
 	m := c.round(round)
 	a := roundSummary{
-		dropped: m.count(dropped), late: m.count(late), skipped: m.skipped, seconds: m.end,
+		dropped: m.count(outcomeDropped), late: m.count(outcomeLate), skipped: m.skipReason, seconds: m.end,
 		groups: m.groups, groupsCounted: m.groupsCounted,
 	}
-	for i := range m.drawn {
-		d := &m.drawn[i]
-		a.received += c.download(d.before, round, c.trial.differences.of)
-		if d.sends && (d.outcome != inTime || d.lost || m.skipped != "") {
-			a.tooLate += c.payload.up
+	for i := range m.sampled {
+		d := &m.sampled[i]
+		a.received += c.downloadBytes(d.lastRound, round, c.trial.diffSizes.at)
+		if d.sends && (d.nodeOutcome != outcomeOnTime || d.lost || m.skipReason != "") {
+			a.lateBytes += c.payload.up
 		}
-		if d.outcome == inTime && d.leaves != "" {
+		if d.nodeOutcome == outcomeOnTime && d.dropoutStep != "" {
 			a.dropped++
 		}
 	}

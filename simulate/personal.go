@@ -39,15 +39,15 @@ type Spread struct {
 	Worst     float64 `json:"worst"`     // lowest value
 }
 
-// spread summarises values, of which there is at least one.
-func spread(values []float64) Spread {
+// spreadOf summarises values, of which there is at least one.
+func spreadOf(values []float64) Spread {
 	mean, stdDev := eval.MeanStdDev(values)
 	return Spread{Mean: mean, Deviation: stdDev, Worst: slices.Min(values)}
 }
 
-// personal measures every node, if the experiment asks for it.
-func (e *engine) personal(ctx context.Context) error {
-	held := e.trial.held
+// evaluatePersonal measures every node, if the experiment asks for it.
+func (e *syncEngine) evaluatePersonal(ctx context.Context) error {
+	held := e.trial.holdout
 	if held == nil {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (e *engine) personal(ctx context.Context) error {
 	for _, w := range e.workers {
 		g.Go(func() (err error) {
 			for i := next.Add(1) - 1; i < int64(len(held)); i = next.Add(1) - 1 {
-				if global[i], own[i], err = w.personal(ctx, e, int(i)); err != nil {
+				if global[i], own[i], err = w.evaluatePersonal(ctx, e, int(i)); err != nil {
 					return fmt.Errorf("personal accuracy of %s: %w", federation.NodeName(int(i)), err)
 				}
 			}
@@ -76,38 +76,38 @@ func (e *engine) personal(ctx context.Context) error {
 	if len(both[0]) == 0 {
 		return fmt.Errorf("personal accuracy: no node has two examples, one for training and one for measuring")
 	}
-	e.trial.result.Personal = &Personal{Nodes: len(both[0]), Global: spread(both[0]),
-		Own: spread(both[1])}
+	e.trial.result.Personal = &Personal{Nodes: len(both[0]), Global: spreadOf(both[0]),
+		Own: spreadOf(both[1])}
 	return nil
 }
 
-// personal returns the accuracies of the global model and of the node's own on the examples that
+// evaluatePersonal returns the accuracies of the global model and of the node's own on the examples that
 // the node holds out.
-func (w *worker) personal(
-	ctx context.Context, e *engine, node int,
+func (w *worker) evaluatePersonal(
+	ctx context.Context, e *syncEngine, node int,
 ) (global, own float64, err error) {
 	t := w.trial
-	if len(t.held[node]) == 0 {
+	if len(t.holdout[node]) == 0 {
 		return 0, 0, nil
 	}
-	w.gather("train", node, t.parts[node])
+	w.loadExamples("train", node, t.parts[node])
 	params := e.global // a trainer gets the node's personal tensors beside it
 	if w.program == nil {
 		if params, err = w.client.Personal(ctx, fedavg.Work{
-			Global: e.global, Shared: t.algorithm.Shared(e.state), Memory: e.memories.of(node), X: w.x,
+			Global: e.global, Shared: t.algorithm.Shared(e.state), Memory: e.clientStates.get(node), X: w.x,
 			Y: w.y, Source: w.source,
 			Seed: seeds.Derive("choir/personal/v1", t.cfg.Seed, federation.NodeName(node), 0),
-		}, t.x.Evaluation.Personal.Epochs); err != nil {
+		}, t.exp.Evaluation.Personal.Epochs); err != nil {
 			return 0, 0, err
 		}
 	}
-	w.gather("held", node, t.held[node])
+	w.loadExamples("held", node, t.holdout[node])
 	accuracy := func(p task.Predictor) float64 {
 		classes := t.algorithm.Network.Outputs() / max(t.data.Train.Targets, 1)
 		out := make([]float32, len(w.y)*classes)
 		p.Predict(w.x, out)
 		return t.score(out, classes, w.y).Accuracy / float64(len(w.y))
 	}
-	shared, mine := t.predictor(ctx, e.global, nobody), t.predictor(ctx, params, node)
+	shared, mine := t.predictor(ctx, e.global, serverIndex), t.predictor(ctx, params, node)
 	return accuracy(shared), accuracy(mine), cmp.Or(shared.Err(), mine.Err())
 }

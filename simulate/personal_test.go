@@ -14,7 +14,7 @@ import (
 // For 0, .5, 1 and .5 the mean is .5, and the mean squared distance from it is (.25 + 0 + .25 +
 // 0)/4 = .125.
 func TestSpreadByHand(t *testing.T) {
-	if s := spread([]float64{0, .5, 1, .5}); s.Mean != .5 ||
+	if s := spreadOf([]float64{0, .5, 1, .5}); s.Mean != .5 ||
 		math.Abs(s.Deviation-math.Sqrt(.125)) > 1e-15 || s.Worst != 0 {
 		t.Errorf("%+v", s)
 	}
@@ -34,11 +34,11 @@ func TestSetAside(t *testing.T) {
 	}
 	seen, held := map[int32]int{}, 0
 	for i, part := range trial.parts {
-		held += len(trial.held[i])
-		if n := len(part) + len(trial.held[i]); len(trial.held[i]) != int(.2*float64(n)+.5) {
-			t.Errorf("node %d holds out %d of %d", i, len(trial.held[i]), n)
+		held += len(trial.holdout[i])
+		if n := len(part) + len(trial.holdout[i]); len(trial.holdout[i]) != int(.2*float64(n)+.5) {
+			t.Errorf("node %d holds out %d of %d", i, len(trial.holdout[i]), n)
 		}
-		for _, e := range slices.Concat(part, trial.held[i]) {
+		for _, e := range slices.Concat(part, trial.holdout[i]) {
 			seen[e]++
 			if !slices.Contains(whole.parts[i], e) {
 				t.Errorf("example %d came to node %d from another", e, i)

@@ -19,10 +19,10 @@ type PrivacySpent struct {
 	Alone float64 `json:"epsilon_without_honest_peers,omitempty"`
 }
 
-// guard is what an experiment's protection does in place of the nodes.
-type guard interface {
-	// enter does what the statistics round does, after the examples are dealt.
-	enter() error
+// privacyMechanism is what an experiment's protection does in place of the nodes.
+type privacyMechanism interface {
+	// runStatisticsRound does what the statistics round does, after the examples are dealt.
+	runStatisticsRound() error
 	// protect prepares a node's work.
 	protect(node int, work *fedavg.Work)
 	// spent returns the price of the rounds so far, or nil.
@@ -31,64 +31,64 @@ type guard interface {
 
 // planPrivacy finds the experiment's noise, and its guard.
 func (t *trial) planPrivacy() (err error) {
-	t.guard = unguarded{}
-	t.x.Privacy, err = protect.Plan(t.x.Privacy, t.rounds)
-	if err != nil || !t.x.Privacy.Protects() {
+	t.privacy = noPrivacy{}
+	t.exp.Privacy, err = protect.Plan(t.exp.Privacy, t.rounds)
+	if err != nil || !t.exp.Privacy.Protects() {
 		return err
 	}
-	if t.x.Privacy.User != "" && (t.data.TrainRows == nil || t.result.Fidelity == System) {
+	if t.exp.Privacy.User != "" && (t.data.TrainRows == nil || t.result.Fidelity == System) {
 		return setting.Errorf("privacy.user", " needs data that are rows, and fidelity math")
 	}
-	t.guard = &private{trial: t}
-	return protect.CheckSchema(t.x.Privacy, t.data.Schema)
+	t.privacy = &dpSGD{trial: t}
+	return protect.CheckSchema(t.exp.Privacy, t.data.Schema)
 }
 
-// unguarded is the guard of an experiment without differential privacy.
-type unguarded struct{}
+// noPrivacy is the guard of an experiment without differential privacy.
+type noPrivacy struct{}
 
-func (unguarded) enter() error                  { return nil }
-func (unguarded) protect(int, *fedavg.Work)     {}
-func (unguarded) spent() (*PrivacySpent, error) { return nil, nil }
+func (noPrivacy) runStatisticsRound() error     { return nil }
+func (noPrivacy) protect(int, *fedavg.Work)     {}
+func (noPrivacy) spent() (*PrivacySpent, error) { return nil, nil }
 
-// private is the guard of an experiment with DP-SGD.
-type private struct {
+// dpSGD is the guard of an experiment with DP-SGD.
+type dpSGD struct {
 	*trial
-	entries []protect.Entry // of each node
+	entries []protect.NoisedStats // of each node
 }
 
-func (t *private) protect(node int, work *fedavg.Work) {
-	users := t.data.Schema.Users(t.rowsOf(node), t.x.Privacy.User)
-	t.entries[node].Train(work, t.algorithm, users, t.chance(node))
+func (t *dpSGD) protect(node int, work *fedavg.Work) {
+	users := t.data.Schema.Users(t.rowsOf(node), t.exp.Privacy.User)
+	t.entries[node].ConfigureDPSGD(work, t.algorithm, users, t.noiseSource(node))
 }
 
-func (t *private) spent() (s *PrivacySpent, err error) {
-	p := t.x.Privacy
+func (t *dpSGD) spent() (s *PrivacySpent, err error) {
+	p := t.exp.Privacy
 	s, events := &PrivacySpent{Delta: p.Delta, NoiseMultiplier: p.NoiseMultiplier},
 		protect.Events(p, t.result.Rounds)
-	t.noteNoise()
+	t.warnOfNoise()
 	if s.Epsilon, err = dp.RDP(p.Delta, events...); err == nil {
 		s.EpsilonPLD, err = dp.PLD(p.Delta, events...)
 	}
-	if alone := mechanism.Alone(p); alone.NoiseMultiplier != p.NoiseMultiplier && err == nil {
+	if alone := mechanism.WithoutPeers(p); alone.NoiseMultiplier != p.NoiseMultiplier && err == nil {
 		s.Alone, err = dp.RDP(p.Delta, protect.Events(alone, t.result.Rounds)...)
 	}
 	return s, err
 }
 
-// noteNoise notes if the rows are too few for the noise.
-func (t *private) noteNoise() {
+// warnOfNoise notes if the rows are too few for the noise.
+func (t *dpSGD) warnOfNoise() {
 	var units int64
 	for _, e := range t.entries {
 		units += e.Units
 	}
-	note := protect.Training{Privacy: t.x.Privacy, Schema: t.data.Schema, Rounds: t.rounds,
-		Network: t.algorithm.Network, Nodes: t.cohortSize}.Drowned(int(units))
+	note := protect.Training{Privacy: t.exp.Privacy, Schema: t.data.Schema, Rounds: t.rounds,
+		Network: t.algorithm.Network, Nodes: t.cohortSize}.NoiseWarning(int(units))
 	if note != "" {
 		t.result.Notes = append(t.result.Notes, note)
 	}
 }
 
-func (t *trial) chance(node int) protect.RandSource {
+func (t *trial) noiseSource(node int) protect.RandSource {
 	return protect.Seeded(t.cfg.Seed, t.names[node])
 }
 
@@ -100,15 +100,15 @@ func (t *trial) rowsOf(node int) (rows []schemas.Row) {
 	return rows
 }
 
-// enter noises each node's count, and standardises all rows by noised statistics.
-func (t *private) enter() error {
-	p, schema := t.x.Privacy, t.data.Schema
+// runStatisticsRound noises each node's count, and standardises all rows by noised statistics.
+func (t *dpSGD) runStatisticsRound() error {
+	p, schema := t.exp.Privacy, t.data.Schema
 	for node, part := range t.parts {
-		e := protect.Enter(p, len(part), nil, t.chance(node))
+		e := protect.NoiseStats(p, len(part), nil, t.noiseSource(node))
 		if t.data.TrainRows != nil {
-			e = protect.EnterRows(p, schema, t.rowsOf(node), t.chance(node))
+			e = protect.NoiseRowStats(p, schema, t.rowsOf(node), t.noiseSource(node))
 		}
-		if err := e.Enough(p, 0); err != nil {
+		if err := e.CheckEnough(p, 0); err != nil {
 			return setting.Errorf("privacy", ": %s: %w; want fewer nodes, or a higher rate", t.names[node],
 				err)
 		}

@@ -27,7 +27,7 @@ func TestFidelitiesAgreeOnAWrap(t *testing.T) {
 	x.Strategy.Name, x.Cohort.Nodes, x.Local.Batch = "scaffold", 3, 2
 	x.Local.LearningRate = .01
 	_, r := digests(t, x, RunConfig{Seed: 3})
-	if want := []SkippedRound{{2, voidByWrap}}; !slices.Equal(r.Skipped, want) {
+	if want := []SkippedRound{{2, reasonOverflow}}; !slices.Equal(r.Skipped, want) {
 		t.Errorf("rounds without a model: %v, want %v", r.Skipped, want)
 	}
 	sameModels(t, x, RunConfig{Seed: 3})

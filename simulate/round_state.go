@@ -11,7 +11,7 @@ import (
 type roundState struct {
 	number    int
 	available map[string]bool // by name
-	drawn     map[string]drawnNode
+	sampled   map[string]sampledNode
 	collusion *collusion // nil if no Byzantine node takes part
 
 	expected []string // nodes whose updates will count, in order of names
@@ -50,7 +50,7 @@ func (b *testbed) record(c *roundState, name string, err error) {
 	verdict := c.failure()
 	b.mu.Unlock()
 	if verdict != nil {
-		b.failed(c.number, verdict)
+		b.onFailure(c.number, verdict)
 	}
 }
 
@@ -60,9 +60,9 @@ func waitForEnd(ctx context.Context) (*fedavg.Update, error) {
 	return nil, ctx.Err()
 }
 
-// failingRound wraps forge so that its error ends the round. It returns nil if forge is nil, as
+// failRoundOnError wraps forge so that its error ends the round. It returns nil if forge is nil, as
 // for an honest node.
-func (b *testbed) failingRound(
+func (b *testbed) failRoundOnError(
 	c *roundState, forge func(ctx context.Context) (*fedavg.Update, error),
 ) func(ctx context.Context) (*fedavg.Update, error) {
 	if forge == nil {
@@ -73,7 +73,7 @@ func (b *testbed) failingRound(
 		if err == nil || ctx.Err() != nil {
 			return u, err
 		}
-		b.failed(c.number, err)
+		b.onFailure(c.number, err)
 		return waitForEnd(ctx)
 	}
 }

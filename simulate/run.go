@@ -106,7 +106,7 @@ func Check(x Experiment, cfg RunConfig) error {
 func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	t, err := newTrial(x, cfg)
 	if err == nil {
-		err = t.identifyInputs()
+		err = t.recordInputs()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("experiment %s: %w", x.Name, err)
@@ -114,39 +114,39 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	defer t.trainers.close()
 	t.start = time.Now()
 	t.cfg.Stage("training")
-	rounds := t.math
+	rounds := t.runMath
 	if t.result.Fidelity == System {
-		rounds = t.system
+		rounds = t.runSystem
 	}
 	err = rounds(ctx)
 	t.result.Version = moduleVersion(debug.ReadBuildInfo())
 	if err != nil {
-		t.result.diverge(err)
+		t.result.recordDivergence(err)
 		return t.timedResult(), fmt.Errorf("experiment %s: %w", x.Name, err)
 	}
 	r := t.timedResult()
-	t.trainers.report(r)
-	if !x.ownData() {
-		r.Figures, err = t.figures(ctx)
-		r.Chance = t.guesses(r.Figures)
+	t.trainers.addMetricsTo(r)
+	if !x.usesTrainerData() {
+		r.Figures, err = t.finalMetrics(ctx)
+		r.Chance = t.atChanceLevel(r.Figures)
 	}
 	if r.Figures != nil {
 		r.Decides = t.task().Figures()[0].Key
-		err = t.addServed(ctx, r)
-	} else if x.ownData() && countsNoAnswers(r.Series) {
+		err = t.addServedMetrics(ctx, r)
+	} else if x.usesTrainerData() && lacksCorrectCounts(r.Series) {
 		r.Figures, r.Decides = map[string]float64{"loss": r.Final.Loss}, "loss"
 	}
 	if err == nil {
-		r.Privacy, err = t.guard.spent()
+		r.Privacy, err = t.privacy.spent()
 	}
-	if err := cmp.Or(err, t.keepModel()); err != nil {
+	if err := cmp.Or(err, t.emitModel()); err != nil {
 		return r, fmt.Errorf("experiment %s: %w", x.Name, err)
 	}
 	return r, nil
 }
 
-// keepModel passes the last round's model to RunConfig.Model.
-func (t *trial) keepModel() error {
+// emitModel passes the last round's model to RunConfig.Model.
+func (t *trial) emitModel() error {
 	if t.cfg.Model == nil || t.lastModel == nil {
 		return nil
 	}
@@ -165,7 +165,7 @@ func (t *trial) keepModel() error {
 func (t *trial) timedResult() *Result {
 	r := t.result
 	if r.ModelDigest == "" && t.lastModel != nil {
-		r.ModelDigest = digestOf(t.lastModel)
+		r.ModelDigest = paramsDigest(t.lastModel)
 	}
 	r.Seconds = time.Since(t.start).Seconds()
 	if t.cfg.Start != nil {
@@ -185,10 +185,10 @@ func (t *trial) finishRound(
 	if err != nil {
 		return false, err
 	}
-	every := cmp.Or(t.x.Evaluation.Every, 1)
+	every := cmp.Or(t.exp.Evaluation.Every, 1)
 	measured, m := round%every == 0 || round == t.rounds || stalled, Measured{}
 	if measured {
-		m, err = t.measure(ctx, round, params)
+		m, err = t.evaluate(ctx, round, params)
 		if err := cmp.Or(err, checkLoss(m)); err != nil {
 			return false, &roundError{round, err}
 		}
@@ -196,7 +196,7 @@ func (t *trial) finishRound(
 	// The digest of a large model can cost more than its round, so it waits until somebody sees it.
 	t.lastModel = params
 	if measured || t.cfg.Progress != nil || t.cfg.Keep != nil {
-		p.Digest = digestOf(params)
+		p.Digest = paramsDigest(params)
 	}
 	r := t.result
 	r.VirtualSeconds, r.BytesUp, r.BytesDown = p.Seconds, r.BytesUp+p.Sent, r.BytesDown+p.Received
@@ -218,13 +218,13 @@ func (t *trial) finishRound(
 // point returns the state after a round, before its model is measured.
 func (t *trial) point(round, counted int) Point {
 	a := t.summary(round)
-	if t.wrapped {
-		a.skipped, a.groupsCounted, counted, t.wrapped = voidByWrap, 0, 0, false
+	if t.overflowed {
+		a.skipped, a.groupsCounted, counted, t.overflowed = reasonOverflow, 0, 0, false
 	}
 	return Point{
 		Round: round, Accuracy: math.NaN(), Loss: math.NaN(), Counted: counted,
 		Dropped: a.dropped, Late: a.late, Skipped: a.skipped, Seconds: a.seconds,
-		Sent: t.sent.Swap(0) + a.tooLate, Received: a.received,
+		Sent: t.sent.Swap(0) + a.lateBytes, Received: a.received,
 		Groups: a.groups, GroupsCounted: a.groupsCounted,
 	}
 }
@@ -235,17 +235,17 @@ func (t *trial) recordMeasurement(p *Point, m Measured) (reached bool) {
 	t.result.Final = m
 	t.result.Series = append(t.result.Series,
 		Measurement{p.Round, m, p.Digest, p.Counted, t.result.Spent})
-	for _, a := range t.x.Evaluation.RoundsTo {
-		key := levelKey(a)
+	for _, a := range t.exp.Evaluation.RoundsTo {
+		key := accuracyKey(a)
 		if _, reached := t.result.RoundsTo[key]; m.Accuracy >= a && !reached {
 			t.result.RoundsTo[key] = p.Round
 		}
 	}
-	return t.x.Target.Accuracy > 0 && m.Accuracy >= t.x.Target.Accuracy
+	return t.exp.Target.Accuracy > 0 && m.Accuracy >= t.exp.Target.Accuracy
 }
 
-// levelKey formats an accuracy as results do: with two digits, or more if needed.
-func levelKey(a float64) string {
+// accuracyKey formats an accuracy as results do: with two digits, or more if needed.
+func accuracyKey(a float64) string {
 	two := strconv.FormatFloat(a, 'f', 2, 64)
 	if back, _ := strconv.ParseFloat(two, 64); back == a {
 		return two
@@ -253,8 +253,8 @@ func levelKey(a float64) string {
 	return strconv.FormatFloat(a, 'f', -1, 64)
 }
 
-// digestOf returns the SHA-256 of the parameters' bits.
-func digestOf(params []float32) string {
+// paramsDigest returns the SHA-256 of the parameters' bits.
+func paramsDigest(params []float32) string {
 	h := sha256.New()
 	var buf [4096]byte
 	for len(params) > 0 {

@@ -457,7 +457,7 @@ func TestResumedByzantineNodesForgeSameUpdates(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	forged := func(l *testbed, byzantine bool) (told []*fedavg.Update) {
+	forged := func(l *testbed, byzantine bool) (summary []*fedavg.Update) {
 		var waiting []func(context.Context) (*fedavg.Update, error)
 		for place := range trial.names {
 			if trial.byzantine[place] == byzantine {
@@ -472,21 +472,21 @@ func TestResumedByzantineNodesForgeSameUpdates(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			told = append(told, u)
+			summary = append(summary, u)
 		}
-		return told
+		return summary
 	}
 	first := openTestbed(t, trial, dir)
-	if told := forged(first, false); told != nil {
-		t.Fatalf("honest nodes wait, for %v", told)
+	if summary := forged(first, false); summary != nil {
+		t.Fatalf("honest nodes wait, for %v", summary)
 	}
-	told := forged(first, true)
-	if len(told) != 2 ||
-		reflect.DeepEqual(told[0], inventedUpdate(trial, slices.Index(trial.byzantine, true))) {
-		t.Fatalf("the liars tell %v", told)
+	summary := forged(first, true)
+	if len(summary) != 2 ||
+		reflect.DeepEqual(summary[0], inventedUpdate(trial, slices.Index(trial.byzantine, true))) {
+		t.Fatalf("the liars tell %v", summary)
 	}
-	if again := forged(openTestbed(t, trial, dir), true); !reflect.DeepEqual(again, told) {
-		t.Errorf("%v, want %v", again, told)
+	if again := forged(openTestbed(t, trial, dir), true); !reflect.DeepEqual(again, summary) {
+		t.Errorf("%v, want %v", again, summary)
 	}
 	if missing := openTestbed(t, trial, dir).missing(3, trial.names[:1]); len(missing) != 1 {
 		// this starts the round

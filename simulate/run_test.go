@@ -105,7 +105,7 @@ func TestChunksMeasureTheWholeTestSet(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := trial.measure(t.Context(), 1, params)
+		got, err := trial.evaluate(t.Context(), 1, params)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -184,7 +184,7 @@ func TestExperimentsAreRefused(t *testing.T) {
 func TestLevelKeys(t *testing.T) {
 	for a, want := range map[float64]string{.8: "0.80", .97: "0.97", 1: "1.00", .875: "0.875",
 		.8001: "0.8001", .29: "0.29"} {
-		if got := levelKey(a); got != want {
+		if got := accuracyKey(a); got != want {
 			t.Errorf("%v is written %s, want %s", a, got, want)
 		}
 	}

@@ -43,15 +43,15 @@ func TestNumPyDraws(t *testing.T) {
 		for _, s := range c.slow {
 			stragglers = append(stragglers, straggler{federation.NodeName(s.node), s.epochs})
 		}
-		var s numpySelection
+		var s numpySelector
 		cohort := s.cohort(c.r+1, 5, there, len(want)) // rounds start with 1
 		if !slices.Equal(cohort, want) {
 			t.Errorf("round %d: %v, want %v", c.r, cohort, want)
 		}
 		if got := s.stragglers(c.r+1, 5, cohort, c.share, c.epochs); !slices.Equal(got, stragglers) ||
-			s.fewest(c.share, len(cohort)) != len(got) {
+			s.minStragglers(c.share, len(cohort)) != len(got) {
 			t.Errorf("round %d: stragglers %v, at least %d, want %v", c.r, got,
-				s.fewest(c.share, len(cohort)), stragglers)
+				s.minStragglers(c.share, len(cohort)), stragglers)
 		}
 	}
 }

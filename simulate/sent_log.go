@@ -49,7 +49,7 @@ func openSentLog(path string, after int) (*sentLog, error) {
 		}
 		whole += len(line)
 		if u.Round > after {
-			l.take(u)
+			l.remember(u)
 		}
 	}
 	if l.file, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600); err == nil {
@@ -61,8 +61,8 @@ func openSentLog(path string, after int) (*sentLog, error) {
 	return l, nil
 }
 
-// take remembers an update and reports whether it is new.
-func (l *sentLog) take(u sentUpdate) bool {
+// remember remembers an update and reports whether it is new.
+func (l *sentLog) remember(u sentUpdate) bool {
 	if l.rounds[u.Round] == nil {
 		l.rounds[u.Round] = map[string]sentUpdate{}
 	}
@@ -77,7 +77,7 @@ func (l *sentLog) take(u sentUpdate) bool {
 func (l *sentLog) add(u sentUpdate) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.take(u) || l.file == nil {
+	if !l.remember(u) || l.file == nil {
 		return
 	}
 	line, err := json.Marshal(u)
@@ -100,8 +100,8 @@ func (l *sentLog) nodes(round int) map[string]bool {
 	return all
 }
 
-// closed returns the sums for the counted updates of a round that is over, and forgets the round.
-func (l *sentLog) closed(round int, counted []participant) (sent, saturated int64, err error) {
+// finishRound returns the sums for the counted updates of a round that is over, and forgets the round.
+func (l *sentLog) finishRound(round int, counted []participant) (sent, saturated int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {

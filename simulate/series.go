@@ -12,8 +12,8 @@ import (
 	"strconv"
 )
 
-// pointLine is a point in JSON. It leaves out what was not measured, because JSON has no NaN.
-type pointLine struct {
+// pointJSON is a point in JSON. It leaves out what was not measured, because JSON has no NaN.
+type pointJSON struct {
 	Round    int      `json:"round"`
 	Accuracy *float64 `json:"accuracy,omitempty"`
 	Loss     *float64 `json:"loss,omitempty"`
@@ -33,7 +33,7 @@ type pointLine struct {
 
 // MarshalJSON writes a point as an object, without metrics that were not measured.
 func (p Point) MarshalJSON() ([]byte, error) {
-	l := pointLine{
+	l := pointJSON{
 		Round: p.Round, Digest: p.Digest, Counted: p.Counted, Dropped: p.Dropped, Late: p.Late,
 		Skipped: p.Skipped, Seconds: p.Seconds, Sent: p.Sent, Received: p.Received, AUC: p.AUC,
 		Groups: p.Groups, GroupsCounted: p.GroupsCounted,
@@ -46,7 +46,7 @@ func (p Point) MarshalJSON() ([]byte, error) {
 
 // UnmarshalJSON reads what MarshalJSON wrote.
 func (p *Point) UnmarshalJSON(b []byte) error {
-	var l pointLine
+	var l pointJSON
 	if err := json.Unmarshal(b, &l); err != nil {
 		return err
 	}

@@ -7,22 +7,22 @@ import (
 
 // startFromShadow sets what the nodes of a round train from. It returns that as a file, if the
 // round ends with a difference.
-func (e *engine) startFromShadow(m *mathRound) (file []byte, err error) {
+func (e *syncEngine) startFromShadow(m *mathRound) (file []byte, err error) {
 	if m.start = e.shadow; m.start == nil {
 		m.start = e.global
 	}
 	a := e.trial.algorithm
-	if !shadow.Follows(a, uint64(m.number)) && !(a.Adaptive && shadow.Grows(a)) {
+	if !shadow.HasDiff(a, uint64(m.number)) && !(a.Adaptive && shadow.IsAppendOnly(a)) {
 		return nil, nil
 	}
 	return e.trial.roundFile(m.start)
 }
 
-// moveShadow moves the file that a round trained from toward the new model, as a leader does.
-func (e *engine) moveShadow(round int, file []byte) error {
+// updateShadow moves the file that a round trained from toward the new model, as a leader does.
+func (e *syncEngine) updateShadow(round int, file []byte) error {
 	t := e.trial
 	e.shadow = nil
-	t.noteDifference(round, 0)
+	t.recordDiffSize(round, 0)
 	if file == nil {
 		return nil
 	}
@@ -30,12 +30,12 @@ func (e *engine) moveShadow(round int, file []byte) error {
 	if err != nil {
 		return err
 	}
-	if shadow.Grows(t.algorithm) {
+	if shadow.IsAppendOnly(t.algorithm) {
 		difference, _ := shadow.Edits(file, exact)
-		t.noteDifference(round, int64(len(difference)))
+		t.recordDiffSize(round, int64(len(difference)))
 		return nil
 	}
-	difference, ok := shadow.Follow(file, exact, t.algorithm.Network)
+	difference, ok := shadow.Advance(file, exact, t.algorithm.Network)
 	if !ok {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (e *engine) moveShadow(round int, file []byte) error {
 		return err
 	}
 	e.shadow = m.Params
-	t.noteDifference(round, int64(len(difference)))
+	t.recordDiffSize(round, int64(len(difference)))
 	return nil
 }
 
@@ -53,45 +53,45 @@ func (e *engine) moveShadow(round int, file []byte) error {
 func (t *trial) roundFile(params []float32) ([]byte, error) {
 	m := model.Model{Network: t.algorithm.Network}
 	if t.trainers != nil {
-		m = *t.trainers.first
+		m = *t.trainers.initialParams
 	}
 	m.Params = params
 	return m.Encode()
 }
 
-// differences has the bytes of the difference that each round ended with, under the adaptive codec.
+// diffSizes has the bytes of the difference that each round ended with, under the adaptive codec.
 // 0 means that the next model went down whole. A round that made no model is missing.
-type differences map[int]int64
+type diffSizes map[int]int64
 
-func (d differences) of(round int) (bytes int64, changed bool) {
+func (d diffSizes) at(round int) (bytes int64, changed bool) {
 	bytes, changed = d[round]
 	return bytes, changed
 }
 
-func (t *trial) noteDifference(round int, bytes int64) {
+func (t *trial) recordDiffSize(round int, bytes int64) {
 	if !t.algorithm.Adaptive {
 		return
 	}
-	if t.differences == nil {
-		t.differences = differences{}
+	if t.diffSizes == nil {
+		t.diffSizes = diffSizes{}
 	}
-	t.differences[round] = bytes
+	t.diffSizes[round] = bytes
 }
 
-// noteDrawn tells the nodes of a round when they were drawn before.
-func (c *sampler) noteDrawn(m *participation) {
+// recordSampled tells the nodes of a round when they were drawn before.
+func (c *cohortSampler) recordSampled(m *participation) {
 	if m.number == 1 {
-		c.drawnIn = map[int]int{}
+		c.lastSampled = map[int]int{}
 	}
-	for i := range m.drawn {
-		d := &m.drawn[i]
-		d.before, c.drawnIn[d.node] = c.drawnIn[d.node], m.number
+	for i := range m.sampled {
+		d := &m.sampled[i]
+		d.lastRound, c.lastSampled[d.node] = c.lastSampled[d.node], m.number
 	}
 }
 
-// download returns the bytes that a node fetches in a round, if it has the model of an earlier one:
+// downloadBytes returns the bytes that a node fetches in a round, if it has the model of an earlier one:
 // the differences since then or the whole model, whichever is smaller, and the strategy's state.
-func (c *sampler) download(before, round int, difference func(round int) (int64, bool)) int64 {
+func (c *cohortSampler) downloadBytes(before, round int, difference func(round int) (int64, bool)) int64 {
 	a := c.trial.algorithm
 	if before == 0 {
 		return c.payload.down
@@ -115,10 +115,10 @@ func (c *sampler) download(before, round int, difference func(round int) (int64,
 
 // expectedPayload is the payload that decides when a node's update arrives. Cohorts are drawn
 // before any model exists, so it takes each difference at its largest.
-func (c *sampler) expectedPayload(before, round int) payload {
+func (c *cohortSampler) expectedPayload(before, round int) payloadSize {
 	a, p := c.trial.algorithm, c.payload
-	p.down = c.download(before, round, func(r int) (int64, bool) {
-		if !shadow.Follows(a, uint64(r)) {
+	p.down = c.downloadBytes(before, round, func(r int) (int64, bool) {
+		if !shadow.HasDiff(a, uint64(r)) {
 			return 0, true
 		}
 		return int64(shadow.Budget(a.Network.Size() - a.Network.Frozen())), true

@@ -47,14 +47,14 @@ func TestDownloadOfANodeThatMissedRounds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := sampler{trial: &trial{algorithm: &fedavg.Algorithm{Network: network, Adaptive: true}},
-		payload: payload{down: 400}}
-	sizes := differences{1: 150, 2: 140, 4: 130, 5: 0, 6: 20}
+	c := cohortSampler{trial: &trial{algorithm: &fedavg.Algorithm{Network: network, Adaptive: true}},
+		payload: payloadSize{down: 400}}
+	sizes := diffSizes{1: 150, 2: 140, 4: 130, 5: 0, 6: 20}
 	for _, want := range []struct{ before, round, bytes int }{
 		{0, 2, 400}, {1, 2, 150}, {1, 4, 290}, {3, 4, 0}, {2, 5, 270}, {1, 5, 400},
 		{5, 7, 400}, {6, 7, 20},
 	} {
-		if got := c.download(want.before, want.round, sizes.of); got != int64(want.bytes) {
+		if got := c.downloadBytes(want.before, want.round, sizes.at); got != int64(want.bytes) {
 			t.Errorf("%d bytes, want %+v", got, want)
 		}
 	}

@@ -34,7 +34,7 @@ func TestGainOfSharedNoise(t *testing.T) {
 		name, figure string
 		hideAmong    int
 		plain        Experiment
-		most         map[float64]float64 // loss, by epsilon
+		maxN         map[float64]float64 // loss, by epsilon
 	}{
 		{"shoppers", "auc", 5, Experiment{
 			Partition:    partition.Settings{Kind: "column", Column: "region"},
@@ -58,8 +58,8 @@ func TestGainOfSharedNoise(t *testing.T) {
 					shared, sharedError := meanLoss(without, overSeeds(t, x, loader, table.figure))
 					t.Logf("%s lost: %.4f ± %.4f with own noise, %.4f ± %.4f with shared noise",
 						table.figure, own, ownError, shared, sharedError)
-					if most, ok := table.most[epsilon]; shared >= own || ok && shared > most {
-						t.Errorf("want less than with own noise, and at most %v", table.most)
+					if maxN, ok := table.maxN[epsilon]; shared >= own || ok && shared > maxN {
+						t.Errorf("want less than with own noise, and at most %v", table.maxN)
 					}
 				})
 			}

@@ -26,16 +26,16 @@ type Snapshot struct {
 	Round  int
 	Result Result // of the rounds so far
 
-	identity string              // of the experiment and its seed
-	global   []float32           // model after Round
-	state    [][]float32         // server state
-	steps    []int32             // of the adaptive codec
-	memories map[int][][]float32 // of the nodes that have one, by index
-	async    *asyncState         // nil unless the strategy is asynchronous
-	compared *comparison         // nil unless the run compares its rounds
+	identity     string              // of the experiment and its seed
+	global       []float32           // model after Round
+	state        [][]float32         // server state
+	steps        []int32             // of the adaptive codec
+	clientStates map[int][][]float32 // of the nodes that have one, by index
+	async        *asyncState         // nil unless the strategy is asynchronous
+	bestRound    *bestRoundState     // nil unless the run compares its rounds
 
-	shadow      []float32 // nil unless nodes train from a shadow of the model
-	differences differences
+	shadow    []float32 // nil unless nodes train from a shadow of the model
+	diffSizes diffSizes
 
 	nodeStates nodeStates // nil without a trainer, and in snapshots of earlier versions
 }
@@ -49,19 +49,19 @@ const snapshotMagic = "choir snapshot 1\n"
 // snapshotHeader is the JSON part of a snapshot. The vectors follow in little-endian order, then
 // a trainer's states, then the SHA-256 of everything before.
 type snapshotHeader struct {
-	Round      int         `json:"round"`
-	Identity   string      `json:"identity"`
-	Result     Result      `json:"result"`
-	Parameters int         `json:"parameters"` // length of each vector
-	State      int         `json:"state"`      // number of server vectors
-	Memory     int         `json:"memory"`     // number of vectors for each node
-	Nodes      []int       `json:"nodes"`      // nodes that have a memory, in order
-	Steps      []int32     `json:"steps,omitempty"`
-	Async      *asyncState `json:"aloft,omitempty"`
-	Compared   *comparison `json:"compared,omitempty"`
+	Round      int             `json:"round"`
+	Identity   string          `json:"identity"`
+	Result     Result          `json:"result"`
+	Parameters int             `json:"parameters"` // length of each vector
+	State      int             `json:"state"`      // number of server vectors
+	Memory     int             `json:"memory"`     // number of vectors for each node
+	Nodes      []int           `json:"nodes"`      // nodes that have a memory, in order
+	Steps      []int32         `json:"steps,omitempty"`
+	Async      *asyncState     `json:"aloft,omitempty"`
+	Compared   *bestRoundState `json:"compared,omitempty"`
 
-	Shadows     int         `json:"shadows,omitempty"` // 1 if a shadow follows the other vectors
-	Differences differences `json:"differences,omitempty"`
+	Shadows     int       `json:"shadows,omitempty"` // 1 if a shadow follows the other vectors
+	Differences diffSizes `json:"differences,omitempty"`
 
 	StateSizes map[int]int `json:"trainer_states,omitzero"` // in bytes, by node; see nodeStates
 }
@@ -70,13 +70,13 @@ type snapshotHeader struct {
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	h := snapshotHeader{
 		Round: s.Round, Identity: s.identity, Result: s.Result, Parameters: len(s.global),
-		State: len(s.state), Nodes: slices.Sorted(maps.Keys(s.memories)), Async: s.async,
-		Compared: s.compared, Steps: s.steps, Differences: s.differences,
+		State: len(s.state), Nodes: slices.Sorted(maps.Keys(s.clientStates)), Async: s.async,
+		Compared: s.bestRound, Steps: s.steps, Differences: s.diffSizes,
 	}
 	vectors := append([][]float32{s.global}, s.state...)
 	for _, node := range h.Nodes {
-		h.Memory = len(s.memories[node])
-		vectors = append(vectors, s.memories[node]...)
+		h.Memory = len(s.clientStates[node])
+		vectors = append(vectors, s.clientStates[node]...)
 	}
 	if s.async != nil {
 		vectors = append(vectors, s.async.models...)
@@ -146,7 +146,7 @@ func ReadSnapshot(r io.Reader) (*Snapshot, error) {
 
 // snapshot reads the vectors that the header describes.
 func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
-	b, states, err := cutStates(b, h.StateSizes)
+	b, states, err := splitStates(b, h.StateSizes)
 	if err != nil {
 		return nil, err
 	}
@@ -157,8 +157,8 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	switch {
 	case n == 0 && len(b) == 0 && h.State == 0 && len(h.Nodes) == 0 && h.Async == nil:
 		// fidelity system
-		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, compared: h.Compared,
-			differences: h.Differences}, nil
+		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
+			diffSizes: h.Differences}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
 		return nil, ErrTorn
 	case h.Memory > 0 && len(h.Nodes) > held/h.Memory: // the product could overflow
@@ -177,12 +177,12 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 		}
 		return vs
 	}
-	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, compared: h.Compared,
-		memories: map[int][][]float32{}, steps: h.Steps, differences: h.Differences,
+	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
+		clientStates: map[int][][]float32{}, steps: h.Steps, diffSizes: h.Differences,
 		nodeStates: states}
 	s.global, s.state = take(1)[0], take(h.State)
 	for _, node := range h.Nodes {
-		s.memories[node] = take(h.Memory)
+		s.clientStates[node] = take(h.Memory)
 	}
 	if s.async = h.Async; s.async != nil {
 		s.async.models = take(models)
@@ -196,7 +196,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 // identity identifies the run by its experiment and seed. Where inputs have digests, which
 // identifyInputs compares, their paths do not count.
 func (t *trial) identity() (_ string, err error) {
-	x := *t.x
+	x := *t.exp
 	x.Personalise = nil // it changes no round
 	var settings any = &x
 	if t.result.Inputs != nil {
@@ -237,13 +237,13 @@ func (t *trial) restore() error {
 		return errors.New("the snapshot belongs to another experiment or seed")
 	case s.Result.Fidelity != t.result.Fidelity:
 		return fmt.Errorf("the snapshot has fidelity %s, want %s", s.Result.Fidelity, t.result.Fidelity)
-	case s.Round < 1 || s.Round > t.rounds || (s.compared == nil) != (t.validator == nil):
+	case s.Round < 1 || s.Round > t.rounds || (s.bestRound == nil) != (t.validator == nil):
 		return errSnapshotMismatch
 	}
-	if s.compared != nil {
-		t.validator.comparison = *s.compared
+	if s.bestRound != nil {
+		t.validator.bestRoundState = *s.bestRound
 	}
-	t.differences = maps.Clone(s.differences)
+	t.diffSizes = maps.Clone(s.diffSizes)
 	report := t.result.Report
 	*t.result = s.Result
 	t.result.Report = report
@@ -254,7 +254,7 @@ func (t *trial) restore() error {
 var errSnapshotMismatch = errors.New("the snapshot does not match its experiment: another version of choir made it")
 
 // restore continues from a snapshot.
-func (e *engine) restore(s *Snapshot) error {
+func (e *syncEngine) restore(s *Snapshot) error {
 	if err := e.trial.restore(); err != nil {
 		return err
 	}
@@ -262,32 +262,32 @@ func (e *engine) restore(s *Snapshot) error {
 		e.trial.algorithm.CheckSteps(s.steps) != nil {
 		return errSnapshotMismatch
 	}
-	e.global, e.state, e.memories.byNode, e.steps = s.global, s.state, s.memories, s.steps
+	e.global, e.state, e.clientStates.byNode, e.steps = s.global, s.state, s.clientStates, s.steps
 	e.shadow = s.shadow
 	e.trial.trainers.restore(s.nodeStates)
 	return nil
 }
 
-// keep passes on a snapshot of the engine after a round. running is nil unless the strategy is
+// saveSnapshot passes on a snapshot of the engine after a round. running is nil unless the strategy is
 // asynchronous.
-func (e *engine) keep(round int, underWay *asyncState) error {
-	return e.trial.keep(&Snapshot{Round: round, global: e.global, state: e.state,
-		memories: e.memories.byNode, steps: e.steps, async: underWay, shadow: e.shadow,
+func (e *syncEngine) saveSnapshot(round int, underWay *asyncState) error {
+	return e.trial.saveSnapshot(&Snapshot{Round: round, global: e.global, state: e.state,
+		clientStates: e.clientStates.byNode, steps: e.steps, async: underWay, shadow: e.shadow,
 		nodeStates: e.trial.trainers.snapshot()})
 }
 
-// keep completes a snapshot and passes it to RunConfig.Keep, unless the round is the last.
-func (t *trial) keep(s *Snapshot) (err error) {
+// saveSnapshot completes a snapshot and passes it to RunConfig.Keep, unless the round is the last.
+func (t *trial) saveSnapshot(s *Snapshot) (err error) {
 	if t.cfg.Keep == nil || s.Round == t.rounds {
 		return nil
 	}
 	if s.identity, err = t.identity(); err != nil {
 		return err
 	}
-	s.differences = t.differences
+	s.diffSizes = t.diffSizes
 	s.Result = *t.timedResult()
 	if t.validator != nil {
-		s.compared = new(t.validator.comparison)
+		s.bestRound = new(t.validator.bestRoundState)
 	}
 	if err := t.cfg.Keep(s); err != nil {
 		return fmt.Errorf("save snapshot of round %d: %w", s.Round, err)

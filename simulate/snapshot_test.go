@@ -123,8 +123,8 @@ func snapshotGoesOn(t *testing.T, x Experiment) {
 func TestDamagedSnapshotIsRefused(t *testing.T) {
 	s := &Snapshot{
 		Round: 1, global: []float32{1, 2}, state: [][]float32{{3, 4}},
-		memories: map[int][][]float32{7: {{5, 6}}},
-		async: &asyncState{Tasks: []asyncTaskLine{{Node: 3, Model: 1}}, Models: []int{1},
+		clientStates: map[int][][]float32{7: {{5, 6}}},
+		async: &asyncState{Tasks: []asyncTaskJSON{{Node: 3, Model: 1}}, Models: []int{1},
 			models: [][]float32{{7, 8}}},
 		nodeStates: nodeStates{2: []byte("abc"), 10: []byte("de")},
 	}
@@ -133,7 +133,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := ReadSnapshot(bytes.NewReader(b.Bytes()))
-	if err != nil || got.memories[7][0][1] != 6 || got.state[0][0] != 3 || got.global[1] != 2 ||
+	if err != nil || got.clientStates[7][0][1] != 6 || got.state[0][0] != 3 || got.global[1] != 2 ||
 		got.async.models[0][1] != 8 || got.async.Tasks[0].Node != 3 ||
 		string(got.nodeStates[2]) != "abc" || string(got.nodeStates[10]) != "de" {
 		t.Fatalf("%+v: %v", got, err)
@@ -153,7 +153,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 func FuzzReadSnapshot(f *testing.F) {
 	var b bytes.Buffer
 	s := &Snapshot{Round: 1, global: []float32{1, 2}, state: [][]float32{{3, 4}},
-		memories: map[int][][]float32{7: {{5, 6}}}}
+		clientStates: map[int][][]float32{7: {{5, 6}}}}
 	if _, err := s.WriteTo(&b); err != nil {
 		f.Fatal(err)
 	}

@@ -29,12 +29,12 @@ import (
 // once.
 const maxBatch = 64
 
-// system runs the trial on real coordinators and nodes, with tokens, certificates, replication,
+// runSystem runs the trial on real coordinators and nodes, with tokens, certificates, replication,
 // sealed updates and an audit log that is verified at the end. The experiment decides which nodes
 // take part and whose updates count; real time decides nothing. A run with a directory can be
 // resumed after it was stopped or killed: coordinators have their decisions on disk, and nodes
 // repeat unfinished work.
-func (t *trial) system(ctx context.Context) (err error) {
+func (t *trial) runSystem(ctx context.Context) (err error) {
 	spec, err := t.job()
 	if err != nil {
 		return err
@@ -54,9 +54,9 @@ func (t *trial) system(ctx context.Context) (err error) {
 	if s.testbed, err = newTestbed(t, dir.testbed); err != nil {
 		return err
 	}
-	s.testbed.failed = s.failed
-	if step := dir.failedStep(); step != nil {
-		s.failed(step.Round, &step.Why)
+	s.testbed.onFailure = s.recordFailure
+	if step := dir.loadFailedStep(); step != nil {
+		s.recordFailure(step.Round, &step.Why)
 	}
 	defer func() { err = errors.Join(err, s.testbed.sent.close()) }()
 	if err := s.start(ctx); err != nil {
@@ -91,8 +91,8 @@ func (s *systemRun) start(ctx context.Context) (err error) {
 	}
 	s.f, err = federation.Start(ctx, federation.FederationConfig{
 		Dir: s.dir.federation, Cluster: "experiment", Coordinators: coordinators, Heartbeat: heartbeat,
-		NoiseSeed: &t.cfg.Seed, Names: t.names, Lab: s.testbed, Algorithm: t.ownAlgorithm(),
-		BatchUpdates: maxBatch, Available: s.testbed.available, Trusted: t.ownUpdate(), Node: s.observe,
+		NoiseSeed: &t.cfg.Seed, Names: t.names, Lab: s.testbed, Algorithm: t.customAlgorithm(),
+		BatchUpdates: maxBatch, Available: s.testbed.available, Trusted: t.serverUpdate(), Node: s.observe,
 		Coordinator: coordinator.Observer{StepFailed: s.stepFailed},
 		Log:         log, Network: federation.NewMemoryNetwork(), Lasting: s.dir.run, Now: t.cfg.Now,
 	})
@@ -109,9 +109,9 @@ func (s *systemRun) train(ctx context.Context, spec *choirv1.JobSpec) error {
 			return err
 		}
 	}
-	err := s.follow(ctx)
+	err := s.watchJob(ctx)
 	if err == nil {
-		err = s.trial.release(ctx)
+		err = s.trial.selectFinalModel(ctx)
 	}
 	if err != nil && !errors.Is(err, model.ErrDiverged) {
 		return err
@@ -127,7 +127,7 @@ func (s *systemRun) submit(ctx context.Context, spec *choirv1.JobSpec) error {
 			_, err := s.f.Operator().SubmitJob(ctx, req)
 			return err
 		}
-		first, err := s.trial.trainers.first.Encode()
+		first, err := s.trial.trainers.initialParams.Encode()
 		if err == nil {
 			_, err = rpc.Push(ctx, s.f.Rollouts(), req, first)
 		}
@@ -192,11 +192,11 @@ func (t *trial) countUpdates() error {
 	}
 	for round := range t.rounds {
 		m := t.participation(round + 1)
-		if m.impossible != nil {
-			return m.impossible
+		if m.err != nil {
+			return m.err
 		}
-		if m.skipped != "" {
-			return fmt.Errorf("round %d would be skipped: %s; fidelity system cannot skip rounds, want fidelity math", round+1, m.skipped)
+		if m.skipReason != "" {
+			return fmt.Errorf("round %d would be skipped: %s; fidelity system cannot skip rounds, want fidelity math", round+1, m.skipReason)
 		}
 		t.expectedUpdates = append(t.expectedUpdates, len(m.counted()))
 	}
@@ -225,35 +225,35 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 	if n := jobspec.Needs(settings); n > protocol.Oldest {
 		needs = n
 	}
-	least, attempts := t.carrier.demands()
+	minN, attempts := t.aggregator.roundRequirements()
 	return &choirv1.JobSpec{
 		Name: jobName, Protocol: needs, Model: jobName, Algorithm: algorithm, Examples: examples,
 		Publish: jobspec.PublishNone,
 		Rounds:  uint64(t.rounds), Seed: t.cfg.Seed, WeightCap: t.algorithm.WeightCap,
-		MinimumCohort: uint32(least),
-		Goal:          uint32(t.sampler.wanted()),
+		MinimumCohort: uint32(minN),
+		Goal:          uint32(t.sampler.sampleSize()),
 		DurationMs:    uint64(time.Hour / time.Millisecond),
 		WaitMs:        uint64(time.Hour / time.Millisecond),
 		MaxAttempts:   uint32(attempts),
 	}, nil
 }
 
-// ownAlgorithm builds the trial's algorithm if a job cannot describe it, because of the
+// customAlgorithm builds the trial's algorithm if a job cannot describe it, because of the
 // experiment's own parts, the server's inputs, or a base rate, which coordinators do not learn from
 // examples. It returns nil if the job can.
-func (t *trial) ownAlgorithm() func(*choirv1.JobSpec) (*fedavg.Algorithm, error) {
+func (t *trial) customAlgorithm() func(*choirv1.JobSpec) (*fedavg.Algorithm, error) {
 	a := *t.algorithm
-	if t.x.Init == model.InitBaseRate {
-		a.First = t.firstParams()
+	if t.exp.Init == model.InitBaseRate {
+		a.First = t.initialParams()
 	}
-	if t.x.Own.Strategy == nil && t.x.Own.Rule == nil && a.Public == nil && a.First == nil {
+	if t.exp.Own.Strategy == nil && t.exp.Own.Rule == nil && a.Public == nil && a.First == nil {
 		return nil
 	}
 	return func(*choirv1.JobSpec) (*fedavg.Algorithm, error) { return &a, nil }
 }
 
-// ownUpdate makes the server's own update. It returns nil if the algorithm needs none.
-func (t *trial) ownUpdate() func(context.Context, fedavg.Work) (*fedavg.Update, error) {
+// serverUpdate makes the server's own update. It returns nil if the algorithm needs none.
+func (t *trial) serverUpdate() func(context.Context, fedavg.Work) (*fedavg.Update, error) {
 	if !t.algorithm.Trusts() {
 		return nil
 	}
@@ -262,7 +262,7 @@ func (t *trial) ownUpdate() func(context.Context, fedavg.Work) (*fedavg.Update, 
 		if err != nil {
 			return nil, err
 		}
-		return (&worker{trial: t, client: client}).trusted(ctx, work)
+		return (&worker{trial: t, client: client}).rootUpdate(ctx, work)
 	}
 }
 
@@ -274,23 +274,23 @@ type systemRun struct {
 	f        *federation.Federation
 	warnings federation.LastWarning
 
-	mu      sync.Mutex // guards the fields below
-	done    int        // last training round that was taken in
-	ended   bool       // no further round is needed
-	failure *roundError
-	halt    context.CancelCauseFunc // stops following the job; nil until that begins
+	mu          sync.Mutex // guards the fields below
+	done        int        // last training round that was taken in
+	ended       bool       // no further round is needed
+	failure     *roundError
+	cancelWatch context.CancelCauseFunc // stops following the job; nil until that begins
 }
 
 // errDone stops following the job when no further round is needed.
 var errDone = errors.New("no further round is needed")
 
-// failed notes why a round makes no model.
-func (s *systemRun) failed(round int, err error) {
+// recordFailure notes why a round makes no model.
+func (s *systemRun) recordFailure(round int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failure == nil && round > s.done {
 		s.failure = &roundError{round, err}
-		s.stopFollowing()
+		s.stopWatching()
 	}
 }
 
@@ -298,18 +298,18 @@ func (s *systemRun) failed(round int, err error) {
 // the step, with the same result.
 func (s *systemRun) stepFailed(_ string, e coordinator.RoundEvent, err error) {
 	s.dir.saveFailedStep(int(e.Round), err)
-	s.failed(int(e.Round), err)
+	s.recordFailure(int(e.Round), err)
 }
 
-// stopFollowing stops following the job once all rounds before the failed one are taken in. The
+// stopWatching stops following the job once all rounds before the failed one are taken in. The
 // caller holds mu.
-func (s *systemRun) stopFollowing() {
+func (s *systemRun) stopWatching() {
 	switch {
-	case s.halt == nil || s.failure == nil:
+	case s.cancelWatch == nil || s.failure == nil:
 	case s.ended:
-		s.halt(errDone)
+		s.cancelWatch(errDone)
 	case s.failure.round == s.done+1:
-		s.halt(s.failure)
+		s.cancelWatch(s.failure)
 	}
 }
 
@@ -318,7 +318,7 @@ func (s *systemRun) roundDone(round int, ended bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.done, s.ended = round, ended
-	s.stopFollowing()
+	s.stopWatching()
 }
 
 // observe tells the testbed what a node sends.
@@ -329,13 +329,13 @@ func (s *systemRun) observe(name string) node.Observer {
 	}}
 }
 
-// follow takes in each round's model until the job ends or no further round is needed.
-func (s *systemRun) follow(ctx context.Context) error {
+// watchJob takes in each round's model until the job ends or no further round is needed.
+func (s *systemRun) watchJob(ctx context.Context) error {
 	within, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	s.mu.Lock()
-	s.halt = stop
-	s.stopFollowing() // the run may have failed already
+	s.cancelWatch = stop
+	s.stopWatching() // the run may have failed already
 	s.mu.Unlock()
 	var latest []byte // a void round keeps the model
 	last, err := s.f.WaitJob(within, jobName, func(status *choirv1.JobStatus) {
@@ -371,8 +371,8 @@ func (s *systemRun) follow(ctx context.Context) error {
 func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus, blob []byte) error {
 	t, round := s.trial, int(r.Round)
 	plan := t.participation(round)
-	t.wrapped = r.Masking.GetWrapped()
-	if err := plan.compare(r); err != nil && !t.wrapped {
+	t.overflowed = r.Masking.GetWrapped()
+	if err := plan.checkMatches(r); err != nil && !t.overflowed {
 		return fmt.Errorf("round %d: %w%s: %w", r.Round, err, s.lastWarning(), federation.ErrFederation)
 	}
 	body, err := s.f.Blob(ctx, blob)
@@ -383,11 +383,11 @@ func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus, blo
 	if err != nil {
 		return fmt.Errorf("round %d: %w", r.Round, err)
 	}
-	sent, saturated, err := s.testbed.sent.closed(round, plan.counted())
+	sent, saturated, err := s.testbed.sent.finishRound(round, plan.counted())
 	if err != nil {
 		return fmt.Errorf("round %d: %w", r.Round, err)
 	}
-	t.noteDifference(round, int64(r.DifferenceBytes))
+	t.recordDiffSize(round, int64(r.DifferenceBytes))
 	t.sent.Store(sent)
 	t.saturated.Store(saturated)
 	reached, err := t.finishRound(ctx, round, len(plan.counted()), params)
@@ -401,7 +401,7 @@ func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus, blo
 	if reached || s.dir.run == "" {
 		return nil
 	}
-	return t.keep(&Snapshot{Round: round})
+	return t.saveSnapshot(&Snapshot{Round: round})
 }
 
 // stop ends the job early. Coordinators do not wait for the trial, so they may have finished it

@@ -18,11 +18,11 @@ type testbed struct {
 	updates *updateStore // nil if nothing outlives the process
 	sent    *sentLog
 	// reports why a round makes no model; may be called more than once
-	failed func(round int, err error)
+	onFailure func(round int, err error)
 
 	mu      sync.Mutex // guards the fields below
 	inUse   map[*node.Slot]*slot
-	sampler *sampler
+	sampler *cohortSampler
 	rounds  map[int]*roundState // the latest rounds that were asked about
 	// coordinates of each node's latest update that were outside the grid
 	saturated map[string]int64
@@ -38,7 +38,7 @@ type slot struct {
 // newTestbed makes a testbed. dir keeps what a resumed run needs; if it is empty, nothing outlives
 // the process.
 func newTestbed(t *trial, dir string) (*testbed, error) {
-	own, err := newSampler(t) // the nodes may be ahead of the trial's sampler
+	own, err := newCohortSampler(t) // the nodes may be ahead of the trial's sampler
 	if err != nil {
 		return nil, err
 	}
@@ -68,19 +68,19 @@ func (b *testbed) round(number int) *roundState {
 		return c
 	}
 	m := b.sampler.round(number)
-	c := &roundState{number: number, available: map[string]bool{}, drawn: map[string]drawnNode{},
+	c := &roundState{number: number, available: map[string]bool{}, sampled: map[string]sampledNode{},
 		computed: b.sent.nodes(number), failed: map[string]error{}}
-	for _, p := range m.trainers() {
+	for _, p := range m.trainingNodes() {
 		c.expected = append(c.expected, p.name)
 	}
-	if c.collusion = b.trial.collude(m); c.collusion != nil {
+	if c.collusion = b.trial.newCollusion(m); c.collusion != nil {
 		c.collusion.restore(b.updates)
 	}
 	for _, name := range b.sampler.candidates(m) {
 		c.available[name] = true
 	}
-	for _, p := range m.drawn {
-		c.drawn[p.name] = p
+	for _, p := range m.sampled {
+		c.sampled[p.name] = p
 	}
 	b.rounds[number] = c
 	delete(b.rounds, number-2)
@@ -91,12 +91,12 @@ func (b *testbed) round(number int) *roundState {
 func (b *testbed) Part(name, _ string, round uint64) (epochs int, absent string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch p, ok := b.round(int(round)).drawn[name]; {
+	switch p, ok := b.round(int(round)).sampled[name]; {
 	case !ok:
 		return 0, "the experiment did not draw it"
-	case p.outcome == dropped:
+	case p.nodeOutcome == outcomeDropped:
 		return 0, "in the experiment it drops out"
-	case p.outcome == late:
+	case p.nodeOutcome == outcomeLate:
 		return 0, "in the experiment it comes too late"
 	default:
 		return p.epochs, ""
@@ -115,7 +115,7 @@ func (b *testbed) Take(ctx context.Context, name string) (*node.Slot, error) {
 	select {
 	case s := <-b.slots:
 		place := b.trial.nodeIndex[name]
-		s.worker.gather("train", place, b.trial.parts[place])
+		s.worker.loadExamples("train", place, b.trial.parts[place])
 		s.X, s.Y, s.node = s.worker.x, s.worker.y, name
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -145,7 +145,7 @@ func (b *testbed) Computed(
 	case c.collusion == nil:
 		return nil
 	}
-	return b.failingRound(c, c.collusion.add(name, u, steps))
+	return b.failRoundOnError(c, c.collusion.add(name, u, steps))
 }
 
 // stepsOf returns the steps with which a node trains in its slot. The caller holds mu.

@@ -28,29 +28,29 @@ const DefaultRounds = job.FixedRounds
 
 // trial is a run of an experiment with one seed.
 type trial struct {
-	x           *Experiment
+	exp         *Experiment
 	cfg         RunConfig
 	data        *dataset.Dataset
 	parts       [][]int32             // examples of each node
 	partitioner partition.Partitioner // that dealt parts
 	distorter   partition.Distorter   // changes what nodes see; nil if nothing does
 	// examples of each node that it is measured on; nil if personal accuracy is not wanted
-	held      [][]int32
-	names     []string // of nodes, by index
-	nodeIndex map[string]int
-	algorithm *fedavg.Algorithm
-	guard     guard
-	carrier   carrier
-	trainers  *trainers     // nil unless the model is external
-	attack    attack.Attack // of the Byzantine nodes; nil if there are none
-	byzantine []bool        // by node index
+	holdout    [][]int32
+	names      []string // of nodes, by index
+	nodeIndex  map[string]int
+	algorithm  *fedavg.Algorithm
+	privacy    privacyMechanism
+	aggregator aggregator
+	trainers   *trainerPool  // nil unless the model is external
+	attack     attack.Attack // of the Byzantine nodes; nil if there are none
+	byzantine  []bool        // by node index
 	// the server's own examples, for a rule that needs a trusted update
-	root       []int32
+	rootData   []int32
 	rounds     int
 	stop       stopping.Rule
 	validator  *validator // nil unless the trial compares its rounds
 	cohortSize int
-	sampler    *sampler                     // draws the cohorts
+	sampler    *cohortSampler               // draws the cohorts
 	summary    func(round int) roundSummary // of a round that is over
 	// in fidelity system: updates that count in each round, the first round first
 	expectedUpdates []int
@@ -58,17 +58,17 @@ type trial struct {
 	result          *Result
 	lastModel       []float32 // of the last closed round; in the end, the released one
 
-	differences differences
+	diffSizes diffSizes
 
 	// Of the current round:
-	sent      atomic.Int64 // bytes of updates
-	saturated atomic.Int64 // coordinates outside the grid
-	wrapped   bool         // whether the round is void, see voidByWrap
+	sent       atomic.Int64 // bytes of updates
+	saturated  atomic.Int64 // coordinates outside the grid
+	overflowed bool         // whether the round is void, see voidByWrap
 }
 
-// blankTrial returns a trial that has read and checked nothing.
-func blankTrial(x Experiment, cfg RunConfig) *trial {
-	t := &trial{x: &x, cfg: cfg, data: x.Own.Data,
+// newEmptyTrial returns a trial that has read and checked nothing.
+func newEmptyTrial(x Experiment, cfg RunConfig) *trial {
+	t := &trial{exp: &x, cfg: cfg, data: x.Own.Data,
 		rounds: cmp.Or(x.Rounds, int(job.DefaultRounds(x.Privacy)))}
 	if t.cfg.Stage == nil {
 		t.cfg.Stage = func(string) {}
@@ -82,11 +82,11 @@ func blankTrial(x Experiment, cfg RunConfig) *trial {
 }
 
 func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
-	t := blankTrial(x, cfg)
-	for _, step := range []func() error{t.check, t.load, t.resolve, t.makeFeatures, t.deal,
-		t.planPrivacy, t.setUpTrainers, t.buildAlgorithm, t.setUpCarrier, t.setAside,
+	t := newEmptyTrial(x, cfg)
+	for _, step := range []func() error{t.check, t.load, t.applyDefaults, t.makeFeatures, t.partitionData,
+		t.planPrivacy, t.setUpTrainers, t.buildAlgorithm, t.setUpAggregator, t.reserveExamples,
 		t.setUpValidator,
-		func() error { return t.guard.enter() }, t.setUpAttack,
+		func() error { return t.privacy.runStatisticsRound() }, t.setUpAttack,
 		t.setCohortSize, t.setUpSampler, t.countUpdates} {
 		if err := step(); err != nil {
 			return nil, err
@@ -100,7 +100,7 @@ func (t *trial) check() error {
 	if t.cfg.Start != nil && t.result.Fidelity == System && t.cfg.Dir == "" {
 		return errors.New("fidelity system resumes from the coordinators and nodes in RunConfig.Dir, which is not set")
 	}
-	return t.x.check()
+	return t.exp.check()
 }
 
 // load reads the data set, unless the experiment brings its own.
@@ -108,22 +108,22 @@ func (t *trial) load() (err error) {
 	if t.data != nil {
 		return t.data.Check()
 	}
-	if t.x.ownData() {
-		t.data, err = t.x.placeholders()
+	if t.exp.usesTrainerData() {
+		t.data, err = t.exp.placeholderData()
 		return err
 	}
 	t.cfg.Stage("reading data")
-	t.data, err = cmp.Or(t.cfg.Loader, &dataset.Loader{}).LoadRows(t.x.Data, t.cfg.Seed)
+	t.data, err = cmp.Or(t.cfg.Loader, &dataset.Loader{}).LoadRows(t.exp.Data, t.cfg.Seed)
 	return err
 }
 
 // makeFeatures turns rows into the inputs that the model reads.
 func (t *trial) makeFeatures() error {
-	view, err := jobspec.View(t.x.settings(), t.data.Schema)
+	view, err := jobspec.View(t.exp.settings(), t.data.Schema)
 	if err == nil && view != nil {
 		t.data, err = t.data.WithInputsByBatch(view.Inputs())
 	}
-	if note := jobspec.Unread(view); note != "" {
+	if note := jobspec.UnusedColumnsNote(view); note != "" {
 		t.result.Notes = append(t.result.Notes, note)
 	}
 	return err
@@ -131,13 +131,13 @@ func (t *trial) makeFeatures() error {
 
 // settings returns the sections of the algorithm, with the loss that suits the data.
 func (t *trial) settings() *fedavg.Settings {
-	x := *t.x
+	x := *t.exp
 	if x.Recommend != "" && x.Architecture.Name == "" && x.Architecture.Layers == nil {
 		x.Architecture.Name = model.DefaultArchitecture(t.data.Schema).Name
 	}
 	var running []model.Range
 	if t.trainers != nil {
-		x.Architecture, running = t.trainers.first.Network.Architecture(), t.trainers.running
+		x.Architecture, running = t.trainers.initialParams.Network.Architecture(), t.trainers.runningStats
 	}
 	s := x.settings()
 	s.Architecture, s.Running = s.Architecture.For(t.data.Schema), running
@@ -146,7 +146,7 @@ func (t *trial) settings() *fedavg.Settings {
 
 // buildAlgorithm makes the algorithm from the settings and the experiment's own parts.
 func (t *trial) buildAlgorithm() (err error) {
-	if err := t.x.CheckLabel(t.data.LabelKind()); err != nil {
+	if err := t.exp.CheckLabel(t.data.LabelKind()); err != nil {
 		return err
 	}
 	s := t.settings()
@@ -159,30 +159,30 @@ func (t *trial) buildAlgorithm() (err error) {
 	if err != nil {
 		return err
 	}
-	if t.x.Own.Strategy != nil {
-		t.algorithm.Strategy = t.x.Own.Strategy
+	if t.exp.Own.Strategy != nil {
+		t.algorithm.Strategy = t.exp.Own.Strategy
 	}
-	if t.x.Own.Rule != nil {
-		t.algorithm.Rule = t.x.Own.Rule
+	if t.exp.Own.Rule != nil {
+		t.algorithm.Rule = t.exp.Own.Rule
 	}
 	return cmp.Or(t.algorithm.Check(), capability.Check(family.Part(t.algorithm.Network.Family()),
-		capability.Setting("evaluation.personal.epochs", t.x.Evaluation.Personal.Epochs > 0, capability.Native)))
+		capability.Setting("evaluation.personal.epochs", t.exp.Evaluation.Personal.Epochs > 0, capability.Native)))
 }
 
 // setUpSampler makes the sampler that draws the cohorts.
 func (t *trial) setUpSampler() (err error) {
-	if t.sampler, err = newSampler(t); err != nil {
+	if t.sampler, err = newCohortSampler(t); err != nil {
 		return err
 	}
 	t.summary = t.sampler.summary
 	return nil
 }
 
-// deal deals the examples to the nodes.
-func (t *trial) deal() (err error) {
+// partitionData deals the examples to the nodes.
+func (t *trial) partitionData() (err error) {
 	t.cfg.Stage("dealing examples")
-	p, examples := t.x.Own.Partition, t.data.Examples()
-	settings := t.x.Partition.For(examples)
+	p, examples := t.exp.Own.Partition, t.data.Examples()
+	settings := t.exp.Partition.For(examples)
 	if p == nil {
 		if p, err = settings.Partitioner(); err != nil {
 			return err
@@ -207,7 +207,7 @@ func (t *trial) deal() (err error) {
 
 // setCohortSize sets how many nodes a round wants.
 func (t *trial) setCohortSize() error {
-	c, fleet := t.x.Cohort, len(t.parts)
+	c, fleet := t.exp.Cohort, len(t.parts)
 	switch {
 	case c.Nodes < 0 || c.Nodes > fleet:
 		return setting.Errorf("cohort.nodes", " is %d, want 1 to %d, the fleet", c.Nodes, fleet)

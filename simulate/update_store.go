@@ -73,8 +73,8 @@ func (c *updateStore) get(round int, node string) (*fedavg.Update, error) {
 	return &p.Update, nil
 }
 
-// forget removes the updates of earlier rounds.
-func (c *updateStore) forget(before int) error {
+// prune removes the updates of earlier rounds.
+func (c *updateStore) prune(before int) error {
 	if c == nil {
 		return nil
 	}

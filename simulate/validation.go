@@ -17,9 +17,9 @@ type validationSet struct {
 	has  [][]int32     // see task.LeaveOut
 }
 
-// dealValidation gives each node its validation examples: its share of the data set's validation
+// partitionValidation gives each node its validation examples: its share of the data set's validation
 // rows, or else a tenth of its own examples.
-func (t *trial) dealValidation() ([]validationSet, error) {
+func (t *trial) partitionValidation() ([]validationSet, error) {
 	sets, d := make([]validationSet, len(t.parts)), t.data
 	if d.ValidationRows == nil {
 		return sets, t.holdOutValidation(sets)
@@ -44,8 +44,8 @@ func (t *trial) dealValidation() ([]validationSet, error) {
 	return sets, nil
 }
 
-// byOwners reports whether the partition follows the data set's natural column.
-func (t *trial) byOwners() bool {
+// partitionedByOwner reports whether the partition follows the data set's natural column.
+func (t *trial) partitionedByOwner() bool {
 	by, ok := t.partitioner.(partition.Column)
 	return ok && cmp.Or(by.Name, t.data.Natural) == t.data.Natural
 }
@@ -57,18 +57,18 @@ func (t *trial) nodesOf(labels []float32, owners []int32) []int {
 	d := t.data
 	examples := d.Examples()
 	train, groups := examples.Labels, make([]int32, len(labels))
-	if t.byOwners() && owners != nil {
+	if t.partitionedByOwner() && owners != nil {
 		train, groups = d.Columns[d.Natural], owners
 	} else if examples.Classes > 1 {
 		for i, y := range labels {
 			groups[i] = int32(y)
 		}
 	}
-	return t.nodesLike(train, groups)
+	return t.nodesByGroup(train, groups)
 }
 
-// nodesLike returns for each of some groups the node of a random training example in that group.
-func (t *trial) nodesLike(train, groups []int32) []int {
+// nodesByGroup returns for each of some groups the node of a random training example in that group.
+func (t *trial) nodesByGroup(train, groups []int32) []int {
 	holders, all := map[int32][]int{}, []int(nil)
 	for node, part := range t.parts {
 		for _, e := range part {
@@ -89,13 +89,13 @@ func (t *trial) nodesLike(train, groups []int32) []int {
 
 // holdOutValidation moves a tenth of each node's examples into its validation set.
 func (t *trial) holdOutValidation(sets []validationSet) error {
-	if t.x.ownData() || t.task() == nil {
-		return setting.Errorf(t.x.comparingKey(),
+	if t.exp.usesTrainerData() || t.task() == nil {
+		return setting.Errorf(t.exp.roundComparisonKey(),
 			" needs examples with one label each, on which choir can evaluate a model; leave it out")
 	}
 	for node, part := range t.parts {
 		var held []int32
-		held, t.parts[node] = divide(part, min((len(part)+5)/10, len(part)-1),
+		held, t.parts[node] = splitRandom(part, min((len(part)+5)/10, len(part)-1),
 			seeds.Derive("choir/validation/v1", t.cfg.Seed, t.names[node], 0))
 		sets[node].x, sets[node].y = t.appendExamples("validation", node, held, nil, nil)
 	}

@@ -9,25 +9,25 @@ import (
 	"choir.example/model/kernel"
 )
 
-// workCase is something to count. prepare returns the work, and is not counted.
-type workCase struct {
+// benchCase is something to count. prepare returns the work, and is not counted.
+type benchCase struct {
 	name         string
 	multiplyAdds int // 0 unless it is a single product
 	prepare      func() (work func() error, err error)
 }
 
-func allCases() []workCase {
-	return []workCase{
-		product("NN", 32, 200, 784), product("NN", 10, 200, 784),
-		product("TN", 784, 200, 32), product("TN", 784, 200, 10),
-		product("NT", 32, 200, 200), product("NT", 10, 200, 200),
-		training(32), training(10),
-		prediction("predict/2nn", false), prediction("predict/2nn/int8", true),
+func allCases() []benchCase {
+	return []benchCase{
+		matmulCase("NN", 32, 200, 784), matmulCase("NN", 10, 200, 784),
+		matmulCase("TN", 784, 200, 32), matmulCase("TN", 784, 200, 10),
+		matmulCase("NT", 32, 200, 200), matmulCase("NT", 10, 200, 200),
+		trainingCase(32), trainingCase(10),
+		predictionCase("predict/2nn", false), predictionCase("predict/2nn/int8", true),
 	}
 }
 
 // runAll does the work of each case between the marks.
-func runAll(cases []workCase) error {
+func runAll(cases []benchCase) error {
 	if err := kernel.Check(); err != nil {
 		return err
 	}
@@ -54,8 +54,8 @@ func beginCount() {}
 //go:noinline
 func endCount() {}
 
-// values returns n numbers from -.05 to .05.
-func values(n int) []float32 {
+// randomValues returns n numbers from -.05 to .05.
+func randomValues(n int) []float32 {
 	x := make([]float32, n)
 	const period = 101
 	for i := range min(n, period) {
@@ -67,14 +67,14 @@ func values(n int) []float32 {
 	return x
 }
 
-// product is a product of m×k by k×n with the epilogue that it has in training.
-func product(order string, m, n, k int) workCase {
-	return workCase{fmt.Sprintf("%s/%dx%dx%d", order, m, n, k), m * n * k,
+// matmulCase is a product of m×k by k×n with the epilogue that it has in training.
+func matmulCase(order string, m, n, k int) benchCase {
+	return benchCase{fmt.Sprintf("%s/%dx%dx%d", order, m, n, k), m * n * k,
 		func() (func() error, error) {
-			dst := kernel.Matrix{Data: values(m * n), Stride: n}
-			a := kernel.Matrix{Data: values(m * k), Stride: k}
-			b := kernel.Matrix{Data: values(k * n), Stride: n}
-			bias, scratch := values(n), make([]float32, kernel.NTScratch)
+			dst := kernel.Matrix{Data: randomValues(m * n), Stride: n}
+			a := kernel.Matrix{Data: randomValues(m * k), Stride: k}
+			b := kernel.Matrix{Data: randomValues(k * n), Stride: n}
+			bias, scratch := randomValues(n), make([]float32, kernel.NTScratch)
 			return func() error {
 				switch order {
 				case "NN":
@@ -98,16 +98,16 @@ func twoNN() (*model.Network, error) {
 	}}.Compile()
 }
 
-// training is a call of Train for one step of SGD, with its checks of the data and the result.
-func training(batch int) workCase {
-	return workCase{fmt.Sprint("train/2nn/", batch), 0, func() (func() error, error) {
+// trainingCase is a call of Train for one step of SGD, with its checks of the data and the result.
+func trainingCase(batch int) benchCase {
+	return benchCase{fmt.Sprint("train/2nn/", batch), 0, func() (func() error, error) {
 		network, err := twoNN()
 		if err != nil {
 			return nil, err
 		}
 		trainer, err := model.NewTrainer(network, batch)
-		params := values(network.Size())
-		x, y := values(batch*network.Inputs()), make([]float32, batch)
+		params := randomValues(network.Size())
+		x, y := randomValues(batch*network.Inputs()), make([]float32, batch)
 		return func() error {
 			config := model.TrainConfig{Epochs: 1, Rate: .01}
 			_, err := trainer.Train(context.Background(), params, x, y, config)
@@ -116,14 +116,14 @@ func training(batch int) workCase {
 	}}
 }
 
-// prediction is that of one row.
-func prediction(name string, quantised bool) workCase {
-	return workCase{name, 0, func() (func() error, error) {
+// predictionCase is that of one row.
+func predictionCase(name string, quantised bool) benchCase {
+	return benchCase{name, 0, func() (func() error, error) {
 		network, err := twoNN()
 		if err != nil {
 			return nil, err
 		}
-		params := values(network.Size())
+		params := randomValues(network.Size())
 		predictor := model.NewPredictor(network, params)
 		if quantised {
 			tensors, err := model.Quantise(network, params)
@@ -132,7 +132,7 @@ func prediction(name string, quantised bool) workCase {
 			}
 			predictor = model.NewInt8Predictor(network, tensors)
 		}
-		x, out := values(network.Inputs()), make([]float32, network.Outputs())
+		x, out := randomValues(network.Inputs()), make([]float32, network.Outputs())
 		predictor.Predict(x, out) // makes its buffers
 		return func() error { predictor.Predict(x, out); return nil }, nil
 	}}

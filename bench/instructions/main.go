@@ -34,7 +34,7 @@ func main() {
 }
 
 // matching returns the cases whose names match, at least one.
-func matching(pattern string) (cases []workCase, err error) {
+func matching(pattern string) (cases []benchCase, err error) {
 	names, err := regexp.Compile(pattern)
 	if err != nil {
 		return nil, fmt.Errorf("-run: %w", err)
@@ -51,7 +51,7 @@ func matching(pattern string) (cases []workCase, err error) {
 }
 
 // compare counts the cases on both paths and prints a table.
-func compare(cases []workCase, pattern string) error {
+func compare(cases []benchCase, pattern string) error {
 	dir, err := os.MkdirTemp("", "instructions")
 	if err != nil {
 		return err

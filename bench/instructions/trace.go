@@ -52,20 +52,20 @@ func count(log io.Reader) ([]int, error) {
 	for lines.Scan() {
 		switch line := lines.Bytes(); {
 		case bytes.HasPrefix(line, []byte("Trace ")):
-			if err := c.executed(line); err != nil {
+			if err := c.addExecution(line); err != nil {
 				return nil, err
 			}
 		case bytes.HasPrefix(line, []byte("IN:")):
 			c.block = ""
 		case bytes.HasPrefix(line, []byte("0x")):
-			c.listed(line)
+			c.addInstruction(line)
 		}
 	}
 	return c.counts, lines.Err()
 }
 
-// listed notes an instruction of a block.
-func (c *counter) listed(line []byte) {
+// addInstruction notes an instruction of a block.
+func (c *counter) addInstruction(line []byte) {
 	if c.block == "" {
 		address, _, _ := bytes.Cut(line[2:], []byte(":"))
 		c.block = string(bytes.TrimLeft(address, "0"))
@@ -74,8 +74,8 @@ func (c *counter) listed(line []byte) {
 	c.sizes[c.block]++
 }
 
-// executed adds a block to the current count.
-func (c *counter) executed(line []byte) error {
+// addExecution adds a block to the current count.
+func (c *counter) addExecution(line []byte) error {
 	thread, rest, _ := bytes.Cut(line, []byte(":"))
 	_, function, _ := bytes.Cut(rest, []byte("] "))
 	switch {

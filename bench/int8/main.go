@@ -34,22 +34,22 @@ import (
 )
 
 var (
-	python    = flag.String("python", "python3", "the Python `program`")
-	questions = flag.String("questions", "", "CSV `file` with a header, and texts in its first column")
-	models    = flag.String("models", "build/networks", "`directory` that keeps the exported networks")
-	turns     = flag.Int("turns", 31, "number of turns")
+	python      = flag.String("python", "python3", "the Python `program`")
+	questions   = flag.String("questions", "", "CSV `file` with a header, and texts in its first column")
+	models      = flag.String("models", "build/networks", "`directory` that keeps the exported networks")
+	repetitions = flag.Int("turns", 31, "number of turns")
 )
 
 // Work in one turn.
-const textsInTurn, imagesInTurn = 40, 3
+const textsPerRepetition, imagesPerRepetition = 40, 3
 
-// A side does one turn's work, and returns the time for each piece of it.
-type side func(turn int) time.Duration
+// A timedFunc does one turn's work, and returns the time for each piece of it.
+type timedFunc func(turn int) time.Duration
 
-type row struct {
-	name, against string
-	goal          float64
-	ours, theirs  side
+type comparison struct {
+	name, baselineName string
+	goal               float64
+	ours, theirs       timedFunc
 }
 
 func main() {
@@ -63,14 +63,14 @@ func main() {
 }
 
 func run() error {
-	if *questions == "" || *turns < 1 {
+	if *questions == "" || *repetitions < 1 {
 		return errors.New("want -questions FILE, and at least one turn")
 	}
 	texts, err := readTexts(*questions)
 	if err != nil {
 		return err
 	}
-	rival, err := startRival(*python)
+	rival, err := startONNXRuntime(*python)
 	if err != nil {
 		return err
 	}
@@ -79,15 +79,15 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	for _, r := range []row{{name: "resnet18", goal: 1.3}, {name: "mobilenet_v2", goal: 1}} {
-		r.against = "float32"
-		r.ours, r.theirs, err = imageSides(r.name)
+	for _, r := range []comparison{{name: "resnet18", goal: 1.3}, {name: "mobilenet_v2", goal: 1}} {
+		r.baselineName = "float32"
+		r.ours, r.theirs, err = imagePredictors(r.name)
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.name, err)
 		}
 		rows = append(rows, r)
 	}
-	fmt.Printf("kernel %s, onnxruntime %s, %d turns\n", kernel.Path(), rival.Version, *turns)
+	fmt.Printf("kernel %s, onnxruntime %s, %d turns\n", kernel.Path(), rival.Version, *repetitions)
 	fmt.Printf("%-17s %-17s %8s %9s %6s %5s\n", "int8", "against", "ours, ms",
 		"theirs", "ratio", "goal")
 	for _, r := range rows {
@@ -97,17 +97,17 @@ func run() error {
 }
 
 // compare prints a row, and returns an error if it misses its goal.
-func (r row) compare() error {
+func (r comparison) compare() error {
 	var ours, theirs, ratios []float64
 	_, _ = r.ours(0), r.theirs(0) // to allocate
-	for turn := range *turns {
+	for turn := range *repetitions {
 		a, b := 1e3*r.ours(turn).Seconds(), 1e3*r.theirs(turn).Seconds()
 		ours, theirs, ratios = append(ours, a), append(theirs, b), append(ratios, b/a)
 	}
-	fmt.Printf("%-17s %-17s %8.2f %9.2f %6.2f %5.1f\n", r.name, r.against, median(ours),
+	fmt.Printf("%-17s %-17s %8.2f %9.2f %6.2f %5.1f\n", r.name, r.baselineName, median(ours),
 		median(theirs), median(ratios), r.goal)
 	if !(median(ratios) >= r.goal) {
-		return fmt.Errorf("%s misses its goal against %s", r.name, r.against)
+		return fmt.Errorf("%s misses its goal against %s", r.name, r.baselineName)
 	}
 	return nil
 }
@@ -125,15 +125,15 @@ func readTexts(path string) ([][]string, error) {
 	if err != nil || len(records) < 2 {
 		return nil, fmt.Errorf("read %s: %w", path, cmp.Or(err, errors.New("it has no texts")))
 	}
-	texts, rng := make([][]string, *turns), rand.New(rand.NewPCG(1, 1))
-	for i := range *turns * textsInTurn {
-		texts[i%*turns] = append(texts[i%*turns], records[1+rng.IntN(len(records)-1)][0])
+	texts, rng := make([][]string, *repetitions), rand.New(rand.NewPCG(1, 1))
+	for i := range *repetitions * textsPerRepetition {
+		texts[i%*repetitions] = append(texts[i%*repetitions], records[1+rng.IntN(len(records)-1)][0])
 	}
 	return texts, nil
 }
 
-func encoderRows(r *rival, texts [][]string) ([]row, error) {
-	sides := map[textencoder.Precision]side{}
+func encoderRows(r *onnxRuntime, texts [][]string) ([]comparison, error) {
+	sides := map[textencoder.Precision]timedFunc{}
 	for _, p := range []textencoder.Precision{textencoder.Int8, textencoder.Float32} {
 		file, err := textencoder.Convert(os.DirFS(r.Folder), p)
 		if err != nil {
@@ -144,16 +144,16 @@ func encoderRows(r *rival, texts [][]string) ([]row, error) {
 			return nil, err
 		}
 		vector := make([]float32, e.Width())
-		sides[p] = timed(textsInTurn, func(turn, i int) { e.Encode(texts[turn][i], vector) })
+		sides[p] = timed(textsPerRepetition, func(turn, i int) { e.Encode(texts[turn][i], vector) })
 	}
 	const name = "all-MiniLM-L6-v2"
-	theirs := func(turn int) time.Duration { return r.encode(texts[turn]) / textsInTurn }
-	return []row{{name, "onnxruntime int8", 1.1, sides[textencoder.Int8], theirs},
+	theirs := func(turn int) time.Duration { return r.encode(texts[turn]) / textsPerRepetition }
+	return []comparison{{name, "onnxruntime int8", 1.1, sides[textencoder.Int8], theirs},
 		{name, "float32", 1.5, sides[textencoder.Int8], sides[textencoder.Float32]}}, nil
 }
 
-// imageSides returns the predictors that a node would have for the variants of a network.
-func imageSides(name string) (rounded, whole side, err error) {
+// imagePredictors returns the predictors that a node would have for the variants of a network.
+func imagePredictors(name string) (rounded, whole timedFunc, err error) {
 	path := filepath.Join(*models, name+"-legacy.onnx")
 	if _, err := os.Stat(path); err != nil {
 		export := exec.Command(*python, "model/internal/importer/testdata/networks.py", "--full",
@@ -180,13 +180,13 @@ func imageSides(name string) (rounded, whole side, err error) {
 	for i := range image {
 		image[i] = float32(rng.NormFloat64())
 	}
-	of := func(p *model.Predictor) side {
-		return timed(imagesInTurn, func(int, int) { p.Predict(image, out) })
+	of := func(p *model.Predictor) timedFunc {
+		return timed(imagesPerRepetition, func(int, int) { p.Predict(image, out) })
 	}
 	return of(model.NewInt8Predictor(m.Network, tensors)), of(m.Predictor()), nil
 }
 
-func timed(pieces int, piece func(turn, i int)) side {
+func timed(pieces int, piece func(turn, i int)) timedFunc {
 	return func(turn int) time.Duration {
 		start := cpuTime()
 		for i := range pieces {

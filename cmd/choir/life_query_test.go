@@ -23,7 +23,7 @@ func (l *life) askQuestion() bool {
 	l.must(json.Unmarshal([]byte(out), &answer))
 	var rows, nodes int64
 	for _, s := range l.running() {
-		isSilent := func(x query.Silent) bool { return slices.Contains(x.Nodes, s.name) }
+		isSilent := func(x query.NonResponders) bool { return slices.Contains(x.Nodes, s.name) }
 		if slices.ContainsFunc(answer.Silent, isSilent) {
 			continue
 		}

@@ -63,7 +63,7 @@ type life struct {
 // lifeShop is a node, and the raw rows that its owner has given it.
 type lifeShop struct {
 	name string
-	line slowline.Line
+	line slowline.Link
 	node *node.Node // nil while it is off
 	port *bufconn.Listener
 	stop func()
@@ -299,7 +299,7 @@ func (l *life) switchOn(s *lifeShop) {
 	l.must(err)
 	cfg := file.Config()
 	cfg.Control, cfg.Alone, s.port = false, s.alone, bufconn.Listen(16<<10)
-	deps := node.Deps{Log: l.log(s.name), Dial: s.line.Over(l.network.Dialer(s.name)), Now: time.Now,
+	deps := node.Deps{Log: l.log(s.name), Dial: s.line.WrapDialer(l.network.Dialer(s.name)), Now: time.Now,
 		Rand: testseed.Reader(l.t, s.name), Listener: s.port, Trainer: file.Trainer,
 		Chance: protect.FromStream(testseed.Reader(l.t, s.name))}
 	if s.knows != l.address {

@@ -27,7 +27,7 @@ func CheckSpec(s *choirv1.JobSpec) error {
 	if s == nil {
 		return errNoSpec
 	}
-	if err := checkRunnable(s, jobspec.Declare(s), jobspec.IsOldForm(s)); err != nil {
+	if err := checkRunnable(s, jobspec.Declare(s), jobspec.IsLegacy(s)); err != nil {
 		return err
 	}
 	if s.Protocol > protocol.Current {
@@ -59,7 +59,7 @@ func checkVariantSettings(s *choirv1.JobSpec) error {
 	case !jobspec.Publishes(s) && (s.PrunePercent > 0 || len(s.Student) > 0):
 		return fieldError(s, "publish", " is %s, and prune and student are for a release",
 			jobspec.PublishNone)
-	case !jobspec.Publishes(s) || len(j.Declared.Variants(s)) == 1 || jobspec.RefusesStudent(s):
+	case !jobspec.Publishes(s) || len(j.Declared.Variants(s)) == 1 || jobspec.DisablesStudent(s):
 		return nil
 	case s.StudentRows < 1 && jobspec.SynthesisesRows(s):
 		return fieldError(s, "student_rows",
@@ -164,8 +164,8 @@ func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 			return fmt.Errorf("job %s: %w", s.Name, err)
 		}
 	}
-	if jobspec.IsOldForm(s) && inside {
-		if err := jobspec.CheckOldNetwork(s); err != nil {
+	if jobspec.IsLegacy(s) && inside {
+		if err := jobspec.CheckLegacyNetwork(s); err != nil {
 			return err
 		}
 	}
@@ -286,7 +286,7 @@ const (
 // it is JSON of a limited size.
 func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]fieldRange, error) {
 	if len(s.Algorithm) == 0 && s.Examples == nil && s.Publish == "" {
-		return nil, jobspec.CheckOldForm(s, inside)
+		return nil, jobspec.CheckLegacy(s, inside)
 	}
 	most := maxAlgorithmBytes
 	if protocol.LargeJobs.In(s.Protocol) {

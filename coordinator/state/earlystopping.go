@@ -95,7 +95,7 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetE
 	latest, best := e.point(labelTask, j.Trained), j.Best.Evaluation.point(labelTask, j.Best.Round)
 	best.Rarest = j.Best.Rarest
 	latest.Sets, best.Sets = lossesOf(r, sets), j.Best.Sets
-	better, comparable := jobspec.Stop(spec).Compare(labelTask, latest, best)
+	better, comparable := jobspec.StopRule(spec).Compare(labelTask, latest, best)
 	if !comparable {
 		return
 	}
@@ -138,7 +138,7 @@ func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 		served := j.trainingRounds()[0].Evaluation[0].point(labelTask, j.Began)
 		curve = append(slices.Repeat([]stopping.Point{served}, int(spec.Patience)), curve...)
 	}
-	return jobspec.Stop(spec).Ends(labelTask, curve, j.Best.Worse)
+	return jobspec.StopRule(spec).Ends(labelTask, curve, j.Best.Worse)
 }
 
 // outOfRounds reports whether budget_rounds leaves too few nodes for another round of a job with
@@ -187,7 +187,7 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	switch {
 	case !jobspec.ReleasesBest(spec) || at <= 0:
 		return Contender{j.Trained, ids, evaluations}, served, true
-	case jobspec.Stop(spec).Better(labelTask, evaluations[at].point(labelTask, j.Best.Round),
+	case jobspec.StopRule(spec).Better(labelTask, evaluations[at].point(labelTask, j.Best.Round),
 		evaluations[0].point(labelTask, j.Trained)):
 		return Contender{j.Best.Round, ids[at:], evaluations[at:]}, served, true
 	}

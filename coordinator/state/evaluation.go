@@ -100,7 +100,7 @@ func (t *transition) readEvaluation(
 	switch err := labelTask.Check(&m, most); {
 	case err != nil:
 		return e, fmt.Errorf("%w: evaluation: %w", ErrFormat, err)
-	case !slices.Equal(m.Sums, updatecodec.EvaluationIn(t.Speaks(), labelTask, m).Sums):
+	case !slices.Equal(m.Sums, updatecodec.EvaluationForProtocol(t.Speaks(), labelTask, m).Sums):
 		return e, fmt.Errorf("%w: evaluation: windows that do not fit %d examples", ErrFormat, m.Examples)
 	case !gate.ValidDistance(e.Distance) || e.Distance > 0 && e.Examples == 0:
 		return e, fmt.Errorf("%w: evaluation: a distance of %d millionths on %d examples", ErrFormat,
@@ -120,7 +120,7 @@ func readTrainerMetrics(means []*choirv1.Figure) (map[string]int64, error) {
 	}
 	all := map[string]int64{}
 	for i, m := range means {
-		if i == trainermetrics.MostInUpdate || !trainermetrics.Named(m.Key) || i > 0 && means[i-1].Key >= m.Key {
+		if i == trainermetrics.MaxInUpdate || !trainermetrics.ValidName(m.Key) || i > 0 && means[i-1].Key >= m.Key {
 			return nil, fmt.Errorf("%w: metric %.50q is badly named, out of order, or one too many",
 				ErrFormat, m.Key)
 		}

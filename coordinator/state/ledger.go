@@ -19,7 +19,7 @@ func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
 	if err != nil {
 		return nil, err
 	}
-	entry, round, budget := protect.Of(s.Privacy).Prices()
+	entry, round, budget := protect.Of(s.Privacy).Costs()
 	return &choirv1.Prices{Entry: entry, Round: round, Budget: budget}, nil
 }
 
@@ -58,7 +58,7 @@ func (j *Job) Stated() *audit.JobTerms {
 		clamp := func(n, least int) uint32 { return uint32(min(max(n, least), math.MaxInt32)) }
 		terms.Masks = audit.Masks{HideAmong: clamp(m.HideAmong, 1), Colluders: clamp(m.Colluders, 0)}
 		terms.FixedGroups = d.FixedGroups
-		terms.Repeats = d.Repeats(choirv1.RoundKind_ROUND_KIND_TRAIN, 0)
+		terms.Repeats = d.IsDeterministic(choirv1.RoundKind_ROUND_KIND_TRAIN, 0)
 	}
 	return terms
 }

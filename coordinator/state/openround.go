@@ -257,8 +257,8 @@ func (t *transition) cohort(
 	case len(j.WholeIn(kind, c.Key.Round)) > 0:
 		return j.drawWholeSets(spec, c.Seed, free)
 	case len(j.Fixed)+len(j.Former) > 0 && want < len(free):
-		sets := jobspec.Sets{Fixed: j.Fixed, Former: j.Former, Smallest: j.SmallestSet()}
-		return sets.Draw(c.Seed, free, want, MaxMasked), nil
+		sets := jobspec.Sets{Fixed: j.Fixed, Former: j.Former, MinSize: j.SmallestSet()}
+		return sets.Sample(c.Seed, free, want, MaxMasked), nil
 	}
 	return fedavg.Cohort(c.Seed, free, want), nil
 }

@@ -288,7 +288,7 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 func Needs(c *choirv1.Command) uint32 {
 	spec := c.GetSubmitJob().GetSpec()
 	least := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()))
-	if jobspec.RefusesStudent(spec) { // nodes of any version can do without
+	if jobspec.DisablesStudent(spec) { // nodes of any version can do without
 		return max(least, protocol.PredictionGates.Version())
 	}
 	return least

@@ -178,7 +178,7 @@ func (t *transition) roundEnded(j *Job, r *Round) {
 // whether there is one. A job in the old form has none.
 func strategyState(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound) (Digest, error) {
 	if len(c.StrategyState) > 0 &&
-		(jobspec.IsOldForm(spec) || r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN) {
+		(jobspec.IsLegacy(spec) || r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN) {
 		return Digest{}, fmt.Errorf("%w: strategy state, but the strategy keeps none", ErrFormat)
 	}
 	return optionalDigest("strategy_state", c.StrategyState)

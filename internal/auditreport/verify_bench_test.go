@@ -39,7 +39,7 @@ func BenchmarkVerify(b *testing.B) {
 			start := cpuTime()
 			for b.Loop() {
 				r, err := audit.VerifyFile(bytes.NewReader(file), root,
-					audittest.Founded.Add(time.Hour))
+					audittest.StartTime.Add(time.Hour))
 				if err != nil || !r.OK {
 					b.Fatal(err, r.Checks)
 				}

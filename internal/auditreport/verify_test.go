@@ -11,7 +11,7 @@ import (
 )
 
 func verify(t testing.TB, file []byte, root string) audit.Report {
-	r := audit.Verify(file, root, audittest.Founded.Add(time.Hour))
+	r := audit.Verify(file, root, audittest.StartTime.Add(time.Hour))
 	if !r.OK {
 		t.Fatal(r.Checks)
 	}

@@ -103,7 +103,7 @@ func (e *Evaluation) Add(o Evaluation) {
 	e.Positives = added(e.Positives, o.Positives)
 	e.Negatives = added(e.Negatives, o.Negatives)
 	e.Sums = added(e.Sums, o.Sums)
-	e.Reported = trainermetrics.Fold(e.Reported, o.Reported, 1)
+	e.Reported = trainermetrics.Accumulate(e.Reported, o.Reported, 1)
 }
 
 // added adds counts to a sum that may still be nil. It may change the sum.

@@ -64,22 +64,22 @@ func percent(value *setting.Percent, field *uint32) binding {
 
 // milliseconds binds a duration from 0 to most. The field stays empty for fallback.
 func milliseconds(
-	key string, value *time.Duration, field *uint64, fallback, most time.Duration,
+	key string, value *time.Duration, field *uint64, fallback, maxN time.Duration,
 ) binding {
 	return converted(value, field,
 		func(d time.Duration) (uint64, error) {
-			return inMilliseconds(key, omitDefault(d, fallback), 0, most)
+			return toMilliseconds(key, omitDefault(d, fallback), 0, maxN)
 		},
-		func(ms uint64) time.Duration { return cmp.Or(ofMilliseconds(ms), fallback) })
+		func(ms uint64) time.Duration { return cmp.Or(fromMilliseconds(ms), fallback) })
 }
 
-func inMilliseconds(key string, d, least, most time.Duration) (uint64, error) {
-	if d < least || d > most {
-		return 0, setting.Errorf(key, " is %v, want %v to %v", d, least, most)
+func toMilliseconds(key string, d, least, maxN time.Duration) (uint64, error) {
+	if d < least || d > maxN {
+		return 0, setting.Errorf(key, " is %v, want %v to %v", d, least, maxN)
 	}
 	return uint64(d / time.Millisecond), nil
 }
 
-func ofMilliseconds(ms uint64) time.Duration { return time.Duration(ms) * time.Millisecond }
+func fromMilliseconds(ms uint64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-func ofMillionths[T uint32 | int64](n T) float64 { return float64(n) / 1e6 }
+func fromMillionths[T uint32 | int64](n T) float64 { return float64(n) / 1e6 }

@@ -26,15 +26,15 @@ func Changes(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 		return nil, err
 	}
 	settings, err := SettingsChanges(from, to)
-	all := changes(append(schemaChanges(was, now), settings...))
+	all := changeList(append(schemaChanges(was, now), settings...))
 	if !bytes.Equal(from.Validation, to.Validation) {
-		all.add("validation", otherFile(from.Validation, to.Validation))
+		all.add("validation", fileChange(from.Validation, to.Validation))
 	}
 	if !bytes.Equal(from.Public, to.Public) {
-		all.add("public", otherFile(from.Public, to.Public))
+		all.add("public", fileChange(from.Public, to.Public))
 	}
 	if from.LongestMs != to.LongestMs {
-		how := fromTo(durationText(from), durationText(to))
+		how := formatChange(formatDuration(from), formatDuration(to))
 		at := slices.IndexFunc(all, func(c *choirv1.JobChange) bool { return c.Key == "duration" })
 		if at < 0 {
 			all.add("duration", how)
@@ -45,12 +45,12 @@ func Changes(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 	return all, err
 }
 
-// durationText says how long a job's rounds last. One whose file names no duration has a range.
-func durationText(spec *choirv1.JobSpec) string {
+// formatDuration says how long a job's rounds last. One whose file names no duration has a range.
+func formatDuration(spec *choirv1.JobSpec) string {
 	if spec.LongestMs > 0 {
-		return "up to " + ofMilliseconds(spec.LongestMs).String()
+		return "up to " + fromMilliseconds(spec.LongestMs).String()
 	}
-	return ofMilliseconds(spec.DurationMs).String()
+	return fromMilliseconds(spec.DurationMs).String()
 }
 
 // SettingsChanges is Changes without the files that a job names.
@@ -60,19 +60,19 @@ func SettingsChanges(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 		return nil, err
 	}
 	now, err := FromSpec(to)
-	NameHistograms(&was.Settings)
-	NameHistograms(&now.Settings)
-	var all changes
+	SetExactHistograms(&was.Settings)
+	SetExactHistograms(&now.Settings)
+	var all changeList
 	all.compare("", reflect.ValueOf(was), reflect.ValueOf(now))
 	return all, err
 }
 
-type changes []*choirv1.JobChange
+type changeList []*choirv1.JobChange
 
-func (c *changes) add(key, how string) { *c = append(*c, &choirv1.JobChange{Key: key, How: how}) }
+func (c *changeList) add(key, how string) { *c = append(*c, &choirv1.JobChange{Key: key, How: how}) }
 
 // compare adds the keys of a section that differ. prefix is empty, or ends with a dot.
-func (c *changes) compare(prefix string, was, now reflect.Value) {
+func (c *changeList) compare(prefix string, was, now reflect.Value) {
 	for i := range was.NumField() {
 		field, a, b := was.Type().Field(i), was.Field(i), now.Field(i)
 		key, _, _ := strings.Cut(cmp.Or(field.Tag.Get("yaml"), field.Tag.Get("json")), ",")
@@ -83,17 +83,17 @@ func (c *changes) compare(prefix string, was, now reflect.Value) {
 		case a.Kind() == reflect.Struct:
 			c.compare(prefix+key+".", a, b)
 		default:
-			c.add(prefix+key, fromTo(a.Interface(), b.Interface()))
+			c.add(prefix+key, formatChange(a.Interface(), b.Interface()))
 		}
 	}
 }
 
-func fromTo(was, now any) string { return "from " + valueText(was) + " to " + valueText(now) }
+func formatChange(was, now any) string { return "from " + formatValue(was) + " to " + formatValue(now) }
 
-// longestValue is the room for one value of a key, in characters.
-const longestValue = 120
+// maxValueLength is the room for one value of a key, in characters.
+const maxValueLength = 120
 
-func valueText(value any) string {
+func formatValue(value any) string {
 	v := reflect.ValueOf(value)
 	switch v.Kind() {
 	case reflect.String, reflect.Slice, reflect.Map, reflect.Pointer,
@@ -103,17 +103,17 @@ func valueText(value any) string {
 		}
 	}
 	text := fmt.Sprint(value)
-	if _, worded := value.(fmt.Stringer); !worded && v.Kind() != reflect.String {
+	if _, isStringer := value.(fmt.Stringer); !isStringer && v.Kind() != reflect.String {
 		b, _ := json.Marshal(value) // it was read from JSON
 		text = string(b)
 	}
-	if letters := []rune(text); len(letters) > longestValue {
-		return string(letters[:longestValue]) + "…"
+	if letters := []rune(text); len(letters) > maxValueLength {
+		return string(letters[:maxValueLength]) + "…"
 	}
 	return text
 }
 
-func otherFile(was, now []byte) string {
+func fileChange(was, now []byte) string {
 	switch {
 	case len(was) == 0:
 		return "new"
@@ -124,7 +124,7 @@ func otherFile(was, now []byte) string {
 }
 
 // schemaChanges words how two schemas differ. Either may be nil.
-func schemaChanges(was, now *schemas.Schema) (all changes) {
+func schemaChanges(was, now *schemas.Schema) (all changeList) {
 	if was == nil || now == nil {
 		if was != now {
 			all.add("schema", "only one of the two has one")
@@ -145,7 +145,7 @@ func schemaChanges(was, now *schemas.Schema) (all changes) {
 		}
 	}
 	for _, c := range was.Columns {
-		if _, gone := before[c.Name]; gone {
+		if _, removed := before[c.Name]; removed {
 			all.add("schema", "column "+c.Name+" is left out")
 		}
 	}
@@ -167,7 +167,7 @@ func columnChanges(was, now schemas.Column) string {
 		how = append(how, "its values have another order")
 	}
 	was.Categories, now.Categories = nil, nil
-	var rest changes
+	var rest changeList
 	rest.compare("", reflect.ValueOf(was), reflect.ValueOf(now))
 	for _, c := range rest {
 		how = append(how, c.Key+" "+c.How)
@@ -175,8 +175,8 @@ func columnChanges(was, now schemas.Column) string {
 	return strings.Join(how, "; ")
 }
 
-// namedValues is how many values of a list are named.
-const namedValues = 8
+// maxListedValues is how many values of a list are named.
+const maxListedValues = 8
 
 // missingIn names the values that a list lacks.
 func missingIn(list, values []string) string {
@@ -185,8 +185,8 @@ func missingIn(list, values []string) string {
 		has[v] = true
 	}
 	missing := slices.DeleteFunc(slices.Clone(values), func(v string) bool { return has[v] })
-	if more := len(missing) - namedValues; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(missing[:namedValues], ", "), more)
+	if more := len(missing) - maxListedValues; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(missing[:maxListedValues], ", "), more)
 	}
 	return strings.Join(missing, ", ")
 }

@@ -23,7 +23,7 @@ func TestNarrows(t *testing.T) {
 		"a part of the range of x (1 to 9)": schema(2, 10, "a", "b"),
 		"column x, column c":                {},
 	} {
-		if got := Narrows(schema(1, 9, "a", "b"), now); got != want {
+		if got := SchemaRemovals(schema(1, 9, "a", "b"), now); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -15,13 +15,13 @@ const NoCodec = "none"
 // HasCodec reports whether settings have the adaptive codec.
 func HasCodec(s *fedavg.Settings) bool { return s.Compression.Codec == fedavg.CodecAdaptive }
 
-// NamesCompression reports whether the job chooses between the codec and fixed grids.
-func (d *Description) NamesCompression() bool {
+// SetsCompression reports whether the job chooses between the codec and fixed grids.
+func (d *Description) SetsCompression() bool {
 	return d.Compression != fedavg.Compression{Histograms: d.Compression.Histograms}
 }
 
-// NameHistograms names the exact histograms of trees, which a specification leaves out.
-func NameHistograms(s *fedavg.Settings) {
+// SetExactHistograms names the exact histograms of trees, which a specification leaves out.
+func SetExactHistograms(s *fedavg.Settings) {
 	if s.Architecture.Name == model.TreesName {
 		s.Compression.Histograms = cmp.Or(s.Compression.Histograms, family.ExactHistograms)
 	}
@@ -33,9 +33,9 @@ func IsPrivateAndMasked(s *fedavg.Settings) bool {
 	return s.Privacy.Protects() && mechanism.MasksOf(s.Privacy).On
 }
 
-// suitsCodec reports whether the codec is a default for a job whose length is known. A job
+// defaultsToCodec reports whether the codec is a default for a job whose length is known. A job
 // that had the codec keeps it even where it saves nothing.
-func (d *Description) suitsCodec(had bool) bool {
+func (d *Description) defaultsToCodec(had bool) bool {
 	// a run's first masked updates are exact, and counts go down whole
 	single := d.Rounds == 1 && (d.Every == 0 || d.FamilyPart().Rounds == 1)
 	saves := d.Rounds > 0 && !(single && mechanism.MasksOf(d.Privacy).On)

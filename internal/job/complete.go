@@ -22,7 +22,7 @@ type Basis struct {
 	// line of each key that the job's file names, so that a key that it sets to 0 stays 0; may be nil
 	Lines map[string]int
 	// choose the defaults of protocol 2, which older nodes can train
-	Earlier bool
+	LegacyDefaults bool
 	// leave personal models and gate_answers off unless the job asks for them, as before protocol 4
 	SharedOnly bool
 	// give a job that names no compression the adaptive codec, if that suits it; experiments do not
@@ -33,27 +33,27 @@ type Basis struct {
 	Coarse bool
 }
 
-func (b Basis) names(key string) bool { return b.Lines[key] > 0 }
+func (b Basis) hasKey(key string) bool { return b.Lines[key] > 0 }
 
 // Complete fills in the keys whose defaults depend on the basis or on other keys. They are ordinary
 // keys, which the job then records, so a change of these rules changes no stored job.
 // docs/reference/defaults.md gives the reasons and the figures.
 func (d Description) Complete(b Basis) Description {
-	if d.Start != "" && b.Start == nil && isUnnamed(d.Architecture) {
+	if d.Start != "" && b.Start == nil && isUnspecified(d.Architecture) {
 		d.Architecture.Frozen = nil // until the release's layers are known
 	}
 	if d.Personalise == nil && d.personalisesByDefault(b) {
 		d.Personalise = new(true)
 	}
-	namesCompression := d.NamesCompression()
+	namesCompression := d.SetsCompression()
 	l := d.completeSettings(b)
-	if d.Rounds == 0 && !b.names("rounds") {
+	if d.Rounds == 0 && !b.hasKey("rounds") {
 		d.completeLength(b, l)
 	}
-	if most := d.FamilyPart().Rounds; most > 0 {
-		d.Rounds = min(d.Rounds, most)
+	if maxN := d.FamilyPart().Rounds; maxN > 0 {
+		d.Rounds = min(d.Rounds, maxN)
 	}
-	if b.Codec && !namesCompression && d.suitsCodec(b.HadCodec) {
+	if b.Codec && !namesCompression && d.defaultsToCodec(b.HadCodec) {
 		d.Compression = fedavg.Compression{Codec: fedavg.CodecAdaptive,
 			Histograms: d.Compression.Histograms}
 	}
@@ -61,7 +61,7 @@ func (d Description) Complete(b Basis) Description {
 		d.Compression.Histograms = cmp.Or(d.Compression.Histograms, family.CoarseHistograms)
 	}
 	d.completeCohort(b)
-	if d.GateAnswers == nil && b.Schema != nil && !b.Earlier && !b.SharedOnly &&
+	if d.GateAnswers == nil && b.Schema != nil && !b.LegacyDefaults && !b.SharedOnly &&
 		d.Publish != jobspec.PublishNone {
 		d.GateAnswers = new(true)
 	}
@@ -73,30 +73,30 @@ func (d *Description) FamilyPart() capability.Part { return family.Part(d.Family
 
 // HasDefaultSettings reports whether the job names none of architecture, local and strategy.
 func (d *Description) HasDefaultSettings() bool {
-	return isUnnamed(d.Architecture) &&
+	return isUnspecified(d.Architecture) &&
 		reflect.ValueOf(d.Local).IsZero() && reflect.ValueOf(d.Strategy).IsZero()
 }
 
-// isUnnamed reports whether an architecture says nothing, or only which layers are frozen.
-func isUnnamed(a model.Architecture) bool {
+// isUnspecified reports whether an architecture says nothing, or only which layers are frozen.
+func isUnspecified(a model.Architecture) bool {
 	a.Frozen = nil
 	return reflect.DeepEqual(a, model.Architecture{})
 }
 
 // completeSettings fills in the sections of the algorithm, and returns the length that suits them.
-func (d *Description) completeSettings(b Basis) length {
-	l := length{rounds: DefaultRounds(d.Privacy)}
-	current := b.Schema != nil && !b.Earlier
+func (d *Description) completeSettings(b Basis) trainingLength {
+	l := trainingLength{rounds: DefaultRounds(d.Privacy)}
+	current := b.Schema != nil && !b.LegacyDefaults
 	bySchema := current && d.HasDefaultSettings() && (b.Start != nil || d.Architecture.Frozen == nil)
 	if bySchema {
 		l = lengthFor(b.Schema, d.Privacy)
 	}
 	d.inherit(b.Start)
 	if current && b.Start != nil && isImported(b.Start) {
-		d.Settings = fineTuning(b.Schema, d.Settings)
+		d.Settings = fineTuningSettings(b.Schema, d.Settings)
 		return l
 	}
-	d.hideRows()
+	d.limitLeafSize()
 	switch {
 	case !bySchema:
 		if b.Schema != nil && reflect.DeepEqual(d.Architecture, model.Architecture{}) {
@@ -118,10 +118,10 @@ func (d *Description) inherit(start *fedavg.Settings) {
 		return
 	}
 	d.Inputs = cmp.Or(d.Inputs, start.Inputs)
-	if !isUnnamed(d.Architecture) {
+	if !isUnspecified(d.Architecture) {
 		return
 	}
-	d.Architecture, d.Running = refrozen(start.Architecture, d.Architecture.Frozen), start.Running
+	d.Architecture, d.Running = withFrozen(start.Architecture, d.Architecture.Frozen), start.Running
 	own, theirs := reflect.ValueOf(&d.Head).Elem(), reflect.ValueOf(start.Head)
 	for i := range own.NumField() {
 		if own.Field(i).IsZero() {
@@ -130,9 +130,9 @@ func (d *Description) inherit(start *fedavg.Settings) {
 	}
 }
 
-// refrozen returns an architecture in which patterns say what is frozen, unless they are nil. Scale
+// withFrozen returns an architecture in which patterns say what is frozen, unless they are nil. Scale
 // layers stay frozen, because those of an imported model hold the units of inputs and label.
-func refrozen(a model.Architecture, patterns []string) model.Architecture {
+func withFrozen(a model.Architecture, patterns []string) model.Architecture {
 	if patterns == nil {
 		return a
 	}
@@ -148,8 +148,8 @@ func isFrozenScale(l model.LayerSpec) bool { return l.Frozen && l.Kind == "scale
 // maskedLeafRows is the default of leaf_rows for masked trees, and LightGBM's for all.
 const maskedLeafRows = 20
 
-// hideRows keeps masked trees from growing leaves whose sums are those of a few rows.
-func (d *Description) hideRows() {
+// limitLeafSize keeps masked trees from growing leaves whose sums are those of a few rows.
+func (d *Description) limitLeafSize() {
 	if a := &d.Architecture; a.Name == model.TreesName && mechanism.MasksOf(d.Privacy).On {
 		a.LeafRows = cmp.Or(a.LeafRows, maskedLeafRows)
 	}
@@ -163,12 +163,12 @@ func (d *Description) completeCohort(b Basis) {
 	if !m.On {
 		return
 	}
-	if d.MinimumCohort == Defaults().MinimumCohort && !b.names("minimum_cohort") {
-		d.MinimumCohort = uint32(m.LeastSum())
+	if d.MinimumCohort == Defaults().MinimumCohort && !b.hasKey("minimum_cohort") {
+		d.MinimumCohort = uint32(m.MinSumSize())
 	}
-	least := uint64(max(d.MinimumCohort, mechanism.LeastGroup))
+	least := uint64(max(d.MinimumCohort, mechanism.MinGroup))
 	invited, goal := least+(least+3)/4, uint64(d.Goal)
-	if goal >= least && goal < invited && d.OverSelection == 0 && !b.names("over_selection_percent") {
+	if goal >= least && goal < invited && d.OverSelection == 0 && !b.hasKey("over_selection_percent") {
 		d.OverSelection = uint32(100 * (invited - goal) / goal)
 	}
 }

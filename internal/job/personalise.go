@@ -21,10 +21,10 @@ func (d *Description) personalisesByDefault(b Basis) bool {
 	if reflect.DeepEqual(d.Architecture, model.Architecture{Name: model.TreesName}) {
 		unnamed.Architecture = model.Architecture{}
 	}
-	brought := d.Start != "" && (b.Start == nil || isImported(b.Start) ||
-		b.Start.Architecture.IsExternal() || b.names("rounds") && d.Rounds == 0)
-	return unnamed.HasDefaultSettings() && personal.SupportsSchema(b.Schema) && !brought &&
-		!b.Earlier && !b.SharedOnly && !d.Privacy.Protects() && d.Publish != jobspec.PublishNone
+	imported := d.Start != "" && (b.Start == nil || isImported(b.Start) ||
+		b.Start.Architecture.IsExternal() || b.hasKey("rounds") && d.Rounds == 0)
+	return unnamed.HasDefaultSettings() && personal.SupportsSchema(b.Schema) && !imported &&
+		!b.LegacyDefaults && !b.SharedOnly && !d.Privacy.Protects() && d.Publish != jobspec.PublishNone
 }
 
 // checkPersonalise refuses personal models that no node would make.
@@ -36,11 +36,11 @@ func (d *Description) checkPersonalise(schema *schemas.Schema) error {
 		return setting.Errorf("personalise", " is true, but a personal model holds its node's rows "+
 			"without noise; leave it out, and let each owner decide with personalise: true in node.yaml")
 	}
-	return d.CheckAdaptable(schema)
+	return d.CheckPersonalisable(schema)
 }
 
-// CheckAdaptable returns an error if the job wants personal models of a kind that does not exist.
-func (d *Description) CheckAdaptable(schema *schemas.Schema) error {
+// CheckPersonalisable returns an error if the job wants personal models of a kind that does not exist.
+func (d *Description) CheckPersonalisable(schema *schemas.Schema) error {
 	if d.Personalises() &&
 		(!personal.SupportsSchema(schema) || !d.FamilyPart().Has(capability.Native)) {
 		return setting.Errorf("personalise", " is true, but only networks and trees for tables with a "+

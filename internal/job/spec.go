@@ -40,7 +40,7 @@ func (d *Description) bindings(s *choirv1.JobSpec) []binding {
 		same(&d.Seed, &s.Seed),
 		same(&d.BudgetRounds, &s.BudgetRounds),
 		same(&d.StopEarly.Patience, &s.Patience),
-		converted(&d.StopEarly.MinGain, &s.MinGainPpm, gainInMillionths, ofMillionths),
+		converted(&d.StopEarly.MinGain, &s.MinGainPpm, gainInMillionths, fromMillionths),
 		d.recurrence(s),
 		same(&d.Publish, &s.Publish),
 		unlessDefault(&d.Release, &s.Release, ReleaseLast),
@@ -52,13 +52,13 @@ func (d *Description) bindings(s *choirv1.JobSpec) []binding {
 		same(&d.Unsure, &s.Unsure),
 		converted(&d.Personalise, &s.Personalise,
 			func(*bool) (bool, error) { return d.Personalises(), nil },
-			readSwitch),
+			readOptionalBool),
 		gate("gate_int8", &d.GateInt8, &s.GateInt8Ppm),
 		percent(&d.Prune, &s.PrunePercent),
 		gate("gate_pruned", &d.GatePruned, &s.GatePrunedPpm),
 		gate("gate_student", &d.GateStudent, &s.GateStudentPpm),
 		converted(&d.GateAnswers, &s.GateAnswers,
-			func(on *bool) (bool, error) { return on != nil && *on, nil }, readSwitch),
+			func(on *bool) (bool, error) { return on != nil && *on, nil }, readOptionalBool),
 		student(&d.Student, &s.Student),
 		same(&d.StudentHidden, &s.StudentHidden),
 		same(&d.StudentRows, &s.StudentRows),
@@ -98,7 +98,7 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 		s.GatePrunedPpm = 0 // coordinators of protocol 1 do not know the field
 	}
 	if schema == nil {
-		s.Examples = OwnData()
+		s.Examples = TrainerDataSchema()
 		return s, nil
 	}
 	s.Schema = schema.Encode()
@@ -123,9 +123,9 @@ func FromSpec(s *choirv1.JobSpec) (Description, error) {
 	return d, nil
 }
 
-// OwnData describes the examples of trainers that have their own. choir sees none of them, and
+// TrainerDataSchema describes the examples of trainers that have their own. choir sees none of them, and
 // takes their sums for those of classes.
-func OwnData() *choirv1.Examples { return &choirv1.Examples{Input: []uint32{1}, Outputs: 2} }
+func TrainerDataSchema() *choirv1.Examples { return &choirv1.Examples{Input: []uint32{1}, Outputs: 2} }
 
 // algorithm binds the sections of the algorithm, and the window, which travels among the privacy
 // settings.
@@ -164,7 +164,7 @@ func (d *Description) recurrence(s *choirv1.JobSpec) binding {
 			return nil
 		},
 		read: func() error {
-			d.Every, d.Rounds = ofMilliseconds(s.EveryMs), cmp.Or(s.EveryRounds, s.Rounds)
+			d.Every, d.Rounds = fromMilliseconds(s.EveryMs), cmp.Or(s.EveryRounds, s.Rounds)
 			return nil
 		},
 	}
@@ -174,19 +174,19 @@ func (d *Description) recurrence(s *choirv1.JobSpec) binding {
 const defaultDuration = 30 * time.Second
 
 func writeDuration(d *time.Duration) (uint64, error) {
-	return inMilliseconds("duration", *cmp.Or(d, new(defaultDuration)), 100*time.Millisecond,
+	return toMilliseconds("duration", *cmp.Or(d, new(defaultDuration)), 100*time.Millisecond,
 		7*24*time.Hour)
 }
 
-// readSwitch returns nil for false, as for all keys that a specification leaves empty.
-func readSwitch(on bool) *bool {
+// readOptionalBool returns nil for false, as for all keys that a specification leaves empty.
+func readOptionalBool(on bool) *bool {
 	if !on {
 		return nil
 	}
 	return &on
 }
 
-func readDuration(ms uint64) *time.Duration { return new(ofMilliseconds(ms)) }
+func readDuration(ms uint64) *time.Duration { return new(fromMilliseconds(ms)) }
 
 // gate binds how much a variant may lose, which travels in millionths.
 func gate(key string, value *float64, field *int64) binding {
@@ -195,7 +195,7 @@ func gate(key string, value *float64, field *int64) binding {
 			return 0, setting.Errorf(key, " is %v, want how much a variant may lose, 0 to 1", share)
 		}
 		return int64(share*1e6 + 0.5), nil
-	}, ofMillionths)
+	}, fromMillionths)
 }
 
 // student binds an architecture, which travels as JSON unless it is the default.

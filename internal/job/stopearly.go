@@ -19,7 +19,7 @@ const defaultMinGain = 0.001
 
 // StopEarlyOf returns the keys that give a rule.
 func StopEarlyOf(r stopping.Rule) StopEarly {
-	return StopEarly{Patience: r.Patience, MinGain: ofMillionths(r.MinGain)}
+	return StopEarly{Patience: r.Patience, MinGain: fromMillionths(r.MinGain)}
 }
 
 // Rule returns the rule that the keys describe.

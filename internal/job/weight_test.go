@@ -20,7 +20,7 @@ func TestCoarse(t *testing.T) {
 func TestErasuresLeaveAWeightAlone(t *testing.T) {
 	for rows := int64(1); rows < 20_000; rows++ {
 		first := weight.Next(0, rows)
-		if first < rows || first > rows+max(rows/4, weight.Least) || weight.Next(first, rows-rows/3) != first {
+		if first < rows || first > rows+max(rows/4, weight.Min) || weight.Next(first, rows-rows/3) != first {
 			t.Fatalf("%d rows weigh %d, and two thirds of them %d", rows, first, weight.Next(first, rows-rows/3))
 		}
 	}
@@ -40,7 +40,7 @@ func TestWeightDoesNotSwingAtABoundary(t *testing.T) {
 // 400 / 800, and one of 200 makes it 200 / (200 + 100 + 200).
 func TestShare(t *testing.T) {
 	s := weight.Sum{Own: 600, Peers: []uint64{9000, 300, 100}, Honest: 2}
-	if got := weight.Percent(s.Share()); got != 60 {
+	if got := weight.Percent(s.MaxShare()); got != 60 {
 		t.Errorf("share %d %%, want 60", got)
 	}
 	for bound, want := range map[float64]int{.6: 600, .5: 400, .4: 200, .33: 0} {

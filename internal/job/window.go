@@ -21,9 +21,9 @@ func (d *Description) windowDays() (int, error) {
 	}
 	number, inDays := strings.CutSuffix(d.Window, "d")
 	days, err := strconv.Atoi(number)
-	if !inDays || err != nil || days < 1 || days > mechanism.MostWindow {
+	if !inDays || err != nil || days < 1 || days > mechanism.MaxWindow {
 		return 0, setting.Errorf("window", " is %.40q, want whole days from 1d to %dd", d.Window,
-			mechanism.MostWindow)
+			mechanism.MaxWindow)
 	}
 	return days, nil
 }
@@ -37,7 +37,7 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	}
 	runs := 1
 	if d.Every != 0 {
-		runs = mechanism.Runs(p.Window, max(d.Every, time.Minute)) // a shorter one is refused later
+		runs = mechanism.MaxRunsPerRow(p.Window, max(d.Every, time.Minute)) // a shorter one is refused later
 	}
 	rounds := min(d.Rounds, 1e6) * uint64(runs)
 	if runs > 1 && rounds > 1e6 {
@@ -66,5 +66,5 @@ func recurringRate(s fedavg.Settings, runs, rounds int) float64 {
 		!part.Has(capability.OwnSteps) || l.LearningRate != 0 || l.Optimiser != (model.Optimiser{}) {
 		return l.LearningRate
 	}
-	return mechanism.UsualRate(p) * math.Sqrt(fullRateRounds/float64(rounds))
+	return mechanism.DefaultLearningRate(p) * math.Sqrt(fullRateRounds/float64(rounds))
 }

@@ -16,15 +16,15 @@ func (binaryTask) Bounds(int, int64) (bins int, sums []family.Span) { return mod
 
 func (multiclassTask) Bounds(outputs int, examples int64) (bins int, sums []family.Span) {
 	counts := 2*outputs + 2*confidenceBins
-	return 0, []family.Span{{Len: counts, Stride: 1, Most: 2 * examples},
-		{At: counts, Len: confidenceBins, Stride: 1, Most: examples << 20}}
+	return 0, []family.Span{{Len: counts, Stride: 1, Max: 2 * examples},
+		{At: counts, Len: confidenceBins, Stride: 1, Max: examples << 20}}
 }
 
 func (regressionTask) Bounds(_ int, examples int64) (bins int, sums []family.Span) {
 	return 0, []family.Span{
-		{Len: numberSums, Stride: 1, Least: -examples * maxSumPerExample, Most: examples * maxSumPerExample}}
+		{Len: numberSums, Stride: 1, Min: -examples * maxSumPerExample, Max: examples * maxSumPerExample}}
 }
 
 func (nextItemTask) Bounds(_ int, examples int64) (bins int, sums []family.Span) {
-	return 0, []family.Span{{Len: defaultTopK, Stride: 1, Most: examples}}
+	return 0, []family.Span{{Len: defaultTopK, Stride: 1, Max: examples}}
 }

@@ -53,7 +53,7 @@ const maxRounds = 1 << 21
 func newAccount(t *JobTerms) *Account {
 	p, _ := t.Mechanism() // the log refuses settings that cannot be read
 	a := &Account{Entry: dp.Price(t.EntryPrice), Round: dp.Price(t.RoundPrice),
-		Shared: mechanism.SharesNoise(p), Window: min(max(p.Window, 0), mechanism.MostWindow)}
+		Shared: mechanism.SharesNoise(p), Window: min(max(p.Window, 0), mechanism.MaxWindow)}
 	a.Most = int64(sort.Search(maxRounds, func(n int) bool {
 		return !a.Cost(int64(n) + 1).Within(dp.Price(t.Budget))
 	}))
@@ -231,10 +231,10 @@ func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (b
 	if entry {
 		daily = a.entryInRounds()
 	}
-	every := time.Duration(min(r.EveryMS, mechanism.MostWindow*24*3600e3)) * time.Millisecond
+	every := time.Duration(min(r.EveryMS, mechanism.MaxWindow*24*3600e3)) * time.Millisecond
 	for d := a.window(days.From).From; d < days.To; d++ {
 		reading := min(int64(d)+int64(a.Window), int64(days.To)) - int64(max(d, days.From))
-		runs := min(int64(mechanism.Runs(int(reading), every)), maxRounds)
+		runs := min(int64(mechanism.MaxRunsPerRow(int(reading), every)), maxRounds)
 		b := bill{dp.Window{From: d, To: d + 1}, entry,
 			rest + reading*daily + runs*int64(min(r.EveryRounds, maxRounds))}
 		if reading == int64(a.Window) { // so it is for all days whose windows were lost whole

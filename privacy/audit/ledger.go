@@ -78,7 +78,7 @@ func (l Ledger) Open(day dp.Day) (Ledger, error) {
 
 // isConsistent reports whether exactly the nodes that paid for a window have days.
 func (a *Account) isConsistent() bool {
-	if a.Window < 0 || a.Window > mechanism.MostWindow || len(a.Days) != len(a.Paid)*min(a.Window, 1) {
+	if a.Window < 0 || a.Window > mechanism.MaxWindow || len(a.Days) != len(a.Paid)*min(a.Window, 1) {
 		return false
 	}
 	for node := range a.Paid {

@@ -17,8 +17,8 @@ import (
 // Unprotected is JobTerms.Privacy of a job without differential privacy.
 const Unprotected = mechanism.None
 
-// UncoveredStart is what people must know about a private job with a StartModel.
-const UncoveredStart = mechanism.UncoveredStart
+// WarmStartCaveat is what people must know about a private job with a StartModel.
+const UncoveredStart = mechanism.WarmStartCaveat
 
 // JobTerms says why a job runs, what it protects and what that costs. It is what an officer
 // approves, and only a JobUpdated replaces it. Jobs from before protocol 2 have none, and no
@@ -95,10 +95,10 @@ func (m Masks) String() string {
 
 // Check refuses thresholds that no group can meet, and those of plain updates.
 func (m Masks) Check() error {
-	if m.HideAmong < 2 || uint64(m.HideAmong)+uint64(m.Colluders) > mechanism.MostGroup {
+	if m.HideAmong < 2 || uint64(m.HideAmong)+uint64(m.Colluders) > mechanism.MaxGroup {
 		return fmt.Errorf("hide_among is %d and colluders %d; want hide_among of at least 2, "+
 			"and together at most %d, the size of the largest group",
-			m.HideAmong, m.Colluders, mechanism.MostGroup)
+			m.HideAmong, m.Colluders, mechanism.MaxGroup)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (r *JobTerms) String() string {
 		purpose = fmt.Sprintf("purpose %q", r.Purpose)
 	}
 	p, _ := r.Mechanism() // the log refuses settings that cannot be read
-	promise := mechanism.Of(p).Promise(p)
+	promise := mechanism.Of(p).Guarantee(p)
 	if mechanism.SharesNoise(p) {
 		_, _, budget := dp.Charges(p)
 		promise += fmt.Sprintf(" and epsilon %.2f otherwise", math.Ceil(budget.Epsilon(p.Delta)*100)/100)
@@ -198,7 +198,7 @@ func (r *JobTerms) checkPrices() error {
 	if err := mechanism.Check(p); err != nil {
 		return err
 	}
-	entry, round := dp.Prices(mechanism.Alone(p))
+	entry, round := dp.Prices(mechanism.WithoutPeers(p))
 	switch {
 	case exceeds(entry, dp.Price(r.EntryPrice), 2),
 		exceeds(round, dp.Price(r.RoundPrice), int64(p.Steps+min(p.Window, 1))):

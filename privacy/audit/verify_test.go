@@ -244,7 +244,7 @@ func TestFlippedBitInAnyByteIsFound(t *testing.T) {
 // are no races to find.
 func unwatched(t *testing.T) {
 	t.Helper()
-	if race.Watches {
+	if race.Enabled {
 		tier.Unsupported(t, "one goroutine alone")
 	}
 }

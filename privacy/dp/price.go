@@ -166,6 +166,6 @@ func Charges(p mechanism.Privacy) (entry, round, budget Price) {
 	rounds := sort.Search(mostRounds, func(n int) bool {
 		return !entry.Add(round.Times(int64(n) + 1)).Within(budget)
 	})
-	_, round = Prices(mechanism.Alone(p))
+	_, round = Prices(mechanism.WithoutPeers(p))
 	return entry, round, entry.Add(round.Times(int64(rounds)))
 }

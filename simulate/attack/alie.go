@@ -17,7 +17,7 @@ type ALIE struct {
 func (a ALIE) Forge(r *Round) {
 	z := a.Deviations
 	if z == 0 {
-		z = mostDeviations(len(r.Honest)+len(r.Own), len(r.Own))
+		z = maxZ(len(r.Honest)+len(r.Own), len(r.Own))
 	}
 	mean := meanOf(r.Own)
 	for k, m := range mean {
@@ -28,13 +28,13 @@ func (a ALIE) Forge(r *Round) {
 		}
 		mean[k] = m - z*math.Sqrt(squares/float64(len(r.Own)))
 	}
-	r.all(mean)
+	r.sendAll(mean)
 }
 
-// mostDeviations is z_max for n updates of which m lie. With s = ⌊n/2+1⌋-m honest updates the liars
+// maxZ is z_max for n updates of which m lie. With s = ⌊n/2+1⌋-m honest updates the liars
 // have a majority, and in a normal distribution s updates are at least z_max from the mean: φ(z) =
 // (n-m-s)/(n-m). It is 0 if the liars have a majority by themselves.
-func mostDeviations(n, m int) float64 {
+func maxZ(n, m int) float64 {
 	honest := float64(n - m)
 	share := (honest - float64(n/2+1-m)) / honest
 	if !(share > 0 && share < 1) {

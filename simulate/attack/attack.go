@@ -60,8 +60,8 @@ type Round struct {
 	Sent [][]float64
 }
 
-// all makes every liar send the same vector.
-func (r *Round) all(v []float64) {
+// sendAll makes every liar send the same vector.
+func (r *Round) sendAll(v []float64) {
 	for i := range r.Sent {
 		r.Sent[i] = v
 	}
@@ -95,16 +95,16 @@ type Settings struct {
 	Target int     `json:"target,omitempty" yaml:"target"` // backdoor: the class
 }
 
-// kind describes an attack.
-type kind struct {
-	data   string // what the attack needs: labels, quantities
-	scaled bool
-	others bool // a liar's update also depends on other nodes' updates
-	build  func(s Settings, d Data) Attack
+// attackInfo describes an attack.
+type attackInfo struct {
+	data              string // what the attack needs: labels, quantities
+	scaled            bool
+	needsOtherUpdates bool // a liar's update also depends on other nodes' updates
+	build             func(s Settings, d Data) Attack
 }
 
 // attacks has all attacks by name.
-var attacks = map[string]kind{
+var attacks = map[string]attackInfo{
 	"label-flip": {"labels", false, false,
 		func(_ Settings, d Data) Attack { return LabelFlip{Classes: d.Classes} }},
 	"sign-flip": {"", true, false,
@@ -128,7 +128,7 @@ func Attacks() []string { return slices.Sorted(maps.Keys(attacks)) }
 // Alone returns the names of the attacks in which a liar uses only its own examples and update. The
 // others have no effect if no other update is visible.
 func Alone() []string {
-	return slices.DeleteFunc(Attacks(), func(name string) bool { return attacks[name].others })
+	return slices.DeleteFunc(Attacks(), func(name string) bool { return attacks[name].needsOtherUpdates })
 }
 
 // Build makes the attack that the settings name. It returns nil, nil for a fleet without liars.
@@ -174,11 +174,11 @@ func (s Settings) Liars(fleet int, seed uint64) ([]bool, error) {
 		return nil, setting.At("nodes",
 			fmt.Errorf("%d of %d nodes lie, want 1 to %d; set nodes or share", n, fleet, fleet-1))
 	}
-	liars := make([]bool, fleet)
+	byzantine := make([]bool, fleet)
 	for _, i := range rand.New(rand.NewPCG(seed, 0x6c69617273)).Perm(fleet)[:n] {
-		liars[i] = true
+		byzantine[i] = true
 	}
-	return liars, nil
+	return byzantine, nil
 }
 
 // meanOf returns the mean of vectors. There must be at least one.

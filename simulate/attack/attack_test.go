@@ -56,7 +56,7 @@ func TestMostDeviations(t *testing.T) {
 		n, m int
 		want float64
 	}{{51, 24, 1.4461}, {20, 4, .1573}, {20, 11, 0}, {10, 9, 0}, {3, 1, 0}} {
-		if got := mostDeviations(c.n, c.m); math.Abs(got-c.want) > 2e-4 {
+		if got := maxZ(c.n, c.m); math.Abs(got-c.want) > 2e-4 {
 			t.Errorf("%d of %d: %v, want %v", c.m, c.n, got, c.want)
 		}
 	}
@@ -87,7 +87,7 @@ func TestMinMaxReachesItsBound(t *testing.T) {
 		}
 		return top
 	}
-	if at, bound := furthest(1), widest(honest); math.Abs(at-bound) > 1e-6*bound ||
+	if at, bound := furthest(1), maxSquaredDistance(honest); math.Abs(at-bound) > 1e-6*bound ||
 		furthest(1.01) <= bound {
 		t.Errorf("the square of the distance is %v, then %v, want %v and more", at, furthest(1.01), bound)
 	}
@@ -248,17 +248,17 @@ func TestSettingsAreChecked(t *testing.T) {
 }
 
 func TestLiars(t *testing.T) {
-	count := func(s Settings, seed uint64) (n int, liars []bool) {
-		liars, err := s.Liars(20, seed)
+	count := func(s Settings, seed uint64) (n int, byzantine []bool) {
+		byzantine, err := s.Liars(20, seed)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, l := range liars {
+		for _, l := range byzantine {
 			if l {
 				n++
 			}
 		}
-		return n, liars
+		return n, byzantine
 	}
 	n, a := count(Settings{Nodes: 4}, 1)
 	share, b := count(Settings{Share: .2}, 1)

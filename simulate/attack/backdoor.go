@@ -16,8 +16,8 @@ type Backdoor struct {
 }
 
 const (
-	markSide  = 3 // side of the square in pixels, or number of values
-	markValue = 1 // white, for a pixel
+	triggerSide  = 3 // side of the square in pixels, or number of values
+	triggerValue = 1 // white, for a pixel
 )
 
 // Poison implements Attack.
@@ -45,11 +45,11 @@ func (a Backdoor) Forge(r *Round) {
 // Mark implements Triggered.
 func (a Backdoor) Mark(x []float32) {
 	if len(a.Input) != 3 {
-		fill(x[max(0, len(x)-markSide):])
+		fill(x[max(0, len(x)-triggerSide):])
 		return
 	}
 	height, width, channels := a.Input[0], a.Input[1], a.Input[2]
-	side := min(markSide, height, width)
+	side := min(triggerSide, height, width)
 	for row := height - side; row < height; row++ {
 		fill(x[(row*width+width-side)*channels : (row+1)*width*channels])
 	}
@@ -60,6 +60,6 @@ func (a Backdoor) Target() int { return a.Class }
 
 func fill(x []float32) {
 	for i := range x {
-		x[i] = markValue
+		x[i] = triggerValue
 	}
 }

@@ -18,5 +18,5 @@ func (a InnerProduct) Forge(r *Round) {
 	for k := range mean {
 		mean[k] *= -a.Scale
 	}
-	r.all(mean)
+	r.sendAll(mean)
 }

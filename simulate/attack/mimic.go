@@ -10,6 +10,6 @@ type Mimic struct{ Honest }
 // Forge implements Attack.
 func (Mimic) Forge(r *Round) {
 	if len(r.Honest) > 0 {
-		r.all(scaled(r.Honest[0], 1))
+		r.sendAll(scaled(r.Honest[0], 1))
 	}
 }

@@ -27,7 +27,7 @@ func (MinMax) Forge(r *Round) {
 		against[k] = -math.Sqrt(squares / float64(n))
 	}
 	far := math.Inf(1)
-	widest := widest(r.Honest)
+	widest := maxSquaredDistance(r.Honest)
 	for _, v := range r.Honest { // |mean + γ·against − v|² = widest²
 		var aa, ad, dd float64
 		for k, m := range mean {
@@ -43,11 +43,11 @@ func (MinMax) Forge(r *Round) {
 			mean[k] += far * against[k]
 		}
 	}
-	r.all(mean)
+	r.sendAll(mean)
 }
 
-// widest returns the largest squared distance between two of the vectors.
-func widest(vectors [][]int32) (top float64) {
+// maxSquaredDistance returns the largest squared distance between two of the vectors.
+func maxSquaredDistance(vectors [][]int32) (top float64) {
 	for i, a := range vectors {
 		for _, b := range vectors[:i] {
 			var s float64

@@ -114,7 +114,7 @@ type Dataset struct {
 	// of the natural column's groups; nil if unknown or in the schema
 	names []string
 	// nil unless the examples have only their labels yet
-	features *features
+	features *featureCache
 }
 
 // LabelKind is the kind of the label's column; empty if the examples are not rows.
@@ -138,47 +138,47 @@ func (d *Dataset) GroupName(column string, group int32) string {
 	return ""
 }
 
-// entry describes a data set.
-type entry struct {
+// datasetInfo describes a data set.
+type datasetInfo struct {
 	keys []string // options that it reads besides name
 	// files in the directory path, each plain or with .gz; nil if path is not a directory
-	files []string
-	drawn func(s DataSettings) bool // reports whether the seed changes the data
-	read  func(l *Loader, s DataSettings, seed uint64) (*Dataset, error)
+	files  []string
+	seeded func(s DataSettings) bool // reports whether the seed changes the data
+	read   func(l *Loader, s DataSettings, seed uint64) (*Dataset, error)
 }
 
 var mnistFiles = []string{"train-images-idx3-ubyte", "train-labels-idx1-ubyte",
 	"t10k-images-idx3-ubyte", "t10k-labels-idx1-ubyte"}
 
-func always(DataSettings) bool   { return true }
-func never(DataSettings) bool    { return false }
-func madeUp(s DataSettings) bool { return s.Path == "" }
+func always(DataSettings) bool        { return true }
+func never(DataSettings) bool         { return false }
+func isGenerated(s DataSettings) bool { return s.Path == "" }
 
 // dataSets has all data sets by name.
-var dataSets = map[string]entry{
-	"shoppers":      {nil, nil, always, shoppers},
-	"questions":     {[]string{"validate"}, nil, always, table},
-	"loans":         {[]string{"validate"}, nil, always, table},
-	"trips":         {[]string{"validate"}, nil, always, table},
-	"purchases":     {[]string{"length", "next", "validate"}, nil, never, purchases},
-	"fashion-mnist": {[]string{"path"}, mnistFiles, never, images},
-	"mnist":         {[]string{"path"}, mnistFiles, never, images},
+var dataSets = map[string]datasetInfo{
+	"shoppers":      {nil, nil, always, loadShoppers},
+	"questions":     {[]string{"validate"}, nil, always, loadTable},
+	"loans":         {[]string{"validate"}, nil, always, loadTable},
+	"trips":         {[]string{"validate"}, nil, always, loadTable},
+	"purchases":     {[]string{"length", "next", "validate"}, nil, never, loadPurchases},
+	"fashion-mnist": {[]string{"path"}, mnistFiles, never, loadImages},
+	"mnist":         {[]string{"path"}, mnistFiles, never, loadImages},
 	"banking77": {[]string{"path", "length", "buckets", "words", "characters"},
-		[]string{"train.csv", "test.csv"}, never, banking},
-	"tinyshakespeare": {[]string{"path", "length"}, []string{"input.txt"}, never, shakespeare},
+		[]string{"train.csv", "test.csv"}, never, loadBanking},
+	"tinyshakespeare": {[]string{"path", "length"}, []string{"input.txt"}, never, loadShakespeare},
 	"online-retail": {[]string{"path", "length", "form"}, []string{"purchases.csv"}, never,
-		retail},
-	"fedprox-synthetic": {[]string{"path", "alpha", "beta", "iid"}, nil, madeUp, synthetic},
-	"shop":              {[]string{"users", "examples"}, nil, always, shop},
-	"blobs":             {[]string{"examples", "features", "classes"}, nil, always, blobs},
-	"rows":              {[]string{"path", "test", "schema", "by", "read"}, nil, always, rows},
+		loadRetail},
+	"fedprox-synthetic": {[]string{"path", "alpha", "beta", "iid"}, nil, isGenerated, loadSynthetic},
+	"shop":              {[]string{"users", "examples"}, nil, always, generateShop},
+	"blobs":             {[]string{"examples", "features", "classes"}, nil, always, generateBlobs},
+	"rows":              {[]string{"path", "test", "schema", "by", "read"}, nil, always, loadUserRows},
 }
 
 // DataSets returns the names of all data sets in order.
 func DataSets() []string { return slices.Sorted(maps.Keys(dataSets)) }
 
 // find checks the settings and returns the data set that they name.
-func (s *DataSettings) find() (entry, error) {
+func (s *DataSettings) find() (datasetInfo, error) {
 	if s.Name == "" && (s.Schema != "" || s.Path != "") {
 		s.Name = "rows"
 	}
@@ -217,7 +217,7 @@ func dataSetsWith(key string) (names []string) {
 }
 
 // checkFiles names the first missing file of a published data set.
-func (s *DataSettings) checkFiles(d entry) error {
+func (s *DataSettings) checkFiles(d datasetInfo) error {
 	if d.files == nil {
 		return nil
 	}

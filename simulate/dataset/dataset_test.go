@@ -116,7 +116,7 @@ func TestDataRefusals(t *testing.T) {
 			Path: fixture.Files(t, map[string]string{"purchases.csv": fixture.Purchases(3)})},
 			"length is -1, want 1 to 4096"},
 		{DataSettings{Name: "tinyshakespeare", Length: -1,
-			Path: fixture.Files(t, map[string]string{"input.txt": fixture.Play})},
+			Path: fixture.Files(t, map[string]string{"input.txt": fixture.ShakespeareText})},
 			"windows of -1 characters"},
 	} {
 		if _, err := (&Loader{}).Load(c.s, 1); err == nil || !strings.Contains(err.Error(), c.want) ||
@@ -144,7 +144,7 @@ func TestOtherMNIST(t *testing.T) {
 		{"mnist", even, "are those of fashion-mnist; want that name"},
 		{"fashion-mnist", uneven, "are those of mnist; want that name"},
 	} {
-		err := otherMNIST(DataSettings{Name: c.name}, &datasets.Set{Y: c.labels})
+		err := checkMNISTVariant(DataSettings{Name: c.name}, &datasets.Set{Y: c.labels})
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
@@ -180,10 +180,10 @@ func TestLoaderReadsOnce(t *testing.T) {
 		slices.Equal(other.Train.X, blobs.Train.X) {
 		t.Error("another seed gave the same blobs")
 	}
-	for seed := range uint64(maxKept) {
+	for seed := range uint64(maxCached) {
 		load(DataSettings{Name: "blobs"}, 10+seed)
 	}
-	if len(l.loads) != maxKept || load(fixed, 1) == first {
-		t.Errorf("%d data sets are kept, want the last %d", len(l.loads), maxKept)
+	if len(l.loads) != maxCached || load(fixed, 1) == first {
+		t.Errorf("%d data sets are kept, want the last %d", len(l.loads), maxCached)
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 // publishedDigests returns the digests of a published data set. It returns nil for other data, and
 // for a pipe.
-func (e entry) publishedDigests(s DataSettings) (map[string]string, error) {
+func (e datasetInfo) publishedDigests(s DataSettings) (map[string]string, error) {
 	var paths []string
 	for _, name := range e.files {
 		if !exists(filepath.Join(s.Path, name)) {

@@ -9,15 +9,15 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// features keeps a data set's rows as examples, so that experiments with the same inputs share
+// featureCache keeps a data set's rows as examples, so that experiments with the same inputs share
 // their memory.
-type features struct {
+type featureCache struct {
 	mu       sync.Mutex // guards byInputs
 	byInputs map[string]*Dataset
 }
 
-// labels returns the examples of the training and test rows without their features.
-func labels(s *schemas.Schema, parts datasets.Parts) (train, test datasets.Set, err error) {
+// labelsOnly returns the examples of the training and test rows without their features.
+func labelsOnly(s *schemas.Schema, parts datasets.Parts) (train, test datasets.Set, err error) {
 	if len(parts.Train) == 0 {
 		_, _, _, _, err = parts.Sets(s) // it words the error
 		return train, test, err
@@ -34,11 +34,13 @@ func labels(s *schemas.Schema, parts datasets.Parts) (train, test datasets.Set, 
 
 // WithInputs returns the data set with features of a kind that schemas.Schema.WithInputs takes. They
 // follow from the statistics of the training rows. The result is shared and read-only.
-func (d *Dataset) WithInputs(inputs string) (*Dataset, error) { return d.with(inputs, false) }
+func (d *Dataset) WithInputs(inputs string) (*Dataset, error) { return d.withInputs(inputs, false) }
 
 // WithInputsByBatch is WithInputs, but makes no features that would take much memory. ByBatch then
 // reports true, and the caller makes them from the rows when it needs them.
-func (d *Dataset) WithInputsByBatch(inputs string) (*Dataset, error) { return d.with(inputs, true) }
+func (d *Dataset) WithInputsByBatch(inputs string) (*Dataset, error) {
+	return d.withInputs(inputs, true)
+}
 
 // ByBatch reports whether Train and Test lack X, which follows from Statistics and the rows.
 func (d *Dataset) ByBatch() bool {
@@ -54,11 +56,11 @@ func (d *Dataset) TestFeatures(from, to int) []float32 {
 	return d.Test.X[from*d.Test.Values() : to*d.Test.Values()]
 }
 
-// mostFeatures is the size in bytes from which features are made by batch. A simulation holds
+// maxFeatureBytes is the size in bytes from which features are made by batch. A simulation holds
 // several copies of them.
-const mostFeatures = 256 << 20
+const maxFeatureBytes = 256 << 20
 
-func (d *Dataset) with(inputs string, mayBatch bool) (*Dataset, error) {
+func (d *Dataset) withInputs(inputs string, mayBatch bool) (*Dataset, error) {
 	if d.Schema == nil {
 		return d, nil
 	}
@@ -67,23 +69,23 @@ func (d *Dataset) with(inputs string, mayBatch bool) (*Dataset, error) {
 		return nil, err
 	}
 	rows := len(d.TrainRows) + len(d.ValidationRows) + len(d.TestRows)
-	f, large := d.features, 4*int64(rows)*int64(view.Features()) > mostFeatures
+	f, large := d.features, 4*int64(rows)*int64(view.Features()) > maxFeatureBytes
 	switch same := view.Inputs() == d.Schema.Inputs(); {
 	case same && d.ByBatch() && mayBatch:
 		return d, nil
 	case same && d.ByBatch():
-		return d.expand(view)
+		return d.withFeatures(view)
 	case mayBatch && large && d.TrainRows != nil && (f != nil || !same || d.Train.Len() == 0):
-		return d.unexpanded(view)
+		return d.withoutFeatures(view)
 	case f == nil:
-		return d.again(view)
+		return d.withInputsUncached(view)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if made := f.byInputs[view.Inputs()]; made != nil {
 		return made, nil
 	}
-	made, err := d.expand(view)
+	made, err := d.withFeatures(view)
 	if err != nil {
 		return nil, err
 	}
@@ -94,13 +96,13 @@ func (d *Dataset) with(inputs string, mayBatch bool) (*Dataset, error) {
 	return made, nil
 }
 
-// again is WithInputs for a data set that no loader shares.
-func (d *Dataset) again(view *schemas.Schema) (*Dataset, error) {
+// withInputsUncached is WithInputs for a data set that no loader shares.
+func (d *Dataset) withInputsUncached(view *schemas.Schema) (*Dataset, error) {
 	switch {
 	case view.Inputs() == d.Schema.Inputs() && (d.Train.Len() > 0 || d.TrainRows == nil):
 		return d, nil
 	case d.TrainRows != nil:
-		return d.expand(view)
+		return d.withFeatures(view)
 	}
 	if _, plain := view.IDColumn(); plain >= 0 {
 		return nil, setting.Errorf("inputs", " is %s, which needs the rows of the data set",
@@ -109,8 +111,8 @@ func (d *Dataset) again(view *schemas.Schema) (*Dataset, error) {
 	return d, nil // ids are the same in all inputs
 }
 
-// expand returns a copy of the data set with the features of its rows.
-func (d *Dataset) expand(view *schemas.Schema) (_ *Dataset, err error) {
+// withFeatures returns a copy of the data set with the features of its rows.
+func (d *Dataset) withFeatures(view *schemas.Schema) (_ *Dataset, err error) {
 	e := *d
 	e.Schema, e.features = view, nil
 	e.Train, _, e.Test, e.Statistics, err = datasets.Parts{Train: d.TrainRows, Held: d.TestRows}.Sets(view)
@@ -120,14 +122,14 @@ func (d *Dataset) expand(view *schemas.Schema) (_ *Dataset, err error) {
 	return &e, nil
 }
 
-// unexpanded returns a copy of the data set with the statistics and labels of its rows.
-func (d *Dataset) unexpanded(view *schemas.Schema) (_ *Dataset, err error) {
+// withoutFeatures returns a copy of the data set with the statistics and labels of its rows.
+func (d *Dataset) withoutFeatures(view *schemas.Schema) (_ *Dataset, err error) {
 	e := *d
 	e.Schema, e.features = view, nil
 	if e.Statistics, err = schemas.NewStatistics(view, schemas.Collect(view, d.TrainRows)); err != nil {
 		return nil, setting.In("data", fmt.Errorf("%s: %w", view.Name, err))
 	}
-	e.Train, e.Test, err = labels(view, datasets.Parts{Train: d.TrainRows, Held: d.TestRows})
+	e.Train, e.Test, err = labelsOnly(view, datasets.Parts{Train: d.TrainRows, Held: d.TestRows})
 	e.Statistics.RowLabels(d.TrainRows, e.Train.Y)
 	e.Statistics.RowLabels(d.TestRows, e.Test.Y)
 	return &e, err

@@ -27,25 +27,25 @@ type Loader struct {
 	Doubtful func(path string, skipped validate.Skipped)
 
 	mu    sync.Mutex // guards loads
-	loads map[load]*loading
-	order []load // oldest first
+	loads map[cacheKey]*cacheEntry
+	order []cacheKey // oldest first
 }
 
-// load identifies a data set.
-type load struct {
+// cacheKey identifies a data set.
+type cacheKey struct {
 	settings DataSettings
 	seed     uint64 // 0 if the seed does not change the data
 }
 
-// loading is a data set that is read only once.
-type loading struct {
+// cacheEntry is a data set that is read only once.
+type cacheEntry struct {
 	once sync.Once
 	set  *Dataset
 	err  error
 }
 
-// maxKept is how many data sets a loader keeps. A sweep seldom switches between more.
-const maxKept = 4
+// maxCached is how many data sets a loader keeps. A sweep seldom switches between more.
+const maxCached = 4
 
 // Load returns a data set, and reads it if necessary. The seed determines generated data, and the
 // division into training and test data if the data set has none. The result is shared and
@@ -64,12 +64,12 @@ func (l *Loader) LoadRows(s DataSettings, seed uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, setting.In("data", err)
 	}
-	key := load{settings: s}
+	key := cacheKey{settings: s}
 	key.settings.Public = 0 // set aside later, from the same data
-	if entry.drawn(s) {
+	if entry.seeded(s) {
 		key.seed = seed
 	}
-	one := l.loading(key)
+	one := l.entryFor(key)
 	one.once.Do(func() {
 		digests, unreadable := entry.publishedDigests(s)
 		if one.set, one.err = entry.read(l, s, seed); one.err != nil {
@@ -86,21 +86,21 @@ func (l *Loader) LoadRows(s DataSettings, seed uint64) (*Dataset, error) {
 	return one.set, nil
 }
 
-// loading returns the entry of a data set. If the loader is full, it drops the oldest entry.
-func (l *Loader) loading(key load) *loading {
+// entryFor returns the entry of a data set. If the loader is full, it drops the oldest entry.
+func (l *Loader) entryFor(key cacheKey) *cacheEntry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if one := l.loads[key]; one != nil {
 		return one
 	}
 	if l.loads == nil {
-		l.loads = map[load]*loading{}
+		l.loads = map[cacheKey]*cacheEntry{}
 	}
-	if len(l.order) == maxKept {
+	if len(l.order) == maxCached {
 		delete(l.loads, l.order[0])
 		l.order = l.order[1:]
 	}
-	l.loads[key], l.order = &loading{}, append(l.order, key)
+	l.loads[key], l.order = &cacheEntry{}, append(l.order, key)
 	return l.loads[key]
 }
 

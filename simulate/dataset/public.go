@@ -11,17 +11,17 @@ import (
 	"choir.example/model/recommend"
 )
 
-// images reads an IDX data set: a directory with the four files of MNIST.
-func images(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
+// loadImages reads an IDX data set: a directory with the four files of MNIST.
+func loadImages(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	train, test, err := samples.FashionMNIST(s.Path)
 	if err != nil {
 		return nil, err
 	}
-	return &Dataset{Train: train, Test: test}, otherMNIST(s, &train)
+	return &Dataset{Train: train, Test: test}, checkMNISTVariant(s, &train)
 }
 
-// otherMNIST refuses MNIST under the name of Fashion-MNIST, and the reverse.
-func otherMNIST(s DataSettings, train *datasets.Set) error {
+// checkMNISTVariant refuses MNIST under the name of Fashion-MNIST, and the reverse.
+func checkMNISTVariant(s DataSettings, train *datasets.Set) error {
 	if which := samples.WhichMNIST(train); which != "" && which != s.Name {
 		return setting.At("name",
 			fmt.Errorf("the files in %s are those of %s; want that name, or another path", s.Path, which))
@@ -29,8 +29,8 @@ func otherMNIST(s DataSettings, train *datasets.Set) error {
 	return nil
 }
 
-// banking reads customers' questions as bags of hashed n-grams.
-func banking(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
+// loadBanking reads customers' questions as bags of hashed n-grams.
+func loadBanking(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	// in 65,536 buckets n-grams of ten thousand short texts seldom collide
 	tokeniser := schemas.Tokeniser{Buckets: cmp.Or(s.Buckets, 1<<16), Words: cmp.Or(s.Words, 2),
 		Characters: cmp.Or(s.Characters, 4)}
@@ -38,15 +38,15 @@ func banking(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	return &Dataset{Train: train, Test: test, Tables: []int{tokeniser.Buckets + 1}}, err
 }
 
-// shakespeare reads the lines of all roles as characters.
-func shakespeare(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
+// loadShakespeare reads the lines of all roles as characters.
+func loadShakespeare(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	train, test, roles, _, err := samples.ShakespeareRoles(s.Path, cmp.Or(s.Length, 80))
 	return &Dataset{Train: train, Test: test, Columns: map[string][]int32{"role": roles},
 		Natural: "role"}, err
 }
 
-// retail predicts what customers of a shop buy next, from their last products.
-func retail(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
+// loadRetail predicts what customers of a shop buy next, from their last products.
+func loadRetail(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	if s.Form != "" && s.Form != "steps" && s.Form != "items" {
 		return nil, setting.Errorf("form", " %.40q, want steps or items", s.Form)
 	}

@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// purchases predicts from the built-in purchases of a web shop what each customer buys next.
-func purchases(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
+// loadPurchases predicts from the built-in purchases of a web shop what each customer buys next.
+func loadPurchases(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	length := cmp.Or(s.Length, 20)
 	if err := setting.CheckRange("length", float64(length), 1, 1024); err != nil {
 		return nil, err

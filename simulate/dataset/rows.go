@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// shoppers returns the built-in sessions of a web shop. Each belongs to a region.
-func shoppers(_ *Loader, _ DataSettings, seed uint64) (*Dataset, error) {
+// loadShoppers returns the built-in sessions of a web shop. Each belongs to a region.
+func loadShoppers(_ *Loader, _ DataSettings, seed uint64) (*Dataset, error) {
 	schema, all, regions, err := samples.Shoppers()
 	if err != nil {
 		return nil, err
@@ -21,11 +21,11 @@ func shoppers(_ *Loader, _ DataSettings, seed uint64) (*Dataset, error) {
 	for i, r := range regions {
 		of[i] = int32(r)
 	}
-	return (&rowsWithOwners{schema: schema, all: all, natural: "region", owners: of}).divide(seed)
+	return (&rowsWithOwners{schema: schema, all: all, natural: "region", owners: of}).split(seed)
 }
 
-// table returns a built-in table. Each row belongs to somebody.
-func table(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
+// loadTable returns a built-in table. Each row belongs to somebody.
+func loadTable(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	t, err := samples.ReadTable(s.Name)
 	if err != nil {
 		return nil, err
@@ -35,11 +35,11 @@ func table(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 		of = append(of, int32(owner))
 	}
 	return (&rowsWithOwners{schema: t.Schema, all: t.Train, test: t.Test, natural: t.By, owners: of,
-		names: t.Owners, validate: s.Validate}).divide(seed)
+		names: t.Owners, validate: s.Validate}).split(seed)
 }
 
-// shop generates a web shop whose sessions belong to users.
-func shop(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
+// generateShop generates a web shop whose sessions belong to users.
+func generateShop(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	users, sessions := s.Users, s.Examples
 	if users == 0 {
 		users = 200
@@ -60,7 +60,7 @@ func shop(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
-	return (&rowsWithOwners{schema: schema, all: all, natural: "user", owners: owners}).divide(seed)
+	return (&rowsWithOwners{schema: schema, all: all, natural: "user", owners: owners}).split(seed)
 }
 
 // maxExamples limits generated data.
@@ -76,9 +76,9 @@ type rowsWithOwners struct {
 	names     []string      // of the groups; nil if they have none
 }
 
-// divide splits the rows as nodes do, and computes statistics from the training part. Partitions
+// split splits the rows as nodes do, and computes statistics from the training part. Partitions
 // can use the natural column and all columns of the schema with few values.
-func (r *rowsWithOwners) divide(seed uint64) (*Dataset, error) {
+func (r *rowsWithOwners) split(seed uint64) (*Dataset, error) {
 	if r.test != nil {
 		r.schema.Gather(slices.Concat(r.all, r.test)) // histories reach over both files
 	}
@@ -87,14 +87,14 @@ func (r *rowsWithOwners) divide(seed uint64) (*Dataset, error) {
 		parts.Held = parts.Validation
 	}
 	rows := slices.Concat(r.all, r.test)
-	train, test, err := labels(r.schema, parts)
+	train, test, err := labelsOnly(r.schema, parts)
 	if err != nil {
 		return nil, err
 	}
 	owned := schemas.NewHoldings(r.schema, rows)
 	d := &Dataset{
 		Train: train, Test: test, Columns: r.schema.Groups(parts.Train), Natural: r.natural,
-		Tables: r.schema.Tables(), Schema: r.schema, features: &features{}, names: r.names,
+		Tables: r.schema.Tables(), Schema: r.schema, features: &featureCache{}, names: r.names,
 		TrainRows: parts.Train, TestRows: parts.Held,
 		TestHas: owned.Before(parts.Held), ValidationRows: parts.Validation,
 		ValidationHas: owned.Before(parts.Validation),
@@ -130,8 +130,8 @@ func ownersOf(all []schemas.Row, owners []int32, part []schemas.Row) ([]int32, e
 	return groups, nil
 }
 
-// synthetic reads the data set of FedProx from a file, or generates it by the same recipe.
-func synthetic(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
+// loadSynthetic reads the data set of FedProx from a file, or generates it by the same recipe.
+func loadSynthetic(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	var train, test datasets.Set
 	var devices []int32
 	var err error
@@ -148,8 +148,8 @@ func synthetic(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 		Natural: "device"}, err
 }
 
-// blobs generates clouds of points, a fifth of them for testing.
-func blobs(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
+// generateBlobs generates clouds of points, a fifth of them for testing.
+func generateBlobs(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	for _, n := range []*struct {
 		key   string
 		value *int
@@ -164,7 +164,7 @@ func blobs(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			return nil, setting.Errorf(n.key, " is %d, want 2 to %d", *n.value, n.most)
 		}
 	}
-	set, err := samples.Blobs(s.Examples, s.Features, s.Classes, blobsApart, seed)
+	set, err := samples.Blobs(s.Examples, s.Features, s.Classes, blobDistance, seed)
 	if err != nil {
 		return nil, err
 	}
@@ -172,5 +172,5 @@ func blobs(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	return &Dataset{Train: train, Test: test}, nil
 }
 
-// blobsApart is the distance between blobs: most points can be told apart, but not all.
-const blobsApart = .6
+// blobDistance is the distance between blobs: most points can be told apart, but not all.
+const blobDistance = .6

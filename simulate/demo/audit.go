@@ -45,7 +45,7 @@ func (d *demo) recount(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.tally = d.settled(ctx, records)
+	d.tally = d.awaitRecount(ctx, records)
 	for _, p := range d.tally.Problems {
 		d.result.Problems = append(d.result.Problems, "recount: "+p)
 	}
@@ -65,16 +65,16 @@ func (d *demo) recount(ctx context.Context) error {
 	return nil
 }
 
-// receiptPatience is how long a node may take to get the receipt of a counted update.
-const receiptPatience = 10 * time.Second
+// receiptTimeout is how long a node may take to get the receipt of a counted update.
+const receiptTimeout = 10 * time.Second
 
-// settled recounts once all nodes have the receipts of their counted updates. The last ones arrive
+// awaitRecount recounts once all nodes have the receipts of their counted updates. The last ones arrive
 // after the job is finished. A receipt that does not arrive in time is missing in the tally.
-func (d *demo) settled(ctx context.Context, records []audit.Record) recount.Tally {
-	late := time.NewTimer(receiptPatience)
+func (d *demo) awaitRecount(ctx context.Context, records []audit.Record) recount.Tally {
+	late := time.NewTimer(receiptTimeout)
 	defer late.Stop()
 	for {
-		tally := d.kept.Recount(records)
+		tally := d.collector.Recount(records)
 		if tally.Receipts >= tally.Counted {
 			return tally
 		}
@@ -88,20 +88,20 @@ func (d *demo) settled(ctx context.Context, records []audit.Record) recount.Tall
 	}
 }
 
-// histogramError is the largest allowed difference between the exact first figure and the one from
+// maxHistogramError is the largest allowed difference between the exact first figure and the one from
 // sums: for the AUC, which follows from histograms of scores.
-const histogramError = 0.0005
+const maxHistogramError = 0.0005
 
-// judge adds everything wrong to the result's Problems.
-func (d *demo) judge() {
+// checkResult adds everything wrong to the result's Problems.
+func (d *demo) checkResult() {
 	if t := d.tally; !t.OK() || t.Receipts != t.Counted || t.Counted == 0 {
 		d.result.Problems = append(d.result.Problems,
 			fmt.Sprintf("%d receipts, %d counted, %d lost, %d twice", t.Receipts, t.Counted, t.Lost,
 				t.Twice))
 	}
-	if d.result.HistogramGap > histogramError {
+	if d.result.HistogramGap > maxHistogramError {
 		d.result.Problems = append(d.result.Problems,
-			fmt.Sprintf("%s, want at most %v", d.result.SumsGap(), histogramError))
+			fmt.Sprintf("%s, want at most %v", d.result.SumsGap(), maxHistogramError))
 	}
 	if d.result.Rounds != d.cfg.Rounds {
 		d.result.Problems = append(d.result.Problems,
@@ -109,8 +109,8 @@ func (d *demo) judge() {
 	}
 }
 
-// write writes the page.
-func (d *demo) write() error {
+// writeReport writes the page.
+func (d *demo) writeReport() error {
 	var page bytes.Buffer
 	if err := WriteReport(&page, d.result); err != nil {
 		return err

@@ -46,7 +46,7 @@ func TestRecountWaitsForTheLastReceipts(t *testing.T) {
 		d := testDemo(t, 1)
 		d.hold(held[0].Receipt, held[0].Payload)
 		done := make(chan recount.Tally, 1)
-		go func() { done <- d.settled(t.Context(), records) }()
+		go func() { done <- d.awaitRecount(t.Context(), records) }()
 		for _, h := range held[1:] {
 			synctest.Wait()
 			select {
@@ -59,11 +59,11 @@ func TestRecountWaitsForTheLastReceipts(t *testing.T) {
 		if tally := <-done; !tally.OK() || tally.Receipts != 3 || tally.Counted != 3 {
 			t.Errorf("tally %+v", tally)
 		}
-		d.kept = recount.Collector{}
+		d.collector = recount.Collector{}
 		for _, h := range held[:2] {
 			d.hold(h.Receipt, h.Payload)
 		}
-		if tally := d.settled(t.Context(), records); tally.OK() || tally.Receipts != 2 ||
+		if tally := d.awaitRecount(t.Context(), records); tally.OK() || tally.Receipts != 2 ||
 			tally.Counted != 3 {
 			t.Errorf("a receipt that never comes: %+v", tally)
 		}
@@ -86,7 +86,7 @@ func TestTallyIsJudgedWithoutAKill(t *testing.T) {
 	} {
 		d := testDemo(t, 1)
 		d.tally, d.result.Rounds = c.tally, d.cfg.Rounds
-		d.judge()
+		d.checkResult()
 		if said := strings.Join(d.result.Problems, "; "); (said == "") != (c.said == "") ||
 			!strings.Contains(said, c.said) {
 			t.Errorf("%+v: problems %q, want %q", c.tally, said, c.said)

@@ -57,7 +57,7 @@ func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.S
 	from.Validate = func(p *model.Predictor) (model.Evaluation, error) {
 		return task.Evaluate(from.Task, p, a.Network.Outputs(), x, y, has...), nil
 	}
-	cfg := standalone.ForJob(a, spec.Rounds, jobspec.Stop(spec))
+	cfg := standalone.ForJob(a, spec.Rounds, jobspec.StopRule(spec))
 	cfg.Passes = min(cfg.Passes, int(spec.Rounds))
 	cfg.Pass.Seed = seeds.Derive("choir/baseline/v1", spec.Seed, name, 0)
 	if _, err = standalone.Train(ctx, cfg, m.Params, from); err != nil {
@@ -79,7 +79,7 @@ func Baselines(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Compared, err error) {
 	alone, together, err := descriptions[0].baselines(ctx, spec, schema, parts)
-	return alone.compared(), together.compared(), err
+	return alone.toCompared(), together.toCompared(), err
 }
 
 // baselines trains one model on each part and one on all of them. It returns how good the parts'
@@ -87,9 +87,9 @@ func Baselines(
 func (d *Description) baselines(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Training, err error) {
-	all := pool(parts)
+	all := poolRows(parts)
 	var statistics *schemas.Statistics // figures of models with the same statistics add up
-	if d.atHome {
+	if d.localTestOnly {
 		if statistics, err = schemas.NewStatistics(schema, schemas.Collect(schema, all.Train)); err != nil {
 			return local, central, fmt.Errorf("train the baselines: %w", err)
 		}
@@ -110,26 +110,26 @@ func (d *Description) baselines(
 	if err := g.Wait(); err != nil {
 		return local, central, err
 	}
-	if central, err = d.judge(models[len(parts):], []datasets.Parts{all}); err != nil {
+	if central, err = d.evaluate(models[len(parts):], []datasets.Parts{all}); err != nil {
 		return local, central, err
 	}
-	if d.atHome {
-		local, err = d.judge(models[:len(parts)], parts)
+	if d.localTestOnly {
+		local, err = d.evaluate(models[:len(parts)], parts)
 		return local, central, err
 	}
 	var each []Training
 	for _, m := range models[:len(parts)] {
-		t, err := d.judge([]*model.Model{m}, []datasets.Parts{all})
+		t, err := d.evaluate([]*model.Model{m}, []datasets.Parts{all})
 		if err != nil {
 			return local, central, err
 		}
 		each = append(each, t)
 	}
-	return mean(each), central, nil
+	return meanMetrics(each), central, nil
 }
 
-// mean returns the mean of each figure.
-func mean(all []Training) (t Training) {
+// meanMetrics returns the mean of each figure.
+func meanMetrics(all []Training) (t Training) {
 	over := func(of func(Training) []Figure) []Figure {
 		sum := append([]Figure(nil), of(all[0])...)
 		for i := range sum {
@@ -145,8 +145,8 @@ func mean(all []Training) (t Training) {
 	return t
 }
 
-// pool joins the rows of all parts.
-func pool(parts []datasets.Parts) (all datasets.Parts) {
+// poolRows joins the rows of all parts.
+func poolRows(parts []datasets.Parts) (all datasets.Parts) {
 	for _, p := range parts {
 		all.Train = append(all.Train, p.Train...)
 		all.Validation = append(all.Validation, p.Validation...)

@@ -69,35 +69,35 @@ func (d *demo) run(ctx context.Context) (_ *DemoResult, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, d.f.Close()) }()
-	for _, step := range []func(context.Context) error{d.trainAll, d.measure, d.audit, d.recount,
-		d.predict, d.unprotected} {
+	for _, step := range []func(context.Context) error{d.trainAll, d.evaluateVariants, d.audit, d.recount,
+		d.predict, d.trainWithoutPrivacy} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
 	}
-	d.judge()
-	d.result.known()
+	d.checkResult()
+	d.result.fillLegacyFields()
 	d.result.Seconds = time.Since(start).Seconds()
-	return d.result, d.write()
+	return d.result, d.writeReport()
 }
 
 // demo is a running demo.
 type demo struct {
-	cfg      DemoConfig
-	about    *Description
-	schema   *schemas.Schema
-	parts    []datasets.Parts
-	writeCSV func(io.Writer, []schemas.Row) error
-	spec     *choirv1.JobSpec
-	plain    *choirv1.JobSpec // spec without privacy and masks
-	net      *federation.Network
-	kill     *federation.LeaderKill // nil if no leader is to be killed
-	f        *federation.Federation
-	result   *DemoResult
-	bundle   []byte
-	kept     recount.Collector
-	tally    recount.Tally
-	warned   federation.LastWarning
+	cfg             DemoConfig
+	description     *Description
+	schema          *schemas.Schema
+	parts           []datasets.Parts
+	writeCSV        func(io.Writer, []schemas.Row) error
+	spec            *choirv1.JobSpec
+	unprotectedSpec *choirv1.JobSpec // spec without privacy and masks
+	net             *federation.Network
+	kill            *federation.LeaderKill // nil if no leader is to be killed
+	f               *federation.Federation
+	result          *DemoResult
+	bundle          []byte
+	collector       recount.Collector
+	tally           recount.Tally
+	lastWarning     federation.LastWarning
 
 	mu      sync.Mutex       // guards the fields below
 	sent    map[uint64]int64 // bytes that all nodes have sent by the end of each round
@@ -117,16 +117,16 @@ func newDemo(cfg DemoConfig) (*demo, error) {
 		return nil, err
 	}
 	d := &demo{
-		cfg: cfg, about: about, schema: from.schema, writeCSV: from.writeCSV,
+		cfg: cfg, description: about, schema: from.schema, writeCSV: from.writeCSV,
 		net: federation.NewNetwork(), sent: map[uint64]int64{},
-		adopted:  make(chan string, cfg.Nodes),
-		received: make(chan struct{}, 1),
-		spec:     about.job(from.schema, cfg.Nodes, cfg.Rounds, cfg.Seed),
-		plain:    about.job(from.schema, cfg.Nodes, cfg.Rounds, cfg.Seed),
+		adopted:         make(chan string, cfg.Nodes),
+		received:        make(chan struct{}, 1),
+		spec:            about.job(from.schema, cfg.Nodes, cfg.Rounds, cfg.Seed),
+		unprotectedSpec: about.job(from.schema, cfg.Nodes, cfg.Rounds, cfg.Seed),
 		result: &DemoResult{Seed: cfg.Seed, Coordinators: cfg.Coordinators, Nodes: cfg.Nodes,
 			Report: cfg.Report, About: about, names: from.names},
 	}
-	d.cfg.Log = d.warned.Watch(cfg.Log)
+	d.cfg.Log = d.lastWarning.Watch(cfg.Log)
 	for _, p := range partition.Rows(from.rows, from.owners, cfg.Nodes, cfg.Seed) {
 		d.parts = append(d.parts, datasets.Split(from.schema, p, cfg.Seed))
 	}
@@ -134,10 +134,10 @@ func newDemo(cfg DemoConfig) (*demo, error) {
 		d.kill = federation.NewLeaderKill(d.spec.Name, max(1, cfg.Rounds/2), d.net, time.Now)
 	}
 	if cfg.Epsilon != 0 {
-		err = d.protect()
+		err = d.enablePrivacy()
 	}
 	if err == nil && cfg.Masked {
-		err = d.mask()
+		err = d.enableMasks()
 	}
 	return d, err
 }
@@ -153,7 +153,7 @@ func (d *demo) federation() federation.FederationConfig {
 	}
 	ofKill := cfg.Coordinator.RoundClosed
 	cfg.Coordinator.RoundClosed = func(name string, e coordinator.RoundEvent) {
-		d.closed(e)
+		d.onRoundClosed(e)
 		if ofKill != nil {
 			ofKill(name, e)
 		}
@@ -161,9 +161,9 @@ func (d *demo) federation() federation.FederationConfig {
 	return cfg
 }
 
-// closed notes how many bytes nodes have sent by the end of a round, when the first coordinator
+// onRoundClosed notes how many bytes nodes have sent by the end of a round, when the first coordinator
 // reports it.
-func (d *demo) closed(e coordinator.RoundEvent) {
+func (d *demo) onRoundClosed(e coordinator.RoundEvent) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, known := d.sent[e.Round]; known {
@@ -177,7 +177,7 @@ func (d *demo) closed(e coordinator.RoundEvent) {
 // observe collects a node's receipts, and the payloads that they confirm.
 func (d *demo) observe(name string) node.Observer {
 	o := node.Observer{
-		Holding: d.kept.Holding,
+		Holding: d.collector.Holding,
 		Receipt: d.hold,
 		Released: func(string, uint64, string) {
 			select {
@@ -196,7 +196,7 @@ func (d *demo) observe(name string) node.Observer {
 }
 
 func (d *demo) hold(r audit.Receipt, payload []byte) {
-	d.kept.Receipt(r, payload)
+	d.collector.Receipt(r, payload)
 	select {
 	case d.received <- struct{}{}:
 	default: // a signal is pending already
@@ -218,15 +218,15 @@ func (d *demo) train(ctx context.Context) error {
 	if d.kill != nil {
 		d.kill.Attach(d.f)
 	}
-	d.kept.Job(d.spec)
+	d.collector.Job(d.spec)
 	if _, err := d.f.Operator().SubmitJob(ctx, &choirv1.SubmitJobRequest{Spec: d.spec}); err != nil {
 		return fmt.Errorf("submit job: %w", err)
 	}
-	stuck := time.AfterFunc(patience, d.stuck)
+	stuck := time.AfterFunc(stallTimeout, d.reportStall)
 	defer stuck.Stop()
 	s, err := d.f.WaitJob(ctx, d.spec.Name, func(s *choirv1.JobStatus) {
-		stuck.Reset(patience)
-		d.follow(s)
+		stuck.Reset(stallTimeout)
+		d.reportProgress(s)
 	})
 	if err != nil {
 		return err
@@ -240,7 +240,7 @@ func (d *demo) train(ctx context.Context) error {
 		if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.State != "closed" {
 			continue
 		}
-		d.point(r.Round-1, r.Evaluation) // a round measures the model that it starts from
+		d.addCurvePoint(r.Round-1, r.Evaluation) // a round measures the model that it starts from
 		d.result.Sent = append(d.result.Sent, SentPoint{Round: r.Round, Updates: int(r.Accepted),
 			Bytes: d.sent[r.Round] - d.sent[r.Round-1]})
 		d.result.Model.Digest = fmt.Sprintf("%x", r.Model)
@@ -251,36 +251,36 @@ func (d *demo) train(ctx context.Context) error {
 	return nil
 }
 
-// point adds the published figures of the model after a number of training rounds, if there are
+// addCurvePoint adds the published figures of the model after a number of training rounds, if there are
 // any.
-func (d *demo) point(after uint64, e *choirv1.EvaluationSum) {
+func (d *demo) addCurvePoint(after uint64, e *choirv1.EvaluationSum) {
 	if e.GetExamples() > 0 && d.result.Privacy == nil {
-		d.result.Learning = append(d.result.Learning, Learnt{after, published(e)})
+		d.result.Learning = append(d.result.Learning, Learnt{after, publishedMetrics(e)})
 	}
 }
 
-// published returns the figures that coordinators publish.
-func published(e *choirv1.EvaluationSum) (all []Figure) {
+// publishedMetrics returns the figures that coordinators publish.
+func publishedMetrics(e *choirv1.EvaluationSum) (all []Figure) {
 	for _, f := range e.GetFigures() {
 		all = append(all, Figure{Key: f.Key, Title: f.Title, Value: float64(f.Millionths) / 1e6})
 	}
 	return all
 }
 
-// patience is how long nothing may happen before the demo reports the last warning.
-const patience = 10 * time.Second
+// stallTimeout is how long nothing may happen before the demo reports the last warning.
+const stallTimeout = 10 * time.Second
 
-// stuck reports what may be the cause of a delay.
-func (d *demo) stuck() {
-	stage := fmt.Sprintf("nothing has happened for %v", patience)
-	if w := d.warned.Text(); w != "" {
+// reportStall reports what may be the cause of a delay.
+func (d *demo) reportStall() {
+	stage := fmt.Sprintf("nothing has happened for %v", stallTimeout)
+	if w := d.lastWarning.Text(); w != "" {
 		stage += ", last warning: " + w
 	}
 	d.progress(stage)
 }
 
-// follow reports progress when the job's state changes.
-func (d *demo) follow(s *choirv1.JobStatus) {
+// reportProgress reports progress when the job's state changes.
+func (d *demo) reportProgress(s *choirv1.JobStatus) {
 	stage := "gathering statistics"
 	d.mu.Lock()
 	if n := len(s.Rounds); n > 0 {
@@ -298,15 +298,15 @@ func (d *demo) follow(s *choirv1.JobStatus) {
 			stage = "leader " + d.kill.Victim() + " was killed; electing another"
 		}
 	}
-	again := d.done.Stage == stage && d.done.Round == s.Round
+	unchanged := d.done.Stage == stage && d.done.Round == s.Round
 	d.done.Round = s.Round
 	for _, r := range s.Rounds {
-		if all := published(r.Evaluation); len(all) > 0 {
-			d.done.Best, d.done.AUC, d.done.After = all[0], find(all, "auc"), r.Round-1
+		if all := publishedMetrics(r.Evaluation); len(all) > 0 {
+			d.done.Best, d.done.AUC, d.done.After = all[0], findMetric(all, "auc"), r.Round-1
 		}
 	}
 	d.mu.Unlock()
-	if !again {
+	if !unchanged {
 		d.progress(stage)
 	}
 }
@@ -327,7 +327,7 @@ func (d *demo) trainAll(ctx context.Context) error {
 
 // baselines trains on each node's data alone, and on all data together.
 func (d *demo) baselines(ctx context.Context) error {
-	local, central, err := d.about.baselines(ctx, d.plain, d.schema, d.parts)
+	local, central, err := d.description.baselines(ctx, d.unprotectedSpec, d.schema, d.parts)
 	if err != nil {
 		return err
 	}

@@ -255,7 +255,7 @@ func TestDemoPageHoldsNoRow(t *testing.T) {
 	t.Parallel()
 	d := testDemo(t, 1)
 	s := fixture.NewSecret(t, d.schema)
-	d.spec.Schema, d.plain.Schema = d.schema.Encode(), d.schema.Encode()
+	d.spec.Schema, d.unprotectedSpec.Schema = d.schema.Encode(), d.schema.Encode()
 	d.spec.GateInt8Ppm, d.spec.GateStudentPpm = 1_000_000, 1_000_000
 	rows := d.parts[0].Train
 	copy(rows, s.Plant(d.schema, rows[:5]))

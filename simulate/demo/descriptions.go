@@ -25,17 +25,17 @@ type Description struct {
 
 	read    func() (*source, error)
 	job     func(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec
-	figures []Figure // shown in this order, without values
+	metrics []Figure // shown in this order, without values
 	// Nodes alone are judged on their own rows. Otherwise each is judged on the rows of all nodes.
-	atHome  bool
-	request string // asks for a prediction; empty: for the first held-out row
+	localTestOnly bool
+	request       string // asks for a prediction; empty: for the first held-out row
 
-	Rows, Owner  string // in words: "the web-shop sessions", "region"
-	Explained    string // what the charted figures mean
-	Source       string // of the data, with its licence
-	Smaller      string // what the demo leaves out to end soon, and what does not; may be empty
-	sums         string // what the first figure of a round follows from
-	answer, unit string // what the prediction says, and its unit
+	Rows, Owner          string // in words: "the web-shop sessions", "region"
+	Explained            string // what the charted figures mean
+	Source               string // of the data, with its licence
+	Smaller              string // what the demo leaves out to end soon, and what does not; may be empty
+	sums                 string // what the first figure of a round follows from
+	predictionName, unit string // what the prediction says, and its unit
 }
 
 var (
@@ -49,9 +49,9 @@ var descriptions = []*Description{
 		Name: "purchase", About: "Does a visit to a web shop end in a purchase? Nine regions.",
 		Nodes: 9, Rounds: 20, read: shoppers,
 		job:     federation.PurchaseJob,
-		figures: []Figure{auc, accuracy},
+		metrics: []Figure{auc, accuracy},
 		Rows:    "the web-shop sessions", Owner: "region", sums: "summed histograms",
-		answer: "this session ends in a purchase with a probability of", unit: "%",
+		predictionName: "this session ends in a purchase with a probability of", unit: "%",
 		Explained: "AUC is the chance that the model rates a visit with a purchase above one without: .5 is guessing, 1 is perfect. Cross entropy is how far its answers are from the truth, in nat.",
 		Source:    "Online Shoppers Purchasing Intention, 12,330 web-shop sessions, Sakar et al. 2019, CC BY 4.0",
 	},
@@ -64,14 +64,14 @@ var descriptions = []*Description{
 			Local: fedavg.LocalSettings{Batch: 128, Negatives: 256, LearningRate: .003,
 				Optimiser: model.Optimiser{Kind: "adam"}},
 		}, func(*choirv1.JobSpec) {}),
-		figures: []Figure{{Key: "ndcg@10", Title: "NDCG@10"}, {Key: "hr@10", Title: "HR@10"}},
-		atHome:  true,
-		request: `{"inputs":[{"name":"history","datatype":"BYTES","shape":[1],"data":["622"]}]}`,
-		Rows:    "the purchases", Owner: "shop", sums: "sums",
-		answer:    "after a green teacup, the shop offers",
-		Smaller:   "a quarter of the customers; choir simulate run next-item has all",
-		Explained: "HR@10 is the share of purchases that were among the ten offered items. NDCG@10 counts them more the higher they stood. Cross entropy is how far the answers are from the truth, in nat.",
-		Source:    "Online Retail, Chen et al. 2012, CC BY 4.0; a quarter of the customers, dealt to shops by chance",
+		metrics:       []Figure{{Key: "ndcg@10", Title: "NDCG@10"}, {Key: "hr@10", Title: "HR@10"}},
+		localTestOnly: true,
+		request:       `{"inputs":[{"name":"history","datatype":"BYTES","shape":[1],"data":["622"]}]}`,
+		Rows:          "the purchases", Owner: "shop", sums: "sums",
+		predictionName: "after a green teacup, the shop offers",
+		Smaller:        "a quarter of the customers; choir simulate run next-item has all",
+		Explained:      "HR@10 is the share of purchases that were among the ten offered items. NDCG@10 counts them more the higher they stood. Cross entropy is how far the answers are from the truth, in nat.",
+		Source:         "Online Retail, Chen et al. 2012, CC BY 4.0; a quarter of the customers, dealt to shops by chance",
 	},
 	{
 		Name: "questions", About: "What does a customer of a bank ask about? 77 intents, twenty desks.",
@@ -82,16 +82,16 @@ var descriptions = []*Description{
 				Optimiser: model.Optimiser{Kind: "adam"}, LogitAdjustment: true},
 			Strategy: fedavg.StrategySettings{Name: "fedavg", ServerRate: 2},
 		}, func(spec *choirv1.JobSpec) { spec.PrunePercent, spec.GatePrunedPpm = 50, 10_000 }),
-		figures: []Figure{accuracy,
+		metrics: []Figure{accuracy,
 			{Key: "surest_80", Title: "of the surest 80 %", Percent: true},
 			{Key: "f1", Title: "macro F1"}},
-		atHome:  true,
-		request: `{"inputs":[{"name":"text","datatype":"BYTES","shape":[1],"data":["My new card has not come yet. Where is it?"]}]}`,
-		Rows:    "the questions of customers", Owner: "desk", sums: "sums",
-		answer:    "the customer asks about",
-		Smaller:   "few rounds and a small table; the experiment banking77-questions has more",
-		Explained: "Accuracy is the share of questions whose intent the model names. Cross entropy is how far its answers are from the truth, in nat.",
-		Source:    "BANKING77, 13,083 questions to a bank, Casanueva et al. 2020, CC BY 4.0; dealt to desks by chance",
+		localTestOnly: true,
+		request:       `{"inputs":[{"name":"text","datatype":"BYTES","shape":[1],"data":["My new card has not come yet. Where is it?"]}]}`,
+		Rows:          "the questions of customers", Owner: "desk", sums: "sums",
+		predictionName: "the customer asks about",
+		Smaller:        "few rounds and a small table; the experiment banking77-questions has more",
+		Explained:      "Accuracy is the share of questions whose intent the model names. Cross entropy is how far its answers are from the truth, in nat.",
+		Source:         "BANKING77, 13,083 questions to a bank, Casanueva et al. 2020, CC BY 4.0; dealt to desks by chance",
 	},
 	{
 		Name: "risk", About: "Is a loan to a small firm paid back? Fifty states.",
@@ -99,11 +99,11 @@ var descriptions = []*Description{
 		job: job("risk", fedavg.Settings{
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{32}},
 			Local:        fedavg.LocalSettings{Epochs: 1, Batch: 16},
-		}, anyStudent),
-		figures: []Figure{auc, {Key: "average_precision", Title: "average precision"}, accuracy},
-		atHome:  true,
-		Rows:    "the loans", Owner: "state", sums: "summed histograms",
-		answer: "this loan is lost with a probability of", unit: "%",
+		}, relaxStudentGate),
+		metrics:       []Figure{auc, {Key: "average_precision", Title: "average precision"}, accuracy},
+		localTestOnly: true,
+		Rows:          "the loans", Owner: "state", sums: "summed histograms",
+		predictionName: "this loan is lost with a probability of", unit: "%",
 		Smaller:   "few rounds; choir simulate run risk-by-state has 60",
 		Explained: "AUC is the chance that the model rates a lost loan above one that was paid back: .5 is guessing, 1 is perfect. Cross entropy is how far its answers are from the truth, in nat.",
 		Source:    "17,491 loans with a guarantee of the U.S. Small Business Administration, 1989 to 2010, Li et al. 2018, public domain",
@@ -116,13 +116,13 @@ var descriptions = []*Description{
 			Local:        fedavg.LocalSettings{Epochs: 2, Clip: 1}, // unclipped, a node can diverge
 			Strategy:     fedavg.StrategySettings{Name: "scaffold"},
 			Head:         model.Head{Quantiles: []float64{.1, .9}},
-		}, anyStudent),
-		figures: []Figure{{Key: "rmse", Title: "RMSE"}, {Key: "mae", Title: "MAE"},
+		}, relaxStudentGate),
+		metrics: []Figure{{Key: "rmse", Title: "RMSE"}, {Key: "mae", Title: "MAE"},
 			{Key: "r2", Title: "R²"}, {Key: "in_window", Title: "in the window", Percent: true}},
-		atHome:  true,
-		request: `{"inputs":[{"name":"pickup","datatype":"BYTES","shape":[1],"data":["Central Harlem"]},{"name":"dropoff","datatype":"BYTES","shape":[1],"data":["JFK Airport"]},{"name":"start","datatype":"BYTES","shape":[1],"data":["2024-03-29 17:30"]},{"name":"miles","datatype":"FP64","shape":[1],"data":[17.5]}]}`,
-		Rows:    "the taxi trips", Owner: "zone", sums: "sums",
-		answer: "this trip takes", unit: "minutes",
+		localTestOnly: true,
+		request:       `{"inputs":[{"name":"pickup","datatype":"BYTES","shape":[1],"data":["Central Harlem"]},{"name":"dropoff","datatype":"BYTES","shape":[1],"data":["JFK Airport"]},{"name":"start","datatype":"BYTES","shape":[1],"data":["2024-03-29 17:30"]},{"name":"miles","datatype":"FP64","shape":[1],"data":[17.5]}]}`,
+		Rows:          "the taxi trips", Owner: "zone", sums: "sums",
+		predictionName: "this trip takes", unit: "minutes",
 		Smaller:   "few rounds; choir simulate run delivery-by-zone has 100",
 		Explained: "RMSE is how far predictions are from the truth, in minutes, where large errors count more. R² is the part of the differences between trips that the model explains. The window is meant to hold 80 % of the trips.",
 		Source:    "50,255 trips with green taxis, NYC Taxi & Limousine Commission, March 2024, open data",
@@ -156,9 +156,9 @@ func job(
 	}
 }
 
-// anyStudent lets students be worse than usual. They learn from made-up rows, which do not show how
+// relaxStudentGate lets students be worse than usual. They learn from made-up rows, which do not show how
 // the columns belong together.
-func anyStudent(spec *choirv1.JobSpec) { spec.GateStudentPpm = 50_000 }
+func relaxStudentGate(spec *choirv1.JobSpec) { spec.GateStudentPpm = 50_000 }
 
 // source has the rows of a demo.
 type source struct {

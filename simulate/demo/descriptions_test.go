@@ -48,13 +48,13 @@ func TestDescriptions(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, trained := range []string{"federated", "local_mean", "central"} {
-				for _, f := range d.figures {
+				for _, f := range d.metrics {
 					if _, there := shown.Metrics[trained][f.Key]; !there {
 						t.Errorf("%s lacks %s: %s", trained, f.Key, text)
 					}
 				}
 			}
-			key, want := d.figures[0].Key, floors[d.Name]
+			key, want := d.metrics[0].Key, floors[d.Name]
 			if got := shown.Metrics["federated"][key]; !(got > 0 && got >= want[0] && got <= want[1]) {
 				t.Errorf("%s is %v, want %v to %v", key, got, want[0], want[1])
 			}
@@ -62,7 +62,7 @@ func TestDescriptions(t *testing.T) {
 				shown.Variants[0][key] == nil {
 				t.Errorf("prediction or variants lack something: %s", text)
 			}
-			if _, page := pageOf(t, r); !strings.Contains(page, d.answer) ||
+			if _, page := pageOf(t, r); !strings.Contains(page, d.predictionName) ||
 				!strings.Contains(page, d.Source) {
 				t.Error("the page lacks the answer or the source")
 			}

@@ -37,12 +37,12 @@ func TestSummedHistogramsAreNearlyExact(t *testing.T) {
 			}
 			spec := federation.PurchaseJob(schema, nodes, rounds, seed)
 			averaged(t, spec, schema, parts, func(round uint64, m *model.Model) {
-				gap, err := sumsGap(m, pool(parts).Validation)
+				gap, err := histogramGap(m, poolRows(parts).Validation)
 				if err != nil {
 					t.Fatal(err)
 				}
 				worst = max(worst, gap)
-				if gap > histogramError {
+				if gap > maxHistogramError {
 					t.Errorf("%d nodes, seed %d, after round %d: %.6f off the exact AUC", nodes, seed, round, gap)
 				}
 			})
@@ -58,7 +58,7 @@ func averaged(
 	each func(uint64, *model.Model),
 ) {
 	t.Helper()
-	statistics, err := schemas.NewStatistics(schema, schemas.Collect(schema, pool(parts).Train))
+	statistics, err := schemas.NewStatistics(schema, schemas.Collect(schema, poolRows(parts).Train))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,16 +5,16 @@ import (
 	"encoding/json"
 )
 
-// object is a JSON object that keeps the order of its keys.
-type object []member
+// orderedObject is a JSON object that keeps the order of its keys.
+type orderedObject []objectField
 
-type member struct {
+type objectField struct {
 	key   string
 	value any
 }
 
 // MarshalJSON implements json.Marshaler.
-func (o object) MarshalJSON() ([]byte, error) {
+func (o orderedObject) MarshalJSON() ([]byte, error) {
 	b := bytes.NewBufferString("{")
 	for i, m := range o {
 		key, err := json.Marshal(m.key)
@@ -39,19 +39,19 @@ func (o object) MarshalJSON() ([]byte, error) {
 // MarshalJSON returns the form that scripts rely on. Figures have their own names: auc, accuracy or
 // others, as the demo has them.
 func (r *DemoResult) MarshalJSON() ([]byte, error) {
-	metrics, variants := object{}, []object{}
+	metrics, variants := orderedObject{}, []orderedObject{}
 	for _, t := range r.Trained {
-		metrics = append(metrics, member{t.Key, figures(t.Held)})
+		metrics = append(metrics, objectField{t.Key, metricsObject(t.Held)})
 	}
 	for _, v := range r.Variants {
-		variants = append(variants, object{{"name", v.Name}, {"bytes", v.Bytes},
+		variants = append(variants, orderedObject{{"name", v.Name}, {"bytes", v.Bytes},
 			{v.Figure.Key, v.Figure.Value}, {"p50_us", v.P50}, {"p99_us", v.P99}})
 	}
-	prediction := object{{"model_version", r.Prediction.ModelVersion}}
+	prediction := orderedObject{{"model_version", r.Prediction.ModelVersion}}
 	for _, o := range r.Outputs {
-		prediction = append(prediction, member{o.Name, o.Value})
+		prediction = append(prediction, objectField{o.Name, o.Value})
 	}
-	all := object{
+	all := orderedObject{
 		{"seed", r.Seed}, {"coordinators", r.Coordinators}, {"nodes", r.Nodes},
 		{"rounds_committed", r.Rounds}, {"seconds", r.Seconds}, {"model", r.Model},
 		{"metrics", metrics}, {"variants", variants}, {"uplink_bytes_per_node_round", r.Uplink},
@@ -59,17 +59,17 @@ func (r *DemoResult) MarshalJSON() ([]byte, error) {
 		{"report", r.Report},
 	}
 	if r.Privacy != nil {
-		all = append(all, member{"privacy", r.Privacy})
+		all = append(all, objectField{"privacy", r.Privacy})
 	}
 	if r.Masks != nil {
-		all = append(all, member{"masks", r.Masks})
+		all = append(all, objectField{"masks", r.Masks})
 	}
 	return json.Marshal(all)
 }
 
-func figures(all []Figure) (o object) {
+func metricsObject(all []Figure) (o orderedObject) {
 	for _, f := range all {
-		o = append(o, member{f.Key, f.Value})
+		o = append(o, objectField{f.Key, f.Value})
 	}
 	return o
 }

@@ -21,10 +21,10 @@ func (d *demo) predict(ctx context.Context) error {
 		return fmt.Errorf("wait for a node to serve the release: %w", ctx.Err())
 	}
 	url := "http://" + d.f.Node(name).Address() + "/v2/models/" + d.spec.Model + "/infer"
-	body := []byte(d.about.request)
+	body := []byte(d.description.request)
 	if len(body) == 0 {
 		var err error
-		if body, err = inferBody(d.schema, pool(d.parts).Held[0]); err != nil {
+		if body, err = inferBody(d.schema, poolRows(d.parts).Held[0]); err != nil {
 			return err
 		}
 	}

@@ -19,27 +19,27 @@ var pageText string
 var page = template.Must(template.New("report").Funcs(template.FuncMap{
 	"pct":   func(x float64) string { return fmt.Sprintf("%.2f\u00a0%%", 100*x) },
 	"shown": func(f Figure) string { return strings.ReplaceAll(f.String(), " ", "\u00a0") },
-	"us":    latencyText,
-	"num":   grouped,
-	"count": func(n any, noun string) string { return format.Plural(grouped(n), noun, noun+"s") },
+	"us":    formatLatency,
+	"num":   groupThousands,
+	"count": func(n any, noun string) string { return format.Plural(groupThousands(n), noun, noun+"s") },
 	"short": func(digest string) string { return digest[:min(12, len(digest))] + "…" },
 }).Parse(pageText))
 
 // WriteReport writes the demo's HTML page.
 func WriteReport(w io.Writer, r *DemoResult) error {
-	curve, untrained := drawn(r.Learning)
+	curve, untrained := trimCurve(r.Learning)
 	var killed float64 // round of the kill; 0: nobody was killed
 	if r.Failover.Victim != "" {
 		killed = float64(r.Failover.Round)
 	}
 	learning := func(of Figure) template.HTML {
 		value := func(name string, all []Figure) string {
-			return fmt.Sprintf("%s: %.4f", name, find(all, of.Key))
+			return fmt.Sprintf("%s: %.4f", name, findMetric(all, of.Key))
 		}
-		c := plot.Chart{Title: capital(of.Title), XLabel: "training rounds done"}
+		c := plot.Chart{Title: capitalise(of.Title), XLabel: "training rounds done"}
 		line := plot.Line{End: true}
 		for _, p := range curve {
-			line.X, line.Y = append(line.X, float64(p.Round)), append(line.Y, find(p.Figures, of.Key))
+			line.X, line.Y = append(line.X, float64(p.Round)), append(line.Y, findMetric(p.Figures, of.Key))
 			if p.Round == r.Rounds {
 				line.Name = value("the federation at the end", p.Figures)
 			}
@@ -48,10 +48,10 @@ func WriteReport(w io.Writer, r *DemoResult) error {
 		for _, t := range r.Trained {
 			if len(t.Validation) > 0 && t.Key != "federated" {
 				c.Levels = append(c.Levels,
-					plot.Level{Name: value(t.Name, t.Validation), Y: find(t.Validation, of.Key)})
+					plot.Level{Name: value(t.Name, t.Validation), Y: findMetric(t.Validation, of.Key)})
 			}
 		}
-		return draw(c, killed-0.5) // in the middle of the round
+		return drawChart(c, killed-0.5) // in the middle of the round
 	}
 	var charts []template.HTML
 	if len(curve) > 0 {
@@ -64,11 +64,11 @@ func WriteReport(w io.Writer, r *DemoResult) error {
 			append(sent, float64(p.Bytes)/1000/float64(max(p.Updates, 1)))
 	}
 	err := page.Execute(w, map[string]any{
-		"R": r, "F": r.Failover, "About": r.about(), "Style": template.CSS(plot.Style),
-		"Untrained": untrained, "Smallest": smallest(r.Released),
-		"Request": laidOut(r.Request), "Answer": laidOut(r.Answer),
+		"R": r, "F": r.Failover, "About": r.description(), "Style": template.CSS(plot.Style),
+		"Untrained": untrained, "Smallest": smallestVariant(r.Released),
+		"Request": indentJSON(r.Request), "Answer": indentJSON(r.Answer),
 		"Charts": charts, "Said": r.Said(),
-		"Bytes": draw(plot.Chart{Title: "kB sent by each node, including TLS", XLabel: "round",
+		"Bytes": drawChart(plot.Chart{Title: "kB sent by each node, including TLS", XLabel: "round",
 			Lines: []plot.Line{{X: x, Y: sent}}}, killed),
 	})
 	if err != nil {
@@ -77,47 +77,47 @@ func WriteReport(w io.Writer, r *DemoResult) error {
 	return nil
 }
 
-// capital makes the first letter of a title large.
-func capital(title string) string { return strings.ToUpper(title[:1]) + title[1:] }
+// capitalise makes the first letter of a title large.
+func capitalise(title string) string { return strings.ToUpper(title[:1]) + title[1:] }
 
 // Said is what the prediction says, in words.
 func (r *DemoResult) Said() string {
-	a := r.about()
+	a := r.description()
 	if len(r.Outputs) == 0 {
-		return a.answer
+		return a.predictionName
 	}
 	if list, ok := r.Outputs[0].Value.([]any); ok {
-		return fmt.Sprintf("%s first the %s", a.answer, r.names[list[0]])
+		return fmt.Sprintf("%s first the %s", a.predictionName, r.names[list[0]])
 	}
 	value, number := r.Outputs[0].Value.(float64)
 	switch {
 	case !number:
-		return fmt.Sprintf("%s %v", a.answer, r.Outputs[0].Value)
+		return fmt.Sprintf("%s %v", a.predictionName, r.Outputs[0].Value)
 	case a.unit == "%":
-		return fmt.Sprintf("%s %.2f\u00a0%%", a.answer, 100*value)
+		return fmt.Sprintf("%s %.2f\u00a0%%", a.predictionName, 100*value)
 	}
-	return fmt.Sprintf("%s %.1f\u00a0%s", a.answer, value, a.unit)
+	return fmt.Sprintf("%s %.1f\u00a0%s", a.predictionName, value, a.unit)
 }
 
-// draw draws a chart, with the kill marked at x if x is positive.
-func draw(c plot.Chart, x float64) template.HTML {
+// drawChart draws a chart, with the kill marked at x if x is positive.
+func drawChart(c plot.Chart, x float64) template.HTML {
 	if x > 0 {
 		c.Marks = []plot.Mark{{X: x, Text: "leader killed"}}
 	}
 	return template.HTML(c.SVG()) // our own markup, with its texts escaped
 }
 
-// drawn drops the untrained model from a curve that has enough points without it. Beside a model
+// trimCurve drops the untrained model from a curve that has enough points without it. Beside a model
 // that guesses, all later progress would look like a flat line.
-func drawn(curve []Learnt) (points []Learnt, untrained *Learnt) {
+func trimCurve(curve []Learnt) (points []Learnt, untrained *Learnt) {
 	if len(curve) > 4 && curve[0].Round == 0 {
 		return curve[1:], &curve[0]
 	}
 	return curve, nil
 }
 
-// smallest returns the variant with the fewest bytes, or nil if there is none.
-func smallest(vs []DemoVariant) *DemoVariant {
+// smallestVariant returns the variant with the fewest bytes, or nil if there is none.
+func smallestVariant(vs []DemoVariant) *DemoVariant {
 	if len(vs) == 0 {
 		return nil
 	}
@@ -125,20 +125,20 @@ func smallest(vs []DemoVariant) *DemoVariant {
 	return &v
 }
 
-// latencyText formats microseconds.
-func latencyText(us float64) string {
+// formatLatency formats microseconds.
+func formatLatency(us float64) string {
 	if us >= 1000 {
 		return fmt.Sprintf("%.1f\u00a0ms", us/1000)
 	}
 	return fmt.Sprintf("%.1f\u00a0µs", us)
 }
 
-// grouped puts commas between the thousands of a whole number.
-func grouped(n any) string { return format.Thousands(fmt.Sprint(n), ",") }
+// groupThousands puts commas between the thousands of a whole number.
+func groupThousands(n any) string { return format.Thousands(fmt.Sprint(n), ",") }
 
-// laidOut breaks JSON into lines at its two outer levels, so that each input of a prediction has
+// indentJSON breaks JSON into lines at its two outer levels, so that each input of a prediction has
 // its own line.
-func laidOut(text string) string {
+func indentJSON(text string) string {
 	var b strings.Builder
 	depth, quoted, escaped := 0, false, false
 	line := func() { b.WriteString("\n" + strings.Repeat("  ", depth)) }

@@ -85,12 +85,12 @@ func TestReport(t *testing.T) {
 
 func TestJSONIsLaidOut(t *testing.T) {
 	const want = "{\n  \"inputs\": [\n    {\"name\": \"a\", \"data\": [1]},\n    {\"name\": \"b,{\", \"data\": [\"\\\"x\"]}\n  ]\n}"
-	if got := laidOut(shown().Request); got != want || !json.Valid([]byte(got)) {
+	if got := indentJSON(shown().Request); got != want || !json.Valid([]byte(got)) {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 	for in, want := range map[string]string{"1": "1", "12": "12", "123": "123", "1234": "1,234",
 		"1234567": "1,234,567", "-123": "-123", "-1234": "-1,234"} {
-		if got := grouped(in); got != want {
+		if got := groupThousands(in); got != want {
 			t.Errorf("%s is written %s, want %s", in, got, want)
 		}
 	}

@@ -50,20 +50,20 @@ type DemoResult struct {
 
 // Alone describes the models that saw one node's data each.
 func (r *DemoResult) Alone() string {
-	owner, about := "node", r.about()
+	owner, about := "node", r.description()
 	if r.Nodes == about.Nodes {
 		owner = about.Owner
 	}
-	if about.atHome {
+	if about.localTestOnly {
 		return fmt.Sprintf("each %s alone, on its own", owner)
 	}
 	return fmt.Sprintf("each %s alone (mean of %d)", owner, r.Nodes)
 }
 
-// known fills the fields for programs that know only yes-or-no labels.
-func (r *DemoResult) known() {
+// fillLegacyFields fills the fields for programs that know only yes-or-no labels.
+func (r *DemoResult) fillLegacyFields() {
 	for _, t := range r.Trained {
-		switch c := t.compared(); t.Key {
+		switch c := t.toCompared(); t.Key {
 		case "federated":
 			r.Metrics.Federated = c.Held
 		case "local_mean":
@@ -73,7 +73,7 @@ func (r *DemoResult) known() {
 		}
 	}
 	for _, p := range r.Learning {
-		r.Curve = append(r.Curve, CurvePoint{p.Round, validated(p.Figures)})
+		r.Curve = append(r.Curve, CurvePoint{p.Round, toValidated(p.Figures)})
 	}
 	for _, o := range r.Outputs {
 		if p, ok := o.Value.(float64); ok && o.Name == "probability" {
@@ -82,13 +82,13 @@ func (r *DemoResult) known() {
 	}
 }
 
-// about is the demo that was shown.
-func (r *DemoResult) about() *Description { return cmp.Or(r.About, descriptions[0]) }
+// description is the demo that was shown.
+func (r *DemoResult) description() *Description { return cmp.Or(r.About, descriptions[0]) }
 
 // SumsGap says how exact the first figure of rounds is.
 func (r *DemoResult) SumsGap() string {
-	a := r.about()
-	return fmt.Sprintf("%s from %s differs from the exact one by %.6f", a.figures[0].Title, a.sums,
+	a := r.description()
+	return fmt.Sprintf("%s from %s differs from the exact one by %.6f", a.metrics[0].Title, a.sums,
 		r.HistogramGap)
 }
 

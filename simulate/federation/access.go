@@ -25,7 +25,7 @@ func (f *Federation) Addresses() []string {
 // Credential makes a person's credential, certified by the root. For an officer it also admits the
 // key.
 func (f *Federation) Credential(role seal.Role, name string) (*seal.Credential, error) {
-	c, err := f.certify(role, name)
+	c, err := f.issueKey(role, name)
 	if err != nil || role != seal.RoleOfficer {
 		return c, err
 	}

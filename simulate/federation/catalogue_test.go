@@ -43,7 +43,7 @@ func TestCatalogueIsNotFetchedWithEveryTask(t *testing.T) {
 }
 
 func shopsWithCatalogue(t *testing.T, ids int) *shops {
-	s := &shops{t: t, lines: map[string]*slowline.Line{}, rng: rand.New(rand.NewPCG(1, 0))}
+	s := &shops{t: t, lines: map[string]*slowline.Link{}, rng: rand.New(rand.NewPCG(1, 0))}
 	schema := visits(t)
 	listed := schemas.Column{Name: "card", Kind: schemas.ID, Owner: true, Required: true, Min: 1,
 		Max: float64(ids)}
@@ -60,7 +60,7 @@ func shopsWithCatalogue(t *testing.T, ids int) *shops {
 	cfg := FederationConfig{Coordinators: 3, Schema: schema, Serve: true,
 		Network: NewMemoryNetwork(), Heartbeat: 2 * time.Second, Variant: "float32", tuneNode: s.tune}
 	for i := range 2 {
-		s.lines[NodeName(i)] = &slowline.Line{}
+		s.lines[NodeName(i)] = &slowline.Link{}
 		cfg.Parts = append(cfg.Parts, datasets.Parts{Train: rows(), Validation: rows(), Held: rows()})
 	}
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // bytes under way arrive

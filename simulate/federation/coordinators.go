@@ -29,9 +29,9 @@ type coordinatorSetup struct {
 	done   chan error // receives what Run returned
 }
 
-// certificateLife returns how long certificates of coordinators and people are valid. That is short
+// certificateLifetime returns how long certificates of coordinators and people are valid. That is short
 // for an experiment that saves its keys to be resumed.
-func (f *Federation) certificateLife() time.Duration {
+func (f *Federation) certificateLifetime() time.Duration {
 	if f.cfg.Deployed || f.cfg.Lasting == "" {
 		return coordinator.CertificateLife
 	}
@@ -52,7 +52,7 @@ type coordinatorIdentity struct {
 
 // newIdentity makes a coordinator's keys, certified by the root.
 func (f *Federation) newIdentity(name string) (*coordinatorIdentity, error) {
-	cred, err := f.certify(seal.RoleCoordinator, name)
+	cred, err := f.issueKey(seal.RoleCoordinator, name)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (f *Federation) newIdentity(name string) (*coordinatorIdentity, error) {
 		return nil, err
 	}
 	issuer, err := f.authority.CertifyIssuer(name, key.Public().(ed25519.PublicKey), f.cfg.Now(),
-		f.certificateLife())
+		f.certificateLifetime())
 	if err != nil {
 		return nil, err
 	}

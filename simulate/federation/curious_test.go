@@ -118,7 +118,7 @@ func (c *curious) vanish(seed uint64) {
 	var struck sync.Map // by round
 	c.onStep(func(m moment) {
 		rng := rand.New(rand.NewPCG(seed, m.round))
-		victim, step := NodeName(rng.IntN(founders)), steps[rng.IntN(len(steps))]
+		victim, step := NodeName(rng.IntN(founders)), maskedSteps[rng.IntN(len(maskedSteps))]
 		if m.round%3 == 1 { // its peers then send their inputs, and the shares of its pair seed
 			step = "input"
 		}

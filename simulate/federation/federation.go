@@ -145,7 +145,7 @@ func (f *Federation) create() (err error) {
 		return err
 	}
 	f.root = f.authority.Certificate()
-	if f.operator, err = f.certify(seal.RoleOperator, "operator"); err != nil {
+	if f.operator, err = f.issueKey(seal.RoleOperator, "operator"); err != nil {
 		return err
 	}
 	for i := range f.cfg.Coordinators {
@@ -158,7 +158,7 @@ func (f *Federation) create() (err error) {
 	if err := f.startCoordinators(); err != nil {
 		return err
 	}
-	if err := f.awaitFounding(); err != nil {
+	if err := f.awaitBootstrap(); err != nil {
 		return fmt.Errorf("wait for the coordinators: %w", err)
 	}
 	tokens, err := f.tokens(len(f.nodeNames()))
@@ -168,16 +168,16 @@ func (f *Federation) create() (err error) {
 	return f.startNodes(func(i int, e *runningNode) error { return f.enrol(i, e, tokens[i]) })
 }
 
-// awaitFounding returns when the federation is founded. Until then, the call is unavailable.
-func (f *Federation) awaitFounding() error {
+// awaitBootstrap returns when the federation is founded. Until then, the call is unavailable.
+func (f *Federation) awaitBootstrap() error {
 	return f.Retry(f.ctx, func(ctx context.Context) error {
 		_, err := f.Operator().ListCertificates(ctx, &choirv1.ListCertificatesRequest{})
 		return err
 	})
 }
 
-// certify makes a key, certified by the root.
-func (f *Federation) certify(role seal.Role, name string) (*seal.Credential, error) {
+// issueKey makes a key, certified by the root.
+func (f *Federation) issueKey(role seal.Role, name string) (*seal.Credential, error) {
 	key, err := seal.NewKey(entropy.Reader(f.ctx, name))
 	if err != nil {
 		return nil, err
@@ -186,7 +186,7 @@ func (f *Federation) certify(role seal.Role, name string) (*seal.Credential, err
 		return nil, fmt.Errorf("certify %s %s: the root's key was not kept", role, name)
 	}
 	chain, err := f.authority.Certify(role, name, key.Public().(ed25519.PublicKey), f.cfg.Now(),
-		f.certificateLife())
+		f.certificateLifetime())
 	if err != nil {
 		return nil, err
 	}

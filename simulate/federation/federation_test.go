@@ -43,7 +43,7 @@ func TestNoCertificateOfAFreshFederationEndsSoon(t *testing.T) {
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 1, 0)
 	f := start(t, FederationConfig{Coordinators: 1, Schema: schema, Parts: parts})
-	o, err := choirv1.NewMonitoringClient(&anyCoordinator{f}).GetOverview(fixture.Context(t),
+	o, err := choirv1.NewMonitoringClient(&failoverConn{f}).GetOverview(fixture.Context(t),
 		&choirv1.OverviewRequest{})
 	if err != nil {
 		t.Fatal(err)

@@ -42,7 +42,7 @@ func TestIsolatedLeaderAnswersNobody(t *testing.T) {
 	ctx := fixture.Context(t)
 	old := f.Leader(ctx)
 	for old == "" && ctx.Err() == nil { // an election is under way
-		pause(ctx)
+		backOff(ctx)
 		old = f.Leader(ctx)
 	}
 	others := slices.DeleteFunc(f.Coordinators(), func(name string) bool { return name == old })

@@ -25,19 +25,19 @@ type LeaderKill struct {
 	network *Network
 	now     func() time.Time
 
-	mu      sync.Mutex // guards the fields below
-	round   uint64     // target round
-	f       *Federation
-	term    uint64 // of leader; of victim once it has died
-	leader  string
-	attempt uint32
-	batched bool // the leader has committed a batch of its own in this attempt
-	waiting bool // the last node is about to send
-	victim  string
-	died    time.Time
-	took    time.Duration
-	step    string        // see At
-	dead    chan struct{} // closed when the kill at that step is done
+	mu           sync.Mutex // guards the fields below
+	round        uint64     // target round
+	f            *Federation
+	term         uint64 // of leader; of victim once it has died
+	leader       string
+	attempt      uint32
+	batched      bool // the leader has committed a batch of its own in this attempt
+	waiting      bool // the last node is about to send
+	victim       string
+	diedAt       time.Time
+	failoverTime time.Duration
+	step         string        // see At
+	dead         chan struct{} // closed when the kill at that step is done
 }
 
 // NewLeaderKill prepares to kill the leader in a round of a job.
@@ -55,8 +55,8 @@ func (k *LeaderKill) Attach(f *Federation) {
 
 // Observer returns the observer for the federation's coordinators.
 func (k *LeaderKill) Observer() coordinator.Observer {
-	return coordinator.Observer{Leading: k.leading, BatchApplied: k.batch, Spooled: k.spooled,
-		RoundClosed: k.closed}
+	return coordinator.Observer{Leading: k.leading, BatchApplied: k.onBatch, Spooled: k.onSpooled,
+		RoundClosed: k.onRoundClosed}
 }
 
 // Failover returns the round in which the leader died, and the time from then to the first batch
@@ -65,7 +65,7 @@ func (k *LeaderKill) Observer() coordinator.Observer {
 func (k *LeaderKill) Failover() (round uint64, took time.Duration, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.round, k.took, k.took > 0
+	return k.round, k.failoverTime, k.failoverTime > 0
 }
 
 // Victim returns the name of the killed coordinator, or "" before.
@@ -103,19 +103,19 @@ func (k *LeaderKill) Sending(node, job string, round uint64, attempt uint32) {
 	if k.f == nil || k.step != "" || k.victim != "" || job != k.job || round != k.round {
 		return
 	}
-	k.begin(attempt)
+	k.beginAttempt(attempt)
 	switch nodes := k.f.Nodes(); node {
 	case nodes[len(nodes)-1]:
 		k.waiting = true
 		k.network.Cut(node, k.f.Coordinators()...)
-		k.release()
+		k.releaseLastNode()
 	case nodes[0]:
-		k.network.Cut(node, k.others()...)
+		k.network.Cut(node, k.followers()...)
 	}
 }
 
-// begin starts a new attempt if the last one was abandoned too early. The caller holds k.mu.
-func (k *LeaderKill) begin(attempt uint32) {
+// beginAttempt starts a new attempt if the last one was abandoned too early. The caller holds k.mu.
+func (k *LeaderKill) beginAttempt(attempt uint32) {
 	if attempt > k.attempt {
 		if k.attempt > 0 {
 			k.heal() // the last node still tries to send its update for the abandoned attempt
@@ -124,40 +124,40 @@ func (k *LeaderKill) begin(attempt uint32) {
 	}
 }
 
-// release lets the last node reach the leader if it waits and the leader has committed a batch. The
+// releaseLastNode lets the last node reach the leader if it waits and the leader has committed a batch. The
 // caller holds k.mu.
-func (k *LeaderKill) release() {
+func (k *LeaderKill) releaseLastNode() {
 	if k.waiting && k.batched {
 		nodes := k.f.Nodes()
 		k.network.Heal(nodes[len(nodes)-1], k.leader)
 	}
 }
 
-// others returns the coordinators that do not lead. The caller holds k.mu.
-func (k *LeaderKill) others() []string {
+// followers returns the coordinators that do not lead. The caller holds k.mu.
+func (k *LeaderKill) followers() []string {
 	return slices.DeleteFunc(k.f.Coordinators(), func(name string) bool { return name == k.leader })
 }
 
-// batch notes the leader's first batch. After the kill it stops the clock at a successor's first
+// onBatch notes the leader's first batch. After the kill it stops the clock at a successor's first
 // batch.
-func (k *LeaderKill) batch(name string, e coordinator.RoundEvent, b coordinator.BatchEvent) {
+func (k *LeaderKill) onBatch(name string, e coordinator.RoundEvent, b coordinator.BatchEvent) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.f == nil || k.step != "" || e.Job != k.job || e.Round != k.round {
 		return
 	}
 	if k.victim == "" && name == k.leader && b.Coordinator == k.leader && e.Attempt >= k.attempt {
-		k.begin(e.Attempt)
+		k.beginAttempt(e.Attempt)
 		k.batched = true
-		k.release()
+		k.releaseLastNode()
 	}
-	if k.victim != "" && k.took == 0 && name != k.victim && b.Term > k.term {
-		k.took = k.now().Sub(k.died)
+	if k.victim != "" && k.failoverTime == 0 && name != k.victim && b.Term > k.term {
+		k.failoverTime = k.now().Sub(k.diedAt)
 	}
 }
 
-// spooled kills the leader if it has just stored the last node's update.
-func (k *LeaderKill) spooled(name string, e coordinator.RoundEvent, node string) {
+// onSpooled kills the leader if it has just stored the last node's update.
+func (k *LeaderKill) onSpooled(name string, e coordinator.RoundEvent, node string) {
 	k.mu.Lock()
 	if k.victim != "" || !k.waiting || !k.batched || name != k.leader || e.Job != k.job ||
 		e.Round != k.round ||
@@ -165,7 +165,7 @@ func (k *LeaderKill) spooled(name string, e coordinator.RoundEvent, node string)
 		k.mu.Unlock()
 		return
 	}
-	k.victim, k.died = name, k.now()
+	k.victim, k.diedAt = name, k.now()
 	f := k.f
 	k.mu.Unlock()
 	f.Kill(name)

@@ -17,8 +17,8 @@ func NewMemoryNetwork() *Network {
 	return n
 }
 
-// memoryBuffer is how many bytes a connection buffers in each direction: one TLS record.
-const memoryBuffer = 17 << 10
+// memoryBufferSize is how many bytes a connection buffers in each direction: one TLS record.
+const memoryBufferSize = 17 << 10
 
 // memoryListener is an end of a memory network.
 type memoryListener struct {
@@ -37,7 +37,7 @@ func (n *Network) listenMemory(name, address string) (net.Listener, error) {
 			return nil, fmt.Errorf("listen for %s again: %w", name, err)
 		}
 	}
-	l := &memoryListener{bufconn.Listen(memoryBuffer), at}
+	l := &memoryListener{bufconn.Listen(memoryBufferSize), at}
 	n.memory[at.String()], n.names[at.String()] = l, name
 	return l, nil
 }
@@ -48,7 +48,7 @@ func (l *memoryListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, net.ErrClosed
 	}
-	return memoryConn{c, l.address, anybody}, nil
+	return memoryConn{c, l.address, dialerAddr}, nil
 }
 
 // Addr returns the listener's address.
@@ -69,11 +69,11 @@ func (n *Network) dialMemory(ctx context.Context, address string) (net.Conn, err
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", address, syscall.ECONNREFUSED)
 	}
-	return memoryConn{c, anybody, l.address}, nil
+	return memoryConn{c, dialerAddr, l.address}, nil
 }
 
-// anybody is the address of all dialling ends.
-var anybody = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
+// dialerAddr is the address of all dialling ends.
+var dialerAddr = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
 
 // memoryConn adds addresses to a connection.
 type memoryConn struct {

@@ -172,18 +172,18 @@ func (c *linkConn) Close() error {
 // Read reads, and copies the bytes to the capture.
 func (c *linkConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	c.network.copy(b[:n], "")
+	c.network.recordTraffic(b[:n], "")
 	return n, err
 }
 
 // Write counts the bytes and copies them to the capture, before the other end can read them.
 func (c *linkConn) Write(b []byte) (int, error) {
-	c.network.copy(b, c.link.from)
+	c.network.recordTraffic(b, c.link.from)
 	return c.Conn.Write(b)
 }
 
-// copy captures bytes, and counts them for their sender. sender is empty for received bytes.
-func (n *Network) copy(b []byte, sender string) {
+// recordTraffic captures bytes, and counts them for their sender. sender is empty for received bytes.
+func (n *Network) recordTraffic(b []byte, sender string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if sender != "" {

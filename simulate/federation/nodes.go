@@ -173,19 +173,19 @@ func (f *Federation) enrol(i int, e *runningNode, text string) error {
 	if err := e.open(); err != nil || f.cfg.Lab != nil || f.cfg.Deployed {
 		return err
 	}
-	if err := f.fill(e.n.Store(), f.cfg.Parts[i], name); err != nil {
+	if err := f.importRows(e.n.Store(), f.cfg.Parts[i], name); err != nil {
 		return fmt.Errorf("fill the store of %s: %w", name, err)
 	}
 	return nil
 }
 
-// tokensAtOnce is the most tokens that a coordinator makes in one call.
-const tokensAtOnce = 1000
+// maxTokensPerCall is the most tokens that a coordinator makes in one call.
+const maxTokensPerCall = 1000
 
 // tokens asks for n tokens, and repeats that until the coordinators answer.
 func (f *Federation) tokens(n int) (tokens []string, err error) {
 	for len(tokens) < n && err == nil {
-		some := min(n-len(tokens), tokensAtOnce)
+		some := min(n-len(tokens), maxTokensPerCall)
 		err = f.Retry(f.ctx, func(ctx context.Context) error {
 			reply, err := f.Operator().CreateToken(ctx,
 				&choirv1.CreateTokenRequest{LifetimeMs: uint64(time.Hour / time.Millisecond),
@@ -199,8 +199,8 @@ func (f *Federation) tokens(n int) (tokens []string, err error) {
 	return tokens, err
 }
 
-// fill imports a node's rows as CSV.
-func (f *Federation) fill(s *node.Store, parts datasets.Parts, name string) error {
+// importRows imports a node's rows as CSV.
+func (f *Federation) importRows(s *node.Store, parts datasets.Parts, name string) error {
 	if err := s.SetSchema(f.cfg.Schema); err != nil {
 		return err
 	}

@@ -23,26 +23,26 @@ import (
 // coordinator. It fails with code Unavailable if none can answer. A stream also fails if its
 // coordinator dies.
 func (f *Federation) Operator() choirv1.OperatorsClient {
-	return choirv1.NewOperatorsClient(&anyCoordinator{f})
+	return choirv1.NewOperatorsClient(&failoverConn{f})
 }
 
 // Rollouts is like Operator, for promoting releases and taking them back.
 func (f *Federation) Rollouts() choirv1.RolloutsClient {
-	return choirv1.NewRolloutsClient(&anyCoordinator{f})
+	return choirv1.NewRolloutsClient(&failoverConn{f})
 }
 
 // Encoders is like Operator, for uploading the pretrained encoders that jobs name.
 func (f *Federation) Encoders() choirv1.EncodersClient {
-	return choirv1.NewEncodersClient(&anyCoordinator{f})
+	return choirv1.NewEncodersClient(&failoverConn{f})
 }
 
-// anyCoordinator opens a connection for each call, to the first running coordinator.
-type anyCoordinator struct{ f *Federation }
+// failoverConn opens a connection for each call, to the first running coordinator.
+type failoverConn struct{ f *Federation }
 
 var errNoCoordinator = status.Error(codes.Unavailable, "no coordinator is running")
 
 // addresses returns those of the running coordinators.
-func (a *anyCoordinator) addresses() (all []string) {
+func (a *failoverConn) addresses() (all []string) {
 	a.f.mu.Lock()
 	defer a.f.mu.Unlock()
 	for _, v := range a.f.voters {
@@ -53,7 +53,7 @@ func (a *anyCoordinator) addresses() (all []string) {
 	return all
 }
 
-func (a *anyCoordinator) connect(address string, wait bool) (*grpc.ClientConn, error) {
+func (a *failoverConn) connect(address string, wait bool) (*grpc.ClientConn, error) {
 	a.f.mu.Lock()
 	defer a.f.mu.Unlock()
 	config := seal.ClientTLS(a.f.operator, a.f.root, a.f.cfg.Now, "h2", nil)
@@ -63,7 +63,7 @@ func (a *anyCoordinator) connect(address string, wait bool) (*grpc.ClientConn, e
 
 // Invoke makes one call. Like the command line, it asks the next coordinator if one is unavailable:
 // after a restart it may be behind for many seconds, until the leader tries it again.
-func (a *anyCoordinator) Invoke(
+func (a *failoverConn) Invoke(
 	ctx context.Context, method string, args, reply any, opts ...grpc.CallOption,
 ) error {
 	failed := errNoCoordinator
@@ -82,7 +82,7 @@ func (a *anyCoordinator) Invoke(
 }
 
 // NewStream opens a stream on a connection that ends with it, or with ctx.
-func (a *anyCoordinator) NewStream(
+func (a *failoverConn) NewStream(
 	ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
 	running := a.addresses()
@@ -101,15 +101,15 @@ func (a *anyCoordinator) NewStream(
 	return s, err
 }
 
-// leaderPatience is how long coordinators may take to elect a leader.
-const leaderPatience = 30 * time.Second
+// electionTimeout is how long coordinators may take to elect a leader.
+const electionTimeout = 30 * time.Second
 
 // Retry repeats a call while no coordinator answers, or one answers with a code in yet. It gives up
-// after leaderPatience, or when a coordinator or node has failed.
+// after electionTimeout, or when a coordinator or node has failed.
 func (f *Federation) Retry(
 	ctx context.Context, call func(ctx context.Context) error, yet ...codes.Code,
 ) error {
-	ctx, cancel := context.WithTimeout(ctx, leaderPatience)
+	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	defer context.AfterFunc(f.healthy, cancel)()
 	for {
@@ -121,12 +121,12 @@ func (f *Federation) Retry(
 			!slices.Contains(yet, status.Code(err)) {
 			return err
 		}
-		pause(ctx)
+		backOff(ctx)
 	}
 }
 
-// pause waits a moment before another attempt, or until ctx ends.
-func pause(ctx context.Context) {
+// backOff waits a moment before another attempt, or until ctx ends.
+func backOff(ctx context.Context) {
 	timer := time.NewTimer(50 * time.Millisecond)
 	defer timer.Stop()
 	select {
@@ -160,7 +160,7 @@ func (f *Federation) WaitJob(
 		case status.Code(err) != codes.Unavailable && status.Code(err) != codes.NotFound:
 			return last, fmt.Errorf("wait for job %s: %w", name, err)
 		}
-		pause(ctx)
+		backOff(ctx)
 	}
 }
 
@@ -190,26 +190,26 @@ func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1
 
 // Blob fetches a model or variant.
 func (f *Federation) Blob(ctx context.Context, id []byte) ([]byte, error) {
-	return f.download(ctx, func() (chunks, error) {
+	return f.download(ctx, func() (chunkStream, error) {
 		return f.Operator().GetBlob(ctx, &choirv1.BlobRequest{Id: id})
 	})
 }
 
 // Bundle exports the audit log.
 func (f *Federation) Bundle(ctx context.Context) ([]byte, error) {
-	return f.download(ctx, func() (chunks, error) {
+	return f.download(ctx, func() (chunkStream, error) {
 		return f.Operator().GetBundle(ctx, &choirv1.BundleRequest{})
 	})
 }
 
-type chunks = grpc.ServerStreamingClient[choirv1.BlobChunk]
+type chunkStream = grpc.ServerStreamingClient[choirv1.BlobChunk]
 
 // download reads a stream, and waits for a leader if need be. It works in a failed federation too.
 func (f *Federation) download(
-	ctx context.Context, open func() (chunks, error),
+	ctx context.Context, open func() (chunkStream, error),
 ) (body []byte, err error) {
 	_ = f.Retry(ctx, func(context.Context) error { // the stream may outlast the attempt
-		var stream chunks
+		var stream chunkStream
 		if stream, err = open(); err == nil {
 			body, err = readStream(stream.Recv)
 		}

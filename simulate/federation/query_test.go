@@ -27,7 +27,7 @@ func answering(s *shops, cfg *FederationConfig) {
 // askForCount asks for the number of rows, and waits for the answer.
 func (s *shops) askForCount(name string) (a query.Answer) {
 	s.t.Helper()
-	queries := choirv1.NewQueriesClient(&anyCoordinator{s.Federation})
+	queries := choirv1.NewQueriesClient(&failoverConn{s.Federation})
 	spec := (&query.Question{Parts: []query.Part{{}}}).Spec(name, visits(s.t), 2)
 	for range 2 { // as after a lost reply
 		s.must(s.Retry(s.t.Context(), func(ctx context.Context) error {

@@ -204,7 +204,7 @@ func (f *servingFleet) ask(t *testing.T, name string, n, right int) {
 // newest release.
 func (f *servingFleet) canary(t *testing.T, model string, outcomes int64) *choirv1.Release {
 	t.Helper()
-	for ctx := fixture.Context(t); ; pause(ctx) {
+	for ctx := fixture.Context(t); ; backOff(ctx) {
 		r, err := f.Operator().GetRelease(ctx, &choirv1.ReleaseRequest{Model: model})
 		if err != nil {
 			t.Fatal(err)
@@ -221,7 +221,7 @@ func (f *servingFleet) split(t *testing.T, canary uint64) (some, others []string
 	t.Helper()
 	// A node hears of a canary before it has fetched it.
 	for ctx := fixture.Context(t); len(some) < 2 || len(some)+len(others) < len(f.Nodes()); {
-		pause(ctx)
+		backOff(ctx)
 		if ctx.Err() != nil {
 			t.Fatalf("%q get the canary, %q do not", some, others)
 		}

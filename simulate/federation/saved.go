@@ -36,8 +36,8 @@ type savedFederation struct {
 
 // The files of a lasting federation. No coordinator or node has such a name.
 const (
-	savedFile    = ".federation"
-	foundingFile = ".founding" // exists while the federation is being created
+	savedFile     = ".federation"
+	bootstrapFile = ".founding" // exists while the federation is being created
 )
 
 // ErrFederation means that a run cannot be resumed with these coordinators and nodes. Without their
@@ -56,30 +56,30 @@ func (f *Federation) load() (*savedFederation, error) {
 	c, err := readSaved(filepath.Join(f.cfg.Dir, savedFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, f.markFounding()
+		return nil, f.markBootstrapping()
 	case err != nil:
 		return nil, err
 	}
 	return c, c.check(&f.cfg, f.nodeNames(), f.cfg.Now())
 }
 
-// markFounding notes that a federation is being created. The directory must be empty, or hold only
+// markBootstrapping notes that a federation is being created. The directory must be empty, or hold only
 // the rest of an interrupted creation.
-func (f *Federation) markFounding() error {
+func (f *Federation) markBootstrapping() error {
 	entries, err := os.ReadDir(f.cfg.Dir)
 	if err != nil {
 		return fmt.Errorf("start federation: %w", err)
 	}
 	named := func(name string) func(fs.DirEntry) bool { return func(e fs.DirEntry) bool { return e.Name() == name } }
-	if len(entries) > 0 && !slices.ContainsFunc(entries, named(foundingFile)) {
+	if len(entries) > 0 && !slices.ContainsFunc(entries, named(bootstrapFile)) {
 		return fmt.Errorf("start federation: %s is not empty and has no federation; want a new or empty directory", f.cfg.Dir)
 	}
-	for _, e := range slices.DeleteFunc(entries, named(foundingFile)) {
+	for _, e := range slices.DeleteFunc(entries, named(bootstrapFile)) {
 		if err := os.RemoveAll(filepath.Join(f.cfg.Dir, e.Name())); err != nil {
 			return fmt.Errorf("start federation: %w", err)
 		}
 	}
-	return seal.WriteFile(filepath.Join(f.cfg.Dir, foundingFile), nil)
+	return seal.WriteFile(filepath.Join(f.cfg.Dir, bootstrapFile), nil)
 }
 
 // save writes the file that readSaved reads.
@@ -95,7 +95,7 @@ func (f *Federation) save() error {
 		append(hex.AppendEncode(nil, sum[:]), body...)); err != nil {
 		return fmt.Errorf("save federation: %w", err)
 	}
-	return os.Remove(filepath.Join(f.cfg.Dir, foundingFile))
+	return os.Remove(filepath.Join(f.cfg.Dir, bootstrapFile))
 }
 
 // readSaved reads what save wrote.

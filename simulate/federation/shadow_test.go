@@ -288,7 +288,7 @@ func TestChainResumes(t *testing.T) {
 		line := s.lines[far]
 		line.Set(slowline.Shape{Down: 64, RoundTrip: 100 * time.Millisecond})
 		s.StopNode(NodeName(2)) // so that the round needs the far node
-		time.AfterFunc(slowline.Time(chain*2/3, 64), func() { s.restart(far, true, 2*time.Second) })
+		time.AfterFunc(slowline.TransferTime(chain*2/3, 64), func() { s.restart(far, true, 2*time.Second) })
 		if _, down, _ := j.round(2); down < chain || down > chain*13/10 {
 			t.Errorf("%d bytes for a chain of %d", down, chain)
 		}

@@ -28,7 +28,7 @@ import (
 type shops struct {
 	*Federation
 	t     *testing.T
-	lines map[string]*slowline.Line
+	lines map[string]*slowline.Link
 	rng   *rand.Rand
 	kept  recount.Collector
 	// reports whether a restore is going to lose a receipt's round; may be nil
@@ -49,11 +49,11 @@ func withShops(
 ) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &shops{t: t, lines: map[string]*slowline.Line{}, rng: rand.New(rand.NewPCG(seed, 0))}
+		s := &shops{t: t, lines: map[string]*slowline.Link{}, rng: rand.New(rand.NewPCG(seed, 0))}
 		cfg := FederationConfig{Coordinators: coordinators, Schema: visits(t), Serve: true,
 			Network: NewMemoryNetwork(), Heartbeat: 2 * time.Second, Variant: "float32", tuneNode: s.tune}
 		for i := range nodes {
-			s.lines[NodeName(i)] = &slowline.Line{}
+			s.lines[NodeName(i)] = &slowline.Link{}
 			cfg.Parts = append(cfg.Parts, datasets.Parts{Train: noisyRows(s.rng, 20, false),
 				Validation: noisyRows(s.rng, 20, false), Held: noisyRows(s.rng, 1, false)})
 		}
@@ -69,8 +69,8 @@ func withShops(
 }
 
 func (s *shops) tune(cfg *node.Config, deps *node.Deps) {
-	cfg.Control, deps.Listener = false, bufconn.Listen(memoryBuffer) // a socket holds up virtual time
-	deps.Dial = s.lines[cfg.Name].Over(deps.Dial)
+	cfg.Control, deps.Listener = false, bufconn.Listen(memoryBufferSize) // a socket holds up virtual time
+	deps.Dial = s.lines[cfg.Name].WrapDialer(deps.Dial)
 	deps.Observe.Holding = s.kept.Holding
 	deps.Observe.Receipt = func(r audit.Receipt, payload []byte) {
 		if s.forgotten == nil || !s.forgotten(r) {
@@ -153,7 +153,7 @@ func (s *shops) restart(name string, killed bool, after time.Duration) {
 	}
 	s.StopNode(name)
 	time.Sleep(after)
-	s.nodes[name].deps.Listener = bufconn.Listen(memoryBuffer)
+	s.nodes[name].deps.Listener = bufconn.Listen(memoryBufferSize)
 	s.must(s.RestartNode(name))
 }
 

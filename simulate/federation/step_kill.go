@@ -6,8 +6,8 @@ import (
 	"choir.example/coordinator"
 )
 
-// steps are the steps of a masked round, as node.Observer names them.
-var steps = []string{"keys", "shares", "input", "confirm", "unmask"}
+// maskedSteps are the steps of a masked round, as node.Observer names them.
+var maskedSteps = []string{"keys", "shares", "input", "confirm", "unmask"}
 
 // At moves the kill to the beginning of a step of a masked round: keys, shares, input, confirm or
 // unmask. Confirm begins after the cut, and unmask after the charge. No node takes the step while
@@ -24,30 +24,30 @@ func (k *LeaderKill) Step(job string, round uint64, _ uint32, step string) {
 	aimed := k.f != nil && k.leader != "" && k.step != "" && job == k.job && round == k.round
 	switch {
 	case aimed && step == k.step && k.victim == "":
-		k.victim, k.died = k.leader, k.now()
+		k.victim, k.diedAt = k.leader, k.now()
 		defer close(k.dead)
 		defer k.f.Kill(k.victim)
 	case aimed && step == k.step:
 		defer func(dead chan struct{}) { <-dead }(k.dead)
-	case aimed && slices.Index(steps, step) > slices.Index(steps, k.step):
-		k.recovered()
+	case aimed && slices.Index(maskedSteps, step) > slices.Index(maskedSteps, k.step):
+		k.onStepEnded()
 	}
 	k.mu.Unlock()
 }
 
-// closed stops the clock after a kill in the last step.
-func (k *LeaderKill) closed(_ string, e coordinator.RoundEvent) {
+// onRoundClosed stops the clock after a kill in the last step.
+func (k *LeaderKill) onRoundClosed(_ string, e coordinator.RoundEvent) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.step != "" && e.Job == k.job && e.Round == k.round {
-		k.recovered()
+		k.onStepEnded()
 	}
 }
 
-// recovered notes that the step of the kill has ended, which takes a new leader. The caller holds
+// onStepEnded notes that the step of the kill has ended, which takes a new leader. The caller holds
 // k.mu.
-func (k *LeaderKill) recovered() {
-	if k.victim != "" && k.took == 0 {
-		k.took = k.now().Sub(k.died)
+func (k *LeaderKill) onStepEnded() {
+	if k.victim != "" && k.failoverTime == 0 {
+		k.failoverTime = k.now().Sub(k.diedAt)
 	}
 }

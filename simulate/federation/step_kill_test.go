@@ -23,7 +23,7 @@ import (
 // stepsToTry returns the steps in which a test injects its fault: all, if the suite is enabled.
 func stepsToTry(exhaustive tier.Suite, usual ...string) []string {
 	if exhaustive.Enabled() {
-		return steps
+		return maskedSteps
 	}
 	return usual
 }
@@ -77,7 +77,7 @@ func TestGuardLeaderKilledInEachStep(t *testing.T) {
 	tier.Long.Require(t)
 	var kills []*LeaderKill
 	aim := func(_ *shops, cfg *FederationConfig) {
-		for _, step := range steps {
+		for _, step := range maskedSteps {
 			kills = append(kills, NewLeaderKill(step, 1, cfg.Network, time.Now))
 			kills[len(kills)-1].At(step)
 		}
@@ -90,7 +90,7 @@ func TestGuardLeaderKilledInEachStep(t *testing.T) {
 	}
 	want := []string{"4/4 t3", "4/6 t4", "4/6 t4", "6/6 t4", "6/6 t4"}
 	withShops(t, 1, 3, 6, func(s *shops) {
-		for i, step := range steps {
+		for i, step := range maskedSteps {
 			k, late := kills[i], []string{NodeName(i), NodeName(i + 1), NodeName((i + 2) % 6)}
 			lost := late[:2]
 			k.Attach(s.Federation)
@@ -129,7 +129,7 @@ func TestGuardLeaderKilledInEachStep(t *testing.T) {
 				charges[c.Job]++
 			}
 		}
-		for _, step := range steps {
+		for _, step := range maskedSteps {
 			if charges[step] != 1 {
 				s.t.Errorf("%s: %d charges", step, charges[step])
 			}
@@ -149,7 +149,7 @@ func TestMaskedNodeRestartsInEachStep(t *testing.T) {
 		steps  []string
 	}{
 		"stopped":               {steps: stepsToTry(tier.Soak, "unmask")},
-		"killed on a slow line": {true, narrow, steps},
+		"killed on a slow line": {true, narrow, maskedSteps},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withShops(t, 1, 1, 3, func(s *shops) {
@@ -236,7 +236,7 @@ func TestMaskedTreesWaitForANode(t *testing.T) {
 
 // backup returns what an operator gets, before it is sealed.
 func (f *Federation) backup(t *testing.T) []byte {
-	stream, err := choirv1.NewUpkeepClient(&anyCoordinator{f}).Backup(t.Context(),
+	stream, err := choirv1.NewUpkeepClient(&failoverConn{f}).Backup(t.Context(),
 		&choirv1.BackupRequest{})
 	var file []byte
 	if err == nil {

@@ -6,9 +6,9 @@ import "math/rand/v2"
 const autoKind = "auto"
 
 const (
-	autoNodes    = 20  // most nodes of kind auto, unless the examples have owners
-	autoOwners   = 100 // most nodes if they have
-	autoExamples = 50  // fewest examples that it wants for a node, on average
+	maxAutoNodes    = 20  // most nodes of kind auto, unless the examples have owners
+	maxAutoOwners   = 100 // most nodes if they have
+	minAutoExamples = 50  // fewest examples that it wants for a node, on average
 )
 
 // For replaces kind auto by a partition that suits the examples: by their owners if they have any,
@@ -19,16 +19,16 @@ func (s Settings) For(x Examples) Settings {
 		return s
 	}
 	n := len(x.Labels)
-	nodes := min(max(n/autoExamples, 2), autoNodes, n)
+	nodes := min(max(n/minAutoExamples, 2), maxAutoNodes, n)
 	if x.Natural != "" {
-		s.Kind, nodes = "natural", min(Column{}.Nodes(x), autoOwners)
+		s.Kind, nodes = "natural", min(Column{}.Nodes(x), maxAutoOwners)
 	}
 	if s.Nodes == 0 {
 		s.Nodes = nodes
 	}
 	switch {
 	case x.Natural != "":
-	case x.Classes > 1 && n >= autoExamples*max(s.Nodes, x.Classes):
+	case x.Classes > 1 && n >= minAutoExamples*max(s.Nodes, x.Classes):
 		s.Kind, s.Alpha, s.Least = "dirichlet", 1, 1
 	default:
 		s.Kind = "iid"

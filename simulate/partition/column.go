@@ -84,18 +84,18 @@ func Regroup(groups []int32, nodes int, rng *rand.Rand) [][]int32 {
 		parts = parts[:last]
 	}
 	if len(parts) < nodes {
-		parts = halved(parts, nodes, rng)
+		parts = splitLargest(parts, nodes, rng)
 	}
 	return parts
 }
 
-// halved splits the largest part at random until there are enough parts. The result is in order,
+// splitLargest splits the largest part at random until there are enough parts. The result is in order,
 // the largest first, except for the two parts that were split last: one is at each end.
-func halved(parts [][]int32, nodes int, rng *rand.Rand) [][]int32 {
-	slices.SortStableFunc(parts, larger)
+func splitLargest(parts [][]int32, nodes int, rng *rand.Rand) [][]int32 {
+	slices.SortStableFunc(parts, bySizeDescending)
 	for {
 		whole := slices.Clone(parts[0])
-		mix(whole, rng)
+		shuffle(whole, rng)
 		half := len(whole) / 2
 		first, second := whole[:half:half], whole[half:]
 		parts[0] = first
@@ -103,7 +103,7 @@ func halved(parts [][]int32, nodes int, rng *rand.Rand) [][]int32 {
 			return append(parts, second)
 		}
 		parts = parts[1:]
-		before, _ := slices.BinarySearchFunc(parts, first, larger)
+		before, _ := slices.BinarySearchFunc(parts, first, bySizeDescending)
 		parts = slices.Insert(parts, before, first)
 		after, _ := slices.BinarySearchFunc(parts, len(second)-1,
 			func(p []int32, size int) int { return size - len(p) })
@@ -111,5 +111,5 @@ func halved(parts [][]int32, nodes int, rng *rand.Rand) [][]int32 {
 	}
 }
 
-// larger compares parts by size, the larger first.
-func larger(a, b []int32) int { return len(b) - len(a) }
+// bySizeDescending compares parts by size, the larger first.
+func bySizeDescending(a, b []int32) int { return len(b) - len(a) }

@@ -19,8 +19,8 @@ type Dirichlet struct {
 }
 
 const (
-	redraws  = 200 // attempts before the partition fails
-	searched = 20  // attempts for each number of nodes that might work instead
+	maxDraws          = 200 // attempts before the partition fails
+	drawsPerCandidate = 20  // attempts for each number of nodes that might work instead
 )
 
 // Divide implements Partitioner.
@@ -28,25 +28,25 @@ func (d Dirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, err
 	switch {
 	case x.Classes < 2:
 		return nil, errNoLabels
-	case !concentration(d.Alpha):
+	case !validConcentration(d.Alpha):
 		return nil, setting.Errorf("alpha", " is %v, want 0.001 to 1000000", d.Alpha)
 	}
 	draw := func(nodes int) [][]int32 { return d.draw(x, nodes, rng) }
-	return redrawn(draw, len(x.Labels), nodes, d.Least, "alpha")
+	return drawWithMinSize(draw, len(x.Labels), nodes, d.Least, "alpha")
 }
 
 // draw draws once, whatever the sizes.
 func (d Dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
 	parts := make([][]int32, nodes)
 	for _, list := range byLabel(x, rng) {
-		shares := dirichlet(d.Alpha, nodes, rng)
+		shares := sampleDirichlet(d.Alpha, nodes, rng)
 		for i, part := range parts {
 			if len(part)*nodes >= len(x.Labels) {
 				shares[i] = 0
 			}
 		}
 		at := 0
-		for i, n := range portions(shares, len(list)) {
+		for i, n := range apportion(shares, len(list)) {
 			parts[i] = append(parts[i], list[at:at+n]...)
 			at += n
 		}
@@ -54,22 +54,22 @@ func (d Dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
 	return parts
 }
 
-// redrawn draws until the smallest part has least examples; 0 means the usual number. If that
+// drawWithMinSize draws until the smallest part has least examples; 0 means the usual number. If that
 // fails, the error says what would work: the largest minimum of any draw, or the most nodes that
 // all have enough.
-func redrawn(
+func drawWithMinSize(
 	draw func(nodes int) [][]int32, examples, nodes, asked int, parameter string,
 ) ([][]int32, error) {
-	least := usualLeast(asked, examples, nodes)
-	if least < 1 || least > examples/nodes {
+	minSize := defaultMinSize(asked, examples, nodes)
+	if minSize < 1 || minSize > examples/nodes {
 		return nil, setting.Errorf("least", " is %d, want 1 to %d, the mean number of examples of a node",
-			least, examples/nodes)
+			minSize, examples/nodes)
 	}
 	best := 0
-	for range redraws {
+	for range maxDraws {
 		parts := draw(nodes)
-		n := smallest(parts)
-		if n >= least {
+		n := minPartSize(parts)
+		if n >= minSize {
 			return parts, nil
 		}
 		best = max(best, n)
@@ -77,27 +77,27 @@ func redrawn(
 	if best > 0 {
 		return nil, setting.At("nodes",
 			fmt.Errorf("in each of %d draws, one of %d nodes had fewer than %d examples; want least of at most %d, or a larger %s",
-				redraws, nodes, least, best, parameter))
+				maxDraws, nodes, minSize, best, parameter))
 	}
-	fewer := largest(nodes, func(n int) bool {
-		for range searched {
-			if smallest(draw(n)) >= usualLeast(asked, examples, n) {
+	fewer := largestFitting(nodes, func(n int) bool {
+		for range drawsPerCandidate {
+			if minPartSize(draw(n)) >= defaultMinSize(asked, examples, n) {
 				return true
 			}
 		}
 		return false
 	})
-	things := "nodes"
+	noun := "nodes"
 	if fewer == 1 {
-		things = "node"
+		noun = "node"
 	}
 	return nil, setting.At("nodes",
-		fmt.Errorf("in each of %d draws, one of %d nodes had no examples; want at most %d %s, or a larger %s", redraws, nodes, fewer, things, parameter))
+		fmt.Errorf("in each of %d draws, one of %d nodes had no examples; want at most %d %s, or a larger %s", maxDraws, nodes, fewer, noun, parameter))
 }
 
-// largest returns the largest number below n for which fits is true. fits must be true for 1 and
+// largestFitting returns the largest number below n for which fits is true. fits must be true for 1 and
 // for all numbers below one that fits.
-func largest(n int, fits func(n int) bool) int {
+func largestFitting(n int, fits func(n int) bool) int {
 	low, high := 1, n // low fits, high does not
 	for high-low > 1 {
 		if middle := (low + high) / 2; fits(middle) {
@@ -109,7 +109,7 @@ func largest(n int, fits func(n int) bool) int {
 	return low
 }
 
-func smallest(parts [][]int32) int {
+func minPartSize(parts [][]int32) int {
 	n := math.MaxInt
 	for _, p := range parts {
 		n = min(n, len(p))
@@ -117,15 +117,15 @@ func smallest(parts [][]int32) int {
 	return n
 }
 
-// concentration reports whether a Dirichlet distribution with this parameter can be drawn from.
-func concentration(alpha float64) bool { return alpha >= 1e-3 && alpha <= 1e6 }
+// validConcentration reports whether a Dirichlet distribution with this parameter can be drawn from.
+func validConcentration(alpha float64) bool { return alpha >= 1e-3 && alpha <= 1e6 }
 
-// dirichlet draws n shares that sum to 1. It works with logarithms of gamma variates, because for a
+// sampleDirichlet draws n shares that sum to 1. It works with logarithms of gamma variates, because for a
 // small alpha the variates are often smaller than any float.
-func dirichlet(alpha float64, n int, rng *rand.Rand) []float64 {
+func sampleDirichlet(alpha float64, n int, rng *rand.Rand) []float64 {
 	logs, top := make([]float64, n), math.Inf(-1)
 	for i := range logs {
-		logs[i] = logGamma(alpha, rng)
+		logs[i] = sampleLogGamma(alpha, rng)
 		top = max(top, logs[i])
 	}
 	sum := 0.0
@@ -139,12 +139,12 @@ func dirichlet(alpha float64, n int, rng *rand.Rand) []float64 {
 	return logs
 }
 
-// logGamma draws the logarithm of a gamma variate of shape alpha and scale 1 (Marsaglia and Tsang
+// sampleLogGamma draws the logarithm of a gamma variate of shape alpha and scale 1 (Marsaglia and Tsang
 // 2000, "A Simple Method for Generating Gamma Variables"). For a shape below 1 it uses one that is
 // larger by 1 (ibid. §6).
-func logGamma(alpha float64, rng *rand.Rand) float64 {
+func sampleLogGamma(alpha float64, rng *rand.Rand) float64 {
 	if alpha < 1 {
-		return logGamma(alpha+1, rng) + math.Log(1-rng.Float64())/alpha
+		return sampleLogGamma(alpha+1, rng) + math.Log(1-rng.Float64())/alpha
 	}
 	d := alpha - 1./3
 	c := 1 / math.Sqrt(9*d)
@@ -161,9 +161,9 @@ func logGamma(alpha float64, rng *rand.Rand) float64 {
 	}
 }
 
-// portions divides n into whole numbers in proportion to shares, which may have any sum. It rounds
+// apportion divides n into whole numbers in proportion to shares, which may have any sum. It rounds
 // the borders between portions down. If all shares are 0, the portions differ by at most one.
-func portions(shares []float64, n int) []int {
+func apportion(shares []float64, n int) []int {
 	sum := 0.0
 	for _, s := range shares {
 		sum += s

@@ -18,7 +18,7 @@ func (l Labels) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error)
 	if err := l.check(x, nodes); err != nil {
 		return nil, err
 	}
-	holders := l.holders(x.Classes, nodes, rng)
+	holders := l.nodesByLabel(x.Classes, nodes, rng)
 	parts := make([][]int32, nodes)
 	for label, list := range byLabel(x, rng) {
 		if len(list) < len(holders[label]) {
@@ -26,7 +26,7 @@ func (l Labels) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error)
 				fmt.Errorf("label %d goes to %d nodes, but has only %d examples; want about %d nodes, or fewer labels for each",
 					label, len(holders[label]), len(list), max(1, nodes*len(list)/len(holders[label]))))
 		}
-		for i, chunk := range chunks(list, max(len(holders[label]), 1)) {
+		for i, chunk := range splitEvenly(list, max(len(holders[label]), 1)) {
 			if len(chunk) > 0 {
 				node := holders[label][i]
 				parts[node] = append(parts[node], chunk...)
@@ -37,22 +37,22 @@ func (l Labels) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error)
 }
 
 func (l Labels) check(x Examples, nodes int) error {
-	least := (x.Classes + nodes - 1) / nodes
+	minSize := (x.Classes + nodes - 1) / nodes
 	switch {
 	case x.Classes < 2:
 		return errNoLabels
 	case l.Each < 1 || l.Each > x.Classes:
-		return setting.Errorf("labels", " is %d, want %d to %d, the number of classes", l.Each, least,
+		return setting.Errorf("labels", " is %d, want %d to %d, the number of classes", l.Each, minSize,
 			x.Classes)
-	case l.Each < least:
+	case l.Each < minSize:
 		return setting.At("labels",
-			fmt.Errorf("%d labels for each of %d nodes do not cover all %d classes; want at least %d labels for each node", l.Each, nodes, x.Classes, least))
+			fmt.Errorf("%d labels for each of %d nodes do not cover all %d classes; want at least %d labels for each node", l.Each, nodes, x.Classes, minSize))
 	}
 	return nil
 }
 
-// holders returns the nodes of each label, in order.
-func (l Labels) holders(classes, nodes int, rng *rand.Rand) [][]int {
+// nodesByLabel returns the nodes of each label, in order.
+func (l Labels) nodesByLabel(classes, nodes int, rng *rand.Rand) [][]int {
 	holders, mine := make([][]int, classes), make([][]bool, nodes)
 	take := func(node, label int) {
 		mine[node][label] = true

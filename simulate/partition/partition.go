@@ -54,15 +54,15 @@ type Distorter interface {
 	Distort(node, nodes int, values []float32, rng *rand.Rand)
 }
 
-// usualNodes is the number of nodes if neither the settings nor the data determine it.
-const usualNodes = 10
+// defaultNodes is the number of nodes if neither the settings nor the data determine it.
+const defaultNodes = 10
 
 // Divide deals the examples to nodes; 0 stands for their usual number. It refuses parts that are
 // invalid: a node without examples, an example that does not exist, or one that a node has twice.
 func Divide(p Partitioner, x Examples, nodes int, seed uint64) ([][]int32, error) {
 	n := len(x.Labels)
 	if nodes == 0 {
-		nodes = usualNodes
+		nodes = defaultNodes
 		if s, ok := p.(Sized); ok {
 			nodes = s.Nodes(x)
 		}
@@ -113,15 +113,15 @@ type IID struct{}
 
 // Divide implements Partitioner.
 func (IID) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
-	return chunks(shuffled(len(x.Labels), rng), nodes), nil
+	return splitEvenly(shuffled(len(x.Labels), rng), nodes), nil
 }
 
 // errNoLabels means that a partition needs labels that the examples do not have.
 var errNoLabels = setting.At("kind",
 	errors.New("the examples have no label with several classes; want kind iid, natural, column or quantity-dirichlet, for example"))
 
-// places returns the numbers from 0 to n-1.
-func places(n int) []int32 {
+// indexRange returns the numbers from 0 to n-1.
+func indexRange(n int) []int32 {
 	order := make([]int32, n)
 	for i := range order {
 		order[i] = int32(i)
@@ -130,13 +130,13 @@ func places(n int) []int32 {
 }
 
 func shuffled(n int, rng *rand.Rand) []int32 {
-	order := places(n)
-	mix(order, rng)
+	order := indexRange(n)
+	shuffle(order, rng)
 	return order
 }
 
-// mix shuffles in place.
-func mix(list []int32, rng *rand.Rand) {
+// shuffle shuffles in place.
+func shuffle(list []int32, rng *rand.Rand) {
 	rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 }
 
@@ -147,13 +147,13 @@ func byLabel(x Examples, rng *rand.Rand) [][]int32 {
 		of[l] = append(of[l], int32(i))
 	}
 	for _, list := range of {
-		mix(list, rng)
+		shuffle(list, rng)
 	}
 	return of
 }
 
-// chunks cuts a list into n parts whose lengths differ by at most one.
-func chunks(list []int32, n int) [][]int32 {
+// splitEvenly cuts a list into n parts whose lengths differ by at most one.
+func splitEvenly(list []int32, n int) [][]int32 {
 	parts := make([][]int32, n)
 	for i := range parts {
 		from, to := i*len(list)/n, (i+1)*len(list)/n

@@ -61,7 +61,7 @@ func TestEveryExampleIsDealtOnce(t *testing.T) {
 			for seed := range uint64(3) {
 				parts := divide(t, s, x, seed)
 				if all := slices.Sorted(slices.Values(slices.Concat(parts...))); !slices.Equal(all,
-					places(3000)) || len(parts) != nodes {
+					indexRange(3000)) || len(parts) != nodes {
 					t.Errorf("%+v, seed %d: %d examples on %d nodes", s, seed, len(all), len(parts))
 				}
 				again := divide(t, s, x, seed)
@@ -125,14 +125,14 @@ func TestLabels(t *testing.T) {
 				}
 			}
 			for label := range 10 {
-				least, most := math.MaxInt, 0
+				minSize, maxN := math.MaxInt, 0
 				for _, of := range p.Labels {
 					if of[label] > 0 {
-						least, most = min(least, of[label]), max(most, of[label])
+						minSize, maxN = min(minSize, of[label]), max(maxN, of[label])
 					}
 				}
-				if most-least > 1 {
-					t.Errorf("#C = %d on %d nodes: label %d in parts of %d to %d", each, nodes, label, least, most)
+				if maxN-minSize > 1 {
+					t.Errorf("#C = %d on %d nodes: label %d in parts of %d to %d", each, nodes, label, minSize, maxN)
 				}
 			}
 		}
@@ -156,7 +156,7 @@ func TestDirichletMoments(t *testing.T) {
 		rng := rand.New(rand.NewPCG(3, 0))
 		var sum, squares float64
 		for range draws {
-			shares, total := dirichlet(alpha, n, rng), 0.0
+			shares, total := sampleDirichlet(alpha, n, rng), 0.0
 			for _, s := range shares {
 				total += s
 			}
@@ -221,7 +221,7 @@ func TestIIDLabels(t *testing.T) {
 // 12/25, 6/25, 4/25 and 3/25. In this order the borders are at 28.8, 43.2 and 52.8. The sizes may
 // come in any order.
 func TestPowerLawByHand(t *testing.T) {
-	got := portions([]float64{1, .5, 1. / 3, .25}, 60)
+	got := apportion([]float64{1, .5, 1. / 3, .25}, 60)
 	if want := []int{28, 15, 9, 8}; !slices.Equal(got, want) {
 		t.Errorf("portions %v, want %v", got, want)
 	}
@@ -263,7 +263,7 @@ func TestPortions(t *testing.T) {
 		{[]float64{3, 1}, 0, []int{0, 0}},
 		{[]float64{1e-300, 1}, 3, []int{0, 3}},
 	} {
-		if got := portions(c.shares, c.n); !slices.Equal(got, c.want) {
+		if got := apportion(c.shares, c.n); !slices.Equal(got, c.want) {
 			t.Errorf("%v of %d: %v, want %v", c.shares, c.n, got, c.want)
 		}
 	}
@@ -285,9 +285,9 @@ func TestColumn(t *testing.T) {
 // naiveSplit splits the largest part, and sorts all parts again before each split.
 func naiveSplit(parts [][]int32, nodes int, rng *rand.Rand) [][]int32 {
 	for len(parts) < nodes {
-		slices.SortStableFunc(parts, larger)
+		slices.SortStableFunc(parts, bySizeDescending)
 		whole := slices.Clone(parts[0])
-		mix(whole, rng)
+		shuffle(whole, rng)
 		parts[0] = whole[:len(whole)/2]
 		parts = append(parts, whole[len(whole)/2:])
 	}

@@ -67,7 +67,7 @@ func (p Picture) Spread() Spread {
 }
 
 // The most rows and columns in a picture.
-const mostNodes, mostLabels = 60, 40
+const maxPictureNodes, maxPictureLabels = 60, 40
 
 // SVG draws the picture: a bar for each node, with a piece for each label. If there are many
 // labels, it draws a table with a row for each node and a column for each label, darker for more
@@ -75,13 +75,13 @@ const mostNodes, mostLabels = 60, 40
 // than 40 labels, several share a column.
 func (p Picture) SVG() string {
 	if len(p.Labels) == 0 || len(p.Labels[0]) <= plot.NumColours {
-		return p.bars().SVG()
+		return p.drawBars().SVG()
 	}
-	return p.heat().SVG()
+	return p.drawHeatmap().SVG()
 }
 
-// bars draws few labels, or none.
-func (p Picture) bars() plot.Bars {
+// drawBars draws few labels, or none.
+func (p Picture) drawBars() plot.Bars {
 	title, y, rows, nodes := p.rows()
 	b := plot.Bars{Title: title, XLabel: "examples", YLabel: y, Rows: rows}
 	for _, node := range nodes {
@@ -96,14 +96,14 @@ func (p Picture) bars() plot.Bars {
 	}
 	if len(p.Labels) > 0 {
 		for i := range p.Labels[0] {
-			b.Parts = append(b.Parts, p.class(i))
+			b.Parts = append(b.Parts, p.className(i))
 		}
 	}
 	return b
 }
 
-// class returns the name of a class.
-func (p Picture) class(i int) string {
+// className returns the name of a class.
+func (p Picture) className(i int) string {
 	if i < len(p.Classes) {
 		return p.Label + ": " + p.Classes[i]
 	}
@@ -122,7 +122,7 @@ func (p Picture) Commonest() (name string, share float64) {
 		}
 	}
 	i := slices.Index(of, slices.Max(of))
-	return p.class(i), float64(of[i]) / float64(max(all, 1))
+	return p.className(i), float64(of[i]) / float64(max(all, 1))
 }
 
 // rows returns the nodes that fit into the picture, and their captions.
@@ -132,21 +132,21 @@ func (p Picture) rows() (title, y string, names []string, nodes []int) {
 		y = "node and " + p.Column
 	}
 	all := len(p.Examples)
-	if all > mostNodes {
-		title = fmt.Sprintf("who holds what: %d of %d nodes", mostNodes, all)
+	if all > maxPictureNodes {
+		title = fmt.Sprintf("who holds what: %d of %d nodes", maxPictureNodes, all)
 	}
-	shown := min(all, mostNodes)
+	shown := min(all, maxPictureNodes)
 	for i := range shown {
 		node := i * all / shown
-		names, nodes = append(names, p.name(node)), append(nodes, node)
+		names, nodes = append(names, p.nodeCaption(node)), append(nodes, node)
 	}
 	return title, y, names, nodes
 }
 
-// heat draws many labels.
-func (p Picture) heat() plot.Heatmap {
+// drawHeatmap draws many labels.
+func (p Picture) drawHeatmap() plot.Heatmap {
 	title, y, rows, nodes := p.rows()
-	per := (len(p.Labels[0]) + mostLabels - 1) / mostLabels
+	per := (len(p.Labels[0]) + maxPictureLabels - 1) / maxPictureLabels
 	h := plot.Heatmap{Title: title, XLabel: cmp.Or(p.Label, "label"), YLabel: y, Format: "%.0f examples",
 		Rows: rows, Columns: columnNames(len(p.Labels[0]), per)}
 	for _, node := range nodes {
@@ -159,8 +159,8 @@ func (p Picture) heat() plot.Heatmap {
 	return h
 }
 
-// name returns a node's caption: its number, and the value that its examples have.
-func (p Picture) name(node int) string {
+// nodeCaption returns a node's caption: its number, and the value that its examples have.
+func (p Picture) nodeCaption(node int) string {
 	if node < len(p.Values) {
 		return fmt.Sprintf("%d %s", node+1, p.Values[node])
 	}

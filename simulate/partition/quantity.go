@@ -18,15 +18,15 @@ type QuantityDirichlet struct {
 
 // Divide implements Partitioner.
 func (q QuantityDirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
-	if !concentration(q.Alpha) {
+	if !validConcentration(q.Alpha) {
 		return nil, setting.Errorf("alpha", " is %v, want 0.001 to 1000000", q.Alpha)
 	}
 	order := shuffled(len(x.Labels), rng)
 	draw := func(nodes int) [][]int32 {
-		return cut(order,
-			portions(dirichlet(q.Alpha, nodes, rng), len(order)))
+		return splitBySizes(order,
+			apportion(sampleDirichlet(q.Alpha, nodes, rng), len(order)))
 	}
-	return redrawn(draw, len(order), nodes, q.Least, "alpha")
+	return drawWithMinSize(draw, len(order), nodes, q.Least, "alpha")
 }
 
 // QuantityLogNormal deals random examples: Least to each node, and the rest in proportion to
@@ -46,7 +46,7 @@ func (q QuantityLogNormal) Divide(x Examples, nodes int, rng *rand.Rand) ([][]in
 	for i := range shares {
 		shares[i] = math.Exp(q.Sigma * rng.NormFloat64())
 	}
-	return above(q.Least, shares, shuffled(len(x.Labels), rng))
+	return splitWithMinSize(q.Least, shares, shuffled(len(x.Labels), rng))
 }
 
 // QuantityPowerLaw deals random examples: Least to each node, and the rest in proportion to
@@ -66,26 +66,26 @@ func (q QuantityPowerLaw) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int
 	for i, place := range rng.Perm(nodes) {
 		shares[i] = math.Pow(float64(place+1), -q.Exponent)
 	}
-	return above(q.Least, shares, shuffled(len(x.Labels), rng))
+	return splitWithMinSize(q.Least, shares, shuffled(len(x.Labels), rng))
 }
 
-// above gives every node least examples of the list, and divides the rest by shares.
-func above(least int, shares []float64, list []int32) ([][]int32, error) {
+// splitWithMinSize gives every node least examples of the list, and divides the rest by shares.
+func splitWithMinSize(minSize int, shares []float64, list []int32) ([][]int32, error) {
 	nodes := len(shares)
-	least = usualLeast(least, len(list), nodes)
-	if most := len(list) / nodes; least < 1 || least > most {
+	minSize = defaultMinSize(minSize, len(list), nodes)
+	if maxN := len(list) / nodes; minSize < 1 || minSize > maxN {
 		return nil, setting.Errorf("least", " is %d, want 1 to %d, the mean number of examples of a node",
-			least, most)
+			minSize, maxN)
 	}
-	sizes := portions(shares, len(list)-nodes*least)
+	sizes := apportion(shares, len(list)-nodes*minSize)
 	for i := range sizes {
-		sizes[i] += least
+		sizes[i] += minSize
 	}
-	return cut(list, sizes), nil
+	return splitBySizes(list, sizes), nil
 }
 
-// cut cuts a list into parts of these sizes.
-func cut(list []int32, sizes []int) [][]int32 {
+// splitBySizes cuts a list into parts of these sizes.
+func splitBySizes(list []int32, sizes []int) [][]int32 {
 	parts, at := make([][]int32, len(sizes)), 0
 	for i, n := range sizes {
 		parts[i] = list[at : at+n : at+n]

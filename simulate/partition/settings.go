@@ -36,13 +36,13 @@ type Settings struct {
 	Variance float64 `json:"variance,omitempty" yaml:"variance" usual:"0.1"`
 }
 
-// kind describes a partition.
-type kind struct {
+// kindInfo describes a partition.
+type kindInfo struct {
 	keys  []string // parameters that it reads besides kind and nodes
 	build func(s Settings) Partitioner
 }
 
-var kinds = map[string]kind{
+var kinds = map[string]kindInfo{
 	"iid":     {nil, func(Settings) Partitioner { return IID{} }},
 	autoKind:  {nil, func(Settings) Partitioner { return auto{} }},
 	"natural": {nil, func(Settings) Partitioner { return Column{} }},
@@ -67,12 +67,12 @@ var kinds = map[string]kind{
 	}},
 }
 
-// usualLeast is the usual minimum of examples for a node if sizes are drawn: 10 as in Li et al.
+// defaultMinSize is the usual minimum of examples for a node if sizes are drawn: 10 as in Li et al.
 // 2022, or a quarter of the fair share if that is less. With a higher minimum, hardly any draw
 // would succeed.
-func usualLeast(least, examples, nodes int) int {
-	if least != 0 {
-		return least
+func defaultMinSize(minSize, examples, nodes int) int {
+	if minSize != 0 {
+		return minSize
 	}
 	return min(10, max(1, examples/nodes/4))
 }
@@ -98,7 +98,7 @@ func (s Settings) Partitioner() (Partitioner, error) {
 	} {
 		if f.set && !slices.Contains(k.keys, f.key) {
 			return nil, setting.Errorf("partition."+f.key, " is not for kind %s, but for %s", name,
-				strings.Join(having(f.key), " and "))
+				strings.Join(kindsWith(f.key), " and "))
 		}
 	}
 	if name == "column" && s.Column == "" {
@@ -107,8 +107,8 @@ func (s Settings) Partitioner() (Partitioner, error) {
 	return k.build(s), nil
 }
 
-// having returns the kinds that read a parameter.
-func having(key string) (names []string) {
+// kindsWith returns the kinds that read a parameter.
+func kindsWith(key string) (names []string) {
 	for _, name := range Kinds() {
 		if slices.Contains(kinds[name].keys, key) {
 			names = append(names, name)

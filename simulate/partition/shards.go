@@ -15,18 +15,18 @@ type Shards struct{ Each int }
 
 // Divide implements Partitioner.
 func (s Shards) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
-	most := len(x.Labels) / nodes
+	maxN := len(x.Labels) / nodes
 	if x.Classes < 2 {
 		return nil, errNoLabels
 	}
-	if s.Each < 1 || s.Each > most {
+	if s.Each < 1 || s.Each > maxN {
 		return nil, setting.At("shards",
 			fmt.Errorf("%d shards for each node, want 1 to %d, the mean number of examples of a node",
-				s.Each, most))
+				s.Each, maxN))
 	}
-	order := places(len(x.Labels))
+	order := indexRange(len(x.Labels))
 	slices.SortStableFunc(order, func(a, b int32) int { return cmp.Compare(x.Labels[a], x.Labels[b]) })
-	shards := chunks(order, nodes*s.Each)
+	shards := splitEvenly(order, nodes*s.Each)
 	rng.Shuffle(len(shards), func(i, j int) { shards[i], shards[j] = shards[j], shards[i] })
 	parts := make([][]int32, nodes)
 	for i, shard := range shards {

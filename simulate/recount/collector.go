@@ -15,8 +15,8 @@ import (
 type Collector struct {
 	mu    sync.Mutex // guards the fields below
 	held  []Held
-	jobs  map[string][]*choirv1.JobSpec // as submitted, and after each update
-	plain map[attempt]map[string][]byte // by node
+	jobs  map[string][]*choirv1.JobSpec    // as submitted, and after each update
+	plain map[attemptKey]map[string][]byte // by node
 }
 
 // Job names a job that may have masked rounds. spec must not change afterwards.
@@ -43,9 +43,9 @@ func (k *Collector) Holding(job string, round uint64, number uint32, payload []b
 	h, _, _ := updatecodec.ReadHeader(payload) // after an error Recount misses the update
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	a := attempt{job, round, number}
+	a := attemptKey{job, round, number}
 	if k.plain == nil {
-		k.plain = map[attempt]map[string][]byte{}
+		k.plain = map[attemptKey]map[string][]byte{}
 	}
 	if k.plain[a] == nil {
 		k.plain[a] = map[string][]byte{}

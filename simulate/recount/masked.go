@@ -16,8 +16,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// groups is what the records say of a masked attempt.
-type groups struct {
+// maskedAttempt is what the records say of a masked attempt.
+type maskedAttempt struct {
 	opened    *audit.RoundOpened
 	run       audit.RunPlanned // zero without a plan
 	updated   int              // times that the job was updated before
@@ -27,33 +27,33 @@ type groups struct {
 	confirmed *audit.GroupsConfirmed
 	summed    *audit.GroupsCounted
 	charges   int
-	before    *groups // of the job's closed round before; may be nil
+	before    *maskedAttempt // of the job's closed round before; may be nil
 }
 
 // maskedSum is unmasked for either kind of groups. The log does not say whether they were prepared
 // during the round before. If so, a member that dropped out has announced what it held then.
-func (k *Collector) maskedSum(a attempt, r *round, held []Held) (*fedavg.Sum, int, error) {
-	sum, leftOut, err := k.unmasked(a, &r.groups, held, nil)
+func (k *Collector) maskedSum(a attemptKey, r *attemptRecords, held []Held) (*fedavg.Sum, int, error) {
+	sum, leftOut, err := k.expectedSum(a, &r.maskedAttempt, held, nil)
 	b := r.before
 	if err == nil && sum.Digest() == r.closed.Sum || b == nil || b.fixed == nil || b.check() != nil {
 		return sum, leftOut, err
 	}
-	_, announced, _ := k.updates(attempt{a.job, b.opened.Round, b.opened.Attempt}, b,
+	_, announced, _ := k.updates(attemptKey{a.job, b.opened.Round, b.opened.Attempt}, b,
 		slices.Concat(b.fixed.Members(b.opened.Cohort)...), nil) // its own recount reports the error
 	for _, h := range held {
 		delete(announced, h.Receipt.Node)
 	}
-	if ahead, n, failed := k.unmasked(a, &r.groups, held, announced); failed == nil {
+	if ahead, n, failed := k.expectedSum(a, &r.maskedAttempt, held, announced); failed == nil {
 		return ahead, n, nil
 	}
 	return sum, leftOut, err
 }
 
-// unmasked returns the sum that a closed masked round must have: that of the counted groups'
+// expectedSum returns the sum that a closed masked round must have: that of the counted groups'
 // survivors, in the same encoding without masks. leftOut is the number of receipts in other groups.
 // ahead has updates that stand for the announcements of some other members; it may be nil.
-func (k *Collector) unmasked(
-	a attempt, r *groups, held []Held, ahead map[string]*updatecodec.Held,
+func (k *Collector) expectedSum(
+	a attemptKey, r *maskedAttempt, held []Held, ahead map[string]*updatecodec.PendingUpdate,
 ) (_ *fedavg.Sum, leftOut int, _ error) {
 	if err := r.check(); err != nil {
 		return nil, 0, err
@@ -76,7 +76,7 @@ func (k *Collector) unmasked(
 			return nil, 0, fmt.Errorf("group %d confirmed the survivors %b, receipts are held by %b",
 				number, confirmed, survivors)
 		}
-		var summed []*updatecodec.Held
+		var summed []*updatecodec.PendingUpdate
 		var weights []uint64
 		for _, name := range members[g] {
 			weights = append(weights, updates[name].Weight())
@@ -84,9 +84,9 @@ func (k *Collector) unmasked(
 		for i := range survivors.All() {
 			summed = append(summed, updates[members[g][i]])
 		}
-		sum, err := round.Among(weights, int(r.fixed.Groups[g].Threshold)).Unmasked(
+		sum, err := round.ForGroup(weights, int(r.fixed.Groups[g].Threshold)).Unmasked(
 			uint64(r.fixed.Unit), r.evaluates(g, members[g], updates), summed...)
-		if err == nil && round.Apart {
+		if err == nil && round.SeparateEvaluations {
 			err = r.addSets(round, sum, g, survivors, members[g], updates)
 		}
 		if err == nil {
@@ -105,14 +105,14 @@ func (k *Collector) unmasked(
 }
 
 // addSets adds to a group's sum the evaluations of its whole sets.
-func (r *groups) addSets(
+func (r *maskedAttempt) addSets(
 	round updatecodec.Round, sum *fedavg.Sum, group int, survivors secagg.Set, members []string,
-	updates map[string]*updatecodec.Held,
+	updates map[string]*updatecodec.PendingUpdate,
 ) error {
 	for _, set := range r.fixed.Sets[group] {
-		var whole []*updatecodec.Held
+		var whole []*updatecodec.PendingUpdate
 		for i := range (secagg.Set(set) & survivors).All() {
-			if u := updates[members[i]]; u.Validates() {
+			if u := updates[members[i]]; u.HasSecondInput() {
 				whole = append(whole, u)
 			}
 		}
@@ -127,7 +127,7 @@ func (r *groups) addSets(
 }
 
 // check refuses records that do not describe a closed masked round.
-func (r *groups) check() error {
+func (r *maskedAttempt) check() error {
 	if r.opened == nil || r.sharers == nil || r.confirmed == nil || r.summed == nil {
 		return errors.New("a record of its groups is missing")
 	}
@@ -145,8 +145,8 @@ func (r *groups) check() error {
 
 // updates returns the encoding of a round, and what its groups' members held.
 func (k *Collector) updates(
-	a attempt, r *groups, members []string, ahead map[string]*updatecodec.Held,
-) (round updatecodec.Round, updates map[string]*updatecodec.Held, err error) {
+	a attemptKey, r *maskedAttempt, members []string, ahead map[string]*updatecodec.PendingUpdate,
+) (round updatecodec.Round, updates map[string]*updatecodec.PendingUpdate, err error) {
 	if len(k.jobs[a.job]) <= r.updated {
 		return round, nil, errors.New(
 			"it is masked, so only a Collector that knows the job and its updates can recount it")
@@ -156,40 +156,40 @@ func (k *Collector) updates(
 	if err != nil {
 		return round, nil, err
 	}
-	job = reviewing(job.Since(r.run.Began).At(r.steps), r.opened, k.plain[a])
+	job = jobWithReview(job.ForRunFrom(r.run.Began).WithSteps(r.steps), r.opened, k.plain[a])
 	round = job.Round(choirv1.RoundKind(r.opened.RoundKind), a.round, len(r.opened.Candidates))
-	round.Apart = r.fixed.InSets && !r.fixed.Whole
-	seed, heaviest := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)
-	updates = map[string]*updatecodec.Held{}
+	round.SeparateEvaluations = r.fixed.InSets && !r.fixed.Whole
+	seed, maxWeight := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)
+	updates = map[string]*updatecodec.PendingUpdate{}
 	for _, name := range members {
 		if updates[name] = ahead[name]; updates[name] != nil {
-			heaviest = max(heaviest, updates[name].Weight())
+			maxWeight = max(maxWeight, updates[name].Weight())
 			continue
 		}
 		p, err := fedavg.DecodePayload(k.plain[a][name])
 		if err == nil {
 			own := round
 			if round.Tally != nil { // other updates have their public weight already
-				own = round.Coarse(&p.Update)
+				own = round.SetCoarseWeight(&p.Update)
 			}
-			updates[name], err = own.Hold(&p.Update, seeds.Derive("choir/node/v1", seed, name, a.round))
+			updates[name], err = own.NewPending(&p.Update, seeds.Derive("choir/node/v1", seed, name, a.round))
 		}
 		if err != nil {
 			return round, nil, fmt.Errorf("what node %s held before masking: %w", name, err)
 		}
-		heaviest = max(heaviest, updates[name].Weight())
+		maxWeight = max(maxWeight, updates[name].Weight())
 	}
 	// A tally that does not count all its node's rows does not tell what the node announced.
-	known := round.Tally == nil || heaviest < fedavg.MaxWeight && r.run.Train == audit.Window{}
-	if unit := int64(1) << bits.Len64(heaviest-1); r.fixed.Unit != unit && known {
+	known := round.Tally == nil || maxWeight < fedavg.MaxWeight && r.run.Train == audit.Window{}
+	if unit := int64(1) << bits.Len64(maxWeight-1); r.fixed.Unit != unit && known {
 		return round, nil, fmt.Errorf("its unit is %d, and the weights need %d", r.fixed.Unit, unit)
 	}
 	return round, updates, nil
 }
 
-// reviewing returns the job with the review that a round's updates have. The log does not say which
+// jobWithReview returns the job with the review that a round's updates have. The log does not say which
 // models were reviewed, but each choice has a length of its own.
-func reviewing(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte) jobspec.Job {
+func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte) jobspec.Job {
 	if len(r.Candidates) == 0 || job.Schema == nil {
 		return job
 	}
@@ -204,13 +204,13 @@ func reviewing(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte
 
 // evaluates reports whether a group sends evaluations: enough of any threshold of its sharers must
 // have validation rows.
-func (r *groups) evaluates(group int, members []string, updates map[string]*updatecodec.Held) bool {
+func (r *maskedAttempt) evaluates(group int, members []string, updates map[string]*updatecodec.PendingUpdate) bool {
 	terms := r.fixed.Groups[group]
-	sure := int64(terms.Threshold)
+	guaranteed := int64(terms.Threshold)
 	for i, name := range members {
 		if secagg.Set(r.sharers.Sharers[group]).Has(i) && !updates[name].Evaluated() {
-			sure--
+			guaranteed--
 		}
 	}
-	return sure >= int64(terms.HideAmong)+int64(terms.Colluders)
+	return guaranteed >= int64(terms.HideAmong)+int64(terms.Colluders)
 }

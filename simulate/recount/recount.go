@@ -44,19 +44,19 @@ type Tally struct {
 // the sum of its updates.
 func (t Tally) OK() bool { return t.Lost == 0 && t.Twice == 0 && len(t.Problems) == 0 }
 
-type attempt struct {
+type attemptKey struct {
 	job     string
 	round   uint64
 	attempt uint32
 }
 
-// round is what the records say of an attempt.
-type round struct {
+// attemptRecords is what the records say of an attempt.
+type attemptRecords struct {
 	counted   map[[32]byte]int // updates by digest
 	nodes     map[string]int
 	closed    *audit.RoundClosed
 	abandoned bool
-	groups
+	maskedAttempt
 }
 
 // Recount adds up the confirmed payloads of each round, and compares them with the records.
@@ -68,40 +68,40 @@ func Recount(held []Held, records []audit.Record) Tally {
 func (k *Collector) Recount(records []audit.Record) Tally {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	rounds := map[attempt]*round{}
-	var order []attempt
-	at := func(a attempt) *round {
+	rounds := map[attemptKey]*attemptRecords{}
+	var order []attemptKey
+	at := func(a attemptKey) *attemptRecords {
 		if rounds[a] == nil {
-			rounds[a] = &round{counted: map[[32]byte]int{}, nodes: map[string]int{}}
+			rounds[a] = &attemptRecords{counted: map[[32]byte]int{}, nodes: map[string]int{}}
 			order = append(order, a)
 		}
 		return rounds[a]
 	}
-	read(records, at)
-	mine := map[attempt][]Held{}
-	for _, h := range distinct(k.held) {
-		a := attempt{h.Receipt.Job, h.Receipt.Round, h.Receipt.Attempt}
+	readRecords(records, at)
+	mine := map[attemptKey][]Held{}
+	for _, h := range dedupeReceipts(k.held) {
+		a := attemptKey{h.Receipt.Job, h.Receipt.Round, h.Receipt.Attempt}
 		at(a)
 		mine[a] = append(mine[a], h)
 	}
 	var t Tally
-	last := map[string]*groups{} // by job: its last closed round
+	last := map[string]*maskedAttempt{} // by job: its last closed round
 	for _, a := range order {
 		switch r := rounds[a]; {
 		case r.closed != nil:
-			r.before, last[a.job] = last[a.job], &r.groups
-			t.round(k, a, r, mine[a])
+			r.before, last[a.job] = last[a.job], &r.maskedAttempt
+			t.recountRound(k, a, r, mine[a])
 		case !r.abandoned && len(mine[a])+len(r.counted) > 0: // an abandoned attempt counts nobody
 			t.Receipts += len(mine[a])
 			t.Lost += len(mine[a])
-			t.problem(a, fmt.Errorf("nodes hold %d receipts, the attempt has no recorded end", len(mine[a])))
+			t.addProblem(a, fmt.Errorf("nodes hold %d receipts, the attempt has no recorded end", len(mine[a])))
 		}
 	}
 	return t
 }
 
-// read notes each record in the round that at returns for its attempt.
-func read(records []audit.Record, at func(attempt) *round) {
+// readRecords notes each record in the round that at returns for its attempt.
+func readRecords(records []audit.Record, at func(attemptKey) *attemptRecords) {
 	runs, updated := map[string]audit.RunPlanned{}, map[string]int{} // by job
 	for _, r := range records {
 		switch r := r.(type) {
@@ -112,39 +112,39 @@ func read(records []audit.Record, at func(attempt) *round) {
 				updated[r.Job]++
 			}
 		case *audit.RoundOpened:
-			x := at(attempt{r.Job, r.Round, r.Attempt})
+			x := at(attemptKey{r.Job, r.Round, r.Attempt})
 			x.opened, x.run, x.updated = r, runs[r.Job], updated[r.Job]
 		case *audit.RoundSteps:
-			x := at(attempt{r.Job, r.Round, r.Attempt})
+			x := at(attemptKey{r.Job, r.Round, r.Attempt})
 			for _, step := range r.Steps {
 				x.steps = append(x.steps, int32(step))
 			}
 		case *audit.GroupsFixed:
-			at(attempt{r.Job, r.Round, r.Attempt}).fixed = r
+			at(attemptKey{r.Job, r.Round, r.Attempt}).fixed = r
 		case *audit.SharersFixed:
-			at(attempt{r.Job, r.Round, r.Attempt}).sharers = r
+			at(attemptKey{r.Job, r.Round, r.Attempt}).sharers = r
 		case *audit.GroupsConfirmed:
-			at(attempt{r.Job, r.Round, r.Attempt}).confirmed = r
+			at(attemptKey{r.Job, r.Round, r.Attempt}).confirmed = r
 		case *audit.GroupsCounted:
-			at(attempt{r.Job, r.Round, r.Attempt}).summed = r
+			at(attemptKey{r.Job, r.Round, r.Attempt}).summed = r
 		case *audit.Charged:
-			at(attempt{r.Job, r.Round, r.Attempt}).charges++
+			at(attemptKey{r.Job, r.Round, r.Attempt}).charges++
 		case *audit.BatchAccepted:
-			x := at(attempt{r.Job, r.Round, r.Attempt})
+			x := at(attemptKey{r.Job, r.Round, r.Attempt})
 			for _, u := range r.Accepted {
 				x.counted[u.Update]++
 				x.nodes[u.Node]++
 			}
 		case *audit.RoundClosed:
-			at(attempt{r.Job, r.Round, r.Attempt}).closed = r
+			at(attemptKey{r.Job, r.Round, r.Attempt}).closed = r
 		case *audit.RoundAbandoned:
-			at(attempt{r.Job, r.Round, r.Attempt}).abandoned = true
+			at(attemptKey{r.Job, r.Round, r.Attempt}).abandoned = true
 		}
 	}
 }
 
-// round recounts a closed round.
-func (t *Tally) round(k *Collector, a attempt, r *round, held []Held) {
+// recountRound recounts a closed round.
+func (t *Tally) recountRound(k *Collector, a attemptKey, r *attemptRecords, held []Held) {
 	t.Rounds++
 	for _, n := range r.nodes {
 		t.Counted += n
@@ -153,46 +153,46 @@ func (t *Tally) round(k *Collector, a attempt, r *round, held []Held) {
 	t.Receipts += len(held)
 	sum, leftOut, err := k.sum(a, r, held)
 	if err != nil {
-		t.problem(a, err)
+		t.addProblem(a, err)
 		return
 	}
 	t.LeftOut += leftOut
 	for _, h := range held {
 		if r.counted[h.Receipt.Update] == 0 {
 			t.Lost++
-			t.problem(a, fmt.Errorf("node %s holds a receipt, its update is not counted", h.Receipt.Node))
+			t.addProblem(a, fmt.Errorf("node %s holds a receipt, its update is not counted", h.Receipt.Node))
 		}
 	}
 	switch {
 	case len(held) != len(r.counted):
-		t.problem(a, fmt.Errorf("%d updates are counted, nodes hold %d receipts", len(r.counted),
+		t.addProblem(a, fmt.Errorf("%d updates are counted, nodes hold %d receipts", len(r.counted),
 			len(held)))
 	case sum.Count != int64(r.closed.Count) || sum.Weight != r.closed.Weight:
-		t.problem(a, fmt.Errorf("closed with %d updates of weight %d, the receipts are for %d of %d",
+		t.addProblem(a, fmt.Errorf("closed with %d updates of weight %d, the receipts are for %d of %d",
 			r.closed.Count, r.closed.Weight, sum.Count, sum.Weight))
 	case sum.Digest() != r.closed.Sum:
-		t.problem(a, fmt.Errorf("the committed sum is not the sum of the updates with receipts"))
+		t.addProblem(a, fmt.Errorf("the committed sum is not the sum of the updates with receipts"))
 	}
 }
 
-func (t *Tally) problem(a attempt, err error) {
+func (t *Tally) addProblem(a attemptKey, err error) {
 	t.Problems = append(t.Problems,
 		fmt.Sprintf("job %s round %d attempt %d: %v", a.job, a.round, a.attempt, err))
 }
 
-// distinct drops repeated receipts for the same update.
-func distinct(held []Held) []Held {
+// dedupeReceipts drops repeated receipts for the same update.
+func dedupeReceipts(held []Held) []Held {
 	seen := map[[32]byte]bool{} // the digest of an update covers its attempt
 	return slices.DeleteFunc(slices.Clone(held), func(h Held) bool {
-		again := seen[h.Receipt.Update]
+		duplicate := seen[h.Receipt.Update]
 		seen[h.Receipt.Update] = true
-		return again
+		return duplicate
 	})
 }
 
 // sum returns what the payloads add up to. It first checks that each is the one that its receipt
 // confirms.
-func (k *Collector) sum(a attempt, r *round, held []Held) (_ *fedavg.Sum, leftOut int, err error) {
+func (k *Collector) sum(a attemptKey, r *attemptRecords, held []Held) (_ *fedavg.Sum, leftOut int, err error) {
 	for _, h := range held {
 		p, _, err := updatecodec.ReadHeader(h.Payload)
 		if err != nil {
@@ -206,12 +206,12 @@ func (k *Collector) sum(a attempt, r *round, held []Held) (_ *fedavg.Sum, leftOu
 	if r.fixed != nil {
 		return k.maskedSum(a, r, held)
 	}
-	sum, err := add(held)
+	sum, err := sumPayloads(held)
 	return sum, 0, err
 }
 
-// add sums plain payloads.
-func add(held []Held) (*fedavg.Sum, error) {
+// sumPayloads sums plain payloads.
+func sumPayloads(held []Held) (*fedavg.Sum, error) {
 	sum := &fedavg.Sum{}
 	for i, h := range held {
 		p, err := fedavg.DecodePayload(h.Payload)

@@ -71,8 +71,8 @@ func TestRecountAgrees(t *testing.T) {
 	if !tally.OK() || tally.Receipts != 3 || tally.Counted != 3 || tally.Rounds != 1 {
 		t.Fatalf("tally %+v", tally)
 	}
-	if again := Recount(append(held, held[1]), records); !again.OK() || again.Receipts != 3 {
-		t.Fatalf("a receipt handed out again: %+v", again)
+	if duplicate := Recount(append(held, held[1]), records); !duplicate.OK() || duplicate.Receipts != 3 {
+		t.Fatalf("a receipt handed out again: %+v", duplicate)
 	}
 }
 

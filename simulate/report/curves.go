@@ -68,10 +68,10 @@ func (r *Report) Figures() (all []Figure) {
 		}
 		all = append(all, Figure{file + "-accuracy", accuracy.SVG(), ""},
 			Figure{file + "-loss", loss.SVG(), ""})
-		if unit, word, ok := p.traffic(); ok {
+		if unit, word, ok := p.trafficUnit(); ok {
 			c := p.chart("accuracy by bytes", word+" that all nodes sent and received", accuracyOf)
 			for i, s := range p.setups {
-				c.Lines[i].X = s.bytesUntil(c.Lines[i].X, unit)
+				c.Lines[i].X = s.cumulativeBytes(c.Lines[i].X, unit)
 			}
 			all = append(all, Figure{file + "-bytes", c.SVG(), ""})
 		}
@@ -102,7 +102,7 @@ func lossOf(m simulate.Measured) float64     { return m.Loss }
 
 // chart draws a line for each setup, with a band for the range of its seeds.
 func (p panel) chart(what, x string, of func(simulate.Measured) float64) plot.Chart {
-	c := plot.Chart{Title: shorten(p.title, widest-len(what)) + ": " + what, XLabel: x}
+	c := plot.Chart{Title: truncate(p.title, maxTitleLength-len(what)) + ": " + what, XLabel: x}
 	for i, s := range p.setups {
 		l := s.curve(of)
 		l.Name = p.names[i]
@@ -117,13 +117,13 @@ func (p panel) chart(what, x string, of func(simulate.Measured) float64) plot.Ch
 	return c
 }
 
-// widest is the most letters in a drawing's title.
-const widest = 54
+// maxTitleLength is the most letters in a drawing's title.
+const maxTitleLength = 54
 
-// shorten cuts a text to a number of letters.
-func shorten(text string, most int) string {
-	if letters := []rune(text); len(letters) > most {
-		return string(letters[:most-1]) + "…"
+// truncate cuts a text to a number of letters.
+func truncate(text string, maxN int) string {
+	if letters := []rune(text); len(letters) > maxN {
+		return string(letters[:maxN-1]) + "…"
 	}
 	return text
 }
@@ -155,22 +155,22 @@ func (s *Setup) curve(of func(simulate.Measured) float64) (l plot.Line) {
 	return l
 }
 
-// traffic returns the unit for the bytes of setups, if all of them know their bytes.
-func (p panel) traffic() (unit float64, word string, known bool) {
+// trafficUnit returns the unit for the bytes of setups, if all of them know their bytes.
+func (p panel) trafficUnit() (unit float64, word string, known bool) {
 	total := 0.0
 	for _, s := range p.setups {
 		if math.IsNaN(s.SentARound().Mean) {
 			return 0, "", false
 		}
-		total = max(total, s.bytesUntil([]float64{float64(len(s.Runs[0].Points))}, 1)[0])
+		total = max(total, s.cumulativeBytes([]float64{float64(len(s.Runs[0].Points))}, 1)[0])
 	}
 	unit, word = format.ByteUnit(total / 10) // so that the axis counts to ten or more
 	return unit, word, true
 }
 
-// bytesUntil returns how much all nodes had sent and received after each round, as the mean over
+// cumulativeBytes returns how much all nodes had sent and received after each round, as the mean over
 // the seeds.
-func (s *Setup) bytesUntil(rounds []float64, unit float64) []float64 {
+func (s *Setup) cumulativeBytes(rounds []float64, unit float64) []float64 {
 	out := make([]float64, len(rounds))
 	for i, round := range rounds {
 		n := 0.0

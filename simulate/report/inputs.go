@@ -106,23 +106,23 @@ func (r *Report) warnOfInputs() {
 			versions = append(versions, cmp.Or(run.Result.Version, "not recorded"))
 		}
 		if dirs := trainerDirs(s.Runs); len(dirs) > 1 {
-			r.doubts = append(r.doubts, fmt.Sprintf(
+			r.warnings = append(r.warnings, fmt.Sprintf(
 				"%s: the trainer ran in %d directories, such as %s and %s; its code is the same, "+
 					"but files that it reads by itself were not compared",
 				s.Label, len(dirs), dirs[0], dirs[1]))
 		}
 	}
 	if unverified > 0 {
-		r.doubts = append(r.doubts, fmt.Sprintf(
+		r.warnings = append(r.warnings, fmt.Sprintf(
 			"unverified inputs in %s: without digests, only paths tell files apart, "+
 				"and changes to them go unnoticed", format.Count(unverified, "run")))
 	}
 	if lacksSource {
-		r.doubts = append(r.doubts, filedigest.NoSourceWarning)
+		r.warnings = append(r.warnings, filedigest.NoSourceWarning)
 	}
 	slices.Sort(versions)
 	if versions = slices.Compact(versions); len(versions) > 1 {
-		r.doubts = append(r.doubts,
+		r.warnings = append(r.warnings,
 			"different versions of choir made these runs: "+strings.Join(versions, ", "))
 	}
 }

@@ -22,24 +22,24 @@ var pageText string
 // page is one file without scripts that loads nothing.
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"pct": func(s Spread) string {
-		return whole(spreadText(s, func(v float64) string { return percent(v) + "\u00a0%" }))
+		return nonBreaking(formatSpread(s, func(v float64) string { return percent(v) + "\u00a0%" }))
 	},
 	"nat": func(s Spread) string {
-		return whole(spreadText(s, func(v float64) string { return fmt.Sprintf("%.3f", v) }))
+		return nonBreaking(formatSpread(s, func(v float64) string { return fmt.Sprintf("%.3f", v) }))
 	},
-	"titled": titled,
+	"titled": metricTitle,
 	"share": func(s Spread) string {
-		return whole(spreadText(s, func(v float64) string { return fmt.Sprintf("%.4f", v) }))
+		return nonBreaking(formatSpread(s, func(v float64) string { return fmt.Sprintf("%.4f", v) }))
 	},
-	"bytes":   func(s Spread) string { return bytesText(s.Mean) },
+	"bytes":   func(s Spread) string { return formatBytes(s.Mean) },
 	"seconds": func(s *Setup) string { return fmt.Sprintf("%.1f", s.seconds()) },
 }).Parse(pageText))
 
-// whole keeps a range in one line by joining it at its dash.
-func whole(spread string) string { return strings.ReplaceAll(spread, "–", "\u2060–\u2060") }
+// nonBreaking keeps a range in one line by joining it at its dash.
+func nonBreaking(spread string) string { return strings.ReplaceAll(spread, "–", "\u2060–\u2060") }
 
-// bytesText formats a number of bytes.
-func bytesText(n float64) string {
+// formatBytes formats a number of bytes.
+func formatBytes(n float64) string {
 	if math.IsNaN(n) {
 		return "–"
 	}
@@ -55,7 +55,7 @@ func (s *Setup) seconds() (sum float64) {
 
 // Rounds returns how many rounds the setup's runs did.
 func (s *Setup) Rounds() string {
-	return spreadText(s.over(func(r *Run) (float64, bool) { return float64(r.Result.Rounds), true }),
+	return formatSpread(s.spreadOf(func(r *Run) (float64, bool) { return float64(r.Result.Rounds), true }),
 		func(v float64) string { return fmt.Sprintf("%.0f", v) })
 }
 

@@ -19,9 +19,9 @@ type Published struct {
 	Source string
 }
 
-// free has the keys that may differ from a built-in experiment without making its published numbers
+// ignoredKeys has the keys that may differ from a built-in experiment without making its published numbers
 // irrelevant.
-var free = []string{"rounds", "evaluation.every", "evaluation.average", "evaluation.rounds_to",
+var ignoredKeys = []string{"rounds", "evaluation.every", "evaluation.average", "evaluation.rounds_to",
 	"target.accuracy", "fidelity", filedigest.Data}
 
 // Expected returns the published numbers for the setup. There are some if it is a built-in
@@ -38,9 +38,9 @@ func (s *Setup) Expected() []simulate.Expected {
 	if data.Path != "" {
 		b.Data = b.Data.At(data.Path)
 	}
-	values := flat(&b.Experiment, nil, filedigest.Unnamed)
+	values := flatten(&b.Experiment, nil, filedigest.Unnamed)
 	for _, key := range varyingKeys([]*Setup{{values: values}, s}) {
-		if !slices.Contains(free, key) {
+		if !slices.Contains(ignoredKeys, key) {
 			return nil
 		}
 	}
@@ -62,15 +62,15 @@ func (r *Report) Published() (all []Published) {
 				continue
 			}
 			n := 0
-			found := s.over(func(r *Run) (float64, bool) {
+			found := s.spreadOf(func(r *Run) (float64, bool) {
 				v, ok := e.Found(r.Result)
 				if ok {
 					n++
 				}
 				return v, ok
 			})
-			p := Published{Label: s.Label, What: what(e), Theirs: e.Unit(e.Value),
-				Ours: spreadText(found, e.Unit), Source: e.From}
+			p := Published{Label: s.Label, What: describeMetric(e), Theirs: e.Unit(e.Value),
+				Ours: formatSpread(found, e.Unit), Source: e.From}
 			if n > 0 && n < len(s.Runs) { // the mean leaves out runs that never reached the accuracy
 				p.Ours += fmt.Sprintf(" in %d of %d runs", n, len(s.Runs))
 			}
@@ -83,8 +83,8 @@ func (r *Report) Published() (all []Published) {
 	return all
 }
 
-// what describes the metric.
-func what(e simulate.Expected) string {
+// describeMetric describes the metric.
+func describeMetric(e simulate.Expected) string {
 	switch {
 	case e.Metric == "rounds_to":
 		return fmt.Sprintf("first round at %.4g %%", 100*e.Level)
@@ -97,8 +97,8 @@ func what(e simulate.Expected) string {
 	return "accuracy in the end"
 }
 
-// spreadText formats a mean, with its range if seeds differ.
-func spreadText(s Spread, unit func(float64) string) string {
+// formatSpread formats a mean, with its range if seeds differ.
+func formatSpread(s Spread, unit func(float64) string) string {
 	switch {
 	case math.IsNaN(s.Mean):
 		return "–"

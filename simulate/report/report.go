@@ -32,13 +32,13 @@ type Run struct {
 
 // Report holds runs in order.
 type Report struct {
-	Setups []*Setup
-	doubts []string
+	Setups   []*Setup
+	warnings []string
 }
 
 // Doubts lists warnings: of runs with the same setup and seed but different models, of which only
 // one counts; of updates that were clipped; and of inputs that cannot be verified.
-func (r *Report) Doubts() []string { return r.doubts }
+func (r *Report) Doubts() []string { return r.warnings }
 
 // Setup is an experiment's settings with all runs of it, one for each seed.
 type Setup struct {
@@ -59,13 +59,13 @@ func New(runs []Run) *Report {
 			r.Setups = append(r.Setups, s)
 		}
 	}
-	r.name()
-	slices.SortFunc(r.Setups, func(a, b *Setup) int { return natural(a.Label, b.Label) })
+	r.labelSetups()
+	slices.SortFunc(r.Setups, func(a, b *Setup) int { return compareNatural(a.Label, b.Label) })
 	for _, s := range r.Setups {
 		s.Runs = slices.CompactFunc(s.Runs,
-			func(a, b Run) bool { return r.twice(s.Label, a.Result, b.Result) })
+			func(a, b Run) bool { return r.isDuplicate(s.Label, a.Result, b.Result) })
 		if slices.ContainsFunc(s.Runs, func(run Run) bool { return run.Result.Saturated > 0 }) {
-			r.doubts = append(r.doubts,
+			r.warnings = append(r.warnings,
 				s.Label+": compression.range is too small, so updates were clipped; set a larger range")
 		}
 	}
@@ -78,7 +78,7 @@ func setupsOf(runs []Run, names map[input]string, byDir bool) []*Setup {
 	bySetup := map[string]*Setup{}
 	for _, r := range runs {
 		digests := r.Result.Inputs
-		values := flat(&r.Experiment, digests,
+		values := flatten(&r.Experiment, digests,
 			func(key, path string) string { return names[input{key, digests[key], path}] })
 		values["fidelity"] = string(r.Result.Fidelity)
 		if byDir {
@@ -97,10 +97,10 @@ func setupsOf(runs []Run, names map[input]string, byDir bool) []*Setup {
 	return slices.Collect(maps.Values(bySetup))
 }
 
-// twice reports whether two runs are the same run repeated.
-func (r *Report) twice(label string, a, b *simulate.Result) bool {
+// isDuplicate reports whether two runs are the same run repeated.
+func (r *Report) isDuplicate(label string, a, b *simulate.Result) bool {
 	if a.Seed == b.Seed && a.ModelDigest != b.ModelDigest {
-		r.doubts = append(r.doubts,
+		r.warnings = append(r.warnings,
 			fmt.Sprintf("%s, seed %d: two runs gave different models, %.12s… and %.12s…, perhaps on different processors or versions of choir; the first counts",
 				label, a.Seed, a.ModelDigest, b.ModelDigest))
 	}
@@ -110,9 +110,9 @@ func (r *Report) twice(label string, a, b *simulate.Result) bool {
 // Name returns the experiment's name.
 func (s *Setup) Name() string { return s.Runs[0].Experiment.Name }
 
-// flat returns an experiment as dotted keys and values, with names for its inputs. It leaves out
+// flatten returns an experiment as dotted keys and values, with names for its inputs. It leaves out
 // what may differ between runs of one setup.
-func flat(
+func flatten(
 	x *simulate.Experiment, digests map[string]string, name func(key, path string) string,
 ) map[string]string {
 	values, err := filedigest.Settings(x, digests, name)
@@ -121,7 +121,7 @@ func flat(
 	}
 	delete(values, "seeds")
 	delete(values, "source")
-	addOwnParts(x.Own, values)
+	addCustomParts(x.Own, values)
 	return values
 }
 
@@ -134,15 +134,15 @@ func keyOf(values map[string]string) string {
 	return strings.Join(parts, "\n")
 }
 
-// name labels the setups by the experiment's name, and by the keys that differ among setups with
+// labelSetups labels the setups by the experiment's name, and by the keys that differ among setups with
 // the same name. A section's name, such as the strategy's, comes first. Where that differs, a setup
 // shows only the section's parameters that it sets: the others belong to other strategies.
-func (r *Report) name() {
+func (r *Report) labelSetups() {
 	for _, group := range r.groups() {
 		varying := namesFirst(varyingKeys(group))
 		for _, s := range group {
 			label := s.Name()
-			for i, short := range shortened(varying) {
+			for i, short := range shortenKeys(varying) {
 				key := varying[i]
 				name := key[:strings.LastIndexByte(key, '.')+1] + "name"
 				if s.values[key] != "" || key == name || !slices.Contains(varying, name) {
@@ -166,9 +166,9 @@ func namesFirst(keys []string) []string {
 	return append(names, others...)
 }
 
-// shortened drops the sections of keys if the rest still distinguishes them. A section stands for
+// shortenKeys drops the sections of keys if the rest still distinguishes them. A section stands for
 // its name.
-func shortened(keys []string) []string {
+func shortenKeys(keys []string) []string {
 	keys = slices.Clone(keys)
 	for i, key := range keys {
 		keys[i] = strings.TrimSuffix(key, ".name")
@@ -194,7 +194,7 @@ func (r *Report) groups() (all [][]*Setup) {
 		}
 		byName[s.Name()] = append(byName[s.Name()], s)
 	}
-	sort.Slice(names, func(i, j int) bool { return natural(names[i], names[j]) < 0 })
+	sort.Slice(names, func(i, j int) bool { return compareNatural(names[i], names[j]) < 0 })
 	for _, n := range names {
 		all = append(all, byName[n])
 	}
@@ -219,10 +219,10 @@ func varyingKeys(setups []*Setup) (keys []string) {
 	return keys
 }
 
-// natural compares texts, and numbers within them by value.
-func natural(a, b string) int {
+// compareNatural compares texts, and numbers within them by value.
+func compareNatural(a, b string) int {
 	for a != "" && b != "" {
-		na, nb := numberAt(a), numberAt(b)
+		na, nb := numberPrefixLen(a), numberPrefixLen(b)
 		if na > 0 && nb > 0 {
 			var x, y float64
 			fmt.Sscan(a[:na], &x)
@@ -241,8 +241,8 @@ func natural(a, b string) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// numberAt returns how many bytes at the start form a decimal number.
-func numberAt(s string) int {
+// numberPrefixLen returns how many bytes at the start form a decimal number.
+func numberPrefixLen(s string) int {
 	n := 0
 	for n < len(s) && (s[n] >= '0' && s[n] <= '9' || s[n] == '.' && n > 0) {
 		n++
@@ -253,8 +253,8 @@ func numberAt(s string) int {
 // Spread has the mean and range of a number over seeds. Without seeds all fields are NaN.
 type Spread struct{ Mean, Least, Most float64 }
 
-// over computes the spread of a number over the runs that have it, as ok says.
-func (s *Setup) over(of func(r *Run) (v float64, ok bool)) Spread {
+// spreadOf computes the spread of a number over the runs that have it, as ok says.
+func (s *Setup) spreadOf(of func(r *Run) (v float64, ok bool)) Spread {
 	out := Spread{0, math.Inf(1), math.Inf(-1)}
 	n := 0
 	for i := range s.Runs {
@@ -292,27 +292,27 @@ func (s *Setup) Diverged() string {
 // Accuracy returns the accuracy of the last round, or the mean over as many rounds as the
 // experiment averages.
 func (s *Setup) Accuracy() Spread {
-	return s.over(func(r *Run) (float64,
+	return s.spreadOf(func(r *Run) (float64,
 		bool) {
-		return r.last(func(m simulate.Measured) float64 { return m.Accuracy })
+		return r.meanOfLastRounds(func(m simulate.Measured) float64 { return m.Accuracy })
 	})
 }
 
 // Loss returns the loss over the same rounds, in nat.
 func (s *Setup) Loss() Spread {
-	return s.over(func(r *Run) (float64,
+	return s.spreadOf(func(r *Run) (float64,
 		bool) {
-		return r.last(func(m simulate.Measured) float64 { return m.Loss })
+		return r.meanOfLastRounds(func(m simulate.Measured) float64 { return m.Loss })
 	})
 }
 
 // AUC returns the AUC over the same rounds. It is NaN unless the label has two classes.
 func (s *Setup) AUC() Spread {
-	return s.over(func(r *Run) (float64, bool) {
+	return s.spreadOf(func(r *Run) (float64, bool) {
 		if r.Result.Final.AUC == nil {
 			return 0, false
 		}
-		return r.last(func(m simulate.Measured) float64 {
+		return r.meanOfLastRounds(func(m simulate.Measured) float64 {
 			if m.AUC == nil {
 				return math.NaN()
 			}
@@ -326,10 +326,10 @@ func (r *Report) AUCs() bool {
 	return slices.ContainsFunc(r.Setups, func(s *Setup) bool { return !math.IsNaN(s.AUC().Mean) })
 }
 
-// last returns the mean of a metric over the run's last rounds, evaluation.average of them, or else
+// meanOfLastRounds returns the mean of a metric over the run's last rounds, evaluation.average of them, or else
 // that of its released round. ok is false if nothing was measured, or if the run diverged: what it
 // reached before is only in its curve.
-func (r *Run) last(of func(simulate.Measured) float64) (mean float64, ok bool) {
+func (r *Run) meanOfLastRounds(of func(simulate.Measured) float64) (mean float64, ok bool) {
 	series := r.Result.Series
 	if len(series) == 0 || r.Result.Diverged != "" {
 		return 0, false
@@ -364,7 +364,7 @@ func (r *Report) Averages() string {
 // Backdoor returns the share of marked examples that the last model assigns to the liars' class. It
 // is NaN if there is no mark.
 func (s *Setup) Backdoor() Spread {
-	return s.over(func(r *Run) (float64, bool) {
+	return s.spreadOf(func(r *Run) (float64, bool) {
 		if r.Result.Final.Backdoor == nil || r.Result.Diverged != "" {
 			return 0, false
 		}
@@ -379,7 +379,7 @@ func (r *Report) Backdoors() bool {
 
 // SentARound returns the mean number of bytes that a round's updates took.
 func (s *Setup) SentARound() Spread {
-	return s.over(func(r *Run) (float64, bool) {
+	return s.spreadOf(func(r *Run) (float64, bool) {
 		sum := 0.0
 		for _, p := range r.Points {
 			sum += float64(p.Sent)

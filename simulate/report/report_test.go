@@ -77,7 +77,7 @@ func TestSeedsAreOneSetup(t *testing.T) {
 			r.Points[i].Received = 20
 		}
 	}
-	if sent := s.bytesUntil([]float64{1, 2}, 10); sent[0] != 3 || sent[1] != 6 {
+	if sent := s.cumulativeBytes([]float64{1, 2}, 10); sent[0] != 3 || sent[1] != 6 {
 		t.Errorf("sent and received %v, want 3 and 6 tens", sent)
 	}
 }
@@ -367,7 +367,7 @@ func TestPublishedCountsRunsThatReachedLevel(t *testing.T) {
 func TestNatural(t *testing.T) {
 	for _, c := range [][2]string{{"a=2", "a=10"}, {"a=0.03", "a=0.3"}, {"a", "b"}, {"a", "a=1"},
 		{"1 label", "2 labels"}, {"x 9 y", "x 10"}} {
-		if natural(c[0], c[1]) >= 0 || natural(c[1], c[0]) <= 0 || natural(c[0], c[0]) != 0 {
+		if compareNatural(c[0], c[1]) >= 0 || compareNatural(c[1], c[0]) <= 0 || compareNatural(c[0], c[0]) != 0 {
 			t.Errorf("%q is not before %q", c[0], c[1])
 		}
 	}
@@ -383,9 +383,9 @@ func TestLabelsOfStrategies(t *testing.T) {
 			x := simulate.Experiment{Name: "x"}
 			x.Strategy = s
 			r.Setups = append(r.Setups, &Setup{Runs: []Run{{Experiment: x}},
-				values: flat(&x, nil, filedigest.Unnamed)})
+				values: flatten(&x, nil, filedigest.Unnamed)})
 		}
-		r.name()
+		r.labelSetups()
 		if got := r.Setups[0].Label + ", " + r.Setups[1].Label; got != want {
 			t.Errorf("%s, want %s", got, want)
 		}

@@ -26,7 +26,7 @@ type result struct {
 }
 
 func main() {
-	runs, err := read(os.Stdin)
+	runs, err := readResults(os.Stdin)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "demofloor: read results:", err)
 		os.Exit(1)
@@ -43,7 +43,7 @@ func main() {
 	}
 	sum := 0.0
 	for _, r := range runs {
-		judge(r, expect)
+		check(r, expect)
 		sum += r.Metrics["federated"].AUC
 	}
 	want := 1
@@ -58,8 +58,8 @@ func main() {
 	}
 }
 
-// read decodes the results.
-func read(r io.Reader) (runs []result, err error) {
+// readResults decodes the results.
+func readResults(r io.Reader) (runs []result, err error) {
 	for d := json.NewDecoder(r); ; {
 		var one result
 		if err := d.Decode(&one); errors.Is(err, io.EOF) {
@@ -71,7 +71,7 @@ func read(r io.Reader) (runs []result, err error) {
 	}
 }
 
-func judge(r result, expect func(bool, string, ...any)) {
+func check(r result, expect func(bool, string, ...any)) {
 	fed, local, central := r.Metrics["federated"].AUC, r.Metrics["local_mean"].AUC,
 		r.Metrics["central"].AUC
 	expect(r.Seconds <= 60, "seed %d: %.1f s, at most 60", r.Seed, r.Seconds)

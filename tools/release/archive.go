@@ -10,7 +10,7 @@ import (
 )
 
 // writeArchive writes the binary and all shared files as choir_VERSION_PLATFORM.tar.gz.
-func writeArchive(out string, id identity, b binary, shared []file) error {
+func writeArchive(out string, id releaseVersion, b binary, shared []file) error {
 	program, err := os.ReadFile(b.path)
 	if err != nil {
 		return err

@@ -61,7 +61,7 @@ func choosePlatforms(list string) ([]binary, error) {
 }
 
 // build compiles the binaries.
-func build(root, work string, id identity, all []binary) ([]binary, error) {
+func build(root, work string, id releaseVersion, all []binary) ([]binary, error) {
 	for i := range all {
 		b := &all[i]
 		b.path = filepath.Join(work, "choir_"+b.platform())
@@ -80,7 +80,7 @@ func build(root, work string, id identity, all []binary) ([]binary, error) {
 
 // compile builds choir into a file. The state of the checkout is left out, because Go does not
 // record it in every checkout.
-func compile(root, path string, id identity, environment ...string) error {
+func compile(root, path string, id releaseVersion, environment ...string) error {
 	flags := fmt.Sprintf("-s -w -X main.release=%s -X main.commit=%s", id.version, id.commit)
 	c := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", path, "-ldflags", flags,
 		"./cmd/choir")

@@ -16,7 +16,7 @@ func TestChoosePlatforms(t *testing.T) {
 
 func TestNoImageWithoutLinux(t *testing.T) {
 	out := t.TempDir()
-	err := writeImage(out, t.TempDir(), identity{}, []binary{{os: "darwin", arch: "arm64"}}, nil)
+	err := writeImage(out, t.TempDir(), releaseVersion{}, []binary{{os: "darwin", arch: "arm64"}}, nil)
 	if files, _ := os.ReadDir(out); err != nil || len(files) > 0 {
 		t.Errorf("%v, %v", files, err)
 	}

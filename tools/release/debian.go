@@ -16,9 +16,9 @@ import (
 	"github.com/goreleaser/nfpm/v2/files"
 )
 
-// installed maps a shared file, or a directory of them, to where a package installs it. deploy/ is
+// installPaths maps a shared file, or a directory of them, to where a package installs it. deploy/ is
 // not below /usr/share/doc, because small containers leave that out.
-var installed = []struct {
+var installPaths = []struct {
 	from, to string
 	kind     string // of nfpm
 	change   func([]byte) []byte
@@ -34,28 +34,28 @@ var installed = []struct {
 	{from: "privacy/", to: "/usr/share/doc/choir/privacy/"},
 	{from: "simulate/", to: "/usr/share/doc/choir/simulate/"},
 	{from: "deploy/", to: "/usr/share/choir/deploy/"},
-	{from: "man/choir.1", to: "/usr/share/man/man1/choir.1.gz", change: compressed},
+	{from: "man/choir.1", to: "/usr/share/man/man1/choir.1.gz", change: gzipped},
 	{from: "completions/choir.bash", to: "/usr/share/bash-completion/completions/choir"},
 	{from: "completions/_choir", to: "/usr/share/zsh/vendor-completions/_choir"},
 	{from: "completions/choir.fish", to: "/usr/share/fish/vendor_completions.d/choir.fish"},
 	{from: "deploy/systemd/coordinator.yaml", to: "/etc/choir/coordinator.yaml",
-		kind: files.TypeConfigNoReplace, change: relocated},
+		kind: files.TypeConfigNoReplace, change: relocatePaths},
 	{from: "deploy/systemd/node.yaml", to: "/etc/choir/node.yaml", kind: files.TypeConfigNoReplace,
-		change: relocated},
+		change: relocatePaths},
 	{from: "deploy/systemd/choir-coordinator.service",
-		to: "/usr/lib/systemd/system/choir-coordinator.service", change: unit},
+		to: "/usr/lib/systemd/system/choir-coordinator.service", change: systemdUnit},
 	{from: "deploy/systemd/choir-node.service", to: "/usr/lib/systemd/system/choir-node.service",
-		change: unit},
+		change: systemdUnit},
 	{from: "deploy/systemd/choir-trainer.socket", to: "/usr/lib/systemd/system/choir-trainer.socket",
-		change: unit},
+		change: systemdUnit},
 	{from: "deploy/systemd/choir-trainer@.service",
-		to: "/usr/lib/systemd/system/choir-trainer@.service", change: unit},
+		to: "/usr/lib/systemd/system/choir-trainer@.service", change: systemdUnit},
 }
 
-// scripts are what the package manager runs: postinst, prerm and postrm.
+// maintainerScripts are what the package manager runs: postinst, prerm and postrm.
 //
 //go:embed debian
-var scripts embed.FS
+var maintainerScripts embed.FS
 
 const maintainer = "The choir maintainers <maintainers@choir.example>"
 
@@ -66,9 +66,9 @@ choir is distributed under the Apache License, version 2.0, which stands in /usr
 The licences of the modules in its binary stand in /usr/share/doc/choir/THIRD_PARTY_LICENSES.
 `
 
-// overrides are warnings that Debian's checker should leave out. The .gitignore keeps the keys in
+// lintianOverrides are warnings that Debian's checker should leave out. The .gitignore keeps the keys in
 // copies of its folder out of git.
-const overrides = `choir: statically-linked-binary [usr/bin/choir]
+const lintianOverrides = `choir: statically-linked-binary [usr/bin/choir]
 choir: package-contains-vcs-control-file [usr/share/choir/deploy/local/.gitignore]
 `
 
@@ -80,18 +80,18 @@ const changelog = `choir (%s) unstable; urgency=medium
  -- %s  %s
 `
 
-// writePackage writes choir_VERSION_ARCHITECTURE.deb.
-func writePackage(out, work string, id identity, b binary, shared []file) error {
-	staged := stage{dir: filepath.Join(work, "deb-"+b.debian), id: id}
-	if err := os.CopyFS(staged.dir, scripts); err != nil {
+// writeDeb writes choir_VERSION_ARCHITECTURE.deb.
+func writeDeb(out, work string, id releaseVersion, b binary, shared []file) error {
+	staged := stagingDir{dir: filepath.Join(work, "deb-"+b.debian), id: id}
+	if err := os.CopyFS(staged.dir, maintainerScripts); err != nil {
 		return err
 	}
 	version := strings.ReplaceAll(id.name(), "-", "~") // ~ sorts before the release
 	staged.add(b.path, "/usr/bin/choir", "", 0o755)
 	staged.write("/usr/share/doc/choir/copyright", "", []byte(copyright))
 	staged.write("/usr/share/doc/choir/changelog.gz", "",
-		compressed(fmt.Appendf(nil, changelog, version, maintainer, id.time.Format(time.RFC1123Z))))
-	staged.write("/usr/share/lintian/overrides/choir", "", []byte(overrides))
+		gzipped(fmt.Appendf(nil, changelog, version, maintainer, id.time.Format(time.RFC1123Z))))
+	staged.write("/usr/share/lintian/overrides/choir", "", []byte(lintianOverrides))
 	// links in docs need it
 	staged.add("../../choir/deploy", "/usr/share/doc/choir/deploy", files.TypeSymlink, 0)
 	for _, f := range shared {
@@ -121,17 +121,17 @@ func writePackage(out, work string, id identity, b binary, shared []file) error 
 		func(w io.Writer) error { return deb.Default.Package(info, w) })
 }
 
-// stage is a directory with the files of a package, for nfpm.
-type stage struct {
+// stagingDir is a directory with the files of a package, for nfpm.
+type stagingDir struct {
 	dir      string
-	id       identity
+	id       releaseVersion
 	contents files.Contents
 	err      error
 }
 
 // install adds a shared file to each place where it belongs.
-func (s *stage) install(f file) {
-	for _, place := range installed {
+func (s *stagingDir) install(f file) {
+	for _, place := range installPaths {
 		rest, inside := strings.CutPrefix(f.path, place.from)
 		if !inside || rest != "" && !strings.HasSuffix(place.from, "/") {
 			continue
@@ -144,7 +144,7 @@ func (s *stage) install(f file) {
 	}
 }
 
-func (s *stage) write(to, kind string, body []byte) {
+func (s *stagingDir) write(to, kind string, body []byte) {
 	path := filepath.Join(s.dir, fmt.Sprint(len(s.contents)))
 	if s.err == nil {
 		s.err = os.WriteFile(path, body, 0o644)
@@ -152,24 +152,24 @@ func (s *stage) write(to, kind string, body []byte) {
 	s.add(path, to, kind, file{to, body}.mode())
 }
 
-func (s *stage) add(from, to, kind string, mode os.FileMode) {
+func (s *stagingDir) add(from, to, kind string, mode os.FileMode) {
 	s.contents = append(s.contents, &files.Content{Source: from, Destination: to, Type: kind,
 		FileInfo: &files.ContentFileInfo{Owner: "root", Group: "root", Mode: mode, MTime: s.id.time}})
 }
 
-// relocated replaces paths in a text by the paths in a package.
-func relocated(text []byte) []byte {
+// relocatePaths replaces paths in a text by the paths in a package.
+func relocatePaths(text []byte) []byte {
 	return []byte(strings.NewReplacer("/usr/local/bin/choir", "/usr/bin/choir", " docs/",
 		" /usr/share/doc/choir/docs/", "deploy/", "/usr/share/choir/deploy/").Replace(string(text)))
 }
 
-// unit is a systemd unit without its comment about installing it.
-func unit(text []byte) []byte {
+// systemdUnit is a systemd unit without its comment about installing it.
+func systemdUnit(text []byte) []byte {
 	_, body, _ := bytes.Cut(text, []byte("\n[Unit]\n"))
-	return relocated(append([]byte("# How to start it for the first time: docs/how-to/install.md\n\n[Unit]\n"), body...))
+	return relocatePaths(append([]byte("# How to start it for the first time: docs/how-to/install.md\n\n[Unit]\n"), body...))
 }
 
-func compressed(text []byte) []byte {
+func gzipped(text []byte) []byte {
 	var b bytes.Buffer
 	z, err := gzip.NewWriterLevel(&b, gzip.BestCompression)
 	if err != nil {

@@ -23,7 +23,7 @@ func TestScriptsSurviveSystemd(t *testing.T) {
 		{"postinst", "configure", "did not restart"}, {"postinst", "configure", "nologin choir-trainer"},
 		{"prerm", "remove", "did not stop"}, {"postrm", "remove", "daemon-reload"},
 	} {
-		text, err := scripts.ReadFile("debian/" + c.script)
+		text, err := maintainerScripts.ReadFile("debian/" + c.script)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +38,7 @@ func TestScriptsSurviveSystemd(t *testing.T) {
 
 func TestPackageHasAllUnits(t *testing.T) {
 	units, _ := filepath.Glob("../../deploy/systemd/choir-*")
-	s := stage{dir: t.TempDir()}
+	s := stagingDir{dir: t.TempDir()}
 	for _, path := range units {
 		s.install(file{path: strings.TrimPrefix(path, "../../")})
 	}

@@ -17,8 +17,8 @@ type file struct {
 }
 
 // sharedFiles are the files that are the same on all platforms.
-func sharedFiles(root, work string, id identity, binaries []binary) ([]file, error) {
-	files, err := checkedIn(root, "LICENSE", "README.md", "CHANGELOG.md", "docs", "deploy", "examples",
+func sharedFiles(root, work string, id releaseVersion, binaries []binary) ([]file, error) {
+	files, err := trackedFiles(root, "LICENSE", "README.md", "CHANGELOG.md", "docs", "deploy", "examples",
 		":(glob)**/DESIGN.md") // docs link to them
 	if err != nil {
 		return nil, err
@@ -27,13 +27,13 @@ func sharedFiles(root, work string, id identity, binaries []binary) ([]file, err
 	if err != nil {
 		return nil, err
 	}
-	printed, err := printed(root, work, id, binaries)
+	printed, err := generatedFiles(root, work, id, binaries)
 	return append(append(files, file{"THIRD_PARTY_LICENSES", licences}), printed...), err
 }
 
-// checkedIn reads the files below some paths that git tracks. Other files may be the keys of a
+// trackedFiles reads the files below some paths that git tracks. Other files may be the keys of a
 // federation that somebody tried.
-func checkedIn(root string, names ...string) (files []file, err error) {
+func trackedFiles(root string, names ...string) (files []file, err error) {
 	listed, err := git(root, append([]string{"ls-files", "--"}, names...)...)
 	if err != nil {
 		return nil, err
@@ -48,8 +48,8 @@ func checkedIn(root string, names ...string) (files []file, err error) {
 	return files, nil
 }
 
-// printed returns the files that choir itself prints on this machine.
-func printed(root, work string, id identity, binaries []binary) (files []file, err error) {
+// generatedFiles returns the files that choir itself prints on this machine.
+func generatedFiles(root, work string, id releaseVersion, binaries []binary) (files []file, err error) {
 	choir := ""
 	for _, b := range binaries {
 		if b.os == runtime.GOOS && b.arch == runtime.GOARCH {
@@ -85,8 +85,8 @@ func (f file) mode() fs.FileMode {
 	return 0o644
 }
 
-// cleared makes a directory, or removes the files of an earlier release from it.
-func cleared(dir string) error {
+// prepareOutputDir makes a directory, or removes the files of an earlier release from it.
+func prepareOutputDir(dir string) error {
 	old, err := releaseFiles(dir)
 	if err != nil {
 		return err

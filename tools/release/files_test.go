@@ -22,7 +22,7 @@ func TestOnlyCheckedInFilesAreReleased(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	files, err := checkedIn(root, "deploy")
+	files, err := trackedFiles(root, "deploy")
 	if err != nil || len(files) != 1 || files[0].path != "deploy/c1.yaml" ||
 		string(files[0].body) != "c1.yaml" {
 		t.Errorf("%q, %v", files, err)

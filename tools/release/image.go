@@ -22,12 +22,12 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// user is the user id that the image runs as.
-const user = 65532
+// containerUser is the user id that the image runs as.
+const containerUser = 65532
 
 // writeImage writes choir_VERSION_oci.tar: one image for each Linux, in one index, as
 // deploy/container/Containerfile makes it.
-func writeImage(out, work string, id identity, binaries []binary, shared []file) error {
+func writeImage(out, work string, id releaseVersion, binaries []binary, shared []file) error {
 	index := mutate.IndexMediaType(v1.ImageIndex(empty.Index), types.OCIImageIndex)
 	var first v1.Image
 	for _, b := range binaries {
@@ -86,7 +86,7 @@ func (b binary) container() *v1.Platform {
 }
 
 // imageOf is the image for one platform.
-func imageOf(id identity, b binary, shared []file) (v1.Image, error) {
+func imageOf(id releaseVersion, b binary, shared []file) (v1.Image, error) {
 	content, err := layer(id, b, shared)
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func imageOf(id identity, b binary, shared []file) (v1.Image, error) {
 	conf.OS, conf.Architecture, conf.Variant, conf.Created = b.os, b.arch, b.variant,
 		v1.Time{Time: id.time}
 	conf.Config = v1.Config{
-		User: fmt.Sprintf("%d:%d", user, user), Entrypoint: []string{"/choir"},
+		User: fmt.Sprintf("%d:%d", containerUser, containerUser), Entrypoint: []string{"/choir"},
 		Env: []string{"HOME=/var/lib/choir"}, WorkingDir: "/var/lib/choir",
 		Volumes: map[string]struct{}{"/var/lib/choir": {}}, StopSignal: "SIGTERM",
 		Labels: map[string]string{"org.opencontainers.image.version": id.version,
@@ -125,7 +125,7 @@ func imageOf(id identity, b binary, shared []file) (v1.Image, error) {
 // layer has the image's files: the binary, licences, CA certificates, a directory for temporary
 // files, and a directory for state that the user owns. The last one contains a copy of deploy/local,
 // so that a first federation needs no other files; engines copy it to each new volume.
-func layer(id identity, b binary, shared []file) ([]byte, error) {
+func layer(id releaseVersion, b binary, shared []file) ([]byte, error) {
 	program, err := os.ReadFile(b.path)
 	if err != nil {
 		return nil, err
@@ -137,21 +137,21 @@ func layer(id identity, b binary, shared []file) ([]byte, error) {
 	}
 	err = errors.Join(add(t, tar.Header{Name: "choir", Mode: 0o755, ModTime: id.time}, program),
 		directory("tmp/", 0o1777, 0), directory("var/", 0o755, 0), directory("var/lib/", 0o755, 0),
-		directory("var/lib/choir/", 0o700, user), directory("var/lib/choir/local/", 0o700, user))
+		directory("var/lib/choir/", 0o700, containerUser), directory("var/lib/choir/local/", 0o700, containerUser))
 	readable := func(name string, body []byte) error {
 		return add(t, tar.Header{Name: name, Mode: 0o644, ModTime: id.time}, body)
 	}
 	for _, name := range []string{"etc/", "etc/ssl/", "etc/ssl/certs/", "licenses/"} {
 		err = errors.Join(err, directory(name, 0o755, 0))
 	}
-	err = errors.Join(err, readable("etc/ssl/certs/ca-certificates.crt", authorities()))
+	err = errors.Join(err, readable("etc/ssl/certs/ca-certificates.crt", caCertificates()))
 	for _, f := range shared {
 		if f.path == "LICENSE" || f.path == "THIRD_PARTY_LICENSES" {
 			err = errors.Join(err, readable("licenses/"+f.path, f.body))
 		}
 		if name, ok := strings.CutPrefix(f.path, "deploy/local/"); ok {
 			err = errors.Join(err,
-				add(t, tar.Header{Name: "var/lib/choir/local/" + name, Mode: 0o600, Uid: user, Gid: user,
+				add(t, tar.Header{Name: "var/lib/choir/local/" + name, Mode: 0o600, Uid: containerUser, Gid: containerUser,
 					ModTime: id.time}, f.body))
 		}
 	}
@@ -159,9 +159,9 @@ func layer(id identity, b binary, shared []file) ([]byte, error) {
 	return layer.Bytes(), err
 }
 
-// authorities returns the public CA certificates, which an https:// proxy needs. They come from a
+// caCertificates returns the public CA certificates, which an https:// proxy needs. They come from a
 // pinned module, so that every machine builds the same image.
-func authorities() []byte {
+func caCertificates() []byte {
 	all := []byte("# From Mozilla's NSS trust store. Licence: https://mozilla.org/MPL/2.0/\n")
 	for root := range bundle.Roots() {
 		if root.Constraint == nil { // PEM cannot say that trust is limited
@@ -172,7 +172,7 @@ func authorities() []byte {
 }
 
 // writeTree writes a directory as a tar.
-func writeTree(w io.Writer, dir string, id identity) error {
+func writeTree(w io.Writer, dir string, id releaseVersion) error {
 	t := tar.NewWriter(w)
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

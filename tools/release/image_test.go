@@ -11,7 +11,7 @@ import (
 )
 
 func TestImageHasNameLicencesAndAuthorities(t *testing.T) {
-	id, b := identity{version: "v1.2.3"}, binary{os: "linux", arch: "amd64", path: "image.go"}
+	id, b := releaseVersion{version: "v1.2.3"}, binary{os: "linux", arch: "amd64", path: "image.go"}
 	work, shared := t.TempDir(), []file{{"LICENSE", []byte("a")}, {"THIRD_PARTY_LICENSES", []byte("b")}}
 	if err := writeImage(t.TempDir(), work, id, []binary{b}, shared); err != nil {
 		t.Fatal(err)

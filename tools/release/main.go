@@ -51,7 +51,7 @@ func release(root, out, version, only string) error {
 	if err != nil {
 		return err
 	}
-	id, err := identify(root, version)
+	id, err := readReleaseVersion(root, version)
 	if err != nil {
 		return err
 	}
@@ -68,15 +68,15 @@ func release(root, out, version, only string) error {
 	if err != nil {
 		return err
 	}
-	if err := cleared(out); err != nil {
+	if err := prepareOutputDir(out); err != nil {
 		return err
 	}
 	var g errgroup.Group
 	for _, b := range binaries {
 		g.Go(func() error { return writeArchive(out, id, b, shared) })
-		g.Go(func() error { return writeModules(out, id, b) })
+		g.Go(func() error { return writeSBOM(out, id, b) })
 		if b.debian != "" {
-			g.Go(func() error { return writePackage(out, work, id, b, shared) })
+			g.Go(func() error { return writeDeb(out, work, id, b, shared) })
 		}
 	}
 	g.Go(func() error { return writeImage(out, work, id, binaries, shared) })
@@ -85,5 +85,5 @@ func release(root, out, version, only string) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	return writeSums(out)
+	return writeChecksums(out)
 }

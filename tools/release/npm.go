@@ -18,8 +18,8 @@ import (
 const wasmProgram = "./web/wasm"
 
 // writeNPM writes web/npm and the WebAssembly predictor as choir-VERSION.tgz, for npm install.
-func writeNPM(root, out, work string, id identity) error {
-	files, err := checkedIn(root, "web/npm", "LICENSE")
+func writeNPM(root, out, work string, id releaseVersion) error {
+	files, err := trackedFiles(root, "web/npm", "LICENSE")
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func goForWasm(root string, args ...string) (string, error) {
 
 // releaseNPM makes only the package for npm, which takes seconds.
 func releaseNPM(root, out, version string) error {
-	id, err := identify(root, version)
+	id, err := readReleaseVersion(root, version)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func releaseNPM(root, out, version string) error {
 		return err
 	}
 	defer os.RemoveAll(work)
-	if err := cleared(out); err != nil {
+	if err := prepareOutputDir(out); err != nil {
 		return err
 	}
 	return writeNPM(root, out, work, id)

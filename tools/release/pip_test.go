@@ -21,7 +21,7 @@ func TestPipBuildsTheReleasesWheel(t *testing.T) {
 	compare := func(source, version string) {
 		t.Helper()
 		released, built := t.TempDir(), t.TempDir()
-		id, err := identify(root, version)
+		id, err := readReleaseVersion(root, version)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +54,7 @@ func TestPipBuildsTheReleasesWheel(t *testing.T) {
 func TestPipKeepsOurPackage(t *testing.T) {
 	root, pypi, earlier, release := packageRepository(t), t.TempDir(), t.TempDir(), t.TempDir()
 	plainWheel(t, pypi, "2099.1")
-	id := identity{version: "v0.1.0", time: time.Unix(2e9, 0)}
+	id := releaseVersion{version: "v0.1.0", time: time.Unix(2e9, 0)}
 	if err := writeWheel(root, release, id); err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func pythonWithBackend(t *testing.T) string {
 func packageRepository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
-	files, err := checkedIn("../..", "python", "pyproject.toml", "LICENSE", ".gitignore")
+	files, err := trackedFiles("../..", "python", "pyproject.toml", "LICENSE", ".gitignore")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +172,7 @@ func plainWheel(t *testing.T, dir, version string) string {
 		{info + "WHEEL", []byte(wheelFormat)},
 		{info + "METADATA", []byte("Metadata-Version: 2.1\nName: choir\nVersion: " + version + "\n")},
 	}
-	files = append(files, record(info+"RECORD", files))
+	files = append(files, wheelRecord(info+"RECORD", files))
 	path := filepath.Join(dir, "choir-"+version+"-py3-none-any.whl")
 	err := create(path, func(w io.Writer) error { return writeZip(w, files, time.Unix(2e9, 0)) })
 	if err != nil {

@@ -26,12 +26,12 @@ Tag: py3-none-any
 // writeWheel writes python/choir as choir-VERSION-py3-none-any.whl, with the files and metadata
 // that pip builds. It does not call the build backend, so that a release needs no network and its
 // bytes do not depend on the machine's Python and zlib.
-func writeWheel(root, out string, id identity) error {
+func writeWheel(root, out string, id releaseVersion) error {
 	p, err := readProject(root)
 	if err != nil {
 		return err
 	}
-	files, err := checkedIn(root, "python/choir")
+	files, err := trackedFiles(root, "python/choir")
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func writeWheel(root, out string, id identity) error {
 	}
 	files = append(files, file{info + "WHEEL", []byte(wheelFormat)},
 		file{info + "METADATA", p.metadata(version)})
-	files = append(files, record(info+"RECORD", files))
+	files = append(files, wheelRecord(info+"RECORD", files))
 	return create(filepath.Join(out, name+"-py3-none-any.whl"),
 		func(w io.Writer) error { return writeZip(w, files, id.time) })
 }
@@ -101,8 +101,8 @@ func (p project) metadata(version string) []byte {
 	return text
 }
 
-// record lists the files of a wheel with their digests and sizes, and itself without.
-func record(path string, files []file) file {
+// wheelRecord lists the files of a wheel with their digests and sizes, and itself without.
+func wheelRecord(path string, files []file) file {
 	var list []byte
 	for _, f := range files {
 		sum := sha256.Sum256(f.body)
@@ -130,7 +130,7 @@ func writeZip(w io.Writer, files []file, modified time.Time) error {
 
 // pythonVersion is a version as PEP 440 spells it. A pre-release other than an alpha, a beta or a
 // candidate becomes a development release, named by its time.
-func pythonVersion(id identity) string {
+func pythonVersion(id releaseVersion) string {
 	pre, local := semver.Prerelease(id.version), semver.Build(id.version)
 	version := strings.TrimSuffix(id.name(), pre+local)
 	if m := regexp.MustCompile(`^-(?:(a)lpha|(b)eta|(rc))\.?(\d+)$`).FindStringSubmatch(pre); m != nil {

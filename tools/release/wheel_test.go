@@ -16,7 +16,7 @@ func TestPythonVersion(t *testing.T) {
 		"v0.0.0-20260102030405-0123456789ab": "0.0.0.dev20260102030405",
 		"v1.2.3-odd+A-b":                     "1.2.3.dev20260102030405+a.b",
 	} {
-		id := identity{version: version, time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
+		id := releaseVersion{version: version, time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
 		if got := pythonVersion(id); got != want {
 			t.Errorf("%s: %s, want %s", version, got, want)
 		}
@@ -45,14 +45,14 @@ func TestWheel(t *testing.T) {
 	}
 	dirs := []string{t.TempDir(), t.TempDir()}
 	for _, out := range dirs {
-		if err := writeWheel("../..", out, identity{version: "v1.2.3-rc1", time: time.Unix(2e9, 0)}); err != nil {
+		if err := writeWheel("../..", out, releaseVersion{version: "v1.2.3-rc1", time: time.Unix(2e9, 0)}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if !bytes.Equal(read(dirs[0], name), read(dirs[1], name)) {
 		t.Error("two wheels differ")
 	}
-	if err := writeSums(dirs[0]); err != nil || !bytes.Contains(read(dirs[0], "SHA256SUMS"), []byte(name)) {
+	if err := writeChecksums(dirs[0]); err != nil || !bytes.Contains(read(dirs[0], "SHA256SUMS"), []byte(name)) {
 		t.Errorf("it has no checksum: %v", err)
 	}
 	site := t.TempDir()

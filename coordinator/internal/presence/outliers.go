@@ -27,7 +27,7 @@ func sanitizeOutliers(reported []*choirv1.OddColumn) (clean []*choirv1.OddColumn
 // job's statistics, by name. A masked or private job has none, whatever nodes say.
 func (p *Tracker) OutlierNodes(ctx context.Context, s *state.State, j *state.Job) []*choirv1.OddNode {
 	schema := j.MustSpec().Schema
-	if len(schema) == 0 || j.Declared().Guarded() {
+	if len(schema) == 0 || j.Declared().IsProtected() {
 		return nil
 	}
 	all := p.Fleet(ctx, s)

@@ -37,7 +37,7 @@ func publishedEvaluation(sum *fedavg.Sum, i int, minCohort int64) *choirv1.Evalu
 // publishedMetrics returns the means of the trainers' own metrics, each under the same condition.
 func publishedMetrics(sums []trainermetrics.Metric, minCohort int64) (means []*choirv1.Figure) {
 	for _, m := range sums {
-		if m.Nodes >= minCohort && len(means) < trainermetrics.MostInUpdate {
+		if m.Nodes >= minCohort && len(means) < trainermetrics.MaxInUpdate {
 			means = append(means, &choirv1.Figure{Key: m.Name, Millionths: m.Millionths()})
 		}
 	}
@@ -79,7 +79,7 @@ func (rs *Rounds) evaluatePublic(
 		if err != nil {
 			return abandon(err)
 		}
-		v.Evaluation = evaluationSum(0, updatecodec.EvaluationIn(rs.Replica.State().Speaks(), p.Task, e))
+		v.Evaluation = evaluationSum(0, updatecodec.EvaluationForProtocol(rs.Replica.State().Speaks(), p.Task, e))
 		if i%n == 0 {
 			full = heard
 		} else if i < distances.Candidates() {
@@ -190,5 +190,5 @@ func (p *ParsedJob) better(a, b *choirv1.Variant) bool {
 			Positives: e.Positives, Negatives: e.Negatives, Sums: e.Sums}
 		return stopping.PointOf(0, 0, sum, task.Values(p.Task, sum))
 	}
-	return jobspec.Stop(p.spec).Better(p.Task, point(a.Evaluation), point(b.Evaluation))
+	return jobspec.StopRule(p.spec).Better(p.Task, point(a.Evaluation), point(b.Evaluation))
 }

@@ -20,7 +20,7 @@ import (
 type member struct {
 	name     string
 	node     *secagg.Node
-	held     *updatecodec.Held
+	held     *updatecodec.PendingUpdate
 	prepared *secagg.Prepared
 	message  []byte // for the present step
 }
@@ -38,7 +38,7 @@ func (l *testLeader) maskedRound(nodes string) (*state.Round, updatecodec.Round,
 	var members []*member
 	for i, name := range r.Cohort {
 		m := &member{name: name}
-		m.held, err = e.Hold(l.update(r, 1, int32(1000*(i+1))), 1)
+		m.held, err = e.NewPending(l.update(r, 1, int32(1000*(i+1))), 1)
 		l.must(err)
 		m.node, err = secagg.NewNode(secagg.Config{Key: l.nodes[name], Weight: m.held.Weight(),
 			Work: jobspec.WorkDigest(TaskOf(l.Replica.State(), l.job(), r)),
@@ -127,7 +127,7 @@ func TestMaskedRoundSurvivesLeadersAndADropout(t *testing.T) {
 				l.prepareNext(r, step, members)
 			}
 		}
-		var held []*updatecodec.Held
+		var held []*updatecodec.PendingUpdate
 		for _, m := range members {
 			held = append(held, m.held)
 		}

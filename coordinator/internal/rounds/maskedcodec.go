@@ -16,7 +16,7 @@ func (u *unmasking) adaptSteps(group int, sum *fedavg.Sum) error {
 	for _, node := range g.Names(g.Survivors) {
 		weights = append(weights, uint64(u.round.Accepted[node].Weight))
 	}
-	u.all.steps = e.Follow(u.all.steps, sum, weights)
+	u.all.steps = e.NextSteps(u.all.steps, sum, weights)
 	return nil
 }
 

@@ -69,7 +69,7 @@ func (u *maskedSetup) encodingOf(r *state.Round) (updatecodec.Round, error) {
 		return updatecodec.Round{}, err
 	}
 	e := p.forRound(r).Round(r.Kind, r.Number, len(r.Candidates))
-	e.Apart = r.Masks.Apart()
+	e.SeparateEvaluations = r.Masks.Apart()
 	return e, nil
 }
 

@@ -64,15 +64,15 @@ func (p *ParsedJob) checkSupported(cfg *Config) error {
 	case p.Trusts() && cfg.Trusted == nil && len(p.spec.Public) == 0:
 		return errors.New("robust: the rule needs public rows for its trusted update; " +
 			"name a file of rows as public")
-	case p.Declared.Synthetic && jobspec.Publishes(p.spec) && !jobspec.DrawsFeatures(p.spec):
+	case p.Declared.Synthetic && jobspec.Publishes(p.spec) && !jobspec.SamplesFeatures(p.spec):
 		return errors.New("validation: nodes of a private job evaluate nothing, and nobody can " +
 			"make up texts, histories or images; name a file of public rows as validation, " +
 			"or set publish: none" + p.encoderFix())
-	case jobspec.NamesStudent(p.spec) && len(p.spec.Public) == 0 && !jobspec.SynthesisesRows(p.spec):
+	case jobspec.SpecifiesStudent(p.spec) && len(p.spec.Public) == 0 && !jobspec.SynthesisesRows(p.spec):
 		return errors.New("student: it learns from rows, and nobody can make up texts, histories " +
 			"or images; name a file of rows as public, or leave student out")
 	case len(p.spec.Public) > 0 && !p.Strategy.Needs().Public && !p.Trusts() &&
-		!jobspec.TeachesOnPublic(p.spec):
+		!jobspec.DistilsOnPublic(p.spec):
 		return errors.New("public: neither the strategy nor the rule looks at public rows; " +
 			"want feddf or fltrust, or no public")
 	}
@@ -95,12 +95,12 @@ func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
 
 // forRound returns the job for a round.
 func (p *ParsedJob) forRound(r *state.Round) jobspec.Job {
-	return p.At(r.Steps).Reviewing(len(r.Reviewed), r.AgainstServed)
+	return p.WithSteps(r.Steps).WithReview(len(r.Reviewed), r.AgainstServed)
 }
 
-// firstModel returns the model that the job starts from; see jobspec.Job.FirstModel.
+// firstModel returns the model that the job starts from; see jobspec.Job.InitialModel.
 func (p *ParsedJob) firstModel(t *schemas.Statistics, given *model.Model) *model.Model {
-	return p.FirstModel(p.spec, t, given)
+	return p.InitialModel(p.spec, t, given)
 }
 
 // variants returns the names of the variants that a release of the job has.

@@ -49,7 +49,7 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 	spec := j.MustSpec()
 	sampled := r.Fleet > state.MaxMasked || spec.Goal > 0 && spec.Goal < r.Fleet
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Number >= spec.Rounds || sampled ||
-		rs.Config.Available != nil || len(spec.Schema) == 0 || j.Declared().PaysAttempts {
+		rs.Config.Available != nil || len(spec.Schema) == 0 || j.Declared().ChargesAttempts {
 		return next
 	}
 	p, err := rs.ParsedJob(j)
@@ -61,7 +61,7 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 		return next
 	}
 	next.key = &choirv1.RoundKey{Job: j.Name, Round: r.Number + 1, Attempt: j.Past + 1}
-	next.work = jobspec.AheadDigest(TaskOf(s, j, r), next.key)
+	next.work = jobspec.PreparedKeysDigest(TaskOf(s, j, r), next.key)
 	return next
 }
 
@@ -126,7 +126,7 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
 	k, err := rs.readKeys(ctx, last.Masks.Ahead)
-	if err != nil || !k.roster.SignedFor(jobspec.AheadDigest(TaskOf(s, j, last), open.Key)) {
+	if err != nil || !k.roster.SignedFor(jobspec.PreparedKeysDigest(TaskOf(s, j, last), open.Key)) {
 		return // the blob is deleted, or the job was changed
 	}
 	open.Adopt = groupsOf(last, k)

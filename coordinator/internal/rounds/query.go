@@ -59,7 +59,7 @@ func (rs *Rounds) storeQueryResult(
 		}
 	}
 	for _, why := range slices.Sorted(maps.Keys(silent)) {
-		answer.Silent = append(answer.Silent, query.Silent{Nodes: silent[why], Reason: why})
+		answer.Silent = append(answer.Silent, query.NonResponders{Nodes: silent[why], Reason: why})
 	}
 	body, err := json.Marshal(answer)
 	if err != nil {

@@ -86,7 +86,7 @@ func (rs *Rounds) storeNextModel(
 	}
 	all.underflowPPM = roundUnderflow(p, r, all.sum)
 	if r.Masks == nil { // masked updates have no votes; unmasking found their steps
-		all.steps = p.At(r.Steps).NextSteps(r.Number, all.sum)
+		all.steps = p.WithSteps(r.Steps).NextSteps(r.Number, all.sum)
 	}
 	if m.model, err = rs.storeModel(ctx, global); err != nil || len(kept) == 0 {
 		return m, err

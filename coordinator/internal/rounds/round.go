@@ -97,7 +97,7 @@ func (rs *Rounds) close(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates, m roundResult,
 ) error {
 	j, sum := rs.Replica.State().Jobs[job], all.sum
-	spec, minCohort := j.MustSpec(), j.Declared().LeastEvaluated
+	spec, minCohort := j.MustSpec(), j.Declared().MinEvaluated
 	review, err := rs.reviewOf(j, r, sum)
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func (rs *Rounds) close(
 		cmd.StrategyState = m.strategy[:]
 	}
 	for i := range sum.Evaluations {
-		sum.Evaluations[i] = updatecodec.EvaluationIn(rs.Replica.State().Speaks(),
+		sum.Evaluations[i] = updatecodec.EvaluationForProtocol(rs.Replica.State().Speaks(),
 			task.ByKind(task.LabelKind(spec.Schema)), sum.Evaluations[i])
 		e := publishedEvaluation(sum, i, minCohort)
 		if protocol.TrainerExchange.In(rs.Replica.State().Speaks()) {

@@ -18,10 +18,10 @@ import (
 func (rs *Rounds) storeShadow(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {
-	if shadow.Grows(p.Algorithm) && protocol.TreeEdits.In(r.Protocol) {
+	if shadow.IsAppendOnly(p.Algorithm) && protocol.TreeEdits.In(r.Protocol) {
 		return rs.storeEdits(ctx, p, r, made)
 	}
-	if !shadow.Follows(p.Algorithm, r.Number) {
+	if !shadow.HasDiff(p.Algorithm, r.Number) {
 		return nil, nil
 	}
 	defer memory.Release(4 * p.Network.Size())
@@ -34,7 +34,7 @@ func (rs *Rounds) storeShadow(
 	if err != nil {
 		return nil, fmt.Errorf("model %v: %w", made, err)
 	}
-	difference, ok := shadow.Follow(file, exact, p.Network)
+	difference, ok := shadow.Advance(file, exact, p.Network)
 	if !ok {
 		return nil, nil
 	}

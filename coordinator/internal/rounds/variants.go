@@ -21,11 +21,11 @@ func (rs *Rounds) storeVariants(
 		return nil, err
 	}
 	defer done()
-	c := variants.Maker{Job: p.Job, Spec: p.spec}
+	c := variants.Builder{Job: p.Job, Spec: p.spec}
 	if c.Float, err = rs.LoadModel(ctx, id); err != nil {
 		return nil, err
 	}
-	if jobspec.TeachesOnPublic(p.spec) {
+	if jobspec.DistilsOnPublic(p.spec) {
 		if c.Public, _, err = rs.publicExamples(ctx, j, p); err != nil {
 			return nil, err
 		}
@@ -33,7 +33,7 @@ func (rs *Rounds) storeVariants(
 	var out []*choirv1.Variant
 	for _, name := range p.variants() {
 		memory.Release(4 * len(c.Float.Params)) // the variant before
-		m, err := c.Make(ctx, name)
+		m, err := c.Build(ctx, name)
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}

@@ -76,14 +76,14 @@ func TestVariantsOfJobs(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			made := variants.Maker{Job: p.Job, Spec: p.spec,
+			made := variants.Builder{Job: p.Job, Spec: p.spec,
 				Float: p.firstModel(statisticsOf(t, p.Schema), nil)}
 			if c.public {
 				made.Public = made.Float.Statistics.Synthetic(100, 1) // any ids do
 			}
 			var got []string
 			for _, name := range jobspec.Variants(spec) {
-				m, err := made.Make(t.Context(), name)
+				m, err := made.Build(t.Context(), name)
 				if err != nil {
 					t.Fatalf("%s: %v", name, err)
 				}
@@ -186,9 +186,9 @@ func TestStudentOfManyInputsTakesClippedSteps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		made := variants.Maker{Job: p.Job, Spec: p.spec,
+		made := variants.Builder{Job: p.Job, Spec: p.spec,
 			Float: p.firstModel(stats, nil)}
-		student, err := made.Make(t.Context(), model.VariantStudent)
+		student, err := made.Build(t.Context(), model.VariantStudent)
 		if tame := err == nil && max(slices.Max(student.Params), -slices.Min(student.Params)) < 5; tame !=
 			(clip > 0) {
 			t.Errorf("clip %v: the parameters stay small: %v; %v", clip, tame, err)

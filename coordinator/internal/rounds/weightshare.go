@@ -45,7 +45,7 @@ func shareOf(members []secagg.Member, honest int, weightCap int64) *choirv1.Shar
 	for _, m := range members[1:] {
 		sum.Peers = append(sum.Peers, m.Weight)
 	}
-	ppm := min(uint32(math.Ceil(sum.Share()*1e6)), weight.UnknownPPM-1)
+	ppm := min(uint32(math.Ceil(sum.MaxShare()*1e6)), weight.UnknownPPM-1)
 	if sum.Own > uint64(weightCap) {
 		ppm = weight.UnknownPPM
 	}

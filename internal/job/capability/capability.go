@@ -54,7 +54,7 @@ const (
 	OneGradient
 	Rereading
 	Learning
-	end
+	traitsEnd
 )
 
 var traits = []struct {
@@ -93,13 +93,13 @@ type Part struct {
 	Needs  Traits
 	Offers Traits
 	// what would do in its place, such as "use recommend: neural"; empty: to leave the key out
-	Instead  string
-	Protocol uint32 // the oldest version that has the part; 0 for all
-	Rounds   uint64 // the most training rounds that are of use; 0 for any number
+	Alternative string
+	Protocol    uint32 // the oldest version that has the part; 0 for all
+	Rounds      uint64 // the most training rounds that are of use; 0 for any number
 	// A family may bound the rounds of a job that names none, and end it after Patience rounds
 	// without improvement.
-	UsualRounds uint64
-	Patience    uint32
+	DefaultRounds uint64
+	Patience      uint32
 	// of a family that reads only one kind of inputs: those of a job that names none
 	Inputs string
 	Sparse bool // of a family whose vectors are mostly zeros, and travel without them unless masked
@@ -121,21 +121,21 @@ func Setting(key string, set bool, needs Traits) Part {
 	return Part{Key: key, Needs: needs}
 }
 
-// Or returns the part with what would do in its place.
-func (p Part) Or(instead string) Part {
-	p.Instead = instead
+// WithAlternative returns the part with what would do in its place.
+func (p Part) WithAlternative(instead string) Part {
+	p.Alternative = instead
 	return p
 }
 
-// Refusal says that a part needs what another does not offer.
-type Refusal struct {
+// ConflictError says that a part needs what another does not offer.
+type ConflictError struct {
 	Part, Other Part
 	Missing     string // what the trait means
 }
 
-func (r *Refusal) Error() string {
+func (r *ConflictError) Error() string {
 	return fmt.Sprintf("%s needs %s, which %s does not offer; %s, or %s",
-		cmp.Or(r.Part.Name, r.Part.Key), r.Missing, r.Other.Name, r.Part.instead(), r.Other.instead())
+		cmp.Or(r.Part.Name, r.Part.Key), r.Missing, r.Other.Name, r.Part.alternative(), r.Other.alternative())
 }
 
 // Check refuses the first part that needs what another does not offer. The error is a
@@ -146,7 +146,7 @@ func Check(all ...Part) error {
 		for _, t := range traits {
 			for _, other := range all {
 				if p.Needs&t.trait != 0 && other.Role == t.role && !other.Has(t.trait) {
-					return setting.At(p.Key, &Refusal{p, other, t.meaning})
+					return setting.At(p.Key, &ConflictError{p, other, t.meaning})
 				}
 			}
 		}
@@ -154,4 +154,4 @@ func Check(all ...Part) error {
 	return nil
 }
 
-func (p Part) instead() string { return cmp.Or(p.Instead, "leave "+p.Key+" out") }
+func (p Part) alternative() string { return cmp.Or(p.Alternative, "leave "+p.Key+" out") }

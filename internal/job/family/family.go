@@ -27,8 +27,8 @@ type Family interface {
 
 // Growing is a family whose models and vectors are mostly room that is not sent.
 type Growing interface {
-	// UsualBytes estimates the size of a model's file during training, and of an update.
-	UsualBytes() (model, update int64)
+	// TypicalBytes estimates the size of a model's file during training, and of an update.
+	TypicalBytes() (model, update int64)
 }
 
 // Coarsening is a family that can learn the same kind of model from smaller vectors.
@@ -58,8 +58,8 @@ type Tally interface {
 	Advance(params []float32, sum []int64)
 }
 
-// InRun returns a training round's place, from 1, in a run whose rounds follow the number began.
-func InRun(round, began uint64) uint64 {
+// RoundInRun returns a training round's place, from 1, in a run whose rounds follow the number began.
+func RoundInRun(round, began uint64) uint64 {
 	if round > began {
 		return round - began
 	}
@@ -86,7 +86,7 @@ type Bounded interface {
 // rest High places later.
 type Span struct {
 	At, Len, Stride, High int
-	Least, Most           int64
+	Min, Max              int64
 }
 
 // Source hands out examples a few at a time, so that they need not all be in memory. Every pass has
@@ -102,9 +102,9 @@ type Source interface {
 	Read(x, y []float32) error
 }
 
-// Room returns how many bytes a cache may keep about the examples of a source. A source says so by
+// CacheBytes returns how many bytes a cache may keep about the examples of a source. A source says so by
 // a method of this name.
-func Room(s Source) int64 {
+func CacheBytes(s Source) int64 {
 	if s, ok := s.(interface{ Room() int64 }); ok {
 		return s.Room()
 	}
@@ -141,13 +141,13 @@ func ChunkRows(values int) int {
 // Cache is what a tally keeps about a node's examples from round to round. Whoever holds examples
 // holds a cache beside them, and drops it when they change. The zero value is empty. It is not for
 // concurrent use.
-type Cache struct{ kept any }
+type Cache struct{ value any }
 
-// Keep replaces the content of a cache.
-func Keep(c *Cache, content any) { c.kept = content }
+// StoreCache replaces the content of a cache.
+func StoreCache(c *Cache, content any) { c.value = content }
 
-// Kept returns the content of a cache, which another family may have left there.
-func Kept(c *Cache) any { return c.kept }
+// LoadCache returns the content of a cache, which another family may have left there.
+func LoadCache(c *Cache) any { return c.value }
 
 // Predictor writes the outputs of each example of x to out. It is safe for concurrent use.
 type Predictor interface {
@@ -169,8 +169,8 @@ func (h Handle) String() string { return h.part.Name }
 // Of returns the family of a compiled architecture.
 func Of(h Handle) Family { return h.family }
 
-// Learning is Of for a job that may ask for coarse histograms.
-func Learning(h Handle, coarse bool) Family {
+// ForTraining is Of for a job that may ask for coarse histograms.
+func ForTraining(h Handle, coarse bool) Family {
 	if f, ok := h.family.(Coarsening); ok && coarse {
 		return f.Coarse()
 	}

@@ -23,7 +23,7 @@ type sizes struct {
 
 func sizesOf(a *fedavg.Algorithm, round uint64) sizes {
 	s, needs := sizes{model: 4 * int64(a.Network.Size())}, a.Strategy.Needs()
-	if offers(a, capability.Gradients) {
+	if hasTrait(a, capability.Gradients) {
 		s.trained = 4 * int64(a.Size())
 	}
 	for _, n := range a.ShapeIn(round).Vectors {
@@ -36,7 +36,7 @@ func sizesOf(a *fedavg.Algorithm, round uint64) sizes {
 	return s
 }
 
-func offers(a *fedavg.Algorithm, t capability.Traits) bool {
+func hasTrait(a *fedavg.Algorithm, t capability.Traits) bool {
 	return family.Part(a.Network.Family()).Has(t)
 }
 
@@ -50,19 +50,19 @@ func Node(a *fedavg.Algorithm, round uint64) int64 {
 	if mechanism.MasksOf(a.Privacy).On { // the held update, and a payload in a wider ring
 		sending += 3 * s.update
 	}
-	return max(2*s.model, training(a, s), sending) // first the file and its parameters
+	return max(2*s.model, trainingBytes(a, s), sending) // first the file and its parameters
 }
 
-// training is what a client holds.
-func training(a *fedavg.Algorithm, s sizes) int64 {
-	needs, native := a.Strategy.Needs(), offers(a, capability.Native)
+// trainingBytes is what a client holds.
+func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
+	needs, native := a.Strategy.Needs(), hasTrait(a, capability.Native)
 	// A further vector has its integers. Memory is read, changed, encoded and sealed.
 	copies := 2*needs.Vectors + 5*needs.Memory
 	bytes, frozen := s.model, 4*int64(a.Network.Frozen())
 	switch {
 	case native && s.trained > 0: // the trained parameters and their gradient
 		copies += 2 + optimiserState(a)
-		bytes += activations(a)
+		bytes += activationBytes(a)
 		if frozen > 0 { // the trainer's copies are those of the whole network, beside two vectors
 			bytes += int64(2+optimiserState(a))*frozen + 2*s.trained
 		}
@@ -92,9 +92,9 @@ func optimiserState(a *fedavg.Algorithm) int {
 	return 1
 }
 
-// activations are the outputs of all layers for a batch, and their gradients. The batch itself
+// activationBytes are the outputs of all layers for a batch, and their gradients. The batch itself
 // counts if it has images, which are large.
-func activations(a *fedavg.Algorithm) (bytes int64) {
+func activationBytes(a *fedavg.Algorithm) (bytes int64) {
 	if len(a.Network.Spec().Input) == 3 {
 		bytes = 4 * int64(a.Batch) * int64(a.Network.Inputs())
 	}
@@ -130,7 +130,7 @@ func Coordinator(a *fedavg.Algorithm, p Plan) int64 {
 	}
 	// Beside the sum are a file and its model, then two models, then a model and its file. The
 	// shadow and the state go the same way.
-	step := sum + 2*s.model + 2*s.state + 3*frozen + forRule(a, s, p.Updates)
+	step := sum + 2*s.model + 2*s.state + 3*frozen + robustRuleBytes(a, s, p.Updates)
 	var variants int64
 	if p.Variants { // the model, a copy to prune, sorted magnitudes, a transposed tensor, int8
 		variants = s.model * 9 / 2
@@ -138,8 +138,8 @@ func Coordinator(a *fedavg.Algorithm, p Plan) int64 {
 	return max(adding, step, variants)
 }
 
-// forRule is what the step takes more if it is not a plain mean.
-func forRule(a *fedavg.Algorithm, s sizes, updates int) (bytes int64) {
+// robustRuleBytes is what the step takes more if it is not a plain mean.
+func robustRuleBytes(a *fedavg.Algorithm, s sizes, updates int) (bytes int64) {
 	needs := a.Strategy.Needs()
 	if !a.Each() {
 		return 0
@@ -150,7 +150,7 @@ func forRule(a *fedavg.Algorithm, s sizes, updates int) (bytes int64) {
 		bytes += int64(updates) * s.trained
 	}
 	if needs.Public || a.Trusts() { // the coordinator trains, too
-		bytes += training(a, s) + s.update
+		bytes += trainingBytes(a, s) + s.update
 	}
 	if b, ok := a.Rule.(fedavg.Bucketing); ok { // the mean of each bucket
 		bytes += int64(updates/max(b.Size, 1)+1) * s.update

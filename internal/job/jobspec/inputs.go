@@ -36,15 +36,15 @@ func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 		return nil, err
 	}
 	needs := capability.Part{Key: "inputs", Name: "inputs: " + view.Inputs(),
-		Needs: capability.Histograms | capability.Native, Instead: "use inputs: standard"}
+		Needs: capability.Histograms | capability.Native, Alternative: "use inputs: standard"}
 	switch inputs := view.Inputs(); {
 	case inputs == f.Inputs && inputs == schemas.InputsRawNaN:
 		return view, nil
 	case inputs == f.Inputs:
 		needs = capability.Part{Key: f.Key, Name: f.Name, Needs: capability.Histograms,
-			Instead: f.Instead}
+			Alternative: f.Alternative}
 	case f.Inputs != "":
-		return nil, setting.At("inputs", &capability.Refusal{Part: needs.Or(""), Other: f,
+		return nil, setting.At("inputs", &capability.ConflictError{Part: needs.WithAlternative(""), Other: f,
 			Missing: "a model that reads other inputs than " + f.Inputs})
 	case inputs == schemas.InputsBins || inputs == schemas.InputsRawNaN || inputs == textvalue.Inputs:
 		return nil, setting.Errorf("inputs",
@@ -68,9 +68,9 @@ func withTexts(schema *schemas.Schema, inputs string) (*schemas.Schema, error) {
 	return view, nil
 }
 
-// Unread returns a note that names the columns without bins if the inputs of a view are bins, and
+// UnusedColumnsNote returns a note that names the columns without bins if the inputs of a view are bins, and
 // otherwise "". The view may be nil.
-func Unread(view *schemas.Schema) string {
+func UnusedColumnsNote(view *schemas.Schema) string {
 	if view == nil || view.Bins() == nil {
 		return ""
 	}

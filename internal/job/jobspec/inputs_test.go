@@ -28,7 +28,7 @@ func TestHistogramsAreSmallOnTheWire(t *testing.T) {
 		t.Fatal(err)
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
-	for most, draw := range map[int]func() float64{
+	for maxN, draw := range map[int]func() float64{
 		1600: func() float64 { return 100 * rng.ExpFloat64() },
 		150:  func() float64 { return float64(rng.IntN(20)) },
 	} {
@@ -39,8 +39,8 @@ func TestHistogramsAreSmallOnTheWire(t *testing.T) {
 		e := updatecodec.Of(j.ShapeOf(choirv1.RoundKind_ROUND_KIND_STATISTICS, 0, 0))
 		b, err := e.Encode(fedavg.Header{},
 			&fedavg.Update{Scalars: schemas.Collect(j.Schema, rows), Weight: int64(len(rows))})
-		if err != nil || len(b) > most {
-			t.Errorf("%d bytes, want at most %d: %v", len(b), most, err)
+		if err != nil || len(b) > maxN {
+			t.Errorf("%d bytes, want at most %d: %v", len(b), maxN, err)
 		}
 	}
 }

@@ -84,26 +84,26 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 	return capability.Check(append(j.Declared.Evaluated(spec),
 		familyOf(spec, j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
 		capability.Setting("imported", spec.Imported, capability.Trainer),
-		capability.Setting("rounds", spec.Rounds > 0, capability.Learning).Or("serve the release as it is"),
+		capability.Setting("rounds", spec.Rounds > 0, capability.Learning).WithAlternative("serve the release as it is"),
 		capability.Setting("canary", spec.CanaryPercent > 0, capability.SingleReports),
 		capability.Setting("prune", spec.PrunePercent > 0, capability.Compression),
-		capability.Setting("student", NamesStudent(spec) && !onlyTeaches(j.Declared.Family),
+		capability.Setting("student", SpecifiesStudent(spec) && !studentOnly(j.Declared.Family),
 			capability.Compression),
 		capability.Setting("validation", len(spec.Validation) > 0, capability.Native),
 		capability.Setting("public", len(spec.Public) > 0 && !spec.Imported, capability.Native))...)
 }
 
-// At returns the job for a round with the given steps of the adaptive codec.
-func (j Job) At(steps []int32) Job {
+// WithSteps returns the job for a round with the given steps of the adaptive codec.
+func (j Job) WithSteps(steps []int32) Job {
 	if j.Query == nil {
 		j.Algorithm, j.steps = j.Algorithm.At(steps), steps
 	}
 	return j
 }
 
-// Reviewing returns the job for an evaluation round that reviews so many models, of which the last
+// WithReview returns the job for an evaluation round that reviews so many models, of which the last
 // may be the served one.
-func (j Job) Reviewing(models int, served bool) Job {
+func (j Job) WithReview(models int, served bool) Job {
 	j.Review = review.Layout{Schema: j.Schema, Models: models, Served: served}
 	return j
 }
@@ -128,28 +128,28 @@ func (r reviewScalars) Check(scalars []int64, updates int64) error {
 	return cmp.Or(r.review.Check(scalars[:n], updates), r.distances.Check(scalars[n:], updates))
 }
 
-// In returns the job for the round of a task.
-func (j Job) In(t *choirv1.Task) Job {
-	return j.At(t.Steps).Reviewing(len(t.Reviewed), t.AgainstServed)
+// ForTask returns the job for the round of a task.
+func (j Job) ForTask(t *choirv1.Task) Job {
+	return j.WithSteps(t.Steps).WithReview(len(t.Reviewed), t.AgainstServed)
 }
 
-// Since returns the job for a run whose rounds count from a number.
-func (j Job) Since(began uint64) Job {
+// ForRunFrom returns the job for a run whose rounds count from a number.
+func (j Job) ForRunFrom(began uint64) Job {
 	if j.Query != nil {
 		return j
 	}
 	a := *j.Algorithm
 	a.Began = began
-	j.Algorithm, j.Declared = &a, j.Declared.Since(began)
+	j.Algorithm, j.Declared = &a, j.Declared.ForRunFrom(began)
 	return j
 }
 
 // Masks returns the job's settings of secure aggregation.
 func (j Job) Masks() mechanism.Masks { return mechanism.MasksOf(j.Privacy) }
 
-// Reports says whether updates may have a trainer's own metrics. Masks would not hide a metric that
+// ReportsTrainerMetrics says whether updates may have a trainer's own metrics. Masks would not hide a metric that
 // one node alone reports, and noise does not cover any.
-func (j Job) Reports() bool {
+func (j Job) ReportsTrainerMetrics() bool {
 	return family.Part(j.Network.Family()).Has(capability.Trainer) && !j.Masks().On &&
 		mechanism.Of(j.Privacy).Part.Has(capability.ExactMetrics)
 }
@@ -157,10 +157,10 @@ func (j Job) Reports() bool {
 // CheckCohort refuses a minimum cohort or a goal with which masks cannot hide a node.
 func (d Declared) CheckCohort(spec *choirv1.JobSpec) error {
 	m := d.Masks
-	switch group := max(m.LeastSum(), mechanism.LeastGroup); {
-	case int64(spec.MinimumCohort) < int64(m.LeastSum()):
+	switch group := max(m.MinSumSize(), mechanism.MinGroup); {
+	case int64(spec.MinimumCohort) < int64(m.MinSumSize()):
 		return setting.Errorf("minimum_cohort", " is %d, but a masked sum has hide_among + colluders "+
-			"nodes; want at least %d, or leave it out", spec.MinimumCohort, m.LeastSum())
+			"nodes; want at least %d, or leave it out", spec.MinimumCohort, m.MinSumSize())
 	case m.On && spec.Goal > 0 && int64(spec.Goal) < int64(group):
 		return setting.Errorf("goal", " is %d, but a masked group has at least %d nodes; "+
 			"raise it, or leave it out", spec.Goal, group)
@@ -181,11 +181,11 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 				j.Masks().Part().Has(capability.OwnLengths)}
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		shape := j.ShapeIn(round)
-		shape.Evaluations, shape.Task, shape.Reported = 1, j.Task, j.Reports()
+		shape.Evaluations, shape.Task, shape.Reported = 1, j.Task, j.ReportsTrainerMetrics()
 		return shape
 	}
 	shape := fedavg.Shape{WeightCap: j.WeightCap, Evaluations: candidates, Task: j.Task,
-		Coded: j.Adaptive, Reported: j.Reports()}
+		Coded: j.Adaptive, Reported: j.ReportsTrainerMetrics()}
 	if j.Review.Models > 0 {
 		distances := j.Distances(candidates)
 		shape.Scalars, shape.Review = j.Review.Len()+distances.Len(), reviewScalars{j.Review, distances}

@@ -70,8 +70,8 @@ func Settings(spec *choirv1.JobSpec) (*fedavg.Settings, error) {
 	if IsQuery(spec) {
 		return &fedavg.Settings{}, nil
 	}
-	if IsOldForm(spec) {
-		return oldSettings(spec), nil
+	if IsLegacy(spec) {
+		return legacySettings(spec), nil
 	}
 	s := &fedavg.Settings{}
 	d := json.NewDecoder(bytes.NewReader(spec.Algorithm))
@@ -79,7 +79,7 @@ func Settings(spec *choirv1.JobSpec) (*fedavg.Settings, error) {
 	if err := d.Decode(s); err != nil {
 		return nil, fmt.Errorf("job %s: algorithm: %w", spec.Name, err)
 	}
-	if again, err := Encode(s); err != nil || !bytes.Equal(again, spec.Algorithm) {
+	if canonical, err := Encode(s); err != nil || !bytes.Equal(canonical, spec.Algorithm) {
 		return nil, fmt.Errorf("job %s: algorithm is not in canonical form", spec.Name)
 	}
 	return s, nil
@@ -108,8 +108,8 @@ func algorithmFor(
 		return nil, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
 	a, err := s.Algorithm(input, outputs, ids...)
-	if err == nil && IsOldForm(spec) {
-		err = asItStands(a, spec)
+	if err == nil && IsLegacy(spec) {
+		err = copyUnchanged(a, spec)
 	}
 	if err == nil {
 		a.WeightCap, a.Recount = spec.WeightCap, spec.EveryRounds
@@ -168,8 +168,8 @@ func Publishes(spec *choirv1.JobSpec) bool { return spec.Publish != PublishNone 
 // last one's.
 func ReleasesBest(spec *choirv1.JobSpec) bool { return spec.Release == ReleaseBest }
 
-// Stop returns the rule by which the job compares its rounds and ends early.
-func Stop(spec *choirv1.JobSpec) stopping.Rule {
+// StopRule returns the rule by which the job compares its rounds and ends early.
+func StopRule(spec *choirv1.JobSpec) stopping.Rule {
 	return stopping.Rule{Patience: spec.Patience, MinGain: spec.MinGainPpm}
 }
 

@@ -165,8 +165,8 @@ func FuzzSettings(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := Encode(s); err != nil || len(b) > 0 && string(again) != string(b) {
-			t.Errorf("%q became %q, %v", b, again, err)
+		if canonical, err := Encode(s); err != nil || len(b) > 0 && string(canonical) != string(b) {
+			t.Errorf("%q became %q, %v", b, canonical, err)
 		}
 		_, _ = Algorithm(spec)
 	})

@@ -7,10 +7,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// MostPublicRows is the largest number of rows in a public set. Its bytes do not bound the memory
+// MaxPublicRows is the largest number of rows in a public set. Its bytes do not bound the memory
 // of images, because a small file is resized to the schema's size, nor that of kept texts, which
 // take 4 KB in a row however short they are.
-func MostPublicRows(s *schemas.Schema) int {
+func MaxPublicRows(s *schemas.Schema) int {
 	switch from, to := s.Place(s.ImageInput()); {
 	case s.ImageInput() == "" &&
 		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.KeepsText() }):

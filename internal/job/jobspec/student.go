@@ -20,7 +20,7 @@ func (j Job) Imported(spec *choirv1.JobSpec) bool {
 	case isRaw(j.Schema) || spec.Imported:
 		return true
 	}
-	half := j.half()
+	half := j.halfWidthNetwork()
 	if IsPlain(j.Schema) || half == nil {
 		return false
 	}
@@ -32,8 +32,8 @@ func (j Job) Imported(spec *choirv1.JobSpec) bool {
 	return err != nil
 }
 
-// half returns the job's network at half its width, or nil for a model that has none.
-func (j Job) half() *model.Spec {
+// halfWidthNetwork returns the job's network at half its width, or nil for a model that has none.
+func (j Job) halfWidthNetwork() *model.Spec {
 	if j.Network.Trained() == nil {
 		return nil
 	}
@@ -54,13 +54,13 @@ func studentView(s *schemas.Schema) (*schemas.Schema, error) {
 
 // SmallStudent returns a student that follows from the schema alone.
 func SmallStudent(s *schemas.Schema) model.Architecture {
-	switch usual := model.DefaultArchitecture(s); {
+	switch defaultArch := model.DefaultArchitecture(s); {
 	case s.Image != nil:
 		return smallCNN(s)
 	case IsPlain(s):
 		return model.Architecture{Name: "mlp", Hidden: []int{32, 32}}
-	case usual.Name == "next-item":
-		return usual
+	case defaultArch.Name == "next-item":
+		return defaultArch
 	}
 	return model.Architecture{Name: model.WideDeepName, Hidden: []int{32}}
 }

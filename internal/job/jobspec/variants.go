@@ -24,10 +24,10 @@ func (d Declared) Variants(spec *choirv1.JobSpec) []string {
 		if spec.PrunePercent > 0 {
 			names = append(names, model.VariantPrunedInt8)
 		}
-	} else if !onlyTeaches(d.Family) {
+	} else if !studentOnly(d.Family) {
 		return names
 	}
-	if !RefusesStudent(spec) && (SynthesisesRows(spec) || len(spec.Public) > 0) {
+	if !DisablesStudent(spec) && (SynthesisesRows(spec) || len(spec.Public) > 0) {
 		names = append(names, model.VariantStudent, model.VariantStudentInt8)
 	}
 	return names
@@ -39,23 +39,23 @@ func Variants(spec *choirv1.JobSpec) []string { return Declare(spec).Variants(sp
 // NoStudent is the name of a student's architecture that leaves the student out.
 const NoStudent = "none"
 
-// RefusesStudent reports whether a job asks for releases without a student.
-func RefusesStudent(spec *choirv1.JobSpec) bool {
+// DisablesStudent reports whether a job asks for releases without a student.
+func DisablesStudent(spec *choirv1.JobSpec) bool {
 	return string(spec.GetStudent()) == `{"name":"`+NoStudent+`"}`
 }
 
-// NamesStudent reports whether a job names the architecture of a student.
-func NamesStudent(spec *choirv1.JobSpec) bool {
-	return len(spec.GetStudent()) > 0 && !RefusesStudent(spec)
+// SpecifiesStudent reports whether a job names the architecture of a student.
+func SpecifiesStudent(spec *choirv1.JobSpec) bool {
+	return len(spec.GetStudent()) > 0 && !DisablesStudent(spec)
 }
 
-// onlyTeaches reports whether a family has a student, though no weights to round: imported forests.
-func onlyTeaches(family capability.Part) bool { return family.Inputs == schemas.InputsRawNaN }
+// studentOnly reports whether a family has a student, though no weights to round: imported forests.
+func studentOnly(family capability.Part) bool { return family.Inputs == schemas.InputsRawNaN }
 
-// TeachesOnPublic reports whether a job's student learns from its public rows. Beside synthetic
+// DistilsOnPublic reports whether a job's student learns from its public rows. Beside synthetic
 // rows it does so only in a job of no rounds, where they serve nothing else.
-func TeachesOnPublic(spec *choirv1.JobSpec) bool {
-	return len(spec.Public) > 0 && Publishes(spec) && !RefusesStudent(spec) &&
+func DistilsOnPublic(spec *choirv1.JobSpec) bool {
+	return len(spec.Public) > 0 && Publishes(spec) && !DisablesStudent(spec) &&
 		(spec.Rounds == 0 || !SynthesisesRows(spec))
 }
 
@@ -66,9 +66,9 @@ func SynthesisesRows(spec *choirv1.JobSpec) bool {
 	return err != nil || schema == nil || compress.Synthesises(schema)
 }
 
-// DrawsFeatures reports whether coordinators can draw inputs on which gates compare a model with
+// SamplesFeatures reports whether coordinators can draw inputs on which gates compare a model with
 // its rounded variants. Random vectors do for that, though they teach no student.
-func DrawsFeatures(spec *choirv1.JobSpec) bool {
+func SamplesFeatures(spec *choirv1.JobSpec) bool {
 	schema, err := Schema(spec)
 	return err != nil || schema == nil || schema.Image == nil &&
 		!slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool {
@@ -103,12 +103,12 @@ func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	if j.Schema == nil || IsPlain(j.Schema) {
 		return nil, nil
 	}
-	if half := j.half(); half != nil {
+	if half := j.halfWidthNetwork(); half != nil {
 		return half, nil
 	}
 	s, err := model.DefaultArchitecture(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(),
 		j.Schema.Tables()...) // for counts alone
-	return &s, asStudent(err)
+	return &s, studentError(err)
 }
 
 // IsPlain reports whether rows of a schema are only numbers and categories.
@@ -125,7 +125,7 @@ func (j Job) studentFor(
 		return nil, setting.In("student", err)
 	}
 	s, err := j.buildStudent(spec, choose(j.Schema))
-	return &s, asStudent(err)
+	return &s, studentError(err)
 }
 
 func (j Job) buildStudent(spec *choirv1.JobSpec, a model.Architecture) (s model.Spec, err error) {
@@ -153,7 +153,7 @@ func (j Job) buildStudent(spec *choirv1.JobSpec, a model.Architecture) (s model.
 // StudentNeeds returns the oldest protocol version whose nodes can run a job's named student.
 func StudentNeeds(spec *choirv1.JobSpec) uint32 {
 	var a model.Architecture
-	if NamesStudent(spec) {
+	if SpecifiesStudent(spec) {
 		a, _ = decodeStudent(spec.Student) // a malformed one is refused elsewhere
 	}
 	return a.Protocol()
@@ -165,14 +165,14 @@ func decodeStudent(b []byte) (a model.Architecture, err error) {
 	if err := d.Decode(&a); err != nil {
 		return a, setting.Errorf("student", ": %w", err)
 	}
-	if again, err := json.Marshal(a); err != nil || !bytes.Equal(again, b) {
+	if canonical, err := json.Marshal(a); err != nil || !bytes.Equal(canonical, b) {
 		return a, setting.Errorf("student", " is not in canonical form")
 	}
 	return a, nil
 }
 
-// asStudent makes an error about an architecture one about the key student.
-func asStudent(err error) error {
+// studentError makes an error about an architecture one about the key student.
+func studentError(err error) error {
 	e := (*setting.Error)(nil)
 	if !errors.As(err, &e) {
 		return err

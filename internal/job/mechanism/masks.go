@@ -20,8 +20,8 @@ const (
 
 // The sizes of a group whose updates are masked together.
 const (
-	LeastGroup = 3
-	MostGroup  = 64
+	MinGroup = 3
+	MaxGroup = 64
 )
 
 // Colluders is a number of nodes that may be left out. So 0 stands for the default, and NoColluders
@@ -74,8 +74,8 @@ func MasksOf(p Privacy) Masks {
 		Colluders: p.Colluders.count(), Cipher: cmp.Or(p.Cipher, AES)}
 }
 
-// LeastSum is the fewest updates in a sum that is unmasked.
-func (m Masks) LeastSum() int { return m.HideAmong + m.Colluders }
+// MinSumSize is the fewest updates in a sum that is unmasked.
+func (m Masks) MinSumSize() int { return m.HideAmong + m.Colluders }
 
 // Part declares what the updates' encoding needs and offers.
 func (m Masks) Part() capability.Part {
@@ -109,13 +109,13 @@ func CheckMasks(p Privacy) error {
 	case m.Cipher != AES && m.Cipher != ChaCha20:
 		return setting.Errorf("privacy.cipher", " is %.40q, want aes or chacha20", p.Cipher)
 	}
-	if err := cmp.Or(setting.CheckRange("privacy.hide_among", float64(m.HideAmong), 2, MostGroup),
-		setting.CheckRange("privacy.colluders", float64(m.Colluders), 0, MostGroup-2)); err != nil {
+	if err := cmp.Or(setting.CheckRange("privacy.hide_among", float64(m.HideAmong), 2, MaxGroup),
+		setting.CheckRange("privacy.colluders", float64(m.Colluders), 0, MaxGroup-2)); err != nil {
 		return err
 	}
-	if m.LeastSum() > MostGroup {
+	if m.MinSumSize() > MaxGroup {
 		return setting.Errorf("privacy.hide_among", " and colluders are %d together, want at most %d, "+
-			"the largest group", m.LeastSum(), MostGroup)
+			"the largest group", m.MinSumSize(), MaxGroup)
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ const (
 	// StatisticsGrid is what one unit counts in the noised statistics.
 	StatisticsGrid = 1 << 16
 	// Bounds of the noise multipliers. Less hides nothing, and with more nothing is learnt.
-	LeastNoise, MostNoise = .1, 100
+	MinNoise, MaxNoise = .1, 100
 	// MaxDelta is the largest delta of a job or a cap. At a large delta any mechanism has an epsilon
 	// near 0.
 	MaxDelta = 1e-2
@@ -100,8 +100,8 @@ func Check(p Privacy) error {
 		setting.CheckRange("privacy.clip", p.Clip, 1e-6, 1e6),
 		setting.CheckRange("privacy.sample_rate", p.SampleRate, 1e-6, 1),
 		setting.CheckRange("privacy.steps", float64(p.Steps), 1, 1e5),
-		setting.CheckRange("privacy.noise_multiplier", p.NoiseMultiplier, LeastNoise, MostNoise),
-		setting.CheckRange("privacy.statistics_noise", p.StatisticsNoise, LeastNoise, MostNoise),
+		setting.CheckRange("privacy.noise_multiplier", p.NoiseMultiplier, MinNoise, MaxNoise),
+		setting.CheckRange("privacy.statistics_noise", p.StatisticsNoise, MinNoise, MaxNoise),
 		checkClipping(p), checkShared(p), checkWindow(p))
 }
 
@@ -111,37 +111,37 @@ type Kind struct {
 	Noise string // its name in the log's charges and in a node's journal
 	// what people must know of a job that starts from a given model; may be empty
 	Start string
-	// Promise words the guarantee.
-	Promise func(Privacy) string
+	// Guarantee words the guarantee.
+	Guarantee func(Privacy) string
 }
 
-// UncoveredStart is what people must know about a private job that starts from a given model.
-const UncoveredStart = "starts from a given model, which its epsilon does not cover"
+// WarmStartCaveat is what people must know about a private job that starts from a given model.
+const WarmStartCaveat = "starts from a given model, which its epsilon does not cover"
 
 var (
-	plain = Kind{Noise: "none", Promise: func(Privacy) string { return "no differential privacy" },
+	noPrivacyKind = Kind{Noise: "none", Guarantee: func(Privacy) string { return "no differential privacy" },
 		Part: capability.Part{Role: capability.Protection, Key: "privacy", Name: "a job without protection",
 			Offers: capability.Evaluations | capability.ExactMetrics | capability.Histograms | capability.Epochs |
 				capability.OwnSteps | capability.Rereading}}
 	// Nodes send no evaluations: noise that hides one row would be far larger than the gates.
-	private = Kind{Noise: "gaussian", Start: UncoveredStart, Promise: promise,
+	dpSGDKind = Kind{Noise: "gaussian", Start: WarmStartCaveat, Guarantee: guarantee,
 		Part: capability.Part{Role: capability.Protection, Key: "privacy", Name: "differential privacy",
 			Needs: capability.ExampleGradients | capability.Rounds, Offers: capability.OwnSteps,
-			Instead: "leave privacy.protect out"}}
+			Alternative: "leave privacy.protect out"}}
 )
 
 // Of returns the protection that the settings name.
 func Of(p Privacy) Kind {
 	switch {
 	case SharesNoise(p):
-		return shared
+		return sharedNoiseKind
 	case p.Protects():
-		return private
+		return dpSGDKind
 	}
-	return plain
+	return noPrivacyKind
 }
 
-func promise(p Privacy) string {
+func guarantee(p Privacy) string {
 	return fmt.Sprintf("epsilon %v at delta %v for %s", p.Epsilon, p.Delta, Unit(p))
 }
 
@@ -156,8 +156,8 @@ func Unit(p Privacy) string {
 	return "one row"
 }
 
-// UsualRate returns the learning rate of DP-SGD with plain steps. More noise needs smaller steps.
-func UsualRate(p Privacy) float64 {
+// DefaultLearningRate returns the learning rate of DP-SGD with plain steps. More noise needs smaller steps.
+func DefaultLearningRate(p Privacy) float64 {
 	if SharesNoise(p) { // the server's optimiser adapts to the noise
 		return 1 / p.Clip
 	}

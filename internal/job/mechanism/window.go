@@ -12,17 +12,17 @@ import (
 // windows hold that day cost it anything (parallel composition).
 
 const (
-	// MostWindow is the longest window, in days.
-	MostWindow = 366
-	// MostCountNoise bounds Privacy.CountNoise.
-	MostCountNoise = 1e5
+	// MaxWindow is the longest window, in days.
+	MaxWindow = 366
+	// MaxCountNoise bounds Privacy.CountNoise.
+	MaxCountNoise = 1e5
 
 	day = 24 * time.Hour
 )
 
-// Runs returns the most runs that can read one row, in a job that rests for every between two runs;
+// MaxRunsPerRow returns the most runs that can read one row, in a job that rests for every between two runs;
 // 0 means that it runs once. However long runs take, k of them span k-1 rests.
-func Runs(window int, every time.Duration) int {
+func MaxRunsPerRow(window int, every time.Duration) int {
 	if window <= 0 || every <= 0 {
 		return 1
 	}
@@ -33,6 +33,6 @@ func checkWindow(p Privacy) error {
 	if p.Window == 0 && p.CountNoise == 0 {
 		return nil
 	}
-	return cmp.Or(setting.CheckRange("window", float64(p.Window), 1, MostWindow),
-		setting.CheckRange("privacy.count_noise", p.CountNoise, CountNoise, MostCountNoise))
+	return cmp.Or(setting.CheckRange("window", float64(p.Window), 1, MaxWindow),
+		setting.CheckRange("privacy.count_noise", p.CountNoise, CountNoise, MaxCountNoise))
 }

@@ -39,10 +39,10 @@ func TestSmallNodesTakeShorterSteps(t *testing.T) {
 	calibrated := plain
 	calibrated.Clipping = mechanism.CalibratedClipping
 	for units, want := range map[int64]float64{20: 40, 150: 100, 1000: 500} {
-		e := Entry{Units: units}
-		if got := e.divisor(calibrated, .5); math.Abs(got-want) > 1e-9 ||
-			e.divisor(plain, .5) != float64(units)/2 {
-			t.Errorf("%d units: divisor %v, want %v; plain %v", units, got, want, e.divisor(plain, .5))
+		e := NoisedStats{Units: units}
+		if got := e.expectedBatchSize(calibrated, .5); math.Abs(got-want) > 1e-9 ||
+			e.expectedBatchSize(plain, .5) != float64(units)/2 {
+			t.Errorf("%d units: divisor %v, want %v; plain %v", units, got, want, e.expectedBatchSize(plain, .5))
 		}
 	}
 }

@@ -20,10 +20,10 @@ import (
 // RandSource gives one node a source for each purpose and round. The zero value draws from
 // crypto/rand. Whoever knows the batches or the noise knows much more than epsilon allows, so
 // neither may follow from a job's seed.
-type RandSource = Chance
+type RandSource = NoiseSource
 
-// Chance is RandSource. The struct keeps this name because a public field of node.Deps has it.
-type Chance struct {
+// NoiseSource is RandSource. The struct keeps this name because a public field of node.Deps has it.
+type NoiseSource struct {
 	node   string // empty unless seeded
 	seed   uint64
 	stream io.Reader // nil except in tests
@@ -56,19 +56,19 @@ const (
 	momentShare = .8
 )
 
-// Entry is what a node says of its rows once in a job. All of it is noised.
-type Entry struct {
+// NoisedStats is what a node says of its rows once in a job. All of it is noised.
+type NoisedStats struct {
 	Units      int64   `json:"units"`                // may be below 0
 	Statistics []int64 `json:"statistics,omitempty"` // see schemas.Bounded
 }
 
-// Enter noises a node's number of units, and its statistics if there are any.
-func Enter(p fedavg.Privacy, units int, sums *schemas.Bounded, random RandSource) Entry {
+// NoiseStats noises a node's number of units, and its statistics if there are any.
+func NoiseStats(p fedavg.Privacy, units int, sums *schemas.Bounded, random RandSource) NoisedStats {
 	source, count := random.source("entry", 0), []int64{int64(units)}
 	source.AddGaussian(count, mechanism.CountNoise)
-	e := Entry{Units: count[0]}
+	e := NoisedStats{Units: count[0]}
 	if p.Window > 0 {
-		e.Units = max(e.Units, fewestUnits(p))
+		e.Units = max(e.Units, minUnits(p))
 	}
 	if sums == nil {
 		return e
@@ -84,14 +84,14 @@ func Enter(p fedavg.Privacy, units int, sums *schemas.Bounded, random RandSource
 	return e
 }
 
-// EnterRows is Enter for rows of a schema.
-func EnterRows(p fedavg.Privacy, s *schemas.Schema, rows []schemas.Row, random RandSource) Entry {
+// NoiseRowStats is Enter for rows of a schema.
+func NoiseRowStats(p fedavg.Privacy, s *schemas.Schema, rows []schemas.Row, random RandSource) NoisedStats {
 	sums := NewSums(p, s)
 	sums.Add(rows)
-	return sums.Enter(random)
+	return sums.Noised(random)
 }
 
-// Sums adds up what EnterRows noises, for rows that come a part at a time.
+// Sums adds up what NoiseRowStats noises, for rows that come a part at a time.
 type Sums struct {
 	privacy fedavg.Privacy
 	schema  *schemas.Schema
@@ -115,9 +115,9 @@ func (s *Sums) Add(rows []schemas.Row) {
 	}
 }
 
-// Enter noises the sums.
-func (s *Sums) Enter(random RandSource) Entry {
-	return Enter(s.privacy, s.units, s.bounded, random)
+// Noised noises the sums.
+func (s *Sums) Noised(random RandSource) NoisedStats {
+	return NoiseStats(s.privacy, s.units, s.bounded, random)
 }
 
 // SampleUsers is Poisson sampling of users who are too many to be numbered. Each call of the result
@@ -141,10 +141,10 @@ func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(
 	}
 }
 
-// Enough returns an error if a step would have less than one unit on average, or the node fewer
+// CheckEnough returns an error if a step would have less than one unit on average, or the node fewer
 // than least. It reads only the noised count, so its text may leave the node.
-func (e Entry) Enough(p fedavg.Privacy, least int64) error {
-	if want := max(least, fewestUnits(p)); e.Units < want {
+func (e NoisedStats) CheckEnough(p fedavg.Privacy, least int64) error {
+	if want := max(least, minUnits(p)); e.Units < want {
 		return fmt.Errorf("by its noised count it has fewer than the %d rows or users that the job "+
 			"needs at sample_rate %v", want, p.SampleRate)
 	}
@@ -152,7 +152,7 @@ func (e Entry) Enough(p fedavg.Privacy, least int64) error {
 }
 
 // Update returns the update of a statistics round. The entry must have enough units.
-func (e Entry) Update(weightCap int64) *fedavg.Update {
+func (e NoisedStats) Update(weightCap int64) *fedavg.Update {
 	u := &fedavg.Update{Weight: min(e.Units, weightCap)}
 	bound, scale := u.Weight*fedavg.MaxQ, float64(u.Weight)/float64(e.Units)
 	for _, sum := range e.Statistics {
@@ -168,14 +168,14 @@ const (
 	floatMargin = .01
 )
 
-// Train makes the work that of DP-SGD (Abadi et al. 2016, "Deep Learning with Differential
+// ConfigureDPSGD makes the work that of DP-SGD (Abadi et al. 2016, "Deep Learning with Differential
 // Privacy", Algorithm 1). Unlike there the noise is a discrete Gaussian, which floating-point
 // numbers cannot betray (Canonne, Kamath and Steinke 2020), and the divisor is noised, too. users
 // is nil if each row is a unit. The algorithm must have been checked.
-func (e Entry) Train(w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, random RandSource) {
-	p, noiseOf := a.Privacy, wholeNoise
+func (e NoisedStats) ConfigureDPSGD(w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, random RandSource) {
+	p, noiseOf := a.Privacy, localNoise
 	if mechanism.SharesNoise(p) {
-		noiseOf = shareOfNoise
+		noiseOf = distributedNoise
 	}
 	noise, steps := noiseOf(p, a.Size(), random.source("noise", w.Round))
 	// rounding moves two sums apart by up to one step in each coordinate
@@ -185,7 +185,7 @@ func (e Entry) Train(w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, rando
 	w.Examples = int(min(e.Units, math.MaxInt32))
 	w.Private = &model.Private{
 		Steps: p.Steps, Clip: p.Clip * (1 - rounding - floatMargin), Units: users,
-		Calibrated: mechanism.Calibrates(p), Divisor: e.divisor(p, a.Local.Rate), Noise: noise,
+		Calibrated: mechanism.Calibrates(p), Divisor: e.expectedBatchSize(p, a.Local.Rate), Noise: noise,
 		Sample: func(units int) []int32 {
 			drawn = batches.Poisson(units, p.SampleRate, drawn[:0])
 			return drawn
@@ -194,29 +194,29 @@ func (e Entry) Train(w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, rando
 }
 
 const (
-	// mostWalk is how far noise should move a parameter in a node's round, as a deviation.
-	mostWalk = .05
-	// mostDamping bounds how much shorter a node's steps get for that, so that it keeps its say.
-	mostDamping = 4
+	// maxNoiseDrift is how far noise should move a parameter in a node's round, as a deviation.
+	maxNoiseDrift = .05
+	// maxDamping bounds how much shorter a node's steps get for that, so that it keeps its say.
+	maxDamping = 4
 )
 
-// divisor returns the number of units that a step samples on average, by the noised count.
+// expectedBatchSize returns the number of units that a step samples on average, by the noised count.
 //
 // With calibrated clipping a small node divides by more. Noise spreads the logits of its own model,
 // which raises the mean probability of a rare class, so it lowers them all. The average of the
 // nodes' models keeps that drop and loses the spread, so its answers would be too low.
-func (e Entry) divisor(p fedavg.Privacy, rate float64) float64 {
+func (e NoisedStats) expectedBatchSize(p fedavg.Privacy, rate float64) float64 {
 	sampled := p.SampleRate * float64(e.Units)
 	if !mechanism.Calibrates(p) {
 		return sampled
 	}
 	walk := rate * p.Clip * p.NoiseMultiplier * math.Sqrt(float64(p.Steps))
-	return min(max(sampled, walk/mostWalk), mostDamping*sampled)
+	return min(max(sampled, walk/maxNoiseDrift), maxDamping*sampled)
 }
 
-// wholeNoise returns the noise of a node that relies on nobody, and the clip norm in steps of its
+// localNoise returns the noise of a node that relies on nobody, and the clip norm in steps of its
 // grid.
-func wholeNoise(p fedavg.Privacy, parameters int, source *dp.Source) (func([]float32), float64) {
+func localNoise(p fedavg.Privacy, parameters int, source *dp.Source) (func([]float32), float64) {
 	step, deviation := p.Clip/clipSteps, int64(math.Ceil(p.NoiseMultiplier*clipSteps))
 	grid := make([]int64, parameters)
 	return func(sum []float32) {

@@ -34,7 +34,7 @@ func Plan(p fedavg.Privacy, rounds int) (fedavg.Privacy, error) {
 	return Of(p).plan(rounds)
 }
 
-func (s private) plan(rounds int) (fedavg.Privacy, error) {
+func (s dpSGD) plan(rounds int) (fedavg.Privacy, error) {
 	p := s.Privacy
 	if mechanism.Calibrates(p) {
 		p.Clipping = mechanism.CalibratedClipping
@@ -47,52 +47,52 @@ func (s private) plan(rounds int) (fedavg.Privacy, error) {
 		rate, steps = min(1, sharedEpochs/float64(rounds)), 1
 	}
 	p.SampleRate, p.Steps = cmp.Or(p.SampleRate, rate), cmp.Or(p.Steps, steps)
-	if err := mechanism.Check(noisiest(p, rounds)); err != nil {
+	if err := mechanism.Check(withMaxNoise(p, rounds)); err != nil {
 		return p, err
 	}
-	if !keeps(noisiest(p, rounds), rounds) {
-		nearest := least(p.Epsilon, 1e6, func(epsilon float64) bool {
+	if !withinBudget(withMaxNoise(p, rounds), rounds) {
+		nearest := searchMin(p.Epsilon, 1e6, func(epsilon float64) bool {
 			q := p
 			q.Epsilon = epsilon
-			return keeps(noisiest(q, rounds), rounds)
+			return withinBudget(withMaxNoise(q, rounds), rounds)
 		})
 		return p, setting.Errorf("privacy.epsilon",
 			" is %v, which %d rounds of %d steps cannot keep; the nearest that they can is %v",
 			p.Epsilon, rounds, p.Steps, nearest)
 	}
-	planned := noisiest(p, rounds)
+	planned := withMaxNoise(p, rounds)
 	if p.NoiseMultiplier == 0 {
-		planned.NoiseMultiplier = least(mechanism.LeastNoise, mechanism.MostNoise,
+		planned.NoiseMultiplier = searchMin(mechanism.MinNoise, mechanism.MaxNoise,
 			func(multiplier float64) bool {
 				q := planned
 				q.NoiseMultiplier = multiplier
-				return keeps(q, rounds)
+				return withinBudget(q, rounds)
 			})
 	}
 	return planned, nil
 }
 
-// noisiest returns the settings with the most noise that they allow. Statistics get a tenth of the
+// withMaxNoise returns the settings with the most noise that they allow. Statistics get a tenth of the
 // budget at an epsilon of 1, and a thirtieth at 8.
-func noisiest(p fedavg.Privacy, rounds int) fedavg.Privacy {
-	p.NoiseMultiplier = cmp.Or(p.NoiseMultiplier, mechanism.MostNoise)
+func withMaxNoise(p fedavg.Privacy, rounds int) fedavg.Privacy {
+	p.NoiseMultiplier = cmp.Or(p.NoiseMultiplier, mechanism.MaxNoise)
 	p.StatisticsNoise = cmp.Or(p.StatisticsNoise,
-		min(math.Ceil(110/math.Pow(p.Epsilon, .6))/10, mechanism.MostNoise))
+		min(math.Ceil(110/math.Pow(p.Epsilon, .6))/10, mechanism.MaxNoise))
 	if p.Window > 0 {
 		p.CountNoise = countNoise(p, rounds)
 	}
 	return p
 }
 
-// least returns the least multiple of .001 from low to high that is enough, or else high.
-func least(low, high float64, enough func(float64) bool) float64 {
+// searchMin returns the least multiple of .001 from low to high that is enough, or else high.
+func searchMin(low, high float64, enough func(float64) bool) float64 {
 	from, to := int(low*1000), int(high*1000)
 	return float64(from+sort.Search(to-from,
 		func(i int) bool { return enough(float64(from+i) / 1000) })) / 1000
 }
 
-// keeps leaves a margin for processors that round prices in another way.
-func keeps(p fedavg.Privacy, rounds int) bool {
+// withinBudget leaves a margin for processors that round prices in another way.
+func withinBudget(p fedavg.Privacy, rounds int) bool {
 	entry, round := dp.Prices(p)
 	return entry.Add(round.Times(int64(rounds))).Within(dp.Budget(p.Epsilon*(1-1e-6), p.Delta))
 }

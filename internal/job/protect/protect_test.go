@@ -44,18 +44,18 @@ func TestUserIsOneUnit(t *testing.T) {
 		t.Errorf("want only who as a column of users: %v", err)
 	}
 	rows := []schemas.Row{{1, .5, 0}, {2, .1, 1}}
-	less := EnterRows(p, s, rows, Seeded(1, "n"))
+	less := NoiseRowStats(p, s, rows, Seeded(1, "n"))
 	for range 100 {
 		rows = append(rows, schemas.Row{3, 1, 1})
 	}
-	more, moved := EnterRows(p, s, rows, Seeded(1, "n")), 0.
+	more, moved := NoiseRowStats(p, s, rows, Seeded(1, "n")), 0.
 	for i := range more.Statistics {
 		moved = math.Hypot(moved, float64(more.Statistics[i]-less.Statistics[i]))
 	}
 	b := schemas.CollectBounded(s, nil, nil)
-	most := math.Hypot(b.Moments.Norm, b.Shares.Norm)
-	if more.Units != less.Units+1 || moved == 0 || moved > most {
-		t.Errorf("a user adds %d units and %v, want 1 and up to %v", more.Units-less.Units, moved, most)
+	maxN := math.Hypot(b.Moments.Norm, b.Shares.Norm)
+	if more.Units != less.Units+1 || moved == 0 || moved > maxN {
+		t.Errorf("a user adds %d units and %v, want 1 and up to %v", more.Units-less.Units, moved, maxN)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestAnyNoiseGivesStatistics(t *testing.T) {
 		t.Fatal(err)
 	}
 	for seed := range uint64(300) {
-		e := EnterRows(fedavg.Privacy{StatisticsNoise: mechanism.MostNoise}, s, rows[:seed], Seeded(seed, "n"))
+		e := NoiseRowStats(fedavg.Privacy{StatisticsNoise: mechanism.MaxNoise}, s, rows[:seed], Seeded(seed, "n"))
 		stats, err := schemas.NoisedStatistics(s, e.Statistics, max(e.Units, 1))
 		if err != nil {
 			t.Fatalf("%d rows: %v", seed, err)
@@ -97,7 +97,7 @@ func TestUnreadRowsAreNoised(t *testing.T) {
 	}
 	for _, rows := range []int{0, 1} {
 		w := fedavg.Work{Global: a.Network.Initial(1), X: []float32{1, 2}[:2*rows], Y: make([]float32, rows)}
-		Entry{Units: 50}.Train(&w, a, nil, Seeded(1, "n"))
+		NoisedStats{Units: 50}.ConfigureDPSGD(&w, a, nil, Seeded(1, "n"))
 		u, err := client.Update(t.Context(), w)
 		if err != nil {
 			t.Fatal(err)
@@ -127,7 +127,7 @@ func BenchmarkWholeStep(b *testing.B) {
 			client, err := fedavg.NewClient(a)
 			w := fedavg.Work{Global: a.Network.Initial(1), X: set.X, Y: set.Y}
 			if s.Privacy.Protects() {
-				Entry{Units: 1000}.Train(&w, a, nil, RandSource{})
+				NoisedStats{Units: 1000}.ConfigureDPSGD(&w, a, nil, RandSource{})
 			}
 			for err == nil && b.Loop() {
 				_, err = client.Update(b.Context(), w)

@@ -18,11 +18,11 @@ func Window(p fedavg.Privacy, day dp.Day) dp.Window {
 	return dp.Window{From: day + 1 - dp.Day(p.Window), To: day + 1}
 }
 
-// Places returns the place of a time's day in a window, from 0, or -1 outside it.
-type Places func(time.Time) int
+// DayIndex returns the place of a time's day in a window, from 0, or -1 outside it.
+type DayIndex func(time.Time) int
 
-// PlacesIn returns the places in a window, or nil if it has all days.
-func PlacesIn(w dp.Window) Places {
+// DayIndexOf returns the places in a window, or nil if it has all days.
+func DayIndexOf(w dp.Window) DayIndex {
 	if w.All() {
 		return nil
 	}
@@ -34,26 +34,26 @@ func PlacesIn(w dp.Window) Places {
 	}
 }
 
-// Count noises the number of units in the window of a round.
-func Count(p fedavg.Privacy, units int, round uint64, random RandSource) Entry {
+// NoisedCount noises the number of units in the window of a round.
+func NoisedCount(p fedavg.Privacy, units int, round uint64, random RandSource) NoisedStats {
 	count := []int64{int64(units)}
 	random.source("count", round).AddGaussian(count, int64(math.Ceil(p.CountNoise)))
-	return Entry{Units: max(count[0], fewestUnits(p))}
+	return NoisedStats{Units: max(count[0], minUnits(p))}
 }
 
-// fewestUnits is the number of units of which a step samples one. In a job with a window it stands
+// minUnits is the number of units of which a step samples one. In a job with a window it stands
 // for all lower counts, so that a node takes part on days without rows, too.
-func fewestUnits(p fedavg.Privacy) int64 { return int64(math.Ceil(1 / p.SampleRate)) }
+func minUnits(p fedavg.Privacy) int64 { return int64(math.Ceil(1 / p.SampleRate)) }
 
 // countNoise is the noise with which the counts of so many rounds together cost less than half of
 // what the statistics cost.
 func countNoise(p fedavg.Privacy, rounds int) float64 {
 	noise := math.Ceil(1.5 * p.StatisticsNoise * math.Sqrt(float64(rounds)))
-	return min(max(noise, mechanism.CountNoise), mechanism.MostCountNoise)
+	return min(max(noise, mechanism.CountNoise), mechanism.MaxCountNoise)
 }
 
-// Recurrence explains how a job with a window spreads its epsilon over runs of so many rounds.
-func Recurrence(p fedavg.Privacy, runs, rounds int) string {
+// ExplainRecurrence explains how a job with a window spreads its epsilon over runs of so many rounds.
+func ExplainRecurrence(p fedavg.Privacy, runs, rounds int) string {
 	text := fmt.Sprintf("each round reads the rows that first reached their node in the last %d "+
 		"days (UTC)", p.Window)
 	if runs > 1 {

@@ -17,14 +17,14 @@ const (
 
 // Answer is what the coordinators keep of a query. It holds no sketches.
 type Answer struct {
-	Question string   `json:"question"`
-	Nodes    int      `json:"nodes"` // that answered
-	Silent   []Silent `json:"not_answered"`
-	Tables   []Table  `json:"tables"` // one for each part
+	Question string          `json:"question"`
+	Nodes    int             `json:"nodes"` // that answered
+	Silent   []NonResponders `json:"not_answered"`
+	Tables   []Table         `json:"tables"` // one for each part
 }
 
-// Silent are nodes that did not answer for one reason.
-type Silent struct {
+// NonResponders are nodes that did not answer for one reason.
+type NonResponders struct {
 	Nodes  []string `json:"nodes"`
 	Reason string   `json:"reason"`
 }
@@ -37,14 +37,14 @@ type Table struct {
 
 // Cell has the figures of a group of rows.
 type Cell struct {
-	Group    []string   `json:"group"` // a value for each column of By
-	Rows     int64      `json:"rows"`
-	Nodes    int64      `json:"nodes"`
-	Measures []Measured `json:"measures,omitempty"`
+	Group    []string        `json:"group"` // a value for each column of By
+	Rows     int64           `json:"rows"`
+	Nodes    int64           `json:"nodes"`
+	Measures []MeasureResult `json:"measures,omitempty"`
 }
 
-// Measured has the figures of a measure in a cell. Without values it has no further ones.
-type Measured struct {
+// MeasureResult has the figures of a measure in a cell. Without values it has no further ones.
+type MeasureResult struct {
 	Column string      `json:"column"`
 	Values int64       `json:"values"` // that are not missing
 	Nodes  int64       `json:"nodes"`
@@ -59,23 +59,23 @@ type Measured struct {
 	Coarse []float64 `json:"coarse_percents,omitempty"`
 }
 
-// leastTail is how many values a quantile must lie from both ends of its cell. Otherwise p99 of a
+// minTailCount is how many values a quantile must lie from both ends of its cell. Otherwise p99 of a
 // small cell would be its largest row. Every cell has enough values for a median.
-const leastTail = LeastOwners / 2
+const minTailCount = MinOwners / 2
 
 // Answer reads the sum of the nodes' vectors. The caller adds which nodes these were.
 func (p *Plan) Answer(sum []int64) *Answer {
-	a := &Answer{Question: p.String(), Silent: []Silent{}}
+	a := &Answer{Question: p.String(), Silent: []NonResponders{}}
 	for i, part := range p.parts {
 		table := Table{By: append([]string{}, p.Parts[i].By...), Cells: []Cell{}}
 		for cell := range part.cells {
 			own := sum[part.at+cell*part.width:]
-			if own[atCount] <= 0 {
+			if own[offsetCount] <= 0 {
 				continue
 			}
-			c := Cell{Group: p.groupOf(part, cell), Rows: own[atCount], Nodes: own[atNodes]}
+			c := Cell{Group: p.groupOf(part, cell), Rows: own[offsetCount], Nodes: own[offsetNodes]}
 			for _, m := range part.measures {
-				c.Measures = append(c.Measures, p.measured(m, own[m.at:], sum, part.sketchOf(cell, m)))
+				c.Measures = append(c.Measures, p.measureResult(m, own[m.at:], sum, part.sketchOf(cell, m)))
 			}
 			table.Cells = append(table.Cells, c)
 		}
@@ -95,30 +95,30 @@ func (p *Plan) groupOf(part part, cell int) []string {
 		case a.column.Kind == schemas.Time:
 			names[k] = Date(p.Days.First + group)
 		default:
-			names[k] = words(a.column)[group]
+			names[k] = columnValues(a.column)[group]
 		}
 		cell /= a.groups()
 	}
 	return names
 }
 
-func (p *Plan) measured(m measure, own, sum []int64, sketch int) Measured {
-	out := Measured{Column: m.Column}
-	if own[atCount] <= 0 {
+func (p *Plan) measureResult(m measure, own, sum []int64, sketch int) MeasureResult {
+	out := MeasureResult{Column: m.Column}
+	if own[offsetCount] <= 0 {
 		return out
 	}
-	out.Values, out.Nodes = own[atCount], own[atNodes]
+	out.Values, out.Nodes = own[offsetCount], own[offsetNodes]
 	if m.Sum {
-		if all := total(own[atRest:]); all == nil {
+		if all := total(own[offsetRest:]); all == nil {
 			out.TooLarge = true
 		} else {
-			out.Sum = json.Number(exactly(all))
+			out.Sum = json.Number(formatExact(all))
 			mean, _ := all.Quo(all, big.NewRat(out.Values, 1)).Float64()
 			out.Mean = &mean
 		}
 	}
 	for _, percent := range m.Percents {
-		if min(percent, 100-percent)*float64(out.Values) < 100*leastTail {
+		if min(percent, 100-percent)*float64(out.Values) < 100*minTailCount {
 			out.Withheld = append(out.Withheld, percent)
 			continue
 		}
@@ -146,7 +146,7 @@ func (q *Question) Refined(a *Answer) *Question {
 					if x.Zoom == nil {
 						continue
 					}
-					needed = needed || x.RankError > Tolerance && (len(q.Zooms) == 0 || m.Misses(x))
+					needed = needed || x.RankError > Tolerance && (len(q.Zooms) == 0 || m.ExceedsTolerance(x))
 					if !slices.Contains(next.Zooms, *x.Zoom) {
 						next.Zooms = append(next.Zooms, *x.Zoom)
 					}
@@ -160,9 +160,9 @@ func (q *Question) Refined(a *Answer) *Question {
 	return &next
 }
 
-// Misses reports whether a quantile may be off by more than Tolerance, and by more than half a
+// ExceedsTolerance reports whether a quantile may be off by more than Tolerance, and by more than half a
 // value.
-func (m Measured) Misses(q Quantile) bool {
+func (m MeasureResult) ExceedsTolerance(q Quantile) bool {
 	return q.RankError > Tolerance && q.RankError > .5/float64(m.Values)
 }
 
@@ -174,11 +174,11 @@ func (a *Answer) DropCoarse() {
 			for i := range c.Measures {
 				m := &c.Measures[i]
 				for _, q := range m.Quantiles {
-					if m.Misses(q) {
+					if m.ExceedsTolerance(q) {
 						m.Coarse = append(m.Coarse, q.Percent)
 					}
 				}
-				m.Quantiles = slices.DeleteFunc(m.Quantiles, m.Misses)
+				m.Quantiles = slices.DeleteFunc(m.Quantiles, m.ExceedsTolerance)
 			}
 		}
 	}

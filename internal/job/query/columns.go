@@ -41,20 +41,20 @@ func TimeColumn(s *schemas.Schema) string {
 	return s.Columns[i].Name
 }
 
-// A use says why a column cannot serve some purpose in a question. The rules name what is allowed,
+// A columnCheck says why a column cannot serve some purpose in a question. The rules name what is allowed,
 // so a new kind of column is refused.
-type use func(c *schemas.Column) error
+type columnCheck func(c *schemas.Column) error
 
-func filters(c *schemas.Column) error {
+func checkFilterable(c *schemas.Column) error {
 	return allow(c, "filters take only listed categories and booleans", schemas.Category, schemas.Boolean)
 }
 
-func groups(c *schemas.Column) error {
+func checkGroupable(c *schemas.Column) error {
 	return allow(c, "groups take only listed categories, booleans and whole days",
 		schemas.Category, schemas.Boolean, schemas.Time)
 }
 
-func measures(c *schemas.Column) error {
+func checkMeasurable(c *schemas.Column) error {
 	return allow(c, "sums, means and quantiles take only numbers and booleans",
 		schemas.Numeric, schemas.Boolean)
 }
@@ -74,8 +74,8 @@ func allow(c *schemas.Column, rule string, kinds ...schemas.Kind) error {
 	return nil
 }
 
-// words returns the values of a column of categories or booleans, by their number in a row.
-func words(c *schemas.Column) []string {
+// columnValues returns the values of a column of categories or booleans, by their number in a row.
+func columnValues(c *schemas.Column) []string {
 	if c.Kind == schemas.Boolean {
 		return []string{"false", "true"}
 	}

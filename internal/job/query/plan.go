@@ -12,10 +12,10 @@ import (
 
 // Limits of a question. A node with the least memory has room for all sketches and zooms.
 const (
-	maxBy        = 2
-	maxFigures   = 1 << 15 // cells and their measures
-	maxQuantiles = 1000    // in all cells
-	maxBins      = 1 << 18 // of all sketches; their zooms have as many again
+	maxBy         = 2
+	maxAggregates = 1 << 15 // cells and their measures
+	maxQuantiles  = 1000    // in all cells
+	maxBins       = 1 << 18 // of all sketches; their zooms have as many again
 )
 
 // ErrTooLarge says that a question has too many cells or quantiles.
@@ -28,12 +28,12 @@ type Plan struct {
 	Question
 	Schema *schemas.Schema
 
-	reads    map[string]bool
-	filters  []filter
-	parts    []part
-	figures  int // cells and their measures
-	sketches []sketch
-	length   int
+	columns    map[string]bool
+	filters    []filter
+	parts      []part
+	aggregates int // cells and their measures
+	sketches   []sketch
+	length     int
 }
 
 type filter struct {
@@ -51,14 +51,14 @@ type axis struct {
 func (a axis) groups() int { return a.listed + 2 }
 
 type part struct {
-	axes     []axis
-	measures []measure
-	cells    int
-	at       int // place of its first cell in the vector
-	width    int // of a cell
-	figure   int // number of its first cell among the plan's figures
-	sketch   int // number of its first sketch
-	sketches int // in a cell
+	axes           []axis
+	measures       []measure
+	cells          int
+	at             int // place of its first cell in the vector
+	width          int // of a cell
+	firstAggregate int // number of its first cell among the plan's figures
+	sketch         int // number of its first sketch
+	sketches       int // in a cell
 }
 
 type measure struct {
@@ -70,9 +70,9 @@ type measure struct {
 
 // Places in a cell, and in each of its measures.
 const (
-	atNodes = iota
-	atCount
-	atRest
+	offsetNodes = iota
+	offsetCount
+	offsetRest
 )
 
 // Parse checks an encoded question against the schema that it comes with.
@@ -89,28 +89,28 @@ func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 	if schema == nil || len(q.Parts) == 0 {
 		return nil, errors.New("a question needs a schema, and something to count")
 	}
-	p := &Plan{Question: *q, Schema: schema, reads: map[string]bool{}}
+	p := &Plan{Question: *q, Schema: schema, columns: map[string]bool{}}
 	if err := cmp.Or(q.Within.check(), q.Days.check(), p.addFilters()); err != nil {
 		return nil, err
 	}
 	sketches, quantiles := 0, 0
-	for i, asked := range q.Parts {
-		if q.Describes && len(asked.By) != min(i, 1) {
+	for i, requested := range q.Parts {
+		if q.Describes && len(requested.By) != min(i, 1) {
 			return nil, errors.New("a description has a part for all rows, then parts by one column")
 		}
-		part, err := p.partOf(asked)
+		part, err := p.partOf(requested)
 		if err != nil {
 			return nil, err
 		}
-		part.at, part.figure, part.sketch = p.length, p.figures, sketches
-		if part.cells > (maxFigures-p.figures)/(1+len(part.measures)) {
+		part.at, part.firstAggregate, part.sketch = p.length, p.aggregates, sketches
+		if part.cells > (maxAggregates-p.aggregates)/(1+len(part.measures)) {
 			return nil, fmt.Errorf("%w: it has more than %d cells and measures in them",
-				ErrTooLarge, maxFigures)
+				ErrTooLarge, maxAggregates)
 		}
 		for _, m := range part.measures {
 			quantiles += part.cells * len(m.Percents)
 		}
-		p.figures += part.cells * (1 + len(part.measures))
+		p.aggregates += part.cells * (1 + len(part.measures))
 		p.length, sketches = p.length+part.cells*part.width, sketches+part.cells*part.sketches
 		p.parts = append(p.parts, part)
 	}
@@ -126,30 +126,30 @@ func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 func (p *Plan) Len() int { return p.length }
 
 // read returns a column that the question uses.
-func (p *Plan) read(name string, as use) (*schemas.Column, error) {
+func (p *Plan) read(name string, as columnCheck) (*schemas.Column, error) {
 	c, err := column(p.Schema, name)
 	if err != nil {
 		return nil, err
 	}
-	p.reads[name] = true
+	p.columns[name] = true
 	return c, as(c)
 }
 
 func (p *Plan) addFilters() error {
 	for _, f := range p.Where {
-		if p.reads[f.Column] {
+		if p.columns[f.Column] {
 			return fmt.Errorf("column %s has two filters", f.Column)
 		}
-		c, err := p.read(f.Column, filters)
+		c, err := p.read(f.Column, checkFilterable)
 		if err != nil {
 			return err
 		}
-		passes := make([]bool, axis{c, len(words(c))}.groups())
+		passes := make([]bool, axis{c, len(columnValues(c))}.groups())
 		for _, v := range f.Values {
-			i := slices.Index(words(c), v)
+			i := slices.Index(columnValues(c), v)
 			if i < 0 {
 				return &UnknownError{fmt.Sprintf("column %s does not list the value %.60q", c.Name, v),
-					v, words(c)}
+					v, columnValues(c)}
 			}
 			passes[i] = true
 		}
@@ -162,31 +162,31 @@ func (p *Plan) addFilters() error {
 		return fmt.Errorf("table %s has no column of kind time, so its rows have no days",
 			p.Schema.Name)
 	}
-	_, err := p.read(TimeColumn(p.Schema), groups)
+	_, err := p.read(TimeColumn(p.Schema), checkGroupable)
 	return err
 }
 
-func (p *Plan) partOf(asked Part) (part, error) {
-	out := part{cells: 1, width: atRest}
-	if len(asked.By) > maxBy || len(asked.By) == maxBy && asked.By[0] == asked.By[1] {
+func (p *Plan) partOf(requested Part) (part, error) {
+	out := part{cells: 1, width: offsetRest}
+	if len(requested.By) > maxBy || len(requested.By) == maxBy && requested.By[0] == requested.By[1] {
 		return out, fmt.Errorf("a question groups by at most %d columns, which must differ", maxBy)
 	}
-	for _, name := range asked.By {
-		c, err := p.read(name, groups)
+	for _, name := range requested.By {
+		c, err := p.read(name, checkGroupable)
 		if err != nil {
 			return out, err
 		}
-		a := axis{c, len(words(c))}
+		a := axis{c, len(columnValues(c))}
 		if c.Kind == schemas.Time {
 			if p.Days == nil {
 				return out, errors.New("a question by day needs a range of days")
 			}
-			a.listed = min(p.Days.Last-p.Days.First+1, maxFigures) // more are too many anyway
+			a.listed = min(p.Days.Last-p.Days.First+1, maxAggregates) // more are too many anyway
 		}
 		out.axes, out.cells = append(out.axes, a), out.cells*a.groups()
 	}
-	for _, m := range asked.Measures {
-		c, err := p.read(m.Column, measures)
+	for _, m := range requested.Measures {
+		c, err := p.read(m.Column, checkMeasurable)
 		if err != nil {
 			return out, err
 		}
@@ -194,7 +194,7 @@ func (p *Plan) partOf(asked Part) (part, error) {
 			return out, errors.New("quantiles lie between 1 and 99 percent; the extremes are single rows")
 		}
 		out.measures = append(out.measures, measure{m, c, out.width, out.sketches})
-		out.width += atRest
+		out.width += offsetRest
 		if m.Sum {
 			out.width += sumLen
 		}
@@ -215,7 +215,7 @@ func (p *Plan) addSketches(n int) {
 			}
 			edges := edgesFor(m.column, maxBins/n)
 			for cell := range part.cells {
-				p.sketches[part.sketchOf(cell, m)] = sketch{p.place(edges)}
+				p.sketches[part.sketchOf(cell, m)] = sketch{p.addHistogram(edges)}
 			}
 		}
 	}
@@ -223,8 +223,8 @@ func (p *Plan) addSketches(n int) {
 
 func (p *part) sketchOf(cell int, m measure) int { return p.sketch + cell*p.sketches + m.sketch }
 
-func (p *Plan) addZooms(most int) error {
-	if len(p.Zooms) > most {
+func (p *Plan) addZooms(maxN int) error {
+	if len(p.Zooms) > maxN {
 		return errors.New("the question has more zooms than quantiles")
 	}
 	for _, z := range p.Zooms {
@@ -233,13 +233,13 @@ func (p *Plan) addZooms(most int) error {
 			return errors.New("a zoom names no sketch, or no range")
 		}
 		edges := edgesBetween(from, to, min(maxBins/len(p.Zooms), maxZoomBins))
-		p.sketches[int(i)] = append(p.sketches[int(i)], p.place(edges))
+		p.sketches[int(i)] = append(p.sketches[int(i)], p.addHistogram(edges))
 	}
 	return nil
 }
 
-// place appends a histogram to the vector.
-func (p *Plan) place(edges []float64) histogram {
+// addHistogram appends a histogram to the vector.
+func (p *Plan) addHistogram(edges []float64) histogram {
 	h := histogram{edges, p.length}
 	p.length += h.bins()
 	return h

@@ -39,7 +39,7 @@ func must[T any](x T, err error) T {
 
 // vector returns what a node with some rows sends.
 func vector(p *Plan, table *schemas.Schema, rows []schemas.Row) []int64 {
-	tally := must(p.Tally(table))
+	tally := must(p.NewAccumulator(table))
 	for _, row := range rows {
 		tally.Add(row)
 	}
@@ -167,7 +167,7 @@ func TestNoQuestionReadsWhatSinglesOut(t *testing.T) {
 			if _, err := q.Plan(orders(c)); err == nil {
 				t.Errorf("%s is taken for %+v", q.Encode(), c)
 			}
-			if _, err := must(q.Plan(orders(harmless))).Tally(orders(c)); err == nil {
+			if _, err := must(q.Plan(orders(harmless))).NewAccumulator(orders(c)); err == nil {
 				t.Errorf("%s is answered from %+v", q.Encode(), c)
 			}
 			described := must((&Question{Parts: Describe(orders(c)), Days: &Days{}}).Plan(orders(c)))
@@ -263,10 +263,10 @@ func TestQuantilesHoldTheirRank(t *testing.T) {
 		one := Part{Measures: []Measure{{Column: "amount", Percents: []float64{1, 25, 50, 90, 99}}}}
 		many := Part{By: []string{"at"}, Measures: one.Measures} // as many cells as may be
 		for _, part := range []Part{one, many} {
-			most := map[int]int{0: c.rounds, 1: 1 + MaxRefinements}[len(part.By)]
+			maxN := map[int]int{0: c.rounds, 1: 1 + MaxRefinements}[len(part.By)]
 			var a *Answer
 			for q := (&Question{Parts: []Part{part}, Days: &Days{0, 197}}); q != nil; q = q.Refined(a) {
-				if most--; most < 0 {
+				if maxN--; maxN < 0 {
 					t.Fatalf("%s by %v: too many rounds", c.name, part.By)
 				}
 				a = answer(q, schema, schema, amounts(values[:100]), amounts(values[100:]))

@@ -100,9 +100,9 @@ func Describe(s *schemas.Schema) []Part {
 	parts := []Part{{}}
 	for i := range s.Columns {
 		switch c := &s.Columns[i]; {
-		case groups(c) == nil:
+		case checkGroupable(c) == nil:
 			parts = append(parts, Part{By: []string{c.Name}})
-		case measures(c) == nil:
+		case checkMeasurable(c) == nil:
 			parts[0].Measures = append(parts[0].Measures,
 				Measure{Column: c.Name, Sum: true, Percents: []float64{25, 50, 75}})
 		}
@@ -118,7 +118,7 @@ func Describe(s *schemas.Schema) []Part {
 // Columns returns the names of the columns that the question reads, in the schema's order.
 func (p *Plan) Columns() (names []string) {
 	for _, c := range p.Schema.Columns {
-		if p.reads[c.Name] {
+		if p.columns[c.Name] {
 			names = append(names, c.Name)
 		}
 	}
@@ -132,7 +132,7 @@ const maxText = 2 << 10
 func (p *Plan) String() string {
 	var parts, conditions []string
 	for _, part := range p.Parts {
-		parts = append(parts, p.word(part))
+		parts = append(parts, p.describe(part))
 	}
 	for _, f := range p.Where {
 		conditions = append(conditions, quoted(f.Column)+" is "+quotedList(f.Values, " or "))
@@ -140,9 +140,9 @@ func (p *Plan) String() string {
 	if p.Within != nil {
 		conditions = append(conditions, "the day is "+p.Within.String())
 	}
-	text := shorten(strings.Join(parts, "; "))
+	text := truncate(strings.Join(parts, "; "))
 	if len(conditions) > 0 {
-		text += "; where " + shorten(strings.Join(conditions, " and "))
+		text += "; where " + truncate(strings.Join(conditions, " and "))
 	}
 	if n := len(p.Zooms); n > 0 {
 		text += fmt.Sprintf("; with finer bins in %d of the ranges of values", n)
@@ -150,15 +150,15 @@ func (p *Plan) String() string {
 	return text
 }
 
-func shorten(text string) string {
+func truncate(text string) string {
 	if len(text) <= maxText {
 		return text
 	}
 	return strings.ToValidUTF8(text[:maxText], "") + "… and more"
 }
 
-func (p *Plan) word(part Part) string {
-	asked := []string{"count of rows"}
+func (p *Plan) describe(part Part) string {
+	requested := []string{"count of rows"}
 	for _, m := range part.Measures {
 		what := "count"
 		switch {
@@ -169,7 +169,7 @@ func (p *Plan) word(part Part) string {
 		case len(m.Percents) > 0:
 			what = "quantiles"
 		}
-		asked = append(asked, what+" of "+quoted(m.Column))
+		requested = append(requested, what+" of "+quoted(m.Column))
 	}
 	var by []string
 	for _, name := range part.By {
@@ -180,9 +180,9 @@ func (p *Plan) word(part Part) string {
 		}
 	}
 	if len(by) == 0 {
-		return strings.Join(asked, ", ")
+		return strings.Join(requested, ", ")
 	}
-	return strings.Join(asked, ", ") + " by " + strings.Join(by, " and ")
+	return strings.Join(requested, ", ") + " by " + strings.Join(by, " and ")
 }
 
 // quoted quotes a name that could pass for several, or that a terminal would not show.

@@ -47,10 +47,10 @@ func edgesFor(c *schemas.Column, bins int) []float64 {
 	if c.Min < 0 {
 		sides = 2
 	}
-	most := (bins-1)/2/sides - 1
+	maxN := (bins-1)/2/sides - 1
 	var edges []float64
 	for _, step := range []int64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 3000} {
-		if (10_000+9000*int64(top-low))/step+int64(top-low) >= int64(most) {
+		if (10_000+9000*int64(top-low))/step+int64(top-low) >= int64(maxN) {
 			continue
 		}
 		for exponent, n := low-4, step; exponent < top-3; exponent, n = exponent+1, 1000 {
@@ -73,7 +73,7 @@ func edgesFor(c *schemas.Column, bins int) []float64 {
 // digitsOf returns the exponent of the last and of the first digit of a finite number.
 func digitsOf(x float64) (last, first int) {
 	var buf [32]byte
-	digits, last := decimal(strconv.AppendFloat(buf[:0], math.Abs(x), 'e', -1, 64))
+	digits, last := parseDecimal(strconv.AppendFloat(buf[:0], math.Abs(x), 'e', -1, 64))
 	return last, last + len(strconv.AppendInt(buf[:0], digits, 10)) - 1
 }
 
@@ -92,7 +92,7 @@ func scaled(n int64, exponent int) float64 {
 // edgesBetween returns the edges of at most so many bins for a zoom. They are evenly spaced, or
 // grow with the values if the range spans many powers of ten.
 func edgesBetween(from, to float64, bins int) []float64 {
-	most := int64((bins-1)/2 - 4)
+	maxN := int64((bins-1)/2 - 4)
 	edges := []float64{from, to}
 	if from > 0 && to < 100*from || to < 0 && from > 100*to {
 		_, size := digitsOf(max(to, -from))
@@ -101,39 +101,39 @@ func edgesBetween(from, to float64, bins int) []float64 {
 		first := int64(from / scaled(1, exponent))
 		steps := int64(to/scaled(1, exponent)) - first
 		stride := int64(1)
-		for i := 0; steps/stride > most; i++ {
+		for i := 0; steps/stride > maxN; i++ {
 			stride = []int64{2, 5, 10}[i%3] * int64(math.Pow10(i/3))
 		}
 		for n := first / stride * stride; n <= first+steps; n += stride {
 			edges = append(edges, scaled(n, exponent))
 		}
 	} else {
-		low := order(from)
-		for i, step := int64(1), (order(to)-low)/uint64(most); i < most; i++ {
-			edges = append(edges, rounded(ordered(low+uint64(i)*step), 3))
+		low := floatToOrdinal(from)
+		for i, step := int64(1), (floatToOrdinal(to)-low)/uint64(maxN); i < maxN; i++ {
+			edges = append(edges, roundSignificant(ordinalToFloat(low+uint64(i)*step), 3))
 		}
 	}
 	slices.Sort(edges)
 	return slices.Compact(edges)
 }
 
-// order numbers all floats in ascending order, and ordered is its inverse.
-func order(x float64) uint64 {
+// floatToOrdinal numbers all floats in ascending order, and ordered is its inverse.
+func floatToOrdinal(x float64) uint64 {
 	if math.Signbit(x) {
 		return ^math.Float64bits(x)
 	}
 	return math.Float64bits(x) | 1<<63
 }
 
-func ordered(n uint64) float64 {
+func ordinalToFloat(n uint64) float64 {
 	if n < 1<<63 {
 		return math.Float64frombits(^n)
 	}
 	return math.Float64frombits(n &^ (1 << 63))
 }
 
-// rounded returns a number with so many significant digits.
-func rounded(x float64, digits int) float64 {
+// roundSignificant returns a number with so many significant digits.
+func roundSignificant(x float64, digits int) float64 {
 	x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'e', digits-1, 64), 64)
 	return max(min(x, math.MaxFloat64), -math.MaxFloat64)
 }

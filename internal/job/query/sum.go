@@ -9,7 +9,7 @@ import (
 
 // A sum is a decimal number with a fixed point, in limbs of nine digits, the lowest first. Each
 // value counts as the shortest decimal that reads as it, so 0.1 + 0.2 is 0.3. Digits below 10^-27
-// are dropped. After the limbs comes the number of values of largestSummed or more, which the
+// are dropped. After the limbs comes the number of values of maxSummand or more, which the
 // limbs lack.
 //
 // No limb overflows on fewer than 2^33 rows. After carry each is within a round's bound of 2^43.
@@ -18,7 +18,7 @@ const (
 	limbBase      = 1e9
 	fractionLimbs = 3
 	limbs         = 7
-	largestSummed = 1e30
+	maxSummand    = 1e30
 	sumLen        = limbs + 1
 )
 
@@ -30,12 +30,12 @@ func addTo(sum []int64, x float64) {
 		sum[fractionLimbs-1] += int64(n) % 1e6 * 1e3
 		return
 	}
-	if math.Abs(x) >= largestSummed {
+	if math.Abs(x) >= maxSummand {
 		sum[limbs]++
 		return
 	}
 	var buf [32]byte
-	digits, place := decimal(strconv.AppendFloat(buf[:0], math.Abs(x), 'e', -1, 64))
+	digits, place := parseDecimal(strconv.AppendFloat(buf[:0], math.Abs(x), 'e', -1, 64))
 	if place += limbDigits * fractionLimbs; place < 0 {
 		digits, place = digits/int64(math.Pow10(min(-place, 18))), 0
 	}
@@ -49,8 +49,8 @@ func addTo(sum []int64, x float64) {
 	}
 }
 
-// decimal reads a text such as 1.25e+02 as digits × 10^exponent.
-func decimal(text []byte) (digits int64, exponent int) {
+// parseDecimal reads a text such as 1.25e+02 as digits × 10^exponent.
+func parseDecimal(text []byte) (digits int64, exponent int) {
 	i, count := 0, 0
 	for ; text[i] != 'e'; i++ {
 		if text[i] != '.' {
@@ -86,8 +86,8 @@ func total(sum []int64) *big.Rat {
 	return new(big.Rat).SetFrac(n, base.Exp(base, big.NewInt(fractionLimbs), nil))
 }
 
-// exactly writes a total with all its digits.
-func exactly(total *big.Rat) string {
+// formatExact writes a total with all its digits.
+func formatExact(total *big.Rat) string {
 	text := total.FloatString(limbDigits * fractionLimbs)
 	return strings.TrimSuffix(strings.TrimRight(text, "0"), ".")
 }

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	version = 1       // first byte of a rounded difference
-	block   = 1 << 16 // integers that are coded together
+	version   = 1       // first byte of a rounded difference
+	blockSize = 1 << 16 // integers that are coded together
 )
 
-var errCut = errors.New("it is cut short, or longer than the model")
+var errTruncated = errors.New("it is cut short, or longer than the model")
 
 // Apply adds a chain of differences, one behind the other, to the shadow in file, and returns the
 // result. Unless the chain has edits, that is file itself. After an error file is spoilt. A chain
@@ -53,39 +53,39 @@ func (a *applier) apply(body []byte) error {
 		return errors.New("it is cut short, or of an unknown version")
 	}
 	step := math.Float32frombits(binary.LittleEndian.Uint32(a.rest[1:]))
-	if !(step >= stepOf(finest) && step <= stepOf(coarsest)) {
+	if !(step >= stepOf(minLevel) && step <= stepOf(maxLevel)) {
 		return fmt.Errorf("its step is %v", step)
 	}
 	for a.rest = a.rest[5:]; ; {
-		rounded, err := a.span(&body)
+		rounded, err := a.readSpan(&body)
 		if err == nil {
 			err = a.add(rounded, step)
 		}
 		if err != nil {
 			return err
 		}
-		copied, err := a.span(&body)
+		copied, err := a.readSpan(&body)
 		if err != nil || len(rounded)+len(copied) == 0 {
 			return err
 		}
 		if copy(copied, a.rest) < len(copied) {
-			return errCut
+			return errTruncated
 		}
 		a.rest = a.rest[len(copied):]
 	}
 }
 
-// span reads a count, and cuts that many numbers off the front of body.
-func (a *applier) span(body *[]byte) ([]byte, error) {
-	if span, ok := a.cut(body, 4); ok {
+// readSpan reads a count, and cuts that many numbers off the front of body.
+func (a *applier) readSpan(body *[]byte) ([]byte, error) {
+	if span, ok := a.readItems(body, 4); ok {
 		return span, nil
 	}
-	return nil, errCut
+	return nil, errTruncated
 }
 
-// cut reads a count, and cuts that many items of a width off the front of some bytes. These may be
+// readItems reads a count, and cuts that many items of a width off the front of some bytes. These may be
 // the rest of the chain.
-func (a *applier) cut(from *[]byte, width uint64) (front []byte, ok bool) {
+func (a *applier) readItems(from *[]byte, width uint64) (front []byte, ok bool) {
 	n, size := binary.Uvarint(a.rest)
 	if size <= 0 {
 		return nil, false
@@ -101,7 +101,7 @@ func (a *applier) cut(from *[]byte, width uint64) (front []byte, ok bool) {
 // add moves each number of a span by the steps that the chain has for it.
 func (a *applier) add(span []byte, step float32) (err error) {
 	for len(span) > 0 {
-		n := min(block, len(span)/4)
+		n := min(blockSize, len(span)/4)
 		a.steps = slices.Grow(a.steps[:0], n)
 		steps := a.steps[:n]
 		if a.rest, err = entropy.Decode(steps, a.rest); err != nil {

@@ -12,9 +12,9 @@ import (
 // versionEdits is the first byte of a difference that is a list of edits.
 const versionEdits = 2
 
-// Grows reports whether rounds only add to a job's model, as they do to trees. Such a model is its
+// IsAppendOnly reports whether rounds only add to a job's model, as they do to trees. Such a model is its
 // own shadow, and its differences come from Edits.
-func Grows(a *fedavg.Algorithm) bool {
+func IsAppendOnly(a *fedavg.Algorithm) bool {
 	_, ok := family.Of(a.Network.Family()).(family.Growing)
 	return ok
 }
@@ -23,7 +23,7 @@ func Grows(a *fedavg.Algorithm) bool {
 // tensors have grown at their ends, and have changed in few places. ok is false unless the files
 // have equally many tensors. Only nodes of protocol 4 can apply it.
 func Edits(from, to []byte) (difference []byte, ok bool) {
-	old, next := partsOf(from), partsOf(to)
+	old, next := splitFile(from), splitFile(to)
 	if len(old) == 0 || len(old) != len(next) {
 		return nil, false
 	}
@@ -34,8 +34,8 @@ func Edits(from, to []byte) (difference []byte, ok bool) {
 	return append(e.out, 0, 0, 0), true
 }
 
-// partsOf cuts a file into its header and its tensors. It returns nil for any other file.
-func partsOf(file []byte) (parts [][]byte) {
+// splitFile cuts a file into its header and its tensors. It returns nil for any other file.
+func splitFile(file []byte) (parts [][]byte) {
 	f, err := safetensors.Read(file)
 	if err != nil {
 		return nil
@@ -49,23 +49,23 @@ func partsOf(file []byte) (parts [][]byte) {
 
 // editor writes edits.
 type editor struct {
-	out  []byte
-	kept int // bytes since the last edit
+	out       []byte
+	unchanged int // bytes since the last edit
 }
 
-// leastKept is the shortest run of equal bytes that is worth the head of another edit.
-const leastKept = 4
+// minCopyRun is the shortest run of equal bytes that is worth the head of another edit.
+const minCopyRun = 4
 
 // compare writes the edits of one part, whose bytes do not move.
 func (e *editor) compare(old, next []byte) {
 	n := min(len(old), len(next))
 	for at := 0; at < n; {
 		if old[at] == next[at] {
-			at, e.kept = at+1, e.kept+1
+			at, e.unchanged = at+1, e.unchanged+1
 			continue
 		}
 		end := at + 1
-		for end < n && !bytes.HasPrefix(next[end:], old[end:min(end+leastKept, n)]) {
+		for end < n && !bytes.HasPrefix(next[end:], old[end:min(end+minCopyRun, n)]) {
 			end++
 		}
 		e.replace(end-at, next[at:end])
@@ -77,10 +77,10 @@ func (e *editor) compare(old, next []byte) {
 }
 
 func (e *editor) replace(dropped int, with []byte) {
-	for _, n := range []int{e.kept, dropped, len(with)} {
+	for _, n := range []int{e.unchanged, dropped, len(with)} {
 		e.out = binary.AppendUvarint(e.out, uint64(n))
 	}
-	e.out, e.kept = append(e.out, with...), 0
+	e.out, e.unchanged = append(e.out, with...), 0
 }
 
 // edit applies the next difference, a list of edits, and returns a new file. That is at most as
@@ -88,11 +88,11 @@ func (e *editor) replace(dropped int, with []byte) {
 func (a *applier) edit(file []byte) ([]byte, error) {
 	next := make([]byte, 0, len(file)+len(a.rest))
 	for a.rest = a.rest[1:]; ; {
-		kept, ok := a.cut(&file, 1)
-		dropped, ok2 := a.cut(&file, 1)
-		added, ok3 := a.cut(&a.rest, 1)
+		kept, ok := a.readItems(&file, 1)
+		dropped, ok2 := a.readItems(&file, 1)
+		added, ok3 := a.readItems(&a.rest, 1)
 		if !ok || !ok2 || !ok3 {
-			return nil, errCut
+			return nil, errTruncated
 		}
 		next = append(append(next, kept...), added...)
 		if len(dropped)+len(added) == 0 {

@@ -32,17 +32,17 @@ func Budget(parameters int) int {
 	return max(int(int64(parameters)*7/32), min(parameters, 4<<10), 64)
 }
 
-// Follows reports whether a training round, from 1, ends with a rounded difference. After a round
+// HasDiff reports whether a training round, from 1, ends with a rounded difference. After a round
 // of trees or counts nodes get the exact model.
-func Follows(a *fedavg.Algorithm, round uint64) bool {
+func HasDiff(a *fedavg.Algorithm, round uint64) bool {
 	return a.Adaptive && !a.Counts(round)
 }
 
-// Follow moves the shadow in file toward the file of the exact model, and returns the difference.
+// Advance moves the shadow in file toward the file of the exact model, and returns the difference.
 // Running statistics are copied, since rounding could make a variance negative. ok is false if
 // the files differ in more than their parameters, or hold huge numbers. file is then unchanged.
-func Follow(file, exact []byte, network *model.Network) (difference []byte, ok bool) {
-	from, to := bodyStart(exact), len(exact)-Frozen(exact, network)
+func Advance(file, exact []byte, network *model.Network) (difference []byte, ok bool) {
+	from, to := bodyStart(exact), len(exact)-FrozenBytes(exact, network)
 	if from == 0 || len(file) != len(exact) || !bytes.Equal(file[:from], exact[:from]) ||
 		!bytes.Equal(file[to:], exact[to:]) {
 		return nil, false
@@ -55,7 +55,7 @@ func Follow(file, exact []byte, network *model.Network) (difference []byte, ok b
 		}
 		running = m.External.Running()
 	}
-	if difference, ok = newGap(file[from:to], exact[from:to], running).difference(); !ok {
+	if difference, ok = newResidual(file[from:to], exact[from:to], running).difference(); !ok {
 		return nil, false
 	}
 	if _, err := Apply(file, difference); err != nil {
@@ -64,9 +64,9 @@ func Follow(file, exact []byte, network *model.Network) (difference []byte, ok b
 	return difference, true
 }
 
-// Frozen returns the number of bytes behind the trained ones in a model's file. They are frozen
+// FrozenBytes returns the number of bytes behind the trained ones in a model's file. They are frozen
 // layers, or a trainer's frozen and personal tensors, the same in all models of a job.
-func Frozen(file []byte, network *model.Network) int {
+func FrozenBytes(file []byte, network *model.Network) int {
 	body := len(file) - bodyStart(file)
 	return body - 4*min(network.Size()-network.Frozen(), body/4)
 }

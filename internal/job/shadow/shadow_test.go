@@ -31,7 +31,7 @@ func dense(inputs int) *model.Model {
 
 func follow(t testing.TB, file []byte, m *model.Model) []byte {
 	t.Helper()
-	difference, ok := Follow(file, must(m.Encode()), m.Network)
+	difference, ok := Advance(file, must(m.Encode()), m.Network)
 	if !ok {
 		t.Fatal("no difference")
 	}
@@ -91,14 +91,14 @@ func TestShadowFollows(t *testing.T) {
 
 // The sample that chooses the step sees none of this gap.
 func TestBudgetHoldsWhenTheEstimateIsWrong(t *testing.T) {
-	const n = 4 * block
+	const n = 4 * blockSize
 	shadow, exact, rng := make([]float32, n), make([]float32, n), rand.New(rand.NewPCG(1, 2))
 	for i := range exact {
 		if i%(n/512+1) >= 128 {
 			exact[i] = float32(rng.NormFloat64())
 		}
 	}
-	g := newGap(raw.Bytes(shadow), raw.Bytes(exact), nil)
+	g := newResidual(raw.Bytes(shadow), raw.Bytes(exact), nil)
 	if d, _ := g.difference(); g.estimate(1) > 2000 || len(d) > Budget(n)+16 || len(d) < Budget(n)/8 {
 		t.Errorf("estimated %d bytes, got %d of %d", g.estimate(1), len(d), Budget(n))
 	}
@@ -145,7 +145,7 @@ func TestFollowRefuses(t *testing.T) {
 	huge.Params[0] = math.MaxFloat32
 	for _, other := range []*model.Model{dense(4), huge} {
 		file := must(m.Encode())
-		if _, ok := Follow(file, must(other.Encode()), m.Network); ok ||
+		if _, ok := Advance(file, must(other.Encode()), m.Network); ok ||
 			!bytes.Equal(file, must(m.Encode())) {
 			t.Error("it followed, or changed the file")
 		}
@@ -206,7 +206,7 @@ func BenchmarkFollow(b *testing.B) {
 	b.SetBytes(int64(len(file)))
 	for b.Loop() {
 		copy(file, start)
-		Follow(file, exact, m.Network)
+		Advance(file, exact, m.Network)
 	}
 }
 
@@ -217,7 +217,7 @@ func TestFrozenLayersDoNotTravel(t *testing.T) {
 	network := must(spec.Compile())
 	m := &model.Model{Network: network, Params: network.Initial(1)}
 	file, trained := must(m.Encode()), m.Params[701*100:][:101*3]
-	tail := slices.Clone(file[len(file)-Frozen(file, network):])
+	tail := slices.Clone(file[len(file)-FrozenBytes(file, network):])
 	for i := range trained {
 		trained[i] += float32(i%7) * 1e-3
 	}

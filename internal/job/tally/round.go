@@ -26,8 +26,8 @@ type Straggler struct {
 	Missed bool `json:",omitempty"`
 }
 
-// mostSteps bounds what a measurement adds to the state.
-const mostSteps = 8
+// maxSteps bounds what a measurement adds to the state.
+const maxSteps = 8
 
 // End returns the times of an attempt that has ended. r is nil if its opening was not measured, and
 // so is the result.
@@ -36,7 +36,7 @@ func (r *Round) End(m *choirv1.Measurement, isNode func(string) bool) *Round {
 		return nil
 	}
 	out := &Round{Opened: r.Opened, Ended: m.TimeMs, Before: r.Before}
-	for _, s := range m.Steps[:min(len(m.Steps), mostSteps)] {
+	for _, s := range m.Steps[:min(len(m.Steps), maxSteps)] {
 		out.Steps = append(out.Steps, Step{s.Step, s.Ms})
 	}
 	if s := m.Straggler; isNode(s.GetNode()) {
@@ -54,7 +54,7 @@ func (r *Round) Message(now int64, over bool) *choirv1.RoundTime {
 	if over {
 		now = r.Ended
 	}
-	out := &choirv1.RoundTime{OpenedMs: r.Opened, Ms: between(r.Opened, now), BeforeMs: r.Before}
+	out := &choirv1.RoundTime{OpenedMs: r.Opened, Ms: elapsedMs(r.Opened, now), BeforeMs: r.Before}
 	for _, s := range r.Steps {
 		out.Steps = append(out.Steps, &choirv1.StepTime{Step: s.Step, Ms: s.Ms})
 	}

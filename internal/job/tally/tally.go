@@ -47,13 +47,13 @@ type Change struct {
 	IsVoter       func(coordinator string) bool
 }
 
-// After returns the tally after a command, and for how many milliseconds the job has worked since
+// Apply returns the tally after a command, and for how many milliseconds the job has worked since
 // the last measurement. It does not change j.
-func (j Job) After(m *choirv1.Measurement, c Change) (_ Job, worked uint64) {
-	add := j.read(m.Traffic, c)
+func (j Job) Apply(m *choirv1.Measurement, c Change) (_ Job, worked uint64) {
+	add := j.newBytes(m.Traffic, c)
 	measuring := j.Run.Runs > 0 && !j.Due && j.Working && c.Worked
 	if measuring {
-		add.Ms = between(j.At, m.TimeMs)
+		add.Ms = elapsedMs(j.At, m.TimeMs)
 	}
 	add.LacksBytes = measuring && (add.LacksBytes || !c.Works && !m.Complete)
 	if j.Run.Runs > 0 {
@@ -67,8 +67,8 @@ func (j Job) After(m *choirv1.Measurement, c Change) (_ Job, worked uint64) {
 	return j, add.Ms
 }
 
-// read returns the bytes that are new in some readings.
-func (j *Job) read(readings []*choirv1.TrafficReading, c Change) (add Usage) {
+// newBytes returns the bytes that are new in some readings.
+func (j *Job) newBytes(readings []*choirv1.TrafficReading, c Change) (add Usage) {
 	counted := map[string]Reading{}
 	maps.Copy(counted, j.Counted)
 	maps.DeleteFunc(counted, func(name string, _ Reading) bool { return !c.IsVoter(name) })
@@ -107,8 +107,8 @@ func (u *Usage) add(more Usage) {
 	u.LacksBytes = u.LacksBytes || more.LacksBytes
 }
 
-// between returns the milliseconds between two times. They may be of clocks that disagree.
-func between(from, to int64) uint64 { return uint64(max(to-from, 0)) }
+// elapsedMs returns the milliseconds between two times. They may be of clocks that disagree.
+func elapsedMs(from, to int64) uint64 { return uint64(max(to-from, 0)) }
 
 // Messages describes the present or last run and all runs, at a time in Unix milliseconds. run is
 // nil if nothing was measured, and total unless there are several runs.
@@ -118,7 +118,7 @@ func (j Job) Messages(now int64, works bool) (run, total *choirv1.Usage) {
 		// a recall or a halt ends the work without a measurement
 		since.LacksBytes = !works
 		if works {
-			since.Ms = between(j.At, now)
+			since.Ms = elapsedMs(j.At, now)
 		}
 	}
 	message := func(u Usage) *choirv1.Usage {

@@ -24,7 +24,7 @@ func loops(t *testing.T) func(loop string, l fedavg.LocalConfig) ([]float32, int
 	// Behind a socket, a failed round costs a fork and not another import of PyTorch.
 	p, m := opened(t, listening(t, command), model.Architecture{Model: start})
 	return func(loop string, l fedavg.LocalConfig) (params []float32, steps int, err error) {
-		s, err := p.Open(m, Who{Job: loop})
+		s, err := p.Open(m, Caller{Job: loop})
 		if err != nil {
 			t.Fatal(err)
 		}

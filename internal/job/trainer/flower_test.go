@@ -155,7 +155,7 @@ func flowerRound(
 	t *testing.T, p *Program, m *model.Model, state []byte, mu float64,
 ) (params []float32, kept []byte) {
 	t.Helper()
-	s, err := p.Open(m, Who{Node: "n1"})
+	s, err := p.Open(m, Caller{Node: "n1"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ func (s *Session) metricsOf(r *reply, prefix string, examples int) []trainermetr
 	}
 	list, dropped := trainermetrics.Of(numbers, prefix, examples)
 	for _, m := range list {
-		s.program.taken.add(m.Name)
+		s.program.accepted.add(m.Name)
 	}
 	for _, name := range dropped {
 		s.program.dropped.add(fmt.Sprintf("%.50q", name))
@@ -26,7 +26,7 @@ func (s *Session) metricsOf(r *reply, prefix string, examples int) []trainermetr
 }
 
 // Metrics names the metrics that the program has reported since it was made.
-func (p *Program) Metrics() string { return p.taken.String() }
+func (p *Program) Metrics() string { return p.accepted.String() }
 
 // Dropped says which of its metrics were beyond the limits; empty if none were.
 func (p *Program) Dropped() string {
@@ -35,29 +35,29 @@ func (p *Program) Dropped() string {
 		return ""
 	}
 	return fmt.Sprintf("the trainer's metrics %s were dropped; want at most %d numbers below 1e12, "+
-		"named by 1 to 40 letters, digits, spaces and _./@:+-", names, trainermetrics.MostInReply)
+		"named by 1 to 40 letters, digits, spaces and _./@:+-", names, trainermetrics.MaxInReply)
 }
 
-// names is a bounded set. It is safe for concurrent use.
-type names struct {
+// nameSet is a bounded set. It is safe for concurrent use.
+type nameSet struct {
 	mu     sync.Mutex
 	sorted []string
 	more   bool
 }
 
-func (n *names) add(name string) {
+func (n *nameSet) add(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch i, found := slices.BinarySearch(n.sorted, name); {
 	case found:
-	case len(n.sorted) == trainermetrics.MostInUpdate:
+	case len(n.sorted) == trainermetrics.MaxInUpdate:
 		n.more = true
 	default:
 		n.sorted = slices.Insert(n.sorted, i, name)
 	}
 }
 
-func (n *names) String() string {
+func (n *nameSet) String() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.more {

@@ -20,10 +20,10 @@ type process struct {
 	in     *bufio.Reader
 	cmd    *exec.Cmd // nil behind a socket
 	log    string    // named pipe for the output of a trainer behind a socket
-	output *output
+	output *outputTail
 
-	greeting   chan error // gets the result of the greeting; nil once that was read
-	takesTexts bool       // as it said in the greeting
+	handshake    chan error // gets the result of the greeting; nil once that was read
+	acceptsTexts bool       // as it said in the greeting
 }
 
 // start starts the command, or connects to the socket.
@@ -47,18 +47,18 @@ func (p *Program) start(ctx context.Context) (_ *process, err error) {
 			return nil, errors.Join(err, c.conn.Close())
 		}
 	}
-	c.in, c.output = bufio.NewReaderSize(c.conn, maxLine), follow(pipe)
+	c.in, c.output = bufio.NewReaderSize(c.conn, maxLine), tailOutput(pipe)
 	return c, nil
 }
 
-// lastWords is how long a process may take to end by itself, and its last output to arrive.
-const lastWords = 200 * time.Millisecond
+// exitGracePeriod is how long a process may take to end by itself, and its last output to arrive.
+const exitGracePeriod = 200 * time.Millisecond
 
 // stop ends the process, and says how a command ended.
 func (c *process) stop() (end string) {
 	_ = c.conn.Close() // which tells it to end
-	if c.greeting != nil {
-		<-c.greeting
+	if c.handshake != nil {
+		<-c.handshake
 	}
 	c.output.finish()
 	if c.cmd == nil {
@@ -70,8 +70,8 @@ func (c *process) stop() (end string) {
 	return c.cmd.ProcessState.String()
 }
 
-// output keeps the end of what a trainer writes, however much that is.
-type output struct {
+// outputTail keeps the end of what a trainer writes, however much that is.
+type outputTail struct {
 	pipe *os.File
 	done chan struct{}
 	last []byte // belongs to the reading goroutine until done is closed
@@ -79,13 +79,13 @@ type output struct {
 
 // How much of a trainer's output an error has.
 const (
-	keptBytes = 4096
-	keptLines = 10
-	keptRunes = 200
+	tailBytes = 4096
+	tailLines = 10
+	tailRunes = 200
 )
 
-func follow(pipe *os.File) *output {
-	o := &output{pipe: pipe, done: make(chan struct{})}
+func tailOutput(pipe *os.File) *outputTail {
+	o := &outputTail{pipe: pipe, done: make(chan struct{})}
 	go func() {
 		defer close(o.done)
 		_, _ = io.Copy(o, pipe) // until finish
@@ -93,17 +93,17 @@ func follow(pipe *os.File) *output {
 	return o
 }
 
-func (o *output) Write(b []byte) (int, error) {
-	o.last = append(o.last, b[max(0, len(b)-keptBytes):]...)
-	o.last = o.last[max(0, len(o.last)-keptBytes):]
+func (o *outputTail) Write(b []byte) (int, error) {
+	o.last = append(o.last, b[max(0, len(b)-tailBytes):]...)
+	o.last = o.last[max(0, len(o.last)-tailBytes):]
 	return len(b), nil
 }
 
 // finish reads what is left.
-func (o *output) finish() {
+func (o *outputTail) finish() {
 	select {
 	case <-o.done:
-	case <-time.After(lastWords):
+	case <-time.After(exitGracePeriod):
 		_, _ = o.pipe.WriteString("\n") // wakes the reader of a named pipe where closing does not
 	}
 	_ = o.pipe.Close()
@@ -111,11 +111,11 @@ func (o *output) finish() {
 }
 
 // lines returns the last lines after finish, without characters that would control a terminal.
-func (o *output) lines() []string {
+func (o *outputTail) lines() []string {
 	all := strings.FieldsFunc(string(o.last), func(r rune) bool { return r == '\n' || r == '\r' })
-	all = all[max(0, len(all)-keptLines):]
+	all = all[max(0, len(all)-tailLines):]
 	for i, line := range all {
-		all[i] = fmt.Sprintf("%.*s", keptRunes, printable(line))
+		all[i] = fmt.Sprintf("%.*s", tailRunes, printable(line))
 	}
 	return all
 }

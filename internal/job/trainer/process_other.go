@@ -9,9 +9,9 @@ import (
 	"os/exec"
 )
 
-var errSystem = errors.New("trainers need Linux or another Unix")
+var errUnsupportedOS = errors.New("trainers need Linux or another Unix")
 
-func spawn(*exec.Cmd) (net.Conn, *os.File, error) { return nil, nil, errSystem }
-func namedPipe(string) (*os.File, error)          { return nil, errSystem }
+func spawn(*exec.Cmd) (net.Conn, *os.File, error) { return nil, nil, errUnsupportedOS }
+func namedPipe(string) (*os.File, error)          { return nil, errUnsupportedOS }
 func kill(*exec.Cmd)                              {}
-func (*process) gone() bool                       { return true }
+func (*process) isDead() bool                     { return true }

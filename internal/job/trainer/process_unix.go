@@ -60,8 +60,8 @@ func namedPipe(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR, 0)
 }
 
-// gone reports whether an idle process has closed its connection, or speaks without being asked.
-func (c *process) gone() bool {
+// isDead reports whether an idle process has closed its connection, or speaks without being asked.
+func (c *process) isDead() bool {
 	raw, err := c.conn.(syscall.Conn).SyscallConn()
 	var peeked error
 	if err == nil {

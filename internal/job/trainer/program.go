@@ -83,21 +83,21 @@ type Program struct {
 	// An experiment sets these before the first request: its nodes in order, and a function that gets
 	// the metrics of each training.
 	Nodes   []string
-	Trained func(Who, []trainermetrics.Metric)
+	Trained func(Caller, []trainermetrics.Metric)
 	// If set, a training that leaves personal tensors or other state fails with this error.
-	RefuseState error
+	RejectState error
 
 	cfg  Config
 	dir  string       // for its files; made with the first one
 	user atomic.Int64 // as which it said that it runs; -1 before
 
-	taken, dropped names // of metrics
+	accepted, dropped nameSet // of metrics
 
-	turn    chan struct{} // holds a value during a request, which owns process
+	busy    chan struct{} // holds a value during a request, which owns process
 	process *process      // nil while none runs
 
-	ending chan struct{} // closed by StopStarting
-	end    sync.Once
+	closing chan struct{} // closed by StopStarting
+	end     sync.Once
 }
 
 // dirPrefix begins the name of each program's directory.
@@ -105,7 +105,7 @@ const dirPrefix = "choir-trainer-"
 
 // New returns a program that starts with its first request.
 func New(cfg Config) *Program {
-	p := &Program{cfg: cfg, turn: make(chan struct{}, 1), ending: make(chan struct{})}
+	p := &Program{cfg: cfg, busy: make(chan struct{}, 1), closing: make(chan struct{})}
 	p.dir = filepath.Join(cmp.Or(cfg.Files, os.TempDir()), dirPrefix+rand.Text())
 	p.user.Store(-1)
 	return p
@@ -123,8 +123,8 @@ func (p *Program) nodeSettings(node string) map[string]any {
 	return all
 }
 
-// Sweep removes the files that programs left in a directory when their node was killed.
-func Sweep(files string) error {
+// RemoveStale removes the files that programs left in a directory when their node was killed.
+func RemoveStale(files string) error {
 	entries, _ := os.ReadDir(files) // it may not exist yet
 	var errs []error
 	for _, e := range entries {
@@ -155,13 +155,13 @@ func (p *Program) User() (id int, known bool) {
 }
 
 // StopStarting fails all requests that wait for the process to start, now and later.
-func (p *Program) StopStarting() { p.end.Do(func() { close(p.ending) }) }
+func (p *Program) StopStarting() { p.end.Do(func() { close(p.closing) }) }
 
 // Close ends the process and removes all files.
 func (p *Program) Close() error {
 	p.StopStarting()
-	p.turn <- struct{}{}
-	defer func() { <-p.turn }()
+	p.busy <- struct{}{}
+	defer func() { <-p.busy }()
 	if p.process != nil {
 		p.process.stop()
 		p.process = nil
@@ -171,7 +171,7 @@ func (p *Program) Close() error {
 
 // Error is a failure of a trainer.
 type Error struct {
-	Who
+	Caller
 	Err   error
 	Lines []string // the last ones that it wrote
 }
@@ -199,30 +199,30 @@ func (e *Error) Error() string {
 }
 
 // do runs one exchange with the process, and ends the process if that fails.
-func (p *Program) do(ctx context.Context, who Who, exchange func(*process) error) (err error) {
+func (p *Program) do(ctx context.Context, who Caller, exchange func(*process) error) (err error) {
 	select {
-	case p.turn <- struct{}{}:
-		defer func() { <-p.turn }()
+	case p.busy <- struct{}{}:
+		defer func() { <-p.busy }()
 	case <-ctx.Done():
-		return &Error{Who: who, Err: fmt.Errorf("it is busy: %w", ctx.Err())}
+		return &Error{Caller: who, Err: fmt.Errorf("it is busy: %w", ctx.Err())}
 	}
-	if p.process != nil && p.process.greeting == nil && p.process.gone() {
+	if p.process != nil && p.process.handshake == nil && p.process.isDead() {
 		p.process.stop()
 		p.process = nil
 	}
 	if p.process == nil {
 		if err := p.begin(ctx); err != nil {
-			return &Error{Who: who, Err: fmt.Errorf("%w: %w", ErrNotStarted, err)}
+			return &Error{Caller: who, Err: fmt.Errorf("%w: %w", ErrNotStarted, err)}
 		}
 	}
-	if c := p.process; c.greeting != nil {
+	if c := p.process; c.handshake != nil {
 		select {
-		case err = <-c.greeting:
-			c.greeting = nil
+		case err = <-c.handshake:
+			c.handshake = nil
 		case <-ctx.Done(): // it goes on starting, for a later request
-			return &Error{Who: who, Err: fmt.Errorf("%w: %w", ErrNotStarted, ctx.Err())}
-		case <-p.ending:
-			return &Error{Who: who, Err: ErrNotStarted}
+			return &Error{Caller: who, Err: fmt.Errorf("%w: %w", ErrNotStarted, ctx.Err())}
+		case <-p.closing:
+			return &Error{Caller: who, Err: ErrNotStarted}
 		}
 	}
 	if err == nil {
@@ -233,7 +233,7 @@ func (p *Program) do(ctx context.Context, who Who, exchange func(*process) error
 	}
 	failed := p.process
 	p.process = nil
-	if end := failed.stop(); end != "" && errors.Is(err, errEnded) {
+	if end := failed.stop(); end != "" && errors.Is(err, errExited) {
 		err = fmt.Errorf("%w: %s", err, end)
 	}
 	return &Error{who, err, failed.output.lines()}
@@ -248,7 +248,7 @@ const startTimeout = 10 * time.Minute
 // begin starts a process. Its greeting may outlast the request.
 func (p *Program) begin(ctx context.Context) error {
 	select {
-	case <-p.ending:
+	case <-p.closing:
 		return context.Canceled
 	default:
 	}
@@ -257,26 +257,26 @@ func (p *Program) begin(ctx context.Context) error {
 		return err
 	}
 	greeting := make(chan error, 1)
-	p.process, c.greeting = c, greeting
+	p.process, c.handshake = c, greeting
 	go func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout)
 		defer cancel()
-		greeting <- p.greet(ctx, c)
+		greeting <- p.handshake(ctx, c)
 	}()
 	return nil
 }
 
-// greet tells a new process the protocol's version, and where its output goes.
-func (p *Program) greet(ctx context.Context, c *process) error {
-	hello := &request{Do: "hello", Protocol: version, Log: c.log}
-	r, err := c.ask(ctx, hello, nil)
+// handshake tells a new process the protocol's version, and where its output goes.
+func (p *Program) handshake(ctx context.Context, c *process) error {
+	hello := &request{Do: "hello", Protocol: protocolVersion, Log: c.log}
+	r, err := c.roundTrip(ctx, hello, nil)
 	if err != nil {
 		return err
 	}
-	if r.Protocol != version {
-		return fmt.Errorf("it speaks protocol %d, want %d", r.Protocol, version)
+	if r.Protocol != protocolVersion {
+		return fmt.Errorf("it speaks protocol %d, want %d", r.Protocol, protocolVersion)
 	}
-	c.takesTexts = r.Texts
+	c.acceptsTexts = r.Texts
 	if r.User != nil {
 		p.user.Store(*r.User)
 	}

@@ -31,26 +31,26 @@ type Session struct {
 	Trained  []trainermetrics.Metric // those of the last Train
 
 	program *Program
-	who     Who
+	caller  Caller
 	model   model.Model // without parameters
 	file    *os.File
 	header  []byte
-	texts   []text
+	texts   []textColumn
 }
 
 // Open writes an external model into a file. The session does not keep the model's parameters.
-func (p *Program) Open(m *model.Model, who Who) (_ *Session, err error) {
-	s := &Session{program: p, who: who, model: *m}
+func (p *Program) Open(m *model.Model, who Caller) (_ *Session, err error) {
+	s := &Session{program: p, caller: who, model: *m}
 	s.model.Params = nil
 	s.SetSchema(m.Schema)
 	s.file, s.header, err = p.write(m)
 	return s, err
 }
 
-// pieceBytes returns how much of a part one write takes. Linux caches a write in folios that are as
+// chunkBytes returns how much of a part one write takes. Linux caches a write in folios that are as
 // large as it allows. The trainer maps huge ones whole. Of any other, ext4 goes through all blocks
 // for each page that the trainer changes.
-func pieceBytes(part int) int {
+func chunkBytes(part int) int {
 	if part >= memory.LargeBytes {
 		return part
 	}
@@ -71,7 +71,7 @@ func (p *Program) write(m *model.Model) (f *os.File, header []byte, err error) {
 	}
 	err = f.Chmod(0o666)
 	for _, part := range parts {
-		for piece := range slices.Chunk(part, pieceBytes(len(part))) {
+		for piece := range slices.Chunk(part, chunkBytes(len(part))) {
 			if err == nil {
 				_, err = f.Write(piece)
 			}
@@ -91,12 +91,12 @@ func remove(f *os.File) { _, _ = f.Close(), os.Remove(f.Name()) }
 func (s *Session) Close() { remove(s.file) }
 
 // Job is the job under which the node keeps its personal tensors.
-func (s *Session) Job() string { return s.who.Job }
+func (s *Session) Job() string { return s.caller.Job }
 
 // request returns a request about the model and so many rows.
 func (s *Session) request(do string, rows int) *request {
-	q := &request{Do: do, Who: s.who, Model: s.file.Name(), body: s.Personal,
-		Settings: s.Settings, NodeSettings: s.program.nodeSettings(s.who.Node)}
+	q := &request{Do: do, Caller: s.caller, Model: s.file.Name(), body: s.Personal,
+		Settings: s.Settings, NodeSettings: s.program.nodeSettings(s.caller.Node)}
 	n := s.model.Network
 	if rows > 0 {
 		q.Rows, q.Input, q.Outputs, q.Loss = rows, n.Spec().Input, n.Outputs(), n.Spec().Loss
@@ -111,13 +111,13 @@ func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 		return nil
 	}
 	q := s.request("predict", len(x)/s.model.Network.Inputs())
-	q.most = 4 * len(out)
-	return s.program.do(ctx, s.who, func(c *process) error {
-		r, err := c.ask(ctx, q, &stream{x: x, rows: q.Rows})
+	q.maxReplyBytes = 4 * len(out)
+	return s.program.do(ctx, s.caller, func(c *process) error {
+		r, err := c.roundTrip(ctx, q, &stream{x: x, rows: q.Rows})
 		if err != nil {
 			return err
 		}
-		if copy(raw.Bytes(out), r.body) != q.most {
+		if copy(raw.Bytes(out), r.body) != q.maxReplyBytes {
 			return fmt.Errorf("%d outputs for %d rows, want %d for each", len(r.body)/4, q.Rows, q.Outputs)
 		}
 		if !model.Finite(out) {
@@ -136,8 +136,8 @@ func (s *Session) Probe(ctx context.Context) error {
 
 // Evaluate lets a trainer measure the model on data of its own.
 func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) {
-	err = s.program.do(ctx, s.who, func(c *process) error {
-		r, err := c.ask(ctx, s.request("evaluate", 0), nil)
+	err = s.program.do(ctx, s.caller, func(c *process) error {
+		r, err := c.roundTrip(ctx, s.request("evaluate", 0), nil)
 		if err != nil {
 			return err
 		}
@@ -196,7 +196,7 @@ func (s *Session) Train(
 ) (steps, examples int, err error) {
 	q := s.request("train", s.examples(l.Seed).rows)
 	q.Seed, q.Epochs, q.Batch = uint32(l.Seed), l.Epochs, cmp.Or(l.Batch, q.Rows, math.MaxInt32)
-	q.Rate, q.Mu, q.most = l.Rate, l.Mu, maxPersonal
+	q.Rate, q.Mu, q.maxReplyBytes = l.Rate, l.Mu, maxPersonal
 	if l.Shift != nil {
 		shift := s.model
 		shift.Params = l.Shift
@@ -211,8 +211,8 @@ func (s *Session) Train(
 	if err != nil {
 		return 0, 0, err
 	}
-	err = s.program.do(ctx, s.who, func(c *process) error {
-		r, err := c.ask(ctx, q, s.examples(l.Seed))
+	err = s.program.do(ctx, s.caller, func(c *process) error {
+		r, err := c.roundTrip(ctx, q, s.examples(l.Seed))
 		if err != nil {
 			return err
 		}
@@ -223,15 +223,15 @@ func (s *Session) Train(
 			return errors.New("it did not say on how many examples it trained")
 		case (l.Mu > 0 || l.Shift != nil) && !r.Corrected:
 			return errors.New("it did not apply the strategy's correction of gradients; see docs/how-to/trainer.md")
-		case len(r.body) > 0 && s.program.RefuseState != nil:
-			return s.program.RefuseState
+		case len(r.body) > 0 && s.program.RejectState != nil:
+			return s.program.RejectState
 		}
 		if err := s.checkUntied(before); err != nil {
 			return err
 		}
-		s.Personal, s.Trained = r.body, s.metricsOf(r, trainermetrics.Training, examples)
+		s.Personal, s.Trained = r.body, s.metricsOf(r, trainermetrics.TrainingPrefix, examples)
 		if s.program.Trained != nil {
-			s.program.Trained(s.who, s.Trained)
+			s.program.Trained(s.caller, s.Trained)
 		}
 		return s.readTrained(take)
 	})

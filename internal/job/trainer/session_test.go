@@ -42,7 +42,7 @@ func opened(t *testing.T, cfg Config, a model.Architecture) (*Program, *model.Mo
 func trained(
 	ctx context.Context, p *Program, m *model.Model, job string, l fedavg.LocalConfig,
 ) (s *Session, params []float32, err error) {
-	if s, err = p.Open(m, Who{"n1", job, 7}); err != nil {
+	if s, err = p.Open(m, Caller{"n1", job, 7}); err != nil {
 		return nil, nil, err
 	}
 	s.X, s.Y = []float32{1, 2, 3, 4, 5, 6}, []float32{0, 1, 1}
@@ -168,7 +168,7 @@ func TestTrainerOfPyTorch(t *testing.T) {
 		t.Fatalf("%v, %v", got, err)
 	}
 	for want, personal := range map[float32][]byte{4: nil, 3.5: s.Personal} {
-		next, err := p.Open(m, Who{})
+		next, err := p.Open(m, Caller{})
 		if err != nil {
 			t.Fatal(err)
 		}

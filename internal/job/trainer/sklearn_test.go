@@ -52,7 +52,7 @@ func TestTrainerOfScikitLearn(t *testing.T) {
 			x, y := learnable(m.Network.Inputs(), c.outputs, c.loss)
 			before := m.Network.LossOf(predicted(t, p, m, x...), y)
 			for round := range uint64(3) {
-				s, err := p.Open(m, Who{Round: round + 1})
+				s, err := p.Open(m, Caller{Round: round + 1})
 				s.X, s.Y = x, y
 				if err == nil {
 					_, _, err = s.Train(t.Context(), fedavg.LocalConfig{Epochs: 3, Batch: 20},

@@ -29,7 +29,7 @@ type stream struct {
 
 // read answers a request for rows: with their features, and then their labels. It may write the
 // start of the answer itself. It returns the rest, which is valid until the next call.
-func (s *stream) read(r read, to io.Writer) (net.Buffers, error) {
+func (s *stream) read(r rowRequest, to io.Writer) (net.Buffers, error) {
 	if s == nil || r.From < 0 || r.Count < 1 || r.From > s.rows-r.Count {
 		return nil, fmt.Errorf("it asked for %d rows from row %d on, which it was not offered", r.Count,
 			r.From)
@@ -51,15 +51,15 @@ func (s *stream) read(r read, to io.Writer) (net.Buffers, error) {
 			s.buffer = append(s.buffer, values[i*width:][:width]...)
 		}
 	}
-	return net.Buffers{announce(int64(len(s.buffer))), raw.Bytes(s.buffer)}, nil
+	return net.Buffers{bodyHeader(int64(len(s.buffer))), raw.Bytes(s.buffer)}, nil
 }
 
-// announce returns the line before a body of so many numbers.
-func announce(values int64) []byte { return fmt.Appendf(nil, `{"bytes":%d}`+"\n", 4*values) }
+// bodyHeader returns the line before a body of so many numbers.
+func bodyHeader(values int64) []byte { return fmt.Appendf(nil, `{"bytes":%d}`+"\n", 4*values) }
 
 // readSource is read for a source. It holds one chunk of features at a time. A trainer that goes
 // back within an epoch costs a new pass.
-func (s *stream) readSource(r read, to io.Writer) (net.Buffers, error) {
+func (s *stream) readSource(r rowRequest, to io.Writer) (net.Buffers, error) {
 	if s.next == 0 || r.Epoch != s.epoch || r.From < s.next {
 		s.source.Begin(nil)
 		s.epoch, s.next = r.Epoch, 0
@@ -73,7 +73,7 @@ func (s *stream) readSource(r read, to io.Writer) (net.Buffers, error) {
 			return nil, err
 		}
 	}
-	out, end := net.Buffers{announce(int64(r.Count) * int64(s.width+1))}, r.From+r.Count
+	out, end := net.Buffers{bodyHeader(int64(r.Count) * int64(s.width+1))}, r.From+r.Count
 	for s.labels = s.labels[:0]; ; {
 		if err := s.readChunk(end); err != nil {
 			return nil, err
@@ -83,7 +83,7 @@ func (s *stream) readSource(r read, to io.Writer) (net.Buffers, error) {
 			return append(out, raw.Bytes(s.labels)), nil
 		}
 		if _, err := out.WriteTo(to); err != nil {
-			return nil, errEnded
+			return nil, errExited
 		}
 	}
 }

@@ -23,7 +23,7 @@ func TestSourceAnswersLikeAMatrix(t *testing.T) {
 	x, y := stats.Matrix(rows)
 	both := []*stream{{x: x, y: y, rows: len(y), seed: 7},
 		{source: datasets.NewSource(stats, rows), width: schema.Features(), rows: len(y), seed: 7}}
-	for _, r := range []read{{1, 0, 32}, {1, 32, 32}, {1, 8000, 1000}, {1, 5, 3}, {2, 8, 1},
+	for _, r := range []rowRequest{{1, 0, 32}, {1, 32, 32}, {1, 8000, 1000}, {1, 5, 3}, {2, 8, 1},
 		{0, 0, 9000}, {1, 0, 9000}} {
 		var got [2]bytes.Buffer
 		for i, s := range both {

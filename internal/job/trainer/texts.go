@@ -7,8 +7,8 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// text says where a kept text is among a row's features; see textvalue.Features.
-type text struct {
+// textColumn says where a kept text is among a row's features; see textvalue.Features.
+type textColumn struct {
 	Name  string `json:"name"` // of its column
 	From  int    `json:"from"`
 	Count int    `json:"count"`
@@ -28,7 +28,7 @@ func (s *Session) SetSchema(view *schemas.Schema) {
 	columns := view.FeatureColumns()
 	for at := 0; at < len(columns); at++ {
 		if c := &columns[at]; c.Keep && c.Encoder == "" {
-			s.texts = append(s.texts, text{c.Name, at, textvalue.Features})
+			s.texts = append(s.texts, textColumn{c.Name, at, textvalue.Features})
 			at += textvalue.Features - 1
 		}
 	}

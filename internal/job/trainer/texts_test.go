@@ -61,7 +61,7 @@ func readTexts(
 	}
 	p := New(Config{Command: command, Files: t.TempDir()})
 	defer p.Close()
-	session, err := p.Open(m, Who{Job: want})
+	session, err := p.Open(m, Caller{Job: want})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -110,7 +110,7 @@ func TestDropLast(t *testing.T) {
 	p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
 	const job = "rows.drop_last = True; model['w'] = [len(rows), sum(len(y) for x, y in rows)]"
 	for batch, want := range map[int][]float32{1: {3, 3}, 2: {1, 2}, 3: {1, 3}, 4: {1, 3}} {
-		s, err := p.Open(m, Who{Job: job})
+		s, err := p.Open(m, Caller{Job: job})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -210,7 +210,7 @@ choir.serve(net)`)
 // predicted returns the trainer's outputs for some rows.
 func predicted(t *testing.T, p *Program, m *model.Model, x ...float32) []float32 {
 	t.Helper()
-	s, err := p.Open(m, Who{})
+	s, err := p.Open(m, Caller{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	version     = 1
-	maxLine     = 64 << 10  // bytes of a message's JSON
-	maxPersonal = 256 << 20 // bytes of a node's personal tensors
+	protocolVersion = 1
+	maxLine         = 64 << 10  // bytes of a message's JSON
+	maxPersonal     = 256 << 20 // bytes of a node's personal tensors
 )
 
-// Who says for whom a trainer works. Fields that are not known are empty.
-type Who struct {
+// Caller says for whom a trainer works. Fields that are not known are empty.
+type Caller struct {
 	Node  string `json:"node,omitempty"`
 	Job   string `json:"job,omitempty"`
 	Round uint64 `json:"round,omitempty"`
@@ -31,13 +31,13 @@ type request struct {
 	Protocol int     `json:"protocol,omitempty"`
 	Log      string  `json:"log,omitempty"`
 	Deadline float64 `json:"deadline,omitempty"`
-	Who
-	Model   string `json:"model,omitempty"`
-	Rows    int    `json:"rows,omitempty"`
-	Input   []int  `json:"input,omitempty"`
-	Outputs int    `json:"outputs,omitempty"`
-	Loss    string `json:"loss,omitempty"`
-	Texts   []text `json:"texts,omitempty"`
+	Caller
+	Model   string       `json:"model,omitempty"`
+	Rows    int          `json:"rows,omitempty"`
+	Input   []int        `json:"input,omitempty"`
+	Outputs int          `json:"outputs,omitempty"`
+	Loss    string       `json:"loss,omitempty"`
+	Texts   []textColumn `json:"texts,omitempty"`
 
 	Settings     json.RawMessage `json:"settings,omitempty"`
 	NodeSettings map[string]any  `json:"node_settings,omitempty"`
@@ -49,14 +49,14 @@ type request struct {
 	Mu     float64 `json:"mu,omitempty"`
 	Shift  string  `json:"shift,omitempty"`
 
-	Bytes int `json:"bytes"`
-	body  []byte
-	most  int // bytes that the reply may have
+	Bytes         int `json:"bytes"`
+	body          []byte
+	maxReplyBytes int // bytes that the reply may have
 }
 
 // reply is a message from a trainer.
 type reply struct {
-	Read *read `json:"read"` // it wants rows, and replies later
+	Read *rowRequest `json:"read"` // it wants rows, and replies later
 
 	Error     string  `json:"error"`
 	Protocol  int     `json:"protocol"`
@@ -73,20 +73,20 @@ type reply struct {
 	body  []byte
 }
 
-type read struct {
+type rowRequest struct {
 	Epoch uint64 `json:"epoch"` // 0: in their own order
 	From  int    `json:"from"`
 	Count int    `json:"count"`
 }
 
 var (
-	errEnded = errors.New("it ended")
-	errLate  = errors.New("it did not answer before the deadline")
+	errExited  = errors.New("it ended")
+	errTimeout = errors.New("it did not answer before the deadline")
 )
 
-// ask sends a request, serves rows until the reply comes, and returns that.
-func (c *process) ask(ctx context.Context, q *request, rows *stream) (*reply, error) {
-	if q.Texts != nil && !c.takesTexts {
+// roundTrip sends a request, serves rows until the reply comes, and returns that.
+func (c *process) roundTrip(ctx context.Context, q *request, rows *stream) (*reply, error) {
+	if q.Texts != nil && !c.acceptsTexts {
 		return nil, errNoTexts
 	}
 	if deadline, ok := ctx.Deadline(); ok {
@@ -98,7 +98,7 @@ func (c *process) ask(ctx context.Context, q *request, rows *stream) (*reply, er
 	case err == nil && r.Error != "":
 		return nil, fmt.Errorf("%s: %.500s", q.Do, printable(r.Error))
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return nil, errLate
+		return nil, errTimeout
 	case err != nil:
 		return nil, cmp.Or(ctx.Err(), err)
 	}
@@ -113,9 +113,9 @@ func (c *process) exchange(q *request, rows *stream) (*reply, error) {
 	}
 	for next := (net.Buffers{append(line, '\n'), q.body}); ; {
 		if _, err := next.WriteTo(c.conn); err != nil {
-			return nil, errEnded
+			return nil, errExited
 		}
-		r, err := c.receive(q.most)
+		r, err := c.receive(q.maxReplyBytes)
 		if err != nil || r.Read == nil {
 			return r, err
 		}
@@ -126,21 +126,21 @@ func (c *process) exchange(q *request, rows *stream) (*reply, error) {
 }
 
 // receive reads a message with a body of at most so many bytes.
-func (c *process) receive(most int) (*reply, error) {
+func (c *process) receive(maxBytes int) (*reply, error) {
 	line, err := c.in.ReadSlice('\n')
 	if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
-		return nil, errEnded
+		return nil, errExited
 	}
 	r := &reply{}
 	if err := cmp.Or(err, json.Unmarshal(line, r)); err != nil {
 		return nil, fmt.Errorf("it sent %.60q, want a line of JSON: %w", line, err)
 	}
-	if r.Bytes < 0 || r.Bytes > most {
-		return nil, fmt.Errorf("it sent %d bytes, want at most %d", r.Bytes, most)
+	if r.Bytes < 0 || r.Bytes > maxBytes {
+		return nil, fmt.Errorf("it sent %d bytes, want at most %d", r.Bytes, maxBytes)
 	}
 	r.body = make([]byte, r.Bytes)
 	if _, err := io.ReadFull(c.in, r.body); err != nil {
-		return nil, errEnded
+		return nil, errExited
 	}
 	return r, nil
 }

@@ -47,26 +47,26 @@ func Digest(s Sum) (digest [32]byte, size int64) {
 	return [32]byte(h.Sum(nil)), size
 }
 
-var errMixed = errors.New("plain and masked updates do not add up")
+var errMixedSums = errors.New("plain and masked updates do not add up")
 
 // Plain returns the adder of a round without masks. All nodes are in group 0.
-func Plain(shape fedavg.Shape) Adder { return plain{shape} }
+func Plain(shape fedavg.Shape) Adder { return plainAdder{shape} }
 
 // IsPlain reports whether Plain made an adder.
 func IsPlain(a Adder) bool {
-	_, is := a.(plain)
+	_, is := a.(plainAdder)
 	return is
 }
 
-type plain struct{ shape fedavg.Shape }
+type plainAdder struct{ shape fedavg.Shape }
 
-func (a plain) NewSum() Sum    { return &plainSum{fedavg.NewSum(a.shape), a.shape} }
-func (a plain) SumBytes() int  { return 8 * (a.shape.Scalars + int(coordinates(a.shape))) }
-func (plain) Group(string) int { return 0 }
+func (a plainAdder) NewSum() Sum    { return &plainSum{fedavg.NewSum(a.shape), a.shape} }
+func (a plainAdder) SumBytes() int  { return 8 * (a.shape.Scalars + int(coordinates(a.shape))) }
+func (plainAdder) Group(string) int { return 0 }
 
 // Limit has room for the header and for the histograms of evaluations. At worst a sparse vector has
 // a run for each coordinate, and half as many values.
-func (a plain) Limit() int64 {
+func (a plainAdder) Limit() int64 {
 	s, width := a.shape, int64(4)
 	if s.Sparse || s.Coded {
 		width = 6
@@ -78,7 +78,7 @@ func (a plain) Limit() int64 {
 	return n
 }
 
-func (a plain) Scan(r io.Reader, size int64) (*fedavg.Payload, error) {
+func (a plainAdder) Scan(r io.Reader, size int64) (*fedavg.Payload, error) {
 	return a.shape.Scan(r, size)
 }
 
@@ -108,7 +108,7 @@ func (s *plainSum) Merge(o Sum) error {
 	if other := PlainSum(o); other != nil {
 		return s.sum.Merge(other)
 	}
-	return errMixed
+	return errMixedSums
 }
 
 func (s *plainSum) Clear() {

@@ -10,8 +10,8 @@ import (
 	"choir.example/fedavg"
 )
 
-// reading is one pass over an update.
-type reading struct {
+// updatePass is one pass over an update.
+type updatePass struct {
 	*fedavg.Update
 	rotated [][]float32 // see Held
 	seed    uint64
@@ -24,7 +24,7 @@ type reading struct {
 // can send anything else. So a coordinator that knew all dithers could find coordinates of the sum
 // that belong to one node. They must also repeat, so that equal updates give equal models. So they
 // follow from a hash of the update.
-func (u *reading) dither() *rand.ChaCha8 {
+func (u *updatePass) dither() *rand.ChaCha8 {
 	if u.random != nil {
 		return u.random
 	}
@@ -34,7 +34,7 @@ func (u *reading) dither() *rand.ChaCha8 {
 		b = le.AppendUint64(b, uint64(s))
 	}
 	for _, v := range u.Vectors {
-		for part := range slices.Chunk(v, chunk) {
+		for part := range slices.Chunk(v, chunkSize) {
 			h.Write(b)
 			b = b[:0]
 			for _, q := range part {
@@ -43,7 +43,7 @@ func (u *reading) dither() *rand.ChaCha8 {
 		}
 	}
 	for _, v := range u.rotated {
-		for part := range slices.Chunk(v, chunk) {
+		for part := range slices.Chunk(v, chunkSize) {
 			h.Write(b)
 			b = b[:0]
 			for _, x := range part {

@@ -28,8 +28,8 @@ type Encoding struct {
 // Of returns the encoding of a round's updates.
 func Of(shape fedavg.Shape) Encoding { return Encoding{shape, shape.Bits} }
 
-// In returns the encoding for coordinators that speak a version of the protocol.
-func (e Encoding) In(version uint32) Encoding {
+// ForProtocol returns the encoding for coordinators that speak a version of the protocol.
+func (e Encoding) ForProtocol(version uint32) Encoding {
 	if !protocol.UpdateCodec.In(version) {
 		e.bits = 0
 	}

@@ -19,22 +19,22 @@ type frame struct {
 	layout secagg.Layout // a section for each field, just wide enough for all sharers
 }
 
-// chunk is how many numbers are converted at a time.
-const chunk = 4096
+// chunkSize is how many numbers are converted at a time.
+const chunkSize = 4096
 
 func (r Round) frame(unit uint64, weights []uint64, evaluates bool) (*frame, error) {
 	if err := r.checkGroup(unit, weights); err != nil {
 		return nil, err
 	}
 	if r.members == nil {
-		r = r.Among(weights, len(weights))
+		r = r.ForGroup(weights, len(weights))
 	}
 	f := &frame{r, r.fields(unit, evaluates), secagg.Layout{Cipher: Cipher(r.Masks)}}
 	for _, field := range f.fields {
-		least, most := field.total(weights)
-		s := secagg.Section{Length: field.length, Bits: max(bits.Len64(uint64(most)), 1)}
-		if least < 0 {
-			s.Bits, s.Signed = 1+bits.Len64(uint64(max(most, -least-1))), true
+		minN, maxN := field.total(weights)
+		s := secagg.Section{Length: field.length, Bits: max(bits.Len64(uint64(maxN)), 1)}
+		if minN < 0 {
+			s.Bits, s.Signed = 1+bits.Len64(uint64(max(maxN, -minN-1))), true
 		}
 		s.Modular = field.ring > 0
 		f.layout.Sections = append(f.layout.Sections, s)
@@ -43,25 +43,25 @@ func (r Round) frame(unit uint64, weights []uint64, evaluates bool) (*frame, err
 }
 
 // total returns the range of the sums over nodes with these weights.
-func (f *field) total(weights []uint64) (least, most int64) {
+func (f *field) total(weights []uint64) (minN, maxN int64) {
 	if f.ring > 0 {
 		return -1 << (f.ring - 1), 1<<(f.ring-1) - 1
 	}
 	for _, w := range weights {
 		low, high := f.bounds(w)
-		least, most = least+low, most+high
+		minN, maxN = minN+low, maxN+high
 	}
-	return least, most
+	return minN, maxN
 }
 
-func (f *field) check(offset int, numbers []int64, least, most int64) error {
+func (f *field) check(offset int, numbers []int64, minN, maxN int64) error {
 	for k, x := range numbers {
 		switch {
-		case x >= least && x <= most:
+		case x >= minN && x <= maxN:
 		case f.ring > 0:
 			return secagg.ErrWrapped
 		default:
-			return fmt.Errorf("%s: number %d is outside [%d, %d]", f.name, offset+k, least, most)
+			return fmt.Errorf("%s: number %d is outside [%d, %d]", f.name, offset+k, minN, maxN)
 		}
 	}
 	return nil
@@ -77,18 +77,18 @@ func (f *frame) sum(weights []uint64, total secagg.Input) (*fedavg.Sum, error) {
 	}
 	for i := range s.Evaluations {
 		e := &s.Evaluations[i]
-		bins, _ := r.measured()
+		bins, _ := r.evaluationBounds()
 		e.Positives, e.Negatives = make([]int64, bins), make([]int64, bins)
-		e.Sums = make([]int64, r.furtherSums())
+		e.Sums = make([]int64, r.extraSums())
 	}
-	buffer := make([]int64, chunk)
+	buffer := make([]int64, chunkSize)
 	for i, field := range f.fields {
-		least, most := field.total(weights)
-		for offset := 0; offset < field.length; offset += chunk {
-			numbers := buffer[:min(chunk, field.length-offset)]
+		minN, maxN := field.total(weights)
+		for offset := 0; offset < field.length; offset += chunkSize {
+			numbers := buffer[:min(chunkSize, field.length-offset)]
 			clear(numbers)
 			if err := cmp.Or(total(i, offset, numbers),
-				field.check(offset, numbers, least, most)); err != nil {
+				field.check(offset, numbers, minN, maxN)); err != nil {
 				return nil, err
 			}
 			field.write(s, offset, numbers)
@@ -113,7 +113,7 @@ func (f *frame) checkEvaluations(s *fedavg.Sum) error {
 		if zeros(e.Sums) {
 			e.Sums = nil
 		}
-		if err := f.round.judge().Check(e, s.Evaluated[i]*fedavg.MaxExamples); err != nil {
+		if err := f.round.labelTask().Check(e, s.Evaluated[i]*fedavg.MaxExamples); err != nil {
 			return fmt.Errorf("evaluation %d: %w", i, err)
 		}
 	}

@@ -40,7 +40,7 @@ type group struct {
 	*secagg.Group
 	round  updatecodec.Round
 	adder  *updatecodec.Masked
-	held   []*updatecodec.Held
+	held   []*updatecodec.PendingUpdate
 	nodes  []*secagg.Node
 	shares secagg.Messages
 }
@@ -50,7 +50,7 @@ func newGroup(t testing.TB, r updatecodec.Round, updates ...*fedavg.Update) *gro
 	g := &group{TB: t, round: r}
 	var announced []*secagg.Announcement
 	for i, u := range updates {
-		h, seed := must(r.Hold(u, uint64(i)))(t), [32]byte{byte(i)}
+		h, seed := must(r.NewPending(u, uint64(i)))(t), [32]byte{byte(i)}
 		key := ed25519.NewKeyFromSeed(seed[:])
 		n := must(secagg.NewNode(secagg.Config{Key: key, Weight: h.Weight(), Evaluated: h.Evaluated(),
 			Job: updatecodec.Terms(r.Masks)}, rand.NewChaCha8(seed)))(t)
@@ -137,7 +137,7 @@ func (g *group) sum(n int) *fedavg.Sum {
 	g.Helper()
 	got := must(g.unmask(g.payloads(n)))(g)
 	evaluates := g.Evaluates(g.shares.Senders())
-	want := must(g.round.In(g.Group).Unmasked(g.Unit, evaluates, g.held[:n]...))(g)
+	want := must(g.round.ForRosterGroup(g.Group).Unmasked(g.Unit, evaluates, g.held[:n]...))(g)
 	if got.Digest() != want.Digest() {
 		g.Fatal("the sum under masks is not the sum without them")
 	}

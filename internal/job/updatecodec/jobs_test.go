@@ -179,23 +179,23 @@ func (j *job) review(rows []schemas.Row) []int64 {
 // Nobody sees a masked review, so only its group's sum can be refused.
 func TestAnImpossibleMaskedReviewSpoilsOnlyItsSum(t *testing.T) {
 	j := maskedJob(t, yesOrNo, fedavg.Settings{Architecture: model.Architecture{Name: "mlp"}})
-	r := j.Reviewing(1, false).Round(choirv1.RoundKind_ROUND_KIND_EVALUATE, 2, 1)
+	r := j.WithReview(1, false).Round(choirv1.RoundKind_ROUND_KIND_EVALUATE, 2, 1)
 	unchecked := r
 	unchecked.Shape.Review = nil
 	lie := &fedavg.Update{Weight: 1, Scalars: make([]int64, r.Shape.Scalars),
 		Evaluations: make([]model.Evaluation, 1)}
 	lie.Scalars[1] = -1 // rows
-	if _, err := r.Hold(lie, 1); err == nil {
+	if _, err := r.NewPending(lie, 1); err == nil {
 		t.Error("a node would send it")
 	}
-	held := must(unchecked.Hold(lie, 1))(t)
+	held := must(unchecked.NewPending(lie, 1))(t)
 	if _, err := r.Unmasked(1, true, held, held, held); !strings.Contains(fmt.Sprint(err), "review") {
 		t.Errorf("the sum gives %v", err)
 	}
 }
 
 func (j *job) evaluate() {
-	j.Job = j.Reviewing(2, true)
+	j.Job = j.WithReview(2, true)
 	masked, plain := j.round(choirv1.RoundKind_ROUND_KIND_EVALUATE, 4,
 		func(rows []schemas.Row) *fedavg.Update {
 			return &fedavg.Update{Weight: 1, Scalars: j.review(rows),
@@ -255,13 +255,13 @@ func TestGuardWhichJobsAreRotated(t *testing.T) {
 		c.change(&s)
 		s.Privacy.Updates = fedavg.UpdatesMasked
 		s.Privacy = must(protect.Plan(s.Privacy, 3))(t)
-		job := maskedJob(t, yesOrNo, s).At([]int32{-40})
+		job := maskedJob(t, yesOrNo, s).WithSteps([]int32{-40})
 		declared := jobspec.Declare(&choirv1.JobSpec{Algorithm: must(jobspec.Encode(&s))(t)})
 		for _, kind := range []choirv1.RoundKind{choirv1.RoundKind_ROUND_KIND_STATISTICS,
 			choirv1.RoundKind_ROUND_KIND_TRAIN, choirv1.RoundKind_ROUND_KIND_EVALUATE} {
 			got, trains := job.Round(kind, 2, 1).Rotates(), kind == choirv1.RoundKind_ROUND_KIND_TRAIN
-			if got != (c.rotates && trains) || got && declared.Repeats(kind, 2) {
-				t.Errorf("%s, %v: rotated %v, repeats %v", name, kind, got, declared.Repeats(kind, 2))
+			if got != (c.rotates && trains) || got && declared.IsDeterministic(kind, 2) {
+				t.Errorf("%s, %v: rotated %v, repeats %v", name, kind, got, declared.IsDeterministic(kind, 2))
 			}
 		}
 	}

@@ -29,8 +29,8 @@ type maskedGroup struct {
 	sets    []maskedSet
 }
 
-// headBytes is room for a payload's header.
-const headBytes = 2 << 10
+// maxHeaderBytes is room for a payload's header.
+const maxHeaderBytes = 2 << 10
 
 // Masked returns the adder of the round. sharers has a set for each group of the roster.
 func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, error) {
@@ -42,7 +42,7 @@ func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, err
 		if sharers[i].Len() < g.Threshold() {
 			continue
 		}
-		f, err := r.In(g).frame(g.Unit, g.Weights(sharers[i]), g.Evaluates(sharers[i]))
+		f, err := r.ForRosterGroup(g).frame(g.Unit, g.Weights(sharers[i]), g.Evaluates(sharers[i]))
 		if err == nil {
 			m.groups[i].view, err = g.View(sharers[i], f.layout)
 		}
@@ -59,7 +59,7 @@ func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, err
 func (m *Masked) View(group int) *secagg.View { return m.groups[group].view }
 
 // Limit implements Adder.
-func (m *Masked) Limit() int64 { return headBytes + m.limit + m.setInput }
+func (m *Masked) Limit() int64 { return maxHeaderBytes + m.limit + m.setInput }
 
 // Group implements Adder.
 func (m *Masked) Group(node string) int {
@@ -76,8 +76,8 @@ func (m *Masked) Scan(r io.Reader, size int64) (*fedavg.Payload, error) {
 
 // scan reads a payload, and adds its input to a sum unless that is nil.
 func (m *Masked) scan(from io.Reader, size int64, into *maskedSum) (*fedavg.Payload, error) {
-	r := canon.NewStream(from, size, headBytes)
-	p, err := readHead(r)
+	r := canon.NewStream(from, size, maxHeaderBytes)
+	p, err := readMaskedHeader(r)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func (m *Masked) scan(from io.Reader, size int64, into *maskedSum) (*fedavg.Payl
 }
 
 // NewSum implements Adder. The sum belongs to the group of the first update in it.
-func (m *Masked) NewSum() Sum { return &maskedSum{of: m} }
+func (m *Masked) NewSum() Sum { return &maskedSum{adder: m} }
 
 // SumBytes implements Adder.
 func (m *Masked) SumBytes() int { return int(m.limit + m.setSums) }
@@ -118,16 +118,16 @@ func (m *Masked) Unmask(
 	if !ok || masked.Count() == 0 || masked.group != group || m.View(group) == nil {
 		return nil, nil, fmt.Errorf("unmask group %d: the sum is not of that group", group+1)
 	}
-	total, faults, err := m.View(group).Unmask(ctx, &masked.sum, shares, answers)
+	total, invalid, err := m.View(group).Unmask(ctx, &masked.sum, shares, answers)
 	if err != nil {
-		return nil, faults, err
+		return nil, invalid, err
 	}
 	sum, err := m.groups[group].frame.sum(m.roster.Groups[group].Weights(masked.sum.Members()),
 		inputOf(total))
 	if err != nil {
-		return nil, faults, fmt.Errorf("%w: %w", secagg.ErrBadSum, err)
+		return nil, invalid, fmt.Errorf("%w: %w", secagg.ErrBadSum, err)
 	}
-	return sum, faults, nil
+	return sum, invalid, nil
 }
 
 func inputOf(total *secagg.Total) secagg.Input {
@@ -139,16 +139,16 @@ func inputOf(total *secagg.Total) secagg.Input {
 
 // maskedSum is a sum of masked updates of one group.
 type maskedSum struct {
-	of    *Masked
+	adder *Masked
 	group int // if the sum is not empty
 	sum   secagg.Sum
-	sets  []*secagg.Sum // of the second inputs, by set; see ofSet
+	sets  []*secagg.Sum // of the second inputs, by set; see setSum
 }
 
 func (s *maskedSum) AddFrom(r io.Reader, size int64) (*fedavg.Payload, error) {
-	p, err := s.of.scan(r, size, s) // it refuses another group's view
+	p, err := s.adder.scan(r, size, s) // it refuses another group's view
 	if err == nil {
-		s.group = s.of.Group(p.Node)
+		s.group = s.adder.Group(p.Node)
 	}
 	return p, err
 }
@@ -156,11 +156,11 @@ func (s *maskedSum) AddFrom(r io.Reader, size int64) (*fedavg.Payload, error) {
 func (s *maskedSum) Merge(o Sum) error {
 	other, ok := o.(*maskedSum)
 	if !ok {
-		return errMixed
+		return errMixedSums
 	}
 	err := s.sum.Add(&other.sum)
 	for i := 0; err == nil && i < len(other.sets); i++ {
-		err = s.ofSet(i).Add(other.sets[i])
+		err = s.setSum(i).Add(other.sets[i])
 	}
 	if err == nil && other.Count() > 0 {
 		s.group = other.group
@@ -171,11 +171,11 @@ func (s *maskedSum) Merge(o Sum) error {
 func (s *maskedSum) MergeFrom(from io.Reader, size int64) error {
 	r := canon.NewStream(from, size, 0)
 	version, group := r.Uint(), r.Uint()
-	if r.Err() != nil || version != versionMasked || group >= uint64(len(s.of.groups)) ||
-		s.of.groups[group].view == nil {
+	if r.Err() != nil || version != versionMasked || group >= uint64(len(s.adder.groups)) ||
+		s.adder.groups[group].view == nil {
 		return errors.New("decode sum: it is not the masked sum of a group of this round")
 	}
-	if err := s.of.groups[group].view.ScanSum(r, &s.sum); err != nil {
+	if err := s.adder.groups[group].view.ScanSum(r, &s.sum); err != nil {
 		return fmt.Errorf("decode sum: %w", err)
 	}
 	s.group = int(group)
@@ -210,7 +210,7 @@ func (s *maskedSum) Count() int64 { return int64(s.sum.Members().Len()) }
 
 func (s *maskedSum) Weight() (sum int64) {
 	for member := range s.sum.Members().All() {
-		sum += s.of.round.weight(s.of.roster.Groups[s.group].Members[member].Weight)
+		sum += s.adder.round.weight(s.adder.roster.Groups[s.group].Members[member].Weight)
 	}
 	return sum
 }

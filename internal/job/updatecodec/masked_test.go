@@ -80,7 +80,7 @@ func TestGuardTheDitherIsSecret(t *testing.T) {
 	const length, unit = 4000, 1024
 	r, ones := vectors(length, 127), slices.Repeat([]int32{1}, length)
 	sent := func(q []int32) []int64 {
-		return must(r.Unmasked(unit, false, must(r.Hold(update(unit/10, q...), 7))(t)))(t).Vectors[0]
+		return must(r.Unmasked(unit, false, must(r.NewPending(update(unit/10, q...), 7))(t)))(t).Vectors[0]
 	}
 	truth, guess := sent(ones), sent(append(ones[1:], 0))
 	foreseen := 0
@@ -192,7 +192,7 @@ func TestRoundingIsUnbiased(t *testing.T) {
 	r := vectors(length, 127)
 	for _, weight := range []int64{1, 37, unit - 1} {
 		for _, q := range []int32{-127, -1, 3} {
-			h := must(r.Hold(update(weight, slices.Repeat([]int32{q}, length)...), 7))(t)
+			h := must(r.NewPending(update(weight, slices.Repeat([]int32{q}, length)...), 7))(t)
 			var total float64
 			for _, x := range must(r.Unmasked(unit, false, h))(t).Vectors[0] {
 				total += float64(x)
@@ -298,7 +298,7 @@ func TestANodeRefusesWhatCouldWrapOrShowItsWeight(t *testing.T) {
 		"no power of two":             {12, update(8, 1)},
 		"unit 2097152":                {2 * fedavg.MaxWeight, update(8, 1)},
 	} {
-		_, err := r.Unmasked(c.unit, false, must(r.Hold(c.u, 0))(t))
+		_, err := r.Unmasked(c.unit, false, must(r.NewPending(c.u, 0))(t))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
@@ -352,7 +352,7 @@ func TestBatchesAddUpInAnyOrder(t *testing.T) {
 }
 
 func TestJobsKnowTheSizesOfGroups(t *testing.T) {
-	if mechanism.LeastGroup != secagg.MinGroup || mechanism.MostGroup != secagg.MaxGroup {
+	if mechanism.MinGroup != secagg.MinGroup || mechanism.MaxGroup != secagg.MaxGroup {
 		t.Error("packages mechanism and secagg disagree")
 	}
 }

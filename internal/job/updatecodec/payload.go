@@ -11,17 +11,17 @@ import (
 // versionMasked begins a masked payload or sum. Those of package fedavg begin with other numbers.
 const versionMasked = 7
 
-// appendHead appends what a masked payload has before its input. docs/internals/wire.md has the
+// appendMaskedHeader appends what a masked payload has before its input. docs/internals/wire.md has the
 // format.
-func appendHead(dst []byte, h fedavg.Header, weight int64) []byte {
+func appendMaskedHeader(dst []byte, h fedavg.Header, weight int64) []byte {
 	w := canon.Writer{Buf: dst}
 	w.Uint(versionMasked)
 	intcodec.WriteHeader(&w, intcodec.Header(h), weight)
 	return w.Buf
 }
 
-// readHead reads what appendHead wrote.
-func readHead(r *canon.Reader) (*fedavg.Payload, error) {
+// readMaskedHeader reads what appendMaskedHeader wrote.
+func readMaskedHeader(r *canon.Reader) (*fedavg.Payload, error) {
 	p := &fedavg.Payload{}
 	if version := r.Uint(); version != versionMasked {
 		r.Fail("version %d is not that of a masked update", version)
@@ -37,7 +37,7 @@ func readHead(r *canon.Reader) (*fedavg.Payload, error) {
 // ReadHeader returns the header and the weight of any payload, without knowing its round.
 func ReadHeader(payload []byte) (h fedavg.Header, weight int64, err error) {
 	if len(payload) > 0 && payload[0] == versionMasked {
-		p, err := readHead(canon.NewReader(payload))
+		p, err := readMaskedHeader(canon.NewReader(payload))
 		if err != nil {
 			return h, 0, err
 		}

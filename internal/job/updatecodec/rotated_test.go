@@ -45,16 +45,16 @@ func weightsOf(updates []*fedavg.Update) (weights []uint64) {
 
 // after returns r with the steps that follow from an exact sum of updates.
 func after(t testing.TB, r updatecodec.Round, updates []*fedavg.Update) updatecodec.Round {
-	r.Steps = r.Follow(nil, plainSum(t, r.Shape, updates...), weightsOf(updates))
+	r.Steps = r.NextSteps(nil, plainSum(t, r.Shape, updates...), weightsOf(updates))
 	return r
 }
 
 func unmasked(t testing.TB, r updatecodec.Round, seed uint64, updates ...*fedavg.Update) (
 	*fedavg.Sum, error,
 ) {
-	var held []*updatecodec.Held
+	var held []*updatecodec.PendingUpdate
 	for _, u := range updates {
-		held = append(held, must(r.Hold(u, seed))(t))
+		held = append(held, must(r.NewPending(u, seed))(t))
 	}
 	return r.Unmasked(1024, false, held...)
 }
@@ -174,7 +174,7 @@ func TestRotatedSumsKeepTheirBounds(t *testing.T) {
 	r := after(t, adaptive(rotatedLength), []*fedavg.Update{at, at, at})
 	r.Shape.ClipSquared = 100 * 100 * rotatedLength
 	must(unmasked(t, r, 1, at, at, at))(t)
-	held := must(r.Hold(at, 1))(t)
+	held := must(r.NewPending(at, 1))(t)
 	r.Shape.ClipSquared /= 4
 	if _, err := r.Unmasked(1024, false, held, held, held); err == nil {
 		t.Error("a sum of twice the clip norm passes")
@@ -193,7 +193,7 @@ func TestGuardStepsFollowSumsByABoundedFactor(t *testing.T) {
 		}
 	}
 	small, larger := plainSum(t, r.Shape, uneven(rotatedLength, 1, weights...)...), r.Steps[0]+3
-	if next := r.Follow([]int32{larger}, small, []uint64{900, 500, 700}); next[0] != larger {
+	if next := r.NextSteps([]int32{larger}, small, []uint64{900, 500, 700}); next[0] != larger {
 		t.Errorf("a group with a small sum lowers another's step from %d to %d", larger, next[0])
 	}
 }
@@ -208,7 +208,7 @@ func TestGuardSomeRoundsAreNeverRotated(t *testing.T) {
 		want := must(unmasked(t, r, 1, updates...))(t)
 		r.Steps = []int32{-44}
 		if must(unmasked(t, r, 1, updates...))(t).Digest() != want.Digest() ||
-			r.Follow(nil, want, weightsOf(updates)) != nil {
+			r.NextSteps(nil, want, weightsOf(updates)) != nil {
 			t.Errorf("%s: the round has steps", name)
 		}
 	}
@@ -227,7 +227,7 @@ func BenchmarkHoldAndMask(b *testing.B) {
 				if i == len(updates) {
 					b.Fatal("each of the 50 nodes masks once: use -benchtime 10x")
 				}
-				short.held[i] = must(r.Hold(updates[i], 1))(b)
+				short.held[i] = must(r.NewPending(updates[i], 1))(b)
 				short.payload(i)
 			}
 		})

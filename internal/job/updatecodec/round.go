@@ -28,7 +28,7 @@ type Round struct {
 	// of the evaluated model
 	Outputs int
 	// whether the evaluations are a second input, which is summed over the node's fixed set
-	Apart bool
+	SeparateEvaluations bool
 
 	// whether the job has the adaptive codec, and this round may be void; see Rotates
 	Adaptive bool
@@ -49,18 +49,18 @@ type Round struct {
 func Training(a *fedavg.Algorithm, number uint64) Round {
 	r := Round{Shape: a.ShapeIn(number), Masks: mechanism.MasksOf(a.Privacy), Means: true,
 		Limit: int64(a.Grid.Limit()), WeightCap: a.WeightCap, Outputs: a.Network.Outputs(),
-		Adaptive: a.Adaptive && !repeats(a), Spacing: a.Grid.Step(), Number: number, banded: a.Coarse}
-	nth := family.InRun(number, a.Began)
-	if t := family.Learning(a.Network.Family(), a.Coarse).Tally(nth, a.Recount); t != nil {
+		Adaptive: a.Adaptive && !isDeterministic(a), Spacing: a.Grid.Step(), Number: number, banded: a.Coarse}
+	nth := family.RoundInRun(number, a.Began)
+	if t := family.ForTraining(a.Network.Family(), a.Coarse).Tally(nth, a.Recount); t != nil {
 		r.Limit, r.Adaptive = fedavg.MaxQ, false
 		r.Tally, _ = t.(family.Bounded)
 	}
 	return r
 }
 
-// repeats reports whether updates may follow from the model and the rows alone. After a void
+// isDeterministic reports whether updates may follow from the model and the rows alone. After a void
 // round they would enter a second sum, so they must not risk a wrap.
-func repeats(a *fedavg.Algorithm) bool {
+func isDeterministic(a *fedavg.Algorithm) bool {
 	_, once := a.Strategy.(fedavg.FedSGD)
 	return once || a.Local.Optimiser.Kind == "gd"
 }
@@ -78,8 +78,8 @@ func Cipher(m mechanism.Masks) secagg.Cipher {
 	return secagg.AES
 }
 
-// anyExamples is the announced weight of a tally that does not tell its number of examples.
-const anyExamples = fedavg.MaxWeight
+// hiddenExamplesWeight is the announced weight of a tally that does not tell its number of examples.
+const hiddenExamplesWeight = fedavg.MaxWeight
 
 // weight returns the weight of an update that was announced with a weight.
 func (r Round) weight(announced uint64) int64 {
@@ -91,12 +91,12 @@ func (r Round) weight(announced uint64) int64 {
 
 // CheckWeight refuses a weight that no node of the round announces with its keys.
 func (r Round) CheckWeight(announced uint64) error {
-	most := min(r.Shape.WeightCap, fedavg.MaxWeight)
+	maxN := min(r.Shape.WeightCap, fedavg.MaxWeight)
 	if r.Tally != nil {
-		most = anyExamples
+		maxN = hiddenExamplesWeight
 	}
-	if announced < 1 || announced > uint64(most) {
-		return fmt.Errorf("weight %d is outside [1, %d]", announced, most)
+	if announced < 1 || announced > uint64(maxN) {
+		return fmt.Errorf("weight %d is outside [1, %d]", announced, maxN)
 	}
 	return nil
 }

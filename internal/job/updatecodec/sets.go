@@ -25,29 +25,29 @@ func (r Round) evaluations(n int) (*frame, error) {
 
 func ones(n int) []uint64 { return slices.Repeat([]uint64{1}, n) }
 
-// Validates reports whether the update has a second input.
-func (h *Held) Validates() bool { return h.apart != nil }
+// HasSecondInput reports whether the update has a second input.
+func (h *PendingUpdate) HasSecondInput() bool { return h.separateEvaluations != nil }
 
 // maskInSet returns the second input, or nil if there is none.
-func (h *Held) maskInSet(n *secagg.Node, set secagg.Set) ([]byte, error) {
-	if h.apart == nil || set == 0 {
+func (h *PendingUpdate) maskInSet(n *secagg.Node, set secagg.Set) ([]byte, error) {
+	if h.separateEvaluations == nil || set == 0 {
 		return nil, nil
 	}
 	f, err := h.round.evaluations(set.Len())
 	if err != nil {
 		return nil, err
 	}
-	return n.MaskInSet(nil, set, f.layout, h.apart.input(f))
+	return n.MaskInSet(nil, set, f.layout, h.separateEvaluations.input(f))
 }
 
 // AddSet adds to a sum the evaluations of a whole set, without any masks.
-func (r Round) AddSet(to *fedavg.Sum, set ...*Held) error {
-	var inputs []*Held
+func (r Round) AddSet(to *fedavg.Sum, set ...*PendingUpdate) error {
+	var inputs []*PendingUpdate
 	for _, h := range set {
-		if h.apart == nil {
+		if h.separateEvaluations == nil {
 			return errors.New("a member of the set has no evaluation")
 		}
-		inputs = append(inputs, h.apart)
+		inputs = append(inputs, h.separateEvaluations)
 	}
 	f, err := r.evaluations(len(set))
 	if err != nil {
@@ -104,14 +104,14 @@ func (m *Masked) WithSets(sets [][]secagg.Set) error {
 func (g *maskedGroup) scanSecond(member int, r io.Reader, into *maskedSum) error {
 	for i, set := range g.sets {
 		if set.members.Has(member) {
-			return set.view.ScanInput(member, r, into.ofSet(i))
+			return set.view.ScanInput(member, r, into.setSum(i))
 		}
 	}
 	return errors.New("the update has a second input, and the node is in no set")
 }
 
-// ofSet returns the sum of the second inputs of a set; nil if s is.
-func (s *maskedSum) ofSet(i int) *secagg.Sum {
+// setSum returns the sum of the second inputs of a set; nil if s is.
+func (s *maskedSum) setSum(i int) *secagg.Sum {
 	if s == nil {
 		return nil
 	}
@@ -138,13 +138,13 @@ func (s *maskedSum) writeSets(w io.Writer) (size int64, err error) {
 
 // mergeSets adds what writeSets wrote.
 func (s *maskedSum) mergeSets(r *canon.Reader) error {
-	sets := s.of.groups[s.group].sets
+	sets := s.adder.groups[s.group].sets
 	for next := uint64(0); r.More(); next++ {
 		i := r.Uint()
 		if r.Err() != nil || i < next || i >= uint64(len(sets)) {
 			return errors.New("its sets are not the group's, in their order")
 		}
-		if err := sets[i].view.ScanSum(r, s.ofSet(int(i))); err != nil {
+		if err := sets[i].view.ScanSum(r, s.setSum(int(i))); err != nil {
 			return err
 		}
 		next = i
@@ -166,7 +166,7 @@ func (m *Masked) Evaluations(ctx context.Context, group int, s Sum) (whole []Set
 		return nil
 	}
 	for i, set := range m.groups[group].sets {
-		total, err := set.view.OpenSet(ctx, masked.ofSet(i))
+		total, err := set.view.OpenSet(ctx, masked.setSum(i))
 		if err != nil {
 			continue
 		}
@@ -185,7 +185,7 @@ func (m *Masked) Withheld(group int, s Sum) (members secagg.Set) {
 		return 0
 	}
 	for i, set := range m.groups[group].sets {
-		members |= set.members &^ masked.ofSet(i).Members()
+		members |= set.members &^ masked.setSum(i).Members()
 	}
 	return members
 }

@@ -16,24 +16,24 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Maker makes the variants of one model. jobspec.Variants says which a job has.
-type Maker struct {
+// Builder makes the variants of one model. jobspec.Variants says which a job has.
+type Builder struct {
 	Job    jobspec.Job
 	Spec   *choirv1.JobSpec
 	Float  *model.Model
 	Public []float32 // features of the public rows that a student learns from; may be nil
 	// outputs of another teacher for the public rows, as compress.DistilAnswers takes them; may be
 	// nil. The usual student then has the architecture of Float
-	Answers []float32
+	TeacherOutputs []float32
 	// in place of Answers, the best items of another recommender for each public row; may be nil
-	Best     []Best
-	Progress compress.Progress // may be nil
+	TeacherItems []TopItems
+	Progress     compress.Progress // may be nil
 
 	student *model.Model // nil until it is made
 }
 
-// Make makes a variant. Float32 comes first, and a student before its int8 form.
-func (c *Maker) Make(ctx context.Context, name string) (m *model.Model, err error) {
+// Build makes a variant. Float32 comes first, and a student before its int8 form.
+func (c *Builder) Build(ctx context.Context, name string) (m *model.Model, err error) {
 	if name == model.VariantFloat32 {
 		return c.Float, nil
 	}
@@ -44,7 +44,7 @@ func (c *Maker) Make(ctx context.Context, name string) (m *model.Model, err erro
 	case model.VariantInt8:
 		return compress.Int8(c.Float)
 	case model.VariantPrunedInt8:
-		return compress.Prune(c.Float, float64(c.Spec.PrunePercent)/100, c.correcting())
+		return compress.Prune(c.Float, float64(c.Spec.PrunePercent)/100, c.biasCorrectionRows())
 	case model.VariantStudent:
 		c.student, err = c.distil(ctx)
 		return c.student, err
@@ -54,21 +54,21 @@ func (c *Maker) Make(ctx context.Context, name string) (m *model.Model, err erro
 	return nil, fmt.Errorf("variant %s is unknown", name)
 }
 
-// correcting returns the rows that correct the biases of a pruned model. A few are enough.
-func (c *Maker) correcting() []float32 {
+// biasCorrectionRows returns the rows that correct the biases of a pruned model. A few are enough.
+func (c *Builder) biasCorrectionRows() []float32 {
 	return c.Public[:min(len(c.Public), 1000*c.Float.Network.Inputs())]
 }
 
-func (c *Maker) distil(ctx context.Context) (*model.Model, error) {
+func (c *Builder) distil(ctx context.Context) (*model.Model, error) {
 	cfg, err := c.distillation()
 	if err != nil {
 		return nil, err
 	}
 	switch {
-	case c.Best != nil:
-		return c.distilBest(ctx, cfg)
-	case c.Answers != nil:
-		return compress.DistilAnswers(ctx, c.Float, cfg, c.Public, c.Answers)
+	case c.TeacherItems != nil:
+		return c.distilTopItems(ctx, cfg)
+	case c.TeacherOutputs != nil:
+		return compress.DistilAnswers(ctx, c.Float, cfg, c.Public, c.TeacherOutputs)
 	case c.Public == nil:
 		return compress.Distil(ctx, c.Float, cfg)
 	}
@@ -82,7 +82,7 @@ func (c *Maker) distil(ctx context.Context) (*model.Model, error) {
 
 // distillation returns the training settings of the student. A student that reads ids, texts or
 // images trains with the job's own optimiser: plain SGD hardly moves embeddings.
-func (c *Maker) distillation() (cfg compress.DistilConfig, err error) {
+func (c *Builder) distillation() (cfg compress.DistilConfig, err error) {
 	job, spec := c.Job, c.Spec
 	cfg = compress.DistilConfig{
 		Hidden: int(spec.StudentHidden), Rows: int(spec.StudentRows), Epochs: int(spec.StudentEpochs),
@@ -90,7 +90,7 @@ func (c *Maker) distillation() (cfg compress.DistilConfig, err error) {
 		Seed: studentSeed(spec), Progress: c.Progress,
 	}
 	if cfg.Hidden == 0 {
-		cfg.Hidden = max(1, width(job.Network)/2)
+		cfg.Hidden = max(1, firstLayerWidth(job.Network)/2)
 	}
 	if cfg.Rate == 0 {
 		cfg.Rate = job.Local.Rate
@@ -101,10 +101,10 @@ func (c *Maker) distillation() (cfg compress.DistilConfig, err error) {
 	if job.Schema.Inputs() != schemas.InputsStandard { // among so many inputs, unclipped SGD can diverge
 		cfg.Clip = job.Local.Clip
 	}
-	recorded := c.Answers != nil || c.Best != nil
+	recorded := c.TeacherOutputs != nil || c.TeacherItems != nil
 	if recorded || job.Imported(spec) {
 		cfg.Optimiser, cfg.Batch, cfg.Clip = model.Optimiser{Kind: "adam"}, importedBatch, 0
-		cfg.Rate = cmp.Or(namedRate(spec), importedRate)
+		cfg.Rate = cmp.Or(explicitRate(spec), importedRate)
 	}
 	if recorded && len(spec.Student) == 0 {
 		cfg.Student = new(c.Float.Network.Spec())
@@ -131,16 +131,16 @@ const (
 	importedRate  = .003
 )
 
-// namedRate returns the student's rate, or 0 if it is the usual one for plain SGD.
-func namedRate(spec *choirv1.JobSpec) float64 {
+// explicitRate returns the student's rate, or 0 if it is the usual one for plain SGD.
+func explicitRate(spec *choirv1.JobSpec) float64 {
 	if spec.StudentRate == jobspec.DefaultStudentRate {
 		return 0
 	}
 	return spec.StudentRate
 }
 
-// width returns the width of a network's first layer with weights.
-func width(n *model.Network) int {
+// firstLayerWidth returns the width of a network's first layer with weights.
+func firstLayerWidth(n *model.Network) int {
 	for _, t := range n.Tensors() {
 		if t.Weight {
 			return t.Outputs()

@@ -12,14 +12,14 @@ import (
 	"choir.example/fedavg"
 )
 
-// Least is the smallest public weight, and the smallest distance between two of them.
-const Least = 16
+// Min is the smallest public weight, and the smallest distance between two of them.
+const Min = 16
 
 // Coarse rounds a number of rows up to three binary digits: 16, 32, … 128, 160, 192, 224, 256, 320
 // and so on. It rounds up because the weight bounds a node's statistics and counts.
 func Coarse(rows int64) int64 {
 	rows = min(max(rows, 1), fedavg.MaxWeight)
-	step := max(int64(1)<<max(bits.Len64(uint64(rows))-3, 0), Least)
+	step := max(int64(1)<<max(bits.Len64(uint64(rows))-3, 0), Min)
 	return (rows + step - 1) / step * step
 }
 

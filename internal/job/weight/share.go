@@ -6,8 +6,8 @@ import (
 	"sort"
 )
 
-// Dominant is the share above which status warns that masks hide little.
-const Dominant = 0.75
+// DominantShare is the share above which status warns that masks hide little.
+const DominantShare = 0.75
 
 // UnknownPPM is the share, in millionths, of a node whose rows in a sum have no public bound.
 const UnknownPPM = 1_000_000
@@ -20,9 +20,9 @@ type Sum struct {
 	Honest int
 }
 
-// Share returns the largest part of the sum's weight that the node can be. At worst only the
+// MaxShare returns the largest part of the sum's weight that the node can be. At worst only the
 // lightest peers remain, and the colluders subtract their own updates.
-func (s Sum) Share() float64 { return s.capped(math.MaxUint64) }
+func (s Sum) MaxShare() float64 { return s.capped(math.MaxUint64) }
 
 func (s Sum) capped(most uint64) float64 {
 	own := max(min(s.Own, most), 1)

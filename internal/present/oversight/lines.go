@@ -177,7 +177,7 @@ func (t *Terms) recurrence() string {
 }
 
 func (t *Terms) protection() string {
-	text := mechanism.Of(t.privacy).Promise(t.privacy)
+	text := mechanism.Of(t.privacy).Guarantee(t.privacy)
 	if t.Epsilon > 0 {
 		text = "differential privacy, " + text
 	}
@@ -229,7 +229,7 @@ func (t *Terms) trainer() string {
 			"single node reports"
 	}
 	return fmt.Sprintf("%s; may send up to %d metrics of its own choice with each update", text,
-		trainermetrics.MostInUpdate)
+		trainermetrics.MaxInUpdate)
 }
 
 func (t *Terms) end() string {

@@ -30,8 +30,8 @@ type Config struct {
 	Absent       int // nodes that miss each round, drawn at random
 }
 
-// Founded is when the federation was founded. Its certificates are valid an hour later.
-var Founded = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+// StartTime is when the federation was founded. Its certificates are valid an hour later.
+var StartTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 type generator struct {
 	testing.TB
@@ -44,24 +44,24 @@ type generator struct {
 
 // Generate returns a signed bundle, and the fingerprint of its root.
 func Generate(t testing.TB, c Config) (*audit.Bundle, string) {
-	g := &generator{TB: t, Config: c, rng: rand.NewChaCha8([32]byte{}), now: Founded}
-	root, err := seal.NewRoot("shop", Founded, g.rng)
+	g := &generator{TB: t, Config: c, rng: rand.NewChaCha8([32]byte{}), now: StartTime}
+	root, err := seal.NewRoot("shop", StartTime, g.rng)
 	g.must(err)
 	key, officer := g.key(), g.key()
-	chain, err := root.Certify(seal.RoleCoordinator, "a", public(key), Founded, 24*time.Hour*1825)
+	chain, err := root.Certify(seal.RoleCoordinator, "a", publicKey(key), StartTime, 24*time.Hour*1825)
 	g.must(err)
 	policy := &audit.Decision{Cluster: "shop", Number: 1, Officer: "olga", Action: audit.DecidePolicy}
 	policy.SetCap(1000, 1e-5)
 	policy.Sign(officer)
-	g.add(&audit.Genesis{Cluster: "shop", Root: root.Certificate().Raw, TimeMS: Founded.UnixMilli(),
+	g.add(&audit.Genesis{Cluster: "shop", Root: root.Certificate().Raw, TimeMS: StartTime.UnixMilli(),
 		Coordinators: []audit.Coordinator{{Name: "a", Address: "a:1", Chain: chain}},
-		Officers:     [][32]byte{seal.KeyFingerprint(public(officer))}},
+		Officers:     [][32]byte{seal.KeyFingerprint(publicKey(officer))}},
 		&audit.ProtocolAdopted{Version: protocol.ProtocolRecords.Version()}, policy)
 	for i := range c.Nodes {
 		name := fmt.Sprintf("shop-%04d", i)
 		g.nodes = append(g.nodes, name)
 		g.add(&audit.TokenCreated{ID: name, Role: "node"},
-			&audit.Enrolled{Node: name, Key: public(g.key()), Token: name})
+			&audit.Enrolled{Node: name, Key: publicKey(g.key()), Token: name})
 	}
 	terms := g.terms()
 	for i := range c.Jobs {
@@ -91,7 +91,7 @@ func (g *generator) key() ed25519.PrivateKey {
 	return key
 }
 
-func public(key ed25519.PrivateKey) ed25519.PublicKey { return key.Public().(ed25519.PublicKey) }
+func publicKey(key ed25519.PrivateKey) ed25519.PublicKey { return key.Public().(ed25519.PublicKey) }
 
 func (g *generator) digest() (d [sha256.Size]byte) {
 	_, _ = g.rng.Read(d[:]) // it cannot fail

@@ -20,7 +20,7 @@ func Main(m *testing.M, parallel int) {
 		panic(err)
 	}
 	code := m.Run()
-	if err := left(); err != nil {
+	if err := leakedGoroutines(); err != nil {
 		fmt.Fprintf(os.Stderr,
 			"FAIL: goroutines are left after the tests; their stacks show which test started them: %v\n",
 			err)
@@ -29,15 +29,15 @@ func Main(m *testing.M, parallel int) {
 	os.Exit(code)
 }
 
-// unanswered is a goroutine that waits for raft. It may wait forever: raft does not answer a
+// raftWaiter is a goroutine that waits for raft. It may wait forever: raft does not answer a
 // question that it gets just before it stops.
-const unanswered = "choir.example/coordinator/internal/cluster.await[...].func1"
+const raftWaiter = "choir.example/coordinator/internal/cluster.await[...].func1"
 
-// left finds goroutines that still run. It gives those of memberlist time to end: they do so with
+// leakedGoroutines finds goroutines that still run. It gives those of memberlist time to end: they do so with
 // their current probe, within a second, or within several if many probes have failed.
-func left() (err error) {
+func leakedGoroutines() (err error) {
 	for range 60 { // Find itself waits for about a second
-		if err = goleak.Find(goleak.IgnoreAnyFunction(unanswered)); err == nil {
+		if err = goleak.Find(goleak.IgnoreAnyFunction(raftWaiter)); err == nil {
 			return nil
 		}
 	}

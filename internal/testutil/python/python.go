@@ -33,10 +33,10 @@ func With(t testing.TB, names string) string {
 // Example returns a file of examples/trainer.
 func Example(t testing.TB, name string) string {
 	t.Helper()
-	return read(t, filepath.Join(checkout(t), "examples", "trainer", name))
+	return read(t, filepath.Join(repoRoot(t), "examples", "trainer", name))
 }
 
-func checkout(t testing.TB) string {
+func repoRoot(t testing.TB) string {
 	t.Helper()
 	for depth := range 8 {
 		up := strings.Repeat("../", depth+1)
@@ -62,7 +62,7 @@ func read(t testing.TB, path string) string {
 func Trainer(t testing.TB, dir, needs, script string) (command []string, start string) {
 	t.Helper()
 	files := map[string]string{"train.py": script, "choir.py": Example(t, "choir.py")}
-	return saved(t, dir, needs, files)
+	return savedModel(t, dir, needs, files)
 }
 
 // Packaged is Trainer with the wheel's package in place of the single file, and with further
@@ -72,14 +72,14 @@ func Packaged(
 ) (command []string, start string) {
 	t.Helper()
 	files := map[string]string{"train.py": script}
-	modules, _ := filepath.Glob(filepath.Join(checkout(t), "python", "choir", "*.py"))
+	modules, _ := filepath.Glob(filepath.Join(repoRoot(t), "python", "choir", "*.py"))
 	for _, path := range modules {
 		files[filepath.Join("choir", filepath.Base(path))] = read(t, path)
 	}
-	return saved(t, dir, needs, files, args...)
+	return savedModel(t, dir, needs, files, args...)
 }
 
-func saved(
+func savedModel(
 	t testing.TB, dir, needs string, files map[string]string, args ...string,
 ) (command []string, start string) {
 	t.Helper()

@@ -4,5 +4,5 @@
 // larger, so tests skip their limits on time and memory then.
 package race
 
-// Watches is true in a program that was built with the race detector.
-const Watches = false
+// Enabled is true in a program that was built with the race detector.
+const Enabled = false

@@ -99,7 +99,7 @@ func (c *command) run(r *report, log io.Writer) error {
 	readErr := readEvents(stdout, log, results.add)
 	_, _ = io.Copy(io.Discard, stdout) // after an error, go test must not block on its pipe
 	if err := cmp.Or(cmd.Wait(), readErr); err != nil && !results.failed {
-		r.fail("go test", fmt.Sprintf("%s%v\n", &stderr, err), c.repeat("", c.packages...))
+		r.fail("go test", fmt.Sprintf("%s%v\n", &stderr, err), c.rerunCommand("", c.packages...))
 	}
 	return nil
 }
@@ -126,14 +126,14 @@ func readEvents(from io.Reader, log io.Writer, add func(event)) error {
 	}
 }
 
-// relevant matches the variables that a test's result or its cached build depends on.
-var relevant = regexp.MustCompile(`^(CHOIR_(TEST_\w+|DATA|KERNEL|PYTHON)|CGO_ENABLED|GO(FLAGS|OS|ARCH|ARM))$`)
+// relevantEnv matches the variables that a test's result or its cached build depends on.
+var relevantEnv = regexp.MustCompile(`^(CHOIR_(TEST_\w+|DATA|KERNEL|PYTHON)|CGO_ENABLED|GO(FLAGS|OS|ARCH|ARM))$`)
 
-// repeat returns a shell command that runs a test or subtest again, or all selected tests.
-func (c *command) repeat(test string, packages ...string) string {
+// rerunCommand returns a shell command that runs a test or subtest again, or all selected tests.
+func (c *command) rerunCommand(test string, packages ...string) string {
 	words := []string{"CHOIR_TIER=" + c.tier.String()}
 	for _, variable := range slices.Sorted(slices.Values(os.Environ())) {
-		if name, value, _ := strings.Cut(variable, "="); relevant.MatchString(name) {
+		if name, value, _ := strings.Cut(variable, "="); relevantEnv.MatchString(name) {
 			words = append(words, name+"="+quote(value))
 		}
 	}

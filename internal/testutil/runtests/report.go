@@ -40,11 +40,11 @@ func (r *report) fail(test, output, command string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.failures = append(r.failures,
-		fmt.Sprintf("\n--- FAIL: %s\n%srepeat: %s\n", test, shorten(output), command))
+		fmt.Sprintf("\n--- FAIL: %s\n%srepeat: %s\n", test, elideMiddle(output), command))
 }
 
-// shorten leaves out the middle of a long output. A panic is at the start, and an error at the end.
-func shorten(output string) string {
+// elideMiddle leaves out the middle of a long output. A panic is at the start, and an error at the end.
+func elideMiddle(output string) string {
 	const keep = 60 // lines at each end
 	lines := slices.Collect(strings.Lines(output))
 	if omitted := len(lines) - 2*keep; omitted > 1 {

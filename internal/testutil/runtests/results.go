@@ -70,7 +70,7 @@ func (r *results) finishPackage(pkg string, tests outcomes) {
 	own, explained := tests[""], false
 	fail := func(name, output string) {
 		r.failed, explained = true, true
-		r.report.fail(strings.TrimSpace(pkg+" "+name), output, r.command.repeat(name, pkg))
+		r.report.fail(strings.TrimSpace(pkg+" "+name), output, r.command.rerunCommand(name, pkg))
 	}
 	r.report.progress(lastLine(own.output.String()))
 	for _, name := range slices.Sorted(maps.Keys(tests))[1:] {
@@ -86,7 +86,7 @@ func (r *results) finishPackage(pkg string, tests outcomes) {
 					"name only the later suite\n"+output)
 			}
 		case "fail":
-			if output != "" || !tests.failsBelow(name) {
+			if output != "" || !tests.hasFailedSubtest(name) {
 				fail(name, output)
 			}
 		case "run", "cont": // benchmarks also end without an event
@@ -107,8 +107,8 @@ func (r *results) finishPackage(pkg string, tests outcomes) {
 	}
 }
 
-// failsBelow reports whether a subtest of a test has failed.
-func (tests outcomes) failsBelow(parent string) bool {
+// hasFailedSubtest reports whether a subtest of a test has failed.
+func (tests outcomes) hasFailedSubtest(parent string) bool {
 	for name, o := range tests {
 		if o.action == "fail" && strings.HasPrefix(name, parent+"/") {
 			return true

@@ -80,7 +80,7 @@ func (s *scanner) file(name string) error {
 	}
 	for _, spec := range file.Imports {
 		if spec.Name != nil && strings.HasSuffix(spec.Path.Value, `/testutil/tier"`) {
-			s.violate(spec, "import package tier without an alias, or no stage finds these tests")
+			s.addViolation(spec, "import package tier without an alias, or no stage finds these tests")
 		}
 	}
 	for _, decl := range file.Decls {
@@ -89,11 +89,11 @@ func (s *scanner) file(name string) error {
 		isTest := ok && f.Recv == nil && f.Name.Name != "TestMain" && testName.MatchString(f.Name.Name)
 		switch {
 		case isTest && !built && !emulated.MatchString(name+" "+f.Name.Name):
-			s.violate(decl, "no tier builds %s on linux/amd64; require a suite instead", f.Name)
+			s.addViolation(decl, "no tier builds %s on linux/amd64; require a suite instead", f.Name)
 		case isTest && len(suites) > 0:
 			s.tests = append(s.tests, test{"./" + path.Dir(name), f.Name.Name, suites})
 		case len(suites) > 0:
-			s.violate(decl, "the suite %s is named outside of a test; move it into the test", suites[0])
+			s.addViolation(decl, "the suite %s is named outside of a test; move it into the test", suites[0])
 		}
 	}
 	return nil
@@ -115,7 +115,7 @@ func (s *scanner) builtInCI(name string) (bool, error) {
 func (s *scanner) inspect(decl ast.Decl) (suites []tier.Suite) {
 	ast.Inspect(decl, func(n ast.Node) bool {
 		if call, ok := n.(*ast.CallExpr); ok && bypass.MatchString(selector(call.Fun)) {
-			s.violate(n, "%s bypasses the tiers; require a suite, or use tier.Unsupported or tier.Size",
+			s.addViolation(n, "%s bypasses the tiers; require a suite, or use tier.Unsupported or tier.Size",
 				selector(call.Fun))
 		}
 		name, ok := strings.CutPrefix(selector(n), "tier.")
@@ -144,7 +144,7 @@ func selector(n ast.Node) string {
 	return owner + "." + sel.Sel.Name
 }
 
-func (s *scanner) violate(n ast.Node, format string, args ...any) {
+func (s *scanner) addViolation(n ast.Node, format string, args ...any) {
 	s.violations = append(s.violations,
 		fmt.Errorf("%s: %s", s.files.Position(n.Pos()), fmt.Sprintf(format, args...)))
 }

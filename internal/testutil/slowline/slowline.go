@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// packet is how many bytes arrive at once.
-const packet = 1400
+// packetSize is how many bytes arrive at once.
+const packetSize = 1400
 
 // Shape says how good a line is. The zero value is a perfect line.
 type Shape struct {
@@ -26,47 +26,47 @@ type Shape struct {
 // Traffic is what a line has carried.
 type Traffic struct{ Up, Down, Connections int }
 
-// Line is one machine's line, which all its connections share. The zero value is ready.
-type Line struct {
-	mu        sync.Mutex // guards the fields below
-	shape     Shape
-	traffic   Traffic
-	free      [2]time.Time // when each direction has sent what it began
-	down      time.Time    // end of an outage
-	forgotten atomic.Int64 // counts the calls of Forget
-	cuts      map[net.Conn]context.CancelFunc
+// Link is one machine's line, which all its connections share. The zero value is ready.
+type Link struct {
+	mu         sync.Mutex // guards the fields below
+	shape      Shape
+	traffic    Traffic
+	idleAt     [2]time.Time // when each direction has sent what it began
+	downUntil  time.Time    // end of an outage
+	blackholes atomic.Int64 // counts the calls of Forget
+	cuts       map[net.Conn]context.CancelFunc
 }
 
 // Set changes the shape, also for open connections, and starts the count of traffic anew.
-func (l *Line) Set(s Shape) {
+func (l *Link) Set(s Shape) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.shape, l.traffic = s, Traffic{}
 }
 
 // Traffic returns what the line has carried since Set.
-func (l *Line) Traffic() Traffic {
+func (l *Link) Traffic() Traffic {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.traffic
 }
 
 // Cut breaks all connections, drops their bytes under way, and refuses new ones for some time.
-func (l *Line) Cut(outage time.Duration) {
+func (l *Link) Cut(outage time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.down = time.Now().Add(outage)
+	l.downUntil = time.Now().Add(outage)
 	for _, cut := range l.cuts {
 		cut()
 	}
 }
 
-// Forget drops all later bytes of the open connections, like a router that has restarted.
-func (l *Line) Forget() { l.forgotten.Add(1) }
+// Blackhole drops all later bytes of the open connections, like a router that has restarted.
+func (l *Link) Blackhole() { l.blackholes.Add(1) }
 
-// Carry relays between the machine's end of a connection and the far one. It closes both, and returns,
+// Relay relays between the machine's end of a connection and the far one. It closes both, and returns,
 // when either has ended or the line is cut. The first bytes wait a round trip, for TCP's handshake.
-func (l *Line) Carry(near, far net.Conn) {
+func (l *Link) Relay(near, far net.Conn) {
 	ctx, cut := context.WithCancel(context.Background())
 	l.mu.Lock()
 	if l.cuts == nil {
@@ -74,7 +74,7 @@ func (l *Line) Carry(near, far net.Conn) {
 	}
 	l.cuts[near] = cut
 	l.traffic.Connections++
-	if time.Now().Before(l.down) {
+	if time.Now().Before(l.downUntil) {
 		cut()
 	}
 	handshake := l.shape.RoundTrip
@@ -82,10 +82,10 @@ func (l *Line) Carry(near, far net.Conn) {
 	var wg sync.WaitGroup
 	pause.For(ctx, handshake)
 	if ctx.Err() == nil {
-		for way, ends := range [][2]net.Conn{{near, far}, {far, near}} {
-			flying := make(chan flight, 1024)
-			wg.Go(func() { l.send(ctx, way, ends[0], flying) })
-			wg.Go(func() { land(ctx, flying, ends[1]); cut() })
+		for direction, ends := range [][2]net.Conn{{near, far}, {far, near}} {
+			inFlight := make(chan delayedPacket, 1024)
+			wg.Go(func() { l.send(ctx, direction, ends[0], inFlight) })
+			wg.Go(func() { deliver(ctx, inFlight, ends[1]); cut() })
 		}
 	}
 	<-ctx.Done()
@@ -96,29 +96,29 @@ func (l *Line) Carry(near, far net.Conn) {
 	delete(l.cuts, near)
 }
 
-// flight is a packet under way.
-type flight struct {
-	data  []byte
-	lands time.Time
+// delayedPacket is a packet under way.
+type delayedPacket struct {
+	data        []byte
+	arrivalTime time.Time
 }
 
-func (l *Line) send(ctx context.Context, way int, from net.Conn, flying chan<- flight) {
-	defer close(flying)
-	for known := l.forgotten.Load(); ; {
-		data := make([]byte, packet)
+func (l *Link) send(ctx context.Context, direction int, from net.Conn, inFlight chan<- delayedPacket) {
+	defer close(inFlight)
+	for known := l.blackholes.Load(); ; {
+		data := make([]byte, packetSize)
 		n, err := from.Read(data)
 		if err != nil {
 			return
 		}
-		if l.forgotten.Load() != known {
+		if l.blackholes.Load() != known {
 			continue
 		}
-		sent, delay := l.reserve(way, n)
+		sent, delay := l.reserve(direction, n)
 		if wait := time.Until(sent); wait > 0 && pause.For(ctx, wait) != nil {
 			return
 		}
 		select {
-		case flying <- flight{data[:n], sent.Add(delay)}:
+		case inFlight <- delayedPacket{data[:n], sent.Add(delay)}:
 		case <-ctx.Done():
 			return
 		}
@@ -126,24 +126,24 @@ func (l *Line) send(ctx context.Context, way int, from net.Conn, flying chan<- f
 }
 
 // reserve returns when a packet has left, and how long it travels then.
-func (l *Line) reserve(way, bytes int) (sent time.Time, delay time.Duration) {
+func (l *Link) reserve(direction, bytes int) (sent time.Time, delay time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	rate, count := l.shape.Up, &l.traffic.Up
-	if way == 1 {
+	if direction == 1 {
 		rate, count = l.shape.Down, &l.traffic.Down
 	}
 	*count += bytes
-	if now := time.Now(); l.free[way].Before(now) {
-		l.free[way] = now
+	if now := time.Now(); l.idleAt[direction].Before(now) {
+		l.idleAt[direction] = now
 	}
-	l.free[way] = l.free[way].Add(Time(bytes, rate))
-	return l.free[way], l.shape.RoundTrip / 2
+	l.idleAt[direction] = l.idleAt[direction].Add(TransferTime(bytes, rate))
+	return l.idleAt[direction], l.shape.RoundTrip / 2
 }
 
-func land(ctx context.Context, flying <-chan flight, to net.Conn) {
-	for f := range flying {
-		if wait := time.Until(f.lands); wait > 0 && pause.For(ctx, wait) != nil {
+func deliver(ctx context.Context, inFlight <-chan delayedPacket, to net.Conn) {
+	for f := range inFlight {
+		if wait := time.Until(f.arrivalTime); wait > 0 && pause.For(ctx, wait) != nil {
 			return
 		}
 		if _, err := to.Write(f.data); err != nil {
@@ -152,16 +152,16 @@ func land(ctx context.Context, flying <-chan flight, to net.Conn) {
 	}
 }
 
-// Time returns how long some bytes take at a rate in kbit/s; 0 without a limit.
-func Time(bytes, rate int) time.Duration {
+// TransferTime returns how long some bytes take at a rate in kbit/s; 0 without a limit.
+func TransferTime(bytes, rate int) time.Duration {
 	if rate == 0 {
 		return 0
 	}
 	return time.Duration(bytes) * 8 * time.Millisecond / time.Duration(rate)
 }
 
-// Over returns a dialer whose connections go over the line.
-func (l *Line) Over(dial rpc.Dialer) rpc.Dialer {
+// WrapDialer returns a dialer whose connections go over the line.
+func (l *Link) WrapDialer(dial rpc.Dialer) rpc.Dialer {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		far, err := dial(ctx, address)
 		if err != nil {
@@ -170,7 +170,7 @@ func (l *Line) Over(dial rpc.Dialer) rpc.Dialer {
 		kernel := bufconn.Listen(64 << 10) // a socket's buffer
 		go func() {
 			near, _ := kernel.Accept()
-			l.Carry(near, far)
+			l.Relay(near, far)
 		}()
 		return kernel.Dial()
 	}

@@ -24,7 +24,7 @@ func trainTrees(ctx context.Context, c Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if note := jobspec.Unread(d.Schema); note != "" && c.OnNote != nil {
+	if note := jobspec.UnusedColumnsNote(d.Schema); note != "" && c.OnNote != nil {
 		c.OnNote(note)
 	}
 	network := e.network

@@ -87,7 +87,7 @@ func (b planner) hashedStudent(
 	}
 	student.Name = cmp.Or(teacher.Name, student.Name)
 	student.Unseen, student.Thresholds = teacher.Unseen, teacher.Thresholds
-	p.maker.Answers = slices.Concat(outputs...)
+	p.maker.TeacherOutputs = slices.Concat(outputs...)
 	p.eval = evaluator{rows: hashedRows(teacher.Schema, s, validation), labelled: true}
 	return p, nil
 }

@@ -67,7 +67,7 @@ func TestHashedStudentLearnsANumber(t *testing.T) {
 		Public: rowsWith(func(int) float64 { return math.NaN() })}
 	w, err := NewPlan(t.Context(), cfg, encoderSet{digest: encoder}, &observer{})
 	check(err)
-	student, err := w.hashed.maker.Make(t.Context(), model.VariantStudent)
+	student, err := w.hashed.maker.Build(t.Context(), model.VariantStudent)
 	check(err)
 	want, err := predictOutputs(teacher, w.eval.rows)
 	check(err)

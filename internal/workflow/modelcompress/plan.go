@@ -20,7 +20,7 @@ import (
 
 // Plan is a checked Config: the variants to make, and the rows to measure them on.
 type Plan struct {
-	maker variants.Maker
+	maker variants.Builder
 	names []string
 	eval  evaluator
 	// a recorded teacher's outputs for the evaluator's rows; nil if the first variant is the
@@ -152,7 +152,7 @@ func releasePlan(
 		return nil, err
 	}
 	spec.Protocol = max(spec.Protocol, state.SpecNeeds(spec))
-	p := &Plan{maker: variants.Maker{Spec: spec, Float: m}}
+	p := &Plan{maker: variants.Builder{Spec: spec, Float: m}}
 	if len(public) > 0 {
 		spec.Public = []byte("given") // in place of the id that a coordinator gives the rows
 		p.maker.Public = features(m, public)

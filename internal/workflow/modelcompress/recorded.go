@@ -68,7 +68,7 @@ func (b planner) fromOutputs(s *schemas.Schema, rows []schemas.Row) (*Plan, erro
 		standardise(p.maker.Float.Statistics, rows, outputs)
 	}
 	p.eval = evaluator{rows: pick(rows, split.Gate), labelled: labelled}
-	p.maker.Answers = slices.Concat(pick(outputs, split.Train)...)
+	p.maker.TeacherOutputs = slices.Concat(pick(outputs, split.Train)...)
 	p.recorded = slices.Concat(pick(outputs, split.Gate)...)
 	return p, nil
 }

@@ -47,13 +47,13 @@ func (b planner) fromRankings(s *schemas.Schema, rows []schemas.Row) (*Plan, err
 	}
 	p.eval = evaluator{rows: pick(rows, split.Gate), labelled: labelled,
 		owned: pick(e.owned, split.Gate)}
-	p.maker.Best = pick(best, split.Train)
+	p.maker.TeacherItems = pick(best, split.Train)
 	p.recorded = denseLogits(pick(best, split.Gate), s.Classes())
 	return p, nil
 }
 
 // itemTargets converts the scores of each ranking to probabilities, in place.
-func (r *Recorded) itemTargets(name string) ([]variants.Best, error) {
+func (r *Recorded) itemTargets(name string) ([]variants.TopItems, error) {
 	all := r.Rankings
 	outside := slices.IndexFunc(all, func(r matrixfile.Ranking) bool {
 		return r.Scores[0] > 1 || r.Scores[len(r.Scores)-1] < 0
@@ -69,10 +69,10 @@ func (r *Recorded) itemTargets(name string) ([]variants.Best, error) {
 			"%d add up to more than 1", name, above+1),
 			"say what they are: --teacher-gives probabilities, or --teacher-gives logits")
 	}
-	best := make([]variants.Best, len(all))
+	best := make([]variants.TopItems, len(all))
 	for i, ranking := range all {
 		normaliseScores(ranking.Scores, r.Scores == Logits || outside >= 0)
-		best[i] = variants.Best{Items: ranking.Items, Shares: ranking.Scores}
+		best[i] = variants.TopItems{Items: ranking.Items, Probabilities: ranking.Scores}
 	}
 	return best, nil
 }
@@ -101,11 +101,11 @@ func sum(all []float32) (total float32) {
 }
 
 // denseLogits returns a logit for each row and id. Unranked ids get the lowest.
-func denseLogits(best []variants.Best, ids int) []float32 {
+func denseLogits(best []variants.TopItems, ids int) []float32 {
 	logits := slices.Repeat([]float32{float32(math.Log(minProbability))}, len(best)*ids)
 	for i, b := range best {
 		for k, id := range b.Items {
-			logits[i*ids+int(id)] = float32(math.Log(float64(b.Shares[k]) + 2*minProbability))
+			logits[i*ids+int(id)] = float32(math.Log(float64(b.Probabilities[k]) + 2*minProbability))
 		}
 	}
 	return logits
@@ -136,7 +136,7 @@ type interactions struct {
 	label int // index of the label in a row; the label may be NaN
 	rows  []schemas.Row
 	owned [][]int32
-	best  []variants.Best
+	best  []variants.TopItems
 }
 
 // check refuses rows and rankings from which a student would learn nothing.
@@ -174,7 +174,7 @@ func (e interactions) aligned(ids int) bool {
 		}
 		var mean, square float64
 		for k, id := range e.best[i].Items {
-			p := float64(e.best[i].Shares[k])
+			p := float64(e.best[i].Probabilities[k])
 			mean, square = mean+p*counts[id]/n, square+p*p*counts[id]/n
 			excess += p * indicator(float64(id) == row[e.label])
 		}
@@ -196,7 +196,7 @@ func (e interactions) allowsRepeats() bool {
 		if id := int32(row[e.label]); slices.Contains(e.owned[i], id) {
 			at := slices.Index(e.best[i].Items, id)
 			repeated++
-			offered = offered || at >= 0 && e.best[i].Shares[at] > minProbability
+			offered = offered || at >= 0 && e.best[i].Probabilities[at] > minProbability
 		}
 	}
 	return 10*repeated > labels && offered

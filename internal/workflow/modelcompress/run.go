@@ -24,7 +24,7 @@ func (p *Plan) Run(ctx context.Context, save SaveFunc) (*Result, error) {
 	for _, name := range p.names {
 		p.maker.Progress.Begin("making " + name)
 		own := p.planFor(name)
-		m, err := own.maker.Make(ctx, name)
+		m, err := own.maker.Build(ctx, name)
 		if err != nil {
 			return nil, err
 		}
@@ -104,7 +104,7 @@ func (p *Plan) pruningHint(ctx context.Context) (string, error) {
 	defer func() { spec.PrunePercent = requested }()
 	for spec.PrunePercent > 1 && ctx.Err() == nil {
 		spec.PrunePercent /= 2
-		m, err := p.maker.Make(ctx, name)
+		m, err := p.maker.Build(ctx, name)
 		if err != nil {
 			return "", err
 		}

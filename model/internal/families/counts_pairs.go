@@ -33,7 +33,7 @@ func (p pairTally) Bounds(examples int64) []family.Span {
 	for _, weight := range pairWeights {
 		each += int64(weight)
 	}
-	return []family.Span{{Len: p.Len(), Stride: 1, Most: min(examples*each, maxPair)}}
+	return []family.Span{{Len: p.Len(), Stride: 1, Max: min(examples*each, maxPair)}}
 }
 
 // Examples adds up row 0, which counts each example once.

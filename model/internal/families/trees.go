@@ -23,8 +23,8 @@ const TreesKind = "trees"
 
 var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "architecture trees",
 	Offers: capability.Native | capability.Learning, Protocol: protocol.Trees.Version(),
-	Inputs: schemas.InputsBins, Sparse: true, FixedGroups: true, UsualRounds: 400, Patience: 20,
-	Instead: "use a neural network"}
+	Inputs: schemas.InputsBins, Sparse: true, FixedGroups: true, DefaultRounds: 400, Patience: 20,
+	Alternative: "use a neural network"}
 
 // Defaults and limits of trees. Room for trees costs memory, but nothing in files.
 const (
@@ -186,12 +186,12 @@ func (b boostedTrees) Contribute(params, x, y []float32, cache *family.Cache) (_
 		return nil, flat.ErrEmpty
 	}
 	cache = cmp.Or(cache, &family.Cache{})
-	rows, ok := family.Kept(cache).(*trees.Rows)
+	rows, ok := family.LoadCache(cache).(*trees.Rows)
 	if !ok || !rows.PreparedBy(b.Ensemble) {
 		if rows, err = b.Prepare(x, y); err != nil {
 			return nil, err
 		}
-		family.Keep(cache, rows)
+		family.StoreCache(cache, rows)
 	}
 	return b.Ensemble.Contribute(params, rows)
 }
@@ -203,10 +203,10 @@ func (b boostedTrees) ContributeFrom(
 		return nil, flat.ErrEmpty
 	}
 	cache = cmp.Or(cache, &family.Cache{})
-	scores, ok := family.Kept(cache).(*trees.Scores)
+	scores, ok := family.LoadCache(cache).(*trees.Scores)
 	if !ok || !scores.MadeBy(b.Ensemble) {
 		scores = b.NewScores()
-		family.Keep(cache, scores)
+		family.StoreCache(cache, scores)
 	}
 	return scores.Contribute(params, from)
 }

@@ -8,7 +8,7 @@ func (e *Ensemble) Bounds(rows int64) []family.Span {
 	row, at, cells := e.Objective.maxMagnitude(), e.histogramsOffset(), e.allCells
 	span := func(at, n, stride int, lowerLimit, perRow int64) family.Span {
 		return family.Span{At: at, Len: n, Stride: stride, High: e.Len() / 2,
-			Least: max(rows*lowerLimit, -limit), Most: min(rows*perRow, limit)}
+			Min: max(rows*lowerLimit, -limit), Max: min(rows*perRow, limit)}
 	}
 	g, head := int64(e.units.maxPerRow.g), int64(max(row.g, maxSplitGradients*fixedPointOne))
 	return []family.Span{span(0, at, 1, -head, head), span(at, cells, 2, -g, g),

@@ -27,8 +27,8 @@ func stayWithinBounds(t *testing.T, as func(*run) *run) {
 			for _, s := range r.Bounds(rows) {
 				for k := range s.Len {
 					at := s.At + k*s.Stride
-					if v := int64(vector[at]) + int64(vector[s.High+at])<<digitBits; v < s.Least || v > s.Most {
-						t.Fatalf("%T, label %v: sum %d is %d, want %d to %d", o, y, at, v, s.Least, s.Most)
+					if v := int64(vector[at]) + int64(vector[s.High+at])<<digitBits; v < s.Min || v > s.Max {
+						t.Fatalf("%T, label %v: sum %d is %d, want %d to %d", o, y, at, v, s.Min, s.Max)
 					}
 				}
 				covered += 2 * s.Len

@@ -34,7 +34,7 @@ func (s *Scores) MadeBy(e *Ensemble) bool { return s.chunk.ensemble == e }
 func (s *Scores) Contribute(params []float32, from family.Source) ([]int32, error) {
 	r, e := s.chunk, s.chunk.ensemble
 	rows := min(max(chunkValues/(len(e.Inputs)+e.outputs), 64), blockRows)
-	keep := int(min(family.Room(from)/int64(4*rows*e.outputs), int64((from.Len()+rows-1)/rows)))
+	keep := int(min(family.CacheBytes(from)/int64(4*rows*e.outputs), int64((from.Len()+rows-1)/rows)))
 	s.cached = append(s.cached, make([]cachedChunk, max(keep-len(s.cached), 0))...)
 	clear(s.cached[keep:])
 	s.cached, s.spare = s.cached[:keep], resize(s.spare, rows*e.outputs)

@@ -331,7 +331,7 @@ func (e *Evaluator) Pauser(ctx context.Context) func() {
 func digestOf(job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader) (string, error) {
 	h := sha256.New()
 	fmt.Fprintf(h, "%x %+v %+v %d", job.Schema.Digest(), job.Network.Spec(), job.Local, job.Batch)
-	length := standalone.ForJob(job.Algorithm, spec.Rounds, jobspec.Stop(spec))
+	length := standalone.ForJob(job.Algorithm, spec.Rounds, jobspec.StopRule(spec))
 	fmt.Fprintf(h, " %d %+v", length.Passes, length.Stop)
 	err := rows.Digest(h)
 	return hex.EncodeToString(h.Sum(nil)), err

@@ -46,7 +46,7 @@ func TrainLocal(
 		return nil, nil, err
 	}
 	start, paused := time.Now(), time.Duration(0)
-	cfg := standalone.ForJob(job.Algorithm, spec.Rounds, jobspec.Stop(spec))
+	cfg := standalone.ForJob(job.Algorithm, spec.Rounds, jobspec.StopRule(spec))
 	cfg.Continue = func(int) bool { return time.Since(start)-paused < localTrainingBudget }
 	cfg.Pass.Pause = func() {
 		begin := time.Now()

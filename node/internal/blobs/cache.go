@@ -112,7 +112,7 @@ func (c *Cache) Find(id []byte) (body []byte, in partial.Dir) {
 func (c *Cache) recordBase(t *choirv1.Task, file []byte, job *jobspec.Job) {
 	frozen := 0
 	if job != nil {
-		frozen = shadow.Frozen(file, job.Network)
+		frozen = shadow.FrozenBytes(file, job.Network)
 	}
 	c.keptFor(t).Write(baseFile, 0, binary.AppendUvarint(slices.Clone(t.Model), uint64(frozen)))
 }

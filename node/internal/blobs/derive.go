@@ -49,7 +49,7 @@ func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.
 		return nil
 	}
 	if job.Schema == nil {
-		return job.FirstModel(t.Job, nil, nil)
+		return job.InitialModel(t.Job, nil, nil)
 	}
 	body, err := f.Client.Fetch(ctx, f.downloadForTask(t.Statistics)) // not kept: the model has them
 	if err != nil {
@@ -59,7 +59,7 @@ func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.
 	if err != nil {
 		return nil
 	}
-	return job.FirstModel(t.Job, statistics, nil)
+	return job.InitialModel(t.Job, statistics, nil)
 }
 
 // isDerived reports whether a node tries to make a task's candidate from the one before.

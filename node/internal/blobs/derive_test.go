@@ -28,7 +28,7 @@ func codedJob(t *testing.T) (*Fetcher, *blobShelf, *choirv1.Task, *model.Model) 
 	}
 	s.job = &job
 	statistics := nodetest.Model(t, "m", 1).Statistics
-	first := job.FirstModel(task.Job, statistics, nil)
+	first := job.InitialModel(task.Job, statistics, nil)
 	task.Statistics, task.Model = s.put(statistics.Encode()), s.putModel(t, first)
 	return f, s, task, first
 }

@@ -74,7 +74,7 @@ func transfersOf(t *choirv1.Task) []string {
 // Fetch returns a blob that the task under way needs for its job.
 func (f *Fetcher) Fetch(ctx context.Context, id []byte, job *jobspec.Job) ([]byte, error) {
 	defer f.Progress.Computing()
-	if f.task == nil || !f.KeepAll && !job.Adaptive && !shadow.Grows(job.Algorithm) {
+	if f.task == nil || !f.KeepAll && !job.Adaptive && !shadow.IsAppendOnly(job.Algorithm) {
 		return f.fetchWhole(ctx, f.downloadForTask(id))
 	}
 	return f.fetchCached(ctx, f.task, id, job)

@@ -99,7 +99,7 @@ func TestWrongChainMeansTheWholeModel(t *testing.T) {
 	next := nodetest.Model(t, "m", 2)
 	exact, _ := nodetest.Encode(t, next)
 	second := slices.Clone(first)
-	right, _ := shadow.Follow(second, exact, next.Network)
+	right, _ := shadow.Advance(second, exact, next.Network)
 	for _, c := range []struct {
 		chain    []byte
 		requests string

@@ -39,7 +39,7 @@ func (t totals) pay(c charge) totals {
 // costs returns what a job costs once, and for each training. Without the owner's consent only the
 // node's own share of the noise counts, also after a later consent: peers may not have been pinned.
 func costs(p policy.Rules, job fedavg.Privacy) (entry, round cost) {
-	entry.worstCase, round.worstCase = dp.Prices(mechanism.Alone(job))
+	entry.worstCase, round.worstCase = dp.Prices(mechanism.WithoutPeers(job))
 	entry.honestPeers, round.honestPeers = entry.worstCase, round.worstCase
 	if p.TrustsPeers() {
 		_, round.honestPeers = dp.Prices(job)

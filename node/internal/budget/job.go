@@ -67,7 +67,7 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 		}
 		return l.checkAffordable(round, j.Policy)
 	}
-	if err := a.Enough(j.Privacy, j.Spec.MinimumExamples); err != nil && j.Privacy.Window == 0 {
+	if err := a.CheckEnough(j.Privacy, j.Spec.MinimumExamples); err != nil && j.Privacy.Window == 0 {
 		return refusal.Public(reasons.TooFewCounted, err)
 	}
 	return nil
@@ -76,33 +76,33 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 // Enter returns the node's noised count and statistics in a job. The first time it calls draw, pays
 // for the result, and reports that it is fresh.
 func (l *Ledger) Enter(
-	j Job, day dp.Day, draw func() (protect.Entry, error),
-) (_ protect.Entry, fresh bool, err error) {
+	j Job, day dp.Day, draw func() (protect.NoisedStats, error),
+) (_ protect.NoisedStats, fresh bool, err error) {
 	key := AccountKey(j.Spec)
 	a, entered := l.current().account(j)
 	if entered && (j.Privacy.Window == 0 || a.Units > 0) {
-		return a.Entry, false, nil
+		return a.NoisedStats, false, nil
 	}
 	c, _ := l.charges(j, day)
 	if j.Privacy.Window > 0 { // Admit has not checked these days
 		if l.current().Succession.Logged[j.Spec.Name].Entry.Most(c.days) > 0 {
-			return a.Entry, false, errEnteredElsewhere
+			return a.NoisedStats, false, errEnteredElsewhere
 		}
 		if err := l.checkAffordable(c, j.Policy); err != nil {
-			return a.Entry, false, err
+			return a.NoisedStats, false, err
 		}
 		entries, rounds := l.current().paidIn(j, c.days)
 		if entries > 0 && !j.withinEpsilon(entries+1, rounds) {
-			return a.Entry, false, refusal.Public(reasons.StatisticsOverBudget, windowHint)
+			return a.NoisedStats, false, refusal.Public(reasons.StatisticsOverBudget, windowHint)
 		}
 		a.Entered = a.Entered.Add(c.days, 1)
 	}
 	a.Model, a.User = j.Spec.Model, j.Privacy.User
-	if a.Entry, err = draw(); err != nil {
-		return a.Entry, false, err
+	if a.NoisedStats, err = draw(); err != nil {
+		return a.NoisedStats, false, err
 	}
 	err = l.pay(c, key, a)
-	return a.Entry, err == nil, err
+	return a.NoisedStats, err == nil, err
 }
 
 const windowHint = "it goes on when those days have left the window"

@@ -13,7 +13,7 @@ import (
 func TestUpdatedJobKeepsItsBudget(t *testing.T) {
 	t.Parallel()
 	const day = dp.Day(20_000)
-	draw := func() (protect.Entry, error) { return protect.Entry{Units: 300}, nil }
+	draw := func() (protect.NoisedStats, error) { return protect.NoisedStats{Units: 300}, nil }
 	for _, older := range []bool{false, true} {
 		l, job, updated := openTestLedger(t, t.TempDir()), privateJob("job", 1, true), privateJob("job", 1, true)
 		job.Policy, updated.Policy, updated.Spec.Schema = policy.Rules{}, policy.Rules{}, []byte("grown")

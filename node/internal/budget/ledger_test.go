@@ -42,9 +42,9 @@ func TestLedgerPaysOnceForAnEntryAndStopsAtTheBudget(t *testing.T) {
 		t.Fatalf("a new ledger: %v, protects rows: %v", err, l.ProtectsRows())
 	}
 	for round := range 3 {
-		e, fresh, err := l.Enter(job, day, func() (protect.Entry, error) {
+		e, fresh, err := l.Enter(job, day, func() (protect.NoisedStats, error) {
 			draws++
-			return protect.Entry{Units: 300}, nil
+			return protect.NoisedStats{Units: 300}, nil
 		})
 		err = errors.Join(err, l.CheckRound(job, day), l.PayRound(job, day))
 		if err != nil || e.Units != 300 || fresh != (round == 0) || draws != 1 {

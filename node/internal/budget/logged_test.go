@@ -19,8 +19,8 @@ func TestTrustedLogCountsTowardsAJobsOwnEpsilon(t *testing.T) {
 	t.Parallel()
 	const day = 20_000
 	window := dp.Window{From: day - 2, To: day + 1}
-	draw := func() (protect.Entry, error) { return protect.Entry{Units: 300}, nil }
-	for daily, paid := range map[bool]protect.Paid{
+	draw := func() (protect.NoisedStats, error) { return protect.NoisedStats{Units: 300}, nil }
+	for daily, paid := range map[bool]protect.Spent{
 		false: {Rounds: 2},
 		true:  {Days: dp.Counts{}.Add(window, 2), Entry: dp.Counts{}.Add(window, 1)},
 	} {
@@ -43,7 +43,7 @@ func TestTrustedLogCountsTowardsAJobsOwnEpsilon(t *testing.T) {
 		ok(k.Settle(t.Context(),
 			func(context.Context, *choirv1.SucceedRequest) (*choirv1.SucceedReply, error) {
 				return &choirv1.SucceedReply{Spent: []byte("{}"),
-					Jobs: fedtest.Must(json.Marshal(map[string]protect.Paid{"job": paid}))}, nil
+					Jobs: fedtest.Must(json.Marshal(map[string]protect.Spent{"job": paid}))}, nil
 			}))
 		l = openTestLedger(t, dir)
 		ok(l.CheckRound(job, day))

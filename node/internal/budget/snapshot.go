@@ -25,7 +25,7 @@ type Snapshot struct {
 
 // JobAccount is what a node has paid in one job.
 type JobAccount struct {
-	protect.Entry
+	protect.NoisedStats
 	Model  string `json:"model"`
 	User   string `json:"user,omitempty"`   // the job's unit; empty for rows, and before protocol 3
 	Rounds int64  `json:"rounds,omitempty"` // trainings that were paid
@@ -44,7 +44,7 @@ type SuccessionState struct {
 	// jobs that the log says the rows have entered; only the old machine had their noised count
 	Entered []string `json:"entered,omitempty"`
 	// by the name of each job: what the log says the rows have paid in it
-	Logged map[string]protect.Paid `json:"logged,omitempty"`
+	Logged map[string]protect.Spent `json:"logged,omitempty"`
 
 	Successor string `json:"successor,omitempty"` // set once the node has retired
 	RetiredMS int64  `json:"retired_ms,omitempty"`
@@ -129,7 +129,7 @@ func (b *Snapshot) mergeMax(to Snapshot) {
 	for key, theirs := range to.Jobs {
 		j, known := jobs[key]
 		if !known || j.Units == 0 && j.Statistics == nil {
-			j.Entry = theirs.Entry
+			j.NoisedStats = theirs.NoisedStats
 		}
 		j.Model, j.User = cmp.Or(j.Model, theirs.Model), cmp.Or(j.User, theirs.User)
 		j.Rounds, j.Days = max(j.Rounds, theirs.Rounds), j.Days.Max(theirs.Days)

@@ -16,7 +16,7 @@ var ErrNoKey = errors.New("a job with a window needs a key, or a row that is exp
 
 // dayFilter chooses the rows whose keys first reached the node within a window.
 type dayFilter struct {
-	place   protect.Places
+	place   protect.DayIndex
 	keys    *schemas.Keys
 	user    int  // place of the user in a job's row; -1 if each row is a unit
 	counted bool // whether the counts of blocks are known
@@ -24,7 +24,7 @@ type dayFilter struct {
 
 // rowsIn returns the rows of a private job within a window. Rows from before the table had its key
 // are left out: a refusal would tell of them.
-func (r *Reader) rowsIn(place protect.Places, user string) (*rows, error) {
+func (r *Reader) rowsIn(place protect.DayIndex, user string) (*rows, error) {
 	d := &dayFilter{place: place, keys: schemas.NewKeys(r.snapshot.Schema()), user: -1}
 	if d.keys == nil {
 		return nil, ErrNoKey

@@ -42,7 +42,7 @@ func unitsOf(t *testing.T, leftOut int, room int64) (units []string) {
 	defer r.Close()
 	today := dp.DayOf(time.Now())
 	p, err := r.Private(fedavg.Privacy{User: "user"},
-		protect.PlacesIn(dp.Window{From: today - 2, To: today + 1}))
+		protect.DayIndexOf(dp.Window{From: today - 2, To: today + 1}))
 	check(t, err)
 	check(t, eachUserWindow(p.users(1), func(rows []schemas.Row) {
 		for _, unit := range p.schema.Users(rows, "user") {

@@ -27,7 +27,7 @@ func (r *Reader) MaxRowsPerUser() int {
 
 // Private returns the rows of a private job that are of some days. The error wraps
 // store.ErrUnstableSplit if an import does not suit it, or is ErrNoKey.
-func (r *Reader) Private(p fedavg.Privacy, days protect.Places) (_ *Private, err error) {
+func (r *Reader) Private(p fedavg.Privacy, days protect.DayIndex) (_ *Private, err error) {
 	if err := r.snapshot.CheckStableSplit(); err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func eachUserWindow(o *ownerReader, do func([]schemas.Row)) error {
 }
 
 // Enter returns the node's noised count and statistics.
-func (p *Private) Enter(rng protect.RandSource) (protect.Entry, error) {
+func (p *Private) Enter(rng protect.RandSource) (protect.NoisedStats, error) {
 	sums, err := protect.NewSums(p.privacy, p.schema), error(nil)
 	if p.privacy.User != "" {
 		err = eachUserWindow(p.users(1), sums.Add)
@@ -73,24 +73,24 @@ func (p *Private) Enter(rng protect.RandSource) (protect.Entry, error) {
 		err = p.inOrder(p.rowsThatFit(p.scanBytes()), func(rows []schemas.Row) error { sums.Add(rows); return nil })
 	}
 	if err != nil {
-		return protect.Entry{}, err
+		return protect.NoisedStats{}, err
 	}
-	return sums.Enter(rng), nil
+	return sums.Noised(rng), nil
 }
 
 // Count returns the noised number of units for a round of a job with a window.
-func (p *Private) Count(round uint64, rng protect.RandSource) (_ protect.Entry, err error) {
+func (p *Private) Count(round uint64, rng protect.RandSource) (_ protect.NoisedStats, err error) {
 	units := p.n
 	if user := p.privacy.User; user != "" {
 		units = 0
 		err = eachUserWindow(p.users(1), func(rows []schemas.Row) { units += len(p.schema.Users(rows, user)) })
 	}
-	return protect.Count(p.privacy, units, round, rng), err
+	return protect.NoisedCount(p.privacy, units, round, rng), err
 }
 
 // Train makes the work that of DP-SGD on these rows.
 func (p *Private) Train(
-	e protect.Entry, a *fedavg.Algorithm, stats *schemas.Statistics, work *fedavg.Work,
+	e protect.NoisedStats, a *fedavg.Algorithm, stats *schemas.Statistics, work *fedavg.Work,
 	rng protect.RandSource,
 ) error {
 	user := p.privacy.User
@@ -103,10 +103,10 @@ func (p *Private) Train(
 			err = p.inOrder(p.n, func(rows []schemas.Row) error { all = rows; return nil })
 		}
 		work.X, work.Y = stats.Matrix(all)
-		e.Train(work, a, p.schema.Users(all, user), rng)
+		e.ConfigureDPSGD(work, a, p.schema.Users(all, user), rng)
 		return err
 	}
-	e.Train(work, a, nil, rng)
+	e.ConfigureDPSGD(work, a, nil, rng)
 	if user != "" {
 		work.Private.Draw = p.drawUsers(stats, protect.SampleUsers(p.privacy, work.Round, rng))
 	} else {

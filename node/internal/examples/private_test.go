@@ -16,7 +16,7 @@ import (
 var rng = protect.Seeded(1, "node")
 
 // privateLesson returns a private job, and its entry by all rows at once.
-func privateLesson(t *testing.T, table *store.Store, user string) (*lesson, protect.Entry) {
+func privateLesson(t *testing.T, table *store.Store, user string) (*lesson, protect.NoisedStats) {
 	p, err := protect.Plan(fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 8, User: user,
 		SampleRate: .2, Steps: 3}, 1)
 	check(t, err)
@@ -24,10 +24,10 @@ func privateLesson(t *testing.T, table *store.Store, user string) (*lesson, prot
 		Architecture: model.Architecture{Name: model.WideDeepName, Hidden: []int{4}}})
 	rows, err := table.PrivateRows(l.Schema)
 	check(t, err)
-	return l, protect.EnterRows(p, l.Schema, rows, rng)
+	return l, protect.NoiseRowStats(p, l.Schema, rows, rng)
 }
 
-func (l *lesson) privateWork(room int64, e protect.Entry) (*Private, fedavg.Work) {
+func (l *lesson) privateWork(room int64, e protect.NoisedStats) (*Private, fedavg.Work) {
 	rows, err := l.reader(poolOf(room)).Private(l.Privacy, nil)
 	check(l.t, err)
 	w := fedavg.Work{Global: l.params, Round: 1}
@@ -41,7 +41,7 @@ func TestPrivateRowsStream(t *testing.T) {
 	for _, user := range []string{"", "user"} {
 		l, entry := privateLesson(t, table, user)
 		whole := l.work(nil, 1)
-		entry.Train(&whole, l.Algorithm, l.Schema.Users(l.rows(store.Train), user), rng)
+		entry.ConfigureDPSGD(&whole, l.Algorithm, l.Schema.Users(l.rows(store.Train), user), rng)
 		want := l.update(whole).Vectors[0]
 		for _, room := range []int64{plenty, 30_000} {
 			rows, w := l.privateWork(room, entry)

@@ -51,7 +51,7 @@ func (all *Sessions) prepareNext(w *Work) {
 		return
 	}
 	c := all.config(w)
-	c.Work, c.Ahead = jobspec.AheadDigest(t, t.Next), true
+	c.Work, c.Ahead = jobspec.PreparedKeysDigest(t, t.Next), true
 	a := &nextSetup{key: t.Next, work: c.Work, validates: w.Validates, ready: make(chan groupState),
 		done: make(chan struct{})}
 	all.spawnSetup(a, func(ctx context.Context) error { return all.runSetup(ctx, a, t.Key, c) })
@@ -161,7 +161,7 @@ func (all *Sessions) Claim(t *choirv1.Task) (release func()) {
 	if a == nil {
 		return func() {}
 	}
-	if !t.Grouped || !proto.Equal(t.Key, a.key) || jobspec.AheadDigest(t, t.Key) != a.work {
+	if !t.Grouped || !proto.Equal(t.Key, a.key) || jobspec.PreparedKeysDigest(t, t.Key) != a.work {
 		a.end()
 		return func() {}
 	}

@@ -13,11 +13,11 @@ import (
 // unmask the sum without it.
 func (w *Work) share(j groupState) (float64, error) {
 	sum := updatecodec.SumOf(j.node.Group(), j.sharers, w.Weight, w.Task.Job.WeightCap)
-	return sum.Share(), checkShare(sum, w.MaxShare)
+	return sum.MaxShare(), checkShare(sum, w.MaxShare)
 }
 
 func checkShare(sum weight.Sum, bound float64) error {
-	if bound == 0 || sum.Share() <= bound {
+	if bound == 0 || sum.MaxShare() <= bound {
 		return nil
 	}
 	hint := fmt.Sprintf("weight_cap: %d", sum.CapFor(bound))
@@ -25,7 +25,7 @@ func checkShare(sum weight.Sum, bound float64) error {
 		hint = fmt.Sprintf("hide_among: %.0f, and perhaps a weight_cap", math.Ceil(1/bound))
 	}
 	return &Refusal{fmt.Errorf("it could be %d %% of the sum, and its owner's policy has "+
-		"max_share: %v; the job needs %s", weight.Percent(sum.Share()), bound, hint)}
+		"max_share: %v; the job needs %s", weight.Percent(sum.MaxShare()), bound, hint)}
 }
 
 // sumInSet returns the sum of the node's set, which has all its members or does not open.

@@ -79,7 +79,7 @@ func (builtinBackend) close()                                {}
 func (builtinBackend) open(_ *Trainer, _ *choirv1.Task, _ *ParsedJob, m *model.Model) (runner, error) {
 	return builtinBackend{m}, capability.Check(family.Part(m.Network.Family()),
 		capability.Part{Name: "this job", Needs: capability.Native,
-			Instead: "evaluate it in a job of its own"})
+			Alternative: "evaluate it in a job of its own"})
 }
 
 func (r builtinBackend) predictor(context.Context) func(x, out []float32) error {
@@ -137,7 +137,7 @@ func (externalBackend) open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.
 	session.SetSchema(s.Schema)
 	session.Settings = []byte(s.spec.Declared.Settings)
 	// older coordinators cannot read them
-	session.Reports = s.Reports() && protocol.TrainerExchange.In(t.Protocol)
+	session.Reports = s.ReportsTrainerMetrics() && protocol.TrainerExchange.In(t.Protocol)
 	return externalBackend{w, session}, nil
 }
 

@@ -118,7 +118,7 @@ func (w *Trainer) privateRows(t *choirv1.Task, s *ParsedJob) (*examples.Private,
 		return nil, err
 	}
 	days := protect.Window(s.Privacy, dp.Day(t.Day))
-	rows, err := w.rows.Private(s.Privacy, protect.PlacesIn(days))
+	rows, err := w.rows.Private(s.Privacy, protect.DayIndexOf(days))
 	return rows, unusable(err)
 }
 
@@ -126,10 +126,10 @@ func (w *Trainer) privateRows(t *choirv1.Task, s *ParsedJob) (*examples.Private,
 // time.
 func (w *Trainer) enter(
 	t *choirv1.Task, s *ParsedJob, rows *examples.Private,
-) (protect.Entry, error) {
-	draw := func() (protect.Entry, error) {
+) (protect.NoisedStats, error) {
+	draw := func() (protect.NoisedStats, error) {
 		if s.Schema == nil {
-			return protect.Enter(s.Privacy, len(w.slot.X)/s.Network.Inputs(), nil, w.Rand), nil
+			return protect.NoiseStats(s.Privacy, len(w.slot.X)/s.Network.Inputs(), nil, w.Rand), nil
 		}
 		return rows.Enter(w.Rand)
 	}
@@ -150,7 +150,7 @@ func (privateGuard) compute(
 	if err != nil {
 		return nil, err
 	}
-	var e protect.Entry
+	var e protect.NoisedStats
 	statistics := t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS
 	if statistics || s.Privacy.Window == 0 {
 		if e, err = w.enter(t, s, rows); err != nil {
@@ -175,7 +175,7 @@ func (privateGuard) compute(
 
 // beginPrivate prepares DP-SGD. A round with a window counts its own units; its price covers that.
 func (w *Trainer) beginPrivate(
-	ctx context.Context, t *choirv1.Task, s *ParsedJob, e protect.Entry, rows *examples.Private,
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, e protect.NoisedStats, rows *examples.Private,
 	work *fedavg.Work,
 ) error {
 	if err := w.checkBudget(s.spec, dp.Day(t.Day)); err != nil {
@@ -193,7 +193,7 @@ func (w *Trainer) beginPrivate(
 	work.Global = m.Params
 	if s.Schema == nil {
 		work.X, work.Y = w.slot.X, w.slot.Y
-		e.Train(work, s.Algorithm, nil, w.Rand)
+		e.ConfigureDPSGD(work, s.Algorithm, nil, w.Rand)
 	} else if err := rows.Train(e, s.Algorithm, m.Statistics, work, w.Rand); err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func OpenPrograms(cfg outside.Config, dir string) (Programs, error) {
 		own.Files = cfg.Files
 		p.models[name] = Programs{rounds: outside.New(own), predictions: outside.New(own)}
 	}
-	return p, cmp.Or(cfg.Check(), outside.Sweep(cfg.Files))
+	return p, cmp.Or(cfg.Check(), outside.RemoveStale(cfg.Files))
 }
 
 // MayReadOwnData reports whether the node takes jobs in which a trainer reads data of its own.
@@ -127,7 +127,7 @@ func (w *Trainer) session(
 	if err != nil {
 		return nil, err
 	}
-	s, err := p.Open(m, outside.Who{Node: w.Name, Job: m.External.Job, Round: round})
+	s, err := p.Open(m, outside.Caller{Node: w.Name, Job: m.External.Job, Round: round})
 	s.Personal = personal
 	return s, err
 }

@@ -41,7 +41,7 @@ func (w *Trainer) AdmitQuery(job *Spec) error {
 		return refusal.Public(reasons.RowsProtected)
 	case !w.metricsAllowed.Load():
 		return refusal.Public(reasons.OfficerForbids)
-	case job.Declared.Guarded():
+	case job.Declared.IsProtected():
 		return refusal.Public(reasons.QueryNotExact)
 	}
 	return w.Policy.Allows(job.JobSpec, fedavg.Privacy{})
@@ -89,7 +89,7 @@ func (w *Trainer) runQueryOnce(
 ) (*fedavg.Update, error) {
 	rows := table.Snapshot()
 	defer rows.Close()
-	tally, err := plan.Tally(rows.Schema())
+	tally, err := plan.NewAccumulator(rows.Schema())
 	if err != nil {
 		return nil, unanswerable(rows.Schema(), err).Shortened()
 	}

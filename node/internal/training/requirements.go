@@ -46,7 +46,7 @@ func memoryFor(t *choirv1.Task, s *ParsedJob) int64 {
 // payload is made only after the training.
 func HeldBytes(s *ParsedJob, t *choirv1.Task) (bytes int64) {
 	if s.Masks().On {
-		shape := s.In(t).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
+		shape := s.ForTask(t).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
 		bytes = 16*int64(shape.Scalars) + 40<<10*int64(shape.Evaluations)
 		for _, length := range shape.Vectors {
 			bytes += 8 * int64(length)

@@ -74,7 +74,7 @@ func (w *Trainer) review(
 	if err != nil {
 		return e, err
 	}
-	e = updatecodec.EvaluationIn(t.Protocol, s.Task, e)
+	e = updatecodec.EvaluationForProtocol(t.Protocol, s.Task, e)
 	r.own.Ages = append(r.own.Ages, ages)
 	if len(r.own.Ages) < len(t.Reviewed) || !t.AgainstServed {
 		r.evalLosses = append(r.evalLosses, kept)

@@ -130,7 +130,7 @@ func (w *Trainer) runValidation(
 	if !protocol.AllLabelKinds.In(t.Protocol) {
 		e.Sums = nil // an older coordinator cannot read them
 	}
-	return updatecodec.EvaluationIn(t.Protocol, measured, e), cmp.Or(err, p.Err())
+	return updatecodec.EvaluationForProtocol(t.Protocol, measured, e), cmp.Or(err, p.Err())
 }
 
 // globalModel fetches the model to train. In protocol V1 a model of several classes has its

@@ -111,7 +111,7 @@ func (w *Trainer) parseJob(job *Spec) (*ParsedJob, error) {
 	if s.Job, err = jobspec.Parse(job.JobSpec, w.Algorithm); err != nil {
 		return nil, err
 	}
-	s.Job = s.Since(job.began)
+	s.Job = s.ForRunFrom(job.began)
 	w.lastJob, w.cache = s, fedavg.Cache{}
 	return s, nil
 }
@@ -152,8 +152,8 @@ func (w *Trainer) Work(
 	if err != nil {
 		return err
 	}
-	shape := s.In(t.Task).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
-	if err := use(u, updatecodec.Of(shape).In(t.Protocol)); err != nil {
+	shape := s.ForTask(t.Task).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
+	if err := use(u, updatecodec.Of(shape).ForProtocol(t.Protocol)); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	if w.Host == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !s.Masks().On {

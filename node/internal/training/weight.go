@@ -22,7 +22,7 @@ func (w *Trainer) Weigh(
 	if t.Spec.IsPrivate() {
 		return round, nil
 	}
-	rows, atLeast := max(w.weightRows, round.Rows(u)), false
+	rows, atLeast := max(w.weightRows, round.ExactRows(u)), false
 	if w.weightRows == 0 { // only the update tells
 		atLeast = rows >= t.Job.WeightCap || t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
 	} else if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
@@ -32,7 +32,7 @@ func (w *Trainer) Weigh(
 	if err != nil {
 		return round, fmt.Errorf("record the public weight: %w", err)
 	}
-	return round.Weigh(u, public, w.Policy.MaxShare > 0 && s.Schema != nil), nil
+	return round.SetPublicWeight(u, public, w.Policy.MaxShare > 0 && s.Schema != nil), nil
 }
 
 // countWeightRows counts the training rows of a masked task. It counts those outside its windows, too:
@@ -84,7 +84,7 @@ func (w *Trainer) boundWindows(
 // reportedRows returns the number of training rows by which a node meets a job's minimum_examples.
 // Under masks that is its public weight, or else refusals would count its rows.
 func (w *Trainer) reportedRows(job *Spec, schema *schemas.Schema, rows int) int64 {
-	if !job.Declared.Masks.On || rows < weight.Least {
+	if !job.Declared.Masks.On || rows < weight.Min {
 		return int64(rows)
 	}
 	return max(w.Records.Weight(weightKey(job, schema), int64(rows)), int64(rows))

@@ -58,14 +58,14 @@ func TestExchangeOnTheLine(t *testing.T) {
 	for _, rate := range []int{64, 32} {
 		synctest.Test(t, func(t *testing.T) {
 			p, calls := coordinators(t, 10*time.Second, 10*time.Second)
-			var line slowline.Line
+			var line slowline.Link
 			line.Set(slowline.Shape{Up: rate, Down: rate, RoundTrip: 300 * time.Millisecond})
 			deps := p.options()
-			deps.Dial = line.Over(deps.Dial)
+			deps.Dial = line.WrapDialer(deps.Dial)
 			c := New(p.Identity("a", "c1", "c2"), deps)
 			defer line.Cut(0)
 			defer c.Close()
-			took, least := exchange(t, c), 10*time.Second+slowline.Time(36_000, rate)
+			took, least := exchange(t, c), 10*time.Second+slowline.TransferTime(36_000, rate)
 			sent := line.Traffic().Up
 			if len(calls) != 1 || took > least+5*time.Second {
 				t.Errorf("%d kbit/s: %d calls, %d bytes up, %v", rate, len(calls), sent, took)

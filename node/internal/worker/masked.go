@@ -79,7 +79,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 			clear(u.Evaluations) // after a void round the same numbers would enter a second sum
 			work.Withheld = true
 		}
-		round := s.In(t.Task).Round(t.Kind, t.Key.Round, len(t.Candidates))
+		round := s.ForTask(t.Task).Round(t.Kind, t.Key.Round, len(t.Candidates))
 		round, err := w.Trainer.Weigh(t, s, round, u)
 		if err != nil {
 			return err
@@ -87,7 +87,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 		if work.Grouping > 0 {
 			w.prepareForSets(t, u, &round, &work)
 		}
-		held, err := round.Hold(u, training.NodeSeed(t.Task, w.Trainer.Name))
+		held, err := round.NewPending(u, training.NodeSeed(t.Task, w.Trainer.Name))
 		if err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 
 // prepareForSets prepares an update of a job that sums its figures over fixed sets.
 func (w *Worker) prepareForSets(t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work) {
-	r.Apart = !t.Spec.Declared.WholeGroups(t.Kind, t.Key.Round)
+	r.SeparateEvaluations = !t.Spec.Declared.GroupsAreSets(t.Kind, t.Key.Round)
 	if len(u.Evaluations) > 0 {
 		work.Validates = u.Evaluations[0].Examples > 0
 	} else if rows := w.Trainer.Source(); rows != nil {

@@ -20,8 +20,8 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// answers has an entry for each test row. An answer is a probability or a number.
-type answers struct {
+// predictions has an entry for each test row. An answer is a probability or a number.
+type predictions struct {
 	Node   []string  `json:"node"`
 	Shared []float64 `json:"shared"`
 	Served []float64 `json:"served"`
@@ -58,15 +58,15 @@ func run(ctx context.Context, path string, files dataset.DataSettings, seed uint
 	if err != nil {
 		return err
 	}
-	all, err := answer(ctx, m, d)
+	all, err := predict(ctx, m, d)
 	if err != nil {
 		return err
 	}
 	return json.NewEncoder(os.Stdout).Encode(all)
 }
 
-// answer adapts the model to each node's rows, and has each test row answered by its own node.
-func answer(ctx context.Context, m *model.Model, d *dataset.Dataset) (all answers, err error) {
+// predict adapts the model to each node's rows, and has each test row answered by its own node.
+func predict(ctx context.Context, m *model.Model, d *dataset.Dataset) (all predictions, err error) {
 	p, validation := m.Predictor(), byNode(d.ValidationRows, d.ValidationOwners)
 	adjust := map[int32]func([]schemas.Row, []float32){} // none for a node without training rows
 	for node, train := range byNode(d.TrainRows, d.Columns[d.Natural]) {
@@ -91,9 +91,9 @@ func answer(ctx context.Context, m *model.Model, d *dataset.Dataset) (all answer
 }
 
 func byNode(rows []schemas.Row, owners []int32) map[int32][]schemas.Row {
-	dealt := map[int32][]schemas.Row{}
+	rowsByNode := map[int32][]schemas.Row{}
 	for i, node := range owners {
-		dealt[node] = append(dealt[node], rows[i])
+		rowsByNode[node] = append(rowsByNode[node], rows[i])
 	}
-	return dealt
+	return rowsByNode
 }

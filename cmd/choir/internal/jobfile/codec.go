@@ -28,7 +28,7 @@ func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 	return spec, err == nil
 }
 
-func (s *source) setsCompression() bool { return s.file.NamesCompression() }
+func (s *source) setsCompression() bool { return s.file.SetsCompression() }
 
 // protectRunningStats keeps a trainer's running statistics off the codec's coarse grids, and reports
 // whether it could.

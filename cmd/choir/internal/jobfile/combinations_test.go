@@ -134,7 +134,7 @@ func together(a, b string) string {
 }
 
 // refusal reads a job as choir job submit does. Any other error than a refusal fails the test.
-func refusal(t *testing.T, dir, lines string) (r *capability.Refusal) {
+func refusal(t *testing.T, dir, lines string) (r *capability.ConflictError) {
 	path := filepath.Join(dir, "job.yaml")
 	schema := "schema.yaml"
 	if strings.Contains(lines, trees) {

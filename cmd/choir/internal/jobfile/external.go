@@ -22,7 +22,7 @@ func (s *source) readExternal(j *job.Description, stderr io.Writer) ([]byte, err
 	if j.Architecture.Name != model.ExternalName {
 		return nil, nil
 	}
-	input, outputs := []int{1}, int(job.OwnData().Outputs)
+	input, outputs := []int{1}, int(job.TrainerDataSchema().Outputs)
 	if schema != nil {
 		view, err := jobspec.View(&j.Settings, schema)
 		if err != nil {

@@ -25,7 +25,7 @@ func readImageSet(
 		return nil, err
 	}
 	defer file.Close()
-	plain := &lineLimitWriter{maxLines: jobspec.MostPublicRows(schema)}
+	plain := &lineLimitWriter{maxLines: jobspec.MaxPublicRows(schema)}
 	rows, _, err := format.Plain(file, path, schema, how, plain)
 	switch {
 	case err != nil:

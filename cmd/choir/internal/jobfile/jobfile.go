@@ -162,7 +162,7 @@ func newSubmission(
 			jobspec.Declare(s.Spec).Family.Name, s.Spec.Rounds, j.Rounds)
 	}
 	view, _ := jobspec.View(&j.Settings, s.schema) // resolve has reported its error
-	if note := jobspec.Unread(view); note != "" {
+	if note := jobspec.UnusedColumnsNote(view); note != "" {
 		fmt.Fprintf(stderr, "%s: %s\n", path, note)
 	}
 	s.Resolved = j.HasDefaultSettings() || j.Rounds == 0 && s.Spec.MinGainPpm > 0

@@ -28,10 +28,10 @@ func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
 	runs, rounds := j.Declared.Runs(s.Spec)
 	t := protect.Training{Privacy: j.Privacy, Schema: j.Schema, Network: j.Network,
 		Rounds: runs * rounds, Nodes: int(nodes)}
-	if text := t.Drowned(protect.UsualUnits); text != "" {
+	if text := t.NoiseWarning(protect.DefaultUnits); text != "" {
 		return "warning: " + text
 	}
-	if text := t.Demand(); text != "" {
+	if text := t.UnitsWarning(); text != "" {
 		return "note: " + text
 	}
 	return ""

@@ -25,9 +25,9 @@ func (s *source) resolve() (*choirv1.JobSpec, error) { return s.resolveFor(proto
 func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	named := s.file.Protocol
 	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
-		Earlier:    !protocol.TunedDefaults.In(version),
-		SharedOnly: !protocol.PersonalModels.In(version),
-		Coarse:     s.coarseMayBeDefault && (named == 0 || protocol.CoarseHistograms.In(named))}
+		LegacyDefaults: !protocol.TunedDefaults.In(version),
+		SharedOnly:     !protocol.PersonalModels.In(version),
+		Coarse:         s.coarseMayBeDefault && (named == 0 || protocol.CoarseHistograms.In(named))}
 	if spec, ok := s.withDefaultCodec(basis); ok {
 		return spec, nil
 	}

@@ -20,14 +20,14 @@ func (s *Submission) TrafficNote() string {
 	c := traffic.Of(j)
 	note := fmt.Sprintf("a round costs each node about %s down and %s up",
 		format.Bytes(c.Down), format.Bytes(c.Up))
-	if c.AtMost {
+	if c.UpperBound {
 		note = fmt.Sprintf("a round costs each node about %s down, and up to %s up",
 			format.Bytes(c.Down), format.Bytes(c.Up))
 	}
 	if c.First > c.Down {
 		note += fmt.Sprintf(", after a first download of %s", format.Bytes(c.First))
 	}
-	if coded, ok := s.withCodec(); ok && traffic.WantsCodec(j) {
+	if coded, ok := s.withCodec(); ok && traffic.BenefitsFromCodec(j) {
 		c = traffic.Of(coded)
 		note += fmt.Sprintf("; with compression: {codec: adaptive} it would be %s and at most %s",
 			format.Bytes(c.Down), format.Bytes(c.Up))

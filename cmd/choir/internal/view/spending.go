@@ -15,7 +15,7 @@ import (
 
 // WarnIfWeak prints a warning if epsilon and delta guarantee little.
 func WarnIfWeak(w io.Writer, epsilon, delta float64) {
-	if why := protect.Weakness(epsilon, delta); why != "" {
+	if why := protect.WeakGuaranteeWarning(epsilon, delta); why != "" {
 		fmt.Fprintln(w, "choir: warning:", why)
 	}
 }

@@ -45,7 +45,7 @@ func (v *maxShareView) text() []string {
 	case v.Unknown:
 		return []string{fmt.Sprintf("%s reaches weight_cap, so its share of the masked sum of round %d "+
 			"is unknown; raise the cap to see it, or bound it on the node", v.Node, v.Round), uncapped}
-	case v.Share <= weight.Dominant:
+	case v.Share <= weight.DominantShare:
 		return []string{fmt.Sprintf("a node with at most weight_cap rows can be at most %d %% of a "+
 			"masked sum", percent), uncapped}
 	case v.Left:

@@ -34,7 +34,7 @@ func newPlanView(s *choirv1.JobStatus) *planView {
 	}
 	// A file that left these out would get the codec and coarse histograms.
 	p.Compression.Codec = cmp.Or(p.Compression.Codec, job.NoCodec)
-	job.NameHistograms(&p.Settings)
+	job.SetExactHistograms(&p.Settings)
 	if s.ReleasesBest {
 		p.Release = job.ReleaseBest
 	}

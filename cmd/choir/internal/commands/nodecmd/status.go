@@ -193,7 +193,7 @@ func printShares(out io.Writer, sent []node.Sent) {
 		last[x.Job] = cmp.Or(x.Share, last[x.Job])
 	}
 	for _, job := range slices.Sorted(maps.Keys(last)) {
-		if last[job] > weight.Dominant {
+		if last[job] > weight.DominantShare {
 			fmt.Fprintf(out, "can be %d %% of a masked sum of job %s, so masks may hide little; "+
 				"policy.max_share bounds that, with a weight_cap in the job\n", weight.Percent(last[job]), job)
 		}

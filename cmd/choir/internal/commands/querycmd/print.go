@@ -121,7 +121,7 @@ func (c *Command) resultTable(r *result) (s resultTable) {
 		s.lines = append(s.lines, append(slices.Clone(cell.Group), formatInt(cell.Rows), formatInt(cell.Nodes)))
 	}
 	for i, m := range measures {
-		add := func(statistic string, of func(query.Measured) string) {
+		add := func(statistic string, of func(query.MeasureResult) string) {
 			s.head = append(s.head, columnHeader{statistic, m.Column})
 			for k, cell := range t.Cells {
 				s.lines[k] = append(s.lines[k], of(cell.Measures[i]))
@@ -129,17 +129,17 @@ func (c *Command) resultTable(r *result) (s resultTable) {
 		}
 		lacks := func(c query.Cell) bool { return c.Measures[i].Values != c.Rows }
 		if c.Output == "csv" || slices.ContainsFunc(t.Cells, lacks) {
-			add("values", func(m query.Measured) string { return formatInt(m.Values) })
-			add("nodes", func(m query.Measured) string { return formatInt(m.Nodes) })
+			add("values", func(m query.MeasureResult) string { return formatInt(m.Values) })
+			add("nodes", func(m query.MeasureResult) string { return formatInt(m.Nodes) })
 		}
 		if m.Sum && (c.Resume != "" || slices.Contains(c.Sum, m.Column)) {
-			add("sum", func(m query.Measured) string { return string(m.Sum) })
+			add("sum", func(m query.MeasureResult) string { return string(m.Sum) })
 		}
 		if m.Sum && (c.Resume != "" || slices.Contains(c.Mean, m.Column)) {
 			add("mean", c.formatMean)
 		}
 		for _, percent := range m.Percents {
-			add("p"+formatFloat(percent), func(m query.Measured) string { return formatQuantile(m, percent) })
+			add("p"+formatFloat(percent), func(m query.MeasureResult) string { return formatQuantile(m, percent) })
 		}
 	}
 	return s
@@ -151,12 +151,12 @@ func (c *Command) summaryTable(r *result) resultTable {
 	for _, statistic := range strings.Fields("column value rows nodes mean p25 p50 p75") {
 		s.head = append(s.head, columnHeader{statistic: statistic})
 	}
-	add := func(column, value string, rows, nodes int64, m query.Measured) {
+	add := func(column, value string, rows, nodes int64, m query.MeasureResult) {
 		s.lines = append(s.lines, []string{column, value, formatInt(rows), formatInt(nodes), c.formatMean(m),
 			formatQuantile(m, 25), formatQuantile(m, 50), formatQuantile(m, 75)})
 	}
 	for _, all := range r.Tables[0].Cells {
-		add("(all)", "", all.Rows, all.Nodes, query.Measured{})
+		add("(all)", "", all.Rows, all.Nodes, query.MeasureResult{})
 		for _, m := range all.Measures {
 			add(m.Column, "", m.Values, m.Nodes, m)
 		}
@@ -167,7 +167,7 @@ func (c *Command) summaryTable(r *result) resultTable {
 			cells = mergeDays(cells)
 		}
 		for _, cell := range cells {
-			add(t.By[0], cell.Group[0], cell.Rows, cell.Nodes, query.Measured{})
+			add(t.By[0], cell.Group[0], cell.Rows, cell.Nodes, query.MeasureResult{})
 		}
 	}
 	return s
@@ -198,7 +198,7 @@ func formatFloat(x float64) string {
 }
 
 // formatMean has all digits for programs. People get six, and at least two after the point.
-func (c *Command) formatMean(m query.Measured) string {
+func (c *Command) formatMean(m query.MeasureResult) string {
 	switch {
 	case m.Mean == nil:
 		return ""
@@ -211,7 +211,7 @@ func (c *Command) formatMean(m query.Measured) string {
 	return formatFloat(x)
 }
 
-func formatQuantile(m query.Measured, percent float64) string {
+func formatQuantile(m query.MeasureResult, percent float64) string {
 	i := slices.IndexFunc(m.Quantiles, func(q query.Quantile) bool { return q.Percent == percent })
 	if i < 0 {
 		return ""

@@ -1,0 +1,96 @@
+package fedavg
+
+import (
+	"cmp"
+
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
+	"choir.example/internal/job/mechanism"
+	"choir.example/model"
+)
+
+// explicitSettings is what the settings said and the algorithm does not keep. Refusals need it.
+type explicitSettings struct {
+	strategy, rule                    string // names
+	epochs, batch, local, compression bool   // whether they were set, apart from a codec
+	settings                          bool
+}
+
+// checkParts refuses parts of the algorithm that do not go together.
+func (a *Algorithm) checkParts() error {
+	l := a.Local
+	return capability.Check(
+		family.Part(a.Network.Family()), mechanism.Of(a.Privacy).Part, a.strategyPart(), a.rulePart(),
+		mechanism.MasksOf(a.Privacy).Part(),
+		capability.Setting("compression.sparse", a.Sparse, capability.OwnLengths),
+		capability.Setting("privacy.clip", a.Clip > 0, capability.Deltas),
+		capability.Setting("running", len(a.runningStats) > 0, capability.Trainer|capability.Rounds),
+		capability.Setting("settings", a.explicit.settings, capability.Trainer),
+		capability.Setting("local", a.explicit.local, capability.LocalSteps),
+		capability.Setting("local.clip", l.Clip > 0, capability.Native|capability.OwnSteps),
+		capability.Setting("local.schedule", l.Schedule != model.Schedule{}, capability.Native|capability.OwnSteps),
+		capability.Setting("local.optimiser", l.Optimiser != model.Optimiser{}, capability.Native|capability.OwnSteps),
+		capability.Setting("compression", a.explicit.compression, capability.OwnSteps),
+		// updates that arrive together may have begun with different steps, and would not add up
+		capability.Setting("compression.codec", a.Adaptive, capability.Rounds),
+		capability.Setting("local.logit_adjustment", l.LogitAdjustment, capability.Native|capability.ExactMetrics),
+		capability.Setting("local.negatives", l.Negatives > 0,
+			capability.Gradients|capability.Native|capability.ExactMetrics),
+		capability.Setting("local.epochs", a.explicit.epochs, capability.Epochs).WithAlternative("set privacy.steps"),
+		capability.Setting("local.batch", a.explicit.batch, capability.Epochs).WithAlternative("set privacy.sample_rate"),
+	)
+}
+
+func (a *Algorithm) strategyPart() capability.Part {
+	p := capability.Part{Role: capability.Strategy, Key: "strategy.name", Alternative: "use strategy fedavg",
+		Name:  "strategy " + cmp.Or(a.explicit.strategy, "of this job"),
+		Needs: capability.Gradients, Offers: capability.Rounds | capability.NoMemory}
+	needs := a.Strategy.Needs()
+	if _, ok := a.Strategy.(FedAvg); ok {
+		p.Needs = 0 // rounds that tally are what it would do
+	}
+	if _, ok := a.Strategy.(Personal); ok {
+		p.Needs, p.Alternative = p.Needs|capability.Native, "name a trainer's tensors in architecture.personal"
+	}
+	if _, ok := a.Strategy.(Asynchronous); ok {
+		p.Needs, p.Offers = p.Needs|capability.Deltas, p.Offers&^capability.Rounds
+	}
+	if needs.Each {
+		p.Needs |= capability.Deltas | capability.SingleUpdates
+	}
+	if needs.Public { // it trains on the server
+		p.Needs |= capability.Native
+	}
+	switch a.Strategy.(type) {
+	case FedAvg, FedSGD, FedAvgM, FedAdagrad, FedAdam, FedYogi:
+		if needs.Uniform && mechanism.Of(a.Privacy).Part.Needs&capability.OneGradient != 0 {
+			p.Alternative = "leave strategy.uniform out"
+		} else {
+			p.Offers |= capability.OneGradient
+		}
+	}
+	if needs.Memory > 0 {
+		p.Offers &^= capability.NoMemory
+	}
+	if _, ok := a.Strategy.(QFedAvg); ok { // it weighs a node by its loss, and weights are public
+		p.Needs |= capability.ExactMetrics | capability.SingleReports
+	}
+	return p
+}
+
+// checkUnclipped is the check of a strategy that does not offer capability.Clipping.
+func (a *Algorithm) checkUnclipped(name string) error {
+	return capability.Check(capability.Setting("privacy.clip", a.Clip > 0, capability.Clipping),
+		capability.Part{Role: capability.Strategy, Name: "strategy " + name, Alternative: "use strategy fedavg"})
+}
+
+func (a *Algorithm) rulePart() capability.Part {
+	p := capability.Setting("robust.rule", a.Rule != nil, capability.Deltas|capability.SingleUpdates).
+		WithAlternative("use rule mean")
+	p.Name = "robust rule " + cmp.Or(a.explicit.rule, "of this job")
+	if a.Trusts() {
+		// the server makes an update itself, which is never stale and has no node's memory
+		p.Needs |= capability.Native | capability.Rounds | capability.NoMemory
+	}
+	return p
+}

@@ -1,0 +1,40 @@
+package fedavg
+
+import "choir.example/model/kernel"
+
+// forEachTile calls f for one tile after the other. A tile has a row for each vector and kernel.Lanes
+// columns, which hold the coordinates from at on; the last tile may use fewer lanes. f may change
+// the tile.
+func forEachTile(vectors [][]int32, f func(at, lanes int, tile []int32)) {
+	// number of tiles filled together: reading long runs of one vector is faster than a little of
+	// each
+	const together = 8
+	size, length := len(vectors)*kernel.Lanes, len(vectors[0])
+	all := make([]int32, together*size)
+	for from := 0; from < length; from += together * kernel.Lanes {
+		to := min(from+together*kernel.Lanes, length)
+		for i, v := range vectors {
+			for at := from; at < to; at += kernel.Lanes {
+				row := all[(at-from)/kernel.Lanes*size+i*kernel.Lanes:][:kernel.Lanes]
+				copy(row, v[at:min(at+kernel.Lanes, to)])
+			}
+		}
+		for at := from; at < to; at += kernel.Lanes {
+			tile := all[(at-from)/kernel.Lanes*size:][:size]
+			f(at, min(kernel.Lanes, to-at), tile)
+		}
+	}
+}
+
+// meanOfRanks writes to out, coordinate by coordinate, the mean of the values with ranks lo to hi-1.
+func meanOfRanks(vectors [][]int32, lo, hi int, out []float64) {
+	network, count := kernel.NewNetwork(len(vectors), lo, hi), float64(hi-lo)
+	forEachTile(vectors, func(at, lanes int, tile []int32) {
+		network.Sort(tile)
+		var sum [kernel.Lanes]int64
+		kernel.AddRows(&sum, tile[lo*kernel.Lanes:hi*kernel.Lanes])
+		for i, s := range sum[:lanes] {
+			out[at+i] = float64(s) / count
+		}
+	})
+}

@@ -1,0 +1,84 @@
+package fedavg
+
+import (
+	"cmp"
+	"encoding/binary"
+
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/entropy"
+	"choir.example/internal/job/family"
+	"choir.example/model/codec"
+)
+
+// Bytes is the size of the update's numbers in a payload: the part that grows with the model.
+// Names, digests, signatures and encryption add some hundred bytes. A coded update is padded to
+// its size class.
+func (u *Update) Bytes() int {
+	f, scalars := u.format(), canon.Writer{}
+	f.writeScalars(&scalars, u)
+	n := intLen(u.Weight) + uintLen(len(u.Vectors)) + len(scalars.Buf)
+	for _, v := range u.Vectors {
+		switch {
+		case f.coded:
+			n += uintLen(len(v)) + entropy.Size(v)
+		case f.sparse:
+			runs, values := encodeRuns(v)
+			n += uintLen(len(v)) + intsLen(runs) + f.valuesLen(values)
+		default:
+			n += f.valuesLen(v)
+		}
+	}
+	if f.coded {
+		return entropy.PaddedSize(n)
+	}
+	return n
+}
+
+// valuesLen is the number of bytes that writeValues writes.
+func (f wireFormat) valuesLen(v []int32) int {
+	if f.bits == 0 {
+		return intsLen(v)
+	}
+	return uintLen(len(v)) + entropy.FixedSize(len(v), f.bits)
+}
+
+// intsLen is the number of bytes that writeInts writes.
+func intsLen(v []int32) int {
+	if len(v) == 0 {
+		return 1
+	}
+	return uintLen(len(v)) + 1 + codec.Width(v)*len(v)
+}
+
+func uintLen(n int) int { return len(binary.AppendUvarint(nil, uint64(n))) }
+
+func intLen(n int64) int { return len(binary.AppendVarint(nil, n)) }
+
+// ModelBytes is the number of bytes that a node downloads in a round: four for each parameter of
+// the model and of the vectors that the strategy shares with it. For trees it is an estimate.
+func (a *Algorithm) ModelBytes() int64 {
+	if f, ok := family.Of(a.Network.Family()).(family.Growing); ok {
+		n, _ := f.TypicalBytes()
+		return n
+	}
+	return 4 * (int64(a.Network.Size()) + int64(a.Size())*int64(a.Strategy.Needs().Shared))
+}
+
+// UpdateBytes estimates Update.Bytes before there is an update. It assumes that coordinates need
+// all bits of the grid, or what they usually need with the adaptive codec, and eight bytes for each
+// scalar.
+func (a *Algorithm) UpdateBytes() int64 {
+	if f, ok := family.ForTraining(a.Network.Family(), a.Coarse).(family.Growing); ok {
+		_, n := f.TypicalBytes()
+		return n
+	}
+	needs := a.Strategy.Needs()
+	bits := int64(cmp.Or(a.Grid.Bits, 24))
+	switch {
+	case a.Adaptive && a.Privacy.Protects():
+		bits = noisedBits
+	case a.Adaptive:
+		bits = 1
+	}
+	return int64(1+needs.Vectors)*((bits*int64(a.Size())+7)/8) + 8*int64(a.scalarCount())
+}

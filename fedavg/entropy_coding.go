@@ -1,0 +1,54 @@
+package fedavg
+
+import (
+	"slices"
+
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/entropy"
+)
+
+// A coded payload has all its lists of integers entropy-coded. Its length would tell something of
+// the node's data, so zeros fill it up to a size class. The node signs them, too.
+
+// writeCoded writes a count and the entropy-coded integers.
+func writeCoded[T int32 | int64](w *canon.Writer, v []T) {
+	w.Uint(uint64(len(v)))
+	w.Buf = entropy.Append(w.Buf, v)
+}
+
+// readCoded reads up to most counts that writeCoded wrote. An empty slice comes back as nil.
+func readCoded(r *canon.Reader, maxN int) []int64 {
+	n := wireFormat{coded: true}.readCount(r, maxN)
+	if n == 0 {
+		return nil
+	}
+	v := make([]int64, n)
+	for block := range slices.Chunk(v, blockLength) {
+		readBlocks(r, block)
+	}
+	return v
+}
+
+// readBlocks fills dst with the next integers of a coded list: whole blocks, or all that are left.
+func readBlocks[T int32 | int64](r *canon.Reader, dst []T) {
+	b := r.Peek(entropy.MaxEncodedLen[T](len(dst)))
+	if rest, err := entropy.Decode(dst, b); err != nil {
+		r.Fail("%v", err)
+	} else {
+		r.Next(len(b) - len(rest))
+	}
+}
+
+// writePadding fills a payload up to its size class.
+func writePadding(w *canon.Writer) {
+	w.Buf = append(w.Buf, make([]byte, entropy.PaddedSize(len(w.Buf))-len(w.Buf))...)
+}
+
+// readPadding reads what writePadding wrote after the first size bytes of a payload.
+func readPadding(r *canon.Reader, size int) {
+	for left := entropy.PaddedSize(size) - size; left > 0 && r.Err() == nil; left -= 4096 {
+		if slices.ContainsFunc(r.Next(min(left, 4096)), func(b byte) bool { return b != 0 }) {
+			r.Fail("the padding is not zero")
+		}
+	}
+}

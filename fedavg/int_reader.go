@@ -1,0 +1,178 @@
+package fedavg
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/entropy"
+	"choir.example/internal/encoding/intcodec"
+	"choir.example/model/codec"
+)
+
+// blockLength is how many integers of a vector are read or written at a time.
+const blockLength = 2 * entropy.Block
+
+// intReader reads a list of integers block by block: what writeInts wrote, unless it has decode.
+type intReader[T codec.Int] struct {
+	r                 *canon.Reader
+	length, width     int
+	read              int
+	lastBits, allBits uint64 // unions of bits, see intcodec.Unpack: of the last block, and of all so far
+	// fills a block from r in another format, and returns what stands for last
+	decode func(block []T) uint64
+}
+
+func newIntReader[T codec.Int](r *canon.Reader) *intReader[T] {
+	v := &intReader[T]{r: r, length: r.Len(1)}
+	if v.length == 0 {
+		return v
+	}
+	if b := r.Next(1); len(b) == 1 {
+		v.width = int(b[0])
+	}
+	if v.width < 1 || v.width > 8 {
+		r.Fail("integer width %d", v.width)
+	} else if v.length > r.Left()/v.width {
+		r.Fail("truncated")
+	}
+	if r.Err() != nil {
+		v.length = 0
+	}
+	return v
+}
+
+// next reads as many integers as fit into block. The result is empty at the end and after an error.
+func (v *intReader[T]) next(block []T) []T {
+	block = block[:min(len(block), v.length-v.read)]
+	if v.decode != nil && len(block) > 0 {
+		v.lastBits, v.read = v.decode(block), v.read+len(block)
+		if v.r.Err() != nil {
+			return nil
+		}
+		return block
+	}
+	body := v.r.Next(len(block) * v.width)
+	if len(body) == 0 {
+		return nil
+	}
+	v.lastBits = intcodec.Unpack(block, body, v.width)
+	v.allBits |= v.lastBits
+	if v.read += len(block); v.read == v.length {
+		if err := intcodec.CheckWidth[T](v.width, v.allBits); err != nil {
+			v.r.Fail("%v", err)
+		}
+	}
+	return block
+}
+
+// skipBlocks passes over whole blocks, except the last, as long as their width or their bits prove that
+// they lie within ±bound.
+func (v *intReader[T]) skipBlocks(bound int64) {
+	for v.decode == nil && v.length-v.read > blockLength && v.r.Err() == nil {
+		switch {
+		case v.width == 4:
+			bits := intcodec.BitUnion(v.r.Peek(4 * blockLength))
+			if bits >= uint64(bound) {
+				return
+			}
+			v.allBits |= bits
+		case v.width > 4 || 1<<(8*v.width-1) > bound || intcodec.CheckWidth[T](v.width, v.allBits) != nil:
+			return
+		}
+		v.r.Next(blockLength * v.width)
+		v.read += blockLength
+	}
+}
+
+// blocks yields the rest of the integers in block, each time with the index of the first.
+func (v *intReader[T]) blocks(block []T) iter.Seq2[int, []T] {
+	return func(yield func(int, []T) bool) {
+		for q := v.next(block); len(q) > 0 && yield(v.read-len(q), q); {
+			q = v.next(block)
+		}
+	}
+}
+
+// within reports whether the bits of the last block prove that it lies within ±bound.
+func (v *intReader[T]) within(bound int64) bool { return bound > 0 && v.lastBits < uint64(bound) }
+
+// buffered moves the integers, none of which is read yet, into memory. It returns a second reader.
+func (v *intReader[T]) buffered() *intReader[T] {
+	body := make([]byte, v.length*v.width)
+	_, _ = io.ReadFull(v.r, body) // the Reader keeps its error
+	second := *v
+	v.r, second.r = canon.NewReader(body), canon.NewReader(body)
+	return &second
+}
+
+// WriteTo writes what Encode returns, in pieces.
+func (s *Sum) WriteTo(to io.Writer) (n int64, err error) {
+	write := func(b []byte) {
+		if err == nil {
+			var k int
+			k, err = to.Write(b)
+			n += int64(k)
+		}
+	}
+	write(s.encode(func(w *canon.Writer) {
+		w.Uint(uint64(len(s.Vectors)))
+		for _, v := range s.Vectors {
+			w.Uint(uint64(len(v)))
+			if len(v) == 0 {
+				continue
+			}
+			width := codec.Width(v)
+			write(append(w.Buf, byte(width)))
+			for block := range slices.Chunk(v, blockLength) {
+				w.Buf = codec.PackWidth(w.Buf[:0], block, width)
+				write(w.Buf[1:])
+			}
+			w.Buf = w.Buf[:0]
+		}
+	}))
+	return n, err
+}
+
+// MergeFrom is DecodeSum and Merge without a second sum: it adds the encoded sum of size bytes
+// while it reads it from r. After an error the sum may hold a part of it, and must be discarded.
+func (s *Sum) MergeFrom(from io.Reader, size int64) error {
+	r := canon.NewStream(from, size, maxNonVectorBytes(len(s.Scalars), len(s.Evaluations)))
+	o, err := readSum(r, func(o *Sum) {
+		if o.Vectors = make([][]int64, readParts(r)); len(o.Vectors) != len(s.Vectors) {
+			r.Fail("%d vectors, want %d", len(o.Vectors), len(s.Vectors))
+		}
+		for i, v := range s.Vectors {
+			if err := mergeVector(v, newIntReader[int64](r), o.Weight*MaxQ); err != nil {
+				r.Fail("vector %d %v", i, err)
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if err := o.check(lengths(s.Vectors)); err != nil {
+		return fmt.Errorf("decode sum: %w", err)
+	}
+	return s.withoutVectors(func() error { return s.Merge(o) })
+}
+
+// mergeVector adds integers, which must lie within ±bound, to a vector.
+func mergeVector(sum []int64, v *intReader[int64], bound int64) error {
+	if v.length != len(sum) {
+		return fmt.Errorf("has length %d, want %d", v.length, len(sum))
+	}
+	for at, q := range v.blocks(make([]int64, min(blockLength, len(sum)))) {
+		if !v.within(bound) && !allWithin(q, bound) {
+			return errors.New("is outside ±weight·2^23")
+		}
+		acc := sum[at:][:len(q)]
+		for i, x := range q {
+			acc[i] += x
+		}
+	}
+	return nil
+}

@@ -1,0 +1,22 @@
+package jobspec
+
+import (
+	"crypto/sha256"
+
+	"choir.example/internal/encoding/canon"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// PreparedKeysDigest stands in for WorkDigest when nodes sign their keys for an attempt that is not open
+// yet. It takes the federation, job and kind from a task, and names no model.
+func PreparedKeysDigest(t *choirv1.Task, attempt *choirv1.RoundKey) [32]byte {
+	var w canon.Writer
+	w.String("choir/ahead/v1")
+	w.String(t.GetCluster())
+	w.String(attempt.GetJob())
+	w.Uint(attempt.GetRound())
+	w.Uint(uint64(attempt.GetAttempt()))
+	w.Int(int64(t.GetKind()))
+	w.Bytes(workOf(t.GetJob()))
+	return sha256.Sum256(w.Buf)
+}

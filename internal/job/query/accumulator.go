@@ -1,0 +1,273 @@
+package query
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/timezone"
+)
+
+// MinOwners is the fewest owners behind a figure that leaves a node. In a table without an owner
+// column it is the fewest rows.
+const MinOwners = 10
+
+// Accumulator fills a question's vector from the rows of one table.
+type Accumulator struct {
+	plan    *Plan
+	scalars []int64
+	filters []grouper
+	parts   []partLayout
+	days    *dayReader // nil if the question has no days
+
+	owners []int      // places of the owner columns in a row
+	seen   []ownerSet // by figure and owner column
+}
+
+type partLayout struct {
+	axes   []grouper
+	places []int // of the measures' values in a row
+}
+
+// grouper finds a row's group on an axis.
+type grouper struct {
+	axis
+	place  int   // of the value in a row
+	groups []int // by that value; nil for days
+}
+
+// ownerSet has the first different owners of a figure's rows.
+type ownerSet struct {
+	ids [MinOwners - 1]float64
+	n   uint8
+}
+
+func (s *ownerSet) add(id float64) {
+	if s.n == MinOwners || math.IsNaN(id) || slices.Contains(s.ids[:s.n], id) {
+		return
+	}
+	if int(s.n) < len(s.ids) {
+		s.ids[s.n] = id
+	}
+	s.n++
+}
+
+// Check refuses a question that a table cannot or must not answer. The table's own schema says what
+// its columns are, whatever the question's schema claims. The error tells nothing about rows.
+func (p *Plan) Check(table *schemas.Schema) error {
+	for _, name := range p.Columns() {
+		want, _ := column(p.Schema, name) // the plan has read it
+		own, err := column(table, name)
+		if err != nil {
+			return err
+		}
+		if err := allow(own, "the question takes it for one of kind "+string(want.Kind),
+			want.Kind); err != nil {
+			return err
+		}
+		if own.Part != want.Part {
+			return &ColumnError{name, "has another meaning in the question"}
+		}
+	}
+	return nil
+}
+
+// Memory returns the bytes that a tally and its payload take, at most.
+func (p *Plan) Memory() int64 { return 16*int64(p.length) + 80*int64(p.aggregates) }
+
+// NewAccumulator begins to count the rows of a table.
+func (p *Plan) NewAccumulator(table *schemas.Schema) (*Accumulator, error) {
+	if err := p.Check(table); err != nil {
+		return nil, err
+	}
+	t := &Accumulator{plan: p, scalars: make([]int64, p.length)}
+	place := func(name string) int {
+		from, _ := table.Place(name)
+		return from
+	}
+	for _, c := range table.Columns {
+		if c.Owner {
+			t.owners = append(t.owners, place(c.Name))
+		}
+	}
+	t.seen = make([]ownerSet, p.aggregates*len(t.owners))
+	for _, f := range p.filters {
+		t.filters = append(t.filters, grouperOf(axis{f.column, len(columnValues(f.column))}, table))
+	}
+	for _, part := range p.parts {
+		var own partLayout
+		for _, a := range part.axes {
+			own.axes = append(own.axes, grouperOf(a, table))
+		}
+		for _, m := range part.measures {
+			own.places = append(own.places, place(m.Column))
+		}
+		t.parts = append(t.parts, own)
+	}
+	if name := TimeColumn(p.Schema); p.columns[name] {
+		t.days = &dayReader{place(name), time.UTC}
+		if table.Zone() != "" {
+			zone, err := timezone.Load(table.Zone())
+			if err != nil {
+				return nil, err
+			}
+			t.days.zone = zone
+		}
+	}
+	return t, nil
+}
+
+// grouperOf matches a table's categories with those of an axis by name, as jobs do.
+func grouperOf(a axis, table *schemas.Schema) grouper {
+	s := grouper{axis: a}
+	s.place, _ = table.Place(a.column.Name)
+	switch a.column.Kind {
+	case schemas.Boolean:
+		s.groups = []int{0, 1}
+	case schemas.Category:
+		own, _ := column(table, a.column.Name) // Check has found it
+		alone := func(c *schemas.Column, grow bool) *schemas.Schema {
+			return &schemas.Schema{Label: table.Label, Grow: grow,
+				Columns: []schemas.Column{{Name: c.Name, Kind: c.Kind, Categories: c.Categories}}}
+		}
+		terms := schemas.NewTerms(alone(own, table.Grow), alone(a.column, false))
+		for i := range own.Categories {
+			group := terms.Convert(schemas.Row{float64(i)})[0]
+			if math.IsNaN(group) {
+				group = float64(a.listed)
+			}
+			s.groups = append(s.groups, int(group))
+		}
+	}
+	return s
+}
+
+// dayReader finds a row's day in the table's own zone. If the question could name the zone, two
+// questions could cut a day into minutes.
+type dayReader struct {
+	place int
+	zone  *time.Location
+}
+
+// noDay is the day of a row without a time.
+const noDay = math.MinInt32
+
+func (d *dayReader) of(row schemas.Row) int {
+	if d == nil {
+		return noDay
+	}
+	x := row[d.place]
+	t := schemas.StoredTime(x)
+	if t.IsZero() {
+		return noDay
+	}
+	year, month, day := t.Date()
+	switch float64(year*10_000 + int(month)*100 + day) {
+	case math.Floor(x), math.Floor(x / 1e4), math.Floor(x / 1e6): // such as 20260331: a local date
+		return DayOf(t)
+	}
+	return DayOf(t.In(d.zone))
+}
+
+// group returns the group of a row of some day.
+func (t *Accumulator) group(s *grouper, row schemas.Row, day int) int {
+	if s.groups != nil {
+		if x := row[s.place]; !math.IsNaN(x) {
+			return s.groups[int(x)]
+		}
+		return s.listed + 1
+	}
+	switch days := t.plan.Days; {
+	case day == noDay:
+		return s.listed + 1
+	case day < days.First || day > days.Last:
+		return s.listed
+	default:
+		return day - days.First
+	}
+}
+
+// Add counts a row of the table.
+func (t *Accumulator) Add(row schemas.Row) {
+	p, day := t.plan, t.days.of(row)
+	if p.Within != nil && (day < p.Within.First || day > p.Within.Last) {
+		return
+	}
+	for i := range t.filters {
+		if !p.filters[i].passes[t.group(&t.filters[i], row, day)] {
+			return
+		}
+	}
+	for i := range t.parts {
+		cell, axes := 0, t.parts[i].axes
+		for k := range axes {
+			cell = cell*axes[k].axis.groups() + t.group(&axes[k], row, day)
+		}
+		t.addToCell(&p.parts[i], cell, t.parts[i].places, row)
+	}
+}
+
+func (t *Accumulator) addToCell(p *part, cell int, places []int, row schemas.Row) {
+	own, figure := t.scalars[p.at+cell*p.width:], p.firstAggregate+cell*(1+len(p.measures))
+	t.count(own, figure, row)
+	for k := range p.measures {
+		m, x := &p.measures[k], row[places[k]]
+		if math.IsNaN(x) {
+			continue
+		}
+		t.count(own[m.at:], figure+1+k, row)
+		if m.Sum {
+			addTo(own[m.at+offsetRest:], x)
+		}
+		if len(m.Percents) > 0 {
+			for _, h := range t.plan.sketches[p.sketch+cell*p.sketches+m.sketch] {
+				t.scalars[h.bin(x)]++
+			}
+		}
+	}
+}
+
+func (t *Accumulator) count(own []int64, figure int, row schemas.Row) {
+	own[offsetCount]++
+	for i, place := range t.owners {
+		t.seen[figure*len(t.owners)+i].add(row[place])
+	}
+}
+
+// Scalars ends the tally, and returns its vector without the figures that too few owners are
+// behind. Rows that lack an owner may all be one person's, so they do not help a figure to stay.
+func (t *Accumulator) Scalars() []int64 {
+	for _, p := range t.plan.parts {
+		for cell := range p.cells {
+			own, figure := t.scalars[p.at+cell*p.width:], p.firstAggregate+cell*(1+len(p.measures))
+			t.suppressSmall(own, figure)
+			for k, m := range p.measures {
+				stays := t.suppressSmall(own[m.at:], figure+1+k)
+				if m.Sum && stays {
+					carry(own[m.at+offsetRest:])
+				} else if m.Sum {
+					clear(own[m.at+offsetRest:][:sumLen])
+				}
+				if len(m.Percents) > 0 && !stays {
+					for _, h := range t.plan.sketches[p.sketchOf(cell, m)] {
+						clear(t.scalars[h.at:][:h.bins()])
+					}
+				}
+			}
+		}
+	}
+	return t.scalars
+}
+
+// suppressSmall counts the node for a figure that may leave it, and clears the count of any other.
+func (t *Accumulator) suppressSmall(own []int64, figure int) (stays bool) {
+	few := func(s ownerSet) bool { return s.n < MinOwners }
+	if own[offsetCount] < MinOwners ||
+		slices.ContainsFunc(t.seen[figure*len(t.owners):][:len(t.owners)], few) {
+		own[offsetCount] = 0
+		return false
+	}
+	own[offsetNodes] = 1
+	return true
+}

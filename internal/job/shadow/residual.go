@@ -1,0 +1,133 @@
+package shadow
+
+import (
+	"encoding/binary"
+	"math"
+	"sort"
+
+	"choir.example/internal/encoding/entropy"
+	"choir.example/internal/encoding/raw"
+	"choir.example/model"
+)
+
+// A level names a step. Eight levels make an octave, and level 0 is the step 1.
+const (
+	minLevel     = -100 * 8
+	maxLevel     = 102 * 8
+	maxMagnitude = 1 << 100 // number of a model; the coarsest step rounds every gap to zero
+	// rmsPerStep is the root mean square of a gap over the finest step that it gets. A finer one would
+	// cost bytes and change nothing.
+	rmsPerStep = 32
+)
+
+// stepOf returns the step of a level. It has four significant bits.
+func stepOf(level int) float32 { return float32(math.Ldexp(float64(8+level&7), level>>3-3)) }
+
+// residual is what a shadow lacks of the exact model. Its arithmetic is the same on every processor.
+type residual struct {
+	shadow, exact []float32
+	spans         []span
+	rounded       int     // numbers in all spans
+	steps         []int32 // of one block
+}
+
+// span has numbers that are rounded, from from to to, and then some that are copied, up to end.
+type span struct{ from, to, end int }
+
+func newResidual(shadow, exact []byte, copied []model.Range) *residual {
+	g := &residual{shadow: raw.Floats(shadow), exact: raw.Floats(exact)}
+	at, n := 0, len(g.exact)
+	for _, r := range append(copied, model.Range{From: n, To: n}) {
+		if at < r.To {
+			g.spans, g.rounded = append(g.spans, span{at, r.From, r.To}), g.rounded+r.From-at
+		}
+		at = r.To
+	}
+	g.steps = make([]int32, min(blockSize, n))
+	return g
+}
+
+// difference rounds the gap to about the finest step that stays within the budget.
+func (g *residual) difference() (_ []byte, ok bool) {
+	rms, ok := g.rms()
+	if !ok {
+		return nil, false
+	}
+	budget := Budget(g.rounded)
+	level := minLevel + sort.Search(maxLevel-minLevel,
+		func(i int) bool { return float64(stepOf(minLevel+i)) >= rms/rmsPerStep })
+	level += sort.Search(min(maxLevel-level, 127),
+		func(i int) bool { return g.estimate(stepOf(level+i)) <= int64(budget) })
+	for range 2 {
+		if b, size := g.encode(stepOf(level), budget); size <= budget {
+			return b, true
+		}
+		level = min(level+1, maxLevel)
+	}
+	level += sort.Search(maxLevel-level, func(i int) bool { // the sample was misleading
+		_, size := g.encode(stepOf(level+i), budget)
+		return size <= budget
+	})
+	b, _ := g.encode(stepOf(level), budget)
+	return b, true
+}
+
+// rms returns the root mean square of the gap. ok is false if a number is too large.
+func (g *residual) rms() (_ float64, ok bool) {
+	sum := 0.0
+	for _, s := range g.spans {
+		for i, x := range g.exact[s.from:s.to] {
+			x, y := float64(x), float64(g.shadow[s.from+i])
+			if !(math.Abs(x) <= maxMagnitude && math.Abs(y) <= maxMagnitude) {
+				return 0, false
+			}
+			sum += float64((x - y) * (x - y))
+		}
+	}
+	return math.Sqrt(sum / float64(max(g.rounded, 1))), true
+}
+
+// round writes the nearest number of steps for each number from at on.
+func (g *residual) round(steps []int32, at int, step float32) {
+	exact, shadow, inverse := g.exact[at:][:len(steps)], g.shadow[at:][:len(steps)], 1/float64(step)
+	for i := range steps {
+		// at most fineness times the root of the count, so it fits
+		steps[i] = int32(math.RoundToEven(float64((float64(exact[i]) - float64(shadow[i])) * inverse)))
+	}
+}
+
+// estimate returns the bytes that a step costs, judged by evenly spread runs of numbers.
+func (g *residual) estimate(step float32) int64 {
+	const run = 128
+	stride := max(run, g.rounded/(blockSize/run)+1)
+	sample, skip := g.steps[:0], 0
+	for _, s := range g.spans {
+		at := s.from + skip
+		for ; at < s.to; at += stride {
+			n := min(run, s.to-at, cap(sample)-len(sample))
+			g.round(sample[len(sample):][:n], at, step)
+			sample = sample[:len(sample)+n]
+		}
+		skip = at - s.to
+	}
+	return int64(len(entropy.Append(nil, sample))) * int64(g.rounded) / int64(max(len(sample), 1))
+}
+
+// encode returns the difference for a step, and how many of its bytes are not copied numbers.
+func (g *residual) encode(step float32, budget int) (b []byte, size int) {
+	b = append(make([]byte, 0, budget+budget/8), version)
+	b = binary.LittleEndian.AppendUint32(b, math.Float32bits(step))
+	for _, s := range g.spans {
+		b = binary.AppendUvarint(b, uint64(s.to-s.from))
+		before := len(b)
+		for at := s.from; at < s.to; at += blockSize {
+			steps := g.steps[:min(blockSize, s.to-at)]
+			g.round(steps, at, step)
+			b = entropy.Append(b, steps)
+		}
+		size += len(b) - before
+		b = binary.AppendUvarint(b, uint64(s.end-s.to))
+		b = append(b, raw.Bytes(g.exact[s.to:s.end])...)
+	}
+	return append(b, 0, 0), size
+}

@@ -1,0 +1,125 @@
+package updatecodec
+
+import (
+	"fmt"
+	"slices"
+
+	"choir.example/fedavg"
+	"choir.example/model"
+	"choir.example/privacy/secagg"
+)
+
+// PendingUpdate is an update that waits on its node until the node knows its group.
+type PendingUpdate struct {
+	round               Round
+	update              *fedavg.Update
+	rotated             [][]float32 // in place of the update's vectors; may be nil
+	seed                uint64
+	separateEvaluations *PendingUpdate // the evaluations, if they have examples and the round is Apart
+}
+
+// NewPending checks and copies an update. seed is the node's in this round. It is the same in every
+// attempt, so that a retry gives the same model.
+func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error) {
+	if err := u.Check(r.Shape); err != nil {
+		return nil, err
+	}
+	h, rest := &PendingUpdate{round: r, seed: seed}, *u
+	if r.narrow() {
+		h.rotated, rest.Vectors = r.rotate(u), nil
+	}
+	h.update = rest.Clone()
+	for i := range h.update.Evaluations {
+		e := &h.update.Evaluations[i]
+		if n := r.extraSums(); len(e.Sums) > 0 && len(e.Sums) != n {
+			return nil, fmt.Errorf("evaluation %d: %d further sums, want %d", i, len(e.Sums), n)
+		}
+		e.Positives, e.Negatives = slices.Clone(e.Positives), slices.Clone(e.Negatives)
+		e.Sums = slices.Clone(e.Sums)
+	}
+	if r.SeparateEvaluations {
+		evaluations := h.update.Evaluations
+		if h.Evaluated() {
+			h.separateEvaluations = &PendingUpdate{update: &fedavg.Update{Weight: 1, Evaluations: evaluations}}
+		}
+		h.update.Evaluations = make([]model.Evaluation, len(evaluations))
+	}
+	return h, nil
+}
+
+// Weight is what the node announces with its keys.
+func (h *PendingUpdate) Weight() uint64 { return h.round.announcedWeight(h.update) }
+
+// Evaluated reports whether the update has evaluations, and all of them have examples.
+func (h *PendingUpdate) Evaluated() bool {
+	empty := func(e model.Evaluation) bool { return e.Examples == 0 }
+	return len(h.update.Evaluations) > 0 && !slices.ContainsFunc(h.update.Evaluations, empty)
+}
+
+// Encode masks the update, and returns the payload that the node signs. n must have opened the
+// boxes of the sharers. It masks only once.
+func (h *PendingUpdate) Encode(head fedavg.Header, n *secagg.Node, sharers secagg.Set) ([]byte, error) {
+	return h.EncodeIn(head, n, sharers, 0)
+}
+
+// EncodeIn is Encode for a node whose fixed set lies within its group; 0 stands for none.
+func (h *PendingUpdate) EncodeIn(
+	head fedavg.Header, n *secagg.Node, sharers, set secagg.Set,
+) ([]byte, error) {
+	second, err := h.maskInSet(n, set)
+	if err != nil {
+		return nil, fmt.Errorf("mask evaluation: %w", err)
+	}
+	g := n.Group()
+	f, err := h.round.ForRosterGroup(g).frame(g.Unit, g.Weights(sharers), g.Evaluates(sharers))
+	if err != nil {
+		return nil, fmt.Errorf("mask update: %w", err)
+	}
+	payload := slices.Grow(appendMaskedHeader(nil, head, h.update.Weight), f.layout.Size()+len(second))
+	if payload, err = n.Mask(payload, f.layout, h.input(f)); err != nil {
+		return nil, err
+	}
+	return append(payload, second...), nil
+}
+
+// input returns one pass over the update's numbers. It refuses a number that could wrap the sum.
+func (h *PendingUpdate) input(f *frame) secagg.Input {
+	u, weight := &updatePass{Update: h.update, rotated: h.rotated, seed: h.seed}, h.Weight()
+	return func(section, offset int, dst []int64) error {
+		field := &f.fields[section]
+		field.read(u, offset, dst)
+		minN, maxN := field.bounds(weight)
+		return field.check(offset, dst, minN, maxN)
+	}
+}
+
+// Unmasked returns what the masked updates of one group add up to, bit for bit, without any masks.
+// unit and evaluates are those of the group; see also Among. The error is secagg.ErrWrapped if the
+// sum does not fit its ring.
+func (r Round) Unmasked(unit uint64, evaluates bool, group ...*PendingUpdate) (*fedavg.Sum, error) {
+	var weights []uint64
+	for _, h := range group {
+		weights = append(weights, h.Weight())
+	}
+	f, err := r.frame(unit, weights, evaluates)
+	if err != nil {
+		return nil, err
+	}
+	var inputs []secagg.Input
+	for _, h := range group {
+		inputs = append(inputs, h.input(f))
+	}
+	one := make([]int64, chunkSize)
+	return f.sum(weights, func(section, offset int, dst []int64) error {
+		for _, input := range inputs {
+			clear(one[:len(dst)])
+			if err := input(section, offset, one[:len(dst)]); err != nil {
+				return err
+			}
+			for k := range dst {
+				dst[k] += one[k]
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,188 @@
+package simulate
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+
+	"choir.example/fedavg"
+	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/job/mechanism"
+	"choir.example/internal/job/updatecodec"
+	"choir.example/privacy/secagg"
+)
+
+// aggregator is what an experiment's encoding does in place of nodes and coordinators.
+type aggregator interface {
+	// needsAllUpdates reports whether add needs all updates of a round at once.
+	needsAllUpdates() bool
+	// add returns the sum of a round's updates, and the bytes that they take. It may use them up,
+	// and choose the next steps. The error may be secagg.ErrWrapped.
+	add(m *mathRound) (sum *fedavg.Sum, sent int64, err error)
+	// dropoutStep returns the step of a round at which a node drops out, or "" if it does so at once.
+	dropoutStep(seed uint64, name string) (step string)
+	// resolveGroups decides which of the updates that are in time enter the sum. Samplers call it
+	// concurrently.
+	resolveGroups(m *participation) error
+	// roundRequirements returns the minimum cohort and the attempts of a round at fidelity system.
+	roundRequirements() (minN, attempts int)
+	// formSets returns the sets of nodes over which evaluations are summed, or nil if any nodes do.
+	formSets(validates map[string]bool) ([][]string, error)
+	// updateBytes estimates the size of an update before there is one.
+	updateBytes() int64
+}
+
+// setUpAggregator chooses the carrier that the algorithm asks for.
+func (t *trial) setUpAggregator() error {
+	t.aggregator = plainAggregator{t}
+	if t.masks().On {
+		t.aggregator = &secureAggregator{trial: t, keys: map[string]secagg.Announcement{}}
+	}
+	return nil
+}
+
+func (t *trial) masks() mechanism.Masks { return mechanism.MasksOf(t.exp.Privacy) }
+
+// minGroupSize is the fewest updates that the encoding can add up.
+func (t *trial) minGroupSize() int {
+	if m := t.masks(); m.On {
+		return max(m.MinSumSize(), secagg.MinGroup)
+	}
+	return 1
+}
+
+// plainAggregator shows coordinators each update.
+type plainAggregator struct{ *trial }
+
+func (plainAggregator) needsAllUpdates() bool { return false }
+
+func (c plainAggregator) updateBytes() int64 { return c.algorithm.UpdateBytes() }
+
+func (c plainAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, err error) {
+	shape := c.algorithm.ShapeIn(uint64(m.number))
+	sum := fedavg.NewSum(shape)
+	for _, u := range m.updates {
+		if err = u.Check(shape); err == nil {
+			err = sum.Add(u.Update)
+		}
+		if err != nil {
+			return nil, 0, fmt.Errorf("%s: %w", u.Node, err)
+		}
+		sent += int64(u.Bytes())
+	}
+	return sum, sent, nil
+}
+
+// secureAggregator forms the groups of a masked round and rounds as its nodes do. It leaves out the
+// masks themselves, which cancel.
+type secureAggregator struct {
+	*trial
+	mu   sync.Mutex                     // guards keys
+	keys map[string]secagg.Announcement // by node; made once, because no secret is ever used
+}
+
+const allNodes = ^secagg.Set(0)
+
+func (*secureAggregator) needsAllUpdates() bool { return true }
+
+func (c *secureAggregator) updateBytes() int64 {
+	return updatecodec.Training(c.algorithm, 2).TypicalBytes() // round 1 may be one that counts
+}
+
+func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure error) {
+	r, held := updatecodec.Training(c.algorithm, uint64(m.number)), map[string]*updatecodec.PendingUpdate{}
+	r.Steps = m.steps
+	var members []secagg.Member
+	for i, u := range m.updates {
+		own := r
+		if !c.exp.Privacy.Protects() { // otherwise the weight is a noised count
+			own = r.SetCoarseWeight(u.Update)
+		}
+		h, err := own.NewPending(u.Update, c.nodeSeed(m.number, u.Node))
+		if err != nil {
+			return nil, 0, fmt.Errorf("%s: %w", u.Node, err)
+		}
+		held[u.Node], m.updates[i].Update = h, nil // h has a copy
+		members = append(members, secagg.Member{Name: u.Node, Weight: h.Weight()})
+	}
+	roster, err := c.formGroups(m.number, members)
+	if err != nil {
+		return nil, 0, err
+	}
+	all, counted := fedavg.NewSum(r.Shape), map[string]bool{}
+	for _, p := range c.participation(m.number).counted() {
+		counted[p.name] = true
+	}
+	for _, g := range roster.Groups {
+		var group []*updatecodec.PendingUpdate
+		var weights []uint64
+		for _, member := range g.Members {
+			if counted[member.Name] {
+				group, weights = append(group, held[member.Name]), append(weights, member.Weight)
+			}
+		}
+		if len(group) == 0 {
+			continue
+		}
+		sent += int64(len(group)) * r.ForRosterGroup(g).MaskedBytes(g.Unit, false, g.Weights(allNodes)...)
+		sum, err := r.ForRosterGroup(g).Unmasked(g.Unit, false, group...)
+		if err == nil {
+			m.nextSteps, err = r.NextSteps(m.nextSteps, sum, weights), all.Merge(sum)
+		}
+		failure = cmp.Or(failure, err) // the other groups have sent their bytes all the same
+	}
+	return all, sent, failure
+}
+
+func membersOf(nodes []participant) (members []secagg.Member) {
+	for _, p := range nodes {
+		members = append(members, secagg.Member{Name: p.name, Weight: 1})
+	}
+	return members
+}
+
+// formGroups forms groups as a federation's leader does.
+func (c *secureAggregator) formGroups(round int, members []secagg.Member) (*secagg.Roster, error) {
+	var nodes []*secagg.Announcement
+	for _, m := range members {
+		a, err := c.announcement(m.Name)
+		if err != nil {
+			return nil, err
+		}
+		a.Weight = m.Weight
+		nodes = append(nodes, &a)
+	}
+	sets := secagg.Sets{Whole: c.groupsAreSets(round)}
+	roster, _, _ := sets.Arrange(jobName, [32]byte{}, updatecodec.Terms(c.masks()), nodes)
+	return roster, nil
+}
+
+// announcement returns a node's keys, which only have to differ from the others'.
+func (c *secureAggregator) announcement(name string) (secagg.Announcement, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a, ok := c.keys[name]; ok {
+		return a, nil
+	}
+	var seed [32]byte
+	copy(seed[:], name)
+	key := ed25519.NewKeyFromSeed(seed[:])
+	n, err := secagg.NewNode(secagg.Config{Key: key, Weight: 1, Job: updatecodec.Terms(c.masks())},
+		rand.NewChaCha8(seed))
+	if err != nil {
+		return secagg.Announcement{}, err
+	}
+	a, err := secagg.ReadKeys([32]byte{}, name, key.Public().(ed25519.PublicKey), n.Keys())
+	if err != nil {
+		return secagg.Announcement{}, err
+	}
+	c.keys[name] = *a
+	return *a, nil
+}
+
+// nodeSeed returns the seed of a node in a round, as the node derives it.
+func (t *trial) nodeSeed(round int, name string) uint64 {
+	return seeds.Derive("choir/node/v1", t.seed(round), name, uint64(round))
+}

@@ -1,0 +1,144 @@
+package dataset
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/schemas"
+	"choir.example/model/data"
+)
+
+// loadUserRows reads the user's own rows from a file, and their schema.
+func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
+	if s.Path == "" || s.Schema == "" {
+		return nil, errors.New("want path, the file of rows, and schema, the file that describes its columns; choir data schema --draft FILE writes one")
+	}
+	schema, err := l.schema(s.Schema)
+	if err != nil {
+		return nil, setting.At("schema", err)
+	}
+	own := rowReader{schema: schema}
+	if own.format, own.how, err = s.Read.How(); err != nil {
+		return nil, setting.In("read", err)
+	}
+	digests := fileDigests(s, schema)
+	found, lines := &rowsWithOwners{schema: schema, natural: s.By}, []int(nil)
+	if found.all, lines, err = own.read(l, "path", s.Path); err != nil {
+		return nil, err
+	}
+	var testLines []int
+	if s.Test != "" {
+		if found.test, testLines, err = own.read(l, "test", s.Test); err != nil {
+			return nil, err
+		}
+	}
+	if s.By != "" {
+		if found.owners, found.names, err = own.owners(s.Path, s.By, lines, nil); err != nil {
+			return nil, err
+		}
+	}
+	if s.By != "" && s.Test != "" { // a file of test rows need not name their owners
+		if more, names, err := own.owners(s.Test, s.By, testLines, found.names); err == nil {
+			found.owners, found.names = append(found.owners, more...), names
+		}
+	}
+	found.addRowDigests(digests)
+	if err := l.encode(schema, slices.Concat(found.all, found.test)); err != nil {
+		return nil, err
+	}
+	d, err := found.split(seed)
+	if err != nil {
+		return nil, err
+	}
+	d.Digests = digests
+	return d, nil
+}
+
+// encode puts vectors in place of the texts of columns with an encoder.
+func (l *Loader) encode(s *schemas.Schema, rows []schemas.Row) error {
+	i := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Encoder != "" })
+	switch {
+	case i < 0:
+		return nil
+	case l.Encode == nil:
+		return setting.Errorf("schema", ": column %s names an encoder, and this program runs none; "+
+			"use choir simulate", s.Columns[i].Name)
+	}
+	return l.Encode(s, rows)
+}
+
+// rowReader reads files in the format that the settings describe.
+type rowReader struct {
+	schema *schemas.Schema
+	format data.Format
+	how    readers.CSV
+}
+
+// withFile opens the file or the folder of images that an option names, and reads it.
+func (o *rowReader) withFile(key, path string, read func(io.Reader, readers.CSV) error) error {
+	how := o.how
+	f, err := how.Open(path, o.schema)
+	if err != nil {
+		return setting.In(key, err)
+	}
+	defer f.Close()
+	return setting.At(key, read(f, how))
+}
+
+// read returns the rows of a file with their line numbers, and reports doubtful ones.
+func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines []int, err error) {
+	all = []schemas.Row{} // an empty file has rows, too: none
+	err = o.withFile(key, path, func(f io.Reader, how readers.CSV) error {
+		skipped, err := o.format.Read(f, path, o.schema, how, func(line int, row schemas.Row) error {
+			all, lines = append(all, row), append(lines, line)
+			return nil
+		})
+		if err == nil && l.Doubtful != nil && (skipped.Rows > 0 || len(skipped.Doubts) > 0 ||
+			len(skipped.Warnings) > 0 || skipped.OneLabel != "") {
+			l.Doubtful(path, skipped)
+		}
+		return err
+	})
+	return all, lines, err
+}
+
+// owners reads the column that names the owners of the rows on these lines. It returns groups in
+// order of first appearance, after those of the earlier names, and the names of all.
+func (o *rowReader) owners(
+	path, by string, lines []int, earlier []string,
+) (owners []int32, names []string, err error) {
+	byLine := map[int]string{}
+	err = o.withFile("path", path, func(f io.Reader, how readers.CSV) error {
+		return o.format.ColumnOf(f, path, o.schema, how, by, func(line int, text string) error {
+			byLine[line] = text
+			return nil
+		})
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	numbers, names := map[string]int32{}, slices.Clone(earlier)
+	for i, name := range names {
+		numbers[name] = int32(i)
+	}
+	for _, line := range slices.Sorted(slices.Values(lines)) {
+		// rows may be in a different order than in the file
+		text := byLine[line]
+		if text == "" {
+			return nil, nil, setting.At("path",
+				fmt.Errorf("%s:%d: column %s, which names the row's owner, is empty", path, line, by))
+		}
+		if _, known := numbers[text]; !known {
+			numbers[text], names = int32(len(numbers)), append(names, text)
+		}
+	}
+	owners = make([]int32, len(lines))
+	for i, line := range lines {
+		owners[i] = numbers[byLine[line]]
+	}
+	return owners, names, nil
+}

@@ -1,0 +1,217 @@
+package demo
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
+	"choir.example/model"
+	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Score has a model's metrics on held-out rows.
+type Score struct {
+	AUC      float64 `json:"auc"`
+	Accuracy float64 `json:"accuracy"`
+}
+
+// Measure computes the exact AUC and accuracy on rows of a model for a yes-or-no label.
+func Measure(m *model.Model, rows []schemas.Row) Score {
+	outputs, y := predict(m, rows)
+	return Score{AUC: model.ExactAUC(outputs, y),
+		Accuracy: model.Measure(outputs, 1, y).Accuracy()}
+}
+
+// predict returns a model's outputs for rows, and their labels.
+func predict(m *model.Model, rows []schemas.Row) (outputs, y []float32) {
+	x, y := m.Statistics.Matrix(rows)
+	outputs = make([]float32, len(y)*m.Network.Outputs())
+	in, out, share := m.Network.Inputs(), m.Network.Outputs(), len(y)/runtime.GOMAXPROCS(0)+1
+	var wg sync.WaitGroup
+	for from := 0; from < len(y); from += share {
+		to := min(from+share, len(y))
+		wg.Go(func() { m.Predictor().Predict(x[from*in:to*in], outputs[from*out:to*out]) })
+	}
+	wg.Wait()
+	return outputs, y
+}
+
+// evaluate measures models, each on its own parts, as if they were one. They share their statistics.
+func (d *Description) evaluate(models []*model.Model, parts []datasets.Parts) (t Training, err error) {
+	labelTask, err := task.OfModel(models[0])
+	if err != nil {
+		return t, err
+	}
+	var outputs, y []float32
+	var sum model.Evaluation
+	for i, m := range models {
+		p := parts[i]
+		owned := schemas.NewHoldings(m.Schema, slices.Concat(p.Train, p.Validation, p.Held))
+		out, labels := predict(m, p.Held)
+		task.LeaveOut(out, task.RuledOut(labelTask, owned.Before(p.Held)))
+		outputs, y = append(outputs, out...), append(y, labels...)
+		e, err := task.EvaluateRows(m, p.Validation, owned)
+		if err != nil {
+			return t, err
+		}
+		sum.Add(e)
+	}
+	values, err := labelTask.Score(outputs, y)
+	if err != nil {
+		return t, err
+	}
+	for i, v := range task.Values(labelTask, &sum) {
+		if v != task.Unknown {
+			f := labelTask.Figures()[i]
+			t.Validation = append(t.Validation, Figure{Key: f.Key, Title: f.Title, Value: float64(v) / 1e6})
+		}
+	}
+	t.Held = d.shownMetrics(values)
+	return t, nil
+}
+
+// shownMetrics returns the figures that the demo shows.
+func (d *Description) shownMetrics(values []task.Value) (chosen []Figure) {
+	for _, f := range d.metrics {
+		for _, v := range values {
+			if v.Key == f.Key {
+				f.Value = v.Value
+				chosen = append(chosen, f)
+			}
+		}
+	}
+	return chosen
+}
+
+// findMetric returns the figure with a key; 0 if there is none.
+func findMetric(all []Figure, key string) float64 {
+	for _, f := range all {
+		if f.Key == key {
+			return f.Value
+		}
+	}
+	return 0
+}
+
+// toCompared is for programs that know only yes-or-no labels.
+func (t Training) toCompared() Compared {
+	return Compared{t.score(), toValidated(t.Validation)}
+}
+
+func (t Training) score() Score {
+	return Score{findMetric(t.Held, "auc"), findMetric(t.Held, "accuracy")}
+}
+
+func toValidated(f []Figure) Validated { return Validated{findMetric(f, "auc"), findMetric(f, "loss")} }
+
+// evaluateVariants fetches each released variant, and measures it on the held-out rows of all nodes.
+func (d *demo) evaluateVariants(ctx context.Context) error {
+	d.progress("measuring the variants")
+	rel, err := d.f.Operator().GetRelease(ctx, &choirv1.ReleaseRequest{Model: d.spec.Model})
+	if err != nil {
+		return fmt.Errorf("get release: %w", err)
+	}
+	all := []datasets.Parts{poolRows(d.parts)}
+	for _, v := range rel.Variants {
+		if !v.Published {
+			d.result.Problems = append(d.result.Problems,
+				fmt.Sprintf("variant %s was withheld: %s", v.Name, v.Reason))
+			continue
+		}
+		body, err := d.f.Blob(ctx, v.Blob)
+		if err != nil {
+			return fmt.Errorf("get variant %s: %w", v.Name, err)
+		}
+		m, err := model.Decode(body)
+		if err != nil {
+			return fmt.Errorf("variant %s: %w", v.Name, err)
+		}
+		if err := d.saveModel(d.spec.Model+"-"+v.Name+".safetensors", body); err != nil {
+			return err
+		}
+		evaluated, err := d.description.evaluate([]*model.Model{m}, all)
+		if err != nil {
+			return fmt.Errorf("measure variant %s: %w", v.Name, err)
+		}
+		lat, score := latency(m, all[0].Held), evaluated.score()
+		found := DemoVariant{
+			Name: v.Name, Bytes: len(body), AUC: score.AUC, Accuracy: score.Accuracy, P50: lat.P50,
+			P99: lat.P99, Digest: fmt.Sprintf("%x", v.Blob), Figure: evaluated.Held[0],
+		}
+		d.result.Released = append(d.result.Released, found)
+		if v.Name != "student" {
+			d.result.Variants = append(d.result.Variants, found)
+		}
+		if v.Name == "float32" {
+			evaluated.Key, evaluated.Name = "federated", "the federation"
+			d.result.Trained = slices.Insert(d.result.Trained, 0, evaluated)
+			d.addCurvePoint(d.cfg.Rounds, v.Evaluation)
+			if p := d.result.Privacy; p != nil {
+				p.MeanRatio, _ = eval.MeanRatioOfRows(m.Predictor().Predict, m.Network.Outputs(),
+					m.Statistics, all[0].Held) // the demo's rows have purchases
+			}
+			if d.result.HistogramGap, err = histogramGap(m, all[0].Validation); err != nil {
+				return err
+			}
+		}
+	}
+	var bytes, updates int64
+	for _, p := range d.result.Sent {
+		bytes, updates = bytes+p.Bytes, updates+int64(p.Updates)
+	}
+	d.result.Uplink = bytes / max(updates, 1)
+	return d.saveItemNames()
+}
+
+// histogramGap is the difference between a model's exact first figure and the one from sums, on rows.
+func histogramGap(m *model.Model, rows []schemas.Row) (float64, error) {
+	labelTask, err := task.OfModel(m)
+	if err != nil {
+		return 0, err
+	}
+	outputs, y := predict(m, rows)
+	values, err := labelTask.Score(outputs, y)
+	if err != nil {
+		return 0, err
+	}
+	sum := labelTask.Measure(outputs, y)
+	summed := task.Values(labelTask, &sum)[0]
+	for _, v := range values {
+		if v.Key == labelTask.Figures()[0].Key && summed != task.Unknown {
+			return math.Abs(float64(summed)/1e6 - v.Value), nil
+		}
+	}
+	return 0, nil // the rows do not have this figure
+}
+
+// Latency has quantiles of times in microseconds.
+type Latency struct{ P50, P99 float64 }
+
+// latency times single predictions, including the computation of features, in this goroutine.
+func latency(m *model.Model, rows []schemas.Row) Latency {
+	p := m.Predictor()
+	x, z := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())
+	times := make([]time.Duration, 0, 4000)
+	for i := range cap(times) + 200 {
+		start := time.Now()
+		m.Statistics.Features(rows[i%len(rows)], x)
+		p.Predict(x, z)
+		if i >= 200 { // the first ones warm up the caches
+			times = append(times, time.Since(start))
+		}
+	}
+	return quantiles(times)
+}
+
+func quantiles(times []time.Duration) Latency {
+	at := func(q float64) float64 { return float64(eval.UpperQuantile(times, q)) / 1e3 }
+	return Latency{at(0.5), at(0.99)}
+}

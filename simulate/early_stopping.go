@@ -1,0 +1,211 @@
+package simulate
+
+import (
+	"context"
+	"slices"
+
+	"choir.example/fedavg"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/eval/stopping"
+	"choir.example/internal/job"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/mechanism"
+	"choir.example/model"
+	"choir.example/model/task"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// An experiment compares its rounds as a job does. The nodes of a round evaluate the model of the
+// round before, and after the last round they evaluate the last model and the best one.
+
+// StopEarly ends a run when its models no longer improve on the nodes' validation examples. The
+// keys are those of a job.
+type StopEarly struct {
+	// number of rounds without improvement that end the run; 0 means never
+	Patience int `json:"patience,omitempty" yaml:"patience"`
+	// smallest improvement that counts, as a share of the metric, such as 0.001
+	MinGain float64 `json:"min_gain,omitempty" yaml:"min_gain"`
+}
+
+// Validation holds the metrics of a round's model on the nodes' validation examples.
+type Validation struct {
+	Round int `json:"round"`
+	// the task's first metric, such as AUC; nil if the examples do not give it
+	Value *float64 `json:"value,omitempty"`
+	Loss  float64  `json:"loss"`
+}
+
+// bestRoundState is what a trial knows about its rounds. Snapshots keep it.
+type bestRoundState struct {
+	// of every round so far. The last point belongs to the next round, so it decides nothing yet.
+	Curve  []stopping.Point `json:"curve"`
+	Best   stopping.Point   `json:"best"`
+	Worse  uint32           `json:"worse"` // evaluated rounds since Best
+	Models struct {
+		Best, Last []float32
+	} `json:"models"`
+	// of a masked experiment: no set gave an evaluation for the last point of Curve
+	Blind bool `json:"blind,omitempty"`
+}
+
+// validator evaluates models on the nodes' validation examples.
+type validator struct {
+	bestRoundState
+	sets    []validationSet // by node
+	sampler *cohortSampler  // a round ahead of the trial's
+	fixed   [][]string      // the nodes' fixed sets, if updates are masked
+}
+
+// roundComparisonKey returns the key by which the experiment compares its rounds, or "".
+func (x *Experiment) roundComparisonKey() string {
+	switch {
+	case x.StopEarly.Patience > 0:
+		return "stop_early"
+	case x.Release == job.ReleaseBest:
+		return "release"
+	}
+	return ""
+}
+
+// setUpValidator prepares the comparison of rounds, if the experiment wants it.
+func (t *trial) setUpValidator() (err error) {
+	key := t.exp.roundComparisonKey()
+	if key == "" {
+		return nil
+	}
+	if _, ok := t.algorithm.Strategy.(fedavg.Asynchronous); ok {
+		return setting.Errorf(key,
+			" needs synchronous rounds; leave it out and set rounds, or use another strategy")
+	}
+	if err := capability.Check(capability.Setting(key, true, capability.Evaluations),
+		mechanism.Of(t.exp.Privacy).Part); err != nil {
+		return err
+	}
+	t.validator = &validator{}
+	if t.validator.sets, err = t.partitionValidation(); err != nil {
+		return err
+	}
+	validates := map[string]bool{}
+	for name, i := range t.nodeIndex {
+		validates[name] = len(t.validator.sets[i].y)+len(t.validator.sets[i].rows) > 0
+	}
+	t.validator.fixed, err = t.aggregator.formSets(validates)
+	return err
+}
+
+// validate evaluates the model of a round on the nodes that take part in a later round.
+func (t *trial) validate(
+	ctx context.Context, made uint64, params []float32, round int,
+) (_ stopping.Point, blind bool, err error) {
+	v, labelTask := t.validator, t.task()
+	if v.sampler == nil {
+		if v.sampler, err = newCohortSampler(t); err != nil {
+			return stopping.Point{}, false, err
+		}
+	}
+	nodes, p := v.sampler.round(round).counted(), t.predictor(ctx, params, serverIndex)
+	each := make([]model.Evaluation, len(nodes))
+	var g errgroup.Group
+	g.SetLimit(t.cfg.Workers)
+	for i, n := range nodes {
+		g.Go(func() error {
+			s, outputs := &v.sets[n.node], t.algorithm.Network.Outputs()
+			if s.rows != nil {
+				each[i] = task.EvaluateByBatch(labelTask, p, outputs, t.data.Statistics, s.rows, s.has...)
+			} else {
+				each[i] = task.Evaluate(labelTask, p, outputs, s.x, s.y, s.has...)
+			}
+			return p.Err()
+		})
+	}
+	err = g.Wait()
+	losses, blind := withholdPartialSets(v.fixed, nodes, each)
+	sum, evaluated := model.Evaluation{}, int64(0)
+	for _, e := range each {
+		if e.Examples > 0 {
+			sum.Add(e)
+			evaluated++
+		}
+	}
+	point := stopping.PointOf(made, evaluated, &sum, task.Values(labelTask, &sum))
+	point.Sets = losses
+	return point, blind, err
+}
+
+// compareRound does what coordinators do when a round closes, and reports whether training ends.
+func (t *trial) compareRound(ctx context.Context, round int, params []float32) (bool, error) {
+	v := t.validator
+	if v == nil {
+		return false, nil
+	}
+	n := len(v.Curve)
+	if v.Blind { // silence is no lack of gain
+		v.Curve = v.Curve[:n-1]
+	} else if n > 0 && v.Curve[n-1].Examples > 0 {
+		switch better, comparable := t.stop.Compare(t.task(), v.Curve[n-1], v.Best); {
+		case better:
+			v.Best, v.Models.Best, v.Worse = v.Curve[n-1], v.Models.Last, 0
+		case comparable:
+			v.Worse++
+		}
+		v.Curve[n-1].Sets = nil
+	}
+	ends := t.stop.Ends(t.task(), v.Curve, v.Worse)
+	p, blind, err := t.validate(ctx, uint64(round), params, round+1)
+	if err != nil {
+		return false, &roundError{round, err}
+	}
+	v.Curve, v.Models.Last, v.Blind = append(v.Curve, p), slices.Clone(params), blind
+	if p.Examples > 0 {
+		t.result.Validation = append(t.result.Validation, toValidation(p))
+	}
+	return ends, nil
+}
+
+func toValidation(p stopping.Point) Validation {
+	v := Validation{Round: int(p.Round), Loss: float64(p.Loss) / 1e6}
+	if p.Values[0] != task.Unknown {
+		v.Value = new(float64(p.Values[0]) / 1e6)
+	}
+	return v
+}
+
+// selectFinalModel makes the better of the best and the last model the result of the run.
+func (t *trial) selectFinalModel(ctx context.Context) error {
+	v, r := t.validator, t.result
+	if v == nil || len(v.Curve) == 0 {
+		return nil
+	}
+	chosen := v.Curve[len(v.Curve)-1]
+	if t.exp.Release == job.ReleaseBest && v.Best.Round > 0 {
+		best, _, err := t.validate(ctx, v.Best.Round, v.Models.Best, r.Rounds+1)
+		if err != nil {
+			return err
+		}
+		if t.stop.Better(t.task(), best, chosen) {
+			chosen, t.lastModel, r.ModelDigest = best, v.Models.Best, paramsDigest(v.Models.Best)
+			if r.Final, err = t.evaluate(ctx, int(chosen.Round), t.lastModel); err != nil {
+				return err
+			}
+		}
+	}
+	r.ReleasedRound = int(chosen.Round)
+	if chosen.Examples > 0 {
+		r.Validated = new(toValidation(chosen))
+	}
+	trend, evidence := stopping.TrendOf(t.task(), v.Curve)
+	if note := trend.Note(evidence, "set more rounds"); note != "" &&
+		(trend != stopping.Improving || r.Rounds == t.rounds) {
+		r.Notes = append(r.Notes, note)
+	}
+	return nil
+}
+
+// checkComparison refuses invalid values of stop_early and release.
+func (x *Experiment) checkComparison() error {
+	if x.Release != "" && x.Release != job.ReleaseLast && x.Release != job.ReleaseBest {
+		return setting.Errorf("release", " is %.40q, want last or best", x.Release)
+	}
+	return setting.CheckRange("stop_early.patience", float64(x.StopEarly.Patience), 0, maxRounds)
+}

@@ -1,0 +1,208 @@
+package simulate
+
+import (
+	"context"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
+	"choir.example/internal/job/family"
+	"choir.example/model"
+	"choir.example/model/task"
+	"choir.example/simulate/attack"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// evalChunkSize is how many test examples are measured at a time. Chunks are added in order, so sums do not
+// depend on the number of cores.
+const evalChunkSize = 500
+
+// forEachChunk calls do for each chunk of n examples, on all cores.
+func (t *trial) forEachChunk(n int, do func(chunk, from, to int)) {
+	var g errgroup.Group
+	g.SetLimit(t.cfg.Workers)
+	for i := range numChunks(n) {
+		g.Go(func() error {
+			do(i, i*evalChunkSize, min(n, (i+1)*evalChunkSize))
+			return nil
+		})
+	}
+	_ = g.Wait() // no chunk fails
+}
+
+// numChunks is the number of chunks of n examples.
+func numChunks(n int) int { return (n + evalChunkSize - 1) / evalChunkSize }
+
+// evaluate tests a round's model on the test set, on all cores.
+func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Measured, error) {
+	if t.exp.usesTrainerData() {
+		return t.evaluateTrainerData(ctx, round, params)
+	}
+	set, network := &t.data.Test, t.algorithm.Network
+	p := t.predictor(ctx, params, serverIndex)
+	n, classes := set.Len(), network.Outputs()/max(set.Targets, 1)
+	parts, out := make([]Measured, numChunks(n)), make([]float32, len(set.Y)*classes)
+	t.forEachChunk(n, func(i, from, to int) {
+		mine := out[from*network.Outputs() : to*network.Outputs()]
+		p.Predict(t.data.TestFeatures(from, to), mine)
+		parts[i] = t.score(mine, classes, set.Y[from*set.Targets:to*set.Targets])
+	})
+	var sum Measured
+	for _, m := range parts {
+		sum.Accuracy += m.Accuracy
+		sum.Loss += m.Loss
+	}
+	targets := float64(len(set.Y))
+	m := Measured{Accuracy: sum.Accuracy / targets, Loss: sum.Loss / targets}
+	if scores := model.Scores(out, classes); scores != nil && set.Targets == 1 &&
+		t.data.LabelKind() != schemas.Numeric {
+		if auc, err := model.AUC(scores, set.Y); err == nil {
+			// otherwise a class is missing
+			m.AUC = &auc
+		}
+	}
+	if a, ok := t.attack.(attack.Triggered); ok {
+		success := t.backdoorSuccess(p, a, classes)
+		m.Backdoor = &success
+	}
+	return m, p.Err()
+}
+
+// task returns what the model is asked; nil for sequences, and for scores without a schema.
+func (t *trial) task() task.Task {
+	network := t.algorithm.Network
+	if t.data.Schema != nil {
+		m := &model.Model{Network: network, Schema: t.data.Schema, Statistics: t.data.Statistics}
+		if own, err := task.OfModel(m); err == nil {
+			return own
+		}
+	} else if loss := network.Spec().Loss; loss != "logistic" && loss != "softmax" ||
+		t.data.Test.Targets != 1 {
+		return nil
+	}
+	return task.ForClasses(network.Outputs())
+}
+
+// finalMetrics returns what the label's task says about the last model on the test set, by name.
+func (t *trial) finalMetrics(ctx context.Context) (map[string]float64, error) {
+	set, network, evalTask := &t.data.Test, t.algorithm.Network, t.task()
+	if t.lastModel == nil || evalTask == nil {
+		return nil, nil
+	}
+	out := make([]float32, set.Len()*network.Outputs())
+	p := t.predictor(ctx, t.lastModel, serverIndex)
+	step := set.Len()
+	if t.data.ByBatch() {
+		step = family.ChunkRows(set.Values())
+	}
+	for from := 0; from < set.Len(); from += step {
+		to := min(from+step, set.Len())
+		task.Outputs(evalTask, p).Predict(t.data.TestFeatures(from, to),
+			out[from*network.Outputs():to*network.Outputs()])
+	}
+	task.LeaveOut(out, task.RuledOut(evalTask, t.data.TestHas))
+	values, err := evalTask.Score(out, set.Y)
+	if err != nil || p.Err() != nil {
+		return nil, p.Err() // or the outputs are not finite, which the rounds before have reported
+	}
+	all := map[string]float64{}
+	for _, v := range values {
+		all[v.Key] = v.Value
+	}
+	if ratio, ok := eval.MeanRatio(t.data.Statistics, out, set.Y); ok && t.exp.Privacy.Protects() {
+		all[eval.MeanRatioKey] = ratio
+	}
+	if mean, ok := meanOverOwners(evalTask, out, set.Y, t.data.TestOwners); ok {
+		all[evalTask.Figures()[0].Key+"_mean_over_owners"] = mean
+	}
+	return all, nil
+}
+
+// meanOverOwners is the mean of the task's first figure over the owners of examples, in which small
+// owners count as much as large ones. It leaves out owners whose examples do not tell.
+func meanOverOwners(evalTask task.Task, out, y []float32, owners []int32) (mean float64, ok bool) {
+	width := len(out) / len(y)
+	outs, ys := map[int32][]float32{}, map[int32][]float32{}
+	for i, o := range owners {
+		outs[o], ys[o] = append(outs[o], out[i*width:][:width]...), append(ys[o], y[i])
+	}
+	var sum, n int64
+	for o := range ys {
+		e := evalTask.Measure(outs[o], ys[o])
+		if values := task.Values(evalTask, &e); values != nil && values[0] != task.Unknown {
+			sum, n = sum+values[0], n+1
+		}
+	}
+	return float64(sum) / float64(n) / 1e6, n > 0
+}
+
+// atChanceLevel reports whether the last measured model is no better than guessing by the frequency of
+// each class. A recommender must beat the most popular items, if these miss anything.
+func (t *trial) atChanceLevel(metrics map[string]float64) bool {
+	if hits, recommends := metrics["hr@10"]; recommends {
+		const rounding = 1e-6 // of figures
+		popular := popularHitRate(t.data.Train.Y, t.data.Test.Y,
+			task.RuledOut(t.task(), t.data.TestHas))
+		return popular < 1 && hits <= popular+rounding
+	}
+	set, network, m := &t.data.Test, t.algorithm.Network, t.result.Final
+	if loss := network.Spec().Loss; len(t.result.Series) == 0 || loss != "logistic" &&
+		loss != "softmax" {
+		return false
+	}
+	return !model.ChanceOf(set.Y, network.Outputs()/max(set.Targets, 1)).Beaten(m.Accuracy, m.Loss,
+		m.AUC)
+}
+
+// backdoorSuccess is the share of test examples of other classes that the model assigns to the
+// attack's class if they bear its mark.
+func (t *trial) backdoorSuccess(p task.Predictor, a attack.Triggered, classes int) float64 {
+	set, target := &t.data.Test, a.Target()
+	n := set.Len()
+	parts := make([][2]int, numChunks(n)) // successes, and examples of other classes
+	t.forEachChunk(n, func(i, from, to int) {
+		x := slices.Clone(t.data.TestFeatures(from, to))
+		for e := range to - from {
+			a.Mark(x[e*set.Values() : (e+1)*set.Values()])
+		}
+		out := make([]float32, (to-from)*classes)
+		p.Predict(x, out)
+		for e, label := range set.Y[from:to] {
+			if int(label) == target {
+				continue
+			}
+			parts[i][1]++
+			if model.Correct(out[e*classes:(e+1)*classes], float32(target)) {
+				parts[i][0]++
+			}
+		}
+	})
+	hit, all := 0, 0
+	for _, part := range parts {
+		hit, all = hit+part[0], all+part[1]
+	}
+	return float64(hit) / float64(max(all, 1))
+}
+
+// score is scoreAll for any label. A number has no classes: its task says what is correct.
+func (t *trial) score(out []float32, width int, y []float32) Measured {
+	if t.data.LabelKind() != schemas.Numeric {
+		return scoreAll(out, width, y)
+	}
+	e := t.task().Measure(out, y)
+	return Measured{Accuracy: float64(e.Correct), Loss: e.MeanLoss() * float64(e.Examples)}
+}
+
+// scoreAll counts the correct predictions among some examples, and adds up their cross entropies in
+// nat.
+func scoreAll(out []float32, classes int, y []float32) (m Measured) {
+	for i, target := range y {
+		row := out[i*classes : (i+1)*classes]
+		if model.Correct(row, target) {
+			m.Accuracy++
+		}
+		m.Loss += model.CrossEntropy(row, target)
+	}
+	return m
+}

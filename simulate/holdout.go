@@ -1,0 +1,139 @@
+package simulate
+
+import (
+	"cmp"
+	"math/rand/v2"
+
+	"choir.example/fedavg"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/seeds"
+	"choir.example/simulate/federation"
+)
+
+// reserveExamples takes from the nodes the examples that none of them trains on: unlabelled or labelled
+// ones for the server, and a share of each node's for measuring personal accuracy.
+func (t *trial) reserveExamples() error {
+	if err := t.reservePublic(); err != nil {
+		return err
+	}
+	if err := t.reserveRoot(); err != nil {
+		return err
+	}
+	return t.holdOut()
+}
+
+// reservePublic gives the server the unlabelled inputs that its strategy needs.
+func (t *trial) reservePublic() error {
+	share, needed := t.exp.Data.Public, t.algorithm.Strategy.Needs().Public
+	switch {
+	case !(share >= 0 && share < 1):
+		return setting.Errorf("data.public", " is %v, want a share of the examples, 0 to below 1", share)
+	case share > 0 && !needed:
+		return setting.Errorf("data.public",
+			" is %v, but the strategy does not use public inputs; want 0", share)
+	case share == 0 && needed:
+		return setting.Errorf("data.public",
+			" is 0, but the strategy needs public inputs; want the share of examples to give to the server, such as 0.1")
+	case share == 0:
+		return nil
+	}
+	set := &t.data.Train
+	n := max(1, int(share*float64(set.Len())+.5))
+	public, err := t.takeExamples(n, "choir/public/v1", "data.public", share)
+	if err != nil {
+		return err
+	}
+	for _, e := range public {
+		t.algorithm.Public = t.appendFeatures(t.algorithm.Public, e)
+	}
+	return nil
+}
+
+// reserveRoot gives the server the labelled examples that its rule trusts.
+func (t *trial) reserveRoot() (err error) {
+	if !t.algorithm.Trusts() {
+		return nil
+	}
+	n := cmp.Or(t.exp.Robust.RootExamples(), fedavg.DefaultRootExamples)
+	if maxN := t.data.Train.Len() / 2; n > maxN {
+		return setting.Errorf("robust.root", " is %d, want at most %d, half of the examples", n, maxN)
+	}
+	t.rootData, err = t.takeExamples(n, "choir/root/v1", "robust.root", n)
+	return err
+}
+
+// takeExamples takes n random examples from the nodes. path and value name the setting for the
+// error if a node would have none left.
+func (t *trial) takeExamples(n int, domain, path string, value any) (examples []int32, err error) {
+	taken := randomMask(t.data.Train.Len(), n, seeds.Derive(domain, t.cfg.Seed, "", 0))
+	var nodes [][]int32
+	for _, part := range t.parts {
+		var rest []int32
+		for _, e := range part {
+			if !taken[e] {
+				rest = append(rest, e)
+			}
+		}
+		if len(rest) == 0 {
+			return nil, setting.Errorf(path,
+				" is %v, which takes all %d examples of %s; want less", value, len(part),
+				federation.NodeName(len(nodes)))
+		}
+		nodes = append(nodes, rest)
+	}
+	t.parts = nodes
+	for e, mine := range taken {
+		if mine {
+			examples = append(examples, int32(e))
+		}
+	}
+	return examples, nil
+}
+
+// holdOut takes a share of each node's examples for measuring personal accuracy. A node with one
+// example keeps it for training.
+func (t *trial) holdOut() error {
+	p := t.exp.Evaluation.Personal
+	switch {
+	case !(p.Holdout >= 0 && p.Holdout < 1):
+		return setting.Errorf("evaluation.personal.holdout",
+			" is %v, want a share of each node's examples, 0 to below 1", p.Holdout)
+	case p.Epochs < 0 || p.Epochs > 0 && p.Holdout == 0:
+		return setting.Errorf("evaluation.personal.epochs",
+			" is %d with holdout %v; want at least 0, and a holdout to measure the effect",
+			p.Epochs, p.Holdout)
+	case p.Holdout > 0 && t.result.Fidelity != Math:
+		return setting.Errorf("evaluation.personal",
+			" cannot be measured in fidelity %s; want fidelity math", t.result.Fidelity)
+	case p.Holdout == 0:
+		return nil
+	}
+	t.holdout = make([][]int32, len(t.parts))
+	for i, part := range t.parts {
+		n := min(max(1, int(p.Holdout*float64(len(part))+.5)), len(part)-1)
+		t.holdout[i], t.parts[i] = splitRandom(part, n,
+			seeds.Derive("choir/holdout/v1", t.cfg.Seed, federation.NodeName(i), 0))
+	}
+	return nil
+}
+
+// splitRandom takes n random examples from a part.
+func splitRandom(part []int32, n int, seed uint64) (taken, rest []int32) {
+	for k, mine := range randomMask(len(part), n, seed) {
+		if mine {
+			taken = append(taken, part[k])
+		} else {
+			rest = append(rest, part[k])
+		}
+	}
+	return taken, rest
+}
+
+// randomMask marks n random indices below size.
+func randomMask(size, n int, seed uint64) []bool {
+	marks := make([]bool, size)
+	for _, i := range rand.New(rand.NewPCG(seed, 0x6173696465)).Perm(size)[:n] {
+		marks[i] = true
+	}
+	return marks
+}

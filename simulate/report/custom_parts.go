@@ -1,0 +1,88 @@
+package report
+
+import (
+	"fmt"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/filedigest"
+	"choir.example/simulate"
+)
+
+// maxPartDescription is the most bytes of an own part's description. A longer one becomes a digest.
+const maxPartDescription = 60
+
+// addCustomParts adds an experiment's own parts to its settings, each as its type and fields.
+func addCustomParts(own simulate.Own, values map[string]string) {
+	for key, part := range map[string]any{"own.strategy": own.Strategy, "own.rule": own.Rule,
+		"own.partition": own.Partition, "own.attack": own.Attack} {
+		if part == nil {
+			continue
+		}
+		text := describe(reflect.ValueOf(&part).Elem(), map[visitedRef]bool{})
+		if len(text) > maxPartDescription {
+			text = fmt.Sprintf("%T@%.8s", part, filedigest.Bytes([]byte(text)))
+		}
+		values[key] = text
+	}
+}
+
+// visitedRef is a pointer, map or slice that describe has followed.
+type visitedRef struct {
+	address uintptr
+	of      reflect.Type
+}
+
+// describe formats a value with its unexported fields. Unlike fmt it prints no addresses, which
+// differ between equal parts, and calls no String method, which may leave out fields.
+func describe(v reflect.Value, visiting map[visitedRef]bool) string {
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Map, reflect.Slice:
+		at := visitedRef{v.Pointer(), v.Type()}
+		if visiting[at] {
+			return "cycle"
+		}
+		visiting[at] = true
+		defer delete(visiting, at)
+	}
+	var items []string
+	switch v.Kind() {
+	case reflect.Invalid:
+		return "nil"
+	case reflect.Pointer:
+		return describe(v.Elem(), visiting)
+	case reflect.Interface:
+		if v.IsNil() {
+			return "nil"
+		}
+		text := describe(v.Elem(), visiting)
+		if !strings.HasPrefix(text, "{") {
+			text = "(" + text + ")"
+		}
+		return strings.TrimLeft(v.Elem().Type().String(), "*") + text
+	case reflect.Struct:
+		for i := range v.NumField() {
+			items = append(items, v.Type().Field(i).Name+":"+describe(v.Field(i), visiting))
+		}
+	case reflect.Slice, reflect.Array:
+		for i := range v.Len() {
+			items = append(items, describe(v.Index(i), visiting))
+		}
+	case reflect.Map:
+		for key, value := range v.Seq2() {
+			items = append(items, describe(key, visiting)+":"+describe(value, visiting))
+		}
+		slices.Sort(items)
+	case reflect.Func:
+		return runtime.FuncForPC(v.Pointer()).Name()
+	case reflect.Chan, reflect.UnsafePointer:
+		return v.Type().String()
+	case reflect.String:
+		return fmt.Sprintf("%q", v.String())
+	default: // %#v calls no String method
+		return fmt.Sprintf("%#v", v)
+	}
+	return "{" + strings.Join(items, ",") + "}"
+}

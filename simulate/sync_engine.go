@@ -1,0 +1,300 @@
+package simulate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/job/trainer"
+	"choir.example/model"
+	"choir.example/privacy/secagg"
+)
+
+// runMath runs the trial by calling the functions that nodes and coordinators call.
+func (t *trial) runMath(ctx context.Context) error {
+	if strategy, ok := t.algorithm.Strategy.(fedavg.Asynchronous); ok {
+		return t.runAsync(ctx, strategy)
+	}
+	e, err := newSyncEngine(t)
+	if err != nil {
+		return err
+	}
+	first := 1
+	if s := t.cfg.Start; s != nil {
+		if err := e.restore(s); err != nil {
+			return err
+		}
+		first = s.Round + 1
+	}
+	for round := first; round <= t.rounds; round++ {
+		counted, err := e.round(ctx, round)
+		if err != nil {
+			return &roundError{round, err}
+		}
+		reached, err := t.finishRound(ctx, round, counted, e.global)
+		if err != nil {
+			return err
+		}
+		if reached {
+			break
+		}
+		if err := e.saveSnapshot(round, nil); err != nil {
+			return err
+		}
+	}
+	if err := t.selectFinalModel(ctx); err != nil {
+		return err
+	}
+	if t.validator != nil {
+		e.global = t.lastModel
+	}
+	return e.evaluatePersonal(ctx)
+}
+
+// syncEngine holds the state that lasts from round to round.
+type syncEngine struct {
+	trial        *trial
+	workers      []*worker
+	global       []float32
+	shadow       []float32      // what nodes train from; nil: global
+	state        [][]float32    // server state
+	steps        []int32        // of the adaptive codec, for the next round
+	clientStates *clientStates  // of the nodes
+	caches       []fedavg.Cache // by node
+}
+
+func newSyncEngine(t *trial) (*syncEngine, error) {
+	e := &syncEngine{trial: t, global: t.initialParams(),
+		state: t.algorithm.FirstState(), clientStates: &clientStates{byNode: map[int][][]float32{}},
+		caches: make([]fedavg.Cache, len(t.parts))}
+	for i := range t.cfg.Workers {
+		c, err := fedavg.NewClient(t.algorithm)
+		if err != nil {
+			return nil, err
+		}
+		e.workers = append(e.workers, &worker{trial: t, client: c, program: t.trainers.program(i)})
+	}
+	return e, nil
+}
+
+// round makes the next model and returns the number of updates in it.
+func (e *syncEngine) round(ctx context.Context, number int) (counted int, err error) {
+	t := e.trial
+	plan := t.participation(number)
+	drawn := plan.trainingNodes()
+	if len(drawn) == 0 || plan.err != nil {
+		return 0, plan.err // a round that is skipped keeps the model
+	}
+	kept, commit := e.stageStates()
+	m := &mathRound{
+		number: number, seed: t.seed(number), global: e.global, shared: t.algorithm.Shared(e.state),
+		sampled: drawn, errs: make([]error, len(drawn)), clientStates: e.clientStates, caches: e.caches,
+		steps: e.steps, stagedStates: kept,
+	}
+	file, err := e.startFromShadow(m)
+	if err != nil {
+		return 0, err
+	}
+	next, err := m.run(ctx, t, e.workers, e.state)
+	if t.overflowed = errors.Is(err, secagg.ErrWrapped); t.overflowed {
+		e.steps = nil
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
+	commit()
+	e.global, e.steps = next, m.nextSteps
+	return len(plan.counted()), e.updateShadow(number, file)
+}
+
+// mathRound is the state of one round.
+type mathRound struct {
+	number          int
+	seed            uint64
+	global          []float32
+	start           []float32 // what nodes train from: global, or its shadow
+	shared          [][]float32
+	sampled         []participant
+	clientStates    *clientStates
+	stagedStates    *clientStates // for the next round, see draft
+	caches          []fedavg.Cache
+	next            atomic.Int64 // next index in drawn
+	errs            []error      // by index in drawn
+	updates         []fedavg.Named
+	needsAllUpdates bool // whether workers leave their updates in each without adding them
+
+	steps, nextSteps []int32 // of the adaptive codec, in this round and after it
+}
+
+// run trains all drawn nodes and combines their updates.
+func (m *mathRound) run(
+	ctx context.Context, t *trial, workers []*worker, state [][]float32,
+) ([]float32, error) {
+	// Byzantine nodes must see all updates before any is added, and masks need all weights
+	if m.needsAllUpdates = t.attack != nil || t.aggregator.needsAllUpdates(); m.needsAllUpdates || t.algorithm.Each() {
+		m.updates = make([]fedavg.Named, len(m.sampled))
+	}
+	var training sync.WaitGroup
+	sums := make([]*fedavg.Sum, len(workers))
+	for i, w := range workers {
+		training.Go(func() { sums[i] = w.train(ctx, m) })
+	}
+	training.Wait()
+	for i, err := range m.errs {
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", m.sampled[i].name, err)
+		}
+	}
+	for _, s := range sums[1:] {
+		if err := sums[0].Merge(s); err != nil {
+			return nil, err
+		}
+	}
+	c := fedavg.Counted{Sum: sums[0], Fleet: len(t.parts), Seed: m.seed, Round: uint64(m.number)}
+	var err error
+	if m.needsAllUpdates {
+		if c.Sum, err = m.addCollected(t); err != nil {
+			return nil, err
+		}
+	}
+	c.Each = m.updates
+	if t.algorithm.Trusts() {
+		work := fedavg.Work{Global: m.global, Shared: m.shared, Steps: m.steps,
+			Seed: seeds.Derive("choir/trusted/v1", m.seed, "", uint64(m.number))}
+		if c.Trusted, err = workers[0].rootUpdate(ctx, work); err != nil {
+			return nil, err
+		}
+	}
+	a := t.algorithm.At(m.steps)
+	if !t.masks().On { // masked updates have no votes; the carrier found their steps
+		m.nextSteps = a.NextSteps(c.Round, c.Sum)
+	}
+	return a.Combine(m.global, state, c)
+}
+
+// addCollected lets the Byzantine nodes forge their updates, and adds up all updates.
+func (m *mathRound) addCollected(t *trial) (*fedavg.Sum, error) {
+	if t.attack != nil {
+		if err := t.forge(m.number, m.steps, m.updates); err != nil {
+			return nil, err
+		}
+	}
+	sum, sent, err := t.aggregator.add(m)
+	t.sent.Add(sent)
+	if !t.algorithm.Each() {
+		m.updates = nil
+	}
+	return sum, err
+}
+
+// rootUpdate makes the server's own update from its examples, as a node would.
+func (w *worker) rootUpdate(ctx context.Context, work fedavg.Work) (*fedavg.Update, error) {
+	t, set := w.trial, &w.trial.data.Train
+	w.x, w.y = w.x[:0], w.y[:0]
+	for _, e := range t.rootData {
+		w.x = t.appendFeatures(w.x, e)
+		w.y = append(w.y, set.Y[int(e)*set.Targets:][:set.Targets]...)
+	}
+	work.X, work.Y = w.x, w.y
+	u, err := w.client.Update(ctx, work)
+	if err != nil {
+		return nil, fmt.Errorf("the server's own update: %w", err)
+	}
+	return u, nil
+}
+
+// worker trains one node after another, in a goroutine of its own.
+type worker struct {
+	trial   *trial
+	client  *fedavg.Client
+	program *trainer.Program // of an external model; nil for other models
+	sum     *fedavg.Sum
+	x, y    []float32
+	source  model.Source // in place of x and y, if features are made by batch
+}
+
+// train takes nodes until none is left, and returns the sum of their updates. After a failure it
+// starts no further node. All nodes before the failed one have started by then, so the first
+// failure is the same for any number of workers.
+func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
+	w.sum = fedavg.NewSum(w.trial.algorithm.ShapeIn(uint64(m.number)))
+	for {
+		i := int(m.next.Add(1)) - 1
+		if i >= len(m.sampled) {
+			return w.sum
+		}
+		p := m.sampled[i]
+		w.loadExamples("train", p.node, w.trial.parts[p.node])
+		u, state, err := w.update(ctx, p.node, fedavg.Work{
+			Global: m.start, Shared: m.shared, Memory: m.clientStates.get(p.node), X: w.x, Y: w.y,
+			Source: w.source, Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
+			Seed: w.trial.nodeSeed(m.number, p.name), Steps: m.steps,
+		})
+		if err == nil && !m.needsAllUpdates {
+			w.trial.sent.Add(int64(u.Bytes()))
+			err = w.sum.AddWithin(u, w.client.Changed())
+		}
+		if err != nil {
+			m.errs[i] = err
+			m.next.Store(int64(len(m.sampled)))
+			return w.sum
+		}
+		w.trial.trainers.storeState(p.node, state)
+		if !p.lost {
+			m.stagedStates.put(p.node, w.client.Memory())
+			w.trial.saturated.Add(int64(w.client.Saturated()))
+		}
+		if m.updates != nil {
+			m.updates[i] = fedavg.Named{Node: p.name, Update: u.Clone()}
+		}
+	}
+}
+
+// loadExamples copies examples of a node, as the node sees them, into the worker's x and y. If
+// features are made by batch, its training examples become the worker's source.
+func (w *worker) loadExamples(part string, node int, examples []int32) {
+	if w.trial.exp.usesTrainerData() {
+		return
+	}
+	w.source = nil
+	if t := w.trial; t.data.ByBatch() && part == "train" && !t.isByzantine(node) {
+		w.x, w.y, w.source = w.x[:0], w.y[:0], datasets.NewSource(t.data.Statistics, t.rowsOf(node))
+		return
+	}
+	w.x, w.y = w.trial.appendExamples(part, node, examples, w.x[:0], w.y[:0])
+}
+
+// clientStates holds what nodes keep from round to round, if the strategy keeps anything.
+type clientStates struct {
+	mu     sync.Mutex // guards byNode
+	byNode map[int][][]float32
+}
+
+// get returns a node's memory, or nil before its first update that counted.
+func (m *clientStates) get(node int) [][]float32 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.byNode[node]
+}
+
+// put stores a copy of the memory of a node whose update counted.
+func (m *clientStates) put(node int, memory [][]float32) {
+	if len(memory) == 0 {
+		return
+	}
+	old := m.get(node)
+	if old == nil {
+		old = make([][]float32, len(memory))
+	}
+	for i, v := range memory {
+		old[i] = append(old[i][:0], v...)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.byNode[node] = old
+}
