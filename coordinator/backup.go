@@ -131,13 +131,13 @@ func writePart(w io.Writer, body io.Reader, size int64) error {
 }
 
 // readPart returns io.EOF at the end of the backup.
-func readPart(r io.Reader, most uint64) ([]byte, error) {
+func readPart(r io.Reader, limit uint64) ([]byte, error) {
 	var length [8]byte
 	if _, err := io.ReadFull(r, length[:]); err != nil {
 		return nil, err
 	}
 	n := binary.BigEndian.Uint64(length[:])
-	if n > most {
+	if n > limit {
 		return nil, fmt.Errorf("%w: a part of %d bytes", ErrBadBackup, n)
 	}
 	body, err := io.ReadAll(io.LimitReader(r, int64(n)))

@@ -42,12 +42,12 @@ func newCallerLimits() *callerLimits {
 }
 
 // acquireCall counts a call of an identity, and refuses it if too many are under way.
-func (l *callerLimits) acquireCall(who string, most int) (leave func(), err error) {
+func (l *callerLimits) acquireCall(who string, limit int) (leave func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.calls[who] >= most {
+	if l.calls[who] >= limit {
 		return nil, status.Errorf(codes.ResourceExhausted,
-			"%s has %d calls under way, which is the limit; try again", who, most)
+			"%s has %d calls under way, which is the limit; try again", who, limit)
 	}
 	l.calls[who]++
 	return func() {
@@ -60,12 +60,12 @@ func (l *callerLimits) acquireCall(who string, most int) (leave func(), err erro
 }
 
 // acquireBytes counts the bytes that a node is uploading.
-func (l *callerLimits) acquireBytes(node string, n, most int64) (done func(), err error) {
+func (l *callerLimits) acquireBytes(node string, n, limit int64) (done func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.bytes[node] > 0 && l.bytes[node]+n > most {
+	if l.bytes[node] > 0 && l.bytes[node]+n > limit {
 		return nil, status.Errorf(codes.ResourceExhausted,
-			"node %s has %d bytes under way; %d more would pass %d", node, l.bytes[node], n, most)
+			"node %s has %d bytes under way; %d more would pass %d", node, l.bytes[node], n, limit)
 	}
 	l.bytes[node] += n
 	return func() {

@@ -48,8 +48,8 @@ func (n *testNode) begin(
 func TestLimitsOfUploads(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const most = 100 << 10
-		f := startFederation(t, 1, func(c *Config, _ *Deps) { c.MaxUpdate = most })
+		const limit = 100 << 10
+		f := startFederation(t, 1, func(c *Config, _ *Deps) { c.MaxUpdate = limit })
 		nodes := f.enrol("a", "b")
 		f.submit(testJob(t, 1))
 		tasks := f.tasks(nodes)
@@ -71,7 +71,7 @@ func TestLimitsOfUploads(t *testing.T) {
 		if _, err := nodes[1].begin("c1", tasks[1], 60<<10); err != nil {
 			t.Errorf("another node: %v", err)
 		}
-		if _, err := nodes[1].begin("c1", tasks[1], most+1); status.Code(err) != codes.InvalidArgument {
+		if _, err := nodes[1].begin("c1", tasks[1], limit+1); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("more than an update may have: %v", err)
 		}
 	})

@@ -139,8 +139,8 @@ func (c consoleSource) Condition(
 	ctx context.Context, s *state.State, node string,
 ) (*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview) {
 	report := c.assess(ctx, s)
-	told, concerns := report.Node(node)
-	return told, concerns, report.Overview
+	reported, concerns := report.Node(node)
+	return reported, concerns, report.Overview
 }
 
 // Present returns the nodes that a coordinator heard lately.

@@ -349,12 +349,12 @@ func (f *fleet) check(seed uint64) {
 		f.t.Errorf("%d of %d rounds closed: %s", closed, fleetRounds(),
 			f.c.replica.State().Jobs[fleetJob].Reason)
 	}
-	least := f.shares()
+	minimum := f.shares()
 	last := f.attempts[len(f.attempts)-1].over.Sub(f.began)
 	f.t.Logf("%d nodes, minimum cohort %d, goal %d+%d%%: %d rounds in %d attempts and %v; waited at most %v before a round and %v in one for nobody; least share of a node %.2f",
 		len(f.nodes), f.spec.MinimumCohort, f.spec.Goal, f.spec.OverSelectionPercent, closed,
 		len(f.attempts), last.Round(time.Minute),
-		paused.Round(time.Millisecond), waited.Round(time.Millisecond), least)
+		paused.Round(time.Millisecond), waited.Round(time.Millisecond), minimum)
 	if f.t.Failed() {
 		f.t.Logf("replay it with CHOIR_TEST_SIZE=%d and -run '%s$'", fleetSeeds(), f.t.Name())
 	}
@@ -362,7 +362,7 @@ func (f *fleet) check(seed uint64) {
 
 // shares compares how often each node took part with how often it could have, and returns the least
 // share. With over-selection it took part if it was invited: the slowest are cut.
-func (f *fleet) shares() (least float64) {
+func (f *fleet) shares() (minimum float64) {
 	took, expected := map[string]float64{}, map[string]float64{}
 	for _, a := range f.attempts {
 		if a.phase != state.PhaseClosed {
@@ -376,18 +376,18 @@ func (f *fleet) shares() (least float64) {
 			}
 		}
 	}
-	least = 1
+	minimum = 1
 	for name, want := range expected {
 		if want < fleetEnough {
 			continue
 		}
-		least = min(least, took[name]/want)
+		minimum = min(minimum, took[name]/want)
 		if took[name] < want/2 {
 			f.t.Errorf("%s took part in %.0f rounds, %.0f were expected: %+v", name, took[name], want,
 				f.nodes[name].habits)
 		}
 	}
-	return least
+	return minimum
 }
 
 // A seed gives the same history each time, or nobody could look into one that fails.

@@ -195,11 +195,11 @@ func liveOn(t *testing.T, at string) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	if most := int64(100+6*thousandRounds()) << 20; peak > most && !race.Enabled {
-		t.Errorf("it took %d bytes of memory, want %d at most", peak, most)
+	if limit := int64(100+6*thousandRounds()) << 20; peak > limit && !race.Enabled {
+		t.Errorf("it took %d bytes of memory, want %d at most", peak, limit)
 	}
-	if most := int64(thousandRounds()) << 20; metas[0].Size > most {
-		t.Errorf("its snapshot has %d bytes, want %d at most", metas[0].Size, most)
+	if limit := int64(thousandRounds()) << 20; metas[0].Size > limit {
+		t.Errorf("its snapshot has %d bytes, want %d at most", metas[0].Size, limit)
 	}
 	if took > 10*time.Second && !race.Enabled {
 		t.Errorf("it was ready after %v, want 10s at most", took)

@@ -180,10 +180,10 @@ func newJobRounds(s func() *state.State) *jobRounds {
 // Describe and Collect make it a prometheus.Collector.
 func (r *jobRounds) Describe(out chan<- *prometheus.Desc) { out <- r.round }
 func (r *jobRounds) Collect(out chan<- prometheus.Metric) {
-	jobs, told := r.state().Jobs, 0
+	jobs, exported := r.state().Jobs, 0
 	for _, name := range slices.Sorted(maps.Keys(jobs)) {
-		if j := jobs[name]; !j.Ended() && !j.IsQuery() && told < maxJobSeries {
-			told++
+		if j := jobs[name]; !j.Ended() && !j.IsQuery() && exported < maxJobSeries {
+			exported++
 			out <- prometheus.MustNewConstMetric(r.round, prometheus.GaugeValue, float64(j.Trained), name)
 		}
 	}

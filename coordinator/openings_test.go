@@ -19,18 +19,18 @@ func TestTaskSaysWhatTimeIsLeft(t *testing.T) {
 			func() bool { return !m.rounds.Openings.Of(first.Key).At.IsZero() })
 		const day = 10 * time.Minute
 		for _, c := range []struct {
-			gone      time.Duration
-			low, most uint64
+			gone       time.Duration
+			low, limit uint64
 		}{
 			{0, spec.DurationMs / 2, spec.DurationMs},
 			{time.Duration(spec.DurationMs) * time.Millisecond / 2, 1, spec.DurationMs / 2},
 			{day, 1, 1},
 		} {
 			f.ahead.Store(int64(c.gone))
-			if got := late.look("c1").Task.RemainingMs; got < c.low || got > c.most {
+			if got := late.look("c1").Task.RemainingMs; got < c.low || got > c.limit {
 				t.Errorf("after %v of %d ms: %d ms are left, want %d to %d",
 					c.gone, spec.DurationMs, got, c.low,
-					c.most)
+					c.limit)
 			}
 		}
 		m.rounds.Openings.Note(first.Key, m.deps.Now().Add(-day), m.replica.Term()-1)

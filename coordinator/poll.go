@@ -44,7 +44,7 @@ func (c nodesService) Poll(
 		if staleErr != nil {
 			return nil, status.Errorf(codes.Unavailable, "poll: %v", staleErr)
 		}
-		news := c.rounds.Notifier.Changed()
+		roundsChanged := c.rounds.Notifier.Changed()
 		var changed <-chan struct{}
 		if req.Onward {
 			changed = c.replica.Changed()
@@ -69,10 +69,10 @@ func (c nodesService) Poll(
 			return reply, nil
 		}
 		if !req.Onward || !isWantedElsewhere(s, req.Working.GetKey().GetJob(), node) {
-			changed = nil // a counted update is no news, unless another task waits for that
+			changed = nil // a counted update is no roundsChanged, unless another task waits for that
 		}
 		select {
-		case <-news:
+		case <-roundsChanged:
 		case <-changed:
 		case <-freshnessChanged:
 		case <-ctx.Done():

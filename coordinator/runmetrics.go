@@ -65,10 +65,10 @@ func (m *runMetrics) Collect(out chan<- prometheus.Metric) {
 		gauge(m.overdue, since(due[name]), name)
 	}
 	m.due = due
-	told := 0
+	exported := 0
 	for _, model := range slices.Sorted(maps.Keys(s.Releases)) {
-		if r, ok := s.Newest(model); ok && r.Time > 0 && told < maxJobSeries {
-			told++
+		if r, ok := s.Newest(model); ok && r.Time > 0 && exported < maxJobSeries {
+			exported++
 			gauge(m.age, since(r.Time), model)
 		}
 	}

@@ -61,7 +61,7 @@ func (c enrolmentService) Enrol(
 // made.
 func (c enrolmentService) dryRun(
 	ctx context.Context, token string, cmd *choirv1.Command,
-) (news bool, err error) {
+) (isNew bool, err error) {
 	b, err := state.Encode(cmd)
 	if err != nil {
 		return false, &cluster.RefusedError{Err: err}
@@ -101,11 +101,11 @@ func (c enrolmentService) Join(
 		PublicKey: req.PublicKey,
 		IssuerKey: req.IssuerKey, TimeMs: c.deps.Now().UnixMilli(),
 	}}}
-	news, err := c.dryRun(ctx, req.TokenId, cmd)
+	isNew, err := c.dryRun(ctx, req.TokenId, cmd)
 	if err != nil {
 		return nil, rpcError("join", err)
 	}
-	if news { // a request that is already known takes no place in the log
+	if isNew { // a request that is already known takes no place in the log
 		done, err := c.acquireEnrolmentSlot(ctx)
 		if err != nil {
 			return nil, err

@@ -43,14 +43,14 @@ func (c maskingService) Exchange(
 		if staleErr != nil {
 			return nil, status.Errorf(codes.Unavailable, "exchange: %v", staleErr)
 		}
-		news, reign := c.rounds.Notifier.Changed(), c.replica.LeaderContext()
+		changed, reign := c.rounds.Notifier.Changed(), c.replica.LeaderContext()
 		reply, again, err := e.advance(ctx, c.replica.State(), reign)
 		if err != nil {
 			return nil, err
 		}
 		if reply == nil {
 			select {
-			case <-news:
+			case <-changed:
 			case <-freshnessChanged:
 			case <-reign.Done():
 			case <-again:

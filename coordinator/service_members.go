@@ -44,9 +44,9 @@ func voterEntries(s *state.State) (out []*choirv1.CoordinatorEntry) {
 func (c operatorsService) CreateToken(
 	ctx context.Context, req *choirv1.CreateTokenRequest,
 ) (*choirv1.CreateTokenReply, error) {
-	if most := uint64(maxTokenLife / time.Millisecond); req.LifetimeMs < 1 || req.LifetimeMs > most {
+	if limit := uint64(maxTokenLife / time.Millisecond); req.LifetimeMs < 1 || req.LifetimeMs > limit {
 		return nil, status.Errorf(codes.InvalidArgument,
-			"create token: lifetime_ms is %d, want 1 to %d (30 days)", req.LifetimeMs, most)
+			"create token: lifetime_ms is %d, want 1 to %d (30 days)", req.LifetimeMs, limit)
 	}
 	if req.Count > maxTokens {
 		return nil, status.Errorf(codes.InvalidArgument, "create token: count is %d, want at most %d",

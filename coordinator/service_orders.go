@@ -161,18 +161,18 @@ func (c ordersService) proveOrder(
 }
 
 // orderSummary sums up the orders for a node. It is nil if there are none.
-func orderSummary(all audit.Orders, node string, speaks uint32) (news *choirv1.OrderNews) {
+func orderSummary(all audit.Orders, node string, speaks uint32) (summary *choirv1.OrderNews) {
 	for _, o := range all {
 		if !o.Order.IsFor(node) {
 			continue
 		}
-		if news == nil {
-			news = &choirv1.OrderNews{Protocol: speaks}
+		if summary == nil {
+			summary = &choirv1.OrderNews{Protocol: speaks}
 		}
-		news.Count, news.Last = news.Count+1, o.Order.Number
-		if o.Answers[node].Outcome == "" && o.Asks(node) && len(news.Unanswered) < maxUnanswered {
-			news.Unanswered = append(news.Unanswered, o.Order.Number)
+		summary.Count, summary.Last = summary.Count+1, o.Order.Number
+		if o.Answers[node].Outcome == "" && o.Asks(node) && len(summary.Unanswered) < maxUnanswered {
+			summary.Unanswered = append(summary.Unanswered, o.Order.Number)
 		}
 	}
-	return news
+	return summary
 }

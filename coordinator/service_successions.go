@@ -44,8 +44,8 @@ func (c successionsService) Succeed(
 	}
 	l := c.replica.State().Ledger
 	holders := append(l.Holders(r.Succession), r.From)
-	most, entered := l.MostOf(holders)
-	spent, err := json.Marshal(most)
+	highest, entered := l.MostOf(holders)
+	spent, err := json.Marshal(highest)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ func writeCoded[T int32 | int64](w *canon.Writer, v []T) {
 	w.Buf = entropy.Append(w.Buf, v)
 }
 
-// readCoded reads up to most counts that writeCoded wrote. An empty slice comes back as nil.
+// readCoded reads up to maxN counts that writeCoded wrote. An empty slice comes back as nil.
 func readCoded(r *canon.Reader, maxN int) []int64 {
 	n := wireFormat{coded: true}.readCount(r, maxN)
 	if n == 0 {

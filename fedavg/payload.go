@@ -252,7 +252,7 @@ func (f wireFormat) writeEvaluations(w *canon.Writer, es []model.Evaluation) {
 	}
 }
 
-// readEvaluations reads what writeEvaluations wrote. If they are coded, it reads at most most.
+// readEvaluations reads what writeEvaluations wrote. If they are coded, it reads at most maxN.
 func (f wireFormat) readEvaluations(r *canon.Reader, maxN int) []model.Evaluation {
 	var es []model.Evaluation
 	n := readParts(r)

@@ -165,7 +165,7 @@ func outOfRangeError(q, limit int32) string {
 	return fmt.Sprintf("%d is outside ±%d", q, limit)
 }
 
-// CheckEvaluation returns an error for counts that no model gives on up to most examples. With more
+// CheckEvaluation returns an error for counts that no model gives on up to maxN examples. With more
 // than one class there are no histograms.
 func CheckEvaluation(e *model.Evaluation, maxN int64, classes int) error {
 	return task.ForClasses(classes).Check(e, maxN)

@@ -36,7 +36,7 @@ func (f wireFormat) writeSparse(w *canon.Writer, v []int32) {
 	f.writeValues(w, values)
 }
 
-// readSparse reads what writeSparse wrote, up to most coordinates.
+// readSparse reads what writeSparse wrote, up to maxN coordinates.
 func (f wireFormat) readSparse(r *canon.Reader, maxN int) []int32 {
 	length := r.Uint()
 	if length > uint64(maxN) {
@@ -92,7 +92,7 @@ func writeSparseScalars(w *canon.Writer, v []int64) {
 	}
 }
 
-// readSparseScalars reads what writeSparseScalars wrote, up to most scalars.
+// readSparseScalars reads what writeSparseScalars wrote, up to maxN scalars.
 func readSparseScalars(r *canon.Reader, maxN int) []int64 {
 	length := r.Uint()
 	if maxN = min(maxN, maxScalars); length > uint64(maxN) {

@@ -153,7 +153,7 @@ func (f wireFormat) readValues(r *canon.Reader, maxN int) []int32 {
 	return v
 }
 
-// readCount reads the number of packed or coded integers. It refuses more than most, and more than
+// readCount reads the number of packed or coded integers. It refuses more than maxN, and more than
 // the input holds.
 func (f wireFormat) readCount(r *canon.Reader, maxN int) int {
 	n := r.Uint()
@@ -193,7 +193,7 @@ func (f wireFormat) writeCounts(w *canon.Writer, v []int64) {
 	}
 }
 
-// countsReader returns a reader of what writeCounts wrote. It decodes at most most entropy-coded
+// countsReader returns a reader of what writeCounts wrote. It decodes at most maxN entropy-coded
 // integers in all its calls.
 func (f wireFormat) countsReader(maxN int) func(*canon.Reader) []int64 {
 	if !f.coded {

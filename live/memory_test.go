@@ -105,9 +105,9 @@ func lifeOfANode(t *testing.T, key, last string) (peak int64, round time.Duratio
 	g := watch(n.cmd.Process.Pid)
 	defer g.stop()
 	stage := func(name string) {
-		most := g.peak()
-		peak = max(peak, most)
-		t.Logf("%s: %s: %.1f MiB", key, name, float64(most)/(1<<20))
+		limit := g.peak()
+		peak = max(peak, limit)
+		t.Logf("%s: %s: %.1f MiB", key, name, float64(limit)/(1<<20))
 	}
 	eventually(t, tier.Timeout, "the node runs", func() error {
 		_, err := os.Stat(s.path("n", "node.sock"))
@@ -168,7 +168,7 @@ type gauge struct {
 	stop func()
 
 	mu    sync.Mutex // guards the fields below
-	most  int64
+	limit int64
 	times []time.Time
 	used  []time.Duration
 }
@@ -203,16 +203,16 @@ func (g *gauge) sample(pid int) {
 	number := func(b []byte) int64 { n, _ := strconv.ParseInt(string(b), 10, 64); return n }
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.most, g.times = max(g.most, number(anon[1])<<10), append(g.times, time.Now())
+	g.limit, g.times = max(g.limit, number(anon[1])<<10), append(g.times, time.Now())
 	g.used = append(g.used, time.Duration(number(fields[11])+number(fields[12]))*10*time.Millisecond)
 }
 
 // peak returns the most memory since the last call.
-func (g *gauge) peak() (most int64) {
+func (g *gauge) peak() (limit int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	most, g.most = g.most, 0
-	return most
+	limit, g.limit = g.limit, 0
+	return limit
 }
 
 // roundIn returns the mean processor time from one training update in a node's status to the next.

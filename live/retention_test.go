@@ -22,7 +22,7 @@ func TestPastRoundsLeaveTheDisk(t *testing.T) {
 	for _, c := range coordinators {
 		before[c] = s.blobs(c)
 	}
-	start, most := time.Now(), int64(0)
+	start, limit := time.Now(), int64(0)
 	s.submit("large", map[string]string{
 		"rounds": fmt.Sprint(rounds), "architecture": "{name: mlp, hidden: [1000, 950]}",
 		"local": "{epochs: 1}", "publish": "none",
@@ -30,7 +30,7 @@ func TestPastRoundsLeaveTheDisk(t *testing.T) {
 	eventually(t, 2*time.Hour, "the job ends", func() error {
 		j, err := s.job("large")
 		for _, c := range coordinators {
-			most = max(most, s.blobs(c)-before[c])
+			limit = max(limit, s.blobs(c)-before[c])
 		}
 		if err == nil && j.State != "finished" {
 			err = fmt.Errorf("%s in round %d: %s", j.State, j.Round, j.Reason)
@@ -38,7 +38,7 @@ func TestPastRoundsLeaveTheDisk(t *testing.T) {
 		return err
 	})
 	t.Logf("%d rounds in %v; %d MB at most on one coordinator", rounds,
-		time.Since(start).Round(time.Second), most>>20)
+		time.Since(start).Round(time.Second), limit>>20)
 	eventually(t, tier.Timeout, "past rounds are deleted", func() error {
 		for _, c := range coordinators {
 			if more := s.blobs(c) - before[c]; more >= 100<<20 {

@@ -85,14 +85,14 @@ func TestRegressionMetricsByHand(t *testing.T) {
 
 // TestLossesOfSureModels checks that nothing overflows for the largest logits.
 func TestLossesOfSureModels(t *testing.T) {
-	most := float32(math.MaxFloat32)
-	got, err := LogLoss([]float32{most, -most}, 1, []float32{1, 0})
+	limit := float32(math.MaxFloat32)
+	got, err := LogLoss([]float32{limit, -limit}, 1, []float32{1, 0})
 	checkMetric(t, "right", got, err, 0)
-	got, err = LogLoss([]float32{most}, 1, []float32{0})
-	checkMetric(t, "wrong", got, err, float64(most))
-	got, err = LogLoss([]float32{most, -most}, 2, []float32{1})
-	checkMetric(t, "wrong class", got, err, 2*float64(most))
-	if p, err := Perplexity([]float32{most}, 1, []float32{0}); err != nil || !math.IsInf(p, 1) {
+	got, err = LogLoss([]float32{limit}, 1, []float32{0})
+	checkMetric(t, "wrong", got, err, float64(limit))
+	got, err = LogLoss([]float32{limit, -limit}, 2, []float32{1})
+	checkMetric(t, "wrong class", got, err, 2*float64(limit))
+	if p, err := Perplexity([]float32{limit}, 1, []float32{0}); err != nil || !math.IsInf(p, 1) {
 		t.Errorf("perplexity %v, %v", p, err)
 	}
 }

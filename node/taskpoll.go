@@ -43,14 +43,14 @@ func (n *Node) workWhilePolling(
 	task, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	working, done := context.WithCancel(ctx)
-	progressCtx, told := context.WithCancel(working) // of its progress
-	defer told()
+	progressCtx, stopProgress := context.WithCancel(working) // of its progress
+	defer stopProgress()
 	nextPollCtx, cancelNextPoll := context.WithCancel(ctx)
 	defer cancelNextPoll()
 	sent := make(chan *choirv1.PollRequest, 1)
 	var sending func(*choirv1.PollRequest)
 	if n.client.PipelinesPolls() {
-		sending = func(left *choirv1.PollRequest) { sent <- left; told() }
+		sending = func(left *choirv1.PollRequest) { sent <- left; stopProgress() }
 	}
 	var wg, uploads sync.WaitGroup
 	uploaded := false

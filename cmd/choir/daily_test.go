@@ -67,10 +67,10 @@ func TestDailyPrivateJob(t *testing.T) {
 	if t.Failed() || private == nil {
 		return
 	}
-	most := private.mostEpsilon()
-	t.Logf("%d days: %d rows counted, most epsilon of a row %.4f", dailyDays(), len(private.read), most)
-	if most > dailyCap || most < dailyCap-.5 {
-		t.Errorf("the most that a row has spent is %.4f, want just below %d", most, dailyCap)
+	limit := private.mostEpsilon()
+	t.Logf("%d days: %d rows counted, most epsilon of a row %.4f", dailyDays(), len(private.read), limit)
+	if limit > dailyCap || limit < dailyCap-.5 {
+		t.Errorf("the most that a row has spent is %.4f, want just below %d", limit, dailyCap)
 	}
 	if want := dailyDays() - 4*private.restores - 1; private.runs < want {
 		t.Errorf("%d runs, want at least %d", private.runs, want)
@@ -465,25 +465,25 @@ func classRatios(m *model.Model, rows []schemas.Row) []float64 {
 }
 
 // mostEpsilon returns the most that any row has spent, by an accountant of its own.
-func (d *daily) mostEpsilon() (most float64) {
+func (d *daily) mostEpsilon() (limit float64) {
 	p, seen := d.privacy, map[dailyReads]bool{}
 	for _, reads := range d.read {
 		if seen[reads] {
 			continue
 		}
 		seen[reads] = true
-		least := math.Inf(1)
+		minimum := math.Inf(1)
 		for order := 1.5; order < 8; order += .1 {
 			gaussian := func(deviation float64) float64 { return order / 2 / deviation / deviation }
 			divergence := float64(reads.statistics)*(gaussian(20)+gaussian(p.StatisticsNoise)) +
 				float64(reads.trainings)*(gaussian(p.CountNoise)+
 					float64(p.Steps)*sampledDivergence(order, p.SampleRate, p.NoiseMultiplier))
 			// Balle et al. 2020, "Hypothesis Testing Interpretations and Renyi Differential Privacy"
-			least = min(least, divergence+math.Log(1-1/order)-math.Log(p.Delta*order)/(order-1))
+			minimum = min(minimum, divergence+math.Log(1-1/order)-math.Log(p.Delta*order)/(order-1))
 		}
-		most = max(most, least)
+		limit = max(limit, minimum)
 	}
-	return most
+	return limit
 }
 
 // sampledDivergence integrates the Rényi divergence of one step of DP-SGD.

@@ -349,22 +349,22 @@ func (d *damagedShop) checkDataCommands(name string) {
 
 // checkLoss bounds the rows that damage to a file of a table has cost. told is what the node said.
 func (d *damagedShop) checkLoss(h harm, name, told string) {
-	table, most := "visits", 0
+	table, limit := "visits", 0
 	if strings.HasPrefix(name, "tables/") {
 		table = "notes"
 	}
 	switch base := filepath.Base(name); {
 	case base == store.FileName && h.name == "a bit flipped in the middle": // one block, or none
-		most = rowsIn(d.tables, table) - min(sentRows, rowsIn(d.tables, table)-sentRows)
+		limit = rowsIn(d.tables, table) - min(sentRows, rowsIn(d.tables, table)-sentRows)
 	case strings.Contains(h.name, "flipped"):
 	case base == journalFile:
-		most = sentRows - 1 // the first one started the journal
+		limit = sentRows - 1 // the first one started the journal
 	default:
-		most = math.MaxInt
+		limit = math.MaxInt
 	}
 	for _, before := range d.tables {
 		lost := rowsIn(d.tables, before.Name) - rowsIn(d.node.Tables().List(), before.Name)
-		if lost > 0 && (before.Name != table || lost > most || told == "[]") {
+		if lost > 0 && (before.Name != table || lost > limit || told == "[]") {
 			d.failf(ruleWorks, "table %s has lost %d rows; the node said: %s", before.Name, lost, told)
 		}
 	}

@@ -157,13 +157,13 @@ func TestImportedModelTrainsOn(t *testing.T) {
 			{1, body + "rounds: 3\nprivacy: {updates: masked, noise: shared, " + private + "}", "head"},
 		} {
 			changed, gain := l.trainOn(fmt.Sprint("j", i), c.from, c.keys)
-			least := 0.0
+			minimum := 0.0
 			if strings.Contains(c.keys, "protect") { // its noise has no seed; it must not wreck the model
-				least = -.02
+				minimum = -.02
 			}
 			t.Logf("%q gains %.3f", c.keys, gain)
-			if changed != c.changed || !(gain > least) {
-				t.Errorf("%q changes %s, want %s and a gain above %v", c.keys, changed, c.changed, least)
+			if changed != c.changed || !(gain > minimum) {
+				t.Errorf("%q changes %s, want %s and a gain above %v", c.keys, changed, c.changed, minimum)
 			}
 		}
 		for pattern, want := range map[string]string{"'*'": "leaves nothing to train",

@@ -27,7 +27,7 @@ func TestQuickFollowsTheRows(t *testing.T) {
 	}
 	for _, c := range []struct {
 		example, rows, figure string
-		least                 float64
+		minimum               float64
 	}{{"questions", "", "accuracy", .2}, {"recommend", "", "hr@10", .4}, {"delivery", "", "r2", .4},
 		{"purchase", few, "accuracy", .5}} {
 		if c.rows == "" {
@@ -40,8 +40,8 @@ func TestQuickFollowsTheRows(t *testing.T) {
 		if err := json.Unmarshal([]byte(out), &r); err != nil || code != 0 {
 			t.Fatalf("%s: %v\n%s", c.example, err, errs)
 		}
-		if r.Figures[c.figure] < c.least || r.Chance && c.rows != few {
-			t.Errorf("%s: %v, want %s of at least %v", c.example, r.Figures, c.figure, c.least)
+		if r.Figures[c.figure] < c.minimum || r.Chance && c.rows != few {
+			t.Errorf("%s: %v, want %s of at least %v", c.example, r.Figures, c.figure, c.minimum)
 		}
 	}
 	_, errs, code := choir(t, "simulate", "run", "quick", "--set", "architecture.name=mlp", "--set",

@@ -31,8 +31,8 @@ var (
 	lastHandle atomic.Uint64
 )
 
-// find returns the node of a handle, or nil, whose methods return mobile.ErrClosed.
-func find(handle C.choir_node) *mobile.Node {
+// nodeByHandle returns the node of a handle, or nil, whose methods return mobile.ErrClosed.
+func nodeByHandle(handle C.choir_node) *mobile.Node {
 	found, _ := nodes.Load(handle)
 	n, _ := found.(*mobile.Node)
 	return n
@@ -41,9 +41,9 @@ func find(handle C.choir_node) *mobile.Node {
 // args are the strings of a call.
 type args = []*C.choir_text
 
-// answer calls f with copies of the strings, and hands its answer or error to C.
-func answer(out **C.char, texts args, f func([]string) (string, error)) C.choir_result {
-	text, err := guarded(texts, f)
+// callWithResult calls f with copies of the strings, and hands its result or error to C.
+func callWithResult(out **C.char, texts args, f func([]string) (string, error)) C.choir_result {
+	text, err := callGuarded(texts, f)
 	if err != nil {
 		text = err.Error()
 	}
@@ -64,8 +64,8 @@ func answer(out **C.char, texts args, f func([]string) (string, error)) C.choir_
 	return C.CHOIR_ERROR
 }
 
-// guarded refuses NULL, and keeps a panic of the call from ending the host.
-func guarded(texts args, f func([]string) (string, error)) (_ string, err error) {
+// callGuarded refuses NULL, and keeps a panic of the call from ending the host.
+func callGuarded(texts args, f func([]string) (string, error)) (_ string, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("a bug in choir; please report it: %v", p)
@@ -81,23 +81,23 @@ func guarded(texts args, f func([]string) (string, error)) (_ string, err error)
 	return f(copies)
 }
 
-// do is answer for a call that has no answer.
-func do(out **C.char, texts args, f func([]string) error) C.choir_result {
-	return answer(out, texts, func(s []string) (string, error) { return "", f(s) })
+// call is callWithResult for a function that has no result.
+func call(out **C.char, texts args, f func([]string) error) C.choir_result {
+	return callWithResult(out, texts, func(s []string) (string, error) { return "", f(s) })
 }
 
 //export choir_enrol
 func choir_enrol(config, token *C.choir_text, out **C.char) C.choir_result {
-	return do(out, args{config, token}, func(s []string) error { return mobile.Enrol(s[0], s[1]) })
+	return call(out, args{config, token}, func(s []string) error { return mobile.Enrol(s[0], s[1]) })
 }
 
 //export choir_open
 func choir_open(config *C.choir_text, node *C.choir_node, out **C.char) C.choir_result {
 	if node == nil {
-		return do(out, nil, func([]string) error { return errors.New("node is NULL") })
+		return call(out, nil, func([]string) error { return errors.New("node is NULL") })
 	}
 	*node = 0
-	return do(out, args{config}, func(s []string) error {
+	return call(out, args{config}, func(s []string) error {
 		n, err := mobile.Open(s[0])
 		if err == nil {
 			*node = C.choir_node(lastHandle.Add(1))
@@ -109,62 +109,62 @@ func choir_open(config *C.choir_text, node *C.choir_node, out **C.char) C.choir_
 
 //export choir_close
 func choir_close(node C.choir_node, out **C.char) C.choir_result {
-	n := find(node)
+	n := nodeByHandle(node)
 	if n != nil { // otherwise another thread may be opening a node with this handle
 		defer nodes.Delete(node)
 	}
-	return do(out, nil, func([]string) error { return n.Close() })
+	return call(out, nil, func([]string) error { return n.Close() })
 }
 
 //export choir_set_schema
 func choir_set_schema(node C.choir_node, schema *C.choir_text, out **C.char) C.choir_result {
-	return do(out, args{schema}, func(s []string) error { return find(node).SetSchema(s[0]) })
+	return call(out, args{schema}, func(s []string) error { return nodeByHandle(node).SetSchema(s[0]) })
 }
 
 //export choir_add_rows
 func choir_add_rows(
 	node C.choir_node, table, rows, key *C.choir_text, out **C.char,
 ) C.choir_result {
-	return answer(out, args{table, rows, key},
-		func(s []string) (string, error) { return find(node).AddRows(s[0], s[1], s[2]) })
+	return callWithResult(out, args{table, rows, key},
+		func(s []string) (string, error) { return nodeByHandle(node).AddRows(s[0], s[1], s[2]) })
 }
 
 //export choir_predict
 func choir_predict(node C.choir_node, model, row *C.choir_text, out **C.char) C.choir_result {
-	return answer(out, args{model, row},
-		func(s []string) (string, error) { return find(node).Predict(s[0], s[1]) })
+	return callWithResult(out, args{model, row},
+		func(s []string) (string, error) { return nodeByHandle(node).Predict(s[0], s[1]) })
 }
 
 //export choir_infer
 func choir_infer(node C.choir_node, model, request *C.choir_text, out **C.char) C.choir_result {
-	return answer(out, args{model, request},
-		func(s []string) (string, error) { return find(node).Infer(s[0], s[1]) })
+	return callWithResult(out, args{model, request},
+		func(s []string) (string, error) { return nodeByHandle(node).Infer(s[0], s[1]) })
 }
 
 //export choir_feedback
 func choir_feedback(node C.choir_node, model, feedback *C.choir_text, out **C.char) C.choir_result {
-	return answer(out, args{model, feedback},
-		func(s []string) (string, error) { return find(node).Feedback(s[0], s[1]) })
+	return callWithResult(out, args{model, feedback},
+		func(s []string) (string, error) { return nodeByHandle(node).Feedback(s[0], s[1]) })
 }
 
 //export choir_train_now
 func choir_train_now(node C.choir_node, out **C.char) C.choir_result {
-	return do(out, nil, func([]string) error { return find(node).TrainNow() })
+	return call(out, nil, func([]string) error { return nodeByHandle(node).TrainNow() })
 }
 
 //export choir_pause
 func choir_pause(node C.choir_node, out **C.char) C.choir_result {
-	return do(out, nil, func([]string) error { return find(node).Pause() })
+	return call(out, nil, func([]string) error { return nodeByHandle(node).Pause() })
 }
 
 //export choir_resume
 func choir_resume(node C.choir_node, out **C.char) C.choir_result {
-	return do(out, nil, func([]string) error { return find(node).Resume() })
+	return call(out, nil, func([]string) error { return nodeByHandle(node).Resume() })
 }
 
 //export choir_status
 func choir_status(node C.choir_node, out **C.char) C.choir_result {
-	return answer(out, nil, func([]string) (string, error) { return find(node).Status() })
+	return callWithResult(out, nil, func([]string) (string, error) { return nodeByHandle(node).Status() })
 }
 
 //export choir_free

@@ -254,9 +254,9 @@ func optionalDigest(field string, b []byte) (Digest, error) {
 }
 
 // checkText refuses an empty text, and one that is too long to keep on every replica.
-func checkText(field, text string, most int) error {
-	if text == "" || len(text) > most {
-		return fmt.Errorf("%w: %s of %d bytes, want 1 to %d", ErrFormat, field, len(text), most)
+func checkText(field, text string, limit int) error {
+	if text == "" || len(text) > limit {
+		return fmt.Errorf("%w: %s of %d bytes, want 1 to %d", ErrFormat, field, len(text), limit)
 	}
 	return nil
 }

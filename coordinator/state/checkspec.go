@@ -288,13 +288,13 @@ func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]field
 	if len(s.Algorithm) == 0 && s.Examples == nil && s.Publish == "" {
 		return nil, jobspec.CheckLegacy(s, inside)
 	}
-	most := maxAlgorithmBytes
+	limit := maxAlgorithmBytes
 	if protocol.LargeJobs.In(s.Protocol) {
-		most = maxLargeAlgorithmBytes
+		limit = maxLargeAlgorithmBytes
 	}
 	switch {
-	case len(s.Algorithm) == 0 || len(s.Algorithm) > most || !json.Valid(s.Algorithm):
-		return nil, fmt.Errorf("job %s: algorithm is not JSON of 1 to %d bytes", s.Name, most)
+	case len(s.Algorithm) == 0 || len(s.Algorithm) > limit || !json.Valid(s.Algorithm):
+		return nil, fmt.Errorf("job %s: algorithm is not JSON of 1 to %d bytes", s.Name, limit)
 	case len(s.Hidden) > 0 || s.LocalEpochs != 0 || s.Batch != 0 || s.LearningRate != 0 ||
 		s.Range != 0 || s.Clip != 0 || s.ServerRate != 0:
 		return nil, fmt.Errorf("job %s: algorithm says what hidden, local_epochs, batch, learning_rate, range, clip and server_rate said; want either", s.Name)

@@ -76,13 +76,13 @@ func (e *Evaluation) dropHistograms() { e.Positives, e.Negatives, e.Sums = nil, 
 func (t *transition) readEvaluation(
 	labelTask task.Task, s *choirv1.EvaluationSum, updates, minimum uint32,
 ) (e Evaluation, err error) {
-	most := int64(s.Nodes) * fedavg.MaxExamples
+	limit := int64(s.Nodes) * fedavg.MaxExamples
 	if s.Updates > 0 {
 		err = checkNodes(s, updates, minimum)
 	} else {
-		most = int64(updates) * fedavg.MaxExamples
+		limit = int64(updates) * fedavg.MaxExamples
 		if updates == 0 {
-			most = int64(fedavg.MaxUpdates) * fedavg.MaxExamples
+			limit = int64(fedavg.MaxUpdates) * fedavg.MaxExamples
 		}
 		if s.Nodes != uint64(updates) {
 			err = fmt.Errorf("%w: evaluation over %d nodes, want %d", ErrFormat, s.Nodes, updates)
@@ -97,7 +97,7 @@ func (t *transition) readEvaluation(
 		Distance: s.DistancePpm,
 	}
 	m := e.counts()
-	switch err := labelTask.Check(&m, most); {
+	switch err := labelTask.Check(&m, limit); {
 	case err != nil:
 		return e, fmt.Errorf("%w: evaluation: %w", ErrFormat, err)
 	case !slices.Equal(m.Sums, updatecodec.EvaluationForProtocol(t.Speaks(), labelTask, m).Sums):

@@ -277,10 +277,10 @@ func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool)
 
 // quorumFix says how a job gets enough judges.
 func (j *Job) quorumFix(spec *choirv1.JobSpec, q quorum) string {
-	const most = 8
-	names := strings.Join(q.missing[:min(len(q.missing), most)], ", ")
-	if len(q.missing) > most {
-		names += fmt.Sprintf(" and %d more", len(q.missing)-most)
+	const maxShown = 8
+	names := strings.Join(q.missing[:min(len(q.missing), maxShown)], ", ")
+	if len(q.missing) > maxShown {
+		names += fmt.Sprintf(" and %d more", len(q.missing)-maxShown)
 	}
 	after := time.Duration(min(absenceTimeout(spec), 1<<43)) * time.Millisecond
 	patience := after.String()

@@ -55,7 +55,7 @@ func (j *Job) Stated() *audit.JobTerms {
 		Rounds: spec.Rounds, MinimumCohort: spec.MinimumCohort, Privacy: d.Terms}
 	if m := d.Masks; m.On {
 		// numbers out of range stay so, and never read as plain
-		clamp := func(n, least int) uint32 { return uint32(min(max(n, least), math.MaxInt32)) }
+		clamp := func(n, minimum int) uint32 { return uint32(min(max(n, minimum), math.MaxInt32)) }
 		terms.Masks = audit.Masks{HideAmong: clamp(m.HideAmong, 1), Colluders: clamp(m.Colluders, 0)}
 		terms.FixedGroups = d.FixedGroups
 		terms.Repeats = d.IsDeterministic(choirv1.RoundKind_ROUND_KIND_TRAIN, 0)

@@ -27,17 +27,17 @@ func (s *State) NextDecision() uint64 {
 // LacksMasks says why the policy lets a job open no round, and names the cure. It is empty if the
 // job's masks suffice.
 func (s *State) LacksMasks(j *Job) string {
-	least := s.Policy.Masks
-	if least == (audit.Masks{}) {
+	minimum := s.Policy.Masks
+	if minimum == (audit.Masks{}) {
 		return ""
 	}
 	has := j.Stated().Masks
-	if has.Meets(least) {
+	if has.Meets(minimum) {
 		return ""
 	}
 	return fmt.Sprintf("an officer requires masks, and the job has %v; submit a job with privacy: "+
 		"{updates: masked, hide_among: %d, colluders: %d}", has,
-		max(has.HideAmong, least.HideAmong), max(has.Colluders, least.Colluders))
+		max(has.HideAmong, minimum.HideAmong), max(has.Colluders, minimum.Colluders))
 }
 
 // permitRounds refuses a job that needs a round, now or when it recurs, which the policy forbids.

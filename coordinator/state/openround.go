@@ -244,13 +244,13 @@ func (t *transition) cohort(
 			free = append(free, name)
 		}
 	}
-	if least := int(spec.MinimumCohort); len(free) < least {
-		if left < least && left < eligible {
+	if minimum := int(spec.MinimumCohort); len(free) < minimum {
+		if left < minimum && left < eligible {
 			return nil, fmt.Errorf("%w: %d of %d nodes have some left, the minimum cohort is %d",
-				ErrBudget, left, eligible, least)
+				ErrBudget, left, eligible, minimum)
 		}
 		return nil, fmt.Errorf("%w: %d available with budget, the minimum cohort is %d",
-			ErrCohort, len(free), least)
+			ErrCohort, len(free), minimum)
 	}
 	want := cohortSize(spec, j.Declared())
 	switch {
@@ -269,12 +269,12 @@ func (t *transition) cohort(
 func Invite(spec *choirv1.JobSpec) int { return cohortSize(spec, jobspec.Declare(spec)) }
 
 func cohortSize(spec *choirv1.JobSpec, d jobspec.Declared) int {
-	most := maxCohort(d)
+	limit := maxCohort(d)
 	if spec.Goal == 0 {
-		return int(most)
+		return int(limit)
 	}
 	more := (uint64(spec.Goal)*uint64(spec.OverSelectionPercent) + 99) / 100
-	return int(min(uint64(spec.Goal)+more, most))
+	return int(min(uint64(spec.Goal)+more, limit))
 }
 
 // planDigest is the digest of everything about a round that a node has to trust.

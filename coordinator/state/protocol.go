@@ -287,11 +287,11 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 // coordinators speak that version.
 func Needs(c *choirv1.Command) uint32 {
 	spec := c.GetSubmitJob().GetSpec()
-	least := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()))
+	needed := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()))
 	if jobspec.DisablesStudent(spec) { // nodes of any version can do without
-		return max(least, protocol.PredictionGates.Version())
+		return max(needed, protocol.PredictionGates.Version())
 	}
-	return least
+	return needed
 }
 
 // SpecNeeds returns the oldest protocol version that nodes must speak for a job.
@@ -360,21 +360,21 @@ func SchemaNeeds(schema []byte) uint32 {
 }
 
 func fieldsNeed(m protoreflect.Message) uint32 {
-	most := uint32(protocol.Oldest)
+	needed := uint32(protocol.Oldest)
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		most = max(most, fieldFeatures[f.FullName()].Version())
+		needed = max(needed, fieldFeatures[f.FullName()].Version())
 		switch {
 		case f.IsMap() || f.Message() == nil:
 		case f.IsList():
 			for i := range v.List().Len() {
-				most = max(most, fieldsNeed(v.List().Get(i).Message()))
+				needed = max(needed, fieldsNeed(v.List().Get(i).Message()))
 			}
 		default:
-			most = max(most, fieldsNeed(v.Message()))
+			needed = max(needed, fieldsNeed(v.Message()))
 		}
 		return true
 	})
-	return most
+	return needed
 }
 
 // Understands refuses an encoded command that some coordinator could not read. Such a command comes

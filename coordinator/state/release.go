@@ -252,12 +252,12 @@ func (t *transition) applyGate(
 }
 
 // gateReason says why a variant is not published.
-func (t *transition) gateReason(figure string, own, float, ppm int64) string {
+func (t *transition) gateReason(metric string, own, float, ppm int64) string {
 	if !protocol.AllLabelKinds.In(t.Speaks()) {
-		return fmt.Sprintf("%s %d millionths against %d of float32, the gate is %d", figure, own,
+		return fmt.Sprintf("%s %d millionths against %d of float32, the gate is %d", metric, own,
 			float, ppm)
 	}
-	return fmt.Sprintf("%s %s, and float32 has %s; the gate is %s", figure, decimal(own), decimal(float),
+	return fmt.Sprintf("%s %s, and float32 has %s; the gate is %s", metric, decimal(own), decimal(float),
 		decimal(ppm))
 }
 

@@ -109,7 +109,7 @@ func TestARestoreTakesMemoryInProportion(t *testing.T) {
 			t.Errorf("%.20s: restored", element)
 		}
 		runtime.ReadMemStats(&after)
-		if got, most := after.TotalAlloc-before.TotalAlloc, uint64(len(b))*3000; got > most {
+		if got, limit := after.TotalAlloc-before.TotalAlloc, uint64(len(b))*3000; got > limit {
 			t.Errorf("%.20s: %d bytes allocated for a snapshot of %d", element, got, len(b))
 		}
 	}

@@ -74,13 +74,13 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 
 // nodeModels sets a node's figures beside the fleet's. o may be nil.
 func nodeModels(
-	told []*choirv1.ModelCondition, o *choirv1.Overview, now time.Time,
+	reported []*choirv1.ModelCondition, o *choirv1.Overview, now time.Time,
 ) (rows []nodeModel) {
 	models := map[string]*choirv1.ModelOverview{}
 	for _, m := range o.GetModels() {
 		models[m.Model] = m
 	}
-	for _, own := range told {
+	for _, own := range reported {
 		all, title := models[own.Model], own.Metric
 		if metric := metricOf(all); metric.GetKey() == own.Metric {
 			title = metric.GetTitle()

@@ -22,11 +22,11 @@ func (middle) Needs() fedavg.RuleNeeds { return fedavg.RuleNeeds{} }
 // Combine implements fedavg.Rule.
 func (middle) Combine(c *fedavg.Combination) error {
 	for k := range c.Out {
-		least, most := c.Vectors[0][k], c.Vectors[0][k]
+		lo, hi := c.Vectors[0][k], c.Vectors[0][k]
 		for _, v := range c.Vectors {
-			least, most = min(least, v[k]), max(most, v[k])
+			lo, hi = min(lo, v[k]), max(hi, v[k])
 		}
-		c.Out[k] = (float64(least) + float64(most)) / 2
+		c.Out[k] = (float64(lo) + float64(hi)) / 2
 	}
 	return nil
 }

@@ -49,14 +49,14 @@ func TestShortPagesKeepOpenOrdersAndTheMostSpent(t *testing.T) {
 	if e := detailLevel(1).orders(orders); e.Missing != 1 || len(e.Rows[7].Outstanding) != 1 {
 		t.Errorf("%+v", e)
 	}
-	most := 0.0
+	limit := 0.0
 	for _, n := range detailLevel(1).nodes(nodes).Rows {
-		most = max(most, n.Epsilon)
+		limit = max(limit, n.Epsilon)
 	}
 	merged := detailLevel(1).periods(
 		Node{Periods: []oversight.Period{{Epsilon: 1}, {Epsilon: 3}, {Epsilon: 2}}})
-	if most != 3 || len(merged) != 1 || merged[0].Spent() != "up to 3.000" {
-		t.Errorf("the most spent node has %v; periods %v", most, merged)
+	if limit != 3 || len(merged) != 1 || merged[0].Spent() != "up to 3.000" {
+		t.Errorf("the most spent node has %v; periods %v", limit, merged)
 	}
 }
 

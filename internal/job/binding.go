@@ -62,20 +62,20 @@ func percent(value *setting.Percent, field *uint32) binding {
 	return same((*uint32)(value), field)
 }
 
-// milliseconds binds a duration from 0 to most. The field stays empty for fallback.
+// milliseconds binds a duration from 0 to hi. The field stays empty for fallback.
 func milliseconds(
-	key string, value *time.Duration, field *uint64, fallback, maxN time.Duration,
+	key string, value *time.Duration, field *uint64, fallback, hi time.Duration,
 ) binding {
 	return converted(value, field,
 		func(d time.Duration) (uint64, error) {
-			return toMilliseconds(key, omitDefault(d, fallback), 0, maxN)
+			return toMilliseconds(key, omitDefault(d, fallback), 0, hi)
 		},
 		func(ms uint64) time.Duration { return cmp.Or(fromMilliseconds(ms), fallback) })
 }
 
-func toMilliseconds(key string, d, least, maxN time.Duration) (uint64, error) {
-	if d < least || d > maxN {
-		return 0, setting.Errorf(key, " is %v, want %v to %v", d, least, maxN)
+func toMilliseconds(key string, d, lo, hi time.Duration) (uint64, error) {
+	if d < lo || d > hi {
+		return 0, setting.Errorf(key, " is %v, want %v to %v", d, lo, hi)
 	}
 	return uint64(d / time.Millisecond), nil
 }

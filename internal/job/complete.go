@@ -166,9 +166,9 @@ func (d *Description) completeCohort(b Basis) {
 	if d.MinimumCohort == Defaults().MinimumCohort && !b.hasKey("minimum_cohort") {
 		d.MinimumCohort = uint32(m.MinSumSize())
 	}
-	least := uint64(max(d.MinimumCohort, mechanism.MinGroup))
-	invited, goal := least+(least+3)/4, uint64(d.Goal)
-	if goal >= least && goal < invited && d.OverSelection == 0 && !b.hasKey("over_selection_percent") {
+	minimum := uint64(max(d.MinimumCohort, mechanism.MinGroup))
+	invited, goal := minimum+(minimum+3)/4, uint64(d.Goal)
+	if goal >= minimum && goal < invited && d.OverSelection == 0 && !b.hasKey("over_selection_percent") {
 		d.OverSelection = uint32(100 * (invited - goal) / goal)
 	}
 }

@@ -97,13 +97,13 @@ func TestFoldersAreReadAsBySentenceTransformers(t *testing.T) {
 	for _, c := range r.Cases {
 		t.Run(c.Folder+" "+c.Name, func(t *testing.T) {
 			folder := changed(c.Folder, c.Files)
-			for p, least := range map[Precision]float64{Float32: .999999, Int8: .99} {
+			for p, minimum := range map[Precision]float64{Float32: .999999, Int8: .99} {
 				e := converted(t, folder, p)
 				for i, text := range r.Texts {
 					if got, _ := e.Tokenise(text); !slices.Equal(got, c.Tokens[i]) {
 						t.Errorf("%q has the tokens %v, want %v", text, got, c.Tokens[i])
-					} else if got := cosine(vectorOf(e, text), c.Vectors[i]); !(got >= least) {
-						t.Errorf("%q in %s: the cosine is %v, want %v", text, p, got, least)
+					} else if got := cosine(vectorOf(e, text), c.Vectors[i]); !(got >= minimum) {
+						t.Errorf("%q in %s: the cosine is %v, want %v", text, p, got, minimum)
 					}
 				}
 			}

@@ -34,13 +34,13 @@ func TestPublishedEncoders(t *testing.T) {
 				}
 			}
 			compare := func(kind string, texts []string, vectors [][]float32) {
-				least, mean := 1., 0.
+				minimum, mean := 1., 0.
 				for i, text := range texts {
-					least = min(least, cosine(vectorOf(exact, text), vectors[i]))
+					minimum = min(minimum, cosine(vectorOf(exact, text), vectors[i]))
 					mean += cosine(vectorOf(small, text), vectors[i]) / float64(len(texts))
 				}
-				t.Logf("%s texts: least cosine in float32 %.6f, mean in int8 %.4f", kind, least, mean)
-				if !(least >= .9999 && mean >= .99) {
+				t.Logf("%s texts: least cosine in float32 %.6f, mean in int8 %.4f", kind, minimum, mean)
+				if !(minimum >= .9999 && mean >= .99) {
 					t.Error("want .9999 and .99")
 				}
 			}

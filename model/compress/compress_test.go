@@ -248,10 +248,10 @@ func TestDistilFromMeagreStatistics(t *testing.T) {
 				t.Errorf("a quantised student is called %s", small.Variant)
 			}
 			columns := len(c.st.Schema().Columns)
-			least, oldest, missing := make(schemas.Row, columns), make(schemas.Row, columns),
+			minimum, oldest, missing := make(schemas.Row, columns), make(schemas.Row, columns),
 				slices.Repeat(schemas.Row{math.NaN()}, columns)
 			oldest[0], missing[columns-1] = 100, 0
-			x, _ := c.st.Matrix([]schemas.Row{least, oldest, missing})
+			x, _ := c.st.Matrix([]schemas.Row{minimum, oldest, missing})
 			for _, m := range []*model.Model{student, small} {
 				again, err := model.Decode(encode(t, m))
 				if err != nil {

@@ -69,8 +69,8 @@ func WhichMNIST(train *Set) string { return samples.WhichMNIST(train) }
 
 // OnlineRetail reads the purchases of a web shop (Chen, Sain and Guo 2012) from purchases.csv in a
 // directory, with or without .gz. See [samples.OnlineRetail].
-func OnlineRetail(dir string, least int) (*Histories, error) {
-	return samples.OnlineRetail(dir, least)
+func OnlineRetail(dir string, minimum int) (*Histories, error) {
+	return samples.OnlineRetail(dir, minimum)
 }
 
 // BANKING77 reads questions and their intents (Casanueva et al. 2020) from train.csv and test.csv

@@ -39,9 +39,9 @@ func (r imageLimiter) reserve(s *schemas.Schema, in inputs) (release func(), err
 		return nil, err
 	}
 	each := 4*int64(s.Features()) + 8*int64(s.Values())
-	if most := min(maxImages, max(r.bytes/2/each, 1)); int64(v.Len()) > most && v.Numbers == nil {
+	if limit := min(maxImages, max(r.bytes/2/each, 1)); int64(v.Len()) > limit && v.Numbers == nil {
 		return nil, fmt.Errorf("input %s: %d images, and this node takes %d at once",
-			name, v.Len(), most)
+			name, v.Len(), limit)
 	}
 	rows := int64(v.Len()) * each
 	decoding, err := largestImage(&v, imagefile.SizeOf(s.Image), r.bytes-min(rows, r.bytes/2))
@@ -54,7 +54,7 @@ func (r imageLimiter) reserve(s *schemas.Schema, in inputs) (release func(), err
 }
 
 // largestImage returns the most memory that decoding one of the images takes. It must fit the room.
-func largestImage(v *schemas.Values, to imagefile.Size, room int64) (most int64, err error) {
+func largestImage(v *schemas.Values, to imagefile.Size, room int64) (limit int64, err error) {
 	for k := range v.Len() {
 		text, ok := "", v.Texts != nil
 		if ok {
@@ -73,7 +73,7 @@ func largestImage(v *schemas.Values, to imagefile.Size, room int64) (most int64,
 		if err != nil {
 			return 0, fmt.Errorf("row %d: %w", k+1, err)
 		}
-		most = max(most, f.Memory(to))
+		limit = max(limit, f.Memory(to))
 	}
-	return most, nil
+	return limit, nil
 }

@@ -144,10 +144,10 @@ func TestBadImagesInRequests(t *testing.T) {
 
 func TestRememberedImagesAreBoundedInBytes(t *testing.T) {
 	_, m := imageServer(t, 224)
-	for room, most := range map[int64]int{0: maxRecentImageBytes, 2 << 20: 2 << 20} {
+	for room, limit := range map[int64]int{0: maxRecentImageBytes, 2 << 20: 2 << 20} {
 		recent, rows := newRecentPredictions(), []schemas.Row{make(schemas.Row, m.Schema.Values())}
 		recent.maxBytes = room
-		fit := most / (8 * len(rows[0]))
+		fit := limit / (8 * len(rows[0]))
 		for i := range fit + 20 {
 			recent.add(&prediction{id: [16]byte{byte(i), byte(i >> 8)}, model: m, rows: rows,
 				count: 1, at: time.Unix(1, 0)})

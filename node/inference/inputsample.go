@@ -19,18 +19,18 @@ type Asked struct {
 }
 
 // Asked returns up to most of today's remembered rows of a release in use, evenly spaced. If there
-// are fewer than least requests, yesterday's count too. Days are those of UTC.
-func (s *Server) Asked(m *model.Model, places []int, least, most int) Asked {
+// are fewer than minimum requests, yesterday's count too. Days are those of UTC.
+func (s *Server) Asked(m *model.Model, places []int, minimum, limit int) Asked {
 	r := s.models()[m.Name]
 	if r == nil || r.model != m {
 		return Asked{}
 	}
 	now := s.deps.Now()
 	since := now.UTC().Truncate(maxRecentAge)
-	a := s.recent.sample(r, now, since, places, most)
-	if a.Requests < least {
+	a := s.recent.sample(r, now, since, places, limit)
+	if a.Requests < minimum {
 		since = since.Add(-maxRecentAge)
-		a = s.recent.sample(r, now, since, places, most)
+		a = s.recent.sample(r, now, since, places, limit)
 	}
 	a.Odd = r.unseen.shares(since)
 	return a
@@ -52,7 +52,7 @@ func (s *Server) WasAsked(name string) bool {
 // sample takes the rows of all releases of a model that have the schema of one. A large request
 // gives only some of its rows, since they may all be about one customer.
 func (m *recentPredictions) sample(
-	r *release, now, since time.Time, places []int, most int,
+	r *release, now, since time.Time, places []int, limit int,
 ) (a Asked) {
 	m.mu.Lock()
 	m.evict(now)
@@ -74,13 +74,13 @@ func (m *recentPredictions) sample(
 	each(func(p *predictionEntry) {
 		a.Requests, a.Rows, a.Last = a.Requests+1, a.Rows+int(p.count), time.Unix(0, p.at)
 	})
-	stride, seen := a.Requests/most+1, 0
+	stride, seen := a.Requests/limit+1, 0
 	each(func(p *predictionEntry) {
 		seen++
 		if seen%stride != 0 {
 			return
 		}
-		values, taken := m.values(p), min(int(p.count), max(most/a.Requests, 1))
+		values, taken := m.values(p), min(int(p.count), max(limit/a.Requests, 1))
 		for i := range taken {
 			row := values[i*int(p.count)/taken*int(p.width):]
 			for _, at := range places {

@@ -265,9 +265,9 @@ func TestPredictionsWhileTraining(t *testing.T) {
 		if steps < 50 && tier.Limits.Enabled() {
 			t.Errorf("only %d steps: training has no share left", steps)
 		}
-		p99, most := quantile(beside, .99), max(5*time.Millisecond, 3*quantile(alone, .99))
-		if p99 <= most || try == 5 || !tier.Limits.Enabled() {
-			tier.Limits.Within(t, "the 99th percentile", p99, most)
+		p99, limit := quantile(beside, .99), max(5*time.Millisecond, 3*quantile(alone, .99))
+		if p99 <= limit || try == 5 || !tier.Limits.Enabled() {
+			tier.Limits.Within(t, "the 99th percentile", p99, limit)
 			break
 		}
 	}

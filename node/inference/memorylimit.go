@@ -153,9 +153,9 @@ func (s *Server) reserveBatch(m *release, in inputs) (done func(), _ error) {
 	if isFeatureMatrix(m.model, in.tensors) {
 		rows /= int64(m.model.Network.Inputs())
 	}
-	if most := max(s.batches.maxPerRequest/m.cost.row, 1); rows > most && most < maxRows {
+	if limit := max(s.batches.maxPerRequest/m.cost.row, 1); rows > limit && limit < maxRows {
 		return nil, newRequestError(failedSize, fmt.Errorf("inputs: %d rows, and this node has memory for %d at "+
-			"once; send fewer, or raise memory in the node's configuration", rows, most))
+			"once; send fewer, or raise memory in the node's configuration", rows, limit))
 	}
 	return s.batches.acquire(m.cost.workspace + rows*m.cost.row), nil
 }

@@ -47,8 +47,8 @@ func (s *Store) Holdings(schema *schemas.Schema) (*schemas.Holdings, error) {
 
 // NewestHoldings is Holdings by the rows that arrived last, at most so many; 0 means all. It holds
 // one block of rows at a time.
-func (s *Store) NewestHoldings(schema *schemas.Schema, most int) (*schemas.Holdings, error) {
-	return s.table.NewestHoldings(schema, most)
+func (s *Store) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Holdings, error) {
+	return s.table.NewestHoldings(schema, limit)
 }
 
 // Declares reports whether a table that has grown has been given a job's schema by its owner, or
@@ -92,4 +92,4 @@ func SchemaDifference(own, want *schemas.Schema, who string) string {
 }
 
 // Shorten cuts a text to a number of bytes. It replaces what it cuts by dots.
-func Shorten(text string, most int) string { return table.Shorten(text, most) }
+func Shorten(text string, limit int) string { return table.Shorten(text, limit) }

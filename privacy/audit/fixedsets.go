@@ -25,13 +25,13 @@ func (r *GroupsFixed) checkSets(cohort []string, job Masks) error {
 	if len(r.Sets) != want || r.Whole && !r.InSets {
 		return fmt.Errorf("sets of %d groups, want %d", len(r.Sets), want)
 	}
-	least := max(secagg.MinGroup, int(job.HideAmong+job.Colluders))
+	minimum := max(secagg.MinGroup, int(job.HideAmong+job.Colluders))
 	for i, members := range r.Members(cohort)[:want] {
 		taken := uint64(0)
 		for _, set := range r.Sets[i] {
-			if set&taken != 0 || bits.Len64(set) > len(members) || bits.OnesCount64(set) < least {
+			if set&taken != 0 || bits.Len64(set) > len(members) || bits.OnesCount64(set) < minimum {
 				return fmt.Errorf("group %d: a set overlaps another, has nodes outside the group, "+
-					"or fewer than %d", i+1, least)
+					"or fewer than %d", i+1, minimum)
 			}
 			taken |= set
 		}

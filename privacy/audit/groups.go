@@ -123,10 +123,10 @@ func (g GroupTerms) check(size int, job Masks) error {
 	if err := own.Check(); err != nil {
 		return err
 	}
-	least := secagg.Terms{HideAmong: int(g.HideAmong), Colluders: int(g.Colluders)}.Threshold(size)
-	if int64(g.Threshold) < int64(least) || int64(g.Threshold) > int64(size) {
+	minimum := secagg.Terms{HideAmong: int(g.HideAmong), Colluders: int(g.Colluders)}.Threshold(size)
+	if int64(g.Threshold) < int64(minimum) || int64(g.Threshold) > int64(size) {
 		return fmt.Errorf("threshold %d, want at least %d and at most its %d members",
-			g.Threshold, least, size)
+			g.Threshold, minimum, size)
 	}
 	return nil
 }

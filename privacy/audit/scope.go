@@ -153,12 +153,12 @@ func (j *jobHistory) checkScope(r *RoundOpened) error {
 	if j.terms == nil || j.terms.Scope.IsZero() {
 		return nil
 	}
-	most := j.submitted + j.added + j.recurred
+	limit := j.submitted + j.added + j.recurred
 	switch goal := j.terms.Scope.Goal; {
 	case goal > 0 && r.Goal > goal:
 		return errors.New("its goal is above that of the job's terms")
-	case r.RoundKind == roundTraining && j.trainings >= most:
-		return fmt.Errorf("the job's terms allow %d training rounds", most)
+	case r.RoundKind == roundTraining && j.trainings >= limit:
+		return fmt.Errorf("the job's terms allow %d training rounds", limit)
 	}
 	return nil
 }

@@ -200,9 +200,9 @@ func (a Account) inherited(successor, from string) *Account {
 
 // MostOf returns, by period, the most that any of some nodes has paid, and the sorted names of the
 // jobs without a window that they have entered.
-func (l Ledger) MostOf(nodes []string) (most dp.Account, entered []string) {
+func (l Ledger) MostOf(nodes []string) (highest dp.Account, entered []string) {
 	for _, node := range nodes {
-		most = most.Max(l.Of(node))
+		highest = highest.Max(l.Of(node))
 		for job, a := range l.Accounts {
 			if _, paid := a.Paid[node]; paid && a.Window == 0 {
 				entered = append(entered, job)
@@ -210,5 +210,5 @@ func (l Ledger) MostOf(nodes []string) (most dp.Account, entered []string) {
 		}
 	}
 	slices.Sort(entered)
-	return most, slices.Compact(entered)
+	return highest, slices.Compact(entered)
 }

@@ -81,8 +81,8 @@ func (m *Masks) visit(v visitor) {
 }
 
 // Meets reports whether the thresholds are at least those that are demanded.
-func (m Masks) Meets(least Masks) bool {
-	return m.HideAmong >= least.HideAmong && m.Colluders >= least.Colluders
+func (m Masks) Meets(minimum Masks) bool {
+	return m.HideAmong >= minimum.HideAmong && m.Colluders >= minimum.Colluders
 }
 
 // String describes the updates for people.

@@ -109,16 +109,16 @@ func (a Account) On(d Day) Price {
 
 // Most returns, at each order, the most that the rows of any day have paid.
 func (a Account) Most() Price {
-	most := a.Base
+	highest := a.Base
 	if len(a.Daily) == 0 {
-		return most
+		return highest
 	}
 	for _, d := range a.changeDays(Window{}) {
 		for i, units := range a.On(d) {
-			most[i] = max(most[i], units)
+			highest[i] = max(highest[i], units)
 		}
 	}
-	return most
+	return highest
 }
 
 // cost is n times the price at one order, and Infinite if the count has saturated.
@@ -197,9 +197,9 @@ func (a Account) Periods(delta float64) (periods []Period) {
 // Epsilon returns the most that any row has spent. It is a figure for people: only a limit that
 // Affords kept holds for jobs that were chosen in view of earlier results.
 func (a Account) Epsilon(delta float64) float64 {
-	most := a.Base.Epsilon(delta)
+	highest := a.Base.Epsilon(delta)
 	for _, p := range a.Periods(delta) {
-		most = max(most, p.Epsilon)
+		highest = max(highest, p.Epsilon)
 	}
-	return most
+	return highest
 }

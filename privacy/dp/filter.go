@@ -18,11 +18,11 @@ type Filter struct {
 
 // NewFilter returns the filter of a limit, which comes from Budget and must not change.
 func NewFilter(limit *Price) Filter {
-	best, most, of := 0, int64(0), int64(1)
+	best, highest, of := 0, int64(0), int64(1)
 	for i := range limit {
 		// room/order > most/of, without a division; 2^53 units are an epsilon of two million
-		if room := min(max(limit[i], 0), 1<<53); room*of > most*tenths(i) {
-			best, most, of = i, room, tenths(i)
+		if room := min(max(limit[i], 0), 1<<53); room*of > highest*tenths(i) {
+			best, highest, of = i, room, tenths(i)
 		}
 	}
 	return Filter{limit, best}

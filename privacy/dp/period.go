@@ -75,11 +75,11 @@ func (c Counts) On(d Day) int64 {
 // Most returns the largest number in a window.
 func (c Counts) Most(w Window) int64 {
 	from, to := w.bounds()
-	most := c.On(from)
+	highest := c.On(from)
 	for _, s := range c.steps[c.after(from):c.after(to-1)] {
-		most = max(most, int64(s.n))
+		highest = max(highest, int64(s.n))
 	}
-	return most
+	return highest
 }
 
 // Runs yields the runs of days in a window that have the same number, with that number.

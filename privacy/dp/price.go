@@ -162,8 +162,8 @@ func Charges(p mechanism.Privacy) (entry, round, budget Price) {
 	if !mechanism.SharesNoise(p) {
 		return entry, round, budget
 	}
-	const mostRounds = 1 << 21 // more than any job has
-	rounds := sort.Search(mostRounds, func(n int) bool {
+	const maxRounds = 1 << 21 // more than any job has
+	rounds := sort.Search(maxRounds, func(n int) bool {
 		return !entry.Add(round.Times(int64(n) + 1)).Within(budget)
 	})
 	_, round = Prices(mechanism.WithoutPeers(p))

@@ -191,11 +191,11 @@ func (a *arrangement) partition(nodes []*candidate) (rest []*candidate) {
 // join adds a node to the group that can then lose the most members, if any can take it.
 func join(groups []*draftGroup, c *candidate) bool {
 	var best *draftGroup
-	most := -1
+	highest := -1
 	for _, d := range groups {
 		if len(d.members) < MaxGroup {
-			if spare := d.slackWith(c); spare > most {
-				best, most = d, spare
+			if spare := d.slackWith(c); spare > highest {
+				best, highest = d, spare
 			}
 		}
 	}

@@ -154,14 +154,14 @@ func generateBlobs(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 		key   string
 		value *int
 		usual int
-		most  int
+		limit int
 	}{{"examples", &s.Examples, 2000, maxExamples}, {"features", &s.Features, 20, 4096},
 		{"classes", &s.Classes, 10, 1000}} {
 		if *n.value == 0 {
 			*n.value = n.usual
 		}
-		if *n.value < 2 || *n.value > n.most {
-			return nil, setting.Errorf(n.key, " is %d, want 2 to %d", *n.value, n.most)
+		if *n.value < 2 || *n.value > n.limit {
+			return nil, setting.Errorf(n.key, " is %d, want 2 to %d", *n.value, n.limit)
 		}
 	}
 	set, err := samples.Blobs(s.Examples, s.Features, s.Classes, blobDistance, seed)

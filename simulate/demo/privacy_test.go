@@ -35,7 +35,7 @@ func TestPrivateDemo(t *testing.T) {
 // The demo's settings were chosen on seeds from 100 on.
 func TestCostOfPrivacy(t *testing.T) {
 	tier.Quality.Require(t)
-	for epsilon, most := range map[float64]float64{8: .015, 3: .023, 1: .037} {
+	for epsilon, limit := range map[float64]float64{8: .015, 3: .023, 1: .037} {
 		var with, without, alone float64
 		for seed := range uint64(5) {
 			r := runDemo(t, func(cfg *DemoConfig) {
@@ -46,8 +46,8 @@ func TestCostOfPrivacy(t *testing.T) {
 		}
 		t.Logf("epsilon %v: AUC %.4f, %.4f below %.4f; alone %.4f", epsilon, with, without-with, without,
 			alone)
-		if without-with > most {
-			t.Errorf("epsilon %v costs more than %v", epsilon, most)
+		if without-with > limit {
+			t.Errorf("epsilon %v costs more than %v", epsilon, limit)
 		}
 	}
 }

@@ -173,10 +173,10 @@ func telling(t *testing.T, payload []byte) (best []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	most := 0
+	limit := 0
 	for piece := range slices.Chunk(payload[len((&fedavg.Payload{Header: p.Header}).Encode()):], 16) {
-		if n := len(slices.Compact(slices.Sorted(slices.Values(piece)))); n > most {
-			best, most = piece, n
+		if n := len(slices.Compact(slices.Sorted(slices.Values(piece)))); n > limit {
+			best, limit = piece, n
 		}
 	}
 	return best

@@ -80,16 +80,16 @@ func (s *shops) wantReview(settings fedavg.Settings, masked bool) {
 		all = all.Plus(age)
 	}
 	got, want := math.Ldexp(all.Mean(), int(r.Exponent)), float64(e.Loss)/(1<<20)/float64(e.Examples)
-	least, most := want, want
+	minimum, limit := want, want
 	if settings.Head.Recommend != "" { // the loss is the logarithm of a rank among 12 items
 		first := float64(e.Correct) / float64(e.Examples)
 		ten := float64(e.Figures[1].Millionths) / 1e6 // HR@10
-		least = (ten-first)*math.Log(2) + (1-ten)*math.Log(11)
-		most = (ten-first)*math.Log(10) + (1-ten)*math.Log(12)
+		minimum = (ten-first)*math.Log(2) + (1-ten)*math.Log(11)
+		limit = (ten-first)*math.Log(10) + (1-ten)*math.Log(12)
 	}
-	if all.Count != e.Examples || got < least-1e-4 || got > most+1e-4 {
-		s.t.Errorf("a loss of %v on %d rows, the evaluation has %v to %v on %d", got, all.Count, least,
-			most, e.Examples)
+	if all.Count != e.Examples || got < minimum-1e-4 || got > limit+1e-4 {
+		s.t.Errorf("a loss of %v on %d rows, the evaluation has %v to %v on %d", got, all.Count, minimum,
+			limit, e.Examples)
 	}
 	s.until("the second run ends", 5*time.Minute, rests(2))
 	if r = review.Of(job.Review); r == nil || r.Nodes != 3 {

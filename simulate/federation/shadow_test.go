@@ -86,13 +86,13 @@ func (j stepper) round(updates int) (up, down int, took time.Duration) {
 	return after.Up - before.Up, after.Down - before.Down, took
 }
 
-// wantDown runs a round of all nodes, in which the far one must receive from least to most bytes.
-func (j stepper) wantDown(what string, least, most int) {
+// wantDown runs a round of all nodes, in which the far one must receive from minimum to limit bytes.
+func (j stepper) wantDown(what string, minimum, limit int) {
 	j.t.Helper()
 	_, down, _ := j.round(len(j.lines))
 	j.t.Logf("%s: %d bytes", what, down)
-	if down < least || down > most {
-		j.t.Errorf("%s: want %d to %d bytes", what, least, most)
+	if down < minimum || down > limit {
+		j.t.Errorf("%s: want %d to %d bytes", what, minimum, limit)
 	}
 }
 

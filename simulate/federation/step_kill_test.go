@@ -161,11 +161,11 @@ func TestMaskedNodeRestartsInEachStep(t *testing.T) {
 					s.submitMasked(step, 1, nil)
 					<-stopped
 					s.restart(far, false, 5*time.Second)
-					job, most := s.ended(step, "finished"), 3
+					job, limit := s.ended(step, "finished"), 3
 					if step == "unmask" {
-						most = 2
+						limit = 2
 					}
-					if n := len(job.Rounds); n > most || groupsOf(job.Rounds[n-1]) != "3/3 t3" {
+					if n := len(job.Rounds); n > limit || groupsOf(job.Rounds[n-1]) != "3/3 t3" {
 						s.t.Errorf("%s:\n%s", step, describe(job))
 					}
 				}

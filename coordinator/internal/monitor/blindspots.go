@@ -33,13 +33,13 @@ type reasonCounts map[string]int
 
 // String names the commonest reasons. It is empty without any.
 func (t reasonCounts) String() string {
-	const most = 4
+	const maxShown = 4
 	reasons := slices.SortedFunc(maps.Keys(t),
 		func(a, b string) int { return cmp.Or(cmp.Compare(t[b], t[a]), cmp.Compare(a, b)) })
 	var parts []string
 	others := 0
 	for i, why := range reasons {
-		if i < most {
+		if i < maxShown {
 			parts = append(parts, fmt.Sprintf("%s (%s)", format.Count(t[why], "node"), why))
 		} else {
 			others += t[why]

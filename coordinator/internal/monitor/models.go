@@ -193,9 +193,9 @@ func (a *assessor) addLiveQuality(v *modelView) {
 // releasesSince returns the newest published releases from a Unix time on, oldest first. They begin
 // with the one that was the newest at that time.
 func (a *assessor) releasesSince(model string, ms int64) (points []*choirv1.ReleasePoint) {
-	const most = 200
+	const limit = 200
 	for _, r := range slices.Backward(a.State.Releases[model]) {
-		if n := len(points); n == most || n > 0 && points[n-1].TimeMs <= ms {
+		if n := len(points); n == limit || n > 0 && points[n-1].TimeMs <= ms {
 			break
 		}
 		if r.Withheld() == "" {

@@ -20,11 +20,11 @@ import (
 
 // trackers are coordinators c1 and c2 with one clock. c1 asks, and c2 answers.
 type trackers struct {
-	c1, c2        *Tracker
-	cfg           Config
-	state         *state.State
-	now           time.Time
-	fetched, most int // conditions, and the bytes of the largest answer
+	c1, c2         *Tracker
+	cfg            Config
+	state          *state.State
+	now            time.Time
+	fetched, limit int // conditions, and the bytes of the largest answer
 }
 
 func newTrackers(t *testing.T) *trackers {
@@ -44,7 +44,7 @@ func (ts *trackers) AskResponsive(
 	if len(req.Conditions) == 0 {
 		ts.c2.FillReply(req, reply)
 	}
-	ts.fetched, ts.most = ts.fetched+len(reply.Conditions), max(ts.most, proto.Size(reply))
+	ts.fetched, ts.limit = ts.fetched+len(reply.Conditions), max(ts.limit, proto.Size(reply))
 	return map[string]*choirv1.PresenceReply{"c2": reply}
 }
 
@@ -162,8 +162,8 @@ func TestConditionsComeInPages(t *testing.T) {
 			t.Fatalf("%s has %d bytes", node, len(c.encoded))
 		}
 	}
-	if ts.fetched != 1200 || ts.most > 2*conditionPageBytes {
-		t.Errorf("%d conditions came in answers of up to %d bytes", ts.fetched, ts.most)
+	if ts.fetched != 1200 || ts.limit > 2*conditionPageBytes {
+		t.Errorf("%d conditions came in answers of up to %d bytes", ts.fetched, ts.limit)
 	}
 }
 

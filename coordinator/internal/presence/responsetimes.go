@@ -67,15 +67,15 @@ func (p *responseTimes) waitLimit(
 ) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	most := minWait
+	limit := minWait
 	for _, node := range nodes {
 		needed, known := p.byJob[step.job][responseKey{step, node}]
 		if !known {
 			return duration
 		}
-		most = max(most, waitFactor*needed)
+		limit = max(limit, waitFactor*needed)
 	}
-	return min(most, duration)
+	return min(limit, duration)
 }
 
 // of returns a node's last response time, 0 if it is unknown.

@@ -118,17 +118,17 @@ func (p *StepWaiter) limit(nodes []string) time.Duration {
 	if p.tracker.cfg.Experiment {
 		return p.duration
 	}
-	most := p.duration
+	longest := p.duration
 	if p.grouped && p.step.step != choirv1.Step_STEP_INPUT { // a few kilobytes, and no work
-		most = min(most, maxStall)
+		longest = min(longest, maxStall)
 	}
 	if !p.enough {
-		return most
+		return longest
 	}
-	limit := p.tracker.responseTimes.waitLimit(p.step, nodes, most)
+	limit := p.tracker.responseTimes.waitLimit(p.step, nodes, longest)
 	// A member's work is lost if it is left out, so it gets time to find another coordinator.
 	if p.grouped || p.adopted {
-		limit = min(max(limit, minWait+MoveTime), most)
+		limit = min(max(limit, minWait+MoveTime), longest)
 	}
 	return limit
 }

@@ -302,9 +302,9 @@ func (m maskedAggregation) requiredReplies(r *state.Round) []int {
 // gatherGroups waits for the number of answers that each group needs, but not for groups that cannot
 // reach it. Before the cut it then waits for stragglers, as each is one more update.
 func (m maskedAggregation) gatherGroups(
-	ctx context.Context, r *state.Round, needs []int, most time.Duration,
+	ctx context.Context, r *state.Round, needs []int, limit time.Duration,
 ) (gatherResult, error) {
-	q, asked := stepRequest{timeout: most}, make([][]string, len(needs))
+	q, asked := stepRequest{timeout: limit}, make([][]string, len(needs))
 	for i, need := range needs {
 		if need > 0 {
 			asked[i] = expectedMembers(&r.Masks.Groups[i], r.Masks.Step)
@@ -367,9 +367,9 @@ func (m maskedAggregation) missingClause() string {
 
 // firstNames names the first few nodes.
 func firstNames(nodes []string) string {
-	const most = 8
-	if len(nodes) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(nodes[:most], ", "), len(nodes)-most)
+	const limit = 8
+	if len(nodes) > limit {
+		return fmt.Sprintf("%s and %d more", strings.Join(nodes[:limit], ", "), len(nodes)-limit)
 	}
 	return strings.Join(nodes, ", ")
 }

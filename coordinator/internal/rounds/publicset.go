@@ -73,13 +73,13 @@ func (s PublicSet) rows(schema *schemas.Schema, spec *choirv1.JobSpec) (rows []s
 	// numbers in a set have a decimal point, whatever format the original file used
 	how := readers.CSV{Numbers: dialects.NumbersPoint, AsIs: true, // its submitter has judged it
 		Unlabelled: s.field == "public" && spec.GetRounds() == 0}
-	most := jobspec.MaxPublicRows(schema)
+	limit := jobspec.MaxPublicRows(schema)
 	_, err = how.Read(bytes.NewReader(s.CSV), s.field, schema, func(_ int, row schemas.Row) error {
-		if len(rows) == most && schema.ImageInput() == "" {
-			return fmt.Errorf("coordinators take at most %d rows with such texts; give fewer", most)
+		if len(rows) == limit && schema.ImageInput() == "" {
+			return fmt.Errorf("coordinators take at most %d rows with such texts; give fewer", limit)
 		}
-		if len(rows) == most {
-			return fmt.Errorf("coordinators take at most %d images of this size; give fewer", most)
+		if len(rows) == limit {
+			return fmt.Errorf("coordinators take at most %d images of this size; give fewer", limit)
 		}
 		rows = append(rows, row)
 		return nil

@@ -52,8 +52,8 @@ func (m maskedAggregation) unmask(ctx context.Context, r *state.Round) (*roundUp
 	u := &unmasking{maskedAggregation: m, round: r, needs: m.requiredReplies(r),
 		localSums: m.takeLocalSums(ctx, attempt.Of(m.key()))}
 	u.all.counted = make([]bool, len(u.needs))
-	for most := time.Duration(0); most == 0 || u.needsMore; most = wrongShareGrace {
-		if _, err := m.gatherGroups(ctx, r, u.needs, most); err != nil {
+	for limit := time.Duration(0); limit == 0 || u.needsMore; limit = wrongShareGrace {
+		if _, err := m.gatherGroups(ctx, r, u.needs, limit); err != nil {
 			return nil, err
 		}
 		if err := u.tryGroups(ctx); err != nil {

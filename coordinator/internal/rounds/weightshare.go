@@ -21,18 +21,18 @@ func addShares(c *choirv1.FixGroups, s *state.State, job string, k fixedKeys) {
 	}
 	weightCap := j.MustSpec().WeightCap
 	for i, g := range k.roster.Groups {
-		most := shareOf(g.Members, g.Threshold()-1-g.Colluders, weightCap)
+		highest := shareOf(g.Members, g.Threshold()-1-g.Colluders, weightCap)
 		for n := 0; i < len(k.sets) && n < len(k.sets[i]); n++ {
 			var members []secagg.Member
 			for m := range k.sets[i][n].All() {
 				members = append(members, g.Members[m])
 			}
 			share := shareOf(members, len(members)-1-j.Declared().Masks.Colluders, weightCap)
-			if share.Ppm > most.Ppm {
-				most = share
+			if share.Ppm > highest.Ppm {
+				highest = share
 			}
 		}
-		c.Groups[i].Share = most
+		c.Groups[i].Share = highest
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 // directory, with or without .gz. The columns customer, minute and item hold whole numbers from 0;
 // customers and items are then numbered from 1. An optional column country keeps its numbers. Other
 // columns are ignored. Purchases in the same minute keep the order of the file. Users with fewer
-// than least items, at least 3, are left out.
+// than minItems items, at least 3, are left out.
 func OnlineRetail(dir string, minItems int) (*datasets.Histories, error) {
 	if minItems < 3 {
 		return nil, fmt.Errorf("histories of at least %d items, want at least 3: one to learn "+

@@ -59,11 +59,11 @@ func TestFedProxSynthetic(t *testing.T) {
 // variances compares the variances of the largest device's features with j^-1.2. The variance of a
 // sample of n normal values has a relative deviation of sqrt(2/n). The limit of six deviations
 // would only be exceeded by accident, even with 60 features.
-func variances(t *testing.T, s datasets.Set, owners []int32, most int) {
+func variances(t *testing.T, s datasets.Set, owners []int32, limit int) {
 	t.Helper()
 	device := owners[0]
 	for _, o := range owners {
-		if n := count(owners, o); n == most {
+		if n := count(owners, o); n == limit {
 			device = o
 			break
 		}

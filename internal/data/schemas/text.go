@@ -164,7 +164,7 @@ func after(text string) rune {
 	return r
 }
 
-// characters returns the n-grams of 3 to most runes of <word>, without the whole.
+// characters returns the n-grams of 3 to limit runes of <word>, without the whole.
 func characters(word string, limit int) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		framed := []rune("<" + word + ">")

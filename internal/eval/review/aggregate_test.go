@@ -41,7 +41,7 @@ func inBands(bands ...int) (rows []judgedRow) {
 }
 
 // summed checks each node's scalars, and reads and checks their sum as coordinators do.
-func summed(t *testing.T, least int64, nodes ...[]int64) *Review {
+func summed(t *testing.T, minimum int64, nodes ...[]int64) *Review {
 	t.Helper()
 	sum, n := make([]int64, twoModels.Len()), int64(len(nodes))
 	for _, scalars := range nodes {
@@ -52,14 +52,14 @@ func summed(t *testing.T, least int64, nodes ...[]int64) *Review {
 			sum[i] += x
 		}
 	}
-	r := must(twoModels.Read(sum, n, least))
+	r := must(twoModels.Read(sum, n, minimum))
 	if r == nil {
 		return nil
 	}
 	if again := Of(r.Message()); !reflect.DeepEqual(again, r) {
 		t.Fatalf("%+v comes back as %+v", r, again)
 	}
-	if err := r.Check(twoModels, n, least); err != nil {
+	if err := r.Check(twoModels, n, minimum); err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -128,13 +128,13 @@ func TestNothingIsPublishedOfTooFewNodesOrRows(t *testing.T) {
 	if r := summed(t, 2, large.Scalars(false), empty.Scalars(false)); r != nil {
 		t.Errorf("a review of one node: %+v", r)
 	}
-	for least, want := range map[int64]map[int]int64{
+	for minimum, want := range map[int64]map[int]int64{
 		1: {8: 21, 24: 35},  // a band has ten rows
 		2: {15: 22, 24: 34}, // and the newest rows are of enough nodes
 	} {
-		r := summed(t, least, large.Scalars(false), small.Scalars(false))
+		r := summed(t, minimum, large.Scalars(false), small.Scalars(false))
 		if got := counts(r.Models[0].Ages); !reflect.DeepEqual(got, want) {
-			t.Errorf("with at least %d nodes the bands have %v rows, want %v", least, got, want)
+			t.Errorf("with at least %d nodes the bands have %v rows, want %v", minimum, got, want)
 		}
 	}
 	small.Gains[0] = eval.Comparison{} // it has no rows in the judging window

@@ -11,7 +11,7 @@ import (
 
 // fires returns how often a model is called clearly worse, in comparisons on so many rows.
 func fires(
-	least float64, rows int, losses func(rng *rand.Rand) (before, now float64),
+	minimum float64, rows int, losses func(rng *rand.Rand) (before, now float64),
 ) (share float64) {
 	const tries = 2000
 	rng := rand.New(rand.NewPCG(uint64(rows), 1))
@@ -21,7 +21,7 @@ func fires(
 			before, now := losses(rng)
 			c.Add(float32(before), float32(now))
 		}
-		if c.Worse(voteZScore, eval.MinEffect{Relative: minRelativeRise, Absolute: least}) {
+		if c.Worse(voteZScore, eval.MinEffect{Relative: minRelativeRise, Absolute: minimum}) {
 			share++
 		}
 	}
@@ -51,9 +51,9 @@ func TestHowOftenANodeCallsAModelWorse(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		name        string
-		share       float64
-		least, most float64
+		name           string
+		share          float64
+		minimum, limit float64
 	}{
 		{"AUC .68 against .79, 40 rows", fires(minEntropyRise, 40, scores(auc79, auc68, .58)),
 			.25, 1},
@@ -69,8 +69,8 @@ func TestHowOftenANodeCallsAModelWorse(t *testing.T) {
 		{"two rows", fires(minSquaredErrorRise, 2, errs(2.8, 189, 0)), 0, 0},
 	} {
 		t.Logf("%s: %.3f", c.name, c.share)
-		if c.share < c.least || c.share > c.most {
-			t.Errorf("%s: in %.3f of the tries, want %v to %v", c.name, c.share, c.least, c.most)
+		if c.share < c.minimum || c.share > c.limit {
+			t.Errorf("%s: in %.3f of the tries, want %v to %v", c.name, c.share, c.minimum, c.limit)
 		}
 	}
 }

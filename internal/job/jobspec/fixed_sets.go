@@ -14,7 +14,7 @@ type Sets struct {
 	MinSize int        // size of a new one
 }
 
-// Sample draws want of the sorted free nodes, or a few more, but not more than most. It parts no set
+// Sample draws want of the sorted free nodes, or a few more, but not more than maxN. It parts no set
 // whose members are all free, and newcomers come in lots that can form one. Each node has about the
 // same chance. Coordinators replay it from their logs, so its result must never change.
 func (s Sets) Sample(seed uint64, free []string, want, maxN int) (cohort []string) {

@@ -142,9 +142,9 @@ func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(
 }
 
 // CheckEnough returns an error if a step would have less than one unit on average, or the node fewer
-// than least. It reads only the noised count, so its text may leave the node.
-func (e NoisedStats) CheckEnough(p fedavg.Privacy, least int64) error {
-	if want := max(least, minUnits(p)); e.Units < want {
+// than minimum. It reads only the noised count, so its text may leave the node.
+func (e NoisedStats) CheckEnough(p fedavg.Privacy, minimum int64) error {
+	if want := max(minimum, minUnits(p)); e.Units < want {
 		return fmt.Errorf("by its noised count it has fewer than the %d rows or users that the job "+
 			"needs at sample_rate %v", want, p.SampleRate)
 	}

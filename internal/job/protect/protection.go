@@ -87,8 +87,8 @@ func (p dpSGD) plausiblePositives(schema *schemas.Schema, sum *fedavg.Sum) int64
 	norm := schemas.CollectBounded(schema, nil, nil).Shares.Norm
 	all := sum.Weight * mechanism.StatisticsGrid
 	deviation := norm * p.StatisticsNoise * math.Sqrt(float64(sum.Count)/(1-momentShare))
-	least := min(int64(deviation), all/2)
-	return min(max(sum.Scalars[len(sum.Scalars)-1], least), all-least)
+	minimum := min(int64(deviation), all/2)
+	return min(max(sum.Scalars[len(sum.Scalars)-1], minimum), all-minimum)
 }
 
 func (p dpSGD) Caveat(job string) string {

@@ -209,14 +209,14 @@ func (t *Accumulator) Add(row schemas.Row) {
 }
 
 func (t *Accumulator) addToCell(p *part, cell int, places []int, row schemas.Row) {
-	own, figure := t.scalars[p.at+cell*p.width:], p.firstAggregate+cell*(1+len(p.measures))
-	t.count(own, figure, row)
+	own, aggregate := t.scalars[p.at+cell*p.width:], p.firstAggregate+cell*(1+len(p.measures))
+	t.count(own, aggregate, row)
 	for k := range p.measures {
 		m, x := &p.measures[k], row[places[k]]
 		if math.IsNaN(x) {
 			continue
 		}
-		t.count(own[m.at:], figure+1+k, row)
+		t.count(own[m.at:], aggregate+1+k, row)
 		if m.Sum {
 			addTo(own[m.at+offsetRest:], x)
 		}
@@ -228,10 +228,10 @@ func (t *Accumulator) addToCell(p *part, cell int, places []int, row schemas.Row
 	}
 }
 
-func (t *Accumulator) count(own []int64, figure int, row schemas.Row) {
+func (t *Accumulator) count(own []int64, aggregate int, row schemas.Row) {
 	own[offsetCount]++
 	for i, place := range t.owners {
-		t.seen[figure*len(t.owners)+i].add(row[place])
+		t.seen[aggregate*len(t.owners)+i].add(row[place])
 	}
 }
 
@@ -240,10 +240,10 @@ func (t *Accumulator) count(own []int64, figure int, row schemas.Row) {
 func (t *Accumulator) Scalars() []int64 {
 	for _, p := range t.plan.parts {
 		for cell := range p.cells {
-			own, figure := t.scalars[p.at+cell*p.width:], p.firstAggregate+cell*(1+len(p.measures))
-			t.suppressSmall(own, figure)
+			own, aggregate := t.scalars[p.at+cell*p.width:], p.firstAggregate+cell*(1+len(p.measures))
+			t.suppressSmall(own, aggregate)
 			for k, m := range p.measures {
-				stays := t.suppressSmall(own[m.at:], figure+1+k)
+				stays := t.suppressSmall(own[m.at:], aggregate+1+k)
 				if m.Sum && stays {
 					carry(own[m.at+offsetRest:])
 				} else if m.Sum {
@@ -261,10 +261,10 @@ func (t *Accumulator) Scalars() []int64 {
 }
 
 // suppressSmall counts the node for a figure that may leave it, and clears the count of any other.
-func (t *Accumulator) suppressSmall(own []int64, figure int) (stays bool) {
+func (t *Accumulator) suppressSmall(own []int64, aggregate int) (stays bool) {
 	few := func(s ownerSet) bool { return s.n < MinOwners }
 	if own[offsetCount] < MinOwners ||
-		slices.ContainsFunc(t.seen[figure*len(t.owners):][:len(t.owners)], few) {
+		slices.ContainsFunc(t.seen[aggregate*len(t.owners):][:len(t.owners)], few) {
 		own[offsetCount] = 0
 		return false
 	}

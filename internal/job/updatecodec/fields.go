@@ -183,7 +183,7 @@ func meanFields(n int, unit uint64) field {
 		}}
 }
 
-// scalarField is one number from 0 to most.
+// scalarField is one number from 0 to maxN.
 func scalarField(
 	name string, maxN int64, of func(*fedavg.Update) int64, in func(*fedavg.Sum) *int64,
 ) field {

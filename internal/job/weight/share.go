@@ -24,11 +24,11 @@ type Sum struct {
 // lightest peers remain, and the colluders subtract their own updates.
 func (s Sum) MaxShare() float64 { return s.capped(math.MaxUint64) }
 
-func (s Sum) capped(most uint64) float64 {
-	own := max(min(s.Own, most), 1)
+func (s Sum) capped(limit uint64) float64 {
+	own := max(min(s.Own, limit), 1)
 	all := own
 	for _, w := range slices.Sorted(slices.Values(s.Peers))[:min(max(s.Honest, 0), len(s.Peers))] {
-		all += min(w, most)
+		all += min(w, limit)
 	}
 	return float64(own) / float64(all)
 }

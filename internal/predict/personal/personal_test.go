@@ -181,9 +181,9 @@ func TestRareLabelsAreLittleEvidence(t *testing.T) {
 	}
 	// The release is far off, so the own trees are at their best alone.
 	got := w.adapt(t, w.rows(4000, rare), validation).Served.Weight
-	most := 2 * positives / halfWeightRows
-	if got == 0 || float64(got) > most {
-		t.Errorf("weight %v for %v positives, want up to %v", got, positives, most)
+	limit := 2 * positives / halfWeightRows
+	if got == 0 || float64(got) > limit {
+		t.Errorf("weight %v for %v positives, want up to %v", got, positives, limit)
 	}
 }
 
@@ -277,19 +277,19 @@ func TestAdaptingStaysWithinItsRoom(t *testing.T) {
 		e := NewExamples(w.release, w)
 		training, validation := e.Capacity(room)
 		rows := w.rows(training+validation, opposite)
-		before, most, trees := live(), int64(0), 0
+		before, limit, trees := live(), int64(0), 0
 		e.Reserve(training, validation)
 		e.AddTraining(rows[:training])
 		e.AddValidation(rows[training:])
 		_, err := e.Adapt(t.Context(), func() {
 			trees++
 			if trees%30 == 0 {
-				most = max(most, live()-before)
+				limit = max(limit, live()-before)
 			}
 		})
 		must(t, err)
-		if most > room || most < room/8 || len(rows) < 200 {
-			t.Errorf("%d outputs: %d bytes for %d rows", outputs, most, len(rows))
+		if limit > room || limit < room/8 || len(rows) < 200 {
+			t.Errorf("%d outputs: %d bytes for %d rows", outputs, limit, len(rows))
 		}
 		runtime.KeepAlive(rows)
 	}

@@ -11,8 +11,8 @@ import (
 
 // Gap is a reason why an erasure is partial, in words.
 type Gap struct {
-	Why  string
-	Cure string // what the node's owner does about it
+	Why string
+	Fix string // what the node's owner does about it
 }
 
 // GapOf words one of audit.Gaps.
@@ -88,7 +88,7 @@ func Advice(orders ...Order) (lines []string) {
 	for _, name := range audit.Gaps() {
 		g := GapOf(name)
 		if gaps[name] {
-			lines = append(lines, "Where "+g.Why+", ask the node's owner to "+g.Cure+".")
+			lines = append(lines, "Where "+g.Why+", ask the node's owner to "+g.Fix+".")
 		}
 	}
 	if len(gaps) > 0 {

@@ -78,11 +78,11 @@ func DescribeFleet(o *choirv1.Overview) string {
 
 // Names lists the first few of some names, and counts the others.
 func Names(names []string) string {
-	const most = 3
-	if len(names) <= most+1 {
+	const maxShown = 3
+	if len(names) <= maxShown+1 {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxShown], ", "), len(names)-maxShown)
 }
 
 // Nodes names nodes within a sentence: "node a", or "7 nodes (a, b, c and 4 more)".

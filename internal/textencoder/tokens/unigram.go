@@ -46,7 +46,7 @@ func (s Spaces) fields(text string) iter.Seq[string] {
 	return slices.Values([]string{strings.ReplaceAll(text, " ", metaspace)})
 }
 
-// appendUnigrams appends the pieces of a text's words, until ids is longer than most.
+// appendUnigrams appends the pieces of a text's words, until ids is longer than maxTokens.
 func (t *Tokeniser) appendUnigrams(ids []int32, text string, maxTokens int) []int32 {
 	for field := range t.Spaces.fields(text) {
 		for word := range strings.SplitSeq(strings.TrimPrefix(field, metaspace), metaspace) {

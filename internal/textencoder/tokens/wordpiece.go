@@ -9,7 +9,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// appendWordPieces appends the pieces of a text's words, until ids is longer than most.
+// appendWordPieces appends the pieces of a text's words, until ids is longer than maxTokens.
 func (t *Tokeniser) appendWordPieces(ids []int32, text string, maxTokens int) []int32 {
 	for word := range words(text) {
 		if len(ids) > maxTokens {

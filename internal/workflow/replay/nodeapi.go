@@ -129,12 +129,12 @@ func (f *Fleet) decodeValues(
 // itemsToRequest returns the number of items to ask for, so that enough are left without those that
 // a customer has bought in this period. A request cannot exclude items row by row.
 func itemsToRequest(queries []query) int {
-	const most = 100 // that a node offers
+	const limit = 100 // that a node offers
 	spare := 0
 	for _, q := range queries {
 		spare = max(spare, q.before-q.stored)
 	}
-	return min(topK+spare, most)
+	return min(topK+spare, limit)
 }
 
 // recommendations returns the predictions of a recommender.

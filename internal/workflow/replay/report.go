@@ -51,14 +51,14 @@ func (r *Result) JobSummary() string {
 
 // Failures says after which periods the job's run failed, and why; the first few.
 func (r *Result) Failures() (lines []string) {
-	const most = 3
+	const maxShown = 3
 	for _, p := range r.Periods {
-		if p.Failed && len(lines) < most {
+		if p.Failed && len(lines) < maxShown {
 			lines = append(lines, fmt.Sprintf("the run after period %s failed: %s", p.Name, p.Reason))
 		}
 	}
-	if r.FailedRuns > most {
-		lines = append(lines, fmt.Sprintf("%d more runs failed", r.FailedRuns-most))
+	if r.FailedRuns > maxShown {
+		lines = append(lines, fmt.Sprintf("%d more runs failed", r.FailedRuns-maxShown))
 	}
 	return lines
 }

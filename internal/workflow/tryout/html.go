@@ -67,9 +67,9 @@ func (r *Result) gainsChart() plot.Intervals {
 
 // columnsChart draws the columns that matter most.
 func (r *Result) columnsChart() plot.Intervals {
-	const most = 10
+	const maxShown = 10
 	c := plot.Intervals{Title: "harm to " + r.metricTitle() + " if it is shuffled", Bars: true}
-	for _, column := range r.Importance[:min(len(r.Importance), most)] {
+	for _, column := range r.Importance[:min(len(r.Importance), maxShown)] {
 		if column.Loss < r.Importance[0].Loss/100 { // its bar would not show
 			break
 		}

@@ -33,11 +33,11 @@ func metricsOf(t task.Task, perNode ...scores) Metrics {
 	return f
 }
 
-func weightedNodeMean(t task.Task, perNode []scores, figure int) int64 {
+func weightedNodeMean(t task.Task, perNode []scores, metric int) int64 {
 	var sum, rows int64
 	for _, s := range perNode {
-		if own := task.Values(t, &s.sums); own != nil && own[figure] != task.Unknown {
-			sum, rows = sum+own[figure]*s.sums.Examples, rows+s.sums.Examples
+		if own := task.Values(t, &s.sums); own != nil && own[metric] != task.Unknown {
+			sum, rows = sum+own[metric]*s.sums.Examples, rows+s.sums.Examples
 		}
 	}
 	if rows == 0 {

@@ -178,7 +178,7 @@ type seriesSearch struct {
 
 // best returns a key with so many more candidates: the one that gives the most regular series.
 func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyColumn, found bool) {
-	most := 0.0
+	highest := 0.0
 	var extend func(key, candidates []keyColumn, more int)
 	extend = func(key, candidates []keyColumn, more int) {
 		if more > 0 {
@@ -187,12 +187,12 @@ func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyCol
 			}
 			return
 		}
-		if regular := s.regularity(key); regular > most {
-			best, most = key, regular
+		if regular := s.regularity(key); regular > highest {
+			best, highest = key, regular
 		}
 	}
 	extend(key, candidates, more)
-	return best, most >= minRegularShare
+	return best, highest >= minRegularShare
 }
 
 // regularity returns the share of the rows whose series has a row at the next step. It is 0 if too
@@ -219,7 +219,7 @@ func (s seriesSearch) regularity(key []keyColumn) float64 {
 // chooseWindow chooses the window on the older rows. It takes the one whose means would have
 // predicted the newest of those best.
 func (s *Series) chooseWindow(schema *schemas.Schema, older []*record) {
-	histories, least := historiesOf(schema, older), math.Inf(1)
+	histories, lowest := historiesOf(schema, older), math.Inf(1)
 	for _, window := range []int{7, 14, 28, 56} {
 		squares := 0.0
 		for _, h := range histories {
@@ -229,8 +229,8 @@ func (s *Series) chooseWindow(schema *schemas.Schema, older []*record) {
 				squares += (v - mean) * (v - mean)
 			}
 		}
-		if squares < least {
-			s.Window, least = window, squares
+		if squares < lowest {
+			s.Window, lowest = window, squares
 		}
 	}
 }

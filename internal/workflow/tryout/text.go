@@ -40,10 +40,10 @@ func (r *Result) SplitNotes() (all []string) {
 			"last %d rows before the test rows.", r.seriesColumns(), s.Window))
 	}
 	if names := r.Split.SkippedNodes; len(names) > 0 {
-		const most = 5
-		listed := strings.Join(names[:min(len(names), most)], ", ")
-		if len(names) > most {
-			listed += fmt.Sprintf(" and %d more", len(names)-most)
+		const maxShown = 5
+		listed := strings.Join(names[:min(len(names), maxShown)], ", ")
+		if len(names) > maxShown {
+			listed += fmt.Sprintf(" and %d more", len(names)-maxShown)
 		}
 		all = append(all, "Not judged, for lack of test rows or of rows to train on: "+listed+".")
 	}

@@ -77,7 +77,7 @@ func (o *biasOffset) add(residual float64, examples int) {
 	o.sum += o.clip * offsetPart(residual, examples, o.reserved)
 }
 
-// offsetPart returns a unit's gradient of the offset in clip norms, from -most to most.
+// offsetPart returns a unit's gradient of the offset in clip norms, from -limit to limit.
 func offsetPart(residual float64, examples int, limit float64) float64 {
 	if math.IsNaN(residual) {
 		return 0

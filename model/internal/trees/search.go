@@ -119,7 +119,7 @@ func (s *splitSearch) rightEighths(left *sideSums) int {
 	return min(max(int(shares*(1-s.weight(left)/s.weight(&s.all))), 0), shares-1)
 }
 
-// bestThreshold finds the best split of an ordered input if it gains more than most. Missing values try
+// bestThreshold finds the best split of an ordered input if it gains more than limit. Missing values try
 // both sides. If the node has none, they go with the majority.
 func (s *splitSearch) bestThreshold(h histogramLayout, limit float64) (best split, gain float64) {
 	var left, with sideSums
@@ -143,7 +143,7 @@ func (s *splitSearch) bestThreshold(h histogramLayout, limit float64) (best spli
 	return best, limit
 }
 
-// bestSubset finds the best split of categories if it gains more than most. It sorts them by their
+// bestSubset finds the best split of categories if it gains more than limit. It sorts them by their
 // step, and tries each place in that order (Fisher 1958). Many categories gain much by chance,
 // which is taken off. Those without rows go with the majority.
 func (s *splitSearch) bestSubset(h histogramLayout, limit float64) (best split, gain float64) {

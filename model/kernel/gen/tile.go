@@ -21,11 +21,11 @@ type tile struct {
 // shapes lists the tiles of an instruction set. With more rows, fewer vectors fit into the
 // registers.
 func (g *generator) shapes() (shapes []tile) {
-	most, widths := 6, map[int]int{1: 6, 2: 6, 4: 2, 8: 1} // of 16 registers; vectors: rows
+	maxRows, widths := 6, map[int]int{1: 6, 2: 6, 4: 2, 8: 1} // of 16 registers; vectors: rows
 	if g.wide() {
-		most, widths = 14, map[int]int{1: 14, 2: 14, 4: 6, 8: 2} // of 32
+		maxRows, widths = 14, map[int]int{1: 14, 2: 14, 4: 6, 8: 2} // of 32
 	}
-	for rows := 1; rows <= most; rows++ {
+	for rows := 1; rows <= maxRows; rows++ {
 		for _, v := range []int{1, 2, 4, 8} {
 			if v <= 2 {
 				shapes = append(shapes, tile{rows: rows, vectors: v, masked: true})

@@ -55,9 +55,9 @@ func TestClearlyWorse(t *testing.T) {
 	tier.Long.Require(t)
 	const trials = 100
 	for name, c := range map[string]struct {
-		rows          int
-		before, now   float64
-		least, atMost int // refusals
+		rows            int
+		before, now     float64
+		minimum, atMost int // refusals
 	}{
 		"equal":           {400, .8, .8, 0, trials / 50},
 		"better":          {400, .8, .9, 0, 0},
@@ -81,7 +81,7 @@ func TestClearlyWorse(t *testing.T) {
 					refused++
 				}
 			}
-			if refused < c.least || refused > c.atMost {
+			if refused < c.minimum || refused > c.atMost {
 				t.Errorf("%s, %d outputs: %d of %d are refused", name, outputs, refused, trials)
 			}
 		}

@@ -22,9 +22,9 @@ type source struct {
 	draw func(*rand.Rand) float64
 }
 
-func number(name string, least, most float64, draw func(*rand.Rand) float64) source {
-	return source{schemas.Column{Name: name, Kind: schemas.Numeric, Min: least, Max: most},
-		func(r *rand.Rand) float64 { return min(max(draw(r), least), most) }}
+func number(name string, minimum, limit float64, draw func(*rand.Rand) float64) source {
+	return source{schemas.Column{Name: name, Kind: schemas.Numeric, Min: minimum, Max: limit},
+		func(r *rand.Rand) float64 { return min(max(draw(r), minimum), limit) }}
 }
 
 func category(name string, n int, draw func(*rand.Rand) float64) source {

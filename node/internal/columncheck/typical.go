@@ -65,11 +65,11 @@ func medians(seen schemas.Seen) validate.TypicalRange {
 		if from == 0 && to == 0 {
 			return
 		}
-		least, most := min(math.Abs(from), math.Abs(to)), max(math.Abs(from), math.Abs(to))
+		smallest, largest := min(math.Abs(from), math.Abs(to)), max(math.Abs(from), math.Abs(to))
 		if from*to < 0 {
-			least = 0
+			smallest = 0
 		}
-		small, large = append(small, weighted{least, share}), append(large, weighted{most, share})
+		small, large = append(small, weighted{smallest, share}), append(large, weighted{largest, share})
 		total += share
 	}
 	for k, q := range seen.Quantiles {

@@ -62,8 +62,8 @@ func (u *typicalBounds) update(to validate.TypicalRange, others float64) {
 	} else {
 		u.Min = min(to.Min, cmp.Or(u.Ceiling, was.Min, was.Max))
 	}
-	if most := cmp.Or(to.Max, math.Inf(1)); was.Max > 0 && most > was.Max {
-		u.Max = min(most, max(was.Max, others))
+	if limit := cmp.Or(to.Max, math.Inf(1)); was.Max > 0 && limit > was.Max {
+		u.Max = min(limit, max(was.Max, others))
 	} else if to.Max > 0 {
 		u.Max = max(to.Max, cmp.Or(u.Floor, was.Max, was.Min))
 	}

@@ -325,7 +325,7 @@ func (w *Watch) known() (all []Findings) {
 		f := j.found
 		w.mu.Unlock()
 		if len(f.Odd)+len(f.LeftOut) > 0 {
-			f.Told = len(f.Odd) > 0 && j.Plain && !w.rowsProtected()
+			f.Reported = len(f.Odd) > 0 && j.Plain && !w.rowsProtected()
 			all = append(all, f)
 		}
 	}
@@ -336,7 +336,7 @@ func (w *Watch) known() (all []Findings) {
 func (w *Watch) Reportable() (all []*choirv1.OddColumn) {
 	for _, f := range w.known() {
 		for _, outlier := range f.Odd {
-			if f.Told && len(all) < maxReported {
+			if f.Reported && len(all) < maxReported {
 				all = append(all, &choirv1.OddColumn{Job: f.Job, Column: outlier.Column, How: outlier.How,
 					SinceDay: w.outlierSince(f.Job, outlier.Column)})
 			}

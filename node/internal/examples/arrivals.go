@@ -42,7 +42,7 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 }
 
 // Arrivals calls do with the training and validation rows that came after a mark and before a time:
-// all, or the newest if there are more than most. A row that replaces another is not new. has is as
+// all, or the newest if there are more than maxRows. A row that replaces another is not new. has is as
 // in Validation.
 func (r *Reader) Arrivals(
 	after Mark, before time.Time, maxRows int, do func(rows []schemas.Row, has [][]int32) error,

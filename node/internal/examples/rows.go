@@ -75,7 +75,7 @@ type selectionKey struct {
 // maxSelections is the number of selections that a table remembers. A round needs up to six.
 const maxSelections = 16
 
-// rowsOf returns the rows of a part in a window: all, or the newest if there are more than most.
+// rowsOf returns the rows of a part in a window: all, or the newest if there are more than maxRows.
 func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, error) {
 	c := selectionKey{r.digest, r.second.digest, 0, part, w, max(r.minRows[part], 1), maxRows, r.excludeTrained, r.coarse}
 	if part == store.Validation {

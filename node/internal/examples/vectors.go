@@ -81,7 +81,7 @@ func (r *Reader) HasLargeBacklog(schema *schemas.Schema) bool {
 	return len(encodedColumns(schema)) > 0 && embedding.Remaining(r.table, schema) > embedding.SmallBacklog
 }
 
-// Owners counts the owners of the training rows that a round uses, up to most. A row without an
+// Owners counts the owners of the training rows that a round uses, up to maxRows. A row without an
 // owner counts as one. It takes the table's owner, which a job's schema may lack.
 func (r *Reader) Owners(maxRows int) (int, error) {
 	s, err := r.used(store.Train)

@@ -70,11 +70,11 @@ func (f *Follower) Open(dir string, box *seal.Box) (err error) {
 }
 
 // Notify takes the news in the reply to a poll. They only prompt the node to ask.
-func (f *Follower) Notify(news *choirv1.OrderNews) {
+func (f *Follower) Notify(summary *choirv1.OrderNews) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.announced, f.polled = news, true
-	if news != nil || f.behind {
+	f.announced, f.polled = summary, true
+	if summary != nil || f.behind {
 		f.signal()
 	}
 }
@@ -210,13 +210,13 @@ func (f *Follower) known() []uint64 {
 }
 
 // hasUnknownOrder reports whether the news tell of an order that is not known.
-func hasUnknownOrder(known []uint64, news *choirv1.OrderNews) bool {
+func hasUnknownOrder(known []uint64, summary *choirv1.OrderNews) bool {
 	unknown := func(number uint64) bool {
 		_, ok := slices.BinarySearch(known, number)
 		return !ok
 	}
-	return news != nil && (news.Count > uint64(len(known)) || unknown(news.Last) ||
-		slices.ContainsFunc(news.Unanswered, unknown))
+	return summary != nil && (summary.Count > uint64(len(known)) || unknown(summary.Last) ||
+		slices.ContainsFunc(summary.Unanswered, unknown))
 }
 
 // delivery is an order of the log.

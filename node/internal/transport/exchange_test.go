@@ -65,9 +65,9 @@ func TestExchangeOnTheLine(t *testing.T) {
 			c := New(p.Identity("a", "c1", "c2"), deps)
 			defer line.Cut(0)
 			defer c.Close()
-			took, least := exchange(t, c), 10*time.Second+slowline.TransferTime(36_000, rate)
+			took, minimum := exchange(t, c), 10*time.Second+slowline.TransferTime(36_000, rate)
 			sent := line.Traffic().Up
-			if len(calls) != 1 || took > least+5*time.Second {
+			if len(calls) != 1 || took > minimum+5*time.Second {
 				t.Errorf("%d kbit/s: %d calls, %d bytes up, %v", rate, len(calls), sent, took)
 			}
 		})

@@ -54,7 +54,7 @@ func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 	if err != nil {
 		return err
 	}
-	for first, most := true, p.Written; !p.IsDone(); first = false {
+	for first, highest := true, p.Written; !p.IsDone(); first = false {
 		m, err := stream.Recv()
 		total := 0
 		if err == nil && p.Size == 0 {
@@ -79,7 +79,7 @@ func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 		if p.Progress != nil {
 			p.Progress(len(m.Data), total)
 		}
-		if p.Written += len(m.Data); p.Written > most {
+		if p.Written += len(m.Data); p.Written > highest {
 			p.route.advanced = true
 			p.timeout.Reset(FetchTimeout)
 		}

@@ -223,21 +223,21 @@ func (p *Proxy) fetch(ctx context.Context, page string) (*response, error) {
 	addresses := slices.Clone(p.addresses)
 	p.mu.Unlock()
 	var failed []error
-	var doubtful *response
+	var fallback *response
 	for _, address := range addresses {
 		resp, err := p.fetchFrom(ctx, address, page)
 		switch {
 		case err != nil:
 			failed = append(failed, fmt.Errorf("%s: %w", address, err))
 		case resp.header.Get("Choir-Unconfirmed") != "":
-			doubtful = cmp.Or(doubtful, resp)
+			fallback = cmp.Or(fallback, resp)
 		default:
 			p.prefer(address)
 			return resp, nil
 		}
 	}
-	if doubtful != nil {
-		return doubtful, nil
+	if fallback != nil {
+		return fallback, nil
 	}
 	return nil, fmt.Errorf("no coordinator answers: %w", errors.Join(failed...))
 }

@@ -79,11 +79,11 @@ func TestAServerThatHangsDelaysNoRound(t *testing.T) {
 		<-req.Context().Done()
 		return nil, req.Context().Err()
 	}
-	for rounds, most := range map[int]time.Duration{1: responseTimeout, 10: minEndWait, 33: minEndWait,
+	for rounds, limit := range map[int]time.Duration{1: responseTimeout, 10: minEndWait, 33: minEndWait,
 		100: minEndWait} {
 		synctest.Test(t, func(t *testing.T) {
 			said, took := train(t, "http://tracker.invalid", &faulty{fault: hangs}, rounds)
-			if took > most || !strings.Contains(said, "lacks some or all") ||
+			if took > limit || !strings.Contains(said, "lacks some or all") ||
 				!strings.Contains(said, "--resume") {
 				t.Errorf("after %d rounds the end took %v: %s", rounds, took, said)
 			}

@@ -11,14 +11,14 @@ import (
 func atShops(t trip) bool { return t.node < shops }
 
 // wantRMSE bounds the served RMSE of some trips on each weekday from one day to before another.
-func (y *year) wantRMSE(t *testing.T, from, to int, of func(trip) bool, most float64) {
+func (y *year) wantRMSE(t *testing.T, from, to int, of func(trip) bool, limit float64) {
 	t.Helper()
 	for day := from; day < min(to, len(y.days)); day++ {
 		trips := y.trips(day, day+1, of)
-		if got := rmseOf(trips); !isWeekend(day) && !(got <= most) {
+		if got := rmseOf(trips); !isWeekend(day) && !(got <= limit) {
 			slices.SortFunc(trips, func(a, b trip) int { return cmp.Compare(b.loss, a.loss) })
 			t.Errorf("day %d: the served RMSE is %.2f, want at most %v; the worst trips: %+v", day, got,
-				most, trips[:min(3, len(trips))])
+				limit, trips[:min(3, len(trips))])
 		}
 	}
 }

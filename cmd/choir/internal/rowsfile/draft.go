@@ -161,12 +161,12 @@ func otherLabels(names []string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	const most = 5
+	const maxShown = 5
 	var quoted []string
-	for _, name := range names[:min(most, len(names))] {
+	for _, name := range names[:min(maxShown, len(names))] {
 		quoted = append(quoted, strconv.Quote(name))
 	}
-	if len(names) > most {
+	if len(names) > maxShown {
 		quoted = append(quoted, "…")
 	}
 	return "a guess; --label could also name " + strings.Join(quoted, ", ")

@@ -134,12 +134,12 @@ func explainKeyAndZone(t *cli.Terminal, d *infer.Draft) {
 
 // printIgnored names the columns that no model will read.
 func printIgnored(t *cli.Terminal, d *infer.Draft) {
-	const most = 8
+	const maxShown = 8
 	var names []string
-	for _, c := range d.Ignored[:min(len(d.Ignored), most)] {
+	for _, c := range d.Ignored[:min(len(d.Ignored), maxShown)] {
 		names = append(names, fmt.Sprintf("%.40q", c.Name))
 	}
-	if more := len(d.Ignored) - most; more > 0 {
+	if more := len(d.Ignored) - maxShown; more > 0 {
 		names = append(names, fmt.Sprint(more, " more"))
 	}
 	if names != nil {

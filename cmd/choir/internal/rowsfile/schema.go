@@ -93,9 +93,9 @@ func ColumnValues(c *schemas.Column) string {
 
 // joinFirst joins the first words of a long list.
 func joinFirst(words []string) string {
-	const most = 8
-	if len(words) <= most {
+	const maxShown = 8
+	if len(words) <= maxShown {
 		return strings.Join(words, " ")
 	}
-	return strings.Join(words[:most], " ") + " …"
+	return strings.Join(words[:maxShown], " ") + " …"
 }

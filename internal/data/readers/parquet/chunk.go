@@ -176,7 +176,7 @@ func (c *chunk) takeV1(h *format.DataPageHeader, packed []byte) (err error) {
 	return c.begin(h.NumValues, h.Encoding, rest)
 }
 
-// levels cuts levels up to most, with their length before them, from a page of version 1.
+// levels cuts levels up to limit, with their length before them, from a page of version 1.
 func levels(page []byte, limit int, encoding format.Encoding) (runs, []byte, error) {
 	if limit == 0 {
 		return runs{}, page, nil

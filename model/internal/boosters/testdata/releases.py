@@ -4,7 +4,7 @@
     python releases.py lightgbm    pandas' categories of booleans
 
 Each run writes LIBRARY-VERSION.json.gz. Run it for the oldest and the newest release that
-untested.go names. XGBoost 3.4 needs Python 3.12. Needs pandas.
+compat.go names. XGBoost 3.4 needs Python 3.12. Needs pandas.
 """
 
 import gzip

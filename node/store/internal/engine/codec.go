@@ -158,7 +158,7 @@ func (b *Batch) decode(plain []byte, width int, w *widening) error {
 }
 
 // readValues reads the next column or image into the rows at a place. It returns the number of
-// values that each row got, 1 to most.
+// values that each row got, 1 to limit.
 func (b *Batch) readValues(r *canon.Reader, place, limit int) int {
 	form := r.Uint()
 	switch form {
@@ -264,7 +264,7 @@ func (b *Batch) appendPixels(out []byte, from, to int) []byte {
 }
 
 // readPixels reads what follows formPixels into the rows, from a value on. It returns the number of
-// values in each, which must be 1 to most.
+// values in each, which must be 1 to limit.
 func (b *Batch) readPixels(r *canon.Reader, from, limit int) int {
 	n := int(min(r.Uint(), math.MaxInt32))
 	if n < 1 || n > limit || n > b.width-from {

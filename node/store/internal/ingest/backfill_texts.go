@@ -166,7 +166,7 @@ func (f *fileWriter) backfillTexts(
 	m := &rowMatcher{tx: tx, file: f.file.each, absent: absent, blocks: blocks,
 		includes: hashed.lack,
 		trusts: func(v overlap.Verdict) bool {
-			return old != nil || v.Overlaps && v.Most || v.Distinct && v.Equal == f.file.rows
+			return old != nil || v.Overlaps && v.Majority || v.Distinct && v.Equal == f.file.rows
 		}}
 	pairs := tx.NewSorter()
 	defer pairs.Close()

@@ -57,11 +57,11 @@ func (m bitset) addAll(other bitset) {
 
 // run calls do for each pair: the number of a row in the file, and place<<16|index of a stored one.
 func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (err error) {
-	gained := m.addedColumns()
+	added := m.addedColumns()
 	chosen := make([]bool, len(m.tx.Base().Imports))
 	var loose []overlap.Verdict
-	if len(gained) > 0 {
-		loose, m.copies, err = m.compare(ctx, gained, m.includes, chosen, m.trusts,
+	if len(added) > 0 {
+		loose, m.copies, err = m.compare(ctx, added, m.includes, chosen, m.trusts,
 			func(_, _ uint64) error { return nil })
 	}
 	if err != nil {
@@ -73,7 +73,7 @@ func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (
 		m.copies = max(m.copies, copies)
 		return err
 	}
-	pairs, err := m.pairByKind(ctx, gained, chosen, do)
+	pairs, err := m.pairByKind(ctx, added, chosen, do)
 	for i, n := range pairs {
 		v := &m.verdicts[i]
 		v.Equal = max(v.Equal, n)
@@ -105,7 +105,7 @@ func isAmong(names []string, c *schemas.Column) bool {
 // pairByKind pairs equal rows, and then each kind of stored row without the columns that it lacks.
 // It returns the number of pairs for each import.
 func (m *rowMatcher) pairByKind(
-	ctx context.Context, gained []string, chosen []bool, do func(n, stored uint64) error,
+	ctx context.Context, added []string, chosen []bool, do func(n, stored uint64) error,
 ) (pairs []int, err error) {
 	m.paired, pairs = [2]bitset{{}, {}}, make([]int, len(chosen))
 	numbers, imports := m.importNumbers(), map[uint64]int{}
@@ -118,7 +118,7 @@ func (m *rowMatcher) pairByKind(
 		pairs[imports[stored>>16]]++
 		return do(n, stored)
 	}
-	kinds := &rowKinds{shape: m.tx.Shape(), columns: gained, seen: map[string]bool{}}
+	kinds := &rowKinds{shape: m.tx.Shape(), columns: added, seen: map[string]bool{}}
 	m.verdicts, _, err = m.compare(ctx, nil, func(row schemas.Row, meta *engine.Meta) bool {
 		counts := m.includes(row, meta)
 		if counts {

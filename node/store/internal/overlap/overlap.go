@@ -71,7 +71,7 @@ type Verdict struct {
 	Equal    int  // rows of the file that have an equal row of their own in the import
 	Overlaps bool // whether chance does not explain that
 	Distinct bool // whether neither side has a row twice
-	Most     bool // whether the equal rows are at least half of the smaller side
+	Majority bool // whether the equal rows are at least half of the smaller side
 }
 
 // Judge returns a verdict for each import.
@@ -92,7 +92,7 @@ func (f *Finder) Judge() ([]Verdict, error) {
 		}
 		share := 2 * n * m / ((n + m) * (n + m - 1)) // of all pairs, those with a row on each side
 		v := Verdict{Equal: int(t.equal), Distinct: t.repeated+rows[0].repeated == 0,
-			Most: t.equal >= min(n, m)/2}
+			Majority: t.equal >= min(n, m)/2}
 		luck, long := chance(t.across, t.within+rows[0].within, share), stretches[i+1]
 		v.Overlaps = luck < 1e-6 ||
 			v.Distinct && (luck < .01 || t.equal >= max(2, min(n, m)/2)) || // few rows

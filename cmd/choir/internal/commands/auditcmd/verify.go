@@ -151,8 +151,8 @@ func (c *verifyCommand) printTable(t *cli.Terminal, r audit.Report) error {
 	for _, key := range r.Officers {
 		fmt.Fprintf(t.Out, "officer's key %s\n", key)
 	}
-	if most := view.DescribeMaxSpending(view.SpendingOfReport(r), r.Delta); most != "" {
-		fmt.Fprintln(t.Out, most)
+	if highest := view.DescribeMaxSpending(view.SpendingOfReport(r), r.Delta); highest != "" {
+		fmt.Fprintln(t.Out, highest)
 	}
 	_, err := fmt.Fprintf(t.Out, "%d records, %d closed rounds\n", r.Records, r.Rounds)
 	return err

@@ -53,7 +53,7 @@ type nodeRow struct {
 	Version     string          `json:"version,omitempty"`
 	Trouble     string          `json:"trouble,omitempty"` // why it cannot take releases
 	Damage      string          `json:"damage,omitempty"`  // the worst that it has not mended
-	Mended      bool            `json:"mended,omitempty"`  // it has mended files in the last 30 days
+	Repaired    bool            `json:"mended,omitempty"`  // it has mended files in the last 30 days
 	Releases    []view.Delivery `json:"releases,omitempty"`
 
 	status *choirv1.NodeStatus
@@ -66,7 +66,7 @@ func newNodeRow(n *choirv1.NodeStatus) nodeRow {
 		LastContact: cli.Timestamp(n.LastContactMs), Expires: cli.Timestamp(n.CertificateExpiresMs),
 		Reported: n.Report != nil, Version: n.Report.GetVersion(),
 		Trouble: reasonpb.Trouble(n.Report).String(),
-		Damage:  n.Report.GetDamage(), Mended: n.Report.GetMended(), Epsilon: n.Epsilon, status: n}
+		Damage:  n.Report.GetDamage(), Repaired: n.Report.GetMended(), Epsilon: n.Epsilon, status: n}
 	spent := view.SpendingOfStatus(n)
 	r.NewRows, r.Periods = spent.NewRows, spent.Periods
 	for _, u := range n.Uptake {

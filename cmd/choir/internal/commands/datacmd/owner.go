@@ -71,7 +71,7 @@ func printLimits(w io.Writer, o *store.Owned, shop string) {
 // gapHint says how to close a gap. Some fixes end in a command, which without --node would act on
 // the first shop.
 func gapHint(gap, shop string) string {
-	fix := oversight.GapOf(gap).Cure
+	fix := oversight.GapOf(gap).Fix
 	if shop != "" && (gap == audit.GapRows || gap == audit.GapDamage) {
 		fix += " --node " + shop
 	}

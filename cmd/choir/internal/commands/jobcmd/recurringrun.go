@@ -12,13 +12,13 @@ import (
 
 // runView is the present or last run of a recurring job, and its next.
 type runView struct {
-	Train *windowView `json:"train,omitempty"` // absent: all rows
-	Judge *windowView `json:"judge,omitempty"` // absent: all validation rows
-	Anew  bool        `json:"anew,omitempty"`  // it begins with new statistics and a new model
-	Trial bool        `json:"trial,omitempty"` // it follows another run at once
-	Lost  bool        `json:"lost,omitempty"`  // it was a trial, and the job does not keep its windows
-	Why   string      `json:"why,omitempty"`
-	Rows  int64       `json:"train_rows,omitempty"` // in Train, over all nodes; only once it has ended
+	Train       *windowView `json:"train,omitempty"` // absent: all rows
+	Validation  *windowView `json:"judge,omitempty"` // absent: all validation rows
+	FromScratch bool        `json:"anew,omitempty"`  // it begins with new statistics and a new model
+	Trial       bool        `json:"trial,omitempty"` // it follows another run at once
+	Lost        bool        `json:"lost,omitempty"`  // it was a trial, and the job does not keep its windows
+	Why         string      `json:"why,omitempty"`
+	Rows        int64       `json:"train_rows,omitempty"` // in Train, over all nodes; only once it has ended
 
 	Next   time.Time `json:"next,omitzero"`
 	Failed uint32    `json:"failed,omitempty"` // runs in a row
@@ -33,7 +33,7 @@ type windowView struct {
 // newRunView returns nil if there is nothing to say, as of a job that runs once.
 func newRunView(s *choirv1.JobStatus) *runView {
 	p := review.PlanOf(s.Plan)
-	v := runView{Train: newWindowView(p.Train), Judge: newWindowView(p.Judge), Anew: p.Anew,
+	v := runView{Train: newWindowView(p.Train), Validation: newWindowView(p.Judge), FromScratch: p.Anew,
 		Trial: p.Trial, Lost: slices.Contains(s.Notes, review.TrialLost), Failed: s.FailedRuns}
 	if p.Why != review.Due {
 		v.Why = p.Why
@@ -75,10 +75,10 @@ func (v *runView) windowText() []string {
 	switch {
 	case v.Lost:
 		return nil
-	case v.Train == v.Judge || v.Train != nil && v.Judge != nil && *v.Train == *v.Judge:
+	case v.Train == v.Validation || v.Train != nil && v.Validation != nil && *v.Train == *v.Validation:
 		return []string{"learns from and is judged on " + train}
 	}
-	return []string{"learns from " + train, "is judged on " + v.Judge.text(0)}
+	return []string{"learns from " + train, "is judged on " + v.Validation.text(0)}
 }
 
 // text says it in lines. v may be nil.
@@ -86,7 +86,7 @@ func (v *runView) text() (lines []string) {
 	if v == nil {
 		return nil
 	}
-	if v.Trial || v.Anew {
+	if v.Trial || v.FromScratch {
 		is, trains := "is", "trains"
 		if !v.Next.IsZero() {
 			is, trains = "was", "trained"
@@ -95,7 +95,7 @@ func (v *runView) text() (lines []string) {
 		switch {
 		case v.Lost:
 			line = "its latest run was a trial, and lost"
-		case v.Trial && v.Anew:
+		case v.Trial && v.FromScratch:
 			line = "its latest run " + is + " a trial, and " + trains + " anew with new statistics"
 		case v.Trial:
 			line = "its latest run " + is + " a trial"

@@ -102,12 +102,12 @@ func (c *updateCommand) addSchemaHint(err error) error {
 
 // updateView is a job's pending update.
 type updateView struct {
-	Pending  bool         `json:"pending"`
-	Changes  []changeView `json:"changes"`
-	Anew     bool         `json:"trains_anew"`
-	Replaces bool         `json:"replaces_release"` // without a comparison
-	Waits    string       `json:"waits,omitempty"`
-	Begins   time.Time    `json:"begins,omitzero"`
+	Pending     bool         `json:"pending"`
+	Changes     []changeView `json:"changes"`
+	FromScratch bool         `json:"trains_anew"`
+	Replaces    bool         `json:"replaces_release"` // without a comparison
+	Waits       string       `json:"waits,omitempty"`
+	Begins      time.Time    `json:"begins,omitzero"`
 }
 
 type changeView struct {
@@ -116,7 +116,7 @@ type changeView struct {
 }
 
 func newUpdateView(u *choirv1.JobUpdate) *updateView {
-	v := &updateView{Pending: len(u.GetChanges()) > 0, Changes: []changeView{}, Anew: u.GetAnew(),
+	v := &updateView{Pending: len(u.GetChanges()) > 0, Changes: []changeView{}, FromScratch: u.GetAnew(),
 		Replaces: u.GetReplaces(), Waits: u.GetWaits()}
 	for _, c := range u.GetChanges() {
 		v.Changes = append(v.Changes, changeView{c.Key, c.How})
@@ -152,7 +152,7 @@ func (v *updateView) print(out io.Writer) {
 	switch {
 	case v.Replaces:
 		fmt.Fprintln(out, "that run's model is released without a comparison with an earlier one")
-	case v.Anew:
+	case v.FromScratch:
 		fmt.Fprintln(out, "that run trains anew; its model is released if it beats the served one")
 	}
 }

@@ -134,11 +134,11 @@ func parseInputs(known []tensorView, ignored, values []string) ([]tensorView, er
 
 // joinFirst joins the first words of a long list.
 func joinFirst(words []string) string {
-	const most = 20
-	if len(words) <= most {
+	const maxShown = 20
+	if len(words) <= maxShown {
 		return strings.Join(words, ", ")
 	}
-	return strings.Join(words[:most], ", ") + " …"
+	return strings.Join(words[:maxShown], ", ") + " …"
 }
 
 func inputNames(inputs []tensorView) (out []string) {

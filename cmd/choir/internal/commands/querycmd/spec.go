@@ -203,9 +203,9 @@ func hintFor(err error, schema *schemas.Schema) string {
 
 // joinFirst lists the first names.
 func joinFirst(names []string) string {
-	const most = 10
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	const maxShown = 10
+	if len(names) > maxShown {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxShown], ", "), len(names)-maxShown)
 	}
 	return cmp.Or(strings.Join(names, ", "), "none")
 }

@@ -30,7 +30,7 @@ type modelView struct {
 	LastRun     string        `json:"last_run,omitempty"`
 	NextRun     string        `json:"next_run,omitempty"`
 	Metric      string        `json:"metric,omitempty"`
-	Promised    *float64      `json:"promised"`
+	AtRelease   *float64      `json:"promised"`
 	Live        *float64      `json:"live"`
 	LiveRows    uint64        `json:"live_rows"`
 	LiveNodes   uint32        `json:"live_nodes"`
@@ -50,16 +50,16 @@ type pointView struct {
 }
 
 type releaseView struct {
-	Version  uint64   `json:"version"`
-	Time     string   `json:"time"`
-	Promised *float64 `json:"promised"`
+	Version   uint64   `json:"version"`
+	Time      string   `json:"time"`
+	AtRelease *float64 `json:"promised"`
 }
 
 type alertView struct {
 	Kind      string   `json:"kind"`
 	Critical  bool     `json:"critical"`
 	Text      string   `json:"text"`
-	Cure      string   `json:"cure"`
+	Fix       string   `json:"cure"`
 	Model     string   `json:"model,omitempty"`
 	Job       string   `json:"job,omitempty"`
 	Nodes     []string `json:"nodes"` // the first 20
@@ -82,7 +82,7 @@ func newOverviewView(o *choirv1.Overview, confirmed bool) overviewView {
 func newModelView(m *choirv1.ModelOverview) modelView {
 	v := modelView{Model: m.Model, Release: m.Release, Released: cli.Timestamp(m.ReleasedMs),
 		Canary: m.Canary, Job: m.Job, JobState: m.JobState, LastRun: cli.Timestamp(m.LastRunMs),
-		NextRun: cli.Timestamp(m.NextRunMs), Metric: m.Promised.GetKey(), Promised: metricValue(m.Promised),
+		NextRun: cli.Timestamp(m.NextRunMs), Metric: m.Promised.GetKey(), AtRelease: metricValue(m.Promised),
 		Live: metricValue(m.Live), LiveRows: m.LiveRows, LiveNodes: m.LiveNodes, Blind: m.Blind,
 		LiveRelease: m.LiveRelease,
 		Serving:     m.Serving, Due: m.Due, Curve: []pointView{}, Releases: []releaseView{}}

@@ -59,10 +59,10 @@ func (d *deployment) writeCoordinatorConfig() error {
 
 // clusterName makes a federation's name, which is like a host's, of a folder's.
 func clusterName(folder string) string {
-	const most = 40
+	const limit = 40
 	name := strings.Join(regexp.MustCompile(`[a-z0-9]+`).FindAllString(strings.ToLower(folder), -1),
 		"-")
-	return cmp.Or(strings.TrimRight(name[:min(len(name), most)], "-"), "chain")
+	return cmp.Or(strings.TrimRight(name[:min(len(name), limit)], "-"), "chain")
 }
 
 // bootstrap makes the root key, the operator's context and the coordinator's directory, as far as they

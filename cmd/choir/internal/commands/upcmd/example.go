@@ -161,14 +161,14 @@ func (e *example) command(model string) string {
 
 // formatOutputs returns the outputs in one line, each with its first few values.
 func (e *example) formatOutputs() string {
-	const most = 3
+	const maxShown = 3
 	var parts []string
 	for _, out := range e.Outputs {
 		if out.Name == "probabilities" || len(out.Data) == 0 { // they mean nothing without the labels
 			continue
 		}
 		part := out.Name
-		for _, value := range out.Data[:min(len(out.Data), most)] {
+		for _, value := range out.Data[:min(len(out.Data), maxShown)] {
 			if x, is := value.(float64); is && math.Abs(x) < 1000 {
 				value = strconv.FormatFloat(x, 'g', 4, 64)
 			}

@@ -27,12 +27,12 @@ import (
 
 // invitation is the file that choir invite writes and choir join reads, in JSON.
 type invitation struct {
-	Name     string           `json:"name"` // of the node
-	Token    string           `json:"token"`
-	Job      string           `json:"job"`
-	Model    string           `json:"model"`
-	Schema   string           `json:"schema"` // the text of its file
-	Spelling dialects.Dialect `json:"spelling"`
+	Name    string           `json:"name"` // of the node
+	Token   string           `json:"token"`
+	Job     string           `json:"job"`
+	Model   string           `json:"model"`
+	Schema  string           `json:"schema"` // the text of its file
+	Dialect dialects.Dialect `json:"spelling"`
 }
 
 // InviteCommand is `choir invite`.
@@ -138,8 +138,8 @@ func (c *InviteCommand) newInvitation(ctx context.Context, d *deployment) (inv i
 	}
 	schema, err := os.ReadFile(d.job.SchemaFile)
 	inv = invitation{Name: c.Name, Job: d.jobOnDisk.Name, Model: d.model, Schema: string(schema),
-		Spelling: table.Dialect}
-	inv.Spelling.Odd = dialects.Dialect{}.Odd
+		Dialect: table.Dialect}
+	inv.Dialect.Odd = dialects.Dialect{}.Odd
 	return inv, err
 }
 

@@ -191,7 +191,7 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 		if err := seal.WriteFile(pending, []byte(m.Schema)); err != nil {
 			return err
 		}
-		if err := setSchema(ctx, m.t, flag, pending, c.dialect(m.Spelling)); err != nil {
+		if err := setSchema(ctx, m.t, flag, pending, c.dialect(m.Dialect)); err != nil {
 			return err
 		}
 		if err := osfile.Rename(pending, path); err != nil {
@@ -252,7 +252,7 @@ func (c *JoinCommand) printSummary(m *member) error {
 		return err
 	}
 	dialect := ""
-	if flags := m.Spelling.String(); flags != "" && c.File == "" {
+	if flags := m.Dialect.String(); flags != "" && c.File == "" {
 		dialect = "Its first file is expected to be written as: " + flags + "\n"
 	}
 	return c.PrintResult(m.t, m.t.Out, map[string]any{"name": m.Name, "config": m.configPath(),
