@@ -150,8 +150,8 @@ var dataPackages = []string{
 }
 
 // highestData names the last of dataPackages that the packages in a tree may reach; the longest
-// name that fits applies. So code that needs only a schema links no readers. Coordinators read a job's
-// public and validation sets.
+// name that fits applies. So code that needs only a schema links no readers. Coordinators read a
+// job's public and validation sets.
 var highestData = map[string]string{
 	"coordinator":                "internal/data/readers",
 	"coordinator/state":          "internal/data/validate",

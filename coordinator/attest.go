@@ -156,8 +156,8 @@ func (a *attester) signHead(h audit.Head) audit.Signature {
 		Signature: seal.Sign(a.key(), audit.DomainHead, h.Message())}
 }
 
-// collectSignatures collects the voters' signatures for a head, by name, until enough have signed or no more
-// will. The error says why others have not.
+// collectSignatures collects the voters' signatures for a head, by name, until enough have signed
+// or no more will. The error says why others have not.
 func (a *attester) collectSignatures(
 	ctx context.Context, s *state.State, h audit.Head, enough int,
 ) (map[string][]byte, error) {

@@ -17,15 +17,16 @@ import (
 )
 
 const (
-	inventoryInterval = 5 * time.Second // how often a coordinator looks for live blobs that are missing here
+	// how often a coordinator looks for live blobs that are missing here
+	inventoryInterval = 5 * time.Second
 	// first pause before it asks again for a blob that nobody had; the pause doubles
 	minRefetchDelay  = time.Second
 	maxRefetchDelay  = 30 * time.Second // longest such pause
 	replicationGrace = 5 * time.Second  // how long a new blob may take to arrive by itself
 )
 
-// blobKeeper looks after the blobs of this coordinator. It fetches live blobs that are missing here,
-// reads the others now and then to find damage, and deletes what nothing needs.
+// blobKeeper looks after the blobs of this coordinator. It fetches live blobs that are missing
+// here, reads the others now and then to find damage, and deletes what nothing needs.
 type blobKeeper struct {
 	log         *slog.Logger
 	now         func() time.Time
@@ -54,8 +55,8 @@ type missingBlob struct {
 
 func newInventory() *inventory { return &inventory{wake: make(chan struct{}, 1)} }
 
-// update notes the result of a look and returns the blobs to fetch now. A blob that was here before,
-// or that a start does not find, is due at once.
+// update notes the result of a look and returns the blobs to fetch now. A blob that was here
+// before, or that a start does not find, is due at once.
 func (k *inventory) update(live, missing []state.Digest, now time.Time) (due []state.Digest) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -139,8 +140,8 @@ func (u *blobKeeper) repair(ctx context.Context) {
 	}
 }
 
-// fetchMissing fetches the blobs that a look finds missing. It counts those it got and those that nobody
-// had.
+// fetchMissing fetches the blobs that a look finds missing. It counts those it got and those that
+// nobody had.
 func (u *blobKeeper) fetchMissing(ctx context.Context, s *state.State) (got, lacking int) {
 	live, missing := u.missing(s)
 	for _, id := range u.inventory.update(live, missing, u.now()) {
@@ -192,8 +193,8 @@ func (u *blobKeeper) awaitNextScan(
 	}
 }
 
-// checkComplete returns an error if a live blob is not here. This coordinator may then be the last that
-// held it, and should not be restarted.
+// checkComplete returns an error if a live blob is not here. This coordinator may then be the last
+// that held it, and should not be restarted.
 func (u *blobKeeper) checkComplete() error {
 	_, missing := u.missing(u.replica.State())
 	if len(missing) > 0 { // a blob that is not live any more may have been deleted meanwhile
@@ -212,7 +213,8 @@ func (u *blobKeeper) checkComplete() error {
 			default:
 			}
 		}
-		if known && !u.now().Before(l.due) || !known && (u.inventory.present[id] || !u.inventory.scanned) {
+		if known && !u.now().Before(l.due) || !known && (u.inventory.present[id] ||
+			!u.inventory.scanned) {
 			lost = append(lost, id)
 		}
 	}

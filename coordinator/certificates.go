@@ -67,7 +67,8 @@ func (c *Coordinator) syncIdentity(ctx context.Context) {
 func (c *Coordinator) syncIdentityOnce(s *state.State) error {
 	v, ok := s.Coordinator(c.cfg.Name)
 	was := c.certificates.Load()
-	if !ok || len(v.Issuer) == 0 || c.usesAgreedCertificates(s) || !c.isSelf(v) || s.RosterVersion() <= was.since {
+	if !ok || len(v.Issuer) == 0 || c.usesAgreedCertificates(s) || !c.isSelf(v) ||
+		s.RosterVersion() <= was.since {
 		return nil // a log that is replayed also holds older certificates
 	}
 	root, err := seal.ParseRoot(s.Root)
@@ -112,8 +113,8 @@ func editIdentity(dir string, box *seal.Box, edit func(*identity)) error {
 	return id.save(dir, box)
 }
 
-// usesAgreedCertificates reports whether this coordinator uses the certificates that the state holds for it. It is
-// true if the state holds none.
+// usesAgreedCertificates reports whether this coordinator uses the certificates that the state
+// holds for it. It is true if the state holds none.
 func (c *Coordinator) usesAgreedCertificates(s *state.State) bool {
 	v, ok := s.Coordinator(c.cfg.Name)
 	own := c.certificates.Load()

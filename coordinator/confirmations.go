@@ -19,8 +19,8 @@ const (
 	maxConfirmationBatch   = 280         // of at most 220 bytes each, so that they fit into a command
 )
 
-// confirmationQueue are nodes' answers to orders, on their way to the log. They are only in memory: a
-// node repeats an answer while polls say that the log lacks it.
+// confirmationQueue are nodes' answers to orders, on their way to the log. They are only in memory:
+// a node repeats an answer while polls say that the log lacks it.
 type confirmationQueue struct {
 	proposer *cluster.Proposer
 	added    chan struct{} // buffers one signal

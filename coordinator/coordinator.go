@@ -219,8 +219,10 @@ func (c *Coordinator) openDir() (err error) {
 		Gate: c.gate, Dir: filepath.Join(c.cfg.Dir, "blobs"), Self: c.cfg.Name, Box: c.box.Sub("blobs"),
 		Log:       c.deps.Log,
 		PutFailed: disk.RateLimitedWarning(c.deps.Log, "blob of a peer not kept"),
-		Damaged:   func(id [32]byte) { c.blobDamage.add(describeBlob(c.replica.State(), id), c.deps.Now()) },
-		Peers:     c.blobPeers, Spawn: c.tasks.Spawn,
+		Damaged: func(id [32]byte) {
+			c.blobDamage.add(describeBlob(c.replica.State(), id), c.deps.Now())
+		},
+		Peers: c.blobPeers, Spawn: c.tasks.Spawn,
 	}
 	c.blobKeeper = &blobKeeper{
 		log: c.deps.Log, now: c.deps.Now, replica: c.replica, blobs: c.blobs, freshness: c.freshness,
@@ -321,8 +323,10 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	}
 	c.tasks.Begin(ctx)
 	server := c.server()
-	for _, task := range []func(context.Context){c.watch, c.freshness.run, c.syncIdentity, c.warnOfExpiry,
-		c.runEpochKeys, c.runRosterSigning, c.attester.run, c.blobKeeper.repair, c.blobKeeper.scrub, c.scrubLog,
+	for _, task := range []func(context.Context){c.watch, c.freshness.run, c.syncIdentity,
+		c.warnOfExpiry,
+		c.runEpochKeys, c.runRosterSigning, c.attester.run, c.blobKeeper.repair, c.blobKeeper.scrub,
+		c.scrubLog,
 		c.presence.SaveLoop, c.blobKeeper.collectGarbage, c.confirmations.run,
 		c.signChain, c.members.Run, c.serveConsole, c.announceOfficer, c.handover.run,
 		func(ctx context.Context) { c.replica.RunWhileLeader(ctx, c.lead) }} {
@@ -388,8 +392,8 @@ func (c *Coordinator) Kill() {
 	c.wire.Kill()
 }
 
-// trackUpload counts an update as under way, from its first byte to its outcome. Gossip tells the others
-// this load.
+// trackUpload counts an update as under way, from its first byte to its outcome. Gossip tells the
+// others this load.
 func (c *Coordinator) trackUpload() (done func()) {
 	change := func(by int) {
 		c.mu.Lock()

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// diskUsageInterval is how often the directory is read again for the sizes. It may hold ten thousand
-// files.
+// diskUsageInterval is how often the directory is read again for the sizes. It may hold ten
+// thousand files.
 const diskUsageInterval = 30 * time.Second
 
 // diskUsage is what a coordinator's directory holds.

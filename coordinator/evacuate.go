@@ -19,10 +19,12 @@ const (
 	quorumRetry   = 200 * time.Millisecond
 )
 
-// checkRemainingQuorum checks that a majority of the voters that stay is there. Without one nothing could be
-// committed any more, and the removal could not be undone. It asks again for a while, as a voter
-// may be slow or have just started.
-func (c operatorsService) checkRemainingQuorum(ctx context.Context, s *state.State, leaving string) error {
+// checkRemainingQuorum checks that a majority of the voters that stay is there. Without one nothing
+// could be committed any more, and the removal could not be undone. It asks again for a while, as a
+// voter may be slow or have just started.
+func (c operatorsService) checkRemainingQuorum(
+	ctx context.Context, s *state.State, leaving string,
+) error {
 	stay := len(s.Coordinators) - 1
 	within, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()

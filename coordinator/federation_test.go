@@ -261,8 +261,9 @@ func (f *testFederation) configure(name string) (Config, Deps) {
 	cfg := DefaultConfig()
 	cfg.Name, cfg.Dir, cfg.Address = name, filepath.Join(f.dir, name), f.place.NewAddress()
 	cfg.Heartbeat = fixture.SteadyHeartbeat
-	return cfg, Deps{Log: fixture.DiscardLogger(), Dial: f.place.Dial, Rand: testseed.Reader(f.t, name),
-		Now: func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }}
+	return cfg, Deps{Log: fixture.DiscardLogger(), Dial: f.place.Dial,
+		Rand: testseed.Reader(f.t, name),
+		Now:  func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }}
 }
 
 func (f *testFederation) open(address string) net.Listener {

@@ -186,7 +186,8 @@ func fleetLeader(t *testing.T, dir string) *Coordinator {
 	cfg.Name, cfg.Cluster, cfg.Dir, cfg.Address = "c1", "test", dir, "c1.example:1"
 	cfg.Voters = []cluster.Voter{{Name: cfg.Name, Address: cfg.Address, Chain: chain}}
 	c, err := New(cfg, Deps{
-		Log: fixture.DiscardLogger(), Now: time.Now, Rand: testseed.Reader(t, "keys"), Root: root.Certificate(),
+		Log: fixture.DiscardLogger(), Now: time.Now, Rand: testseed.Reader(t, "keys"),
+		Root:       root.Certificate(),
 		Credential: &seal.Credential{Chain: chain, Key: key},
 		Issuer:     &seal.Issuer{Certificate: issuer, Key: key},
 	})

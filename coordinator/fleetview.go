@@ -142,7 +142,9 @@ func targetRelease(s *state.State, model, node string) state.Release {
 
 // modelReport returns what a report says about a model. nil and true mean that the node has no
 // release.
-func modelReport(r *choirv1.NodeReport, model string) (lastReported *choirv1.ModelReport, known bool) {
+func modelReport(
+	r *choirv1.NodeReport, model string,
+) (lastReported *choirv1.ModelReport, known bool) {
 	for _, m := range r.GetModels() {
 		if m.Model == model {
 			return m, true
@@ -151,8 +153,8 @@ func modelReport(r *choirv1.NodeReport, model string) (lastReported *choirv1.Mod
 	return nil, r != nil && len(r.Models) < maxReportedModels
 }
 
-// truncateNodes keeps a list of nodes within one message. It ends a page early; a caller that reads no
-// pages gets all nodes, but no reports.
+// truncateNodes keeps a list of nodes within one message. It ends a page early; a caller that reads
+// no pages gets all nodes, but no reports.
 func truncateNodes(reply *choirv1.ListNodesReply, paged bool) {
 	size := 0
 	over := slices.IndexFunc(reply.Nodes, func(n *choirv1.NodeStatus) bool {

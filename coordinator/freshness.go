@@ -29,7 +29,8 @@ const (
 // errNoLeader means that no leader confirms what this coordinator knows.
 var errNoLeader = errors.New("no leader confirms what this coordinator knows")
 
-// freshnessChecker finds out whether this coordinator is up to date, and remembers the latest answer.
+// freshnessChecker finds out whether this coordinator is up to date, and remembers the latest
+// answer.
 type freshnessChecker struct {
 	name    string // of this coordinator
 	log     *slog.Logger
@@ -83,8 +84,9 @@ func (u *freshnessChecker) awaitFounding(ctx context.Context) {
 	_, _ = u.replica.Wait(ctx, func(s *state.State) bool { return s.Cluster != "" })
 }
 
-// checkReplayed returns why this coordinator may be behind. After a start it waits for the first check:
-// a log that is being replayed lacks members and tokens, and is full of rounds that ended long ago.
+// checkReplayed returns why this coordinator may be behind. After a start it waits for the first
+// check: a log that is being replayed lacks members and tokens, and is full of rounds that ended
+// long ago.
 func (u *freshnessChecker) checkReplayed(ctx context.Context) error {
 	freshnessChanged, _ := u.status()
 	if !u.hasChecked() {
@@ -209,8 +211,8 @@ func (u *freshnessChecker) run(ctx context.Context) {
 	}
 }
 
-// firstFreshState returns the first state since the start in which this coordinator was up to date, or nil.
-// What that state holds is no news.
+// firstFreshState returns the first state since the start in which this coordinator was up to date,
+// or nil. What that state holds is no news.
 func (u *freshnessChecker) firstFreshState() *state.State {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -234,8 +236,8 @@ func (u *freshnessChecker) status() (freshnessChanged <-chan struct{}, staleErr 
 	return u.changed, u.staleErr
 }
 
-// hasChecked reports whether this coordinator has checked since its start. Until then its log may still
-// be replayed.
+// hasChecked reports whether this coordinator has checked since its start. Until then its log may
+// still be replayed.
 func (u *freshnessChecker) hasChecked() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()

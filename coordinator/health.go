@@ -28,7 +28,8 @@ func openHealth(address string) (net.Listener, error) {
 // serveHealth answers on the listener until ctx ends.
 func (c *Coordinator) serveHealth(ctx context.Context, l net.Listener) {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, nil) })
+	mux.HandleFunc("GET /healthz",
+		func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, nil) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		err := c.ready()
 		writeHealth(w, err)
@@ -73,8 +74,8 @@ func (c *Coordinator) ready() error {
 	return c.blobKeeper.checkComplete()
 }
 
-// healthProblem says why this coordinator is not ready, or else what was wrong with its disk. It is empty
-// if all is well.
+// healthProblem says why this coordinator is not ready, or else what was wrong with its disk. It is
+// empty if all is well.
 func (c *Coordinator) healthProblem() *reasons.Reason {
 	// The disk comes first: coordinators whose disks are full cannot elect a leader either.
 	if err := cmp.Or(c.replica.LastWriteError(), c.blobs.CheckWritable()); err != nil {

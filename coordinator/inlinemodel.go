@@ -14,8 +14,8 @@ import (
 // inlineModelTimeout is how long a task may wait for its enclosure, which a peer may have to send.
 const inlineModelTimeout = 250 * time.Millisecond
 
-// inlineModel returns a task's model, or its differences from one that the node has, if the poll has
-// room for that. It saves the node a call. Without it the node calls GetBlob.
+// inlineModel returns a task's model, or its differences from one that the node has, if the poll
+// has room for that. It saves the node a call. Without it the node calls GetBlob.
 func (c nodesService) inlineModel(
 	ctx context.Context, s *state.State, t *choirv1.Task, req *choirv1.PollRequest,
 ) *choirv1.Enclosure {
@@ -42,8 +42,8 @@ func (c nodesService) inlineModel(
 	return e
 }
 
-// blobsToReach returns the blobs that bring a node to a task's model: the differences from one of the
-// models that it holds, or else the model. Their size is 0 if it is unknown.
+// blobsToReach returns the blobs that bring a node to a task's model: the differences from one of
+// the models that it holds, or else the model. Their size is 0 if it is unknown.
 func (c nodesService) blobsToReach(
 	s *state.State, t *choirv1.Task, held [][]byte,
 ) (base []byte, parts []state.Digest, size uint64) {

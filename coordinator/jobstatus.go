@@ -129,14 +129,15 @@ func requestedAttempts(req *choirv1.GetJobRequest, j *state.Job) attemptRange {
 // maxResentAttempts is how many attempts a status may repeat. They take about 1 MB.
 const maxResentAttempts = 8192
 
-// unsentAttempts returns the attempts that a watcher lacks. Positions count from the oldest attempt that
-// the job still has, so the watcher gets all again after the job has dropped some.
+// unsentAttempts returns the attempts that a watcher lacks. Positions count from the oldest attempt
+// that the job still has, so the watcher gets all again after the job has dropped some.
 func unsentAttempts(sent, j *state.Job) (attemptRange, error) {
 	switch {
 	case sent.Dropped == j.Dropped:
 		return attemptRange{settledAttempts(sent.Rounds), len(j.Rounds)}, nil
 	case len(j.Rounds) > maxResentAttempts:
-		return attemptRange{}, status.Error(codes.Unavailable, "the job has dropped old rounds; watch it again")
+		return attemptRange{}, status.Error(codes.Unavailable,
+			"the job has dropped old rounds; watch it again")
 	}
 	return attemptRange{0, len(j.Rounds)}, nil
 }
@@ -275,8 +276,8 @@ func (c *Coordinator) statuses(
 	return out
 }
 
-// excludingJobs returns for each node the running jobs, by name, that do not invite it although it is
-// there.
+// excludingJobs returns for each node the running jobs, by name, that do not invite it although it
+// is there.
 func (c operatorsService) excludingJobs(ctx context.Context,
 	s *state.State) map[string][]*choirv1.JobDecline {
 	out := map[string][]*choirv1.JobDecline{}

@@ -76,8 +76,8 @@ func (c *Coordinator) update(
 	return reply, nil
 }
 
-// inheritDefaults gives an update what coordinators have chosen for its job, so that the job's own file
-// changes nothing.
+// inheritDefaults gives an update what coordinators have chosen for its job, so that the job's own
+// file changes nothing.
 func inheritDefaults(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
 	spec := req.Spec
 	if req.FitDuration && (present.LongestMs > 0 || present.DurationMs != spec.DurationMs) {

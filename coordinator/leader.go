@@ -49,8 +49,8 @@ func (c *Coordinator) lead(ctx context.Context, term uint64) {
 	}
 }
 
-// commitGenesis commits the genesis if nobody has. All founding voters have the same configuration, so any
-// of them may do it.
+// commitGenesis commits the genesis if nobody has. All founding voters have the same configuration,
+// so any of them may do it.
 func (c *Coordinator) commitGenesis(ctx context.Context) {
 	if c.replica.State().Cluster != "" {
 		return

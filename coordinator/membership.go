@@ -25,7 +25,8 @@ var ErrRemoved = errors.New("this coordinator was removed from the federation; "
 	"to come back it joins again with an empty directory")
 
 const (
-	removalGrace      = time.Second // time in which a removed coordinator may still learn of its removal
+	// time in which a removed coordinator may still learn of its removal
+	removalGrace      = time.Second
 	leavePollInterval = 50 * time.Millisecond
 )
 
@@ -80,9 +81,9 @@ func (c *Coordinator) admit(id seal.Identity) error {
 var errRetired = fmt.Errorf("its certificate was signed by a root that was retired: %w",
 	seal.ErrRevoked)
 
-// admitHandshake is admit for handshakes. A replica that was away may not know newer coordinators, and one
-// of them may lead. While it hears of no leader that it knows, it accepts every coordinator that
-// the root has certified and that it does not know to be removed. Such a peer may use raft and
+// admitHandshake is admit for handshakes. A replica that was away may not know newer coordinators,
+// and one of them may lead. While it hears of no leader that it knows, it accepts every coordinator
+// that the root has certified and that it does not know to be removed. Such a peer may use raft and
 // gossip only, from which the replica learns who belongs; every RPC calls admit. A removed
 // coordinator is accepted until raft has dropped its vote. A node or officer that cannot be judged
 // before the log is replayed is accepted too, so that its call learns why it is refused.
@@ -189,8 +190,9 @@ func keyOf(chain [][]byte) (ed25519.PublicKey, error) {
 	return key, nil
 }
 
-// watchMembership closes connections, clients and this coordinator itself when their membership ends. It
-// returns when ctx ends, or when this coordinator was removed and raft has dropped its vote.
+// watchMembership closes connections, clients and this coordinator itself when their membership
+// ends. It returns when ctx ends, or when this coordinator was removed and raft has dropped its
+// vote.
 func (c *Coordinator) watchMembership(ctx context.Context) error {
 	type version struct {
 		roster, voters   uint64

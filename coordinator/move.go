@@ -12,7 +12,8 @@ import (
 // the address first and saves it then. A start in between moves it to wherever its configuration
 // says.
 
-// addressMismatchError is the error of a coordinator that is started at an address that it cannot take.
+// addressMismatchError is the error of a coordinator that is started at an address that it cannot
+// take.
 func addressMismatchError(cfg Config, known string) error {
 	fix := "set address back, and listen to where it listens now, or remove it and join again"
 	if cfg.MayMove {

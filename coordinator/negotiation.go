@@ -18,8 +18,8 @@ const (
 	maxNegotiationInterval = 5 * time.Second
 )
 
-// negotiateProtocol brings into force the newest protocol that all voters speak. It runs while this coordinator
-// leads, and returns once this program knows no newer protocol.
+// negotiateProtocol brings into force the newest protocol that all voters speak. It runs while this
+// coordinator leads, and returns once this program knows no newer protocol.
 func (c *Coordinator) negotiateProtocol(ctx context.Context) {
 	lastReported := ""
 	for wait := minNegotiationInterval; ctx.Err() == nil; wait = min(2*wait, maxNegotiationInterval) {
@@ -48,9 +48,11 @@ func (c *Coordinator) negotiateProtocol(ctx context.Context) {
 	}
 }
 
-// commonProtocol asks all voters which protocol they speak. It returns the newest one that all understand,
-// and the name of a voter that speaks no newer one.
-func (c *Coordinator) commonProtocol(ctx context.Context, s *state.State) (newest uint32, oldest string) {
+// commonProtocol asks all voters which protocol they speak. It returns the newest one that all
+// understand, and the name of a voter that speaks no newer one.
+func (c *Coordinator) commonProtocol(
+	ctx context.Context, s *state.State,
+) (newest uint32, oldest string) {
 	newest = protocol.Current
 	answers := c.peers.Ask(ctx, s.Coordinators, &choirv1.PresenceRequest{})
 	for _, v := range s.Coordinators {

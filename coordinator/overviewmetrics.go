@@ -35,7 +35,8 @@ func (g *gauges) setQuality(m *choirv1.ModelOverview) {
 				prometheus.Labels{"model": m.Model, "metric": f.Key})
 		}
 	}
-	setMetric("choir_coordinator_model_promised", "The first metric of the newest release.", m.Promised)
+	setMetric("choir_coordinator_model_promised", "The first metric of the newest release.",
+		m.Promised)
 	setMetric("choir_coordinator_model_live", "The first metric on the nodes' newest rows.", m.Live)
 	model := prometheus.Labels{"model": m.Model}
 	g.set("choir_coordinator_model_live_rows", "Outcomes behind the live metric.",

@@ -8,8 +8,8 @@ type pageRequest interface {
 	GetPageToken() string
 }
 
-// paginate returns the part of a list that a request asks for, and a token for the next part. The token
-// is the key of the last element, so the list may change between two pages. Keys must ascend.
+// paginate returns the part of a list that a request asks for, and a token for the next part. The
+// token is the key of the last element, so the list may change between two pages. Keys must ascend.
 func paginate[T any](all []T, key func(T) string, req pageRequest) (part []T, next string) {
 	after := req.GetPageToken()
 	part = all[sort.Search(len(all), func(i int) bool { return key(all[i]) > after }):]

@@ -82,11 +82,13 @@ func (c nodesService) Poll(
 	}
 }
 
-// pollReply returns the reply to a poll. It returns nil if there is no news, unless the reply is due.
+// pollReply returns the reply to a poll. It returns nil if there is no news, unless the reply is
+// due.
 func (c nodesService) pollReply(
 	s *state.State, node string, req *choirv1.PollRequest, due bool,
 ) (_ *choirv1.PollReply, err error) {
-	reply := &choirv1.PollReply{Releases: newerReleases(s, node, req.Versions, protocol.Of(req.Protocol)),
+	reply := &choirv1.PollReply{Releases: newerReleases(s, node, req.Versions,
+		protocol.Of(req.Protocol)),
 		Over: req.Working != nil && isClosedTo(s, attempt.Of(req.Working.Key), node)}
 	roster := c.offerRoster(node, req, reply)
 	if protocol.Orders.In(req.Protocol) {
@@ -134,8 +136,8 @@ func isWantedElsewhere(s *state.State, job, node string) bool {
 	return false
 }
 
-// isClosedTo reports whether an attempt takes no update of a node any more. One that this replica does
-// not know yet is not over.
+// isClosedTo reports whether an attempt takes no update of a node any more. One that this replica
+// does not know yet is not over.
 func isClosedTo(s *state.State, key attempt.ID, node string) bool {
 	j := s.Jobs[key.Job]
 	gone := s.Deleted[key.Job] || j.HasDropped(key.Round) || lostByRestore(s, key) > 0
@@ -146,11 +148,14 @@ func isClosedTo(s *state.State, key attempt.ID, node string) bool {
 	return r != nil && (r.Phase != state.PhaseOpen || j.Ended() || r.Invites(node) && !r.Wants(node))
 }
 
-// maxOutcomeQueries bounds how many attempts a poll may ask about. A node asks about one for each job.
+// maxOutcomeQueries bounds how many attempts a poll may ask about. A node asks about one for each
+// job.
 const maxOutcomeQueries = 64
 
 // attemptOutcomes returns how attempts ended for a node. It leaves out those that are still open.
-func attemptOutcomes(s *state.State, node string, keys []*choirv1.RoundKey) (out []*choirv1.RoundEnd) {
+func attemptOutcomes(
+	s *state.State, node string, keys []*choirv1.RoundKey,
+) (out []*choirv1.RoundEnd) {
 	for _, k := range keys[:min(len(keys), maxOutcomeQueries)] {
 		if lostByRestore(s, attempt.Of(k)) > 0 {
 			out = append(out, &choirv1.RoundEnd{Key: k})
@@ -239,8 +244,8 @@ func (c nodesService) task(
 	return nil, nil
 }
 
-// leastRecentlyServed orders jobs by when the node last finished a task for them, then by name. Jobs that it has
-// not worked for come first.
+// leastRecentlyServed orders jobs by when the node last finished a task for them, then by name.
+// Jobs that it has not worked for come first.
 func leastRecentlyServed(jobs map[string]*state.Job, finished []*choirv1.RoundKey) []string {
 	last := map[string]int{}
 	for i, k := range finished { // the latest stands last
@@ -250,8 +255,8 @@ func leastRecentlyServed(jobs map[string]*state.Job, finished []*choirv1.RoundKe
 		func(a, b string) int { return cmp.Or(cmp.Compare(last[a], last[b]), cmp.Compare(a, b)) })
 }
 
-// isLaterAttempt reports whether an attempt is later than one that a node has finished. Rounds lost in a
-// restore may have had higher numbers.
+// isLaterAttempt reports whether an attempt is later than one that a node has finished. Rounds lost
+// in a restore may have had higher numbers.
 func isLaterAttempt(r *state.Round, done *choirv1.RoundKey) bool {
 	if now, then := audit.RestoreOf(r.Attempt), audit.RestoreOf(done.Attempt); now != then {
 		return now > then

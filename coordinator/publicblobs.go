@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// isPublicBlob reports whether nodes and operators may read a blob: models, statistics, shared strategy
-// state, candidates under evaluation, published variants, and schemas. Batches and partial sums are
-// never public, nor are recalled models. For encoders see streamPublic.
+// isPublicBlob reports whether nodes and operators may read a blob: models, statistics, shared
+// strategy state, candidates under evaluation, published variants, and schemas. Batches and partial
+// sums are never public, nor are recalled models. For encoders see streamPublic.
 func isPublicBlob(s *state.State, id state.Digest) bool {
 	if s.RecallOf(id) != nil {
 		return false

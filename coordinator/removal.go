@@ -25,9 +25,9 @@ import (
 const (
 	// how often a coordinator that hears of no leader asks whether it was removed
 	removalCheckInterval = 2 * time.Second
-	// restoreCheckInterval is how often every coordinator asks whether the federation was restored without
-	// it. A majority that was thought lost hears of a leader when it comes back, so that alone tells
-	// nothing.
+	// restoreCheckInterval is how often every coordinator asks whether the federation was restored
+	// without it. A majority that was thought lost hears of a leader when it comes back, so that alone
+	// tells nothing.
 	restoreCheckInterval = time.Minute
 )
 
@@ -83,8 +83,8 @@ func clampToValidity(leaf *x509.Certificate, now time.Time) time.Time {
 	return now
 }
 
-// membershipEnded reports whether the log here ended somebody's membership. Unlike admit, it does not take a
-// member that is not known here yet for one that was removed.
+// membershipEnded reports whether the log here ended somebody's membership. Unlike admit, it does
+// not take a member that is not known here yet for one that was removed.
 func (c enrolmentService) membershipEnded(id seal.Identity) bool {
 	s := c.replica.State()
 	switch id.Role {
@@ -129,8 +129,8 @@ func (c *Coordinator) awaitRemoval(ctx context.Context) bool {
 	}
 }
 
-// peerAddresses are the addresses of the coordinators in raft's configuration, which may be newer than the
-// state.
+// peerAddresses are the addresses of the coordinators in raft's configuration, which may be newer
+// than the state.
 func (c *Coordinator) peerAddresses() (addresses []string) {
 	servers, err := c.replica.Servers()
 	if err != nil {
@@ -159,8 +159,8 @@ func (c *Coordinator) queryMembership(
 	return reply, err
 }
 
-// provesLaterRestore reports whether a coordinator proves, by the root's signature, a later restore than
-// this one knows. The coordinator that answers need not be a voter here.
+// provesLaterRestore reports whether a coordinator proves, by the root's signature, a later restore
+// than this one knows. The coordinator that answers need not be a voter here.
 func (c *Coordinator) provesLaterRestore(ctx context.Context, address string) bool {
 	root, restored := c.roots().Present(), false
 	stranger := seal.ClientTLS(nil, root, c.deps.Now, cluster.ProtoGRPC, nil)

@@ -116,7 +116,8 @@ func TestFederationIsRestored(t *testing.T) {
 					}
 					who, err := seal.VerifyChain(lastReported.Chain, f.root.Certificate(), time.Now())
 					if err != nil ||
-						!seal.Verify(who.Key, audit.DomainRefusal, lastReported.Body, lastReported.Signatures[0].Signature) {
+						!seal.Verify(who.Key, audit.DomainRefusal, lastReported.Body,
+							lastReported.Signatures[0].Signature) {
 						t.Errorf("the refusal is not signed by a coordinator: %+v, %v", who, err)
 					}
 				}

@@ -16,11 +16,12 @@ import (
 
 const (
 	sweepInterval = 5 * time.Second // how often a coordinator looks for blobs that nothing needs
-	// obsoleteBlobGrace is how long nothing must have needed a blob before it is deleted. A command that is
-	// not applied yet may name the same bytes again; commands take at most cluster.CommitTimeout.
+	// obsoleteBlobGrace is how long nothing must have needed a blob before it is deleted. A command
+	// that is not applied yet may name the same bytes again; commands take at most
+	// cluster.CommitTimeout.
 	obsoleteBlobGrace = cluster.CommitTimeout + 15*time.Second
-	// orphanBlobAge is the age at which a blob is deleted that no entry names. It may belong to a release
-	// that is still being measured.
+	// orphanBlobAge is the age at which a blob is deleted that no entry names. It may belong to a
+	// release that is still being measured.
 	orphanBlobAge = time.Hour
 )
 
@@ -84,8 +85,8 @@ func (p *obsoleteBlobs) isExpired(id state.Digest, now time.Time) bool {
 	return known && now.Sub(since) >= obsoleteBlobGrace
 }
 
-// collectGarbage deletes blobs that nothing needs any more: models, batches and strategy state of past
-// rounds, files of deleted jobs and releases, and blobs that no entry ever named.
+// collectGarbage deletes blobs that nothing needs any more: models, batches and strategy state of
+// past rounds, files of deleted jobs and releases, and blobs that no entry ever named.
 func (u *blobKeeper) collectGarbage(ctx context.Context) {
 	lastReported := ""
 	for ctx.Err() == nil {

@@ -12,9 +12,9 @@ import (
 
 const rosterRetry = time.Second
 
-// runRosterSigning gathers the voters' signatures for the voter list whenever it changes. Nodes take a
-// list that a majority has signed. It continues until all have signed, because a node may know only
-// some of them.
+// runRosterSigning gathers the voters' signatures for the voter list whenever it changes. Nodes
+// take a list that a majority has signed. It continues until all have signed, because a node may
+// know only some of them.
 func (c *Coordinator) runRosterSigning(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()

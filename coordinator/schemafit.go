@@ -9,8 +9,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// addSchemaFit tells which nodes are far from a job's statistics, and adds notes about them and about
-// what its schema leaves out. It asks all coordinators for all nodes' reports.
+// addSchemaFit tells which nodes are far from a job's statistics, and adds notes about them and
+// about what its schema leaves out. It asks all coordinators for all nodes' reports.
 func (c *Coordinator) addSchemaFit(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {

@@ -109,7 +109,8 @@ func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error
 
 // mayBeUnapplied reports whether the entry that admits a node or an officer may not be applied yet.
 func (c *Coordinator) mayBeUnapplied(id seal.Identity) bool {
-	return (id.Role == seal.RoleNode || id.Role == seal.RoleOfficer) && c.freshness.firstFreshState() == nil
+	return (id.Role == seal.RoleNode || id.Role == seal.RoleOfficer) &&
+		c.freshness.firstFreshState() == nil
 }
 
 func (c *Coordinator) authoriseUnary(

@@ -181,7 +181,8 @@ func (c enrolmentService) checkRenewable(req *choirv1.RenewRequest, now time.Tim
 	return nil
 }
 
-// acquireEnrolmentSlot waits for a place to enrol or to ask to join: one for each address, few in all.
+// acquireEnrolmentSlot waits for a place to enrol or to ask to join: one for each address, few in
+// all.
 func (c enrolmentService) acquireEnrolmentSlot(ctx context.Context) (done func(), err error) {
 	leave, err := c.limits.lockEnrolment(ctx, hostOf(ctx))
 	if err != nil {

@@ -73,8 +73,8 @@ func (c headsService) Prove(
 	return reply, nil
 }
 
-// coveringHead returns a signed head that covers as much of a request as this log can, and a state that
-// has its records. While no majority signs, an older head serves where it suffices.
+// coveringHead returns a signed head that covers as much of a request as this log can, and a state
+// that has its records. While no majority signs, an older head serves where it suffices.
 func (c headsService) coveringHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest,
 ) (*state.State, audit.Head, error) {

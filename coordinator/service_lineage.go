@@ -55,9 +55,11 @@ func (c *lineageService) Learnt(
 	return reply, nil
 }
 
-// keptContributions returns a node's last contribution to any model that a job keeps, by job. The model
-// of a push is left out once it is a release.
-func keptContributions(contributed audit.Taught, s *state.State, j *state.Job) map[string]audit.Contribution {
+// keptContributions returns a node's last contribution to any model that a job keeps, by job. The
+// model of a push is left out once it is a release.
+func keptContributions(
+	contributed audit.Taught, s *state.State, j *state.Job,
+) map[string]audit.Contribution {
 	last := map[string]audit.Contribution{}
 	for _, id := range j.Models() {
 		if s.RecallOf(id) != nil || j.Trained == 0 && j.Release > 0 {

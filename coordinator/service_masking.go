@@ -93,7 +93,8 @@ func (e *exchange) advance(
 	}
 	r, req := rounds.Adopter(s.Jobs[key.Job], r, e.req)
 	reply, err = e.rounds.Reply(ctx, s, r, e.node, req)
-	if reply != nil || err != nil || r.Masks.Step != rounds.AcceptingStep(req) || len(req.Message) == 0 ||
+	if reply != nil || err != nil || r.Masks.Step != rounds.AcceptingStep(req) ||
+		len(req.Message) == 0 ||
 		e.delivered == reign.Done() {
 		return reply, nil, err
 	}

@@ -27,8 +27,8 @@ type nodesService struct {
 	heads choirv1.HeadsServer
 }
 
-// awaitAttempt waits a moment until this replica has heard that the attempt takes updates. The node may
-// have learnt of it from another.
+// awaitAttempt waits a moment until this replica has heard that the attempt takes updates. The node
+// may have learnt of it from another.
 func (c nodesService) awaitAttempt(ctx context.Context, key attempt.ID) (*state.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, replicaLagTimeout)
 	defer cancel()

@@ -61,7 +61,9 @@ func (c ordersService) Give(
 
 // unrecordedWeights returns those weights of a release that the log still lacks, as just after an
 // upgrade. Its recall deletes the files.
-func (c ordersService) unrecordedWeights(ctx context.Context, recall *audit.Order) *choirv1.Weights {
+func (c ordersService) unrecordedWeights(
+	ctx context.Context, recall *audit.Order,
+) *choirv1.Weights {
 	r, _ := c.replica.State().Release(recall.Model, recall.Version)
 	var files [][]byte
 	for _, v := range r.Variants {

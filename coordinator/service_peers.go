@@ -49,8 +49,8 @@ func (c peersService) Propose(
 	return nil, status.Errorf(codes.Unavailable, "propose: %v", err)
 }
 
-// checkProposal refuses a command in which a coordinator speaks for another: an epoch key that it has
-// not signed, or a batch that it did not add up. Apply refuses commands that cannot be decoded.
+// checkProposal refuses a command in which a coordinator speaks for another: an epoch key that it
+// has not signed, or a batch that it did not add up. Apply refuses commands that cannot be decoded.
 func checkProposal(who seal.Identity, cluster string, command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil {

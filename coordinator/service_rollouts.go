@@ -117,7 +117,8 @@ func (c rolloutsService) Push(stream choirv1.Rollouts_PushServer) error {
 	return stream.SendAndClose(reply)
 }
 
-// evaluateCanary asks all coordinators what nodes reported about a canary, and adds it to its description.
+// evaluateCanary asks all coordinators what nodes reported about a canary, and adds it to its
+// description.
 func (c *Coordinator) evaluateCanary(ctx context.Context, rel *choirv1.Release) canary.Verdict {
 	s := c.replica.State()
 	ref := &choirv1.ReleaseRef{Model: rel.Model, Version: rel.Version}

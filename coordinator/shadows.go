@@ -72,8 +72,8 @@ func droppedShadows(was, now *state.Job) []state.Digest {
 		func(id state.Digest) bool { return slices.Contains(stay, id) })
 }
 
-// releasableJobs returns those of some jobs whose models a node need not keep. They have ended, and have
-// no canary whose release the node may still get.
+// releasableJobs returns those of some jobs whose models a node need not keep. They have ended, and
+// have no canary whose release the node may still get.
 func releasableJobs(s *state.State, jobs []string) (done []string) {
 	for _, name := range jobs[:min(len(jobs), maxOutcomeQueries)] {
 		if s.Jobs[name].Ended() && !slices.ContainsFunc(canary.Running(s),

@@ -112,7 +112,8 @@ func (c *Coordinator) checkJob(
 	return needs, nil
 }
 
-// completeSubmission adds to a command what Apply needs for the job's terms, and fits it into the log.
+// completeSubmission adds to a command what Apply needs for the job's terms, and fits it into the
+// log.
 func (c *Coordinator) completeSubmission(
 	ctx context.Context, doing string, cmd *choirv1.SubmitJob,
 ) (err error) {

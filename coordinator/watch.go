@@ -60,7 +60,8 @@ func (c *Coordinator) reportJob(was, now *state.Job) {
 	}
 }
 
-// retainedRounds returns a job's earlier rounds without those that it has dropped since. was may be nil.
+// retainedRounds returns a job's earlier rounds without those that it has dropped since. was may be
+// nil.
 func retainedRounds(was, now *state.Job) []*state.Round {
 	if was == nil {
 		return nil

@@ -47,7 +47,8 @@ func TestOldRoundsAreNoNews(t *testing.T) {
 		f.restart(m)
 		f.wait("c1", "the log is read",
 			func(s *state.State) bool { return s.Jobs["job"] != nil && s.Jobs["job"].Ended() })
-		f.eventually("c1 is up to date", func() bool { return f.member("c1").freshness.firstFreshState() != nil })
+		f.eventually("c1 is up to date",
+			func() bool { return f.member("c1").freshness.firstFreshState() != nil })
 		spec := testJob(t, 1)
 		spec.Name, spec.WaitMs = "again", 1000 // node a does not come
 		f.submit(spec)

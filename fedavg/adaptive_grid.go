@@ -24,9 +24,11 @@ func (a *Algorithm) At(steps []int32) *Algorithm {
 	return &at
 }
 
-// usesAdaptiveSteps reports whether the grids follow the steps. Under masks they do not: updates stay on the
-// fine grid, and their encoding rounds them.
-func (a *Algorithm) usesAdaptiveSteps() bool { return a.Adaptive && !mechanism.MasksOf(a.Privacy).On }
+// usesAdaptiveSteps reports whether the grids follow the steps. Under masks they do not: updates
+// stay on the fine grid, and their encoding rounds them.
+func (a *Algorithm) usesAdaptiveSteps() bool {
+	return a.Adaptive && !mechanism.MasksOf(a.Privacy).On
+}
 
 // CheckSteps refuses steps that no round of the algorithm has.
 func (a *Algorithm) CheckSteps(given []int32) error {

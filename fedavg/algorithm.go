@@ -97,8 +97,8 @@ func (a *Algorithm) Check() error {
 	return nil
 }
 
-// checkLocalOptimiser rejects local optimisers whose total step length is unknown, for strategies that
-// divide by it.
+// checkLocalOptimiser rejects local optimisers whose total step length is unknown, for strategies
+// that divide by it.
 func (a *Algorithm) checkLocalOptimiser(mu float64) error {
 	_, err := a.Local.Travel(1, mu)
 	return setting.In("local", err)

@@ -33,10 +33,10 @@ func (r Bulyan) Combine(c *Combination) error {
 	return nil
 }
 
-// meanAroundMedian writes to out, coordinate by coordinate, the mean of the count values closest to the
-// median. Sorted, these values lie side by side. The window starts at the smallest values and moves
-// up while the next value is closer to the median than the one it would leave behind; this is done
-// for all columns at once, without a branch.
+// meanAroundMedian writes to out, coordinate by coordinate, the mean of the count values closest to
+// the median. Sorted, these values lie side by side. The window starts at the smallest values and
+// moves up while the next value is closer to the median than the one it would leave behind; this is
+// done for all columns at once, without a branch.
 func meanAroundMedian(vectors [][]int32, count int, out []float64) {
 	n := len(vectors)
 	network := kernel.NewNetwork(n, 0, n)

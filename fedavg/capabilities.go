@@ -42,9 +42,10 @@ func (a *Algorithm) checkParts() error {
 }
 
 func (a *Algorithm) strategyPart() capability.Part {
-	p := capability.Part{Role: capability.Strategy, Key: "strategy.name", Alternative: "use strategy fedavg",
-		Name:  "strategy " + cmp.Or(a.explicit.strategy, "of this job"),
-		Needs: capability.Gradients, Offers: capability.Rounds | capability.NoMemory}
+	p := capability.Part{Role: capability.Strategy, Key: "strategy.name",
+		Alternative: "use strategy fedavg",
+		Name:        "strategy " + cmp.Or(a.explicit.strategy, "of this job"),
+		Needs:       capability.Gradients, Offers: capability.Rounds | capability.NoMemory}
 	needs := a.Strategy.Needs()
 	if _, ok := a.Strategy.(FedAvg); ok {
 		p.Needs = 0 // rounds that tally are what it would do
@@ -81,7 +82,8 @@ func (a *Algorithm) strategyPart() capability.Part {
 // checkUnclipped is the check of a strategy that does not offer capability.Clipping.
 func (a *Algorithm) checkUnclipped(name string) error {
 	return capability.Check(capability.Setting("privacy.clip", a.Clip > 0, capability.Clipping),
-		capability.Part{Role: capability.Strategy, Name: "strategy " + name, Alternative: "use strategy fedavg"})
+		capability.Part{Role: capability.Strategy, Name: "strategy " + name,
+			Alternative: "use strategy fedavg"})
 }
 
 func (a *Algorithm) rulePart() capability.Part {

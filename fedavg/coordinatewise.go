@@ -2,9 +2,9 @@ package fedavg
 
 import "choir.example/model/kernel"
 
-// forEachTile calls f for one tile after the other. A tile has a row for each vector and kernel.Lanes
-// columns, which hold the coordinates from at on; the last tile may use fewer lanes. f may change
-// the tile.
+// forEachTile calls f for one tile after the other. A tile has a row for each vector and
+// kernel.Lanes columns, which hold the coordinates from at on; the last tile may use fewer lanes. f
+// may change the tile.
 func forEachTile(vectors [][]int32, f func(at, lanes int, tile []int32)) {
 	// number of tiles filled together: reading long runs of one vector is faster than a little of
 	// each
@@ -26,7 +26,8 @@ func forEachTile(vectors [][]int32, f func(at, lanes int, tile []int32)) {
 	}
 }
 
-// meanOfRanks writes to out, coordinate by coordinate, the mean of the values with ranks lo to hi-1.
+// meanOfRanks writes to out, coordinate by coordinate, the mean of the values with ranks lo to
+// hi-1.
 func meanOfRanks(vectors [][]int32, lo, hi int, out []float64) {
 	network, count := kernel.NewNetwork(len(vectors), lo, hi), float64(hi-lo)
 	forEachTile(vectors, func(at, lanes int, tile []int32) {

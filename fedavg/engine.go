@@ -10,8 +10,8 @@ import (
 	"choir.example/model/kernel"
 )
 
-// trainEngine computes a client's gradients: choir's own trainer, or another program. Its methods work
-// on the client's Local.
+// trainEngine computes a client's gradients: choir's own trainer, or another program. Its methods
+// work on the client's Local.
 type trainEngine interface {
 	// begin gives the client its buffers for one update.
 	begin(w *Work) error

@@ -7,9 +7,9 @@ import (
 	"choir.example/model"
 )
 
-// trainableRanges lists the parts of a model's parameters that learn by gradients: all but frozen layers
-// and counts. Strategies, rules and updates see only a vector of these parts, one behind the other.
-// So nothing that they do can change the rest.
+// trainableRanges lists the parts of a model's parameters that learn by gradients: all but frozen
+// layers and counts. Strategies, rules and updates see only a vector of these parts, one behind the
+// other. So nothing that they do can change the rest.
 type trainableRanges []model.Range
 
 // trainable returns that of a model with so many parameters.
@@ -61,8 +61,8 @@ func (s trainableRanges) scatter(params, vector []float32) {
 	}
 }
 
-// merged returns a model that has the vector, and otherwise params, which it only reads. That is the
-// vector itself if there are no other parameters.
+// merged returns a model that has the vector, and otherwise params, which it only reads. That is
+// the vector itself if there are no other parameters.
 func (s trainableRanges) merged(params, vector []float32) []float32 {
 	if len(vector) == len(params) {
 		return vector
@@ -88,8 +88,8 @@ func (r *Round) withFrozen(vector []float32) []float32 {
 	return r.trainable.merged(r.params[:r.Network.Size()], vector)
 }
 
-// frozenEngine is the engine of networks with frozen layers. Its trainer works on the whole network, and
-// the strategy on the vector.
+// frozenEngine is the engine of networks with frozen layers. Its trainer works on the whole
+// network, and the strategy on the vector.
 type frozenEngine struct {
 	*nativeEngine
 	params []float32 // of the whole network

@@ -62,8 +62,8 @@ func (r GeometricMedian) weights(squared []float64, n int) []float64 {
 	return w
 }
 
-// distancesFromMean returns the squared distances between the vectors and their mean with weights w: for
-// each j, Σ w_k·D_kj − ½·Σ w_k·w_l·D_kl.
+// distancesFromMean returns the squared distances between the vectors and their mean with weights
+// w: for each j, Σ w_k·D_kj − ½·Σ w_k·w_l·D_kl.
 func distancesFromMean(squared, w []float64) []float64 {
 	n := len(w)
 	out := make([]float64, n)

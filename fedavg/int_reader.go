@@ -18,10 +18,11 @@ const blockLength = 2 * entropy.Block
 
 // intReader reads a list of integers block by block: what writeInts wrote, unless it has decode.
 type intReader[T codec.Int] struct {
-	r                 *canon.Reader
-	length, width     int
-	read              int
-	lastBits, allBits uint64 // unions of bits, see intcodec.Unpack: of the last block, and of all so far
+	r             *canon.Reader
+	length, width int
+	read          int
+	// unions of bits, see intcodec.Unpack: of the last block, and of all so far
+	lastBits, allBits uint64
 	// fills a block from r in another format, and returns what stands for last
 	decode func(block []T) uint64
 }
@@ -69,8 +70,8 @@ func (v *intReader[T]) next(block []T) []T {
 	return block
 }
 
-// skipBlocks passes over whole blocks, except the last, as long as their width or their bits prove that
-// they lie within ±bound.
+// skipBlocks passes over whole blocks, except the last, as long as their width or their bits prove
+// that they lie within ±bound.
 func (v *intReader[T]) skipBlocks(bound int64) {
 	for v.decode == nil && v.length-v.read > blockLength && v.r.Err() == nil {
 		switch {

@@ -16,7 +16,9 @@ type Krum struct {
 }
 
 // Check implements Rule.
-func (r Krum) Check(updates int) error { return checkMinUpdates("krum", r.F, updates, twicePlusThree) }
+func (r Krum) Check(updates int) error {
+	return checkMinUpdates("krum", r.F, updates, twicePlusThree)
+}
 
 // Needs implements Rule.
 func (Krum) Needs() RuleNeeds { return RuleNeeds{} }

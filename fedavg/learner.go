@@ -36,7 +36,8 @@ func (a *Algorithm) tally(round uint64) family.Tally {
 	if a.Network == nil { // most strategies need none on the server
 		return nil
 	}
-	return family.ForTraining(a.Network.Family(), a.Coarse).Tally(family.RoundInRun(round, a.Began), a.Recount)
+	return family.ForTraining(a.Network.Family(), a.Coarse).Tally(family.RoundInRun(round, a.Began),
+		a.Recount)
 }
 
 // Counts reports whether nodes count in a training round, from 1, instead of training.
@@ -63,7 +64,9 @@ func (g gradientLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
 	return c.encode(w.Seed)
 }
 
-func (g gradientLearner) serverUpdate(global []float32, state [][]float32, c Counted) ([]float32, error) {
+func (g gradientLearner) serverUpdate(
+	global []float32, state [][]float32, c Counted,
+) ([]float32, error) {
 	return g.combineGradients(global, state, c, func(i int) float64 { return g.GridOf(i).Step() })
 }
 

@@ -151,8 +151,8 @@ func majority(f int) int           { return 2*f + 1 }
 func twicePlusThree(f int) int     { return 2*f + 3 }
 func fourTimesPlusThree(f int) int { return 4*f + 3 }
 
-// checkMinUpdates returns an error if there are fewer updates than the rule needs. It names numbers that
-// would work.
+// checkMinUpdates returns an error if there are fewer updates than the rule needs. It names numbers
+// that would work.
 func checkMinUpdates(rule string, f, updates int, needs minUpdatesFunc) error {
 	want := needs(f)
 	if updates >= want {

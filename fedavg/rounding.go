@@ -8,8 +8,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// A stateMirror is a strategy whose server keeps the mean of the nodes' memories, by adding up a vector
-// of their updates. A memory must then follow the rounded vector, or the two would drift apart.
+// A stateMirror is a strategy whose server keeps the mean of the nodes' memories, by adding up a
+// vector of their updates. A memory must then follow the rounded vector, or the two would drift
+// apart.
 type stateMirror interface {
 	// mirroredVector returns the vector that is added to the first memory, and its factor.
 	mirroredVector() (vector int, factor float64)
@@ -18,8 +19,8 @@ type stateMirror interface {
 func (Scaffold) mirroredVector() (int, float64) { return 1, 1 }
 func (f FedDyn) mirroredVector() (int, float64) { return 0, -f.Alpha }
 
-// prepareVector votes on the i-th vector's next step. It first shortens the vector to the clip norm,
-// with room for what rounding adds.
+// prepareVector votes on the i-th vector's next step. It first shortens the vector to the clip
+// norm, with room for what rounding adds.
 func (c *Client) prepareVector(v []float32, i int) {
 	a, norm := c.round, normWithin(v, c.changed)
 	if a.Clip > 0 {
@@ -62,9 +63,9 @@ func (c *Client) mirrorRounding(i, at int, part []float32, q []int32) {
 	}
 }
 
-// trimToNorm brings integers that rounding took just beyond a squared norm back within it. It moves as
-// few as it must one step toward zero, from a random place on. codec.Clip would move them all, and
-// erase an update of ones.
+// trimToNorm brings integers that rounding took just beyond a squared norm back within it. It moves
+// as few as it must one step toward zero, from a random place on. codec.Clip would move them all,
+// and erase an update of ones.
 func trimToNorm(q []int32, clipSquared int64, random *rand.PCG) {
 	excess := -float64(clipSquared)
 	for _, v := range q {

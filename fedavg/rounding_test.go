@@ -111,7 +111,8 @@ func TestMemoriesMirrorTheServer(t *testing.T) {
 		client, err := NewClient(a)
 		must(t, err)
 		w, state := work(a), a.FirstState()
-		w.Shared, w.Steps = a.Shared(state), []int32{-3 * intcodec.StepsPerOctave, intcodec.StepsPerOctave}[:a.ballots()]
+		w.Shared, w.Steps = a.Shared(state), []int32{-3 * intcodec.StepsPerOctave,
+			intcodec.StepsPerOctave}[:a.ballots()]
 		u, err := client.Update(t.Context(), w)
 		must(t, err)
 		sum := NewSum(a.Shape())

@@ -62,7 +62,8 @@ func (a *Algorithm) scalarCount() int {
 	return n
 }
 
-// extractRunningStats keeps the statistics among the trained parameters from at on, and zeroes their delta.
+// extractRunningStats keeps the statistics among the trained parameters from at on, and zeroes
+// their delta.
 func (c *externalEngine) extractRunningStats(at int, trained []float32) {
 	l, kept := &c.local, c.runningStats
 	for _, r := range c.a.runningStats {

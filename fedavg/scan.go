@@ -62,9 +62,11 @@ func (c *payloadScanner) read(from io.Reader, size int64) (*Payload, error) {
 	return p, cmp.Or(c.shapeErr, p.checkTail(s))
 }
 
-// maxNonVectorBytes bounds the bytes of a payload or a sum that are held while it is read as a stream:
-// names, scalars, and the histograms and further sums of evaluations.
-func maxNonVectorBytes(scalars, evaluations int) int { return 128<<10 + 8*scalars + evaluations<<17 }
+// maxNonVectorBytes bounds the bytes of a payload or a sum that are held while it is read as a
+// stream: names, scalars, and the histograms and further sums of evaluations.
+func maxNonVectorBytes(scalars, evaluations int) int {
+	return 128<<10 + 8*scalars + evaluations<<17
+}
 
 // vectors reads the vectors of a payload.
 func (c *payloadScanner) vectors(r *canon.Reader, f wireFormat, p *Payload) {

@@ -26,8 +26,8 @@ func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]f
 	return a.learner(c.Round).serverUpdate(global, state, c)
 }
 
-// combineGradients is Combine for a round of gradients. An integer of the mean update's i-th vector stands for
-// step(i).
+// combineGradients is Combine for a round of gradients. An integer of the mean update's i-th vector
+// stands for step(i).
 func (a *Algorithm) combineGradients(
 	params []float32, state [][]float32, c Counted, step func(i int) float64,
 ) ([]float32, error) {
@@ -88,8 +88,8 @@ type Named struct {
 	*Update
 }
 
-// combineVector returns the mean of the i-th vectors, or what the robust rule makes of them, on the grid.
-// memory belongs to the rule.
+// combineVector returns the mean of the i-th vectors, or what the robust rule makes of them, on the
+// grid. memory belongs to the rule.
 func (a *Algorithm) combineVector(
 	i int, c *Counted, each []Named, memory [][]float32,
 ) ([]float64, error) {
@@ -131,8 +131,8 @@ func (a *Algorithm) combineVector(
 	return out, nil
 }
 
-// combineScalar combines the i-th scalars: their weighted mean or, with a robust rule, their unweighted
-// median.
+// combineScalar combines the i-th scalars: their weighted mean or, with a robust rule, their
+// unweighted median.
 func (a *Algorithm) combineScalar(i int, s *Sum, each []Named) float64 {
 	if a.Rule == nil {
 		return scalarMean(s.Scalars[2*i], s.Scalars[2*i+1], s.Weight)

@@ -3,8 +3,8 @@ package fedavg
 // stepBlock is how many parameters the server moves at a time, if its strategy allows that.
 const stepBlock = 1 << 12
 
-// serverStep gives the round its means, and calls the strategy's Server. An integer of the i-th mean
-// stands for step(i). memory belongs to the rule.
+// serverStep gives the round its means, and calls the strategy's Server. An integer of the i-th
+// mean stands for step(i). memory belongs to the rule.
 func (a *Algorithm) serverStep(
 	r *Round, c *Counted, each []Named, memory [][]float32, step func(i int) float64,
 ) error {

@@ -8,9 +8,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// sharedNoiseLearner learns from sums of clipped gradients, each with a share of the noise. A node takes no
-// step: whatever it did to the noised integers, the shares would no longer add up to the whole
-// noise. The server divides the sum by the noised counts, and hands the step to the strategy.
+// sharedNoiseLearner learns from sums of clipped gradients, each with a share of the noise. A node
+// takes no step: whatever it did to the noised integers, the shares would no longer add up to the
+// whole noise. The server divides the sum by the noised counts, and hands the step to the strategy.
 type sharedNoiseLearner struct{ gradientLearner }
 
 func (n sharedNoiseLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
@@ -38,7 +38,9 @@ func (n sharedNoiseLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
 	return &Update{Vectors: c.quantised, Weight: max(l.Weight, 1)}, nil
 }
 
-func (n sharedNoiseLearner) serverUpdate(global []float32, state [][]float32, c Counted) ([]float32, error) {
+func (n sharedNoiseLearner) serverUpdate(
+	global []float32, state [][]float32, c Counted,
+) ([]float32, error) {
 	p := n.Privacy
 	grid, err := mechanism.SharedGrid(p, n.Size())
 	if err != nil {

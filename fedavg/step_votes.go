@@ -32,8 +32,8 @@ const (
 // noisedBits is what a normally distributed coordinate costs at noisedToRMS.
 const noisedBits = 7
 
-// largeModelParams is the number of parameters from which bytes matter. A smaller model's step is finer
-// in proportion, so each halving costs one more bit a parameter and still saves bytes.
+// largeModelParams is the number of parameters from which bytes matter. A smaller model's step is
+// finer in proportion, so each halving costs one more bit a parameter and still saves bytes.
 const largeModelParams = 1 << 16
 
 // ballotLen is the number of choices on a ballot.
@@ -45,7 +45,8 @@ type ballotChoices struct{ stay, unaliased, maxMove int32 }
 
 var (
 	firstChoices = ballotChoices{stay: 10, unaliased: intcodec.StepsPerOctave, maxMove: ballotLen - 1}
-	laterChoices = ballotChoices{stay: intcodec.MaxStepFall, unaliased: 1, maxMove: intcodec.MaxStepFall + intcodec.MaxStepRise}
+	laterChoices = ballotChoices{stay: intcodec.MaxStepFall, unaliased: 1,
+		maxMove: intcodec.MaxStepFall + intcodec.MaxStepRise}
 )
 
 // ballots is the number of ballots in an update.

@@ -89,8 +89,10 @@ var strategies = map[string]struct {
 		func(s StrategySettings) Strategy { return FedAdam{s.fedopt(), s.Beta2} }},
 	"fedyogi": {adaptiveParams(.01, .99),
 		func(s StrategySettings) Strategy { return FedYogi{s.fedopt(), s.Beta2} }},
-	"feddyn":   {paramDefaults{"alpha": .01}, func(s StrategySettings) Strategy { return FedDyn{s.Alpha} }},
-	"q-fedavg": {paramDefaults{"q": required}, func(s StrategySettings) Strategy { return QFedAvg{s.Q} }},
+	"feddyn": {paramDefaults{"alpha": .01},
+		func(s StrategySettings) Strategy { return FedDyn{s.Alpha} }},
+	"q-fedavg": {paramDefaults{"q": required},
+		func(s StrategySettings) Strategy { return QFedAvg{s.Q} }},
 	"fedper": {paramDefaults{"server_rate": 1, "uniform": optional, "personal": optional,
 		"personal_last": optional}, func(s StrategySettings) Strategy {
 		return FedPer{s.fedavg(), s.Personal, s.PersonalLast}
@@ -107,8 +109,8 @@ var strategies = map[string]struct {
 		}},
 }
 
-// adaptiveParams returns the parameters of the adaptive strategies. Adagrad has no beta1 and beta2, as it
-// forgets nothing.
+// adaptiveParams returns the parameters of the adaptive strategies. Adagrad has no beta1 and beta2,
+// as it forgets nothing.
 func adaptiveParams(rate, beta2 float64) paramDefaults {
 	t := paramDefaults{"server_rate": rate, "uniform": optional, "tau": .001}
 	if beta2 != optional {

@@ -127,8 +127,8 @@ func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 	return nil
 }
 
-// evaluatedCount is 1 for an evaluation with examples. A node without validation examples adds nothing
-// to a sum, so it does not help to hide others in it.
+// evaluatedCount is 1 for an evaluation with examples. A node without validation examples adds
+// nothing to a sum, so it does not help to hide others in it.
 func evaluatedCount(e *model.Evaluation) int64 { return min(e.Examples, 1) }
 
 // AddDelta puts a delta on the grid and adds it to a sum of one vector. It returns how many
@@ -199,7 +199,8 @@ func (s *Sum) sameShape(o *Sum) error {
 	return nil
 }
 
-// countsCompatible reports whether the histograms and further sums of src can be added to those of dst.
+// countsCompatible reports whether the histograms and further sums of src can be added to those of
+// dst.
 func countsCompatible(dst, src *model.Evaluation) bool {
 	fit := func(dst, src []int64) bool { return len(src) == 0 || dst == nil || len(dst) == len(src) }
 	return len(src.Positives) == len(src.Negatives) && fit(dst.Positives, src.Positives) &&

@@ -7,8 +7,8 @@ import (
 	"choir.example/internal/encoding/entropy"
 )
 
-// wireFormat says how a payload writes its integers. The zero format has all of them, in whole bytes.
-// docs/internals/wire.md describes each.
+// wireFormat says how a payload writes its integers. The zero format has all of them, in whole
+// bytes. docs/internals/wire.md describes each.
 type wireFormat struct {
 	sparse bool // without zeros
 	bits   int  // of each coordinate; 0 for whole bytes

@@ -10,7 +10,8 @@ import (
 )
 
 func TestLines(t *testing.T) {
-	got := schemafit.Of(&choirv1.Review{CheckedRows: 9, Columns: []*choirv1.ColumnReview{{Beyond: 9}}}, nil)
+	got := schemafit.Of(&choirv1.Review{CheckedRows: 9, Columns: []*choirv1.ColumnReview{{Beyond: 9}}},
+		nil)
 	if got != nil || got.Lines("j", "t", true, false) != nil {
 		t.Errorf("rows that fit: %+v", got)
 	}

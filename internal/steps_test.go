@@ -13,12 +13,15 @@ func TestSizesAreQuartersOfOctaves(t *testing.T) {
 		if off := size/math.Exp2(float64(e)/intcodec.StepsPerOctave) - 1; math.Abs(off) > 2e-5 {
 			t.Errorf("step %d has size %v", e, size)
 		}
-		if intcodec.StepAtMost(size) != e || intcodec.StepAtMost(size*1.18) != e || intcodec.NearestStep(size*.93) != e ||
+		if intcodec.StepAtMost(size) != e || intcodec.StepAtMost(size*1.18) != e ||
+			intcodec.NearestStep(size*.93) != e ||
 			intcodec.NearestStep(size*1.08) != e {
 			t.Errorf("step %d is not found again", e)
 		}
 	}
-	if intcodec.NearestStep(0) != intcodec.FinestStep || intcodec.NearestStep(math.NaN()) != intcodec.FinestStep || intcodec.NearestStep(math.Inf(1)) != intcodec.CoarsestStep {
+	if intcodec.NearestStep(0) != intcodec.FinestStep ||
+		intcodec.NearestStep(math.NaN()) != intcodec.FinestStep ||
+		intcodec.NearestStep(math.Inf(1)) != intcodec.CoarsestStep {
 		t.Error("sizes out of bounds give steps out of bounds")
 	}
 }

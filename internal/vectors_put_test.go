@@ -21,7 +21,8 @@ func pair(t *testing.T) (*schemas.Schema, vectors.Set) {
 		e, file := encodertest.New(t, uint64(seed))
 		set[vectors.Digest(file)] = e
 		s.Columns = append(s.Columns,
-			schemas.Column{Name: name, Kind: schemas.Text, Encoder: "tiny", Digest: vectors.Digest(file), Dim: e.Width()})
+			schemas.Column{Name: name, Kind: schemas.Text, Encoder: "tiny", Digest: vectors.Digest(file),
+				Dim: e.Width()})
 	}
 	if err := s.Validate(); err != nil {
 		t.Fatal(err)

@@ -149,7 +149,8 @@ func TestLineThatIsCut(t *testing.T) {
 	took, got := time.Since(began), line.Traffic()
 	update := decode[struct{ Sent []struct{ Bytes int } }](t,
 		s.choir("node", "status", "--config", "n1.yaml", "-o", "json")).Sent[1].Bytes
-	times, bytes := took.Seconds()/slowline.TransferTime(update, 256).Seconds(), float64(got.Up)/float64(update)
+	times, bytes := took.Seconds()/slowline.TransferTime(update, 256).Seconds(),
+		float64(got.Up)/float64(update)
 	t.Logf("%supdate of %d bytes: the job took %v, %.2f times the line's time for it, and %.2f times its "+
 		"bytes; %+v", said, update, took.Round(time.Second), times, bytes, got)
 	if times > 1.3 || bytes > 1.3 || !strings.Contains(said, "waits for n1: uploading") {

@@ -103,7 +103,9 @@ func (a Architecture) For(s *schemas.Schema) Architecture {
 
 // CheckColumns returns an error if a named architecture cannot read the schema's columns. It names
 // the column, and what would do.
-func (a Architecture) CheckColumns(s *schemas.Schema) error { return catalogue.CheckNamed(a.Name, s) }
+func (a Architecture) CheckColumns(s *schemas.Schema) error {
+	return catalogue.CheckNamed(a.Name, s)
+}
 
 // Spec returns the architecture for examples of the input's shape, with a number of outputs. For
 // ids see Named.

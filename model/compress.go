@@ -79,7 +79,8 @@ func (n *Network) pruned(params []float32, share float64, x []float32) []float32
 		}
 		return pruned
 	}
-	if len(x) == 0 && slices.ContainsFunc(n.compiled.Tensors, func(t Tensor) bool { return t.Frozen }) {
+	if len(x) == 0 && slices.ContainsFunc(n.compiled.Tensors,
+		func(t Tensor) bool { return t.Frozen }) {
 		return by(flat.Layout.PruneRelative)
 	}
 	absolute := by(flat.Layout.Prune)
@@ -113,4 +114,6 @@ func (n *Network) outputSquaredError(a, b, x []float32) (sum float64) {
 type Int8Tensor = flat.Int8Tensor
 
 // Quantise rounds a network's finite weights to int8.
-func Quantise(n *Network, params []float32) ([]Int8Tensor, error) { return n.compiled.Quantise(params) }
+func Quantise(n *Network, params []float32) ([]Int8Tensor, error) {
+	return n.compiled.Quantise(params)
+}

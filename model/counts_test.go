@@ -124,8 +124,10 @@ func TestBadHeads(t *testing.T) {
 func TestONNXOfWindow(t *testing.T) {
 	tier.Programs.Require(t)
 	schema := &schemas.Schema{Name: "trips", Unit: "trip", Label: "minutes", Columns: []schemas.Column{
-		{Name: "miles", Kind: schemas.Numeric, Max: 10}, {Name: "minutes", Kind: schemas.Numeric, Max: 64}}}
-	stats, err := schemas.NewStatistics(schema, schemas.Collect(schema, []schemas.Row{{1, 16}, {2, 32}}))
+		{Name: "miles", Kind: schemas.Numeric, Max: 10}, {Name: "minutes", Kind: schemas.Numeric,
+			Max: 64}}}
+	stats, err := schemas.NewStatistics(schema,
+		schemas.Collect(schema, []schemas.Row{{1, 16}, {2, 32}}))
 	if err != nil {
 		t.Fatal(err)
 	}

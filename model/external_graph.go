@@ -13,8 +13,8 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// graphParityProperty is the property by which a trainer says that its graph gives the same answers as it
-// does itself. A graph knows nothing of a predictor function, for example.
+// graphParityProperty is the property by which a trainer says that its graph gives the same answers
+// as it does itself. A graph knows nothing of a predictor function, for example.
 const graphParityProperty = "choir.answers"
 
 // fromGraph imports the trainer's graph. It reads the job's features and gives the job's outputs.
@@ -22,7 +22,8 @@ func (m trainerFormat) fromGraph() (*Network, []float32, error) {
 	if m.Schema == nil {
 		return nil, nil, errors.New("it has no schema")
 	}
-	g, err := onnxfile.Read(onnx.FillInitializers(m.External.Graph, external.All(m.External, m.Params)), nil)
+	g, err := onnxfile.Read(onnx.FillInitializers(m.External.Graph,
+		external.All(m.External, m.Params)), nil)
 	if err != nil {
 		return nil, nil, err
 	}

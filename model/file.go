@@ -120,8 +120,8 @@ func CheckFile(b []byte) error {
 	return err
 }
 
-// checkSupports returns an error unless the network's family has what a format needs. The error is about
-// a file, so it names no key of a job.
+// checkSupports returns an error unless the network's family has what a format needs. The error is
+// about a file, so it names no key of a job.
 func (n *Network) checkSupports(format capability.Part) error {
 	return errors.Unwrap(capability.Check(format, n.compiled.Part))
 }

@@ -64,10 +64,12 @@ func (c classicCase) load(t *testing.T) (m *Model, rows []schemas.Row, predictio
 	}
 	s := &schemas.Schema{Name: "classic", Label: "y", Unit: "row"}
 	for _, name := range []string{"x0", "x1", "x2"} {
-		s.Columns = append(s.Columns, schemas.Column{Name: name, Kind: schemas.Numeric, Min: -20, Max: 20})
+		s.Columns = append(s.Columns, schemas.Column{Name: name, Kind: schemas.Numeric, Min: -20,
+			Max: 20})
 	}
 	c.label.Name = "y"
-	s.Columns = append(s.Columns, schemas.Column{Name: "x3", Kind: schemas.Category, Categories: cities},
+	s.Columns = append(s.Columns, schemas.Column{Name: "x3", Kind: schemas.Category,
+		Categories: cities},
 		c.label)
 	for i, values := range sample.Rows {
 		row := schemas.Row{math.NaN(), math.NaN(), math.NaN(), math.NaN(), float64(i % 2)}

@@ -51,7 +51,8 @@ type Thresholds struct {
 
 // Check returns an error for a threshold that is no probability.
 func (t Thresholds) Check() error {
-	return cmp.Or(setting.CheckRange("alert", t.Alert, 0, 1), setting.CheckRange("unsure", t.Unsure, 0, 1))
+	return cmp.Or(setting.CheckRange("alert", t.Alert, 0, 1), setting.CheckRange("unsure",
+		t.Unsure, 0, 1))
 }
 
 // UnseenRefuse means that rows with an unknown category, or with a number outside its column's

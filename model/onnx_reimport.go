@@ -16,9 +16,9 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// reimportExported returns the float32 model behind a graph that Model.ONNX has written. The metadata
-// describe it, and the graph has its parameters, which may have changed. Any other change is an
-// error, because the metadata would no longer say what the graph computes.
+// reimportExported returns the float32 model behind a graph that Model.ONNX has written. The
+// metadata describe it, and the graph has its parameters, which may have changed. Any other change
+// is an error, because the metadata would no longer say what the graph computes.
 func (from ONNXSource) reimportExported(g *onnxfile.Graph) (*Model, error) {
 	m, err := modelFromFile(g.Metadata[onnx.Description])
 	if err != nil {
@@ -49,7 +49,8 @@ func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 		t := g.Constants[strings.TrimSuffix(name, onnx.Scales)]
 		return t != nil && t.Type == onnxfile.Int8 && !strings.Contains(name, "/")
 	}
-	if slices.ContainsFunc(m.Network.compiled.Tensors, func(t Tensor) bool { return rounded(t.Name) }) {
+	if slices.ContainsFunc(m.Network.compiled.Tensors,
+		func(t Tensor) bool { return rounded(t.Name) }) {
 		if m.Quantised, err = Quantise(m.Network, m.Params); err != nil {
 			return err
 		}
@@ -67,7 +68,8 @@ func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 		a, b := g.Constants[name], want.Constants[name]
 		// Rounding again may choose other scales.
 		if a == nil || a.Type != b.Type || !slices.Equal(a.Shape, b.Shape) ||
-			!rounded(name) && !(slices.Equal(a.Ints, b.Ints) && slices.EqualFunc(a.Floats, b.Floats, almostEqual)) {
+			!rounded(name) && !(slices.Equal(a.Ints, b.Ints) &&
+				slices.EqualFunc(a.Floats, b.Floats, almostEqual)) {
 			return fmt.Errorf("constant %s differs", name)
 		}
 	}
@@ -85,8 +87,8 @@ func (m Model) optionsOf(g *onnxfile.Graph) ONNXOptions {
 		MissingBooleans: m.Schema != nil && slices.ContainsFunc(m.Schema.Columns, floatForBoolean)}
 }
 
-// almostEqual allows for the last bits, in which constants that follow from statistics may differ between
-// processors.
+// almostEqual allows for the last bits, in which constants that follow from statistics may differ
+// between processors.
 func almostEqual(a, b float32) bool {
 	return a == b || a != a && b != b || math.Abs(float64(a-b)) <= 0x1p-22*math.Abs(float64(b))
 }

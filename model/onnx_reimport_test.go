@@ -150,7 +150,8 @@ func FuzzExports(f *testing.F) {
 func TestImagesOfVersion2ComeBack(t *testing.T) {
 	m := modelOfVersion2(t, "image")
 	_, dequantised := inInt8(t, m)
-	rows := []schemas.Row{{1, 20, 30, 40, 250, 60, 70, 80, 9, 1}, {9, 0, 200, 4, 5, 160, 7, 255, 90, 2}}
+	rows := []schemas.Row{{1, 20, 30, 40, 250, 60, 70, 80, 9, 1}, {9, 0, 200, 4, 5, 160, 7,
+		255, 90, 2}}
 	for name, want := range map[string]*Model{"image.onnx": m, "image-int8.onnx": dequantised} {
 		got, err := ImportONNX(fileOfVersion2(t, name), ONNXSource{Schema: m.Schema, Rows: rows})
 		if err != nil {

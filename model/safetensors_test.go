@@ -135,7 +135,8 @@ func numbers(t testing.TB, features int) *schemas.Schema {
 	t.Helper()
 	s := &schemas.Schema{Name: "numbers", Label: "label", Unit: "row"}
 	for i := range features {
-		s.Columns = append(s.Columns, schemas.Column{Name: fmt.Sprint("x", i), Kind: schemas.Numeric, Max: 1})
+		s.Columns = append(s.Columns, schemas.Column{Name: fmt.Sprint("x", i),
+			Kind: schemas.Numeric, Max: 1})
 	}
 	s.Columns = append(s.Columns, schemas.Column{Name: "label", Kind: schemas.Boolean})
 	if err := s.Validate(); err != nil {

@@ -47,7 +47,8 @@ func ofIDs(t *testing.T, rows ...int) *Model {
 	if err != nil {
 		t.Fatal(err)
 	}
-	statistics, err := schemas.NewStatistics(schema, schemas.Collect(schema, []schemas.Row{{3, 1, 5, 0}}))
+	statistics, err := schemas.NewStatistics(schema,
+		schemas.Collect(schema, []schemas.Row{{3, 1, 5, 0}}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -228,7 +228,8 @@ func (n *Network) CheckNegatives() error {
 
 // CheckPrivate returns an error that names the first layer that private training does not support.
 func (n *Network) CheckPrivate() error {
-	return capability.Check(n.compiled.Part, capability.Part{Name: "private training", Needs: capability.ExampleGradients,
+	return capability.Check(n.compiled.Part, capability.Part{Name: "private training",
+		Needs:       capability.ExampleGradients,
 		Alternative: "train without it"})
 }
 

@@ -18,7 +18,8 @@ import (
 // The label depends on a number, on whether it is missing, and on one of 70 shops.
 func treesOf(t *testing.T, kind schemas.Kind, h Head, rounds int) (*Model, []schemas.Row) {
 	t.Helper()
-	shop, label := schemas.Column{Name: "shop", Kind: schemas.Category}, schemas.Column{Name: "y", Kind: kind}
+	shop, label := schemas.Column{Name: "shop", Kind: schemas.Category}, schemas.Column{Name: "y",
+		Kind: kind}
 	for i := range 70 {
 		shop.Categories = append(shop.Categories, strconv.Itoa(i))
 	}
@@ -30,7 +31,8 @@ func treesOf(t *testing.T, kind schemas.Kind, h Head, rounds int) (*Model, []sch
 		label.Max, top = 9, 9
 	}
 	s, err := (&schemas.Schema{Name: "sales", Unit: "row", Label: "y", Columns: []schemas.Column{
-		{Name: "user", Kind: schemas.ID, Min: 1, Max: 9000}, {Name: "price", Kind: schemas.Numeric, Max: 1},
+		{Name: "user", Kind: schemas.ID, Min: 1, Max: 9000},
+		{Name: "price", Kind: schemas.Numeric, Max: 1},
 		shop, label}}).WithInputs(schemas.InputsBins)
 	if err != nil {
 		t.Fatal(err)

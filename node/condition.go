@@ -28,7 +28,8 @@ type reportPermission struct {
 const permissionTTL = 3 * time.Minute
 
 func (n *Node) updatePermission(req *choirv1.PollRequest, reply *choirv1.PollReply) {
-	n.permission.Store(&reportPermission{reply.Figures, req.Versions, reply.ProtectedModels, time.Now()})
+	n.permission.Store(&reportPermission{reply.Figures, req.Versions, reply.ProtectedModels,
+		time.Now()})
 	for _, name := range reply.ProtectedModels {
 		n.live.Withhold(name, req.Versions[name])
 	}

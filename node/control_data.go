@@ -238,8 +238,8 @@ func (n *Node) handleDryRun(r *http.Request) (any, error) {
 	return n.tables.DryRun(r.Context(), tableOf(r), schema, file, labels, o.source())
 }
 
-// maxLabelFileBytes is the maximum size of a label file. It is kept in memory, because images and labels
-// are read together.
+// maxLabelFileBytes is the maximum size of a label file. It is kept in memory, because images and
+// labels are read together.
 const maxLabelFileBytes = 64 << 20
 
 func readLabels(r io.Reader) ([]byte, error) {
@@ -250,7 +250,8 @@ func readLabels(r io.Reader) ([]byte, error) {
 	return b, err
 }
 
-// lossesHeader precedes a backup without damaged blocks. Each of its values is a store.Loss in JSON.
+// lossesHeader precedes a backup without damaged blocks. Each of its values is a store.Loss in
+// JSON.
 const lossesHeader = "Choir-Lacks"
 
 func (n *Node) handleBackup(w http.ResponseWriter, r *http.Request) {

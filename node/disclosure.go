@@ -13,8 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// disclosures lists for the owner all that a poll tells about the node's condition, a line for each part.
-// sent are the updates that have left the node.
+// disclosures lists for the owner all that a poll tells about the node's condition, a line for each
+// part. sent are the updates that have left the node.
 func (n *Node) disclosures(sent []Sent) (lines []string) {
 	c := n.condition()
 	switch {

@@ -10,8 +10,8 @@ import (
 	"choir.example/node/store"
 )
 
-// startRetention expires rows and carries out ordered erasures, now and until the returned function is
-// called.
+// startRetention expires rows and carries out ordered erasures, now and until the returned function
+// is called.
 func (n *Node) startRetention(ctx context.Context) (stop func()) {
 	stopExpiry, stopErasures := n.eraser.Start(ctx), n.erasures.Start(ctx)
 	return func() {

@@ -204,7 +204,9 @@ func fill(t *testing.T, s *node.Store, schema *schemas.Schema, p datasets.Parts)
 	importRows(t, s, node.Validation, schema, p.Validation)
 }
 
-func importRows(t *testing.T, s *node.Store, part node.Part, schema *schemas.Schema, rows []schemas.Row) {
+func importRows(
+	t *testing.T, s *node.Store, part node.Part, schema *schemas.Schema, rows []schemas.Row,
+) {
 	t.Helper()
 	var file bytes.Buffer
 	if err := readers.WriteCSV(&file, schema, rows); err != nil {

@@ -187,8 +187,9 @@ func (n *Node) openReleases() {
 		Log: n.deps.Log,
 	}
 	n.evaluator.Open(n.cfg.Dir, n.box)
-	n.live = livemetrics.Open(n.cfg.Dir, n.box, livemetrics.Deps{Server: n.server, Evaluator: n.evaluator,
-		Now: n.deps.Now, Log: n.deps.Log})
+	n.live = livemetrics.Open(n.cfg.Dir, n.box, livemetrics.Deps{Server: n.server,
+		Evaluator: n.evaluator,
+		Now:       n.deps.Now, Log: n.deps.Log})
 	n.evaluator.BeforeChange = n.live.Flush
 	n.releases = releases.New(
 		releases.Config{Dir: n.cfg.Dir, Variant: n.cfg.Variant, Models: n.cfg.models()},
@@ -211,8 +212,9 @@ func (n *Node) connectWorker() {
 	n.worker = &worker.Worker{
 		Trainer: n.trainer, Fetcher: fetcher, Outbox: n.outbox, Schedule: n.schedule,
 		Progress: progress, Metrics: n.metrics.tasks, Log: n.deps.Log, Now: n.deps.Now,
-		ReportUnfit:  n.env.reportUnfit,
-		ErrorSharing: worker.ErrorSharing{Share: n.deps.Trainer.ShareErrors, Allowed: n.mayReportDataMetrics},
+		ReportUnfit: n.env.reportUnfit,
+		ErrorSharing: worker.ErrorSharing{Share: n.deps.Trainer.ShareErrors,
+			Allowed: n.mayReportDataMetrics},
 		Observe: worker.Observer{Holding: n.deps.Observe.Holding, Masked: n.deps.Observe.Masked,
 			Done: func(job *training.Spec) { n.evaluator.RememberJob(job.JobSpec, job.Declared) }},
 	}

@@ -70,8 +70,8 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResu
 	return &pollResult{req, reply}
 }
 
-// dropEndedJobs removes the kept blobs of jobs that have ended. While the node has a release to take
-// it waits, because that is usually one of the candidates.
+// dropEndedJobs removes the kept blobs of jobs that have ended. While the node has a release to
+// take it waits, because that is usually one of the candidates.
 func (n *Node) dropEndedJobs(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	if n.releases.HasQueued() {
 		return
@@ -100,7 +100,9 @@ func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelF
 }
 
 // handlePollReply takes what a reply says apart from tasks.
-func (n *Node) handlePollReply(ctx context.Context, req *choirv1.PollRequest, reply *choirv1.PollReply) {
+func (n *Node) handlePollReply(
+	ctx context.Context, req *choirv1.PollRequest, reply *choirv1.PollReply,
+) {
 	n.sessions.AckDeclines(req.Declined)
 	n.updatePermission(req, reply)
 	for _, e := range reply.Ended {
@@ -123,8 +125,8 @@ func (n *Node) handlePollReply(ctx context.Context, req *choirv1.PollRequest, re
 	}
 }
 
-// waitIdle waits after a poll without finished work, unless something must be sent: a round may wait
-// for a decline, a masked update or the node's new mode.
+// waitIdle waits after a poll without finished work, unless something must be sent: a round may
+// wait for a decline, a masked update or the node's new mode.
 func (n *Node) waitIdle(ctx, sameMode context.Context, reply *choirv1.PollReply) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -143,8 +143,8 @@ func (n *Node) serveAll() (stop func(), err error) {
 	}, nil
 }
 
-// announceShutdown tells a coordinator that the node stops, so that no round waits for it, unless it has
-// a slow transfer to resume.
+// announceShutdown tells a coordinator that the node stops, so that no round waits for it, unless
+// it has a slow transfer to resume.
 func (n *Node) announceShutdown(ctx context.Context, finished []*choirv1.RoundKey) {
 	req := n.pollRequest(finished)
 	req.WaitMs, req.Leaving, req.Working = 0, true, n.worker.Interrupted()

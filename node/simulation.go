@@ -99,9 +99,9 @@ func neverDropOut(uint64, string) error { return nil }
 
 var errDropOut = &masking.Refusal{Err: errors.New("in the experiment it drops out")}
 
-// simulatedEnvironment returns the environment of a node in a simulation. Such nodes are many, share one
-// process and have no rows. The simulation decides who takes part and rounds wait for all of them,
-// so they neither poll during a task nor say goodbye.
+// simulatedEnvironment returns the environment of a node in a simulation. Such nodes are many,
+// share one process and have no rows. The simulation decides who takes part and rounds wait for all
+// of them, so they neither poll during a task nor say goodbye.
 func simulatedEnvironment(s Simulation, node string) environment {
 	noRows := func(*Node, context.Context) func() { return func() {} }
 	e := environment{

@@ -61,7 +61,8 @@ func (n *Node) workWhilePolling(
 		ok = n.worker.Do(task, t, sending)
 		done()
 		uploads.Wait()
-		if !ok || uploaded || n.outbox.HasUnacked || n.worker.HasPending() || n.schedule.PauseReason() != "" {
+		if !ok || uploaded || n.outbox.HasUnacked || n.worker.HasPending() ||
+			n.schedule.PauseReason() != "" {
 			cancelNextPoll()
 		}
 	})
@@ -130,9 +131,9 @@ func (l *taskPoller) pollDelay(reply *choirv1.PollReply) time.Duration {
 	return idleDelay(reply)
 }
 
-// pollForNextTask polls for the next task while an update travels, until onward ends. Its last poll may
-// outlast the task. left is what the task leaves for a poll. over says that the update is counted,
-// or never will be.
+// pollForNextTask polls for the next task while an update travels, until onward ends. Its last poll
+// may outlast the task. left is what the task leaves for a poll. over says that the update is
+// counted, or never will be.
 func (l *taskPoller) pollForNextTask(
 	ctx, nextPollCtx, working context.Context, left *choirv1.PollRequest,
 ) (next *pollResult, over bool) {

@@ -92,7 +92,8 @@ func (c *secureAggregator) updateBytes() int64 {
 }
 
 func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure error) {
-	r, held := updatecodec.Training(c.algorithm, uint64(m.number)), map[string]*updatecodec.PendingUpdate{}
+	r, held := updatecodec.Training(c.algorithm, uint64(m.number)),
+		map[string]*updatecodec.PendingUpdate{}
 	r.Steps = m.steps
 	var members []secagg.Member
 	for i, u := range m.updates {

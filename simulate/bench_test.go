@@ -30,7 +30,8 @@ func (users) Divide(x partition.Examples, nodes int, _ *rand.Rand) ([][]int32, e
 // SGD at rate .05.
 func benchExperiment(a model.Architecture, input []int, batch, rows int) Experiment {
 	rng := rand.New(rand.NewPCG(1234, 0))
-	set := datasets.Set{X: make([]float32, rows*784), Y: make([]float32, rows), Input: input, Targets: 1,
+	set := datasets.Set{X: make([]float32, rows*784), Y: make([]float32, rows), Input: input,
+		Targets: 1,
 		Classes: 10}
 	for i := range set.X {
 		set.X[i] = rng.Float32()

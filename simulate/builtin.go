@@ -108,7 +108,8 @@ func trimFloatNoise(share float64) float64 { return math.Round(share*1e4) / 1e4 
 
 // expectAfterRound expects an accuracy after a round.
 func expectAfterRound(round int, value float64, from string) Expected {
-	return Expected{Metric: accuracyMetric, Rounds: []int{round}, Value: trimFloatNoise(value), From: from,
+	return Expected{Metric: accuracyMetric, Rounds: []int{round}, Value: trimFloatNoise(value),
+		From: from,
 		Text: fmt.Sprintf("%.1f %% after round %d (%s)", 100*value, round, from)}
 }
 
@@ -134,7 +135,8 @@ func expectClaim(text string) Expected { return Expected{Metric: claimMetric, Te
 
 // expectFinal expects an accuracy after the last round. spread is its standard deviation, or 0.
 func expectFinal(value, spread float64, from string) Expected {
-	e := Expected{Metric: accuracyMetric, Value: trimFloatNoise(value), Spread: trimFloatNoise(spread), From: from,
+	e := Expected{Metric: accuracyMetric, Value: trimFloatNoise(value), Spread: trimFloatNoise(spread),
+		From: from,
 		Text: fmt.Sprintf("%.1f %%", 100*value)}
 	if spread > 0 {
 		e.Text += fmt.Sprintf(" ± %.1f", 100*spread)

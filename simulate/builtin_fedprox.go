@@ -12,9 +12,9 @@ import (
 // fedproxSource is the source of the experiments with stragglers.
 const fedproxSource = "Li et al. 2020, FedProx, §5.1: 30 devices, 10 a round, E = 20, B = 10, rate .01; FedAvg drops stragglers, FedProx with μ = 1 keeps what they did"
 
-// fedproxReference has accuracies in percent that a NumPy program found on data from the same recipe:
-// the mean over rounds 60, 70, 80, 90 and 100 and over seeds 0 to 2, for stragglers of 0, .5 and
-// .9. 0 means not measured.
+// fedproxReference has accuracies in percent that a NumPy program found on data from the same
+// recipe: the mean over rounds 60, 70, 80, 90 and 100 and over seeds 0 to 2, for stragglers of 0,
+// .5 and .9. 0 means not measured.
 var fedproxReference = []struct {
 	short, row string
 	data       dataset.DataSettings

@@ -101,7 +101,8 @@ func Measure(m *model.Model, rows []schemas.Row) Score { return demo.Measure(m, 
 
 // Baseline is demo.Baseline.
 func Baseline(
-	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, rows []schemas.Row, name string,
+	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, rows []schemas.Row,
+	name string,
 ) (*model.Model, error) {
 	return demo.Baseline(ctx, spec, schema, rows, name)
 }

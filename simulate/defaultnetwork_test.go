@@ -123,7 +123,8 @@ func TestAQuestionWithItsChannel(t *testing.T) {
 		{Name: "customer", Kind: schemas.ID, Hashed: true, Min: 1, Max: 4000},
 		{Name: "question", Kind: schemas.Text, Length: 12, Buckets: 500, Words: 2, Required: true},
 		{Name: "channel", Kind: schemas.Category, Categories: []string{"chat", "phone"}},
-		{Name: "intent", Kind: schemas.Category, Categories: []string{"i0", "i1", "i2", "i3", "i4", "i5"}},
+		{Name: "intent", Kind: schemas.Category, Categories: []string{"i0", "i1", "i2", "i3",
+			"i4", "i5"}},
 	}, 600, 300, 3, func(rng *rand.Rand) string {
 		topic, channel := rng.IntN(3), rng.IntN(2)
 		greeting := []string{"", "", "hi "}[rng.IntN(3)]

@@ -33,9 +33,9 @@ func (x *Experiment) infersArchitecture() bool {
 	return reflect.DeepEqual(x.Architecture, model.Architecture{}) && x.Recommend == ""
 }
 
-// applyDefaults writes the defaults into the trial's experiment. One that needs none stays as it is,
-// because snapshots and directories of runs identify it by its keys. They ignore personalise: true,
-// so that default is always written.
+// applyDefaults writes the defaults into the trial's experiment. One that needs none stays as it
+// is, because snapshots and directories of runs identify it by its keys. They ignore personalise:
+// true, so that default is always written.
 func (t *trial) applyDefaults() (err error) {
 	x := t.exp
 	var schema *schemas.Schema

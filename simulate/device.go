@@ -16,8 +16,8 @@ type device struct {
 	zoneOffset             float64 // hours ahead of zone 0
 }
 
-// drawDevice draws a node's device. It draws every number whether or not a setting needs it, so that
-// one setting does not change the effect of another.
+// drawDevice draws a node's device. It draws every number whether or not a setting needs it, so
+// that one setting does not change the effect of another.
 func (s *FleetSettings) drawDevice(seed uint64, name string) (d device) {
 	rng := rand.New(rand.NewPCG(seeds.Derive("choir/device/v1", seed, name, 0), 0))
 	speed, bandwidth := math.Exp(s.Speed.Spread*rng.NormFloat64()),

@@ -70,8 +70,8 @@ func (e *savedDivergence) Is(target error) bool {
 	return target == model.ErrDiverged || e.Server && target == fedavg.ErrServerDiverged
 }
 
-// loadFailedStep is a round for which coordinators could make no model. It is kept in a file, because
-// coordinators give up such a round and do not repeat the reason when the run is resumed.
+// loadFailedStep is a round for which coordinators could make no model. It is kept in a file,
+// because coordinators give up such a round and do not repeat the reason when the run is resumed.
 type failedStep struct {
 	Round int             `json:"round"`
 	Why   savedDivergence `json:"why"`

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// evalChunkSize is how many test examples are measured at a time. Chunks are added in order, so sums do not
-// depend on the number of cores.
+// evalChunkSize is how many test examples are measured at a time. Chunks are added in order, so
+// sums do not depend on the number of cores.
 const evalChunkSize = 500
 
 // forEachChunk calls do for each chunk of n examples, on all cores.
@@ -137,8 +137,8 @@ func meanOverOwners(evalTask task.Task, out, y []float32, owners []int32) (mean 
 	return float64(sum) / float64(n) / 1e6, n > 0
 }
 
-// atChanceLevel reports whether the last measured model is no better than guessing by the frequency of
-// each class. A recommender must beat the most popular items, if these miss anything.
+// atChanceLevel reports whether the last measured model is no better than guessing by the frequency
+// of each class. A recommender must beat the most popular items, if these miss anything.
 func (t *trial) atChanceLevel(metrics map[string]float64) bool {
 	if hits, recommends := metrics["hr@10"]; recommends {
 		const rounding = 1e-6 // of figures

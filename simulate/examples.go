@@ -42,7 +42,9 @@ func (t *trial) appendFeatures(x []float32, example int32) []float32 {
 
 // needsMatrix reports whether the experiment reads its examples in a way that cannot make their
 // features by batch.
-func (t *trial) needsMatrix() bool { return t.result.Fidelity == System || t.exp.Privacy.Protects() }
+func (t *trial) needsMatrix() bool {
+	return t.result.Fidelity == System || t.exp.Privacy.Protects()
+}
 
 // distort changes examples to what the node sees.
 func (t *trial) distort(set string, node int, x []float32) {

@@ -79,8 +79,8 @@ func (x *Experiment) usesTrainerData() bool {
 	return x.Architecture.IsExternal() && x.Own.Data == nil && x.Data == dataset.DataSettings{}
 }
 
-// placeholderData stands in for the trainer's own data with one empty example for each node, so that
-// nodes are counted and drawn as always.
+// placeholderData stands in for the trainer's own data with one empty example for each node, so
+// that nodes are counted and drawn as always.
 func (x *Experiment) placeholderData() (*dataset.Dataset, error) {
 	n := x.Partition.Nodes
 	if n < 1 || n > fedavg.MaxUpdates || x.Partition.Kind != "" {
@@ -220,7 +220,9 @@ func (t *trial) predictor(ctx context.Context, params []float32, node int) *task
 }
 
 // evaluateTrainerData adds up how the trainer says that a round's model does on each node's data.
-func (t *trial) evaluateTrainerData(ctx context.Context, round int, params []float32) (Measured, error) {
+func (t *trial) evaluateTrainerData(
+	ctx context.Context, round int, params []float32,
+) (Measured, error) {
 	var sum model.Evaluation
 	for node := range t.names {
 		err := t.withSession(t.trainers.program(0), params, node, uint64(round),

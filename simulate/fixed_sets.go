@@ -39,8 +39,8 @@ func (c *secureAggregator) formSets(validates map[string]bool) (sets [][]string,
 
 func (plainAggregator) formSets(map[string]bool) ([][]string, error) { return nil, nil }
 
-// withholdPartialSets clears the evaluations of nodes whose sets are not whole, and returns the losses of the
-// other sets. blind reports that there is no other. Without sets it changes nothing.
+// withholdPartialSets clears the evaluations of nodes whose sets are not whole, and returns the
+// losses of the other sets. blind reports that there is no other. Without sets it changes nothing.
 func withholdPartialSets(
 	sets [][]string, nodes []participant, each []model.Evaluation,
 ) (losses map[string]stopping.SetLoss, blind bool) {
@@ -69,8 +69,8 @@ func withholdPartialSets(
 	return losses, len(losses) == 0
 }
 
-// sampleSets draws n nodes as a job with fixed sets does. Where a job would invite a further set, it
-// draws single nodes.
+// sampleSets draws n nodes as a job with fixed sets does. Where a job would invite a further set,
+// it draws single nodes.
 func sampleSets(sets [][]string, seed uint64, there []string, n int) []string {
 	free := slices.Sorted(slices.Values(there))
 	cohort := jobspec.Sets{Fixed: sets, MinSize: secagg.MinGroup}.Sample(seed, free, n, n)

@@ -89,8 +89,10 @@ func TestSharesAreExact(t *testing.T) {
 				epochs[d.epochs]++
 			}
 		}
-		if slow != 3 || m.count(outcomeDropped) != 2 || m.count(outcomeOnTime) != 8 || len(m.counted()) != 8 {
-			t.Fatalf("round %d: %d straggle, %d drop out, %d are heard", round, slow, m.count(outcomeDropped),
+		if slow != 3 || m.count(outcomeDropped) != 2 || m.count(outcomeOnTime) != 8 ||
+			len(m.counted()) != 8 {
+			t.Fatalf("round %d: %d straggle, %d drop out, %d are heard", round, slow,
+				m.count(outcomeDropped),
 				m.count(outcomeOnTime))
 		}
 	}
@@ -210,7 +212,8 @@ func TestFirstArrivalsCount(t *testing.T) {
 			}
 			if len(m.sampled) != 30 || len(m.counted()) != 10 || last > first ||
 				math.Abs(m.end-m.begin-last) > 1e-9 {
-				t.Errorf("%d drawn, %d counted until %v, the next came at %v; the round took %v", len(m.sampled),
+				t.Errorf("%d drawn, %d counted until %v, the next came at %v; the round took %v",
+					len(m.sampled),
 					len(m.counted()), last, first, m.end-m.begin)
 			}
 		}
@@ -238,7 +241,8 @@ func TestDevices(t *testing.T) {
 		sum, squares = sum+log/4000, squares+log*log/4000
 		ways += math.Abs(math.Log(d.downSeconds*10)) / 4000
 		zones += d.zoneOffset / 4000
-		if d.upSeconds != 0 || d.latency != 0 || d.zoneOffset != math.Trunc(d.zoneOffset) || d.zoneOffset < 0 || d.zoneOffset > 23 {
+		if d.upSeconds != 0 || d.latency != 0 || d.zoneOffset != math.Trunc(d.zoneOffset) ||
+			d.zoneOffset < 0 || d.zoneOffset > 23 {
 			t.Fatalf("%+v", d)
 		}
 	}
@@ -276,7 +280,8 @@ func TestAvailability(t *testing.T) {
 	}
 	if a.available(1, "n", device{zoneOffset: 0}, 12*3600) &&
 		a.available(1, "n", device{zoneOffset: 0}, 13*3600) &&
-		a.available(1, "n", device{zoneOffset: 0}, 14*3600) && a.available(1, "n", device{zoneOffset: 0}, 15*3600) {
+		a.available(1, "n", device{zoneOffset: 0}, 14*3600) && a.available(1, "n", device{zoneOffset: 0},
+		15*3600) {
 		t.Error("a node is there four hours of the day in a row, of which each is one of five: take another seed")
 	}
 	if !(AvailabilitySettings{}).available(1, "n", device{}, 0) {

@@ -10,8 +10,8 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// reserveExamples takes from the nodes the examples that none of them trains on: unlabelled or labelled
-// ones for the server, and a share of each node's for measuring personal accuracy.
+// reserveExamples takes from the nodes the examples that none of them trains on: unlabelled or
+// labelled ones for the server, and a share of each node's for measuring personal accuracy.
 func (t *trial) reserveExamples() error {
 	if err := t.reservePublic(); err != nil {
 		return err

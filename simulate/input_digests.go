@@ -34,8 +34,8 @@ func Inputs(x Experiment, cfg RunConfig) (map[string]string, error) {
 	return digests, nil
 }
 
-// inputDigests returns the digests of the trial's data, first model and trainer; nil if it has no such
-// inputs.
+// inputDigests returns the digests of the trial's data, first model and trainer; nil if it has no
+// such inputs.
 func (t *trial) inputDigests() (_ map[string]string, err error) {
 	digests := map[string]string{}
 	if own := t.exp.Own.Data; own != nil {

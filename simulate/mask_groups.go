@@ -39,8 +39,8 @@ func (*secureAggregator) dropoutStep(seed uint64, name string) string {
 	return ""
 }
 
-// resolveGroups counts a group if a threshold of its members stay to the end. Its sum then also has the
-// updates of those that leave after the step input.
+// resolveGroups counts a group if a threshold of its members stay to the end. Its sum then also has
+// the updates of those that leave after the step input.
 func (c *secureAggregator) resolveGroups(m *participation) error {
 	nodes := m.trainingNodes()
 	roster, err := c.formGroups(m.number, membersOf(nodes))
@@ -83,8 +83,8 @@ func (b *testbed) Leaves(name string, round uint64, step string) bool {
 	return !b.isOver(int(round)) && b.round(int(round)).sampled[name].dropoutStep == step
 }
 
-// roundRequirements lets a round begin again after an interruption, in which nodes lose their secrets. A high
-// minimum cohort makes it do so, where it could go on with some of its groups.
+// roundRequirements lets a round begin again after an interruption, in which nodes lose their
+// secrets. A high minimum cohort makes it do so, where it could go on with some of its groups.
 func (c *secureAggregator) roundRequirements() (minN, attempts int) {
 	const interruptions = 100 // of one round
 	if len(c.expectedUpdates) > 0 {

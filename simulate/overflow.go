@@ -12,8 +12,8 @@ import (
 // reasonOverflow is why such a round makes no model.
 var reasonOverflow = "void: " + secagg.ErrWrapped.Error()
 
-// stageStates returns where the nodes of a round keep their memories, and a function that makes these
-// last. Only a round that may wrap pays for a second copy.
+// stageStates returns where the nodes of a round keep their memories, and a function that makes
+// these last. Only a round that may wrap pays for a second copy.
 func (e *syncEngine) stageStates() (kept *clientStates, commit func()) {
 	if len(e.steps) == 0 || !e.trial.masks().On {
 		return e.clientStates, func() {}

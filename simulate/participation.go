@@ -72,7 +72,8 @@ func (m *participation) count(f nodeOutcome) (n int) {
 	return n
 }
 
-// cohortSampler draws cohorts in order of rounds, because each round begins when the one before it ends.
+// cohortSampler draws cohorts in order of rounds, because each round begins when the one before it
+// ends.
 type cohortSampler struct {
 	trial       *trial
 	selector    selector
@@ -84,7 +85,8 @@ type cohortSampler struct {
 
 // newCohortSampler draws the devices, and refuses a fleet that cannot fill its rounds.
 func newCohortSampler(t *trial) (*cohortSampler, error) {
-	c := &cohortSampler{trial: t, payload: payloadSize{t.algorithm.ModelBytes(), t.aggregator.updateBytes()}}
+	c := &cohortSampler{trial: t, payload: payloadSize{t.algorithm.ModelBytes(),
+		t.aggregator.updateBytes()}}
 	var err error
 	if c.selector, err = t.exp.Cohort.selector(); err != nil {
 		return nil, err
@@ -274,7 +276,8 @@ func (c *cohortSampler) decideOutcomes(m *participation, goal int, seed uint64) 
 	m.end = m.begin + max(took, s.Interval)
 }
 
-// tooFewReason says why a round with few updates makes no model. It is empty if the round makes one.
+// tooFewReason says why a round with few updates makes no model. It is empty if the round makes
+// one.
 func (c *cohortSampler) tooFewReason(drawn, updates int) string {
 	minN := max(c.trial.exp.Fleet.Least, c.trial.minGroupSize())
 	switch {
@@ -378,8 +381,9 @@ type roundSummary struct {
 func (c *cohortSampler) summary(round int) roundSummary {
 	m := c.round(round)
 	a := roundSummary{
-		dropped: m.count(outcomeDropped), late: m.count(outcomeLate), skipped: m.skipReason, seconds: m.end,
-		groups: m.groups, groupsCounted: m.groupsCounted,
+		dropped: m.count(outcomeDropped), late: m.count(outcomeLate), skipped: m.skipReason,
+		seconds: m.end,
+		groups:  m.groups, groupsCounted: m.groupsCounted,
 	}
 	for i := range m.sampled {
 		d := &m.sampled[i]

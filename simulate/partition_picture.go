@@ -38,8 +38,8 @@ func classNames(s *schemas.Schema) []string {
 	return nil
 }
 
-// partitionValues returns the column by which examples were dealt, and for each node its values in that
-// column. It returns nothing if they were dealt in another way or the values have no names.
+// partitionValues returns the column by which examples were dealt, and for each node its values in
+// that column. It returns nothing if they were dealt in another way or the values have no names.
 func (t *trial) partitionValues() (column string, values []string) {
 	by, ok := t.partitioner.(partition.Column)
 	if !ok {

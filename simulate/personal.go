@@ -81,8 +81,8 @@ func (e *syncEngine) evaluatePersonal(ctx context.Context) error {
 	return nil
 }
 
-// evaluatePersonal returns the accuracies of the global model and of the node's own on the examples that
-// the node holds out.
+// evaluatePersonal returns the accuracies of the global model and of the node's own on the examples
+// that the node holds out.
 func (w *worker) evaluatePersonal(
 	ctx context.Context, e *syncEngine, node int,
 ) (global, own float64, err error) {

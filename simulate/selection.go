@@ -110,7 +110,9 @@ func (numpySelector) stragglers(
 	return slow
 }
 
-func (numpySelector) minStragglers(share float64, n int) int { return n - numNonStragglers(share, n) }
+func (numpySelector) minStragglers(share float64, n int) int {
+	return n - numNonStragglers(share, n)
+}
 
 // numNonStragglers is how many of n are not stragglers, rounded as Python rounds.
 func numNonStragglers(share float64, n int) int {

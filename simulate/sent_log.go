@@ -100,7 +100,8 @@ func (l *sentLog) nodes(round int) map[string]bool {
 	return all
 }
 
-// finishRound returns the sums for the counted updates of a round that is over, and forgets the round.
+// finishRound returns the sums for the counted updates of a round that is over, and forgets the
+// round.
 func (l *sentLog) finishRound(round int, counted []participant) (sent, saturated int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,8 +16,8 @@ import (
 // servedPrefix begins the names of the figures of what nodes serve.
 const servedPrefix = "served_"
 
-// addServedMetrics adds the figures of the personal models, if nodes make any. Each test row is answered
-// by its own node.
+// addServedMetrics adds the figures of the personal models, if nodes make any. Each test row is
+// answered by its own node.
 func (t *trial) addServedMetrics(ctx context.Context, r *Result) error {
 	d := t.data
 	m := &model.Model{Network: t.algorithm.Network, Schema: d.Schema, Statistics: d.Statistics,

@@ -89,9 +89,12 @@ func (c *cohortSampler) recordSampled(m *participation) {
 	}
 }
 
-// downloadBytes returns the bytes that a node fetches in a round, if it has the model of an earlier one:
-// the differences since then or the whole model, whichever is smaller, and the strategy's state.
-func (c *cohortSampler) downloadBytes(before, round int, difference func(round int) (int64, bool)) int64 {
+// downloadBytes returns the bytes that a node fetches in a round, if it has the model of an earlier
+// one: the differences since then or the whole model, whichever is smaller, and the strategy's
+// state.
+func (c *cohortSampler) downloadBytes(
+	before, round int, difference func(round int) (int64, bool),
+) int64 {
 	a := c.trial.algorithm
 	if before == 0 {
 		return c.payload.down

@@ -268,8 +268,8 @@ func (e *syncEngine) restore(s *Snapshot) error {
 	return nil
 }
 
-// saveSnapshot passes on a snapshot of the engine after a round. running is nil unless the strategy is
-// asynchronous.
+// saveSnapshot passes on a snapshot of the engine after a round. running is nil unless the strategy
+// is asynchronous.
 func (e *syncEngine) saveSnapshot(round int, underWay *asyncState) error {
 	return e.trial.saveSnapshot(&Snapshot{Round: round, global: e.global, state: e.state,
 		clientStates: e.clientStates.byNode, steps: e.steps, async: underWay, shadow: e.shadow,

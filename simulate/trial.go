@@ -83,7 +83,8 @@ func newEmptyTrial(x Experiment, cfg RunConfig) *trial {
 
 func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	t := newEmptyTrial(x, cfg)
-	for _, step := range []func() error{t.check, t.load, t.applyDefaults, t.makeFeatures, t.partitionData,
+	for _, step := range []func() error{t.check, t.load, t.applyDefaults, t.makeFeatures,
+		t.partitionData,
 		t.planPrivacy, t.setUpTrainers, t.buildAlgorithm, t.setUpAggregator, t.reserveExamples,
 		t.setUpValidator,
 		func() error { return t.privacy.runStatisticsRound() }, t.setUpAttack,
@@ -166,7 +167,8 @@ func (t *trial) buildAlgorithm() (err error) {
 		t.algorithm.Rule = t.exp.Own.Rule
 	}
 	return cmp.Or(t.algorithm.Check(), capability.Check(family.Part(t.algorithm.Network.Family()),
-		capability.Setting("evaluation.personal.epochs", t.exp.Evaluation.Personal.Epochs > 0, capability.Native)))
+		capability.Setting("evaluation.personal.epochs", t.exp.Evaluation.Personal.Epochs > 0,
+			capability.Native)))
 }
 
 // setUpSampler makes the sampler that draws the cohorts.

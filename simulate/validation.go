@@ -17,8 +17,8 @@ type validationSet struct {
 	has  [][]int32     // see task.LeaveOut
 }
 
-// partitionValidation gives each node its validation examples: its share of the data set's validation
-// rows, or else a tenth of its own examples.
+// partitionValidation gives each node its validation examples: its share of the data set's
+// validation rows, or else a tenth of its own examples.
 func (t *trial) partitionValidation() ([]validationSet, error) {
 	sets, d := make([]validationSet, len(t.parts)), t.data
 	if d.ValidationRows == nil {

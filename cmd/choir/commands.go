@@ -55,9 +55,9 @@ type commandLine struct {
 	Manual      manualCommand              `cmd:"" help:"Print the manual page, for man."`
 }
 
-// parserCommands returns the part of commandLine that the parser needs for the arguments: the command
-// that the first one names, or else all. Building the parser for all commands takes longer than
-// most commands run. completion and manual get all, because they print the whole tree.
+// parserCommands returns the part of commandLine that the parser needs for the arguments: the
+// command that the first one names, or else all. Building the parser for all commands takes longer
+// than most commands run. completion and manual get all, because they print the whole tree.
 func parserCommands(args []string) any {
 	if len(args) == 0 || args[0] == "completion" || args[0] == "manual" {
 		return &commandLine{}

@@ -68,7 +68,8 @@ func TestDailyPrivateJob(t *testing.T) {
 		return
 	}
 	limit := private.mostEpsilon()
-	t.Logf("%d days: %d rows counted, most epsilon of a row %.4f", dailyDays(), len(private.read), limit)
+	t.Logf("%d days: %d rows counted, most epsilon of a row %.4f", dailyDays(),
+		len(private.read), limit)
 	if limit > dailyCap || limit < dailyCap-.5 {
 		t.Errorf("the most that a row has spent is %.4f, want just below %d", limit, dailyCap)
 	}

@@ -25,8 +25,8 @@ func expandAliases(args []string) []string {
 	return args
 }
 
-// printHelp prints the help of a command. For a command with a default subcommand, such as choir node,
-// it prints the help of that one and lists the others.
+// printHelp prints the help of a command. For a command with a default subcommand, such as choir
+// node, it prints the help of that one and lists the others.
 func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	n := ctx.Selected()
 	switch {

@@ -299,7 +299,8 @@ func (l *life) switchOn(s *lifeShop) {
 	l.must(err)
 	cfg := file.Config()
 	cfg.Control, cfg.Alone, s.port = false, s.alone, bufconn.Listen(16<<10)
-	deps := node.Deps{Log: l.log(s.name), Dial: s.line.WrapDialer(l.network.Dialer(s.name)), Now: time.Now,
+	deps := node.Deps{Log: l.log(s.name), Dial: s.line.WrapDialer(l.network.Dialer(s.name)),
+		Now:  time.Now,
 		Rand: testseed.Reader(l.t, s.name), Listener: s.port, Trainer: file.Trainer,
 		Chance: protect.FromStream(testseed.Reader(l.t, s.name))}
 	if s.knows != l.address {

@@ -97,7 +97,8 @@ func (l *life) owned(s *lifeShop, command string, customer int64) (rows int) {
 	owned, err := new(store.Owned), error(nil)
 	switch id := fmt.Sprint(customer); {
 	case s.node == nil:
-		out, messages, ok := l.command(fmt.Sprintf("data %s --config ./%s.yaml --owner %s -o json", command,
+		out, messages, ok := l.command(fmt.Sprintf("data %s --config ./%s.yaml --owner %s -o json",
+			command,
 			s.name, id))
 		err = json.Unmarshal([]byte(out), owned)
 		if err != nil || ok != (command == "show" || len(owned.Unowned) == 0) {

@@ -92,8 +92,8 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 // nodeChooser is a command about one node of this machine.
 type nodeChooser interface{ ChooseNode(*cli.Terminal) error }
 
-// joinNegativeValues turns `--nodes -1` into `--nodes=-1`. No flag is a digit, so the parser would not
-// take -1 as the value.
+// joinNegativeValues turns `--nodes -1` into `--nodes=-1`. No flag is a digit, so the parser would
+// not take -1 as the value.
 func joinNegativeValues(args []string) (out []string) {
 	for i, arg := range args {
 		negative := len(arg) > 1 && arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9'

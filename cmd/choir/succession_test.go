@@ -62,7 +62,8 @@ func (m *removal) on(s *lifeShop, succeeds bool, want, line string) {
 	}
 	out, messages, ok := m.command(line + " --config ./" + s.name + ".yaml")
 	if ok != succeeds || !strings.Contains(out+messages, want) {
-		m.failf(ruleWorks, "%s: choir %s: success %v, want %q:\n%s%s", s.name, line, ok, want, out, messages)
+		m.failf(ruleWorks, "%s: choir %s: success %v, want %q:\n%s%s", s.name, line, ok, want, out,
+			messages)
 	}
 	m.switchOn(s)
 	time.Sleep(5 * time.Second)

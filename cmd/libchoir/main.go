@@ -118,7 +118,8 @@ func choir_close(node C.choir_node, out **C.char) C.choir_result {
 
 //export choir_set_schema
 func choir_set_schema(node C.choir_node, schema *C.choir_text, out **C.char) C.choir_result {
-	return call(out, args{schema}, func(s []string) error { return nodeByHandle(node).SetSchema(s[0]) })
+	return call(out, args{schema},
+		func(s []string) error { return nodeByHandle(node).SetSchema(s[0]) })
 }
 
 //export choir_add_rows
@@ -164,7 +165,8 @@ func choir_resume(node C.choir_node, out **C.char) C.choir_result {
 
 //export choir_status
 func choir_status(node C.choir_node, out **C.char) C.choir_result {
-	return callWithResult(out, nil, func([]string) (string, error) { return nodeByHandle(node).Status() })
+	return callWithResult(out, nil,
+		func([]string) (string, error) { return nodeByHandle(node).Status() })
 }
 
 //export choir_free

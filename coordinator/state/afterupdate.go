@@ -51,7 +51,8 @@ func (j *Job) dropModel(spec *choirv1.JobSpec) {
 	}
 }
 
-// mayLeaveBaseline reports whether an update lets the job train although it cannot start from a release.
+// mayLeaveBaseline reports whether an update lets the job train although it cannot start from a
+// release.
 func (j *Job) mayLeaveBaseline(r Release) bool {
 	return j.Updated != nil && (r.Job == j.Name || r.Version == j.Updated.Over)
 }
@@ -110,7 +111,8 @@ func (j *Job) planUpdated(
 	return nil
 }
 
-// startWithoutBaseline is chooseStart for a run that startsWithoutBaseline. It keeps the job's own model.
+// startWithoutBaseline is chooseStart for a run that startsWithoutBaseline. It keeps the job's own
+// model.
 func (j *Job) startWithoutBaseline() string {
 	j.Served, j.From, j.Onward = Digest{}, Digest{}, 0
 	if j.Model.IsZero() {

@@ -155,7 +155,8 @@ func (j *Job) applyDecision(d *audit.Decision) {
 
 func (j *Job) dropApproval() { j.Approved, j.Limits = "", audit.Limits{} }
 
-// expireLimitedApproval ends an approval with limits when an operator adds rounds. The limits stay, to tell why.
+// expireLimitedApproval ends an approval with limits when an operator adds rounds. The limits stay,
+// to tell why.
 func (j *Job) expireLimitedApproval(rounds uint64) {
 	if rounds > 0 && j.Limits.Set {
 		j.Approved = ""

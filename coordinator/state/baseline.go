@@ -112,7 +112,9 @@ func holdReason(r Release, code reasons.Code, more ...any) *reasons.Reason {
 }
 
 // startFromServed makes the served release the start of a run that whyHeld has allowed.
-func (t *transition) startFromServed(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (err error) {
+func (t *transition) startFromServed(
+	j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline,
+) (err error) {
 	r, ok := t.Baseline(spec)
 	if !ok || r.Version == j.Replaces {
 		return nil
@@ -136,8 +138,8 @@ func (t *transition) startFromServed(j *Job, spec *choirv1.JobSpec, b *choirv1.B
 	return nil
 }
 
-// continuedBaseline returns the model to beat for a job that an operator gives more rounds. They go on
-// from the job's last model. If a person has released another meanwhile, it returns zero, and
+// continuedBaseline returns the model to beat for a job that an operator gives more rounds. They go
+// on from the job's last model. If a person has released another meanwhile, it returns zero, and
 // whySuperseded keeps the result out.
 func (s *State) continuedBaseline(j *Job, spec *choirv1.JobSpec) Digest {
 	r, ok := s.Baseline(spec)

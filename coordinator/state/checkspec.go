@@ -275,8 +275,8 @@ func releaseBounds(s *choirv1.JobSpec) []fieldRange {
 	}
 }
 
-// maxAlgorithmBytes is the maximum size of an algorithm's settings in bytes. They are in the log and in
-// every task. From protocol 3 they may list the many layers of an imported network.
+// maxAlgorithmBytes is the maximum size of an algorithm's settings in bytes. They are in the log
+// and in every task. From protocol 3 they may list the many layers of an imported network.
 const (
 	maxAlgorithmBytes      = 16 << 10
 	maxLargeAlgorithmBytes = 40 << 10

@@ -46,7 +46,8 @@ func DecodeCommand(b []byte) (*choirv1.Command, error) {
 	case proto.Unmarshal(b, c) != nil:
 		return nil, fmt.Errorf("%w: malformed", ErrFormat)
 	case c.Version > commandVersion:
-		return nil, fmt.Errorf("%w: version %d, want %d: %w", ErrFormat, c.Version, commandVersion, ErrNewer)
+		return nil, fmt.Errorf("%w: version %d, want %d: %w", ErrFormat, c.Version, commandVersion,
+			ErrNewer)
 	case c.Version != commandVersion:
 		return nil, fmt.Errorf("%w: version %d, want %d", ErrFormat, c.Version, commandVersion)
 	case hasUnknown(c.ProtoReflect()) || writtenByNewer(c):

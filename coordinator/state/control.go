@@ -94,7 +94,8 @@ func (j *Job) pauseOrResume(from, to string) (changed bool, err error) {
 	case j.State == to && !j.Stopping:
 		return false, nil
 	case j.State != from || j.Stopping:
-		return false, j.stateError(map[string]string{JobPaused: ActionPause, JobRunning: ActionResume}[to])
+		return false, j.stateError(map[string]string{JobPaused: ActionPause,
+			JobRunning: ActionResume}[to])
 	}
 	j.State = to
 	return true, nil

@@ -127,9 +127,9 @@ func (t *transition) stopEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
 	return nil
 }
 
-// hasPlateaued reports whether the job's models no longer improve. A planned run that trains on from the
-// served model counts as having stood at that model before. So without a gain it ends after its
-// patience, and not after twice as many rounds.
+// hasPlateaued reports whether the job's models no longer improve. A planned run that trains on
+// from the served model counts as having stood at that model before. So without a gain it ends
+// after its patience, and not after twice as many rounds.
 func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	labelTask := j.task()
 	curve := j.curve(labelTask)
@@ -194,8 +194,8 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	return Contender{j.Trained, ids[:at], evaluations[:at]}, served, true
 }
 
-// releasableModel returns the float32 model for a release of a training round. ok is false if the job
-// may not release that round. If both the last and the best round are possible, the evaluation
+// releasableModel returns the float32 model for a release of a training round. ok is false if the
+// job may not release that round. If both the last and the best round are possible, the evaluation
 // round decides, in Apply. With a public set the leader decides, which evaluated both models on it.
 func (j *Job) releasableModel(spec *choirv1.JobSpec, round uint64) (model Digest, ok bool) {
 	switch {

@@ -120,7 +120,8 @@ func readTrainerMetrics(means []*choirv1.Figure) (map[string]int64, error) {
 	}
 	all := map[string]int64{}
 	for i, m := range means {
-		if i == trainermetrics.MaxInUpdate || !trainermetrics.ValidName(m.Key) || i > 0 && means[i-1].Key >= m.Key {
+		if i == trainermetrics.MaxInUpdate || !trainermetrics.ValidName(m.Key) || i > 0 &&
+			means[i-1].Key >= m.Key {
 			return nil, fmt.Errorf("%w: metric %.50q is badly named, out of order, or one too many",
 				ErrFormat, m.Key)
 		}

@@ -131,10 +131,13 @@ func (s *State) quorum(b Backers, spec *choirv1.JobSpec, there map[string]bool) 
 	return q
 }
 
-// evaluators returns the nodes for which a job's closed evaluation round speaks, and how many of them
-// had validation rows, given that number for the round itself. Under masks they are the members of
-// whole sets. A sample speaks for all nodes that it was drawn from, if it has half of its goal.
-func (j *Job) evaluators(spec *choirv1.JobSpec, measured int64) (nodes map[string]bool, count int64) {
+// evaluators returns the nodes for which a job's closed evaluation round speaks, and how many of
+// them had validation rows, given that number for the round itself. Under masks they are the
+// members of whole sets. A sample speaks for all nodes that it was drawn from, if it has half of
+// its goal.
+func (j *Job) evaluators(
+	spec *choirv1.JobSpec, measured int64,
+) (nodes map[string]bool, count int64) {
 	r, nodes := j.Closed(spec.Rounds+1), map[string]bool{}
 	if r == nil || measured == 0 {
 		return nodes, 0
@@ -197,8 +200,9 @@ func (t *transition) noteSpare(r *Round, spec *choirv1.JobSpec, available []byte
 	}
 }
 
-// recordEvaluators notes which backers have judged a job's run, in which so many nodes had validation
-// rows. It says why they are too few, empty if they are enough. Only then do new nodes join them.
+// recordEvaluators notes which backers have judged a job's run, in which so many nodes had
+// validation rows. It says why they are too few, empty if they are enough. Only then do new nodes
+// join them.
 func (t *transition) recordEvaluators(
 	j *Job, spec *choirv1.JobSpec, now, measured int64,
 ) *reasons.Reason {
@@ -242,8 +246,9 @@ func (t *transition) recordEvaluators(
 	return notReleased(reasons.New(reasons.TooFewBackers, q.present, q.total, j.quorumFix(spec, q)))
 }
 
-// ignoresEarlierEvaluators reports whether a recurring job owes nothing to earlier backers: nothing is served,
-// or a person has submitted the job to replace a release that it cannot be compared with.
+// ignoresEarlierEvaluators reports whether a recurring job owes nothing to earlier backers: nothing
+// is served, or a person has submitted the job to replace a release that it cannot be compared
+// with.
 func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 	if spec.EveryMs == 0 || !j.Served.IsZero() {
 		return false
@@ -268,7 +273,8 @@ func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool)
 	unnoted := slices.ContainsFunc(q.missing, func(name string) bool { return b.Nodes[name] == 0 })
 	sets, waited := j.setsByNode(), now.UnixMilli()-j.Ending.Time
 	mayGo := slices.ContainsFunc(q.missing, func(name string) bool { return sets[name] == nil })
-	if q.reached() || unnoted && waited >= int64(spec.EveryMs) || mayGo && waited >= maxAbsenceStep(spec) {
+	if q.reached() || unnoted && waited >= int64(spec.EveryMs) || mayGo &&
+		waited >= maxAbsenceStep(spec) {
 		return ""
 	}
 	return notReleased(reasons.Plain(fmt.Sprintf("only %d of the %d nodes behind it could judge "+

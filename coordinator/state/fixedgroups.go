@@ -64,8 +64,8 @@ func (j *Job) Whole(nodes []string) bool {
 	return fixed == nil || slices.Equal(fixed, nodes)
 }
 
-// addFixedSet adds a set, unless it was there before the command. The job must be a copy that editJob
-// returned.
+// addFixedSet adds a set, unless it was there before the command. The job must be a copy that
+// editJob returned.
 func (j *Job) addFixedSet(before setsByNode, nodes []string) {
 	if before[nodes[0]] == nil {
 		j.Fixed = append(slices.Clip(j.Fixed), nodes)

@@ -102,7 +102,8 @@ func (t *transition) editMasked(
 	case r.Masks == nil:
 		return maskedRules{}, fmt.Errorf("%w: groups in a round without masks", ErrFormat)
 	case r.Term != term:
-		return maskedRules{}, fmt.Errorf("groups by the plan of term %d, not %d: %w", term, r.Term, ErrStale)
+		return maskedRules{}, fmt.Errorf("groups by the plan of term %d, not %d: %w", term, r.Term,
+			ErrStale)
 	}
 	m := maskedRules{t, j, r, j.MustSpec()}
 	return m, m.checkStep(s)
@@ -231,7 +232,8 @@ func (m maskedRules) accept(b Batch) error {
 		}
 		g.Survivors |= 1 << i
 	}
-	g.Viable = popcount(g.Survivors) >= g.Threshold && (!m.groupsAreSets() || m.j.Whole(g.Names(g.Survivors)))
+	g.Viable = popcount(g.Survivors) >= g.Threshold &&
+		(!m.groupsAreSets() || m.j.Whole(g.Names(g.Survivors)))
 	return nil
 }
 

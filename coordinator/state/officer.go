@@ -155,7 +155,8 @@ func (s *State) permitRelease(r Release) error {
 	return fmt.Errorf("release %s: %w: its job %s %s; %s", r.Model, ErrState, r.Job, why, fix)
 }
 
-// jobWithDecisions returns a job with what officers decided about it. Of a deleted job only the log knows.
+// jobWithDecisions returns a job with what officers decided about it. Of a deleted job only the log
+// knows.
 func (s *State) jobWithDecisions(job string) *Job {
 	j := s.Jobs[job]
 	if j == nil {

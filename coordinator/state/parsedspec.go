@@ -17,8 +17,8 @@ func parseSpec(spec *choirv1.JobSpec) *parsedSpec {
 	return &parsedSpec{jobspec.Declare(spec), jobspec.Task(spec)}
 }
 
-// parsedSpec returns what was parsed when the job was submitted or restored from a snapshot. It parses
-// the specification of a job that a program has made itself.
+// parsedSpec returns what was parsed when the job was submitted or restored from a snapshot. It
+// parses the specification of a job that a program has made itself.
 func (j *Job) parsedSpec() *parsedSpec {
 	if j.parsed == nil {
 		return parseSpec(j.MustSpec())

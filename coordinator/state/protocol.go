@@ -395,8 +395,8 @@ func (s *State) checkProtocol(c *choirv1.Command) error {
 	return nil
 }
 
-// checksSpecContents reports whether Apply checks the contents of a job's schema and layers, as it did
-// before protocol.OpaqueSpecs.
+// checksSpecContents reports whether Apply checks the contents of a job's schema and layers, as it
+// did before protocol.OpaqueSpecs.
 func (s *State) checksSpecContents() bool { return !protocol.OpaqueSpecs.In(s.Speaks()) }
 
 // adoptProtocol brings a protocol version into force after all voters have said that they speak it.

@@ -109,8 +109,8 @@ func (t *transition) replacement(model string, before uint64, speaks uint32) (Re
 	})
 }
 
-// canRollBackTo reports whether a release went to all nodes, has its files, is no copy of a recalled
-// one, and officers allow it.
+// canRollBackTo reports whether a release went to all nodes, has its files, is no copy of a
+// recalled one, and officers allow it.
 func (t *transition) canRollBackTo(r Release) bool {
 	return !r.Deleted && !r.IsCanary() && t.recallOfCopy(r.Blobs()...) == nil &&
 		t.permitRelease(r) == nil

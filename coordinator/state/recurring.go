@@ -20,8 +20,8 @@ import (
 // people cannot.
 const actionRetrain = "again"
 
-// actionRetrainUnreleased replaces actionRetrain in the audit record of a run that starts from the job's last
-// model, although that was not released.
+// actionRetrainUnreleased replaces actionRetrain in the audit record of a run that starts from the
+// job's last model, although that was not released.
 const actionRetrainUnreleased = "onward"
 
 // actionRest is the action in the audit record of a job that starts to rest.
@@ -140,10 +140,11 @@ func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec, b *choirv1.Basel
 	return actionRetrain
 }
 
-// keepsUnreleasedModel reports whether a job keeps a model that did not beat its own release. A job with a
-// window does: its runs are short and noised, so good ones often lose, and a job that discards them
-// can stay at a poor release for ever. It starts over after losing for a whole window, so that a
-// spoilt model does not last. A rollback is a newer release, so it makes the job start over, too.
+// keepsUnreleasedModel reports whether a job keeps a model that did not beat its own release. A job
+// with a window does: its runs are short and noised, so good ones often lose, and a job that
+// discards them can stay at a poor release for ever. It starts over after losing for a whole
+// window, so that a spoilt model does not last. A rollback is a newer release, so it makes the job
+// start over, too.
 func (s *State) keepsUnreleasedModel(j *Job, spec *choirv1.JobSpec) bool {
 	r, ok := s.Baseline(spec)
 	if !ok || r.Version != j.Release || j.Declared().Privacy.Window == 0 || j.Statistics.IsZero() ||

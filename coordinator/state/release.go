@@ -59,7 +59,8 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		}
 		spent = c.Spent
 	}
-	trained := j.Passed() == spec.Rounds && !j.hasOnlyVoidRounds(spec) || spent != "" && t.HasNewModel(j)
+	trained := j.Passed() == spec.Rounds && !j.hasOnlyVoidRounds(spec) || spent != "" &&
+		t.HasNewModel(j)
 	if !ok || j.State != JobRunning || j.Active() != nil || !trained || c.Term != t.term {
 		return fmt.Errorf("publish round %d of job %s in term %d: %w", c.Round, j.Name, c.Term, ErrStale)
 	}
@@ -257,7 +258,8 @@ func (t *transition) gateReason(metric string, own, float, ppm int64) string {
 		return fmt.Sprintf("%s %d millionths against %d of float32, the gate is %d", metric, own,
 			float, ppm)
 	}
-	return fmt.Sprintf("%s %s, and float32 has %s; the gate is %s", metric, decimal(own), decimal(float),
+	return fmt.Sprintf("%s %s, and float32 has %s; the gate is %s", metric, decimal(own),
+		decimal(float),
 		decimal(ppm))
 }
 

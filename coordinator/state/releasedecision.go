@@ -11,11 +11,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// tracksRunOutcomes reports whether the state remembers who stands behind releases, and how runs end.
+// tracksRunOutcomes reports whether the state remembers who stands behind releases, and how runs
+// end.
 func (s *State) tracksRunOutcomes() bool { return protocol.RunOutcomes.In(s.Speaks()) }
 
-// decideRelease decides whether a recurring job's run replaces the served release. It returns the run's
-// outcome and, unless that is RunReleased, the rule that has held it back.
+// decideRelease decides whether a recurring job's run replaces the served release. It returns the
+// run's outcome and, unless that is RunReleased, the rule that has held it back.
 func (t *transition) decideRelease(
 	j *Job, spec *choirv1.JobSpec, now int64, served, own Evaluation,
 ) (outcome string, why *reasons.Reason) {
@@ -46,7 +47,8 @@ func notReleased(why *reasons.Reason) *reasons.Reason {
 
 // compareMetrics states the first metric of the served model and of the new one.
 func compareMetrics(labelTask task.Task, served, own Evaluation) *reasons.Reason {
-	return reasons.New(reasons.NotBetter, labelTask.Figures()[0].Title, decimal(served.primaryMetric(labelTask)),
+	return reasons.New(reasons.NotBetter, labelTask.Figures()[0].Title,
+		decimal(served.primaryMetric(labelTask)),
 		decimal(own.primaryMetric(labelTask)))
 }
 
@@ -80,24 +82,26 @@ func (j *Job) whyNotByReview(
 	case 4*nodes < 3*own.Nodes || 4*m.Gain.Count < 3*own.Examples:
 		return byFigures
 	case !m.Gain.Exceeds(j.Plan.Margin):
-		return reasons.New(reasons.LossNotLower, metricsText, m.Gain.Count, describeMissedMargin(j.Plan.Margin))
+		return reasons.New(reasons.LossNotLower, metricsText, m.Gain.Count,
+			describeMissedMargin(j.Plan.Margin))
 	case isSignificantlyWorse(labelTask, served, own):
 		return reasons.New(reasons.MetricDegraded, metricsText)
 	}
 	return nil
 }
 
-// isSignificantlyWorse reports whether a model's first figure is below the served one's by more than
-// chance. An error never is: the review's loss has judged it, and the sums of two models are in
-// different units if their statistics differ.
+// isSignificantlyWorse reports whether a model's first figure is below the served one's by more
+// than chance. An error never is: the review's loss has judged it, and the sums of two models are
+// in different units if their statistics differ.
 func isSignificantlyWorse(labelTask task.Task, served, own Evaluation) bool {
 	before, after := served.counts(), own.counts()
-	return !labelTask.Figures()[0].Lower && !labelTask.Within(&before, &after, noiseTolerance(own.effectiveSampleSize()))
+	return !labelTask.Figures()[0].Lower &&
+		!labelTask.Within(&before, &after, noiseTolerance(own.effectiveSampleSize()))
 }
 
-// effectiveSampleSize returns the number of examples that the first figure's precision depends on. For an AUC
-// these are the examples of the rarer answer (Birnbaum and Klose, "Bounds for the variance of the
-// Mann-Whitney statistic", 1957).
+// effectiveSampleSize returns the number of examples that the first figure's precision depends on.
+// For an AUC these are the examples of the rarer answer (Birnbaum and Klose, "Bounds for the
+// variance of the Mann-Whitney statistic", 1957).
 func (e *Evaluation) effectiveSampleSize() int64 {
 	if len(e.Positives) == 0 {
 		return e.Examples
@@ -109,7 +113,8 @@ func (e *Evaluation) effectiveSampleSize() int64 {
 	return min(positives, e.Examples-positives)
 }
 
-// describeMissedMargin describes a loss that misses a margin, which is in tenths of a standard error.
+// describeMissedMargin describes a loss that misses a margin, which is in tenths of a standard
+// error.
 func describeMissedMargin(margin int32) string {
 	switch {
 	case margin > 0:
@@ -124,9 +129,9 @@ func describeMissedMargin(margin int32) string {
 // histograms of an AUC are no finer.
 const minTolerance = 2000
 
-// noiseTolerance returns how far the first figure may fall by chance on so many rows, in millionths. It is
-// 1/(2√n), the largest standard error of a share. Two models that read the same rows differ by
-// less.
+// noiseTolerance returns how far the first figure may fall by chance on so many rows, in
+// millionths. It is 1/(2√n), the largest standard error of a share. Two models that read the same
+// rows differ by less.
 func noiseTolerance(rows int64) int64 {
 	return max(new(big.Int).Sqrt(big.NewInt(25e10/max(rows, 1))).Int64(), minTolerance)
 }

@@ -67,7 +67,8 @@ func TestARunMayFailAnywhere(t *testing.T) {
 		func(d *recurring) { d.wake(); d.train(everybody); d.failRound() },
 		(*recurring).failBetweenRounds, // while it rests
 	}
-	for _, plans := range [][2]string{{"", ""}, {planned, ""}, {fromScratch, ""}, {fromScratch, planned}} {
+	for _, plans := range [][2]string{{"", ""}, {planned, ""}, {fromScratch, ""},
+		{fromScratch, planned}} {
 		for _, first := range failures {
 			for _, second := range failures {
 				d := newRecurring(t, 4, "")

@@ -77,9 +77,9 @@ func (s *State) drawCanary(model, job string, percent uint32) Canary {
 	return c
 }
 
-// canaryCandidates returns the nodes that a canary is drawn from: those that took part in its job. A pushed
-// model's job may have none, so the jobs of earlier releases add theirs, newest first, until there
-// are enough. Failing that, it returns all nodes. It leaves out revoked ones.
+// canaryCandidates returns the nodes that a canary is drawn from: those that took part in its job.
+// A pushed model's job may have none, so the jobs of earlier releases add theirs, newest first,
+// until there are enough. Failing that, it returns all nodes. It leaves out revoked ones.
 func (s *State) canaryCandidates(model, job string) (names []string) {
 	revoked := func(name string) bool { return s.Nodes[name].Revoked }
 	jobs := []string{job}
@@ -96,8 +96,8 @@ func (s *State) canaryCandidates(model, job string) (names []string) {
 	return slices.DeleteFunc(s.NodeNames(), revoked)
 }
 
-// recentTrainers returns the nodes whose updates counted in the job's last rounds. They have rows that a
-// model of the job can be judged by.
+// recentTrainers returns the nodes whose updates counted in the job's last rounds. They have rows
+// that a model of the job can be judged by.
 func (s *State) recentTrainers(job string) (names []string) {
 	j := s.Jobs[job]
 	if j == nil {

@@ -199,8 +199,8 @@ func closedRecord(j *Job, r *Round, statistics, strategy Digest) *audit.RoundClo
 	return record
 }
 
-// evaluatedModels returns how many models the nodes of a round evaluate: a training round's model, or
-// each candidate.
+// evaluatedModels returns how many models the nodes of a round evaluate: a training round's model,
+// or each candidate.
 func (r *Round) evaluatedModels() int {
 	switch r.Kind {
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:

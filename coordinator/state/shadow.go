@@ -60,7 +60,8 @@ func (s Shadow) Blobs() (ids []Digest) {
 	return ids
 }
 
-// advanceShadow gives a job the shadow that a closing round has made. c is nil if the round made none.
+// advanceShadow gives a job the shadow that a closing round has made. c is nil if the round made
+// none.
 func (j *Job) advanceShadow(r *Round, c *choirv1.Shadow) error {
 	training := r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN
 	if c == nil {
@@ -100,4 +101,6 @@ func smallerThanFile(chain []Difference, file uint64) []Difference {
 
 // restartFrom makes a job go on from another model than its last round's. What followed from that
 // one is dropped.
-func (j *Job) restartFrom(model Digest) { j.Model, j.Strategy, j.Shadow = model, Digest{}, Shadow{} }
+func (j *Job) restartFrom(model Digest) {
+	j.Model, j.Strategy, j.Shadow = model, Digest{}, Shadow{}
+}

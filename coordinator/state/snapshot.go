@@ -30,7 +30,9 @@ func (s *State) Encode() ([]byte, error) {
 	return append(encodeHeader(body), body...), nil
 }
 
-func encodeHeader(body []byte) []byte { return fmt.Appendf(nil, snapshotHeader, sha256.Sum256(body)) }
+func encodeHeader(body []byte) []byte {
+	return fmt.Appendf(nil, snapshotHeader, sha256.Sum256(body))
+}
 
 // formatPattern finds the version of the format in the first line of a snapshot.
 var formatPattern = regexp.MustCompile(`^choir state ([0-9]{1,9}) `)

@@ -86,8 +86,8 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	return nil
 }
 
-// startingModel returns the model that a job starts from, which a release or an operator gave, and its
-// statistics. Both are zero if the job begins with a new model.
+// startingModel returns the model that a job starts from, which a release or an operator gave, and
+// its statistics. Both are zero if the job begins with a new model.
 func startingModel(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics Digest, err error) {
 	spec := c.Spec
 	if spec.Start == nil && len(spec.StartModel)+len(spec.StartStatistics) == 0 {

@@ -16,7 +16,8 @@ func TestErrorsInAnotherUnitAreNoFall(t *testing.T) {
 	}
 	labelTask, served, own := task.ByKind(schemas.Numeric), of(grid/16, 4), of(grid, 0)
 	if served.primaryMetric(labelTask) != 4e6 || own.primaryMetric(labelTask) != 1e6 {
-		t.Fatalf("RMSEs of %d and %d millionths", served.primaryMetric(labelTask), own.primaryMetric(labelTask))
+		t.Fatalf("RMSEs of %d and %d millionths", served.primaryMetric(labelTask),
+			own.primaryMetric(labelTask))
 	}
 	if isSignificantlyWorse(labelTask, served, own) {
 		t.Error("an RMSE of 1 counts as clearly worse than one of 4")

@@ -40,9 +40,11 @@ func (j *Job) Outlasts(r *Round) bool {
 	return !r.Masks.Repeats || r.Masks.Whole && j.MustSpec().EveryMs > 0
 }
 
-// consumeRound does what follows the abandonment of a round that nodes may have unmasked. The round is
-// void. If the next round would repeat the sum, the run fails or the job ends.
-func (t *transition) consumeRound(j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound) error {
+// consumeRound does what follows the abandonment of a round that nodes may have unmasked. The round
+// is void. If the next round would repeat the sum, the run fails or the job ends.
+func (t *transition) consumeRound(
+	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
+) error {
 	why := reasonpb.Of(c)
 	if !j.Outlasts(r) {
 		j.Final = fmt.Sprintf("nodes may have unmasked round %d, and a second sum of the same numbers "+
@@ -96,10 +98,12 @@ func (j *Job) voidNotes() []string {
 	if void == 0 || j.State != JobFinished || j.Early > 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("void rounds, which trained nothing: %d; %s", void, j.moreRoundsHint())}
+	return []string{fmt.Sprintf("void rounds, which trained nothing: %d; %s", void,
+		j.moreRoundsHint())}
 }
 
-// hasOnlyVoidRounds reports whether the job's training rounds are used up, and void ones left it no new model.
+// hasOnlyVoidRounds reports whether the job's training rounds are used up, and void ones left it no
+// new model.
 func (j *Job) hasOnlyVoidRounds(spec *choirv1.JobSpec) bool {
 	last := j.Current()
 	return last != nil && last.isVoid() && last.Number >= spec.Rounds && !j.Unjudged
@@ -115,8 +119,8 @@ func (j *Job) requiredVoidRound() *Round {
 	return nil
 }
 
-// planAfterVoidRound gives a run a plan if it needs one for its numbers: to gather statistics in a round
-// other than 0, or to pass all rounds that a restore has lost.
+// planAfterVoidRound gives a run a plan if it needs one for its numbers: to gather statistics in a
+// round other than 0, or to pass all rounds that a restore has lost.
 func (j *Job) planAfterVoidRound(p *review.Plan) {
 	r := j.requiredVoidRound()
 	if r != nil && (r.Number == 0 || r.Masks.Skipped) && *p == (review.Plan{}) {

@@ -82,7 +82,9 @@ func formatMinuteOrNever(ms int64) string {
 }
 
 // formatDay formats a day that counts from 1970.
-func formatDay(n uint32) string { return time.UnixMilli(int64(n) * dayMS).UTC().Format(time.DateOnly) }
+func formatDay(n uint32) string {
+	return time.UnixMilli(int64(n) * dayMS).UTC().Format(time.DateOnly)
+}
 
 // formatMetric formats a figure as choir status does.
 func formatMetric(f *choirv1.Figure) string {

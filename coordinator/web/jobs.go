@@ -50,7 +50,8 @@ func rowOf(s *state.State, j *state.Job) (jobRow, *choirv1.JobSpec, error) {
 	}
 	row.Release, row.Reason = s.Result(j)
 	if r := j.Active(); r != nil {
-		row.Doing = fmt.Sprintf("%s round %d, %d of %d counted", formatKind(r.Kind), r.Number, r.Count, r.Goal)
+		row.Doing = fmt.Sprintf("%s round %d, %d of %d counted", formatKind(r.Kind), r.Number,
+			r.Count, r.Goal)
 		if r.Attempt > 1 {
 			row.Doing += fmt.Sprintf(", attempt %d", r.Attempt)
 		}
@@ -155,7 +156,8 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 		return jobBody{}, err
 	}
 	labelTask := jobspec.Task(spec)
-	b := jobBody{jobRow: row, Charts: learningCurves(labelTask, j.Rounds), Facts: factsOf(spec), Pager: p,
+	b := jobBody{jobRow: row, Charts: learningCurves(labelTask, j.Rounds), Facts: factsOf(spec),
+		Pager:   p,
 		Columns: metricValues(labelTask, latestEvaluation(j.Rounds)), Notes: j.Notes(), Groups: latestGroups(j)}
 	b.Notes = append(b.Notes, j.DroppedNotes()...)
 	b.Notes = append(b.Notes, timesOf(j)...)

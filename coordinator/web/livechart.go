@@ -60,7 +60,8 @@ func liveChart(
 	return template.HTML(c.SVG()) // our own markup, with its texts escaped
 }
 
-// validationSteps returns a line of steps: each release's figure, from its time to the next release.
+// validationSteps returns a line of steps: each release's figure, from its time to the next
+// release.
 func validationSteps(m *choirv1.ModelOverview, from, to float64) plot.Line {
 	all, l := m.GetReleases(), plot.Line{Dashed: true}
 	for i, r := range all {

@@ -75,7 +75,8 @@ func policyOf(p state.Policy) string {
 	return d.Policy()
 }
 
-// summarizeMaskedRecord summarizes a record that only masked rounds have, and is empty for any other.
+// summarizeMaskedRecord summarizes a record that only masked rounds have, and is empty for any
+// other.
 func summarizeMaskedRecord(rec audit.Record) string {
 	switch r := rec.(type) {
 	case *audit.GroupsFixed:

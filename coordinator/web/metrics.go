@@ -83,8 +83,8 @@ func latestEvaluation(rounds []*state.Round) state.Evaluation {
 	return state.Evaluation{}
 }
 
-// learningCurves draws two figures of the model from round to round: the first one that is known, and the
-// last one.
+// learningCurves draws two figures of the model from round to round: the first one that is known,
+// and the last one.
 func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []template.HTML) {
 	all := labelTask.Figures()
 	lines := make([]plot.Line, len(all))

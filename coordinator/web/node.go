@@ -13,8 +13,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// conditionSource is an optional interface of a Source. It returns what a node has last told of itself,
-// nil if nothing, the concerns that include the node, and the overview that they are part of.
+// conditionSource is an optional interface of a Source. It returns what a node has last told of
+// itself, nil if nothing, the concerns that include the node, and the overview that they are part
+// of.
 type conditionSource interface {
 	Condition(ctx context.Context, s *state.State, node string) (
 		*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview)
@@ -66,7 +67,8 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 	now := c.now(s)
 	for _, t := range b.Condition.GetTables() {
 		// A node that is off cannot tell of its imports.
-		b.Tables = append(b.Tables, tableRow{t, livequality.IsOverdue(t, time.UnixMilli(b.LastContactMs))})
+		b.Tables = append(b.Tables, tableRow{t,
+			livequality.IsOverdue(t, time.UnixMilli(b.LastContactMs))})
 	}
 	b.Models = nodeModels(b.Condition.GetModels(), whole, now)
 	return view{"node", "nodes", "Node " + name, b}, nil

@@ -22,7 +22,8 @@ const (
 	periodLines   = 6  // in a node's row; the node's own page has all
 )
 
-// clockSource is an optional interface of a Source. Without it, approvals end by the log's last date.
+// clockSource is an optional interface of a Source. Without it, approvals end by the log's last
+// date.
 type clockSource interface{ Now() time.Time }
 
 // officerBody is what a privacy officer has to decide or to chase, and what nodes have spent.
@@ -144,8 +145,8 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	return rows, p
 }
 
-// orderAdvice says how to close the shown orders, and counts the erasures that were answered under the
-// older rules, which are not open.
+// orderAdvice says how to close the shown orders, and counts the erasures that were answered under
+// the older rules, which are not open.
 func orderAdvice(s *state.State, shown []orderRow) []string {
 	var orders []oversight.Order
 	for _, row := range shown {

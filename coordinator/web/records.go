@@ -254,7 +254,8 @@ func summarizeRecord(rec audit.Record) string {
 		return fmt.Sprintf("%s, round %d: %s by %s",
 			rec.Job, rec.Round, plural(len(rec.Accepted), "update", "updates"), rec.Coordinator)
 	case *audit.RoundOpened:
-		return fmt.Sprintf("%s, %s round %d: %s invited", rec.Job, formatKind(choirv1.RoundKind(rec.RoundKind)),
+		return fmt.Sprintf("%s, %s round %d: %s invited", rec.Job,
+			formatKind(choirv1.RoundKind(rec.RoundKind)),
 			rec.Round, plural(len(rec.Cohort), "node", "nodes"))
 	case *audit.RootRotated:
 		summary := fmt.Sprintf("to %.16s…, for %s",

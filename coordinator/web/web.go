@@ -44,7 +44,8 @@ type Waiting interface {
 	Waiting(ctx context.Context, job string) (reason string, leftOut map[string]string)
 }
 
-// schemaFitSource is an optional interface of a Source. It says how the nodes' rows do not fit a job.
+// schemaFitSource is an optional interface of a Source. It says how the nodes' rows do not fit a
+// job.
 type schemaFitSource interface {
 	Fit(ctx context.Context, s *state.State, j *state.Job) []string
 }
@@ -55,7 +56,8 @@ type Canaries interface {
 	Canary(ctx context.Context, model string, version uint64) (*choirv1.Canary, error)
 }
 
-// fleetSource is an optional interface of a Source. It describes all nodes of a state, sorted by name.
+// fleetSource is an optional interface of a Source. It describes all nodes of a state, sorted by
+// name.
 type fleetSource interface {
 	Nodes(ctx context.Context, s *state.State) []*choirv1.NodeStatus
 }
@@ -142,7 +144,8 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	return securityHeaders(mux)
 }
 
-// securityHeaders sets the security headers of every answer. The patterns in New allow only GET and HEAD.
+// securityHeaders sets the security headers of every answer. The patterns in New allow only GET and
+// HEAD.
 func securityHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()

@@ -497,8 +497,9 @@ func TestEveryKindOfRecordIsReadable(t *testing.T) {
 
 func TestWords(t *testing.T) {
 	for got, want := range map[string]string{
-		formatNumber(0): "0", formatNumber(999): "999", formatNumber(1000): "1\u202f000", formatNumber(-1234567): "-1\u202f234\u202f567",
-		formatNumber(2.5): "2.5", formatNumber(1234.04): "1\u202f234",
+		formatNumber(0): "0", formatNumber(999): "999", formatNumber(1000): "1\u202f000",
+		formatNumber(-1234567): "-1\u202f234\u202f567",
+		formatNumber(2.5):      "2.5", formatNumber(1234.04): "1\u202f234",
 		formatDuration(30_000): "30 s", formatDuration(1500): "1.5 s", formatDuration(60_000): "1 minute",
 		formatDuration(7_200_000): "120 minutes",
 		formatDuration(1 << 63):   "9\u202f223\u202f372\u202f036\u202f854\u202f775\u202f808 ms",

@@ -83,7 +83,8 @@ func TestEpsilonByPeriod(t *testing.T) {
 	if a := r.Nodes[0]; a.Base != 0 || oversight.FormatEpsilon(a.Epsilon) != oversight.FormatEpsilon(twice) {
 		t.Errorf("%+v", a)
 	}
-	wantOnPage(t, r, "1970-01-04: "+oversight.FormatEpsilon(once), "1970-01-05: "+oversight.FormatEpsilon(twice),
+	wantOnPage(t, r, "1970-01-04: "+oversight.FormatEpsilon(once),
+		"1970-01-05: "+oversight.FormatEpsilon(twice),
 		"1970-01-06: "+oversight.FormatEpsilon(once), "A customer who returns",
 		"<td>the rows of one &#34;buyer&#34; that reached one node on one day")
 }

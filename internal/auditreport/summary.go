@@ -99,7 +99,8 @@ func (r *builder) queries() []*Job {
 func countQueries(n int) string { return format.Plural(fmt.Sprint(n), "query", "queries") }
 
 func describeJobs(names []string) string {
-	return fmt.Sprintf("%s (%s)", format.Count(len(names), "job"), oversight.JoinFirst(names, maxNamed))
+	return fmt.Sprintf("%s (%s)", format.Count(len(names), "job"), oversight.JoinFirst(names,
+		maxNamed))
 }
 
 func (r *builder) protection() Finding {

@@ -69,7 +69,9 @@ func SettingsChanges(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 
 type changeList []*choirv1.JobChange
 
-func (c *changeList) add(key, how string) { *c = append(*c, &choirv1.JobChange{Key: key, How: how}) }
+func (c *changeList) add(key, how string) {
+	*c = append(*c, &choirv1.JobChange{Key: key, How: how})
+}
 
 // compare adds the keys of a section that differ. prefix is empty, or ends with a dot.
 func (c *changeList) compare(prefix string, was, now reflect.Value) {
@@ -88,7 +90,9 @@ func (c *changeList) compare(prefix string, was, now reflect.Value) {
 	}
 }
 
-func formatChange(was, now any) string { return "from " + formatValue(was) + " to " + formatValue(now) }
+func formatChange(was, now any) string {
+	return "from " + formatValue(was) + " to " + formatValue(now)
+}
 
 // maxValueLength is the room for one value of a key, in characters.
 const maxValueLength = 120

@@ -14,7 +14,8 @@ import (
 
 func TestNarrows(t *testing.T) {
 	schema := func(low, high float64, values ...string) *schemas.Schema {
-		return &schemas.Schema{Columns: []schemas.Column{{Name: "x", Kind: schemas.Numeric, Min: low, Max: high},
+		return &schemas.Schema{Columns: []schemas.Column{{Name: "x", Kind: schemas.Numeric, Min: low,
+			Max: high},
 			{Name: "c", Kind: schemas.Category, Categories: values}}}
 	}
 	for want, now := range map[string]*schemas.Schema{

@@ -130,8 +130,8 @@ func (d *Description) inherit(start *fedavg.Settings) {
 	}
 }
 
-// withFrozen returns an architecture in which patterns say what is frozen, unless they are nil. Scale
-// layers stay frozen, because those of an imported model hold the units of inputs and label.
+// withFrozen returns an architecture in which patterns say what is frozen, unless they are nil.
+// Scale layers stay frozen, because those of an imported model hold the units of inputs and label.
 func withFrozen(a model.Architecture, patterns []string) model.Architecture {
 	if patterns == nil {
 		return a
@@ -168,7 +168,8 @@ func (d *Description) completeCohort(b Basis) {
 	}
 	minimum := uint64(max(d.MinimumCohort, mechanism.MinGroup))
 	invited, goal := minimum+(minimum+3)/4, uint64(d.Goal)
-	if goal >= minimum && goal < invited && d.OverSelection == 0 && !b.hasKey("over_selection_percent") {
+	if goal >= minimum && goal < invited && d.OverSelection == 0 &&
+		!b.hasKey("over_selection_percent") {
 		d.OverSelection = uint32(100 * (invited - goal) / goal)
 	}
 }

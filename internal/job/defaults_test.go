@@ -18,14 +18,16 @@ import (
 
 var (
 	number  = schemas.Column{Name: "number", Kind: schemas.Numeric, Max: 10}
-	channel = schemas.Column{Name: "channel", Kind: schemas.Category, Categories: []string{"a", "b", "c"}}
+	channel = schemas.Column{Name: "channel", Kind: schemas.Category, Categories: []string{"a",
+		"b", "c"}}
 	yes     = schemas.Column{Name: "yes", Kind: schemas.Boolean}
 	text    = schemas.Column{Name: "text", Kind: schemas.Text, Length: 4, Buckets: 50, Words: 1}
 	user    = schemas.Column{Name: "user", Kind: schemas.ID, Min: 1, Max: 20}
 	item    = schemas.Column{Name: "item", Kind: schemas.ID, Min: 1, Max: 9, Required: true}
 	history = schemas.Column{Name: "history", Kind: schemas.Sequence, Length: 3, Max: 9, Of: "item",
 		By: "owner"}
-	owner = schemas.Column{Name: "owner", Kind: schemas.ID, Min: 1, Max: 20, Owner: true, Required: true}
+	owner = schemas.Column{Name: "owner", Kind: schemas.ID, Min: 1, Max: 20, Owner: true,
+		Required: true}
 )
 
 // schemaOf returns a schema whose label is its last column.

@@ -17,7 +17,8 @@ import (
 // that are usual for fine-tuning.
 const (
 	tabularLearningRate = 1e-3
-	smallLearningRate   = 1e-4 // for images, and for noised gradients, which Adam follows as fast as true ones
+	// for images, and for noised gradients, which Adam follows as fast as true ones
+	smallLearningRate = 1e-4
 )
 
 // isImported reports whether the settings are those of a network that came from another program.
@@ -27,8 +28,8 @@ func isImported(s *fedavg.Settings) bool {
 	return len(layers) > 0 && (s.Inputs == schemas.InputsRaw || isFrozenScale(layers[0]))
 }
 
-// fineTuningSettings chooses the steps of a job that starts from an imported network, unless it names a
-// learning rate.
+// fineTuningSettings chooses the steps of a job that starts from an imported network, unless it
+// names a learning rate.
 func fineTuningSettings(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	if s.Local.LearningRate != 0 {
 		return s

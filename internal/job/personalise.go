@@ -39,7 +39,8 @@ func (d *Description) checkPersonalise(schema *schemas.Schema) error {
 	return d.CheckPersonalisable(schema)
 }
 
-// CheckPersonalisable returns an error if the job wants personal models of a kind that does not exist.
+// CheckPersonalisable returns an error if the job wants personal models of a kind that does not
+// exist.
 func (d *Description) CheckPersonalisable(schema *schemas.Schema) error {
 	if d.Personalises() &&
 		(!personal.SupportsSchema(schema) || !d.FamilyPart().Has(capability.Native)) {

@@ -18,8 +18,8 @@ func DefaultRounds(p fedavg.Privacy) uint64 {
 	return cmp.Or(mechanism.Of(p).Part.DefaultRounds, FixedRounds)
 }
 
-// runsPerBudget is how many runs of a recurring private job together have the rounds of a job that runs
-// once. Each starts from the last release, and many read the same row, so short ones need less
+// runsPerBudget is how many runs of a recurring private job together have the rounds of a job that
+// runs once. Each starts from the last release, and many read the same row, so short ones need less
 // noise.
 const runsPerBudget = 10
 

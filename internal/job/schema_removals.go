@@ -10,8 +10,8 @@ import (
 // maxListedRemovals is how many losses of a schema are named.
 const maxListedRemovals = 3
 
-// SchemaRemovals words the columns, values and ranges that a schema has and its successor lacks. It is
-// empty if there are none. Either may be nil.
+// SchemaRemovals words the columns, values and ranges that a schema has and its successor lacks. It
+// is empty if there are none. Either may be nil.
 func SchemaRemovals(was, now *schemas.Schema) string {
 	if was == nil || now == nil {
 		return ""

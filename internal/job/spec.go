@@ -123,9 +123,11 @@ func FromSpec(s *choirv1.JobSpec) (Description, error) {
 	return d, nil
 }
 
-// TrainerDataSchema describes the examples of trainers that have their own. choir sees none of them, and
-// takes their sums for those of classes.
-func TrainerDataSchema() *choirv1.Examples { return &choirv1.Examples{Input: []uint32{1}, Outputs: 2} }
+// TrainerDataSchema describes the examples of trainers that have their own. choir sees none of
+// them, and takes their sums for those of classes.
+func TrainerDataSchema() *choirv1.Examples {
+	return &choirv1.Examples{Input: []uint32{1}, Outputs: 2}
+}
 
 // algorithm binds the sections of the algorithm, and the window, which travels among the privacy
 // settings.

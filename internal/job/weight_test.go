@@ -20,7 +20,8 @@ func TestCoarse(t *testing.T) {
 func TestErasuresLeaveAWeightAlone(t *testing.T) {
 	for rows := int64(1); rows < 20_000; rows++ {
 		first := weight.Next(0, rows)
-		if first < rows || first > rows+max(rows/4, weight.Min) || weight.Next(first, rows-rows/3) != first {
+		if first < rows || first > rows+max(rows/4, weight.Min) ||
+			weight.Next(first, rows-rows/3) != first {
 			t.Fatalf("%d rows weigh %d, and two thirds of them %d", rows, first, weight.Next(first, rows-rows/3))
 		}
 	}

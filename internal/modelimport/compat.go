@@ -43,7 +43,8 @@ func (k *UnknownKeys) Warnings(kind string) []string {
 	return []string{fmt.Sprintf("unknown %s are ignored: %s", kind, list)}
 }
 
-// VersionWarnings returns the warning for a version, which may come from the file, outside the tested ones.
+// VersionWarnings returns the warning for a version, which may come from the file, outside the
+// tested ones.
 func VersionWarnings(format, version, tested string) string {
 	return fmt.Sprintf("%s %.30q is untested (tested: %s)", format, version, tested)
 }

@@ -6,9 +6,10 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// bufferPool is a pool of the buffers into which gRPC reads from a connection. gRPC's own pools clear
-// a buffer before each use, which costs more than the copy that follows. This one does not, because
-// gRPC always overwrites the whole buffer. Each server and each connection has its own pool.
+// bufferPool is a pool of the buffers into which gRPC reads from a connection. gRPC's own pools
+// clear a buffer before each use, which costs more than the copy that follows. This one does not,
+// because gRPC always overwrites the whole buffer. Each server and each connection has its own
+// pool.
 type bufferPool []*sizeClass
 
 type sizeClass struct {

@@ -23,14 +23,15 @@ func Dial(address string, dial Dialer, config *tls.Config,
 	options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	c := &dialRecorder{}
 	return grpc.NewClient("passthrough:///"+address, append([]grpc.DialOption{
-		grpc.WithChainUnaryInterceptor(c.unary, withTimeoutMessage), grpc.WithChainStreamInterceptor(c.stream),
+		grpc.WithChainUnaryInterceptor(c.unary, withTimeoutMessage),
+		grpc.WithChainStreamInterceptor(c.stream),
 		grpc.WithContextDialer(c.watch(dial)),
 		grpc.WithTransportCredentials(recordingCredentials{credentials.NewTLS(config), c}),
 	}, options...)...)
 }
 
-// dialRecorder records why the last attempt to connect failed, because gRPC's errors have only its own
-// text about it.
+// dialRecorder records why the last attempt to connect failed, because gRPC's errors have only its
+// own text about it.
 type dialRecorder struct {
 	mu      sync.Mutex // guards failure
 	failure error      // nil if it succeeded
@@ -93,7 +94,8 @@ func (c *dialRecorder) withCause(err error) error {
 	return remoteError{s}
 }
 
-func (c *dialRecorder) unary(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
+func (c *dialRecorder) unary(ctx context.Context, method string, req, reply any,
+	conn *grpc.ClientConn,
 	call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	return c.withCause(call(ctx, method, req, reply, conn, opts...))
 }
@@ -113,5 +115,9 @@ type causeStream struct {
 	connector *dialRecorder
 }
 
-func (s *causeStream) SendMsg(m any) error { return s.connector.withCause(s.ClientStream.SendMsg(m)) }
-func (s *causeStream) RecvMsg(m any) error { return s.connector.withCause(s.ClientStream.RecvMsg(m)) }
+func (s *causeStream) SendMsg(m any) error {
+	return s.connector.withCause(s.ClientStream.SendMsg(m))
+}
+func (s *causeStream) RecvMsg(m any) error {
+	return s.connector.withCause(s.ClientStream.RecvMsg(m))
+}

@@ -17,8 +17,8 @@ import (
 // client has already finished its side of the handshake.
 var ErrClosed = errors.New("the server closed the connection")
 
-// NoResponseError is the error of a call that no server answered, with gRPC's code. It wraps ErrClosed,
-// or the error in the server's certificate, or nothing if the network was the cause.
+// NoResponseError is the error of a call that no server answered, with gRPC's code. It wraps
+// ErrClosed, or the error in the server's certificate, or nothing if the network was the cause.
 type NoResponseError struct {
 	status *status.Status
 	cause  error
@@ -80,7 +80,9 @@ func (o *callTracker) HandleRPC(_ context.Context, event stats.RPCStats) {
 func (*callTracker) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }
 
 // TagConn does nothing.
-func (*callTracker) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (*callTracker) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
+	return ctx
+}
 
 // HandleConn does nothing.
 func (*callTracker) HandleConn(context.Context, stats.ConnStats) {}

@@ -92,8 +92,8 @@ func HasCode(err error, code codes.Code) bool {
 	return false
 }
 
-// RemoteError returns the error with the text of the other end only, without what gRPC adds to it. Code
-// and reason stay.
+// RemoteError returns the error with the text of the other end only, without what gRPC adds to it.
+// Code and reason stay.
 func RemoteError(err error) error {
 	s := status.Convert(err)
 	// The message of a wrapped error includes what the caller has added.
@@ -109,7 +109,8 @@ type remoteError struct{ status *status.Status }
 func (s remoteError) Error() string              { return s.status.Message() }
 func (s remoteError) GRPCStatus() *status.Status { return s.status }
 
-// RetryAfterError returns the error of a busy server: the caller keeps its connection, and calls again after d.
+// RetryAfterError returns the error of a busy server: the caller keeps its connection, and calls
+// again after d.
 func RetryAfterError(d time.Duration, text string) error {
 	s := status.New(codes.ResourceExhausted, text)
 	if with, err := s.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(d)}); err == nil {

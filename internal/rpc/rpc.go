@@ -26,9 +26,10 @@ const (
 	writeBufferSize = 128 << 10
 )
 
-// keepaliveParams lets a client notice within a minute that the other end of a connection is gone; TCP alone
-// needs a quarter of an hour. The client sends pings only during calls, so idle connections cost
-// nothing. A coordinator disconnects clients that ping more often than every 30 seconds.
+// keepaliveParams lets a client notice within a minute that the other end of a connection is gone;
+// TCP alone needs a quarter of an hour. The client sends pings only during calls, so idle
+// connections cost nothing. A coordinator disconnects clients that ping more often than every 30
+// seconds.
 var keepaliveParams = keepalive.ClientParameters{Time: 40 * time.Second, Timeout: 10 * time.Second}
 
 // ServerOptions returns the options for every gRPC server.
@@ -47,13 +48,14 @@ func ClientOptions() []grpc.DialOption {
 		grpc.WithInitialConnWindowSize(connWindow))
 }
 
-// EdgeClientOptions is Client for a line that may be slow. Its windows start at 64 KiB and follow the line,
-// so that answers do not queue behind a megabyte of a download.
+// EdgeClientOptions is Client for a line that may be slow. Its windows start at 64 KiB and follow
+// the line, so that answers do not queue behind a megabyte of a download.
 func EdgeClientOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		experimental.WithBufferPool(newBufferPool()),
 		grpc.WithReadBufferSize(readBufferSize), grpc.WithWriteBufferSize(writeBufferSize),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(newCodec())), grpc.WithKeepaliveParams(keepaliveParams),
+		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(newCodec())),
+		grpc.WithKeepaliveParams(keepaliveParams),
 	}
 }
 

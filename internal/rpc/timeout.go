@@ -9,10 +9,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// withTimeoutMessage replaces the error of a call that reached its deadline by one that says how long the call
-// waited. gRPC has several texts for this, depending on which end noticed first. The code stays
-// codes.DeadlineExceeded. An error with that code that came before the deadline is the other end's,
-// and stays as it is.
+// withTimeoutMessage replaces the error of a call that reached its deadline by one that says how
+// long the call waited. gRPC has several texts for this, depending on which end noticed first. The
+// code stays codes.DeadlineExceeded. An error with that code that came before the deadline is the
+// other end's, and stays as it is.
 func withTimeoutMessage(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn,
 	call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	deadline, bounded := ctx.Deadline()

@@ -10,8 +10,8 @@ import (
 // maxRecordBytes is the most that one TLS record carries.
 const maxRecordBytes = 16 << 10
 
-// RecordBatcher lies under a TLS connection, and passes the records of one write on together. Package tls
-// makes a system call for each, and each call wakes the reader.
+// RecordBatcher lies under a TLS connection, and passes the records of one write on together.
+// Package tls makes a system call for each, and each call wakes the reader.
 type RecordBatcher struct {
 	net.Conn
 	pendingBytes atomic.Int64 // plain bytes of the write under way; the records are longer

@@ -21,7 +21,8 @@ const SpareDir = "spare"
 // ErrLost says that a file existed, and that neither it nor its spare is sound.
 var ErrLost = errors.New("is damaged or missing, and has no sound spare")
 
-// Mirrored is a file with a spare copy. It need not exist. Calls for one file must not be concurrent.
+// Mirrored is a file with a spare copy. It need not exist. Calls for one file must not be
+// concurrent.
 type Mirrored struct {
 	Dir  string // the node's
 	Name string // a path in Dir; its last element is authenticated with the contents

@@ -24,8 +24,8 @@ type Repair struct {
 	Time time.Time `json:"time"` // by the machine's clock
 }
 
-// RecordRepair records how a file of a node's directory was mended. A full disk loses only the note. Files
-// are mended before the node knows its own time, so notes go by the machine's clock.
+// RecordRepair records how a file of a node's directory was mended. A full disk loses only the
+// note. Files are mended before the node knows its own time, so notes go by the machine's clock.
 func RecordRepair(dir, file, how string) {
 	notes := filepath.Join(dir, RepairsDir)
 	note, err := json.Marshal(Repair{filepath.ToSlash(file), how, time.Now().UTC()})

@@ -15,8 +15,8 @@ import (
 // The newest major versions of the libraries that have written testdata.
 const newestTransformers, newestSentenceTransformers = 5, 6
 
-// CompatibilityWarnings returns warnings about the versions and the unknown keys of a folder's JSON files. Each
-// begins with the file's name. Files that cannot be read are for Convert to report.
+// CompatibilityWarnings returns warnings about the versions and the unknown keys of a folder's JSON
+// files. Each begins with the file's name. Files that cannot be read are for Convert to report.
 func CompatibilityWarnings(folder fs.FS) (warnings []string) {
 	all := maps.Clone(knownKeys)
 	var modules []struct{ Path string }

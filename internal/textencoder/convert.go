@@ -39,8 +39,8 @@ func Convert(folder fs.FS, p Precision) ([]byte, error) {
 	return w.file()
 }
 
-// weightConverter turns the tensors of transformers' BertModel into those of a file. It keeps the first
-// error.
+// weightConverter turns the tensors of transformers' BertModel into those of a file. It keeps the
+// first error.
 type weightConverter struct {
 	*encoderConfig
 	from map[string]safetensors.Tensor

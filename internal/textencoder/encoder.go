@@ -1,5 +1,5 @@
-// Package textencoder runs a frozen pretrained text encoder of the BERT kind (Devlin et al. 2019), as
-// sentence-transformers does (Reimers and Gurevych 2019).
+// Package textencoder runs a frozen pretrained text encoder of the BERT kind (Devlin et al. 2019),
+// as sentence-transformers does (Reimers and Gurevych 2019).
 //
 //	file, err := encoder.Convert(os.DirFS(folder), encoder.Int8)
 //	e, err := encoder.Open(file)
@@ -133,8 +133,9 @@ func open(file []byte) (*Encoder, error) {
 		return nil, err
 	}
 	named := safetensors.ByName(f.Tensors)
-	e.tokeniser, err = tokens.New(e.tokeniserConfig(), tokens.Tables{Pieces: named["tokens.pieces"].Body,
-		Entries: named["tokens.entries"].Body, Charsmap: named["tokens.charsmap"].Body}, e.IDs)
+	e.tokeniser, err = tokens.New(e.tokeniserConfig(),
+		tokens.Tables{Pieces: named["tokens.pieces"].Body,
+			Entries: named["tokens.entries"].Body, Charsmap: named["tokens.charsmap"].Body}, e.IDs)
 	if err != nil {
 		return nil, err
 	}
@@ -152,8 +153,8 @@ func (e *Encoder) Width() int { return e.Dim }
 // MaxTokens is the largest number of tokens that the encoder reads of a text.
 func (e *Encoder) MaxTokens() int { return e.Tokens }
 
-// MemoryBytes is the most that one call of Encode takes, in bytes, beside the file. The encoder keeps
-// that memory for as many calls as have run at once.
+// MemoryBytes is the most that one call of Encode takes, in bytes, beside the file. The encoder
+// keeps that memory for as many calls as have run at once.
 func (e *Encoder) MemoryBytes() int64 {
 	return scratchBytes(&e.encoderConfig, max(e.Tokens, chunkTokens)) + tokeniserBytes
 }

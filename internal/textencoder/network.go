@@ -50,7 +50,8 @@ func (n *network) run(d *encoderConfig, ids []int32, s *scratch) []float32 {
 		}
 		selfAttention(len(ids), d, s)
 		for t := 0; t < len(ids); t += chunkTokens {
-			b.feedForward(x[t*d.Dim:min(t+chunkTokens, len(ids))*d.Dim], matrix(s.qkv[3*t*d.Dim:], 3*d.Dim), d, s)
+			b.feedForward(x[t*d.Dim:min(t+chunkTokens, len(ids))*d.Dim], matrix(s.qkv[3*t*d.Dim:], 3*d.Dim),
+				d, s)
 		}
 	}
 	return x
@@ -95,7 +96,8 @@ func (l *dense) apply(y []float32, x kernel.Matrix, rows int, s *scratch) {
 		return
 	}
 	for i := range rows {
-		s.scales[i] = kernel.QuantiseRow(s.quantised[i*kernel.Int8Stride(k):][:k], x.Data[i*x.Stride:][:k])
+		s.scales[i] = kernel.QuantiseRow(s.quantised[i*kernel.Int8Stride(k):][:k],
+			x.Data[i*x.Stride:][:k])
 	}
 	l.Apply(matrix(y, n), s.quantised, s.scales[:rows], kernel.Identity)
 }

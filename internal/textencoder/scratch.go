@@ -6,7 +6,8 @@ import (
 	"choir.example/model/kernel"
 )
 
-// chunkTokens is the number of tokens that are computed together, once all have their keys and values.
+// chunkTokens is the number of tokens that are computed together, once all have their keys and
+// values.
 const chunkTokens = 64
 
 // scratch is the memory for one text of up to so many tokens.
@@ -58,8 +59,8 @@ func (s *scratch) reserve(d *encoderConfig, n int) {
 	}
 }
 
-// scratchPool keeps the scratches that are not in use. A sync.Pool would keep one for each processor,
-// even for a single caller.
+// scratchPool keeps the scratches that are not in use. A sync.Pool would keep one for each
+// processor, even for a single caller.
 type scratchPool struct {
 	mu   sync.Mutex // guards free
 	free []*scratch

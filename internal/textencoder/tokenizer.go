@@ -58,7 +58,8 @@ func (d *encoderConfig) readTokeniser(folder fs.FS) (tables tokens.Tables, _ err
 	return tables, nil
 }
 
-// tokeniserConfig returns the tokeniser's settings, with those of the other files that override them.
+// tokeniserConfig returns the tokeniser's settings, with those of the other files that override
+// them.
 func (d *encoderConfig) tokeniserConfig() tokens.Config {
 	c := d.Tokeniser
 	c.LowerFirst = d.Lower

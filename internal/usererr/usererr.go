@@ -1,5 +1,5 @@
-// Package usererr has errors that tell the user what to do. A command prints the hint of an error on
-// a line of its own, so code below the commands can give advice without printing anything.
+// Package usererr has errors that tell the user what to do. A command prints the hint of an error
+// on a line of its own, so code below the commands can give advice without printing anything.
 //
 //	return usererr.WithHint(err, "add --force to overwrite the file")
 package usererr

@@ -51,8 +51,8 @@ func statistics(t *testing.T, schema string, sums ...int64) *schemas.Statistics 
 
 const visits = `{"name":"visits","columns":[{"name":"age","kind":"numeric","min":0,"max":100},{"name":"day","kind":"category","categories":["Mon","Tue"]},{"name":"member","kind":"boolean"},{"name":"bought","kind":"boolean"}],"label":"bought","unit":"visit"}`
 
-// defaults returns the statistics of 100 visits: ages around 50 with deviation 20, six out of ten on a
-// Monday, thirty by members, twenty with a purchase.
+// defaults returns the statistics of 100 visits: ages around 50 with deviation 20, six out of ten
+// on a Monday, thirty by members, twenty with a purchase.
 func defaults(t *testing.T) *schemas.Statistics {
 	t.Helper()
 	const g = schemas.StatGrid

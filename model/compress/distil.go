@@ -136,7 +136,8 @@ func distil(
 	return student, nil
 }
 
-// studentTemplate returns a teacher's student without network and parameters, and the shape of its input.
+// studentTemplate returns a teacher's student without network and parameters, and the shape of its
+// input.
 func studentTemplate(teacher *model.Model) (_ *model.Model, input []int, err error) {
 	m := *teacher
 	m.Quantised, m.Variant = nil, model.VariantStudent
@@ -285,8 +286,8 @@ func canUndoTemperature(network *model.Network) bool {
 	return last.Kind == "dense" && last.Activation == ""
 }
 
-// undoTemperature undoes the temperature: the student learnt logits that were divided by it, so its output
-// layer is multiplied by it.
+// undoTemperature undoes the temperature: the student learnt logits that were divided by it, so its
+// output layer is multiplied by it.
 func undoTemperature(network *model.Network, params []float32, temperature float32) {
 	if temperature == 1 {
 		return

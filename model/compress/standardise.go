@@ -18,8 +18,9 @@ type inputScale struct{ mean, size float32 }
 
 var unitScale = inputScale{0, 1}
 
-// withStandardisedInputs returns a network that computes the same as the model's, but standardises raw inputs
-// before each dense layer that reads them. Any other model keeps its network and parameters.
+// withStandardisedInputs returns a network that computes the same as the model's, but standardises
+// raw inputs before each dense layer that reads them. Any other model keeps its network and
+// parameters.
 func withStandardisedInputs(m *model.Model) (*model.Network, []float32, error) {
 	if m.Schema == nil || m.Schema.Inputs() != schemas.InputsRaw || len(m.Params) != m.Network.Size() {
 		return m.Network, m.Params, nil

@@ -24,7 +24,8 @@ func rawModel(t *testing.T) (*model.Model, []schemas.Row) {
 	}
 	rng, rows := rand.New(rand.NewPCG(1, 2)), make([]schemas.Row, 500)
 	for i := range rows {
-		rows[i] = schemas.Row{200_000 * rng.Float64(), float64(i % 2), .01 * rng.Float64(), float64(i % 3)}
+		rows[i] = schemas.Row{200_000 * rng.Float64(), float64(i % 2), .01 * rng.Float64(),
+			float64(i % 3)}
 	}
 	m := &model.Model{Name: "s", Variant: model.VariantFloat32, Schema: s}
 	if m.Statistics, err = schemas.NewStatistics(s, schemas.Collect(s, rows)); err != nil {

@@ -68,7 +68,8 @@ func generate(m *model.Model, prefix string) (Files, error) {
 			"change its unit in the schema, and train again")
 	}
 	header := declarations(m, fields, p.stack)
-	return Files{Source: withPrefix(header+p.definitions(), prefix), Header: withPrefix(header, prefix)}, nil
+	return Files{Source: withPrefix(header+p.definitions(), prefix), Header: withPrefix(header,
+		prefix)}, nil
 }
 
 // unsupported returns the error for a model that has no C form.

@@ -23,7 +23,8 @@ func (p *program) dense(l layer) vector {
 		})
 		return y
 	}
-	weights, mask := p.sparse(selectIndices(w.Weights, func(at int) bool { return !x.isZero(at % len(used)) }))
+	weights, mask := p.sparse(selectIndices(w.Weights,
+		func(at int) bool { return !x.isZero(at % len(used)) }))
 	p.stack += len(used)
 	rounded := y.name + "_rounded"
 	p.emit("int8_t %s[%d];", rounded, len(used))

@@ -25,9 +25,10 @@ func must[T any](v T, err error) T {
 
 var (
 	boolean = schemas.Column{Name: "y", Kind: schemas.Boolean}
-	classes = schemas.Column{Name: "y", Kind: schemas.Category, Categories: []string{"a", "b", "größer"}}
-	number  = schemas.Column{Name: "y", Kind: schemas.Numeric, Min: -5, Max: 20}
-	amount  = schemas.Column{Name: "y", Kind: schemas.Numeric, Max: 1e5, LongTail: true}
+	classes = schemas.Column{Name: "y", Kind: schemas.Category, Categories: []string{"a", "b",
+		"größer"}}
+	number = schemas.Column{Name: "y", Kind: schemas.Numeric, Min: -5, Max: 20}
+	amount = schemas.Column{Name: "y", Kind: schemas.Numeric, Max: 1e5, LongTail: true}
 
 	plainColumns = []schemas.Column{
 		{Name: "pages", Kind: schemas.Numeric, Min: -3, Max: 50, Required: true},
@@ -35,7 +36,8 @@ var (
 		{Name: "stamp", Kind: schemas.Numeric, Min: 1.7e9, Max: 1.7e9 + 9}, // too fine for float32
 		{Name: "at", Kind: schemas.Time},
 		{Name: "new", Kind: schemas.Boolean},
-		{Name: "city", Kind: schemas.Category, Categories: strings.Fields("Ulm U Ulmen Köln a b c d e f")},
+		{Name: "city", Kind: schemas.Category,
+			Categories: strings.Fields("Ulm U Ulmen Köln a b c d e f")},
 		{Name: "tag", Kind: schemas.Category, Categories: []string{"x", "y"}, Open: true},
 	}
 	idColumns = []schemas.Column{
@@ -47,7 +49,8 @@ var (
 )
 
 func schemaOf(label schemas.Column, columns ...[]schemas.Column) *schemas.Schema {
-	s := &schemas.Schema{Name: "shop", Unit: "visit", Label: label.Name, Columns: []schemas.Column{label}}
+	s := &schemas.Schema{Name: "shop", Unit: "visit", Label: label.Name,
+		Columns: []schemas.Column{label}}
 	for _, some := range columns {
 		s.Columns = append(s.Columns, some...)
 	}
@@ -188,7 +191,9 @@ func imported(t *testing.T, name string) *model.Model {
 // models returns models of all views, families, labels and variants.
 func models(t *testing.T) map[string]*model.Model {
 	plain := func(label schemas.Column) *schemas.Schema { return schemaOf(label, plainColumns) }
-	mixed := func(label schemas.Column) *schemas.Schema { return schemaOf(label, idColumns, plainColumns) }
+	mixed := func(label schemas.Column) *schemas.Schema {
+		return schemaOf(label, idColumns, plainColumns)
+	}
 	small := schemaOf(number, plainColumns[:1], plainColumns[3:]) // raw inputs are not scaled
 	all := map[string]*model.Model{
 		"standard":      newModel(plain(boolean), schemas.InputsStandard, perceptron),

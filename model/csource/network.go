@@ -42,8 +42,8 @@ var layerKinds = map[string]func(p *program, l layer) vector{
 // channels returns the length of the last axis of input i.
 func (l layer) channels(i int) int { return l.shapes[i][len(l.shapes[i])-1] }
 
-// forEachPosition calls add once, inside a loop over the positions of x if it has several. add gets the
-// parts of y and x at one position.
+// forEachPosition calls add once, inside a loop over the positions of x if it has several. add gets
+// the parts of y and x at one position.
 func (p *program) forEachPosition(positions int, y, x vector, add func(y, x vector)) {
 	if positions == 1 {
 		add(y, x)

@@ -97,7 +97,8 @@ func TestPythonFeedsExports(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m, r := all[name], run{File: filepath.Join(t.TempDir(), "model.onnx")}
 		// These need no option, because they read a missing boolean as false.
-		option := m.Schema.Inputs() != schemas.InputsStandard && name != "raw" && name != "a gap in numeric"
+		option := m.Schema.Inputs() != schemas.InputsStandard && name != "raw" &&
+			name != "a gap in numeric"
 		file := must(m.ONNXWith(model.ONNXOptions{MissingBooleans: option}))
 		if err := os.WriteFile(r.File, file, 0o600); err != nil {
 			t.Fatal(err)

@@ -33,7 +33,8 @@ func (g *flatTrees) add(n *trees.Node) {
 	case n.MissingRight:
 		read++
 	}
-	g.rightOffsets, g.inputs, g.conditions = append(g.rightOffsets, 0), append(g.inputs, read), append(g.conditions, test)
+	g.rightOffsets, g.inputs, g.conditions = append(g.rightOffsets, 0), append(g.inputs,
+		read), append(g.conditions, test)
 	if n.Left != nil {
 		g.add(n.Left)
 		g.rightOffsets[at] = len(g.rightOffsets) - at
@@ -80,7 +81,8 @@ func (p *program) boosted(m *model.Model, x vector) (vector, error) {
 		g.add(root)
 	}
 	y := p.zeros(m.Network.Outputs())
-	p.emit(walkBoosted, len(roots), indices(p, roots), indices(p, g.rightOffsets), indices(p, g.inputs),
+	p.emit(walkBoosted, len(roots), indices(p, roots), indices(p, g.rightOffsets),
+		indices(p, g.inputs),
 		indices(p, g.conditions), x.name, firstSet, p.bytes(g.sets), y.name, p.floats(g.values), y.len)
 	return y, nil
 }
@@ -103,7 +105,8 @@ func (p *program) forest(m *model.Model, x vector) (vector, error) {
 	p.stack += 8 * f.Sums
 	p.emit("double sums[%d];", f.Sums)
 	p.emit("for (long i = 0; i < %d; i++) sums[i] = %s[i];", f.Sums, p.floats(f.Base))
-	p.emit(walkForest, f.Trees, indices(p, f.Roots), indices(p, f.Children), x.name, indices(p, f.SplitInputs),
+	p.emit(walkForest, f.Trees, indices(p, f.Roots), indices(p, f.Children), x.name,
+		indices(p, f.SplitInputs),
 		p.floats(f.Thresholds), f.Width, indices(p, f.Targets), p.floats(f.Values))
 	if f.Link == forest.MeanLogit {
 		p.emit("double mean = 0;")
@@ -114,6 +117,7 @@ func (p *program) forest(m *model.Model, x vector) (vector, error) {
 			strings.ReplaceAll(f.Link, "-", "_"))
 	}
 	y := p.vector(f.Outputs)
-	p.emit("$mix(%s, %d, sums, %d, %s, %s);", y.name, y.len, f.Sums, p.floats(f.Mix), p.floats(f.Shift))
+	p.emit("$mix(%s, %d, sums, %d, %s, %s);", y.name, y.len, f.Sums, p.floats(f.Mix),
+		p.floats(f.Shift))
 	return y, nil
 }

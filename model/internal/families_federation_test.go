@@ -64,7 +64,8 @@ func TestANewFamilyIsServed(t *testing.T) {
 			return node.Observer{Released: func(string, uint64, string) { released <- name }}
 		}}
 	for _, train := range [][]schemas.Row{rows(2, 10), rows(3, 30), rows(15, 40)} {
-		cfg.Parts = append(cfg.Parts, datasets.Parts{Train: train, Validation: rows(2, 8), Held: rows(1, 2)})
+		cfg.Parts = append(cfg.Parts, datasets.Parts{Train: train, Validation: rows(2, 8),
+			Held: rows(1, 2)})
 	}
 	f := must[*federation.Federation](t)(federation.Start(testseed.Context(t), cfg))
 	defer f.Close()

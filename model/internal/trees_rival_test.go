@@ -131,7 +131,8 @@ func cpuSeconds() float64 {
 }
 
 // trained returns trees after some rounds on rows in one place.
-func trained(t testing.TB, s *schemas.Schema, rows []schemas.Row, h model.Head, a model.Architecture,
+func trained(t testing.TB, s *schemas.Schema, rows []schemas.Row, h model.Head,
+	a model.Architecture,
 	rounds int) *model.Model {
 	t.Helper()
 	s, a.Name = must[*schemas.Schema](t)(s.WithInputs(schemas.InputsBins)), model.TreesName

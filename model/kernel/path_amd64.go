@@ -47,7 +47,8 @@ var avx2 = &path{
 		maxPoolAVX2(&dst[0], &src[0], p.Columns, p.Channels, p.Kernel, 4*p.Step, 4*p.Width)
 	},
 	routePool: func(dst, grad, src, top []float32, p Pool, add bool) {
-		routePoolAVX2(&dst[0], &grad[0], &src[0], &top[0], boolToInt(add), p.Columns, p.Channels, p.Kernel,
+		routePoolAVX2(&dst[0], &grad[0], &src[0], &top[0], boolToInt(add), p.Columns, p.Channels,
+			p.Kernel,
 			4*p.Step, 4*p.Width)
 	},
 	relu:        reluAVX2,

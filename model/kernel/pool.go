@@ -30,7 +30,8 @@ func RoutePool(dst, grad, src, top []float32, p Pool, add bool) {
 	p.check(len(top), len(dst))
 	for lo, part := 0, p.part(); lo < p.Columns; lo += part.Columns {
 		part.Columns = min(part.Columns, p.Columns-lo)
-		active.routePool(dst[lo*p.Step:], grad[lo*p.Channels:], src[lo*p.Step:], top[lo*p.Channels:], part,
+		active.routePool(dst[lo*p.Step:], grad[lo*p.Channels:], src[lo*p.Step:],
+			top[lo*p.Channels:], part,
 			add)
 	}
 }

@@ -189,8 +189,8 @@ func NT(dst, a, b Matrix, m, n, k int, beta float32, scratch []float32) {
 type tileNT func(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride, k,
 	count int)
 
-// productByDots computes dst = a·bᵀ as dot products, and transposes nothing. This is best if a has too
-// few rows to fill the vectors of transposedLeft.
+// productByDots computes dst = a·bᵀ as dot products, and transposes nothing. This is best if a has
+// too few rows to fill the vectors of transposedLeft.
 func productByDots(dst, a, b Matrix, m, n, k int, add bool) {
 	for i := 0; i < m && !add; i++ {
 		clear(dst.Data[i*dst.Stride:][:n])
@@ -268,7 +268,8 @@ func AddColumnSums(dst, x []float32, m, n int, alpha float32) {
 		return
 	}
 	Matrix{x, n}.checkLength("x", m, n)
-	active.product(product{dst: dst[:n], dstStride: n, a: onesRow[:], b: x, bStride: n, m: 1, n: n, k: m,
+	active.product(product{dst: dst[:n], dstStride: n, a: onesRow[:], b: x, bStride: n, m: 1,
+		n: n, k: m,
 		alpha: alpha, add: true})
 }
 

@@ -94,8 +94,8 @@ func (p *product) flags() int {
 	return flags
 }
 
-// fullVectors is the number of whole vectors in the tiles at each index of a table's row. Those at 0 and
-// 2 have an additional vector with a mask.
+// fullVectors is the number of whole vectors in the tiles at each index of a table's row. Those at
+// 0 and 2 have an additional vector with a mask.
 var fullVectors = [6]int{0, 1, 1, 2, 4, 8}
 
 // masked reports whether the tile at index w has a masked vector.

@@ -55,8 +55,9 @@ func Load(file []byte) (*Release, error) {
 	if m, err = m.Native(); err != nil {
 		return nil, err
 	}
-	r := &Release{Name: m.Name, Variant: m.Variant, model: m, noHoldings: schemas.NewHoldings(m.Schema, nil),
-		Labels: slices.Clone(m.Schema.LabelColumn().Categories), Image: m.Schema.ImageInput()}
+	r := &Release{Name: m.Name, Variant: m.Variant, model: m,
+		noHoldings: schemas.NewHoldings(m.Schema, nil),
+		Labels:     slices.Clone(m.Schema.LabelColumn().Categories), Image: m.Schema.ImageInput()}
 	if r.release, err = predictor.New(m); err != nil {
 		return nil, err
 	}

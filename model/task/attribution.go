@@ -78,8 +78,8 @@ func occlusionReasons(p Predictor, s *schemas.Schema, outputs int, x, blank []fl
 	return names
 }
 
-// blankFeatures returns the inputs of a row without values. A missing value has a bin of its own, and
-// can be a reason. NaN has none, so a model of bins averages over all of them.
+// blankFeatures returns the inputs of a row without values. A missing value has a bin of its own,
+// and can be a reason. NaN has none, so a model of bins averages over all of them.
 func blankFeatures(s *schemas.Schema) []float32 {
 	blank := make([]float32, s.Features())
 	for i, b := range s.Bins() {

@@ -24,8 +24,8 @@ func newMulticlassTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 	return multiclassTask{label.Categories}, nil
 }
 
-// confidenceBins is the number of bins, of equal width, for how sure a model is: the probability of the
-// class that it names.
+// confidenceBins is the number of bins, of equal width, for how sure a model is: the probability of
+// the class that it names.
 const confidenceBins = 100
 
 // The sums of a category are, one after the other: for each class the examples that the model named
@@ -39,7 +39,8 @@ func sumsOfCategory(sums []int64) (s categorySums) {
 	for _, part := range []struct {
 		into *[]int64
 		n    int
-	}{{&s.truePositives, classes}, {&s.f1Denominators, classes}, {&s.examples, confidenceBins}, {&s.correct, confidenceBins},
+	}{{&s.truePositives, classes}, {&s.f1Denominators, classes}, {&s.examples, confidenceBins},
+		{&s.correct, confidenceBins},
 		{&s.confidence, confidenceBins}} {
 		*part.into, sums = sums[:part.n:part.n], sums[part.n:]
 	}
@@ -70,8 +71,8 @@ func (multiclassTask) Measure(outputs, y []float32) model.Evaluation {
 	return e
 }
 
-// argmaxProbability writes the probability of each class to p, and returns the first most probable class with
-// its probability. The probability is 0 if the outputs give none.
+// argmaxProbability writes the probability of each class to p, and returns the first most probable
+// class with its probability. The probability is 0 if the outputs give none.
 func argmaxProbability(outputs []float32, p []float64) (class int, sure float64) {
 	top, sum := slices.Max(outputs), 0.0
 	for c, z := range outputs {
@@ -101,7 +102,8 @@ func (multiclassTask) Check(e *model.Evaluation, limit int64) error {
 		return nil
 	}
 	if n := len(e.Sums) - 3*confidenceBins; n < 4 || n%2 != 0 {
-		return fmt.Errorf("%d further sums, want two for each class and %d", len(e.Sums), 3*confidenceBins)
+		return fmt.Errorf("%d further sums, want two for each class and %d", len(e.Sums),
+			3*confidenceBins)
 	}
 	if slices.Min(e.Sums) < 0 {
 		return errors.New("further sums below 0")
@@ -109,7 +111,8 @@ func (multiclassTask) Check(e *model.Evaluation, limit int64) error {
 	s := sumsOfCategory(e.Sums)
 	for i, n := range s.examples {
 		if n > e.Examples || s.correct[i] > n || s.confidence[i] > n<<20 {
-			return fmt.Errorf("bin %d of %d: %d answers, %d right, sureness %d", i+1, confidenceBins, n, s.correct[i],
+			return fmt.Errorf("bin %d of %d: %d answers, %d right, sureness %d", i+1, confidenceBins, n,
+				s.correct[i],
 				s.confidence[i])
 		}
 	}
@@ -190,8 +193,8 @@ func (s *categorySums) coveredPart() (want int64, bin int, above int64) {
 	return want, bin, above
 }
 
-// accuracyAtCoverage is the accuracy of the surest 80 %. Of the bin in which they end, it counts the same
-// share of right answers as of examples.
+// accuracyAtCoverage is the accuracy of the surest 80 %. Of the bin in which they end, it counts
+// the same share of right answers as of examples.
 func accuracyAtCoverage(s *categorySums) int64 {
 	want, bin, above := s.coveredPart()
 	right := all(s.correct[bin+1:]) * 1e6

@@ -13,9 +13,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// nextItemTask is the task of a label of kind id: which item comes next for somebody with a history. A
-// model has a score for each id up to the largest. Ranks and answers leave out the items that the
-// owner has, unless the model offers repeats.
+// nextItemTask is the task of a label of kind id: which item comes next for somebody with a
+// history. A model has a score for each id up to the largest. Ranks and answers leave out the items
+// that the owner has, unless the model offers repeats.
 type nextItemTask struct {
 	label    *schemas.Column // nil if only sums are judged
 	from, to int             // where the history lies among the features
@@ -27,17 +27,20 @@ type nextItemTask struct {
 const defaultTopK = 10
 
 // ndcgDiscounts are 1/log2(1+rank) in millionths, for each rank from 1.
-var ndcgDiscounts = [defaultTopK]int64{1_000_000, 630_930, 500_000, 430_677, 386_853, 356_207, 333_333, 315_465,
+var ndcgDiscounts = [defaultTopK]int64{1_000_000, 630_930, 500_000, 430_677, 386_853, 356_207,
+	333_333, 315_465,
 	301_030, 289_065}
 
-// newNextItemTask returns the task of a schema whose label is an id, or says what its history lacks.
+// newNextItemTask returns the task of a schema whose label is an id, or says what its history
+// lacks.
 func newNextItemTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 	label, features := s.LabelColumn(), s.FeatureColumns()
 	from := slices.IndexFunc(features, func(c schemas.Column) bool { return c.Of == label.Name })
 	switch {
 	case from < 0:
 		return newNextItemTaskFromRows(label, features)
-	case !slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time }):
+	case !slices.ContainsFunc(s.Columns,
+		func(c schemas.Column) bool { return c.Kind == schemas.Time }):
 		return nil, fmt.Errorf("label %s is predicted from the history %s, which needs an order; want a column of kind time",
 			label.Name, features[from].Name)
 	}
@@ -50,11 +53,12 @@ func newNextItemTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 				features[from].Name, c.Name)
 		}
 	}
-	return nextItemTask{label: label, from: from, to: from + features[from].Length, k: defaultTopK}, nil
+	return nextItemTask{label: label, from: from, to: from + features[from].Length, k: defaultTopK},
+		nil
 }
 
-// newNextItemTaskFromRows returns the task of a schema whose rows hold their histories. The history is the
-// one sequence with the label's max.
+// newNextItemTaskFromRows returns the task of a schema whose rows hold their histories. The history
+// is the one sequence with the label's max.
 func newNextItemTaskFromRows(label *schemas.Column, features []schemas.Column) (Task, error) {
 	isHistory := func(c schemas.Column) bool {
 		return c.Kind == schemas.Sequence && c.Of == "" && c.Max == label.Max
@@ -138,7 +142,8 @@ func (nextItemTask) Check(e *model.Evaluation, limit int64) error {
 	case e.Correct == 0 && len(e.Sums) == 0: // a sum over nodes drops counts that are all 0
 		return nil
 	case len(e.Sums) != len(ndcgDiscounts):
-		return fmt.Errorf("%d further sums, want one for each rank up to %d", len(e.Sums), len(ndcgDiscounts))
+		return fmt.Errorf("%d further sums, want one for each rank up to %d", len(e.Sums),
+			len(ndcgDiscounts))
 	case slices.Min(e.Sums) < 0 || slices.Max(e.Sums) > e.Examples || all(e.Sums) > e.Examples:
 		return fmt.Errorf("ranks of more than %d examples, or below 0", e.Examples)
 	case e.Sums[0] != e.Correct:
@@ -170,7 +175,9 @@ func sumDCG(e *model.Evaluation) (sum int64) {
 }
 
 // Score computes the same figures.
-func (t nextItemTask) Score(outputs, y []float32) ([]Value, error) { return fromSums(t, outputs, y) }
+func (t nextItemTask) Score(outputs, y []float32) ([]Value, error) {
+	return fromSums(t, outputs, y)
+}
 
 // Within compares NDCG@10.
 func (nextItemTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
@@ -271,8 +278,8 @@ func RuledOut(t Task, has [][]int32) [][]int32 {
 	return has
 }
 
-// excludingPredictor is a predictor that leaves out ids that are no items, and without repeats the items of
-// each row's history.
+// excludingPredictor is a predictor that leaves out ids that are no items, and without repeats the
+// items of each row's history.
 type excludingPredictor struct {
 	Predictor
 	nextItemTask

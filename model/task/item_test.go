@@ -113,7 +113,8 @@ func TestGateOfItems(t *testing.T) {
 			Sums: []int64{first, second, 0, 0, 0, 0, 0, 0, 0, 0}}
 	}
 	// a hit on the second rank in place of the first costs .369070 of 1000
-	if !taskUnderTest.Within(of(500, 0), of(490, 10), 3691) || taskUnderTest.Within(of(500, 0), of(490, 10), 3690) {
+	if !taskUnderTest.Within(of(500, 0), of(490, 10), 3691) ||
+		taskUnderTest.Within(of(500, 0), of(490, 10), 3690) {
 		t.Error("a loss of .0036907 is not where the gate is")
 	}
 	if taskUnderTest.Within(of(1, 0), &model.Evaluation{}, 1e6) {

@@ -191,7 +191,9 @@ func rSquared(e *model.Evaluation) int64 {
 }
 
 // Score computes the same figures.
-func (n regressionTask) Score(outputs, y []float32) ([]Value, error) { return fromSums(n, outputs, y) }
+func (n regressionTask) Score(outputs, y []float32) ([]Value, error) {
+	return fromSums(n, outputs, y)
+}
 
 // Within compares the roots of the mean squared errors: that of the variant may be larger by ppm
 // millionths of the reference's.

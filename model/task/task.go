@@ -207,7 +207,9 @@ func EvaluateByBatch(
 }
 
 // EvaluateRows returns the sums of a model over rows of its schema. owned may be nil.
-func EvaluateRows(m *model.Model, rows []schemas.Row, owned *schemas.Holdings) (model.Evaluation, error) {
+func EvaluateRows(
+	m *model.Model, rows []schemas.Row, owned *schemas.Holdings,
+) (model.Evaluation, error) {
 	t, err := OfModel(m)
 	if err != nil {
 		return model.Evaluation{}, err

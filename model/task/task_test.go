@@ -180,7 +180,8 @@ func TestGates(t *testing.T) {
 			Correct: correct}
 	}
 	if !taskUnderTest.Within(of(900), of(898), 2000) || taskUnderTest.Within(of(900), of(897), 2000) ||
-		!taskUnderTest.Within(of(900), of(950), 0) || taskUnderTest.Within(of(900), &model.Evaluation{}, 1e6) {
+		!taskUnderTest.Within(of(900), of(950), 0) ||
+		taskUnderTest.Within(of(900), &model.Evaluation{}, 1e6) {
 		t.Error("the gate of a category is not exact")
 	}
 }
@@ -242,7 +243,9 @@ func TestReasons(t *testing.T) {
 }
 
 // minutes returns the task of a numeric label, and statistics of the rows with these labels.
-func minutes(t *testing.T, tail string, labels ...float64) (Task, *schemas.Statistics, []schemas.Row) {
+func minutes(
+	t *testing.T, tail string, labels ...float64,
+) (Task, *schemas.Statistics, []schemas.Row) {
 	t.Helper()
 	s := schema(t, `{"name":"y","kind":"numeric","max":4096`+tail+`}`)
 	var rows []schemas.Row
@@ -298,7 +301,8 @@ func TestGateOfNumbers(t *testing.T) {
 		e := taskUnderTest.Measure(outputs, y)
 		return &e
 	}
-	if !taskUnderTest.Within(off(.1), off(.101), 20_000) || taskUnderTest.Within(off(.1), off(.103), 20_000) {
+	if !taskUnderTest.Within(off(.1), off(.101), 20_000) || taskUnderTest.Within(off(.1), off(.103),
+		20_000) {
 		t.Error("2 % more error is not where the gate is")
 	}
 }

@@ -31,7 +31,8 @@ func splitBody(body []byte, header string) (text, tensors []byte, err error) {
 	return body[:n], body[n:], nil
 }
 
-// readBinaryTensors reads the binary data of the tensors that have some. Numbers are in scratch memory.
+// readBinaryTensors reads the binary data of the tensors that have some. Numbers are in scratch
+// memory.
 func readBinaryTensors(tensors []Tensor, b []byte, space *scratch) ([]schemas.Values, error) {
 	packed := make([]schemas.Values, len(tensors))
 	for i := range tensors {

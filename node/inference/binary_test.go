@@ -55,7 +55,9 @@ func BenchmarkRows(b *testing.B) {
 
 // requestOf returns a request for rows as JSON, and one with binary tensors after size bytes of
 // JSON.
-func requestOf(t testing.TB, s *schemas.Schema, rows []schemas.Row) (text, packed []byte, size int) {
+func requestOf(
+	t testing.TB, s *schemas.Schema, rows []schemas.Row,
+) (text, packed []byte, size int) {
 	t.Helper()
 	var plain, named []Tensor
 	var tensors []byte

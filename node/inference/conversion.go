@@ -6,7 +6,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// conversionCache caches a conversion between schemas, which is slow to build for a large catalogue.
+// conversionCache caches a conversion between schemas, which is slow to build for a large
+// catalogue.
 type conversionCache struct {
 	mu       sync.Mutex // guards the fields below
 	from, to *schemas.Schema

@@ -39,7 +39,8 @@ func explainDecodeError(err error, body []byte, into any) error {
 		if kind.Field != "" {
 			where = "body: " + kind.Field
 		}
-		return fmt.Errorf("%s: %s at byte %d, want %s", where, kind.Value, kind.Offset, jsonTypeName(kind.Type))
+		return fmt.Errorf("%s: %s at byte %d, want %s", where, kind.Value, kind.Offset,
+			jsonTypeName(kind.Type))
 	}
 	switch {
 	case errors.Is(err, io.EOF):
@@ -239,7 +240,9 @@ func (q *fastParser) object(field func(key string) bool) bool {
 }
 
 // array parses an array that is not empty.
-func (q *fastParser) array(element func() bool) bool { return q.consume('[') && q.list(']', element) }
+func (q *fastParser) array(element func() bool) bool {
+	return q.consume('[') && q.list(']', element)
+}
 
 func (q *fastParser) list(end byte, element func() bool) bool {
 	for element() {

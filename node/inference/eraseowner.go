@@ -104,8 +104,8 @@ func rowsWithoutTime(schema *schemas.Schema, rows []schemas.Row) []bool {
 	return lacks
 }
 
-// hasZonelessTime reports whether inputs, which readRows has read into space, have a time as a text that
-// names no zone.
+// hasZonelessTime reports whether inputs, which readRows has read into space, have a time as a text
+// that names no zone.
 func hasZonelessTime(schema *schemas.Schema, in inputs, space *scratch) bool {
 	for i := range schema.Columns {
 		c := &schema.Columns[i]

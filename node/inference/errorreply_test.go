@@ -27,7 +27,8 @@ func TestErrorsCrossTheSocket(t *testing.T) {
 			t.Errorf("%s: %v", b, err)
 		}
 	}
-	comma := usererr.WithKind(&validate.BadRow{Err: fmt.Errorf("a.csv:2: %w", validate.ErrDecimalComma)},
+	comma := usererr.WithKind(&validate.BadRow{Err: fmt.Errorf("a.csv:2: %w",
+		validate.ErrDecimalComma)},
 		store.ErrNotImported)
 	if r := NewErrorReply(comma).Reason; r != "DECIMAL_COMMA" {
 		// it says more than that nothing was imported

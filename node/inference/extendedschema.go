@@ -14,8 +14,8 @@ import (
 // these as an import would. So such inputs are read twice. For values that neither knows, see
 // sent.go.
 
-// extendedSchema caches a release's schema with the columns that have grown in the store, followed by
-// the store's further columns.
+// extendedSchema caches a release's schema with the columns that have grown in the store, followed
+// by the store's further columns.
 type extendedSchema struct {
 	once  sync.Once
 	known map[string]bool // the release's columns
@@ -38,7 +38,8 @@ func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	extended := *release
 	extended.Columns = slices.Clone(release.Columns)
 	for _, c := range own.Columns {
-		i := slices.IndexFunc(release.Columns, func(old schemas.Column) bool { return old.Name == c.Name })
+		i := slices.IndexFunc(release.Columns,
+			func(old schemas.Column) bool { return old.Name == c.Name })
 		if i < 0 {
 			if c.Kind == schemas.Key || c.Owner || c.By == "" && own.Image == nil {
 				c.Required = false

@@ -58,7 +58,8 @@ func TestFeedbackHasTheKeyAndOwnerOfItsRequest(t *testing.T) {
 		`{"name":"customer","datatype":"BYTES","shape":[2],"data":["ann",null]},`
 	request := strings.NewReplacer(`"inputs":[`, further, `"id":"mine",`, "").Replace(nodetest.Request)
 	schema := nodetest.Schema(t)
-	schema.Columns = append([]schemas.Column{{Name: "visit", Key: true}, {Name: "customer", Owner: true}},
+	schema.Columns = append([]schemas.Column{{Name: "visit", Key: true},
+		{Name: "customer", Owner: true}},
 		schema.Columns...)
 	schema.Complete()
 	for _, remembered := range []bool{true, false} {

@@ -131,9 +131,9 @@ func (s *Server) addOutcomes(
 	return taken, err
 }
 
-// recordOutcomes counts how right a prediction was about new outcomes, if its release is still in use. It
-// skips corrections, which would count twice, outcomes that are newer than the release, and hidden
-// rows.
+// recordOutcomes counts how right a prediction was about new outcomes, if its release is still in
+// use. It skips corrections, which would count twice, outcomes that are newer than the release, and
+// hidden rows.
 func (s *Server) recordOutcomes(
 	p *prediction, outcomes []outcome, taken store.Taken, hidden func(schemas.Row) bool,
 ) {
@@ -187,7 +187,8 @@ func (s *Server) findPrediction(f Feedback, id [16]byte, now time.Time) (*predic
 		return nil, err
 	}
 	p = &prediction{model: m.outline, rows: rows, resent: true,
-		undated: rowsWithoutTime(m.model.Schema, rows), zoneless: hasZonelessTime(m.model.Schema, in, space)}
+		undated: rowsWithoutTime(m.model.Schema, rows), zoneless: hasZonelessTime(m.model.Schema,
+			in, space)}
 	if err := s.readExtended(p, m, all, in, warnings, space); err != nil {
 		return nil, err
 	}

@@ -215,7 +215,8 @@ func (g *grpcServer) inferMessage(r *inference.ModelInferRequest) (*inferReply, 
 				len(r.Inputs)))
 	}
 	for i, in := range r.Inputs {
-		t := Tensor{Name: in.GetName(), Datatype: in.GetDatatype(), Parameters: jsonParameters(in.GetParameters())}
+		t := Tensor{Name: in.GetName(), Datatype: in.GetDatatype(),
+			Parameters: jsonParameters(in.GetParameters())}
 		for _, n := range in.GetShape() {
 			t.Shape = append(t.Shape, int(n))
 		}
@@ -259,7 +260,9 @@ func jsonParameters(parameters map[string]*inference.InferParameter) any {
 }
 
 // typedContents reads data from the field for their datatype.
-func typedContents(datatype string, c *inference.InferTensorContents) (v schemas.Values, err error) {
+func typedContents(
+	datatype string, c *inference.InferTensorContents,
+) (v schemas.Values, err error) {
 	switch datatype {
 	case "BOOL":
 		v.Booleans = c.GetBoolContents()

@@ -29,8 +29,8 @@ type histories struct {
 	limit    int               // what most returned then
 }
 
-// tableLock is held while feedback or rows go to a table and to the histories of its models, and while
-// histories are read.
+// tableLock is held while feedback or rows go to a table and to the histories of its models, and
+// while histories are read.
 type tableLock struct {
 	sync.Mutex
 	writing atomic.Bool
@@ -156,7 +156,9 @@ func (h *histories) complete(
 
 // applyStored follows feedback or rows that the store has just taken, which saves reading all rows
 // again. own is the store's schema, and before its revision without them.
-func (h *histories) applyStored(table *store.Store, own *schemas.Schema, taken store.Taken, before uint64) {
+func (h *histories) applyStored(
+	table *store.Store, own *schemas.Schema, taken store.Taken, before uint64,
+) {
 	if h == nil || own.Name != h.schema.Name {
 		return
 	}

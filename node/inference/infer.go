@@ -140,8 +140,8 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 	s.deps.Metrics.predicted(m.model.Name, answer.rows, took)
 }
 
-// predict predicts each row of a request and remembers the prediction for feedback. It keeps nothing
-// of the request but its strings. The caller calls the reply's done.
+// predict predicts each row of a request and remembers the prediction for feedback. It keeps
+// nothing of the request but its strings. The caller calls the reply's done.
 func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err error) {
 	if req.ModelName != "" && req.ModelName != m.model.Name {
 		return nil, newRequestError(failedModel,
@@ -257,12 +257,16 @@ func (r *release) features(
 
 // rows converts inputs named after columns to rows in scratch memory. Values that the schema does
 // not know become warnings, or an error if the model wants that.
-func (r *release) rows(in inputs, warnings *predictor.Warnings, space *scratch) ([]schemas.Row, error) {
+func (r *release) rows(
+	in inputs, warnings *predictor.Warnings, space *scratch,
+) ([]schemas.Row, error) {
 	return readRows(r.model.Schema, in, r.predictor.UnseenHandler(warnings), space)
 }
 
 // readRows is release.rows for any schema.
-func readRows(s *schemas.Schema, in inputs, onUnseen schemas.Unseen, space *scratch) ([]schemas.Row, error) {
+func readRows(
+	s *schemas.Schema, in inputs, onUnseen schemas.Unseen, space *scratch,
+) ([]schemas.Row, error) {
 	if len(in.tensors) == 0 {
 		return nil, errors.New("inputs: none given")
 	}

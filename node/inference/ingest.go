@@ -84,7 +84,8 @@ var compressedMagics = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
 
 // sourceOf returns how to read a body. The query has the flags of choir data import.
 func sourceOf(query string, body []byte) (src store.Source, err error) {
-	if slices.ContainsFunc(compressedMagics, func(p string) bool { return bytes.HasPrefix(body, []byte(p)) }) {
+	if slices.ContainsFunc(compressedMagics,
+		func(p string) bool { return bytes.HasPrefix(body, []byte(p)) }) {
 		return src, errors.New("body: want JSON lines or CSV; gzip needs Content-Encoding, " +
 			"other files need choir data import")
 	}

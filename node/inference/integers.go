@@ -11,7 +11,8 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// preserveIntegers decodes the data of a request or of feedback again if integers may have been rounded.
+// preserveIntegers decodes the data of a request or of feedback again if integers may have been
+// rounded.
 func preserveIntegers(body []byte, decoded any) (err error) {
 	var inputs []Tensor
 	outcome := new(any)

@@ -25,8 +25,8 @@ type memoryLimiter struct {
 	free          *semaphore.Weighted
 }
 
-// newMemoryLimiters divides memory between bodies and batches. A request takes its room for the body,
-// the batch and images in this order, so none waits for another in a circle.
+// newMemoryLimiters divides memory between bodies and batches. A request takes its room for the
+// body, the batch and images in this order, so none waits for another in a circle.
 func newMemoryLimiters(bytes int64) (bodies, batches memoryLimiter) {
 	if bytes == 0 {
 		return bodies, batches
@@ -154,8 +154,9 @@ func (s *Server) reserveBatch(m *release, in inputs) (done func(), _ error) {
 		rows /= int64(m.model.Network.Inputs())
 	}
 	if limit := max(s.batches.maxPerRequest/m.cost.row, 1); rows > limit && limit < maxRows {
-		return nil, newRequestError(failedSize, fmt.Errorf("inputs: %d rows, and this node has memory for %d at "+
-			"once; send fewer, or raise memory in the node's configuration", rows, limit))
+		return nil, newRequestError(failedSize,
+			fmt.Errorf("inputs: %d rows, and this node has memory for %d at "+
+				"once; send fewer, or raise memory in the node's configuration", rows, limit))
 	}
 	return s.batches.acquire(m.cost.workspace + rows*m.cost.row), nil
 }

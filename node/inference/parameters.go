@@ -20,8 +20,8 @@ func (r *inferRequest) question() predictor.Request {
 		Candidates: parameter(r.Parameters, predictor.Candidates)}
 }
 
-// warnUnknownParameters notes parameters that have no effect. They are no error, because the protocol
-// lets clients and proxies add their own, and earlier versions took any.
+// warnUnknownParameters notes parameters that have no effect. They are no error, because the
+// protocol lets clients and proxies add their own, and earlier versions took any.
 func (r *inferRequest) warnUnknownParameters(w *predictor.Warnings) {
 	object, ok := r.Parameters.(map[string]any)
 	if list, isList := r.Parameters.([]any); !ok && r.Parameters != nil && (!isList || len(list) > 0) {

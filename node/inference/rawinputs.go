@@ -87,7 +87,8 @@ func valueAt(v *schemas.Values, n int, list bool) (value any) {
 	return text
 }
 
-// packRawInputs returns values as numbers, in which remembered predictions keep them beside their rows.
+// packRawInputs returns values as numbers, in which remembered predictions keep them beside their
+// rows.
 func packRawInputs(sent []rawInput) (packed schemas.Row) {
 	if sent == nil {
 		return nil
@@ -117,8 +118,8 @@ func unpackRawInputs(packed schemas.Row) (sent []rawInput, err error) {
 	return sent, d.Decode(&sent)
 }
 
-// inputRestorer gives the rows of a prediction, converted to a growing table's schema, the values that
-// they have lost on the way.
+// inputRestorer gives the rows of a prediction, converted to a growing table's schema, the values
+// that they have lost on the way.
 type inputRestorer struct {
 	growth *growth.Growth
 	p      *prediction

@@ -198,7 +198,8 @@ func (m *recentPredictions) withinLimit() bool {
 	if room == 0 && slices.ContainsFunc(m.models, modelRef.hasWideRows) {
 		room = maxRecentImageBytes
 	}
-	return n <= 1 || 8*m.rawValues <= maxRecentRawBytes && (room == 0 || n*entry+8*(m.capacity-blockValues) <= room)
+	return n <= 1 || 8*m.rawValues <= maxRecentRawBytes &&
+		(room == 0 || n*entry+8*(m.capacity-blockValues) <= room)
 }
 
 // hasWideRows reports whether the rows have an image, or room for a kept text.

@@ -20,7 +20,8 @@ func TestOldPredictionsAreForgotten(t *testing.T) {
 		for i := range 3 * maxRecentRows / 2 {
 			m.add(&prediction{id: id(i), count: 1, rows: []schemas.Row{nil}, at: time.Now()})
 		}
-		if m.find(id(maxRecentRows/2-1), time.Now()) != nil || m.find(id(maxRecentRows/2), time.Now()) == nil {
+		if m.find(id(maxRecentRows/2-1), time.Now()) != nil ||
+			m.find(id(maxRecentRows/2), time.Now()) == nil {
 			t.Error("not the latest 100,000 are remembered")
 		}
 		m.add(&prediction{id: id(-1), count: maxRecentRows - 1, at: time.Now()})

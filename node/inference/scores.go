@@ -27,7 +27,8 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 	_, about.Personal = s.personalModel(m)
 	table, err := s.deps.table(m.model.Schema)
 	if table != nil && table.Schema() != nil {
-		about.Schema, about.Dialect = scoring.WithTableOptions(about.Schema, table.Schema()), new(dialects.Dialect)
+		about.Schema, about.Dialect = scoring.WithTableOptions(about.Schema,
+			table.Schema()), new(dialects.Dialect)
 		*about.Dialect, err = table.Dialect()
 	}
 	if err != nil {

@@ -31,7 +31,8 @@ func (s *scratch) floats(n int) []float64 {
 	return s.numbers[at : at+n : at+n]
 }
 
-// resize returns a slice of n elements of undefined value, in the same memory if it is large enough.
+// resize returns a slice of n elements of undefined value, in the same memory if it is large
+// enough.
 func resize[T any](s []T, n int) []T { return slices.Grow(s[:0], n)[:n] }
 
 // free returns the scratch memory to the pool.

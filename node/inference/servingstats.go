@@ -28,8 +28,8 @@ type Serving struct {
 	Loss     int64 `json:"loss"`
 }
 
-// minFeedbackBatch is the smallest number of outcomes that are added to Serving at a time. So nobody
-// learns from two reports whether one prediction was right.
+// minFeedbackBatch is the smallest number of outcomes that are added to Serving at a time. So
+// nobody learns from two reports whether one prediction was right.
 const minFeedbackBatch = 10
 
 // servingStats counts how the releases of some models do.

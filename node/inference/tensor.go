@@ -155,8 +155,8 @@ func hasColumn(s *schemas.Schema, name string) bool {
 // maxFeature bounds the values of the input "features". All ids are below it.
 const maxFeature = 1 << 24
 
-// readFeatureMatrix reads the input "features". Its values are standardised or one-hot encoded; ids are whole
-// numbers. The result is in scratch memory.
+// readFeatureMatrix reads the input "features". Its values are standardised or one-hot encoded; ids
+// are whole numbers. The result is in scratch memory.
 func readFeatureMatrix(m *model.Model, in inputs, space *scratch) ([]float32, int, error) {
 	t, width := &in.tensors[0], m.Network.Inputs()
 	if len(in.tensors) > 1 {

@@ -33,8 +33,9 @@ func (r *release) putVectors(rows []schemas.Row) (cut int, err error) {
 	}
 	cut, err = r.encode(r.model.Schema, rows)
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, newRequestError(failedEncoder, fmt.Errorf("the encoder of model %s is damaged or missing, and "+
-			"the node fetches it again; ask again later", r.model.Name))
+		return 0, newRequestError(failedEncoder,
+			fmt.Errorf("the encoder of model %s is damaged or missing, and "+
+				"the node fetches it again; ask again later", r.model.Name))
 	}
 	return cut, newRequestError(failedOther, err)
 }

@@ -24,7 +24,8 @@ func hourSchema(zone string) *schemas.Schema {
 
 func hourModel(t *testing.T, schema *schemas.Schema) *model.Model {
 	t.Helper()
-	stats, err := schemas.NewStatistics(schema, schemas.Collect(schema, []schemas.Row{{0, 1, 1}, {0, 2, 0}}))
+	stats, err := schemas.NewStatistics(schema,
+		schemas.Collect(schema, []schemas.Row{{0, 1, 1}, {0, 2, 0}}))
 	if err != nil {
 		t.Fatal(err)
 	}

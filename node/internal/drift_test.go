@@ -31,7 +31,8 @@ func shopSchema(t *testing.T) *schemas.Schema {
 func driftOrders(rng *rand.Rand, day, n int) (rows []schemas.Row) {
 	degrees := math.Round(10 + 10*math.Sin(float64(day)/58) + 3*rng.NormFloat64())
 	for range n {
-		rows = append(rows, schemas.Row{math.Round(math.Exp(3.5 + rng.NormFloat64())), float64(rng.IntN(3)),
+		rows = append(rows, schemas.Row{math.Round(math.Exp(3.5 + rng.NormFloat64())),
+			float64(rng.IntN(3)),
 			degrees, float64(day % 6 / 5), float64(rng.IntN(5) / 4)})
 	}
 	return rows

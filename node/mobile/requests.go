@@ -66,7 +66,10 @@ func (n *Node) request(method, path, body string, header http.Header) (string, e
 	}
 	r.Header = header
 	w := &responseRecorder{header: http.Header{}, code: http.StatusOK}
-	if err := n.withNode(func(*node.Node) error { n.handler.ServeHTTP(w, r); return nil }); err != nil {
+	if err := n.withNode(func(*node.Node) error {
+		n.handler.ServeHTTP(w, r)
+		return nil
+	}); err != nil {
 		return "", err
 	}
 	return w.result()
@@ -110,8 +113,8 @@ func requestFor(row string) (string, error) {
 	return string(request), err
 }
 
-// inferDatatype returns the datatype that keeps all of a JSON value. An array, which is a history, travels
-// as its text.
+// inferDatatype returns the datatype that keeps all of a JSON value. An array, which is a history,
+// travels as its text.
 func inferDatatype(value json.RawMessage) (datatype string, _ any) {
 	text := string(value)
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil {

@@ -136,8 +136,8 @@ func (r *RoundOpened) priced() pricedRound {
 	return pricedRound{r.Round, r.Round == 0 || r.RoundKind == roundStatistics}
 }
 
-// attemptBill returns the bill for an attempt at a round. A node sends the same bytes in each attempt,
-// unless the noise is shared or the window has moved.
+// attemptBill returns the bill for an attempt at a round. A node sends the same bytes in each
+// attempt, unless the noise is shared or the window has moved.
 func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill {
 	b := bill{window: a.window(day), entry: !s.entered}
 	again := s.entered && round.number == s.Last
@@ -215,9 +215,9 @@ func (a *Account) payDays(days *Days, total *dp.Account, b bill) {
 	}
 }
 
-// writeOffBills returns the bills for all rounds that may have run on some days after a backup. A row can
-// have been in the rest of the job's run, and in as many further runs as fit into the lost days
-// whose windows hold it. Rows of later days pay nothing.
+// writeOffBills returns the bills for all rounds that may have run on some days after a backup. A
+// row can have been in the rest of the job's run, and in as many further runs as fit into the lost
+// days whose windows hold it. Rows of later days pay nothing.
 func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (bills []bill) {
 	rest := int64(min(r.To-min(r.To, max(r.After, s.Last)), maxRounds))
 	if a.Shared { // any number of attempts may be lost

@@ -48,8 +48,8 @@ func frameBundle(encoding []byte) []byte {
 // errBundle is wrapped by errors about a file that is not a complete bundle.
 var errBundle = errors.New("decode bundle")
 
-// verifyChecksum checks a bundle file's first line and checksum with little memory, and returns to its start.
-// Errors that do not wrap errBundle are read errors.
+// verifyChecksum checks a bundle file's first line and checksum with little memory, and returns to
+// its start. Errors that do not wrap errBundle are read errors.
 func verifyChecksum(file io.ReadSeeker) error {
 	size, err := file.Seek(0, io.SeekEnd)
 	if err != nil {

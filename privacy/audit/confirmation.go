@@ -65,7 +65,8 @@ func (c *Confirmation) checkOutcome(o *Order) error {
 	return nil
 }
 
-// outcomeText is the outcome with its gaps, as it is encoded: "done", "done:none" or "partial:rows,damage".
+// outcomeText is the outcome with its gaps, as it is encoded: "done", "done:none" or
+// "partial:rows,damage".
 func (c *Confirmation) outcomeText() string {
 	if c.Gaps == "" {
 		return c.Outcome

@@ -42,7 +42,8 @@ func ReachOf(records []Record, model string, version uint64) (reach Reach) {
 		return reach
 	}
 	root := l.Releases[i]
-	d := descendantFinder{weights: l.weights, releases: map[releaseKey]*Released{}, jobs: map[string]source{},
+	d := descendantFinder{weights: l.weights, releases: map[releaseKey]*Released{},
+		jobs:  map[string]source{},
 		files: map[[32]byte]*Released{}, rounds: map[[32]byte]source{}, holders: map[string]bool{}}
 	d.findCopies(root, l.Releases)
 	d.findRounds(l)
@@ -57,7 +58,8 @@ func ReachOf(records []Record, model string, version uint64) (reach Reach) {
 	return reach
 }
 
-// descendantFinder follows a model through a log. In all its maps nil stands for "does not descend".
+// descendantFinder follows a model through a log. In all its maps nil stands for "does not
+// descend".
 type descendantFinder struct {
 	weights  weightsIndex
 	copies   map[*Released]*Released // with the release that each has its weights from
@@ -206,8 +208,8 @@ func (d *descendantFinder) release(r *Released) Descendant {
 	return one
 }
 
-// possiblyRelated returns the other releases that may come from the model, and those from which it may
-// have been copied.
+// possiblyRelated returns the other releases that may come from the model, and those from which it
+// may have been copied.
 func (d *descendantFinder) possiblyRelated(l *Lineage) (all []*Released) {
 	family, originals := maps.Clone(d.holders), map[*ancestor]bool{}
 	for _, r := range l.Releases {

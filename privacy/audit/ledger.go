@@ -311,7 +311,8 @@ func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 
 // edit changes what some nodes have paid in a job, once for each different history.
 func (l *Ledger) edit(
-	job string, nodes []string, inPlace bool, change func(*Account, nodeAccount, *dp.Account) nodeAccount,
+	job string, nodes []string, inPlace bool, change func(*Account, nodeAccount,
+		*dp.Account) nodeAccount,
 ) {
 	a, after := l.Accounts[job], map[payer]payer{}
 	if a == nil {

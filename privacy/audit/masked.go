@@ -259,7 +259,8 @@ func (h *history) void(r *RoundVoid) error {
 	}
 	a := j.last
 	switch {
-	case a == nil || a.masks == nil || a.Round != r.Round || a.Attempt != r.Attempt || j.lastAttempt == 0:
+	case a == nil || a.masks == nil || a.Round != r.Round || a.Attempt != r.Attempt ||
+		j.lastAttempt == 0:
 		return fmt.Errorf("round %d attempt %d of job %s is void, and is not its last abandoned "+
 			"masked attempt", r.Round, r.Attempt, r.Job)
 	case (a.RoundKind != roundTraining || j.terms.Repeats) && !j.mayRepeat(r):

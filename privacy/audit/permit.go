@@ -65,7 +65,8 @@ func (t *maskedTotals) add(record Record) {
 	switch r := record.(type) {
 	case *GroupsFixed:
 		for _, g := range r.Groups {
-			t.minThreshold, t.maxThreshold = min(cmp.Or(t.minThreshold, g.Threshold), g.Threshold), max(t.maxThreshold, g.Threshold)
+			t.minThreshold, t.maxThreshold = min(cmp.Or(t.minThreshold, g.Threshold),
+				g.Threshold), max(t.maxThreshold, g.Threshold)
 		}
 		t.groups += len(r.Groups)
 	case *GroupsConfirmed:

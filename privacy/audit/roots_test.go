@@ -36,8 +36,8 @@ func (f *federation) rotation(retire bool) *RootRotated {
 	return r
 }
 
-// fromScratch returns new certificates of the present root for a coordinator. Its issuing key follows from
-// its name.
+// fromScratch returns new certificates of the present root for a coordinator. Its issuing key
+// follows from its name.
 func (f *federation) fromScratch(name string, life time.Duration) Certified {
 	f.t.Helper()
 	sum := sha256.Sum256([]byte("issuer " + name))

@@ -124,7 +124,8 @@ func (h *history) idleJob(job string) (*jobHistory, error) {
 	return j, err
 }
 
-// findAttempt returns the job and its last attempt, if it is the named one and in one of the given phases.
+// findAttempt returns the job and its last attempt, if it is the named one and in one of the given
+// phases.
 func (h *history) findAttempt(
 	what Record, job string, round uint64, attempt uint32, phases ...phase,
 ) (*jobHistory, *attemptHistory, error) {
@@ -190,8 +191,8 @@ func (h *history) open(r *RoundOpened) error {
 	return nil
 }
 
-// checkRoundKind checks the kind of a round and the model it starts from: first statistics, then training
-// from the last round's model, then an evaluation.
+// checkRoundKind checks the kind of a round and the model it starts from: first statistics, then
+// training from the last round's model, then an evaluation.
 func (j *jobHistory) checkRoundKind(r *RoundOpened) error {
 	var want []uint8
 	switch {
@@ -401,7 +402,8 @@ func (h *history) abandon(r *RoundAbandoned) error {
 // are not in the records.
 func (j *jobHistory) mayRelease(round uint64) bool {
 	model, made := j.roundModels[round]
-	return made && (round == j.trained || j.candidates == nil || slices.Contains(j.candidates[1:], model))
+	return made && (round == j.trained || j.candidates == nil ||
+		slices.Contains(j.candidates[1:], model))
 }
 
 // wasEvaluated reports whether the evaluation round measured exactly these variants of the round's

@@ -147,7 +147,8 @@ func TestGuardNoRoundOpensUnderTermsThatAnApprovedUpdateNarrows(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		err = h.checkRoundAllowed(h.jobs["j"], &RoundOpened{Job: "j", Round: 1, MinimumCohort: 3, Goal: 3})
+		err = h.checkRoundAllowed(h.jobs["j"], &RoundOpened{Job: "j", Round: 1, MinimumCohort: 3,
+			Goal: 3})
 		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "narrows") {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -151,7 +151,8 @@ func TestLineageOfCopies(t *testing.T) {
 	unknownWeights := LineageOf(tellOfCopies(3))
 	stranger := unknownWeights.Trainings(unknownWeights.Releases[len(unknownWeights.Releases)-1])[0]
 	got := modelsOf(unknownWeights.Taught("a").Doubtful, learner)
-	if got != "late bare stranger" || !stranger.Doubtful || len(unknownWeights.Taught("b").Doubtful) > 0 {
+	if got != "late bare stranger" || !stranger.Doubtful ||
+		len(unknownWeights.Taught("b").Doubtful) > 0 {
 		t.Errorf("%s may have learnt from a; %+v", got, stranger)
 	}
 }

@@ -129,8 +129,8 @@ func (c *Charge) cost(order int, n int64) int64 {
 	return times(c.Price[order], n)
 }
 
-// changeDays returns the first day of a window, and those on which the spending differs from the day
-// before, in ascending order.
+// changeDays returns the first day of a window, and those on which the spending differs from the
+// day before, in ascending order.
 func (a *Account) changeDays(w Window) []Day {
 	from, _ := w.bounds()
 	days := []Day{from}

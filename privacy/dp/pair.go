@@ -2,8 +2,8 @@ package dp
 
 import "math"
 
-// A dominatingPair holds the distributions P and Q of one step's output on two neighbouring data sets. In
-// deviations of the noise, the output is N(0, 1) without the unit. With it, the mean is
+// A dominatingPair holds the distributions P and Q of one step's output on two neighbouring data
+// sets. In deviations of the noise, the output is N(0, 1) without the unit. With it, the mean is
 // 1/Multiplier with probability Rate. This pair is the worst case in any dimension (Zhu, Dong and
 // Wang 2022, "Optimal Accounting of Differential Privacy via Characteristic Function").
 // The privacy loss is log(P/Q) of an output drawn from P.

@@ -74,8 +74,8 @@ func verifyChain(
 	return id, nil
 }
 
-// splitChain divides a chain into the holder's certificate, with the issuing one if present, and the
-// cross certificates.
+// splitChain divides a chain into the holder's certificate, with the issuing one if present, and
+// the cross certificates.
 func splitChain(certs []*x509.Certificate) (holder, crosses []*x509.Certificate, err error) {
 	for i, c := range certs {
 		_, cross := successor(c)

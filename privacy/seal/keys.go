@@ -53,9 +53,9 @@ type Unseal struct {
 	Work int
 }
 
-// unsealWorkFactor is the work factor of a passphrase: 2^17 scrypt rounds take 128 MiB and less than a
-// second at each start, which even a small machine can afford. (OWASP's cheat sheet on storing
-// passwords recommends it.)
+// unsealWorkFactor is the work factor of a passphrase: 2^17 scrypt rounds take 128 MiB and less
+// than a second at each start, which even a small machine can afford. (OWASP's cheat sheet on
+// storing passwords recommends it.)
 const unsealWorkFactor = 17
 
 // maxUnsealWorkFactor is the largest work factor that a file may require of its reader: 1 GiB.

@@ -41,7 +41,8 @@ func VerifyOfficer(
 	if err := checkNames(root.Subject.CommonName, RoleOfficer, name); err != nil {
 		return err
 	}
-	if !ok || !Verify(by, domainOfficer, admissionMessage(root.Subject.CommonName, key, replaces, name),
+	if !ok || !Verify(by, domainOfficer, admissionMessage(root.Subject.CommonName, key,
+		replaces, name),
 		signature) {
 		return fmt.Errorf("admission of officer %s by the root: %w", name, ErrSignature)
 	}

@@ -11,8 +11,8 @@ import (
 	"filippo.io/age"
 )
 
-// rootWorkFactor is the work factor of a root key file's passphrase: 2^18 scrypt rounds, about a second
-// for each guess.
+// rootWorkFactor is the work factor of a root key file's passphrase: 2^18 scrypt rounds, about a
+// second for each guess.
 const rootWorkFactor = 18
 
 // WriteRootKey writes a root to a file of mode 0600, encrypted by age under a passphrase. The file

@@ -6,8 +6,8 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// signedMessage returns the signed message: the domain with its length, followed by msg. Messages of
-// different domains are never equal.
+// signedMessage returns the signed message: the domain with its length, followed by msg. Messages
+// of different domains are never equal.
 func signedMessage(domain string, msg []byte) []byte {
 	var w canon.Writer
 	w.String(domain)

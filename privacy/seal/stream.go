@@ -34,8 +34,8 @@ type Unlock struct {
 	Passphrase string
 }
 
-// streamWorkFactor is the work factor of a stream's passphrase: 2^18 scrypt rounds, about a second for
-// each guess.
+// streamWorkFactor is the work factor of a stream's passphrase: 2^18 scrypt rounds, about a second
+// for each guess.
 const streamWorkFactor = 18
 
 // SealStream returns a writer that encrypts to w with age, so that the age tool can read the result

@@ -54,8 +54,8 @@ func maskKey(seed []byte) *ecdh.PrivateKey {
 	return must(ecdh.X25519().NewPrivateKey(derive(seed, [32]byte{}, 32, "mask key")))
 }
 
-// sharedSecret returns the secret that a key shares with a public key. It refuses keys of low order, with
-// which everybody would know the secret.
+// sharedSecret returns the secret that a key shares with a public key. It refuses keys of low
+// order, with which everybody would know the secret.
 func sharedSecret(key *ecdh.PrivateKey, public [32]byte) ([]byte, error) {
 	secret, err := key.ECDH(must(ecdh.X25519().NewPublicKey(public[:])))
 	if err != nil {

@@ -66,8 +66,8 @@ func (s Sets) Arrange(
 	return roster, within, a.excluded
 }
 
-// markFixedSets marks the members of the fixed sets that are complete and validate. It returns the nodes that
-// validate and belong to no set.
+// markFixedSets marks the members of the fixed sets that are complete and validate. It returns the
+// nodes that validate and belong to no set.
 func markFixedSets(all []*candidate, fixed [][]string) (loose map[string]*candidate) {
 	loose = byName(all)
 	maps.DeleteFunc(loose, func(_ string, c *candidate) bool { return !c.Validates })
@@ -87,8 +87,8 @@ func byName(all []*candidate) map[string]*candidate {
 	return nodes
 }
 
-// completeSets returns the sets whose members are all there. It removes the members of all sets from
-// the nodes.
+// completeSets returns the sets whose members are all there. It removes the members of all sets
+// from the nodes.
 func completeSets(nodes map[string]*candidate, sets [][]string) (whole [][]*candidate) {
 	for _, names := range sets {
 		var mates []*candidate
@@ -177,7 +177,8 @@ func (a *arrangement) divide(d *draftGroup) {
 	}
 }
 
-// meetsTerms reports whether the hidden nodes of a set, if it has any, meet the terms among themselves.
+// meetsTerms reports whether the hidden nodes of a set, if it has any, meet the terms among
+// themselves.
 func meetsTerms(t Terms, set []*candidate) bool {
 	d := &draftGroup{job: t}
 	for _, c := range set {

@@ -128,7 +128,8 @@ func Attacks() []string { return slices.Sorted(maps.Keys(attacks)) }
 // Alone returns the names of the attacks in which a liar uses only its own examples and update. The
 // others have no effect if no other update is visible.
 func Alone() []string {
-	return slices.DeleteFunc(Attacks(), func(name string) bool { return attacks[name].needsOtherUpdates })
+	return slices.DeleteFunc(Attacks(),
+		func(name string) bool { return attacks[name].needsOtherUpdates })
 }
 
 // Build makes the attack that the settings name. It returns nil, nil for a fleet without liars.

@@ -32,8 +32,8 @@ func labelsOnly(s *schemas.Schema, parts datasets.Parts) (train, test datasets.S
 	return set(parts.Train), set(parts.Held), nil
 }
 
-// WithInputs returns the data set with features of a kind that schemas.Schema.WithInputs takes. They
-// follow from the statistics of the training rows. The result is shared and read-only.
+// WithInputs returns the data set with features of a kind that schemas.Schema.WithInputs takes.
+// They follow from the statistics of the training rows. The result is shared and read-only.
 func (d *Dataset) WithInputs(inputs string) (*Dataset, error) { return d.withInputs(inputs, false) }
 
 // WithInputsByBatch is WithInputs, but makes no features that would take much memory. ByBatch then
@@ -115,7 +115,8 @@ func (d *Dataset) withInputsUncached(view *schemas.Schema) (*Dataset, error) {
 func (d *Dataset) withFeatures(view *schemas.Schema) (_ *Dataset, err error) {
 	e := *d
 	e.Schema, e.features = view, nil
-	e.Train, _, e.Test, e.Statistics, err = datasets.Parts{Train: d.TrainRows, Held: d.TestRows}.Sets(view)
+	e.Train, _, e.Test, e.Statistics, err = datasets.Parts{Train: d.TrainRows,
+		Held: d.TestRows}.Sets(view)
 	if err != nil {
 		return nil, setting.In("data", fmt.Errorf("%s: %w", view.Name, err))
 	}

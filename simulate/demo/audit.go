@@ -68,8 +68,8 @@ func (d *demo) recount(ctx context.Context) error {
 // receiptTimeout is how long a node may take to get the receipt of a counted update.
 const receiptTimeout = 10 * time.Second
 
-// awaitRecount recounts once all nodes have the receipts of their counted updates. The last ones arrive
-// after the job is finished. A receipt that does not arrive in time is missing in the tally.
+// awaitRecount recounts once all nodes have the receipts of their counted updates. The last ones
+// arrive after the job is finished. A receipt that does not arrive in time is missing in the tally.
 func (d *demo) awaitRecount(ctx context.Context, records []audit.Record) recount.Tally {
 	late := time.NewTimer(receiptTimeout)
 	defer late.Stop()
@@ -88,8 +88,8 @@ func (d *demo) awaitRecount(ctx context.Context, records []audit.Record) recount
 	}
 }
 
-// maxHistogramError is the largest allowed difference between the exact first figure and the one from
-// sums: for the AUC, which follows from histograms of scores.
+// maxHistogramError is the largest allowed difference between the exact first figure and the one
+// from sums: for the AUC, which follows from histograms of scores.
 const maxHistogramError = 0.0005
 
 // checkResult adds everything wrong to the result's Problems.

@@ -22,7 +22,8 @@ import (
 // Baseline trains the job's model on rows in one place. It uses statistics of these rows alone, and
 // takes a pass for each of the job's rounds, so it visits each row as often as the federation does.
 func Baseline(
-	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, rows []schemas.Row, name string,
+	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, rows []schemas.Row,
+	name string,
 ) (*model.Model, error) {
 	return trainBaseline(ctx, spec, schema, nil, datasets.Parts{Train: rows}, name)
 }

@@ -69,7 +69,8 @@ func (d *demo) run(ctx context.Context) (_ *DemoResult, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, d.f.Close()) }()
-	for _, step := range []func(context.Context) error{d.trainAll, d.evaluateVariants, d.audit, d.recount,
+	for _, step := range []func(context.Context) error{d.trainAll, d.evaluateVariants, d.audit,
+		d.recount,
 		d.predict, d.trainWithoutPrivacy} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -161,8 +162,8 @@ func (d *demo) federation() federation.FederationConfig {
 	return cfg
 }
 
-// onRoundClosed notes how many bytes nodes have sent by the end of a round, when the first coordinator
-// reports it.
+// onRoundClosed notes how many bytes nodes have sent by the end of a round, when the first
+// coordinator reports it.
 func (d *demo) onRoundClosed(e coordinator.RoundEvent) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -251,8 +252,8 @@ func (d *demo) train(ctx context.Context) error {
 	return nil
 }
 
-// addCurvePoint adds the published figures of the model after a number of training rounds, if there are
-// any.
+// addCurvePoint adds the published figures of the model after a number of training rounds, if there
+// are any.
 func (d *demo) addCurvePoint(after uint64, e *choirv1.EvaluationSum) {
 	if e.GetExamples() > 0 && d.result.Privacy == nil {
 		d.result.Learning = append(d.result.Learning, Learnt{after, publishedMetrics(e)})

@@ -156,8 +156,8 @@ func job(
 	}
 }
 
-// relaxStudentGate lets students be worse than usual. They learn from made-up rows, which do not show how
-// the columns belong together.
+// relaxStudentGate lets students be worse than usual. They learn from made-up rows, which do not
+// show how the columns belong together.
 func relaxStudentGate(spec *choirv1.JobSpec) { spec.GateStudentPpm = 50_000 }
 
 // source has the rows of a demo.

@@ -44,8 +44,11 @@ func predict(m *model.Model, rows []schemas.Row) (outputs, y []float32) {
 	return outputs, y
 }
 
-// evaluate measures models, each on its own parts, as if they were one. They share their statistics.
-func (d *Description) evaluate(models []*model.Model, parts []datasets.Parts) (t Training, err error) {
+// evaluate measures models, each on its own parts, as if they were one. They share their
+// statistics.
+func (d *Description) evaluate(
+	models []*model.Model, parts []datasets.Parts,
+) (t Training, err error) {
 	labelTask, err := task.OfModel(models[0])
 	if err != nil {
 		return t, err
@@ -110,9 +113,12 @@ func (t Training) score() Score {
 	return Score{findMetric(t.Held, "auc"), findMetric(t.Held, "accuracy")}
 }
 
-func toValidated(f []Figure) Validated { return Validated{findMetric(f, "auc"), findMetric(f, "loss")} }
+func toValidated(f []Figure) Validated {
+	return Validated{findMetric(f, "auc"), findMetric(f, "loss")}
+}
 
-// evaluateVariants fetches each released variant, and measures it on the held-out rows of all nodes.
+// evaluateVariants fetches each released variant, and measures it on the held-out rows of all
+// nodes.
 func (d *demo) evaluateVariants(ctx context.Context) error {
 	d.progress("measuring the variants")
 	rel, err := d.f.Operator().GetRelease(ctx, &choirv1.ReleaseRequest{Model: d.spec.Model})
@@ -171,7 +177,8 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 	return d.saveItemNames()
 }
 
-// histogramGap is the difference between a model's exact first figure and the one from sums, on rows.
+// histogramGap is the difference between a model's exact first figure and the one from sums, on
+// rows.
 func histogramGap(m *model.Model, rows []schemas.Row) (float64, error) {
 	labelTask, err := task.OfModel(m)
 	if err != nil {

@@ -24,7 +24,8 @@ func (m *Masks) String() string {
 	return fmt.Sprintf("coordinators saw only %s a round; unmasking needs %d nodes", sums, m.Threshold)
 }
 
-// enableMasks turns secure aggregation on in the demo's job, and aims the kill between cut and unmasking.
+// enableMasks turns secure aggregation on in the demo's job, and aims the kill between cut and
+// unmasking.
 func (d *demo) enableMasks() error {
 	if d.kill != nil {
 		d.kill.At("confirm")

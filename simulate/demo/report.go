@@ -21,7 +21,9 @@ var page = template.Must(template.New("report").Funcs(template.FuncMap{
 	"shown": func(f Figure) string { return strings.ReplaceAll(f.String(), " ", "\u00a0") },
 	"us":    formatLatency,
 	"num":   groupThousands,
-	"count": func(n any, noun string) string { return format.Plural(groupThousands(n), noun, noun+"s") },
+	"count": func(n any, noun string) string {
+		return format.Plural(groupThousands(n), noun, noun+"s")
+	},
 	"short": func(digest string) string { return digest[:min(12, len(digest))] + "…" },
 }).Parse(pageText))
 
@@ -107,8 +109,8 @@ func drawChart(c plot.Chart, x float64) template.HTML {
 	return template.HTML(c.SVG()) // our own markup, with its texts escaped
 }
 
-// trimCurve drops the untrained model from a curve that has enough points without it. Beside a model
-// that guesses, all later progress would look like a flat line.
+// trimCurve drops the untrained model from a curve that has enough points without it. Beside a
+// model that guesses, all later progress would look like a flat line.
 func trimCurve(curve []Learnt) (points []Learnt, untrained *Learnt) {
 	if len(curve) > 4 && curve[0].Round == 0 {
 		return curve[1:], &curve[0]

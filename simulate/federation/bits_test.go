@@ -90,7 +90,8 @@ func TestCodecKeepsCounts(t *testing.T) {
 			b, without := sent["coded"][round], len(sent["plain"][round])
 			s.t.Logf("round %d: %d bytes in place of %d", round, len(b), without)
 			p, err := fedavg.DecodePayload(b)
-			if err != nil || !p.Coded || len(b) != entropy.PaddedSize(len(b)) || round == 1 && len(b) >= without {
+			if err != nil || !p.Coded || len(b) != entropy.PaddedSize(len(b)) || round == 1 &&
+				len(b) >= without {
 				s.t.Errorf("round %d is not coded, not padded or not shorter: %v", round, err)
 			}
 		}

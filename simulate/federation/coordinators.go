@@ -29,8 +29,8 @@ type coordinatorSetup struct {
 	done   chan error // receives what Run returned
 }
 
-// certificateLifetime returns how long certificates of coordinators and people are valid. That is short
-// for an experiment that saves its keys to be resumed.
+// certificateLifetime returns how long certificates of coordinators and people are valid. That is
+// short for an experiment that saves its keys to be resumed.
 func (f *Federation) certificateLifetime() time.Duration {
 	if f.cfg.Deployed || f.cfg.Lasting == "" {
 		return coordinator.CertificateLife

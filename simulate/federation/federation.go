@@ -44,7 +44,8 @@ type FederationConfig struct {
 	Coordinators int
 	Schema       *schemas.Schema
 	Parts        []datasets.Parts // the data of each node, one entry for each
-	// writes rows of Parts as a file that nodes import; nil: readers.WriteCSV, which cannot write texts
+	// writes rows of Parts as a file that nodes import; nil: readers.WriteCSV, which cannot write
+	// texts
 	WriteCSV  func(w io.Writer, rows []schemas.Row) error
 	Heartbeat time.Duration // of raft; 0: the value of coordinator.DefaultConfig
 	// most updates that a coordinator commits together; 0: the value of coordinator.DefaultConfig

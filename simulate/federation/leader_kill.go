@@ -124,8 +124,8 @@ func (k *LeaderKill) beginAttempt(attempt uint32) {
 	}
 }
 
-// releaseLastNode lets the last node reach the leader if it waits and the leader has committed a batch. The
-// caller holds k.mu.
+// releaseLastNode lets the last node reach the leader if it waits and the leader has committed a
+// batch. The caller holds k.mu.
 func (k *LeaderKill) releaseLastNode() {
 	if k.waiting && k.batched {
 		nodes := k.f.Nodes()

@@ -182,7 +182,8 @@ func (c *linkConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// recordTraffic captures bytes, and counts them for their sender. sender is empty for received bytes.
+// recordTraffic captures bytes, and counts them for their sender. sender is empty for received
+// bytes.
 func (n *Network) recordTraffic(b []byte, sender string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

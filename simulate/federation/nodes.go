@@ -206,7 +206,9 @@ func (f *Federation) importRows(s *node.Store, parts datasets.Parts, name string
 	}
 	write := f.cfg.WriteCSV
 	if write == nil {
-		write = func(w io.Writer, rows []schemas.Row) error { return readers.WriteCSV(w, f.cfg.Schema, rows) }
+		write = func(w io.Writer, rows []schemas.Row) error {
+			return readers.WriteCSV(w, f.cfg.Schema, rows)
+		}
 	}
 	for _, p := range []struct {
 		part node.Part

@@ -63,8 +63,8 @@ func (f *Federation) load() (*savedFederation, error) {
 	return c, c.check(&f.cfg, f.nodeNames(), f.cfg.Now())
 }
 
-// markBootstrapping notes that a federation is being created. The directory must be empty, or hold only
-// the rest of an interrupted creation.
+// markBootstrapping notes that a federation is being created. The directory must be empty, or hold
+// only the rest of an interrupted creation.
 func (f *Federation) markBootstrapping() error {
 	entries, err := os.ReadDir(f.cfg.Dir)
 	if err != nil {

@@ -86,7 +86,8 @@ func (j stepper) round(updates int) (up, down int, took time.Duration) {
 	return after.Up - before.Up, after.Down - before.Down, took
 }
 
-// wantDown runs a round of all nodes, in which the far one must receive from minimum to limit bytes.
+// wantDown runs a round of all nodes, in which the far one must receive from minimum to limit
+// bytes.
 func (j stepper) wantDown(what string, minimum, limit int) {
 	j.t.Helper()
 	_, down, _ := j.round(len(j.lines))
@@ -288,7 +289,8 @@ func TestChainResumes(t *testing.T) {
 		line := s.lines[far]
 		line.Set(slowline.Shape{Down: 64, RoundTrip: 100 * time.Millisecond})
 		s.StopNode(NodeName(2)) // so that the round needs the far node
-		time.AfterFunc(slowline.TransferTime(chain*2/3, 64), func() { s.restart(far, true, 2*time.Second) })
+		time.AfterFunc(slowline.TransferTime(chain*2/3, 64),
+			func() { s.restart(far, true, 2*time.Second) })
 		if _, down, _ := j.round(2); down < chain || down > chain*13/10 {
 			t.Errorf("%d bytes for a chain of %d", down, chain)
 		}

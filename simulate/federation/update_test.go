@@ -38,7 +38,8 @@ func sales(top float64) *schemas.Schema {
 func tiers(classes int) *schemas.Schema {
 	return &schemas.Schema{Name: "tiers", Unit: "day", Label: "tier", Columns: []schemas.Column{
 		{Name: "x", Kind: schemas.Numeric, Max: 1},
-		{Name: "tier", Kind: schemas.Category, Categories: []string{"a", "b", "c"}[:classes], Required: true}}}
+		{Name: "tier", Kind: schemas.Category, Categories: []string{"a", "b", "c"}[:classes],
+			Required: true}}}
 }
 
 func soldWith(offer float64) float64 { return []float64{120, 420, 800, 600}[int(offer)] }
@@ -57,7 +58,9 @@ func tierRow(rng *rand.Rand) schemas.Row {
 }
 
 // withTable gives the shops a table and rows.
-func withTable(schema *schemas.Schema, row func(*rand.Rand) schemas.Row) func(*shops, *FederationConfig) {
+func withTable(
+	schema *schemas.Schema, row func(*rand.Rand) schemas.Row,
+) func(*shops, *FederationConfig) {
 	return func(s *shops, cfg *FederationConfig) {
 		rows := func(n int) (out []schemas.Row) {
 			for range n {
@@ -73,7 +76,9 @@ func withTable(schema *schemas.Schema, row func(*rand.Rand) schemas.Row) func(*s
 }
 
 // recurring returns the specification of the job "job", with the defaults of a job's file.
-func (s *shops) recurring(schema *schemas.Schema, changes ...func(*job.Description)) *choirv1.JobSpec {
+func (s *shops) recurring(
+	schema *schemas.Schema, changes ...func(*job.Description),
+) *choirv1.JobSpec {
 	d := job.Defaults()
 	d.Name, d.Model, d.Every, d.Rounds, d.Protocol = "job", "job", updatedEvery, 6, 3
 	d.StudentRows, d.StudentEpochs = 64, 1
@@ -328,11 +333,12 @@ func TestUpdateCuresAJob(t *testing.T) {
 func TestUpdateCarriesARecommenderOver(t *testing.T) {
 	tier.Long.Require(t)
 	catalogue := func(items float64) *schemas.Schema {
-		return &schemas.Schema{Name: "baskets", Unit: "purchase", Label: "item", Columns: []schemas.Column{
-			{Name: "user", Kind: schemas.ID, Min: 1, Max: 50, Owner: true, Required: true},
-			{Name: "item", Kind: schemas.ID, Min: 1, Max: items, Required: true},
-			{Name: "at", Kind: schemas.Time, Required: true},
-			{Name: "history", Kind: schemas.Sequence, Of: "item", By: "user", Length: 4, Max: items}}}
+		return &schemas.Schema{Name: "baskets", Unit: "purchase", Label: "item",
+			Columns: []schemas.Column{
+				{Name: "user", Kind: schemas.ID, Min: 1, Max: 50, Owner: true, Required: true},
+				{Name: "item", Kind: schemas.ID, Min: 1, Max: items, Required: true},
+				{Name: "at", Kind: schemas.Time, Required: true},
+				{Name: "history", Kind: schemas.Sequence, Of: "item", By: "user", Length: 4, Max: items}}}
 	}
 	repeats := func(d *job.Description) { d.Repeats = true }
 	purchases := func(s *shops, cfg *FederationConfig) {

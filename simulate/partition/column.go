@@ -89,8 +89,8 @@ func Regroup(groups []int32, nodes int, rng *rand.Rand) [][]int32 {
 	return parts
 }
 
-// splitLargest splits the largest part at random until there are enough parts. The result is in order,
-// the largest first, except for the two parts that were split last: one is at each end.
+// splitLargest splits the largest part at random until there are enough parts. The result is in
+// order, the largest first, except for the two parts that were split last: one is at each end.
 func splitLargest(parts [][]int32, nodes int, rng *rand.Rand) [][]int32 {
 	slices.SortStableFunc(parts, bySizeDescending)
 	for {

@@ -54,9 +54,9 @@ func (d Dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
 	return parts
 }
 
-// drawWithMinSize draws until the smallest part has least examples; 0 means the usual number. If that
-// fails, the error says what would work: the largest minimum of any draw, or the most nodes that
-// all have enough.
+// drawWithMinSize draws until the smallest part has least examples; 0 means the usual number. If
+// that fails, the error says what would work: the largest minimum of any draw, or the most nodes
+// that all have enough.
 func drawWithMinSize(
 	draw func(nodes int) [][]int32, examples, nodes, asked int, parameter string,
 ) ([][]int32, error) {
@@ -95,8 +95,8 @@ func drawWithMinSize(
 		fmt.Errorf("in each of %d draws, one of %d nodes had no examples; want at most %d %s, or a larger %s", maxDraws, nodes, fewer, noun, parameter))
 }
 
-// largestFitting returns the largest number below n for which fits is true. fits must be true for 1 and
-// for all numbers below one that fits.
+// largestFitting returns the largest number below n for which fits is true. fits must be true for 1
+// and for all numbers below one that fits.
 func largestFitting(n int, fits func(n int) bool) int {
 	low, high := 1, n // low fits, high does not
 	for high-low > 1 {
@@ -117,11 +117,12 @@ func minPartSize(parts [][]int32) int {
 	return n
 }
 
-// validConcentration reports whether a Dirichlet distribution with this parameter can be drawn from.
+// validConcentration reports whether a Dirichlet distribution with this parameter can be drawn
+// from.
 func validConcentration(alpha float64) bool { return alpha >= 1e-3 && alpha <= 1e6 }
 
-// sampleDirichlet draws n shares that sum to 1. It works with logarithms of gamma variates, because for a
-// small alpha the variates are often smaller than any float.
+// sampleDirichlet draws n shares that sum to 1. It works with logarithms of gamma variates, because
+// for a small alpha the variates are often smaller than any float.
 func sampleDirichlet(alpha float64, n int, rng *rand.Rand) []float64 {
 	logs, top := make([]float64, n), math.Inf(-1)
 	for i := range logs {
@@ -139,9 +140,9 @@ func sampleDirichlet(alpha float64, n int, rng *rand.Rand) []float64 {
 	return logs
 }
 
-// sampleLogGamma draws the logarithm of a gamma variate of shape alpha and scale 1 (Marsaglia and Tsang
-// 2000, "A Simple Method for Generating Gamma Variables"). For a shape below 1 it uses one that is
-// larger by 1 (ibid. §6).
+// sampleLogGamma draws the logarithm of a gamma variate of shape alpha and scale 1 (Marsaglia and
+// Tsang 2000, "A Simple Method for Generating Gamma Variables"). For a shape below 1 it uses one
+// that is larger by 1 (ibid. §6).
 func sampleLogGamma(alpha float64, rng *rand.Rand) float64 {
 	if alpha < 1 {
 		return sampleLogGamma(alpha+1, rng) + math.Log(1-rng.Float64())/alpha

@@ -132,7 +132,8 @@ func TestLabels(t *testing.T) {
 					}
 				}
 				if maxN-minSize > 1 {
-					t.Errorf("#C = %d on %d nodes: label %d in parts of %d to %d", each, nodes, label, minSize, maxN)
+					t.Errorf("#C = %d on %d nodes: label %d in parts of %d to %d", each, nodes, label,
+						minSize, maxN)
 				}
 			}
 		}

@@ -147,8 +147,9 @@ func (p Picture) rows() (title, y string, names []string, nodes []int) {
 func (p Picture) drawHeatmap() plot.Heatmap {
 	title, y, rows, nodes := p.rows()
 	per := (len(p.Labels[0]) + maxPictureLabels - 1) / maxPictureLabels
-	h := plot.Heatmap{Title: title, XLabel: cmp.Or(p.Label, "label"), YLabel: y, Format: "%.0f examples",
-		Rows: rows, Columns: columnNames(len(p.Labels[0]), per)}
+	h := plot.Heatmap{Title: title, XLabel: cmp.Or(p.Label, "label"), YLabel: y,
+		Format: "%.0f examples",
+		Rows:   rows, Columns: columnNames(len(p.Labels[0]), per)}
 	for _, node := range nodes {
 		cells := make([]float64, len(h.Columns))
 		for label, n := range p.Labels[node] {

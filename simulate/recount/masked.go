@@ -32,7 +32,9 @@ type maskedAttempt struct {
 
 // maskedSum is unmasked for either kind of groups. The log does not say whether they were prepared
 // during the round before. If so, a member that dropped out has announced what it held then.
-func (k *Collector) maskedSum(a attemptKey, r *attemptRecords, held []Held) (*fedavg.Sum, int, error) {
+func (k *Collector) maskedSum(
+	a attemptKey, r *attemptRecords, held []Held,
+) (*fedavg.Sum, int, error) {
 	sum, leftOut, err := k.expectedSum(a, &r.maskedAttempt, held, nil)
 	b := r.before
 	if err == nil && sum.Digest() == r.closed.Sum || b == nil || b.fixed == nil || b.check() != nil {
@@ -172,7 +174,8 @@ func (k *Collector) updates(
 			if round.Tally != nil { // other updates have their public weight already
 				own = round.SetCoarseWeight(&p.Update)
 			}
-			updates[name], err = own.NewPending(&p.Update, seeds.Derive("choir/node/v1", seed, name, a.round))
+			updates[name], err = own.NewPending(&p.Update, seeds.Derive("choir/node/v1", seed, name,
+				a.round))
 		}
 		if err != nil {
 			return round, nil, fmt.Errorf("what node %s held before masking: %w", name, err)
@@ -187,8 +190,8 @@ func (k *Collector) updates(
 	return round, updates, nil
 }
 
-// jobWithReview returns the job with the review that a round's updates have. The log does not say which
-// models were reviewed, but each choice has a length of its own.
+// jobWithReview returns the job with the review that a round's updates have. The log does not say
+// which models were reviewed, but each choice has a length of its own.
 func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte) jobspec.Job {
 	if len(r.Candidates) == 0 || job.Schema == nil {
 		return job
@@ -204,7 +207,9 @@ func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]
 
 // evaluates reports whether a group sends evaluations: enough of any threshold of its sharers must
 // have validation rows.
-func (r *maskedAttempt) evaluates(group int, members []string, updates map[string]*updatecodec.PendingUpdate) bool {
+func (r *maskedAttempt) evaluates(
+	group int, members []string, updates map[string]*updatecodec.PendingUpdate,
+) bool {
 	terms := r.fixed.Groups[group]
 	guaranteed := int64(terms.Threshold)
 	for i, name := range members {

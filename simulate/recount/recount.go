@@ -94,7 +94,8 @@ func (k *Collector) Recount(records []audit.Record) Tally {
 		case !r.abandoned && len(mine[a])+len(r.counted) > 0: // an abandoned attempt counts nobody
 			t.Receipts += len(mine[a])
 			t.Lost += len(mine[a])
-			t.addProblem(a, fmt.Errorf("nodes hold %d receipts, the attempt has no recorded end", len(mine[a])))
+			t.addProblem(a, fmt.Errorf("nodes hold %d receipts, the attempt has no recorded end",
+				len(mine[a])))
 		}
 	}
 	return t
@@ -192,7 +193,9 @@ func dedupeReceipts(held []Held) []Held {
 
 // sum returns what the payloads add up to. It first checks that each is the one that its receipt
 // confirms.
-func (k *Collector) sum(a attemptKey, r *attemptRecords, held []Held) (_ *fedavg.Sum, leftOut int, err error) {
+func (k *Collector) sum(
+	a attemptKey, r *attemptRecords, held []Held,
+) (_ *fedavg.Sum, leftOut int, err error) {
 	for _, h := range held {
 		p, _, err := updatecodec.ReadHeader(h.Payload)
 		if err != nil {

@@ -99,8 +99,8 @@ func indexOrAppend(list *[]string, name string) int {
 	return len(*list) - 1
 }
 
-// headlineAccuracy returns the accuracy that stands for a setup: the one that its source reports, or that
-// of the last round.
+// headlineAccuracy returns the accuracy that stands for a setup: the one that its source reports,
+// or that of the last round.
 func (s *Setup) headlineAccuracy() (found Spread, published string) {
 	for _, e := range s.Expected() {
 		if e.Metric == "accuracy" {

@@ -168,8 +168,8 @@ func (p panel) trafficUnit() (unit float64, word string, known bool) {
 	return unit, word, true
 }
 
-// cumulativeBytes returns how much all nodes had sent and received after each round, as the mean over
-// the seeds.
+// cumulativeBytes returns how much all nodes had sent and received after each round, as the mean
+// over the seeds.
 func (s *Setup) cumulativeBytes(rounds []float64, unit float64) []float64 {
 	out := make([]float64, len(rounds))
 	for i, round := range rounds {

@@ -55,7 +55,9 @@ func (s *Setup) seconds() (sum float64) {
 
 // Rounds returns how many rounds the setup's runs did.
 func (s *Setup) Rounds() string {
-	return formatSpread(s.spreadOf(func(r *Run) (float64, bool) { return float64(r.Result.Rounds), true }),
+	return formatSpread(s.spreadOf(func(r *Run) (float64, bool) {
+		return float64(r.Result.Rounds), true
+	}),
 		func(v float64) string { return fmt.Sprintf("%.0f", v) })
 }
 

@@ -19,9 +19,10 @@ type Published struct {
 	Source string
 }
 
-// ignoredKeys has the keys that may differ from a built-in experiment without making its published numbers
-// irrelevant.
-var ignoredKeys = []string{"rounds", "evaluation.every", "evaluation.average", "evaluation.rounds_to",
+// ignoredKeys has the keys that may differ from a built-in experiment without making its published
+// numbers irrelevant.
+var ignoredKeys = []string{"rounds", "evaluation.every", "evaluation.average",
+	"evaluation.rounds_to",
 	"target.accuracy", "fidelity", filedigest.Data}
 
 // Expected returns the published numbers for the setup. There are some if it is a built-in

@@ -134,9 +134,9 @@ func keyOf(values map[string]string) string {
 	return strings.Join(parts, "\n")
 }
 
-// labelSetups labels the setups by the experiment's name, and by the keys that differ among setups with
-// the same name. A section's name, such as the strategy's, comes first. Where that differs, a setup
-// shows only the section's parameters that it sets: the others belong to other strategies.
+// labelSetups labels the setups by the experiment's name, and by the keys that differ among setups
+// with the same name. A section's name, such as the strategy's, comes first. Where that differs, a
+// setup shows only the section's parameters that it sets: the others belong to other strategies.
 func (r *Report) labelSetups() {
 	for _, group := range r.groups() {
 		varying := namesFirst(varyingKeys(group))
@@ -326,9 +326,9 @@ func (r *Report) AUCs() bool {
 	return slices.ContainsFunc(r.Setups, func(s *Setup) bool { return !math.IsNaN(s.AUC().Mean) })
 }
 
-// meanOfLastRounds returns the mean of a metric over the run's last rounds, evaluation.average of them, or else
-// that of its released round. ok is false if nothing was measured, or if the run diverged: what it
-// reached before is only in its curve.
+// meanOfLastRounds returns the mean of a metric over the run's last rounds, evaluation.average of
+// them, or else that of its released round. ok is false if nothing was measured, or if the run
+// diverged: what it reached before is only in its curve.
 func (r *Run) meanOfLastRounds(of func(simulate.Measured) float64) (mean float64, ok bool) {
 	series := r.Result.Series
 	if len(series) == 0 || r.Result.Diverged != "" {

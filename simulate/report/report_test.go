@@ -367,7 +367,8 @@ func TestPublishedCountsRunsThatReachedLevel(t *testing.T) {
 func TestNatural(t *testing.T) {
 	for _, c := range [][2]string{{"a=2", "a=10"}, {"a=0.03", "a=0.3"}, {"a", "b"}, {"a", "a=1"},
 		{"1 label", "2 labels"}, {"x 9 y", "x 10"}} {
-		if compareNatural(c[0], c[1]) >= 0 || compareNatural(c[1], c[0]) <= 0 || compareNatural(c[0], c[0]) != 0 {
+		if compareNatural(c[0], c[1]) >= 0 || compareNatural(c[1], c[0]) <= 0 ||
+			compareNatural(c[0], c[0]) != 0 {
 			t.Errorf("%q is not before %q", c[0], c[1])
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/goreleaser/nfpm/v2/files"
 )
 
-// installPaths maps a shared file, or a directory of them, to where a package installs it. deploy/ is
-// not below /usr/share/doc, because small containers leave that out.
+// installPaths maps a shared file, or a directory of them, to where a package installs it. deploy/
+// is not below /usr/share/doc, because small containers leave that out.
 var installPaths = []struct {
 	from, to string
 	kind     string // of nfpm
@@ -66,8 +66,8 @@ choir is distributed under the Apache License, version 2.0, which stands in /usr
 The licences of the modules in its binary stand in /usr/share/doc/choir/THIRD_PARTY_LICENSES.
 `
 
-// lintianOverrides are warnings that Debian's checker should leave out. The .gitignore keeps the keys in
-// copies of its folder out of git.
+// lintianOverrides are warnings that Debian's checker should leave out. The .gitignore keeps the
+// keys in copies of its folder out of git.
 const lintianOverrides = `choir: statically-linked-binary [usr/bin/choir]
 choir: package-contains-vcs-control-file [usr/share/choir/deploy/local/.gitignore]
 `

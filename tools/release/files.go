@@ -18,7 +18,8 @@ type file struct {
 
 // sharedFiles are the files that are the same on all platforms.
 func sharedFiles(root, work string, id releaseVersion, binaries []binary) ([]file, error) {
-	files, err := trackedFiles(root, "LICENSE", "README.md", "CHANGELOG.md", "docs", "deploy", "examples",
+	files, err := trackedFiles(root, "LICENSE", "README.md", "CHANGELOG.md", "docs", "deploy",
+		"examples",
 		":(glob)**/DESIGN.md") // docs link to them
 	if err != nil {
 		return nil, err
@@ -49,7 +50,9 @@ func trackedFiles(root string, names ...string) (files []file, err error) {
 }
 
 // generatedFiles returns the files that choir itself prints on this machine.
-func generatedFiles(root, work string, id releaseVersion, binaries []binary) (files []file, err error) {
+func generatedFiles(
+	root, work string, id releaseVersion, binaries []binary,
+) (files []file, err error) {
 	choir := ""
 	for _, b := range binaries {
 		if b.os == runtime.GOOS && b.arch == runtime.GOARCH {

@@ -137,7 +137,8 @@ func layer(id releaseVersion, b binary, shared []file) ([]byte, error) {
 	}
 	err = errors.Join(add(t, tar.Header{Name: "choir", Mode: 0o755, ModTime: id.time}, program),
 		directory("tmp/", 0o1777, 0), directory("var/", 0o755, 0), directory("var/lib/", 0o755, 0),
-		directory("var/lib/choir/", 0o700, containerUser), directory("var/lib/choir/local/", 0o700, containerUser))
+		directory("var/lib/choir/", 0o700, containerUser), directory("var/lib/choir/local/", 0o700,
+			containerUser))
 	readable := func(name string, body []byte) error {
 		return add(t, tar.Header{Name: name, Mode: 0o644, ModTime: id.time}, body)
 	}
@@ -151,7 +152,8 @@ func layer(id releaseVersion, b binary, shared []file) ([]byte, error) {
 		}
 		if name, ok := strings.CutPrefix(f.path, "deploy/local/"); ok {
 			err = errors.Join(err,
-				add(t, tar.Header{Name: "var/lib/choir/local/" + name, Mode: 0o600, Uid: containerUser, Gid: containerUser,
+				add(t, tar.Header{Name: "var/lib/choir/local/" + name, Mode: 0o600, Uid: containerUser,
+					Gid:     containerUser,
 					ModTime: id.time}, f.body))
 		}
 	}

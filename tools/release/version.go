@@ -14,8 +14,8 @@ import (
 	"golang.org/x/mod/semver"
 )
 
-// releaseVersion is the version and the time of a release. The time is that of its commit, so that a
-// later build gives the same files.
+// releaseVersion is the version and the time of a release. The time is that of its commit, so that
+// a later build gives the same files.
 type releaseVersion struct {
 	version string // as in choir version: v1.2.3, or v0.0.0-TIME-COMMIT
 	commit  string
@@ -25,7 +25,8 @@ type releaseVersion struct {
 // name is the version in file names.
 func (id releaseVersion) name() string { return strings.TrimPrefix(id.version, "v") }
 
-// readReleaseVersion asks git. The environment variable SOURCE_DATE_EPOCH replaces the commit's time.
+// readReleaseVersion asks git. The environment variable SOURCE_DATE_EPOCH replaces the commit's
+// time.
 func readReleaseVersion(root, version string) (releaseVersion, error) {
 	id := releaseVersion{version: version}
 	gitLog, err := git(root, "log", "-1", "--format=%H %ct")

@@ -62,8 +62,8 @@ func (s *Store) Each(f func(id state.Digest, written time.Time) error) error {
 	})
 }
 
-// StoredWithin reports whether a blob was stored within a time, even if its file is older. It does not
-// depend on the wall clock.
+// StoredWithin reports whether a blob was stored within a time, even if its file is older. It does
+// not depend on the wall clock.
 func (s *Store) StoredWithin(id state.Digest, within time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

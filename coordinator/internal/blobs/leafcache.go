@@ -80,8 +80,8 @@ func (c *leafCache) drop() {
 	c.slots = nil
 }
 
-// lengthCache remembers how long the blobs are that were written or verified lately. Seals do not show
-// that a file has lost its last leaves. The zero value is empty.
+// lengthCache remembers how long the blobs are that were written or verified lately. Seals do not
+// show that a file has lost its last leaves. The zero value is empty.
 type lengthCache struct {
 	mu    sync.Mutex // guards known
 	known map[[32]byte]int64

@@ -478,9 +478,10 @@ func (s *stalledStream) Recv() (*choirv1.BlobChunk, error) {
 func TestStalledPeerIsGivenUp(t *testing.T) {
 	dir, box := t.TempDir(), fixture.NewBox(t)
 	synctest.Test(t, func(t *testing.T) {
-		s := &Store{Gate: &disk.Gate{}, Dir: dir, Box: box, Log: fixture.DiscardLogger(), Peers: func() []Peer {
-			return []Peer{{"bob", func() (choirv1.PeersClient, error) { return stalledPeer{}, nil }}}
-		}}
+		s := &Store{Gate: &disk.Gate{}, Dir: dir, Box: box, Log: fixture.DiscardLogger(),
+			Peers: func() []Peer {
+				return []Peer{{"bob", func() (choirv1.PeersClient, error) { return stalledPeer{}, nil }}}
+			}}
 		began := time.Now()
 		_, err := s.Get(t.Context(), blob.ID([]byte("slow")))
 		if took := time.Since(began); !errors.Is(err, ErrMissing) || took != stallTimeout {

@@ -179,7 +179,8 @@ func (w *sealedFile) add(leaves []byte) error {
 
 // put seals a blob's i-th leaf into its place.
 func (w *sealedFile) put(id [32]byte, i int, leaf []byte) error {
-	sealed := w.store.Box.AppendSeal(memory.Buffer(len(leaf)+seal.Overhead), leafAssociatedData(id, i), leaf)
+	sealed := w.store.Box.AppendSeal(memory.Buffer(len(leaf)+seal.Overhead),
+		leafAssociatedData(id, i), leaf)
 	defer memory.Reuse(sealed)
 	return w.write(func() error {
 		_, err := w.f.WriteAt(sealed, int64(i)*sealedLeafBytes)

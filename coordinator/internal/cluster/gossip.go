@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	maxPacket          = 64 << 10
-	packetQueueSize    = 256         // packets waiting for one peer; further ones are dropped, like datagrams
+	maxPacket = 64 << 10
+	// packets waiting for one peer; further ones are dropped, like datagrams
+	packetQueueSize    = 256
 	packetConnLifetime = time.Minute // how long a connection for packets is used
 )
 
@@ -246,8 +247,8 @@ func (t *gossipTransport) DialAddressTimeout(
 	return &gossipStreamConn{conn, context.AfterFunc(t.ctx, func() { _ = conn.Close() })}, nil
 }
 
-// gossipStreamConn is a stream to a peer. It ends when the transport stops dialling, so stopping does not
-// wait for a dead machine.
+// gossipStreamConn is a stream to a peer. It ends when the transport stops dialling, so stopping
+// does not wait for a dead machine.
 type gossipStreamConn struct {
 	net.Conn
 	release func() bool

@@ -6,9 +6,9 @@ import (
 	"choir.example/internal/platform/sockets"
 )
 
-// throttledConn lets a handshake compute only during its turn, so that thousands of handshakes leave
-// processors for raft and for calls. A turn begins when data has arrived, and ends at the next read
-// or write, so a slow or silent caller holds none.
+// throttledConn lets a handshake compute only during its turn, so that thousands of handshakes
+// leave processors for raft and for calls. A turn begins when data has arrived, and ends at the
+// next read or write, so a slow or silent caller holds none.
 type throttledConn struct {
 	net.Conn
 	cpuSlots chan struct{} // nil after the handshake

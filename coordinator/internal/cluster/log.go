@@ -139,8 +139,8 @@ func (s *LogStore) makeBuckets() error {
 	})
 }
 
-// recoverCorruption turns the panics and memory faults that bbolt raises on a damaged file into an error
-// with advice.
+// recoverCorruption turns the panics and memory faults that bbolt raises on a damaged file into an
+// error with advice.
 func recoverCorruption(f func() error) (err error) {
 	faults := debug.SetPanicOnFault(true) // a page number may point past the end of a torn file
 	defer func() {
@@ -159,8 +159,8 @@ const DamageHint = "this replica must not vote with it: " + RejoinHint
 const RejoinHint = "remove it from the cluster and join again with an empty directory (choir " +
 	"cluster remove NAME, then choir coordinator --join TOKEN)"
 
-// checkComplete checks that no entry is missing after the last one of a snapshot. Gaps before it are
-// normal: raft keeps its old entries when it installs another replica's snapshot.
+// checkComplete checks that no entry is missing after the last one of a snapshot. Gaps before it
+// are normal: raft keeps its old entries when it installs another replica's snapshot.
 func (s *LogStore) checkComplete(snapshot uint64) error {
 	return s.DB.View(func(tx *bbolt.Tx) error {
 		c, want := tx.Bucket(LogBucket).Cursor(), snapshot+1

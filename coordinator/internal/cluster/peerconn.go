@@ -11,7 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// maxIdleOnTimeout is how long a connection may be silent before a call that times out on it closes it.
+// maxIdleOnTimeout is how long a connection may be silent before a call that times out on it closes
+// it.
 const maxIdleOnTimeout = 1500 * time.Millisecond
 
 // peerDialer is the connection under a gRPC client of another coordinator. If a call times out and

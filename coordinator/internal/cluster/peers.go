@@ -167,7 +167,9 @@ func (p *Peers) setResponsive(name string, silent bool) {
 }
 
 // splitByResponsiveness splits voters by whether they answered the last question.
-func (p *Peers) splitByResponsiveness(voters []state.Coordinator) (responsive, silent []state.Coordinator) {
+func (p *Peers) splitByResponsiveness(
+	voters []state.Coordinator,
+) (responsive, silent []state.Coordinator) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, v := range voters {
@@ -180,8 +182,8 @@ func (p *Peers) splitByResponsiveness(voters []state.Coordinator) (responsive, s
 	return responsive, silent
 }
 
-// beginProbe reports whether the caller should ask the silent coordinators. Only one goroutine does at a
-// time.
+// beginProbe reports whether the caller should ask the silent coordinators. Only one goroutine does
+// at a time.
 func (p *Peers) beginProbe() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

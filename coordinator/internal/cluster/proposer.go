@@ -113,8 +113,8 @@ func (p *Proposer) forward(ctx context.Context, cmd []byte) error {
 	return &RefusedError{p.refusalError(reply)}
 }
 
-// refusalError returns why a forwarded command was refused. This replica applied the command too and
-// usually knows the error. The leader's text counts if the entry arrived in a snapshot or never
+// refusalError returns why a forwarded command was refused. This replica applied the command too
+// and usually knows the error. The leader's text counts if the entry arrived in a snapshot or never
 // reached the log.
 func (p *Proposer) refusalError(reply *choirv1.ProposeReply) error {
 	own := p.Replica.refused.of(reply.Index)

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftStallTimeout is how long a raft message may pause in the middle. The goroutine that reads a snapshot
-// also handles votes, so a leader that dies while it sends one would block an election.
+// raftStallTimeout is how long a raft message may pause in the middle. The goroutine that reads a
+// snapshot also handles votes, so a leader that dies while it sends one would block an election.
 const raftStallTimeout = 5 * time.Second
 
 // raftStream is raft's view of the wire. Close ends its connections and pending dials: raft waits

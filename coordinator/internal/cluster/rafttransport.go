@@ -2,8 +2,8 @@ package cluster
 
 import "github.com/hashicorp/raft"
 
-// maxAppendBytes is the most entry data in one message. A line of half a megabit per second carries it
-// within raft's timeout of ten seconds. A larger entry travels alone.
+// maxAppendBytes is the most entry data in one message. A line of half a megabit per second carries
+// it within raft's timeout of ten seconds. A larger entry travels alone.
 const maxAppendBytes = 512 << 10
 
 // raftTransport limits messages by bytes, while raft only counts entries of up to 64 KiB each. It

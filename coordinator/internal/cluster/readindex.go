@@ -8,7 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leaderCheckInterval is how often a read that waits for answers checks whether this replica still leads.
+// leaderCheckInterval is how often a read that waits for answers checks whether this replica still
+// leads.
 const leaderCheckInterval = 50 * time.Millisecond
 
 // ReadIndex returns the index of the last command committed at some moment after the call. A
@@ -32,8 +33,8 @@ func (r *Replica) isLeaderIn(term uint64) bool {
 	return r.Raft.State() == raft.Leader && r.Term() == term
 }
 
-// confirmLeadership waits until a majority of the voters has accepted a message of this term that left
-// after the call. VerifyLeader only serves to send heartbeats at once. Its success proves too
+// confirmLeadership waits until a majority of the voters has accepted a message of this term that
+// left after the call. VerifyLeader only serves to send heartbeats at once. Its success proves too
 // little: it also counts answers to earlier messages, and replicas without a vote.
 func (r *Replica) confirmLeadership(ctx context.Context, term uint64) error {
 	since := r.acks.stamp(term)

@@ -31,8 +31,8 @@ var ErrNotLeader = errors.New("this coordinator does not lead")
 // ApplyTimeout bounds the wait for a place in the leader's queue.
 const ApplyTimeout = 2 * time.Second
 
-// maxAppendEntries is the most log entries in one message; raftBytes also limits it. Raft's default of 64
-// stalls under a backlog.
+// maxAppendEntries is the most log entries in one message; raftBytes also limits it. Raft's default
+// of 64 stalls under a backlog.
 const maxAppendEntries = 512
 
 // Replica connects the pure state to raft: it applies committed commands in order and returns the
@@ -132,7 +132,9 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 	logger := NewRaftLogger(cfg.Log)
 	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, 2, logger)
 	if err == nil {
-		err = cfg.Gate.Write(func() error { return restrictToOwner(filepath.Join(cfg.Dir, SnapshotsDir)) })
+		err = cfg.Gate.Write(func() error {
+			return restrictToOwner(filepath.Join(cfg.Dir, SnapshotsDir))
+		})
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("open snapshots: %w", err), r.RaftLog.Close())
@@ -421,8 +423,8 @@ func (r *Replica) RunWhileLeader(ctx context.Context, f func(ctx context.Context
 	}
 }
 
-// awaitLeaderBarrier waits until this replica has applied everything committed before. leads is false if it
-// lost leadership meanwhile.
+// awaitLeaderBarrier waits until this replica has applied everything committed before. leads is
+// false if it lost leadership meanwhile.
 func (r *Replica) awaitLeaderBarrier(ctx context.Context) (term uint64, leads bool) {
 	for ctx.Err() == nil && r.Raft.State() == raft.Leader {
 		term := r.Term()

@@ -74,7 +74,8 @@ func (s *site) wire(t *testing.T, name string) *Wire {
 		Allowed: func(proto string, role seal.Role) bool {
 			return proto == ProtoGRPC || role == seal.RoleCoordinator
 		},
-		Listener: l, Log: fixture.DiscardLogger(), CountRefused: func() {}, Address: Address(s.address(name)),
+		Listener: l, Log: fixture.DiscardLogger(), CountRefused: func() {},
+		Address: Address(s.address(name)),
 		DialTCP: s.dial,
 		ServerTLS: seal.ServerTLS(s.creds[name], seal.LineageFrom(root), time.Now,
 			[]string{ProtoGRPC, ProtoRaft, ProtoGossip}, admit),

@@ -137,8 +137,8 @@ func (r *Replica) HasUnknownServer(s *state.State) bool {
 	})
 }
 
-// checkApproval refuses to admit a coordinator while raft still counts a former one of the same name,
-// because an empty replica must not inherit a vote. It accepts all other commands.
+// checkApproval refuses to admit a coordinator while raft still counts a former one of the same
+// name, because an empty replica must not inherit a vote. It accepts all other commands.
 func (r *Replica) checkApproval(command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil || cmd.GetApproveCoordinator() == nil {

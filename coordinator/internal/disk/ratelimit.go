@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// errorLogInterval is the least time between two equal errors in the log, as raft retries a failed write
-// at once.
+// errorLogInterval is the least time between two equal errors in the log, as raft retries a failed
+// write at once.
 const errorLogInterval = 10 * time.Second
 
 // RateLimitedError returns a function that logs an error, at most once in errorLogInterval.

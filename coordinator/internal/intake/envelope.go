@@ -10,7 +10,8 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// spooledEnvelope is a complete envelope in the spool. Its file stays as it is until release is called.
+// spooledEnvelope is a complete envelope in the spool. Its file stays as it is until release is
+// called.
 type spooledEnvelope struct {
 	spool *spool
 	part  *partialUpload

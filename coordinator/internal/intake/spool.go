@@ -100,7 +100,9 @@ var (
 
 // begin starts an upload, or resumes it if the header asks for that. The spool calls stop when the
 // stream must end. The caller calls end.
-func (s *spool) begin(from sender, h *choirv1.UploadHeader, stop func(error)) (*spoolWriter, error) {
+func (s *spool) begin(
+	from sender, h *choirv1.UploadHeader, stop func(error),
+) (*spoolWriter, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
@@ -138,7 +140,8 @@ func (s *spool) partialFor(
 			s.remove(p, nil)
 		}
 	}
-	p := &partialUpload{sender: from, digest: digest, size: size, path: filepath.Join(s.dir, rand.Text())}
+	p := &partialUpload{sender: from, digest: digest, size: size, path: filepath.Join(s.dir,
+		rand.Text())}
 	if !s.evicted[from] {
 		p.slowFrom = time.Now().Add(slowAfter)
 	}

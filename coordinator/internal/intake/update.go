@@ -42,8 +42,8 @@ func (u *Update) EnvelopeSize() int64 { return u.envelope.size() }
 // WriteEnvelope writes the envelope as it was received.
 func (u *Update) WriteEnvelope(w io.Writer) error { return u.envelope.copyTo(w) }
 
-// maxPlaintextBytes bounds the payloads, of all jobs, that stay in memory until their batch is committed.
-// One may take an eighth of it.
+// maxPlaintextBytes bounds the payloads, of all jobs, that stay in memory until their batch is
+// committed. One may take an eighth of it.
 const maxPlaintextBytes = 64 << 20
 
 // plaintextBudget counts the bytes of these payloads.

@@ -103,8 +103,8 @@ func (u *upload) receive(ctx context.Context, w *spoolWriter) error {
 	return nil
 }
 
-// acquireSlot takes a slot. Meanwhile it tells the node to wait, but only while the queue moves: from a
-// coordinator that is stuck, the node should move on.
+// acquireSlot takes a slot. Meanwhile it tells the node to wait, but only while the queue moves:
+// from a coordinator that is stuck, the node should move on.
 func (u *upload) acquireSlot(ctx context.Context, p Slots) error {
 	tick := time.NewTicker(queuedNoticeInterval)
 	defer tick.Stop()

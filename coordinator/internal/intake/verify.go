@@ -87,7 +87,8 @@ func (in *Intake) verify(
 		Dropped: make(chan struct{})}
 	var opened openedUpdate
 	err := envelope.read(func(file io.Reader) (err error) {
-		opened, err = openEnvelope(r.State, u.keys(), file, envelope.size(), u.cachingReader(r.Adder.Scan))
+		opened, err = openEnvelope(r.State, u.keys(), file, envelope.size(),
+			u.cachingReader(r.Adder.Scan))
 		return err
 	})
 	if err == nil {

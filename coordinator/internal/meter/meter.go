@@ -68,7 +68,8 @@ func (m *Meter) LocalReading(job string) *choirv1.TrafficReading {
 		Up: c.up.Load(), Down: c.down.Load()}
 }
 
-// RecordPeers remembers the readings in other coordinators' replies about a job, and returns their number.
+// RecordPeers remembers the readings in other coordinators' replies about a job, and returns their
+// number.
 func (m *Meter) RecordPeers(job string, replies map[string]*choirv1.PresenceReply) (n int) {
 	c := m.Of(job)
 	if c == nil {

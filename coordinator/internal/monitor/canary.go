@@ -42,7 +42,9 @@ func MissingCanaryCounts(nodes []Node) string {
 
 // countWithholding counts the selected nodes that serve predictions: by reason those that withhold
 // metrics, and the others.
-func countWithholding(nodes []Node, selected func(node string) bool) (withheld reasonCounts, others int) {
+func countWithholding(
+	nodes []Node, selected func(node string) bool,
+) (withheld reasonCounts, others int) {
 	withheld = reasonCounts{}
 	for _, n := range nodes {
 		switch why := n.Condition.GetWithheld(); {

@@ -54,8 +54,8 @@ func (a *assessor) checkColumns() {
 	a.addDrifts(byColumn)
 }
 
-// outlierAlertDays is how long a column that is far from the federation's needs a person. If nobody has
-// corrected it by then, the shop does differ, and only its job's status goes on naming it.
+// outlierAlertDays is how long a column that is far from the federation's needs a person. If nobody
+// has corrected it by then, the shop does differ, and only its job's status goes on naming it.
 const outlierAlertDays = 30
 
 // watchedJobs returns the model of each plain job that is under way, or has made a newest release.

@@ -95,7 +95,8 @@ func (a *assessor) checkJob(j *state.Job) {
 // categories stay on their nodes until somebody puts them into the job's schema.
 const minUncoveredRows, uncoveredOneIn = 30, 100
 
-// describeUncovered words what a job's schema loses of the columns that need a person. r may be nil.
+// describeUncovered words what a job's schema loses of the columns that need a person. r may be
+// nil.
 func describeUncovered(r *review.Review) string {
 	if r == nil {
 		return ""

@@ -140,7 +140,8 @@ func (a *assessor) addNode(n Node, views map[string]*modelView) {
 		if u.State == rollout.Current {
 			v.Serving++
 		}
-		at := slices.IndexFunc(reported, func(m *choirv1.ModelCondition) bool { return m.Model == u.Model })
+		at := slices.IndexFunc(reported,
+			func(m *choirv1.ModelCondition) bool { return m.Model == u.Model })
 		switch why := whyNoReports(n); {
 		case why != "":
 			v.unreported[why]++
@@ -200,7 +201,8 @@ func (a *assessor) releasesSince(model string, ms int64) (points []*choirv1.Rele
 		}
 		if r.Withheld() == "" {
 			points = append(points,
-				&choirv1.ReleasePoint{Version: r.Version, TimeMs: a.Dates.releaseTime(r), Promised: validationMetric(r)})
+				&choirv1.ReleasePoint{Version: r.Version, TimeMs: a.Dates.releaseTime(r),
+					Promised: validationMetric(r)})
 		}
 	}
 	slices.Reverse(points)

@@ -282,7 +282,9 @@ func TestConcerns(t *testing.T) {
 				n.Condition.Models[0].Release = 1
 			}
 		},
-		"warning quality: model buy: AUC has fallen * on node n3": func(w *world) { degradation(w.Nodes[3]) },
+		"warning quality: model buy: AUC has fallen * on node n3": func(w *world) {
+			degradation(w.Nodes[3])
+		},
 		"warning drift: column price of buy *2 nodes (n0, n1): new rows have higher": func(w *world) {
 			w.drift(w.Nodes[0], "price", day)
 			w.drift(w.Nodes[1], "price", day)

@@ -73,8 +73,8 @@ func (a *assessor) checkNodes() {
 	a.addNodeProblems(found)
 }
 
-// offlineFor returns how long a node has not called, apart from a rest that it has announced. A node
-// that no coordinator remembers may have enrolled until its token's end.
+// offlineFor returns how long a node has not called, apart from a rest that it has announced. A
+// node that no coordinator remembers may have enrolled until its token's end.
 func (a *assessor) offlineFor(n Node) time.Duration {
 	if n.LastContactMs == 0 {
 		return a.since(max(a.Started.UnixMilli(), a.State.Tokens[n.Token].Expires))

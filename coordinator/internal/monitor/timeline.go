@@ -46,7 +46,8 @@ func (c *Timeline) Dates(s *state.State) Dates {
 		return c.dates
 	}
 	d := c.dates
-	c.dates = Dates{cloneTimes(d.releases), cloneTimes(d.progressed), cloneTimes(d.resumed), cloneTimes(d.ended)}
+	c.dates = Dates{cloneTimes(d.releases), cloneTimes(d.progressed), cloneTimes(d.resumed),
+		cloneTimes(d.ended)}
 	rounds := false // most records are rounds, which matter only in a first run
 	for _, j := range s.Jobs {
 		rounds = rounds || !j.Ended() && s.Owed(j) == 0

@@ -41,8 +41,8 @@ func conditionOf(encoded []byte) Condition {
 	return Condition{binary.BigEndian.Uint64(sum[:]) | 1, encoded}
 }
 
-// sanitizedCondition returns a condition from another coordinator, whose program may allow more than this one.
-// It keeps the digest by which that coordinator knows it.
+// sanitizedCondition returns a condition from another coordinator, whose program may allow more
+// than this one. It keeps the digest by which that coordinator knows it.
 func sanitizedCondition(encoded []byte) Condition {
 	c := conditionOf(encoded)
 	if reported := c.Decode(); reported != nil {

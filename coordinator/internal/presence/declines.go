@@ -208,7 +208,8 @@ func (p *Tracker) WhyDeclined(
 	return reasons.Join(parts...)
 }
 
-// DeclinedFunc returns a function that reports whether a node has declined an attempt or been revoked.
+// DeclinedFunc returns a function that reports whether a node has declined an attempt or been
+// revoked.
 func (d *Declines) DeclinedFunc(
 	s *state.State, key attempt.ID, declinedElsewhere []string,
 ) func(node string) bool {

@@ -8,7 +8,8 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// minConsecutiveDeclines in a row mean that a node takes no part in a job. Fewer happen in ordinary life.
+// minConsecutiveDeclines in a row mean that a node takes no part in a job. Fewer happen in ordinary
+// life.
 const minConsecutiveDeclines = 3
 
 // Declining counts the nodes that are present here, but take part in none of the running jobs that
@@ -49,8 +50,8 @@ func (p *Tracker) Declining(s *state.State) int {
 	return len(wanted)
 }
 
-// persistent returns for each node the jobs whose last minConsecutiveDeclines tasks it has declined. A task
-// of an attempt that is still open does not speak against that.
+// persistent returns for each node the jobs whose last minConsecutiveDeclines tasks it has
+// declined. A task of an attempt that is still open does not speak against that.
 func (d *Declines) persistent(s *state.State) map[string][]string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -58,7 +59,8 @@ func (d *Declines) persistent(s *state.State) map[string][]string {
 	for job, nodes := range d.jobs {
 		j := s.Jobs[job]
 		for node, reported := range nodes {
-			if j != nil && reported.consecutive >= minConsecutiveDeclines && reported.isLatest(j, node, idOf(j, j.Active())) {
+			if j != nil && reported.consecutive >= minConsecutiveDeclines &&
+				reported.isLatest(j, node, idOf(j, j.Active())) {
 				out[node] = append(out[node], job)
 			}
 		}

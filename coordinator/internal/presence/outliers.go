@@ -25,7 +25,9 @@ func sanitizeOutliers(reported []*choirv1.OddColumn) (clean []*choirv1.OddColumn
 
 // OutlierNodes returns the members that have told any coordinator that their numbers are far from a
 // job's statistics, by name. A masked or private job has none, whatever nodes say.
-func (p *Tracker) OutlierNodes(ctx context.Context, s *state.State, j *state.Job) []*choirv1.OddNode {
+func (p *Tracker) OutlierNodes(
+	ctx context.Context, s *state.State, j *state.Job,
+) []*choirv1.OddNode {
 	schema := j.MustSpec().Schema
 	if len(schema) == 0 || j.Declared().IsProtected() {
 		return nil

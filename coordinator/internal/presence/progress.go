@@ -35,8 +35,8 @@ func (t *taskProgress) set(p *choirv1.Progress, advanced bool, now time.Time) {
 	}
 }
 
-// recordPoll records what a node says in a poll. A node that computes advances as long as it says so.
-// Whether an upload advances, the receiving coordinator knows.
+// recordPoll records what a node says in a poll. A node that computes advances as long as it says
+// so. Whether an upload advances, the receiving coordinator knows.
 func (t *taskProgress) recordPoll(p *choirv1.Progress, now time.Time) {
 	t.begin(p.Key, now)
 	switch same := p.Stage == t.last.Stage; p.Stage {

@@ -47,8 +47,8 @@ func (p *responseTimes) note(s *state.State, step timedStep, nodes []string, nee
 	}
 }
 
-// recordTimeout raises the response times of nodes that a round stopped waiting for, so that a node that has
-// become slower gets a longer chance next time.
+// recordTimeout raises the response times of nodes that a round stopped waiting for, so that a node
+// that has become slower gets a longer chance next time.
 func (p *responseTimes) recordTimeout(step timedStep, nodes []string, waited time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -44,8 +44,8 @@ func (s Statuses) Present(node string) bool {
 	return known && one.Present()
 }
 
-// merge merges what another coordinator knows of a node. The most recent call counts. But a node may
-// poll one coordinator and upload to another, so each may know what the other does not.
+// merge merges what another coordinator knows of a node. The most recent call counts. But a node
+// may poll one coordinator and upload to another, so each may know what the other does not.
 func (s Statuses) merge(node string, other Status) {
 	own, known := s[node]
 	if !known || other.Ago < own.Ago || other.Ago == own.Ago && own.Left {

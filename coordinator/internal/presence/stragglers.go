@@ -94,8 +94,8 @@ func (p *StepWaiter) Lost(s *state.State) func(node string) bool {
 	return func(node string) bool { return refuses(node) || p.isGone(node) }
 }
 
-// ShouldStop reports whether the step should stop waiting for some nodes: the time that they usually
-// need is over, and none makes progress. If so, they get more time in the next round.
+// ShouldStop reports whether the step should stop waiting for some nodes: the time that they
+// usually need is over, and none makes progress. If so, they get more time in the next round.
 func (p *StepWaiter) ShouldStop(nodes []string) bool {
 	if p.open <= p.limit(nodes) || p.shouldExtend(nodes) {
 		return false
@@ -159,11 +159,13 @@ func (p *StepWaiter) shouldExtend(nodes []string) bool {
 }
 
 // isGone reports whether a node has left, and is not expected back.
-func (p *StepWaiter) isGone(node string) bool { return p.nodes[node].Left && !p.isProgressing(node) }
+func (p *StepWaiter) isGone(node string) bool {
+	return p.nodes[node].Left && !p.isProgressing(node)
+}
 
-// isProgressing reports whether a node has made progress lately. While the minimum cohort is missing,
-// work for another job counts, and so does an external trainer, which may hang. A member of a group
-// has had nothing to do before the step, and may have taken up another job meanwhile.
+// isProgressing reports whether a node has made progress lately. While the minimum cohort is
+// missing, work for another job counts, and so does an external trainer, which may hang. A member
+// of a group has had nothing to do before the step, and may have taken up another job meanwhile.
 func (p *StepWaiter) isProgressing(node string) bool {
 	one := p.nodes[node]
 	// A line may be cut before a member of an adopted group has told of its progress. Another attempt

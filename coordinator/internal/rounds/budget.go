@@ -51,7 +51,8 @@ func checkBudgets(
 		spent, len(eligible), j.Passed()+1, able, spec.MinimumCohort)}
 }
 
-// invitedExhaustedNode reports whether an attempt invited a node whose budget turned out to be spent.
+// invitedExhaustedNode reports whether an attempt invited a node whose budget turned out to be
+// spent.
 func (rs *Rounds) invitedExhaustedNode(
 	ctx context.Context, s *state.State, job string, r *state.Round,
 ) bool {

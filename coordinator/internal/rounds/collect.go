@@ -199,9 +199,11 @@ const batchIdleDelay = 20 * time.Millisecond
 
 // nextBatch waits for the next batch, and meanwhile adds it up. A batch is ready when it has
 // BatchUpdates updates, when it completes the round or this coordinator's usual part of it, when
-// its first update has waited for BatchDelay, or when no upload is under way here for batchIdleDelay.
-// Large updates wait longer. ok is false when the attempt no longer collects.
-func (k *Collector) nextBatch(ctx context.Context, ahead *presum) (batch []*intake.Update, ok bool) {
+// its first update has waited for BatchDelay, or when no upload is under way here for
+// batchIdleDelay. Large updates wait longer. ok is false when the attempt no longer collects.
+func (k *Collector) nextBatch(
+	ctx context.Context, ahead *presum,
+) (batch []*intake.Update, ok bool) {
 	var late <-chan time.Time
 	for {
 		changed := k.rounds.Replica.Changed()

@@ -78,7 +78,9 @@ func (k *Collector) staleError() error {
 }
 
 // sumBatch adds the updates of a batch to a sum, one after the other.
-func (k *Collector) sumBatch(ctx context.Context, sum updatecodec.Sum, batch []*intake.Update) error {
+func (k *Collector) sumBatch(
+	ctx context.Context, sum updatecodec.Sum, batch []*intake.Update,
+) error {
 	for _, u := range batch {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -149,7 +149,8 @@ func (p *publicVectors) prune(s *state.State) {
 
 // putVectors replaces the texts in the rows of a public set by their vectors.
 func (rs *Rounds) putVectors(
-	ctx context.Context, spec *choirv1.JobSpec, set state.Digest, s *schemas.Schema, rows []schemas.Row,
+	ctx context.Context, spec *choirv1.JobSpec, set state.Digest, s *schemas.Schema,
+	rows []schemas.Row,
 ) error {
 	for _, e := range jobspec.Encoders(spec) {
 		from, to := s.Place(e.Column)

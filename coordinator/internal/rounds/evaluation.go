@@ -23,8 +23,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// publishedEvaluation returns the public sum of one evaluation. It is empty if fewer than least nodes had
-// examples, as their results would not hide each other. A private job never reaches that number.
+// publishedEvaluation returns the public sum of one evaluation. It is empty if fewer than least
+// nodes had examples, as their results would not hide each other. A private job never reaches that
+// number.
 func publishedEvaluation(sum *fedavg.Sum, i int, minCohort int64) *choirv1.EvaluationSum {
 	out := &choirv1.EvaluationSum{}
 	if sum.Evaluated[i] >= minCohort {
@@ -79,7 +80,8 @@ func (rs *Rounds) evaluatePublic(
 		if err != nil {
 			return abandon(err)
 		}
-		v.Evaluation = evaluationSum(0, updatecodec.EvaluationForProtocol(rs.Replica.State().Speaks(), p.Task, e))
+		v.Evaluation = evaluationSum(0, updatecodec.EvaluationForProtocol(rs.Replica.State().Speaks(),
+			p.Task, e))
 		if i%n == 0 {
 			full = heard
 		} else if i < distances.Candidates() {
@@ -128,8 +130,8 @@ func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (
 	return uint32(min(max(math.Round(ratio*1e6), 1), math.MaxUint32)), nil
 }
 
-// publicEvaluator returns the function that evaluates a candidate by a predictor of it: on the job's
-// public validation set, or else on synthetic rows.
+// publicEvaluator returns the function that evaluates a candidate by a predictor of it: on the
+// job's public validation set, or else on synthetic rows.
 func (rs *Rounds) publicEvaluator(
 	ctx context.Context, j *state.Job, p *ParsedJob,
 ) (func(*model.Model, task.Predictor) (model.Evaluation, error), error) {

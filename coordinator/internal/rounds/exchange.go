@@ -103,8 +103,8 @@ func (rs *Rounds) Reply(
 	return reply, nil
 }
 
-// whyUncounted says why a masked round does not count a node. It is empty if the round does, or still
-// may.
+// whyUncounted says why a masked round does not count a node. It is empty if the round does, or
+// still may.
 func whyUncounted(r *state.Round, node string) string {
 	group, i, placed := r.Masks.Place(node)
 	switch {
@@ -224,7 +224,8 @@ func (rs *Rounds) storeMessage(job string, r *state.Round, node string, l nodeMe
 	}
 }
 
-// verifyMessage verifies a node's message for the round's present step, in which the node takes part.
+// verifyMessage verifies a node's message for the round's present step, in which the node takes
+// part.
 func (rs *Rounds) verifyMessage(
 	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
 ) (l nodeMessage, err error) {

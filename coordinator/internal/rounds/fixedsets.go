@@ -50,7 +50,8 @@ func nextWholeSets(j *state.Job) [][]string {
 	return j.WholeIn(kind, key.GetRound())
 }
 
-// barredSuccessors returns the successors of members, if the job's next round takes only whole sets.
+// barredSuccessors returns the successors of members, if the job's next round takes only whole
+// sets.
 func barredSuccessors(s *state.State, j *state.Job) map[string]bool {
 	if len(nextWholeSets(j)) == 0 {
 		return nil
@@ -82,7 +83,9 @@ func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcemen
 
 // evaluates reports whether a round that has reached its goal need not wait for more keys. The
 // first nodes to answer may break most sets, so it waits until half of the goal is in whole ones.
-func (m maskedAggregation) evaluates(r *state.Round, k fixedKeys, nodes []*secagg.Announcement) bool {
+func (m maskedAggregation) evaluates(
+	r *state.Round, k fixedKeys, nodes []*secagg.Announcement,
+) bool {
 	inSets, validating := 0, 0
 	for _, set := range slices.Concat(k.sets...) {
 		inSets += set.Len()

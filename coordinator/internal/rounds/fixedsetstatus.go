@@ -50,7 +50,8 @@ func (u *unmasking) whyUnevaluated(
 			"validation rows there, or upgrade an older program", firstNames(without)), false
 	case len(u.withheld) > 0:
 		return fmt.Sprintf("a fixed set needs one from each member, and %s withheld theirs; the "+
-			"node's log has the reason and the cure", firstNames(slices.Sorted(slices.Values(u.withheld)))), false
+				"node's log has the reason and the cure", firstNames(slices.Sorted(slices.Values(u.withheld)))),
+			false
 	}
 	return "its whole sets have fewer nodes than minimum_cohort", false
 }
@@ -73,9 +74,10 @@ func WithoutSet(
 			fmt.Sprintf(note, firstNames(moved), "a member's successor gets a set only by"+regroup))
 	}
 	if len(exposed) > 0 {
-		notes = append(notes, fmt.Sprintf(note, firstNames(exposed), fmt.Sprintf("the other nodes' plain "+
-			"reports could be subtracted from a shared sum, so add nodes until %d that have sent none "+
-			"can form a set", j.SmallestSet())))
+		notes = append(notes, fmt.Sprintf(note, firstNames(exposed),
+			fmt.Sprintf("the other nodes' plain "+
+				"reports could be subtracted from a shared sum, so add nodes until %d that have sent none "+
+				"can form a set", j.SmallestSet())))
 	}
 	if len(newcomers) > 0 {
 		fix := fmt.Sprintf("add nodes until %d can form a set, or see", j.SmallestSet())

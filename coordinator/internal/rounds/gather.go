@@ -117,6 +117,6 @@ func (rs *Rounds) openFor(key *choirv1.RoundKey, began time.Time) time.Duration 
 	return open
 }
 
-// MaxAttemptDuration bounds an attempt of a job that names no duration. A line of 64 kbit/s carries 57
-// MB in that time.
+// MaxAttemptDuration bounds an attempt of a job that names no duration. A line of 64 kbit/s carries
+// 57 MB in that time.
 const MaxAttemptDuration = 2 * time.Hour

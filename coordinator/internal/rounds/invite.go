@@ -107,9 +107,9 @@ func (rs *Rounds) selection(
 	return out
 }
 
-// countInWholeGroups counts how many of some sorted nodes a round could use. Without fixed groups these
-// are all able nodes. With fixed groups they are the members of complete groups, and the newcomers
-// if they are enough for a group.
+// countInWholeGroups counts how many of some sorted nodes a round could use. Without fixed groups
+// these are all able nodes. With fixed groups they are the members of complete groups, and the
+// newcomers if they are enough for a group.
 func countInWholeGroups(j *state.Job, nodes []string, able func(node string) bool) int {
 	return countInWhole(nextWholeSets(j), j.SmallestSet(), nodes, able)
 }
@@ -190,9 +190,9 @@ func failedEarlier(j *state.Job, number uint64) map[string]bool {
 	return tried
 }
 
-// isExpectedSoon reports whether an absent node may call within moments. A node of the last round may be
-// moving away from a dead coordinator. Before the job's first round, a node that was never heard
-// may be starting.
+// isExpectedSoon reports whether an absent node may call within moments. A node of the last round
+// may be moving away from a dead coordinator. Before the job's first round, a node that was never
+// heard may be starting.
 func isExpectedSoon(last *state.Round, node string, known bool, waited time.Duration) bool {
 	if last == nil {
 		return !known

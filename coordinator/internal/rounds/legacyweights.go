@@ -91,8 +91,8 @@ func (rs *Rounds) recordWeights(ctx context.Context, all []*choirv1.FileWeights)
 	return nil
 }
 
-// matchLegacyFiles records which older files an operator's file is a copy of. It returns the order that
-// recalled the file's weights, nil if none did.
+// matchLegacyFiles records which older files an operator's file is a copy of. It returns the order
+// that recalled the file's weights, nil if none did.
 func (rs *Rounds) matchLegacyFiles(
 	ctx context.Context, m *model.Model, file []byte,
 ) (*audit.Order, error) {
@@ -195,8 +195,8 @@ type modelMetadata struct {
 	job          string // only in a trainer's model
 }
 
-// matchingFiles returns those older files that differ from a model only by their caption and the name
-// of their variant.
+// matchingFiles returns those older files that differ from a model only by their caption and the
+// name of their variant.
 func matchingFiles(
 	s *state.State, m model.Model, older map[state.Digest]legacyFile,
 ) (ids []state.Digest) {
@@ -219,9 +219,11 @@ func matchingFiles(
 	return ids
 }
 
-// candidateMetadata returns what the jobs of older files may have written into a model. The settings of a
-// deleted job are gone, so the model's own, and none, stand in for them.
-func candidateMetadata(s *state.State, m *model.Model, older map[state.Digest]legacyFile) map[modelMetadata]bool {
+// candidateMetadata returns what the jobs of older files may have written into a model. The
+// settings of a deleted job are gone, so the model's own, and none, stand in for them.
+func candidateMetadata(
+	s *state.State, m *model.Model, older map[state.Digest]legacyFile,
+) map[modelMetadata]bool {
 	names, all := map[string]string{}, map[modelMetadata]bool{}
 	for _, f := range older {
 		names[f.job] = m.Name

@@ -14,8 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maskedAggregation adds updates that only their group's sum reveals (privacy/secagg). Each step ends with a
-// command; until then its messages are in the mailbox.
+// maskedAggregation adds updates that only their group's sum reveals (privacy/secagg). Each step
+// ends with a command; until then its messages are in the mailbox.
 type maskedAggregation struct {
 	leaderAttempt
 	setup *maskedSetup
@@ -56,7 +56,9 @@ func (m maskedAggregation) commit(ctx context.Context, cmd *choirv1.Command) err
 }
 
 // gatherStep gathers the answers to the round's present step.
-func (m maskedAggregation) gatherStep(ctx context.Context, r *state.Round, q stepRequest) (gatherResult, error) {
+func (m maskedAggregation) gatherStep(
+	ctx context.Context, r *state.Round, q stepRequest,
+) (gatherResult, error) {
 	q.step, q.fresh = r.Masks.Step, r.Term == m.Replica.Term()
 	q.answered = accepted
 	if q.step != stepInput {
@@ -105,7 +107,8 @@ func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error 
 	k := m.formGroups(m.setup.work, m.announcedKeys(r, end.lost))
 	m.reports.recordLeftOut(m.job, k.leftOut)
 	if n := countMembers(k.roster); n < minCohort {
-		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("%d of %d nodes in groups%s%s", n, r.Goal, end.within,
+		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("%d of %d nodes in groups%s%s", n, r.Goal,
+			end.within,
 			firstLeftOut(k.leftOut)))
 	}
 	id, err := m.storeUncached(ctx, k.encode())
@@ -119,7 +122,9 @@ func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error 
 }
 
 // announcedKeys returns the keys in the mailbox, except those of nodes that are lost.
-func (m maskedAggregation) announcedKeys(r *state.Round, lost func(string) bool) (nodes []*secagg.Announcement) {
+func (m maskedAggregation) announcedKeys(
+	r *state.Round, lost func(string) bool,
+) (nodes []*secagg.Announcement) {
 	for _, node := range r.Cohort {
 		if l, ok := m.mailbox.get(m.job, r, node); ok && !lost(node) {
 			nodes = append(nodes, l.keys)
@@ -197,8 +202,8 @@ func (m maskedAggregation) fixSharers(ctx context.Context, r *state.Round) error
 	return err
 }
 
-// completeGroups returns the messages of the groups that have enough from nodes that are not lost, and
-// their number. Other groups have nil.
+// completeGroups returns the messages of the groups that have enough from nodes that are not lost,
+// and their number. Other groups have nil.
 func (m maskedAggregation) completeGroups(
 	r *state.Round, lost func(string) bool,
 ) (groups []secagg.Messages, n int) {
@@ -252,7 +257,8 @@ func (m maskedAggregation) confirm(ctx context.Context, r *state.Round) error {
 		}
 	}
 	if n < int(m.spec.MinimumCohort) {
-		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("%d of %d updates in groups that confirmed%s", n, r.Count,
+		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("%d of %d updates in groups that confirmed%s",
+			n, r.Count,
 			end.within))
 	}
 	id, err := m.storeUncached(ctx, secagg.EncodeMessages(signed))
@@ -278,8 +284,8 @@ func expectedMembers(g *state.Group, step choirv1.Step) []string {
 	return nil
 }
 
-// requiredReplies returns how many answers each group needs in the round's present step, or 0 if it is left
-// out. A fixed group needs the shares and updates of all its members.
+// requiredReplies returns how many answers each group needs in the round's present step, or 0 if it
+// is left out. A fixed group needs the shares and updates of all its members.
 func (m maskedAggregation) requiredReplies(r *state.Round) []int {
 	fixed := map[string]bool{}
 	for _, names := range m.fixedSets() {
@@ -299,8 +305,8 @@ func (m maskedAggregation) requiredReplies(r *state.Round) []int {
 	return needs
 }
 
-// gatherGroups waits for the number of answers that each group needs, but not for groups that cannot
-// reach it. Before the cut it then waits for stragglers, as each is one more update.
+// gatherGroups waits for the number of answers that each group needs, but not for groups that
+// cannot reach it. Before the cut it then waits for stragglers, as each is one more update.
 func (m maskedAggregation) gatherGroups(
 	ctx context.Context, r *state.Round, needs []int, limit time.Duration,
 ) (gatherResult, error) {
@@ -346,8 +352,8 @@ func setOf(names []string) map[string]bool {
 	return set
 }
 
-// tooFewBeforeCharge abandons an attempt that misses the minimum cohort before its charge. A job with fixed
-// groups waits for them, so the attempt does not count.
+// tooFewBeforeCharge abandons an attempt that misses the minimum cohort before its charge. A job
+// with fixed groups waits for them, so the attempt does not count.
 func (m maskedAggregation) tooFewBeforeCharge(ctx context.Context, have string) error {
 	err := m.tooFewError(ctx, have+m.missingClause())
 	if len(m.fixedSets()) > 0 {

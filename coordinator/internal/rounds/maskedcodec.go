@@ -20,8 +20,8 @@ func (u *unmasking) adaptSteps(group int, sum *fedavg.Sum) error {
 	return nil
 }
 
-// overflowError voids a round in which a group's sum outgrew its narrow ring. To go on with the other
-// groups would leave out just the largest updates.
+// overflowError voids a round in which a group's sum outgrew its narrow ring. To go on with the
+// other groups would leave out just the largest updates.
 func overflowError(group int) error {
 	return &uncountedError{wrapped: true, abandonError: abandonf(
 		"group %d: %v, as its updates grew; the next round is exact", group+1, secagg.ErrWrapped)}

@@ -14,8 +14,8 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// maskedSetup is what the committed steps of a masked attempt have fixed. Each of its blobs is read and
-// decoded once, when the first call needs it. Its methods take the round at a step that has the
+// maskedSetup is what the committed steps of a masked attempt have fixed. Each of its blobs is read
+// and decoded once, when the first call needs it. Its methods take the round at a step that has the
 // blob.
 type maskedSetup struct {
 	rounds *Rounds
@@ -153,7 +153,9 @@ func (u *maskedSetup) whyLeftOut(ctx context.Context, r *state.Round, node strin
 	return ""
 }
 
-func (u *maskedSetup) sharesOf(ctx context.Context, r *state.Round, group int) (secagg.Messages, error) {
+func (u *maskedSetup) sharesOf(
+	ctx context.Context, r *state.Round, group int,
+) (secagg.Messages, error) {
 	return u.messages(ctx, &u.shares, r.Masks.Shares, group)
 }
 
@@ -184,7 +186,9 @@ func (u *maskedSetup) messages(
 }
 
 // maskedAdder returns what checks and adds the sharers' updates.
-func (u *maskedSetup) maskedAdder(ctx context.Context, r *state.Round) (*updatecodec.Masked, error) {
+func (u *maskedSetup) maskedAdder(
+	ctx context.Context, r *state.Round,
+) (*updatecodec.Masked, error) {
 	return u.adder.get(ctx, func() (*updatecodec.Masked, error) {
 		k, err := u.fixedKeys(ctx, r)
 		if err != nil {

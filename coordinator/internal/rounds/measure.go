@@ -51,8 +51,8 @@ func Usage(j *state.Job, now time.Time) (run, total *choirv1.Usage) {
 	return j.Tally.Messages(now.UnixMilli(), HasWork(j) && j.Wakes == 0)
 }
 
-// waitTimes holds how long the leader has waited for nodes in each job's open attempt. The zero value
-// is empty.
+// waitTimes holds how long the leader has waited for nodes in each job's open attempt. The zero
+// value is empty.
 type waitTimes struct {
 	mu    sync.Mutex // guards byJob
 	byJob map[string]*attemptWaits
@@ -65,7 +65,9 @@ type attemptWaits struct {
 }
 
 // add records a wait that has ended.
-func (w *waitTimes) add(id attempt.ID, step choirv1.Step, took time.Duration, last *choirv1.Straggler) {
+func (w *waitTimes) add(
+	id attempt.ID, step choirv1.Step, took time.Duration, last *choirv1.Straggler,
+) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.byJob == nil {

@@ -21,7 +21,8 @@ import (
 // It reads the batches that own lacks from their blobs, in pieces, and checks them against the log.
 // If each is not nil, it gets every payload, and a batch that holds only a sum is refused.
 func (rs *Rounds) addBatches(
-	ctx context.Context, s *state.State, r *state.Round, adder updatecodec.Adder, batches []state.Batch,
+	ctx context.Context, s *state.State, r *state.Round, adder updatecodec.Adder,
+	batches []state.Batch,
 	own map[state.Digest]PartialSum, each func(payload []byte) error,
 ) (updatecodec.Sum, error) {
 	m := &merger{rounds: rs, state: s, round: r, adder: adder, onPayload: each}

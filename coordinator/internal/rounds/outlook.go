@@ -139,7 +139,8 @@ func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses
 		}
 	}
 	minCohort, barred := int(spec.MinimumCohort), s.Successors(j)
-	whole := countInWhole(j.Fixed, j.SmallestSet(), available, func(n string) bool { return !barred[n] })
+	whole := countInWhole(j.Fixed, j.SmallestSet(), available,
+		func(n string) bool { return !barred[n] })
 	evaluates := j.Declared().NodesEvaluate && jobspec.Publishes(spec)
 	needsSets := len(j.Fixed) > 0 && (more && len(nextWholeSets(j)) > 0 ||
 		evaluates && (more || j.Active() != nil && j.Active().Number <= spec.Rounds))

@@ -46,7 +46,8 @@ func ParseJob(spec *choirv1.JobSpec, cfg *Config) (p *ParsedJob, err error) {
 func (p *ParsedJob) encoderFix() string {
 	s := p.Schema
 	if s == nil || s.Image != nil || p.spec.EveryMs > 0 ||
-		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Sequence }) {
+		slices.ContainsFunc(s.Columns,
+			func(c schemas.Column) bool { return c.Kind == schemas.Sequence }) {
 		return ""
 	}
 	return "; texts need no public rows if their column has a pretrained encoder, such as " +
@@ -68,7 +69,8 @@ func (p *ParsedJob) checkSupported(cfg *Config) error {
 		return errors.New("validation: nodes of a private job evaluate nothing, and nobody can " +
 			"make up texts, histories or images; name a file of public rows as validation, " +
 			"or set publish: none" + p.encoderFix())
-	case jobspec.SpecifiesStudent(p.spec) && len(p.spec.Public) == 0 && !jobspec.SynthesisesRows(p.spec):
+	case jobspec.SpecifiesStudent(p.spec) && len(p.spec.Public) == 0 &&
+		!jobspec.SynthesisesRows(p.spec):
 		return errors.New("student: it learns from rows, and nobody can make up texts, histories " +
 			"or images; name a file of rows as public, or leave student out")
 	case len(p.spec.Public) > 0 && !p.Strategy.Needs().Public && !p.Trusts() &&

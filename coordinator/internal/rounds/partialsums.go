@@ -35,9 +35,9 @@ type PartialSum struct {
 // spareBatchID is the batch id of a sum that is kept only to reuse its memory.
 var spareBatchID state.Digest
 
-// maxPartialSumBytes bounds the sums of an attempt in memory, unless one alone is larger. It fits eight
-// batches of a model with a million parameters, at eight bytes each. Further batches are read back
-// from their blobs.
+// maxPartialSumBytes bounds the sums of an attempt in memory, unless one alone is larger. It fits
+// eight batches of a model with a million parameters, at eight bytes each. Further batches are read
+// back from their blobs.
 const maxPartialSumBytes = 64 << 20
 
 // capacity returns how many sums of a round may be in memory at once.
@@ -104,8 +104,8 @@ func (p *PartialSums) Take(key attempt.ID) map[state.Digest]PartialSum {
 	return known.batches
 }
 
-// takeLocalSums takes the sums of an attempt that is cut. If there is room for only one, it first waits
-// until the collector has given that back.
+// takeLocalSums takes the sums of an attempt that is cut. If there is room for only one, it first
+// waits until the collector has given that back.
 func (rs *Rounds) takeLocalSums(ctx context.Context, key attempt.ID) map[state.Digest]PartialSum {
 	rs.mu.Lock()
 	k := rs.collectors[key]

@@ -21,8 +21,8 @@ type Participation struct {
 	closed   map[string]*closedRounds // by the jobs' condition on nodes
 }
 
-// closedRounds are the log records of closed training rounds of jobs with the same condition on nodes,
-// in order.
+// closedRounds are the log records of closed training rounds of jobs with the same condition on
+// nodes, in order.
 type closedRounds struct {
 	spec         *choirv1.JobSpec
 	records      []uint64

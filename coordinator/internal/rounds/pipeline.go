@@ -24,8 +24,8 @@ import (
 // restarted or imported rows.
 const adoptionWindow = time.Minute
 
-// nextKeysTimeout is how long the cut waits for such keys. They leave a node before its update, but a small
-// update may overtake them.
+// nextKeysTimeout is how long the cut waits for such keys. They leave a node before its update, but
+// a small update may overtake them.
 const nextKeysTimeout = 20 * time.Millisecond
 
 // nextAttempt is the attempt that a round prepares.
@@ -86,7 +86,9 @@ func (m maskedAggregation) prepare(ctx context.Context, c *choirv1.CutRound) err
 }
 
 // awaitNextKeys returns the whole cohort's keys for the next round, or nil.
-func (m maskedAggregation) awaitNextKeys(ctx context.Context, r *state.Round) []*secagg.Announcement {
+func (m maskedAggregation) awaitNextKeys(
+	ctx context.Context, r *state.Round,
+) []*secagg.Announcement {
 	ctx, cancel := context.WithTimeout(ctx, nextKeysTimeout)
 	defer cancel()
 	for {

@@ -59,8 +59,8 @@ func isPreparing(j *state.Job, one presence.Status) bool {
 	return one.Preparing && one.Unfit != nil && len(state.EncoderBlobs(j.MustSpec())) > 0
 }
 
-// invitedPreparingNodes reports whether an attempt is forgiven, because invited nodes were not ready. An
-// honest node is invited in vain once; a lying one must not keep the job from failing.
+// invitedPreparingNodes reports whether an attempt is forgiven, because invited nodes were not
+// ready. An honest node is invited in vain once; a lying one must not keep the job from failing.
 func (rs *Rounds) invitedPreparingNodes(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
 ) bool {

@@ -65,7 +65,8 @@ const (
 	commitMargin = 5 * time.Second
 )
 
-// extraDelay returns how much longer than usual the pending updates wait for others. k.mu must be held.
+// extraDelay returns how much longer than usual the pending updates wait for others. k.mu must be
+// held.
 func (k *Collector) extraDelay() time.Duration {
 	if len(k.taken) >= k.expected {
 		return 0
@@ -84,8 +85,8 @@ func (k *Collector) slack() time.Duration {
 	return max(time.Duration(left)*time.Millisecond-commitMargin, 0)
 }
 
-// expectedUpdates estimates how many updates this coordinator gets in the attempt: as many as in the
-// attempt before, because nodes stay with a coordinator. Without one it takes an equal share.
+// expectedUpdates estimates how many updates this coordinator gets in the attempt: as many as in
+// the attempt before, because nodes stay with a coordinator. Without one it takes an equal share.
 func (k *Collector) expectedUpdates() (n int) {
 	s := k.rounds.Replica.State()
 	r := k.key.In(s)

@@ -11,8 +11,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PrivacyWarnings tell whoever has just submitted a job what its protection does not cover, and what it can
-// reveal together with the federation's other jobs. j may be nil.
+// PrivacyWarnings tell whoever has just submitted a job what its protection does not cover, and
+// what it can reveal together with the federation's other jobs. j may be nil.
 func PrivacyWarnings(s *state.State, j *state.Job) []string {
 	switch {
 	case j == nil || j.IsQuery():

@@ -53,7 +53,8 @@ func (u *maskedSetup) readProbe(
 	}
 	group, member, _ := r.Masks.Place(node)
 	if err := adder.View(group).CheckProbe(member, msg); err != nil {
-		return nodeMessage{}, status.Errorf(codes.InvalidArgument, "node %s, round %d: %v", node, r.Number,
+		return nodeMessage{}, status.Errorf(codes.InvalidArgument, "node %s, round %d: %v", node,
+			r.Number,
 			err)
 	}
 	return nodeMessage{message: msg, probe: true}, nil
@@ -96,7 +97,9 @@ func (m maskedAggregation) probe(ctx context.Context) error {
 }
 
 // wrongMaskers judges the probes that a group has sent. The round goes on if they cannot be judged.
-func (m maskedAggregation) wrongMaskers(ctx context.Context, r *state.Round, group int) (wrong secagg.Set) {
+func (m maskedAggregation) wrongMaskers(
+	ctx context.Context, r *state.Round, group int,
+) (wrong secagg.Set) {
 	members := r.Masks.Groups[group].Members
 	probes := make(secagg.Messages, len(members))
 	for i, node := range members {

@@ -69,7 +69,9 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 }
 
 // rows reads the set. In a job of no rounds only a student reads public rows, without labels.
-func (s PublicSet) rows(schema *schemas.Schema, spec *choirv1.JobSpec) (rows []schemas.Row, err error) {
+func (s PublicSet) rows(
+	schema *schemas.Schema, spec *choirv1.JobSpec,
+) (rows []schemas.Row, err error) {
 	// numbers in a set have a decimal point, whatever format the original file used
 	how := readers.CSV{Numbers: dialects.NumbersPoint, AsIs: true, // its submitter has judged it
 		Unlabelled: s.field == "public" && spec.GetRounds() == 0}

@@ -19,7 +19,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// queryCohortTimeout is how long a query waits for its minimum cohort to be present. A person waits, too.
+// queryCohortTimeout is how long a query waits for its minimum cohort to be present. A person
+// waits, too.
 const queryCohortTimeout = 10 * time.Second
 
 // whyQueryNotOpened says why a query has opened no round.

@@ -15,12 +15,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// scheduleCheckInterval is how often the leader checks whether a job's rest is over, as the clock may be
-// changed meanwhile.
+// scheduleCheckInterval is how often the leader checks whether a job's rest is over, as the clock
+// may be changed meanwhile.
 const scheduleCheckInterval = time.Second
 
-// awaitNextRun waits, and starts a resting job's next run when this coordinator's clock says so, or at once
-// if its last run calls for a trial.
+// awaitNextRun waits, and starts a resting job's next run when this coordinator's clock says so, or
+// at once if its last run calls for a trial.
 func (rs *Rounds) awaitNextRun(ctx context.Context, term uint64, j *state.Job) error {
 	s, now := rs.Replica.State(), rs.Config.Now().UnixMilli()
 	plan, ok := rs.trialOf(ctx, s, j, now)
@@ -105,9 +105,9 @@ func (rs *Rounds) mayPlan(ctx context.Context, s *state.State, j *state.Job) boo
 		olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec))))
 }
 
-// skipsPlansFor reports whether a job does without plans, so that its older nodes go on taking part.
-// Once it has forgotten rows, a run on all of them would undo that. Then it leaves those nodes out
-// if it can.
+// skipsPlansFor reports whether a job does without plans, so that its older nodes go on taking
+// part. Once it has forgotten rows, a run on all of them would undo that. Then it leaves those
+// nodes out if it can.
 func skipsPlansFor(s *state.State, spec *choirv1.JobSpec, older []string) bool {
 	served, _ := s.Baseline(spec)
 	return len(older) > 0 && (served.Train == review.Window{} || dependsOnNodes(s, spec, older))

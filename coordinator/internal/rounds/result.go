@@ -18,8 +18,8 @@ type roundResult struct {
 	shadow                      *choirv1.Shadow
 }
 
-// storeResult makes and stores a round's result: the next model for a training round, or the statistics
-// and the initial model for a statistics round.
+// storeResult makes and stores a round's result: the next model for a training round, or the
+// statistics and the initial model for a statistics round.
 func (rs *Rounds) storeResult(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates,
 ) (m roundResult, err error) {
@@ -155,7 +155,9 @@ func (rs *Rounds) trustedUpdate(
 }
 
 // strategyState returns the strategy's state after the previous round.
-func (rs *Rounds) strategyState(ctx context.Context, p *ParsedJob, id state.Digest) ([][]float32, error) {
+func (rs *Rounds) strategyState(
+	ctx context.Context, p *ParsedJob, id state.Digest,
+) ([][]float32, error) {
 	if id.IsZero() {
 		return p.FirstState(), nil
 	}

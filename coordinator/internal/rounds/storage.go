@@ -52,7 +52,9 @@ func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest,
 	var last knownWeights
 	var unread error
 	var background sync.WaitGroup
-	background.Go(func() { last.weights, unread = weightsDigest(bytes.NewReader(body), int64(len(body))) })
+	background.Go(func() {
+		last.weights, unread = weightsDigest(bytes.NewReader(body), int64(len(body)))
+	})
 	last.blob, err = rs.StoreBlob(ctx, body)
 	background.Wait()
 	if err == nil && unread == nil {

@@ -40,8 +40,8 @@ func IsPreparing(r *state.Round) bool {
 	return r != nil && r.Masks != nil && !r.Over() && r.Masks.Step < stepInput
 }
 
-// KeepsUpdate reports whether a round that is over keeps a node's update, if it accepted one. Of a masked
-// round without details it is known only if the round kept all.
+// KeepsUpdate reports whether a round that is over keeps a node's update, if it accepted one. Of a
+// masked round without details it is known only if the round kept all.
 func KeepsUpdate(r *state.Round, node string) bool {
 	if r.Masks != nil && r.Accepted != nil {
 		return r.Counts(node)

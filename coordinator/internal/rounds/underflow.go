@@ -7,8 +7,8 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// roundUnderflow returns CloseRound.erased_ppm of a training round. Only rounding to the nearest integer
-// erases: stochastic rounding keeps small changes on average, and tallies are not rounded.
+// roundUnderflow returns CloseRound.erased_ppm of a training round. Only rounding to the nearest
+// integer erases: stochastic rounding keeps small changes on average, and tallies are not rounded.
 func roundUnderflow(p *ParsedJob, r *state.Round, sum *fedavg.Sum) uint32 {
 	tally := family.Of(p.Network.Family()).Tally(family.RoundInRun(r.Number, p.Began), p.Recount)
 	if !protocol.UpdateCodec.In(r.Protocol) || p.Stochastic || p.Adaptive || tally != nil {

@@ -83,8 +83,8 @@ func (m maskedAggregation) unmask(ctx context.Context, r *state.Round) (*roundUp
 	return &u.all, nil
 }
 
-// transferLeadership gives up the lead if the round's shares are sealed only to other coordinators, and one of
-// them answers.
+// transferLeadership gives up the lead if the round's shares are sealed only to other coordinators,
+// and one of them answers.
 func (m maskedAggregation) transferLeadership(ctx context.Context, r *state.Round) error {
 	s := m.Replica.State()
 	if m.CanDecrypt(s, r) {
@@ -204,8 +204,8 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 	return nil
 }
 
-// unmaskGroup merges a group's batches and removes the masks. If the round's evaluations are apart, the
-// sum has those of the group's whole sets, which are returned too.
+// unmaskGroup merges a group's batches and removes the masks. If the round's evaluations are apart,
+// the sum has those of the group's whole sets, which are returned too.
 func (u *unmasking) unmaskGroup(
 	ctx context.Context, group int, answers secagg.Messages,
 ) (*fedavg.Sum, []updatecodec.SetSum, []secagg.Fault, error) {

@@ -10,9 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// storeVariants makes the variants of a model and stores them on a quorum. They derive only from the
-// committed model, the job's seed and its public rows. The student trains on synthetic rows, drawn
-// from the schema and the federated statistics, or on public ones, and never sees a private row.
+// storeVariants makes the variants of a model and stores them on a quorum. They derive only from
+// the committed model, the job's seed and its public rows. The student trains on synthetic rows,
+// drawn from the schema and the federated statistics, or on public ones, and never sees a private
+// row.
 func (rs *Rounds) storeVariants(
 	ctx context.Context, j *state.Job, p *ParsedJob, id state.Digest,
 ) ([]*choirv1.Variant, error) {

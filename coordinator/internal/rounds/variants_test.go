@@ -32,7 +32,8 @@ const (
 // pictures is a schema of images.
 func pictures() string {
 	s := schemas.Schema{Name: "shop", Unit: "picture", Label: "kind", Image: []int{4, 4},
-		Columns: []schemas.Column{{Name: "kind", Kind: schemas.Category, Categories: []string{"shoe", "bag"}}}}
+		Columns: []schemas.Column{{Name: "kind", Kind: schemas.Category, Categories: []string{"shoe",
+			"bag"}}}}
 	s.Complete()
 	return string(s.Encode())
 }

@@ -52,8 +52,8 @@ func WaitsForNodes(j *state.Job) bool {
 	return more
 }
 
-// nextRoundKind returns the kind of the round that a job would open next. more is false if it would open
-// none.
+// nextRoundKind returns the kind of the round that a job would open next. more is false if it would
+// open none.
 func nextRoundKind(j *state.Job) (spec *choirv1.JobSpec, kind choirv1.RoundKind, more bool) {
 	if j.Active() != nil || !HasWork(j) {
 		return nil, 0, false
@@ -80,8 +80,8 @@ type availability struct {
 	reservingJobs, busyJobs map[string]bool // names of the other jobs
 }
 
-// countAvailability counts the nodes for a job's next round and finds the other jobs whose open rounds use
-// them.
+// countAvailability counts the nodes for a job's next round and finds the other jobs whose open
+// rounds use them.
 func countAvailability(
 	s *state.State, job string, spec *choirv1.JobSpec, kind choirv1.RoundKind, all presence.Statuses,
 ) availability {
@@ -160,8 +160,8 @@ func reserves(node string) func(*state.Round) bool {
 	}
 }
 
-// addCompetingJobs adds to the set the other jobs whose active round matches. It reports whether there
-// is one.
+// addCompetingJobs adds to the set the other jobs whose active round matches. It reports whether
+// there is one.
 func addCompetingJobs(
 	s *state.State, job string, to map[string]bool, matches func(*state.Round) bool,
 ) (any bool) {

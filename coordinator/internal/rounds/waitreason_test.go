@@ -19,8 +19,9 @@ func TestWhatAJobWaitsFor(t *testing.T) {
 	const train, statistics = choirv1.RoundKind_ROUND_KIND_TRAIN,
 		choirv1.RoundKind_ROUND_KIND_STATISTICS
 	spec := func(budget, minCohort, goal uint32) []byte {
-		b, err := proto.Marshal(&choirv1.JobSpec{Rounds: 9, BudgetRounds: budget, MinimumCohort: minCohort,
-			Goal: goal, WaitMs: 20_000})
+		b, err := proto.Marshal(&choirv1.JobSpec{Rounds: 9, BudgetRounds: budget,
+			MinimumCohort: minCohort,
+			Goal:          goal, WaitMs: 20_000})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -149,8 +149,8 @@ func (rs *Rounds) startFrom(
 	return nil
 }
 
-// requireProtocolFor raises a job's protocol to one that reads the statistics that it starts with. No key
-// of a specification shows a model's own values for gaps, which their version 3 adds.
+// requireProtocolFor raises a job's protocol to one that reads the statistics that it starts with.
+// No key of a specification shows a model's own values for gaps, which their version 3 adds.
 func requireProtocolFor(spec *choirv1.JobSpec, statistics *schemas.Statistics) {
 	if canon.NewReader(statistics.Encode()).Uint() >= 3 {
 		spec.Protocol = max(spec.Protocol, protocol.ImputationValues.Version())

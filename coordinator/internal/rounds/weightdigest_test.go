@@ -65,7 +65,8 @@ func withOlderLeader(t *testing.T, test func(*testLeader, *choirv1.JobSpec, *mod
 		spec.StudentRows, spec.StudentEpochs, spec.StudentTemperature = 16, 1, 1
 		p, err := ParseJob(spec, &l.Config)
 		l.must(err)
-		statistics, err := schemas.NewStatistics(schema, schemas.Collect(schema, []schemas.Row{{1, 0, 0}}))
+		statistics, err := schemas.NewStatistics(schema,
+			schemas.Collect(schema, []schemas.Row{{1, 0, 0}}))
 		l.must(err)
 		test(l, spec, p.firstModel(statistics, nil))
 	})

@@ -62,8 +62,8 @@ func (u *Unknown) Error() string {
 	return fmt.Sprintf("%.40q, want one of %s", u.Word, strings.Join(u.Known, ", "))
 }
 
-// editDistance returns the Levenshtein distance: how many letters have to be added, removed or replaced
-// to make one word the other.
+// editDistance returns the Levenshtein distance: how many letters have to be added, removed or
+// replaced to make one word the other.
 func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

@@ -15,7 +15,8 @@ const (
 
 var freeformKeyPattern = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,64}$`)
 
-// CheckFreeform checks settings that another program reads: a few texts, numbers and booleans by name.
+// CheckFreeform checks settings that another program reads: a few texts, numbers and booleans by
+// name.
 func CheckFreeform(key string, values map[string]any) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !freeformKeyPattern.MatchString(name) {

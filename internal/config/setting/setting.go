@@ -36,7 +36,8 @@ func CheckRange(path string, value, low, high float64) error {
 	if value >= low && value <= high {
 		return nil
 	}
-	return Errorf(path, " is %s, want %s to %s", formatNumber(value), formatNumber(low), formatNumber(high))
+	return Errorf(path, " is %s, want %s to %s", formatNumber(value), formatNumber(low),
+		formatNumber(high))
 }
 
 // formatNumber writes whole numbers out, and others as short as they are exact.
@@ -65,8 +66,8 @@ func At(section string, err error) error {
 	return &Error{section + subPath(err), "", err}
 }
 
-// subPath returns the path of the setting within its section, with a dot in front, or "" if the error
-// is about the whole section.
+// subPath returns the path of the setting within its section, with a dot in front, or "" if the
+// error is about the whole section.
 func subPath(err error) string {
 	if e := (*Error)(nil); errors.As(err, &e) {
 		return "." + e.Path

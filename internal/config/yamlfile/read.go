@@ -150,7 +150,8 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 		seen[k.Value] = k.Line
 		f := find(fields, k.Value)
 		if f == nil {
-			return usererr.WithHint(w.fail(k, "", "%w", &UnknownKey{k.Value, key}), suggestKey(k.Value, fields))
+			return usererr.WithHint(w.fail(k, "", "%w", &UnknownKey{k.Value, key}),
+				suggestKey(k.Value, fields))
 		}
 		if err := w.value(joinKeys(key, k.Value), value, f.Value); err != nil {
 			return err

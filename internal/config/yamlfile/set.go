@@ -89,7 +89,8 @@ func valueAt(
 			}
 			v, zeroDefault = v.Index(i), ""
 		default:
-			return v, "", usererr.Usage(fmt.Sprintf("%s: %s is a value and has no key %q", path, at, key), "")
+			return v, "", usererr.Usage(fmt.Sprintf("%s: %s is a value and has no key %q", path, at, key),
+				"")
 		}
 		at = joinKeys(at, key)
 	}

@@ -1,5 +1,5 @@
-// Package filedigest identifies the files that an experiment reads by their content, so that a run is
-// recognised at another path, and is not mistaken for one on changed files.
+// Package filedigest identifies the files that an experiment reads by their content, so that a run
+// is recognised at another path, and is not mistaken for one on changed files.
 //
 // A map of digests has a SHA-256 in hex for each input. Its keys are those of the experiment that
 // name the files, such as data.path.

@@ -138,7 +138,8 @@ func TestAmbiguousEverydayFiles(t *testing.T) {
 			`sales:2: column day: "03/04/2026" is a date in which day and month could be swapped`},
 		"thousands or decimals, US": {row("1", "1,249", "true", "true"), readers.CSV{},
 			validate.ErrThousands, `sales:2: column price: "1,249": is it 1249 or 1.249?`},
-		"thousands or decimals, German": {row("1", "1.249", "true", "true"), readers.CSV{}, validate.ErrThousands,
+		"thousands or decimals, German": {row("1", "1.249", "true", "true"), readers.CSV{},
+			validate.ErrThousands,
 			`sales: column price: all of its 1 numbers with a decimal sign have three digits after it, as in "1.249"`},
 		"decimal comma": {row("1", "12,5", "true", "true"), readers.CSV{}, validate.ErrDecimalComma,
 			`"12,5" is not a number`},
@@ -182,7 +183,8 @@ func TestAmbiguousEverydayFiles(t *testing.T) {
 func TestAmbiguousDecimalComma(t *testing.T) {
 	s := datatest.SchemaOf(t, salesSchema)
 	read := func(price string) validate.Skipped {
-		skipped, err := readers.CSV{DecimalComma: true}.Read(strings.NewReader("day;Straße;price;member;bought\n;;"+price+";;true\n;;1,249;;true\n"), "s", s, func(int, schemas.Row) error { return nil })
+		skipped, err := readers.CSV{DecimalComma: true}.Read(strings.NewReader("day;Straße;price;member;bought\n;;"+price+";;true\n;;1,249;;true\n"), "s", s,
+			func(int, schemas.Row) error { return nil })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -206,8 +206,9 @@ func TestTextsOfAWorkbookAreReadLikeEarlierCSVFiles(t *testing.T) {
 		{dialects.NumbersComma, "1.12", "[1.125 1.12]"},
 	} {
 		const size = `<c><v>1.5</v></c></row>`
-		file := datatest.Workbook(t, zip.Store, "<row>"+text("price")+text("y")+"</row><row><c><v>1.125</v></c>"+
-			size+"<row>"+text(c[1])+size, "", "")
+		file := datatest.Workbook(t, zip.Store,
+			"<row>"+text("price")+text("y")+"</row><row><c><v>1.125</v></c>"+
+				size+"<row>"+text(c[1])+size, "", "")
 		how := readers.CSV{Earlier: &dialects.Dialect{Separator: ";", Numbers: c[0]}}
 		var prices []float64
 		got, err := how.Read(bytes.NewReader(file), "f", s,

@@ -28,7 +28,8 @@ const Block = 2048
 // ErrCorrupt is the error for bytes that do not begin with a vector of the length and type.
 var ErrCorrupt = errors.New("coded integers are corrupt or truncated")
 
-// MaxEncodedLen is the most bytes that Append writes, and that Decode reads, for n integers of type T.
+// MaxEncodedLen is the most bytes that Append writes, and that Decode reads, for n integers of type
+// T.
 func MaxEncodedLen[T int32 | int64](n int) int {
 	// An integer costs at most its own bits, and 11 more for the run before it.
 	return n*(bitsOf[T]()/8+2) + 8*((n+Block-1)/Block)
@@ -162,8 +163,8 @@ func joinRuns[T int32 | int64](dst []T, runs, values []uint64, signs *[Block / 3
 	return bits.Len64(union) < bitsOf[T]()
 }
 
-// PaddedSize returns the size class that n bytes are padded to: n rounded up to four significant bits,
-// and to a multiple of 32. So there are eight classes to an octave, and padding adds 4 % on
+// PaddedSize returns the size class that n bytes are padded to: n rounded up to four significant
+// bits, and to a multiple of 32. So there are eight classes to an octave, and padding adds 4 % on
 // average and at most an eighth to more than 256 bytes.
 func PaddedSize(n int) int {
 	unit := 1 << max(5, bits.Len(uint(n))-4)

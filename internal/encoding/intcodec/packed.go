@@ -25,8 +25,8 @@ func CheckWidth[T Int](width int, bits uint64) error {
 	return nil
 }
 
-// BitUnion returns what Unpack would, for an even number of four-byte integers, without unpacking them.
-// The result has the same length in bits, but may differ below its highest.
+// BitUnion returns what Unpack would, for an even number of four-byte integers, without unpacking
+// them. The result has the same length in bits, but may differ below its highest.
 func BitUnion(body []byte) uint64 {
 	var edges uint64 // has the bits that differ from the next higher one
 	for ; len(body) >= 8; body = body[8:] {

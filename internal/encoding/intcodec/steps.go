@@ -19,8 +19,8 @@ const (
 	CoarsestStep = 8 * StepsPerOctave
 )
 
-// FirstStep is the step of a round that follows no updates. It is about 4e-6, below what matters to a
-// parameter, and its grid reaches to ±32.
+// FirstStep is the step of a round that follows no updates. It is about 4e-6, below what matters to
+// a parameter, and its grid reaches to ±32.
 const FirstStep = -18 * StepsPerOctave
 
 // How far a step may move from one round to the next, once it has left First. A fall only costs
@@ -30,7 +30,8 @@ const (
 	MaxStepFall = 4 * StepsPerOctave
 )
 
-// stepMantissas are 2^(i/4), cut to 16 bits, so that their products with a grid's integers are exact.
+// stepMantissas are 2^(i/4), cut to 16 bits, so that their products with a grid's integers are
+// exact.
 var stepMantissas = [StepsPerOctave]float64{1, 38968.0 / 32768, 46341.0 / 32768, 55109.0 / 32768}
 
 // StepSize returns the size of a step.

@@ -171,7 +171,8 @@ func ByName(all []Tensor) map[string]Tensor {
 
 // Align moves wider types to the front, so that each tensor begins at a multiple of its width.
 func Align(all []Tensor) {
-	slices.SortStableFunc(all, func(a, b Tensor) int { return dtypeSizes[b.DType] - dtypeSizes[a.DType] })
+	slices.SortStableFunc(all,
+		func(a, b Tensor) int { return dtypeSizes[b.DType] - dtypeSizes[a.DType] })
 }
 
 // Parts returns the header and the bodies of a file that has the tensors in this order. The header

@@ -58,7 +58,8 @@ type Tally interface {
 	Advance(params []float32, sum []int64)
 }
 
-// RoundInRun returns a training round's place, from 1, in a run whose rounds follow the number began.
+// RoundInRun returns a training round's place, from 1, in a run whose rounds follow the number
+// began.
 func RoundInRun(round, began uint64) uint64 {
 	if round > began {
 		return round - began
@@ -102,8 +103,8 @@ type Source interface {
 	Read(x, y []float32) error
 }
 
-// CacheBytes returns how many bytes a cache may keep about the examples of a source. A source says so by
-// a method of this name.
+// CacheBytes returns how many bytes a cache may keep about the examples of a source. A source says
+// so by a method of this name.
 func CacheBytes(s Source) int64 {
 	if s, ok := s.(interface{ Room() int64 }); ok {
 		return s.Room()

@@ -98,8 +98,8 @@ func familyOf(spec *choirv1.JobSpec, f model.Family) capability.Part {
 	return p
 }
 
-// IsDeterministic reports whether nodes would send the same numbers if a round were done again under
-// another number. Two masked sums of such a round reveal a node that is missing from one.
+// IsDeterministic reports whether nodes would send the same numbers if a round were done again
+// under another number. Two masked sums of such a round reveal a node that is missing from one.
 func (d Declared) IsDeterministic(kind choirv1.RoundKind, round uint64) bool {
 	return d.deterministic || d.sendsNoGradients(kind, round)
 }
@@ -117,8 +117,8 @@ func (d Declared) IsProtected() bool { return d.Masks.On || d.Privacy.Protects()
 // private job has no evaluations, and pays for each of its statistics.
 func (d Declared) NeedsSets() bool { return d.Masks.On && !d.Privacy.Protects() }
 
-// GroupsAreSets reports whether each group of a round is one of the job's fixed sets, if it has any.
-// Otherwise the sets lie within the groups, and only the evaluations are summed over them.
+// GroupsAreSets reports whether each group of a round is one of the job's fixed sets, if it has
+// any. Otherwise the sets lie within the groups, and only the evaluations are summed over them.
 func (d Declared) GroupsAreSets(kind choirv1.RoundKind, round uint64) bool {
 	return d.FixedGroups || d.sendsNoGradients(kind, round)
 }

@@ -14,9 +14,9 @@ type Sets struct {
 	MinSize int        // size of a new one
 }
 
-// Sample draws want of the sorted free nodes, or a few more, but not more than maxN. It parts no set
-// whose members are all free, and newcomers come in lots that can form one. Each node has about the
-// same chance. Coordinators replay it from their logs, so its result must never change.
+// Sample draws want of the sorted free nodes, or a few more, but not more than maxN. It parts no
+// set whose members are all free, and newcomers come in lots that can form one. Each node has about
+// the same chance. Coordinators replay it from their logs, so its result must never change.
 func (s Sets) Sample(seed uint64, free []string, want, maxN int) (cohort []string) {
 	order := make(map[string]uint64, len(free))
 	for _, node := range free {
@@ -34,8 +34,8 @@ func (s Sets) Sample(seed uint64, free []string, want, maxN int) (cohort []strin
 	return cohort
 }
 
-// samplingUnits divides the free nodes into those that are drawn together. order has a random number for
-// each.
+// samplingUnits divides the free nodes into those that are drawn together. order has a random
+// number for each.
 func (s Sets) samplingUnits(free []string, order map[string]uint64) (lots [][]string) {
 	placed := map[string]bool{}
 	unable := func(node string) bool { _, ok := order[node]; return !ok || placed[node] }

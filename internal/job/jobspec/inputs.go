@@ -44,7 +44,8 @@ func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 		needs = capability.Part{Key: f.Key, Name: f.Name, Needs: capability.Histograms,
 			Alternative: f.Alternative}
 	case f.Inputs != "":
-		return nil, setting.At("inputs", &capability.ConflictError{Part: needs.WithAlternative(""), Other: f,
+		return nil, setting.At("inputs", &capability.ConflictError{Part: needs.WithAlternative(""),
+			Other:   f,
 			Missing: "a model that reads other inputs than " + f.Inputs})
 	case inputs == schemas.InputsBins || inputs == schemas.InputsRawNaN || inputs == textvalue.Inputs:
 		return nil, setting.Errorf("inputs",
@@ -68,8 +69,8 @@ func withTexts(schema *schemas.Schema, inputs string) (*schemas.Schema, error) {
 	return view, nil
 }
 
-// UnusedColumnsNote returns a note that names the columns without bins if the inputs of a view are bins, and
-// otherwise "". The view may be nil.
+// UnusedColumnsNote returns a note that names the columns without bins if the inputs of a view are
+// bins, and otherwise "". The view may be nil.
 func UnusedColumnsNote(view *schemas.Schema) string {
 	if view == nil || view.Bins() == nil {
 		return ""
@@ -89,7 +90,9 @@ func UnusedColumnsNote(view *schemas.Schema) string {
 }
 
 // viewOf is View for a job's specification and its settings.
-func viewOf(spec *choirv1.JobSpec, s fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
+func viewOf(
+	spec *choirv1.JobSpec, s fedavg.Settings, schema *schemas.Schema,
+) (*schemas.Schema, error) {
 	if spec.Start != nil { // the release has the statistics, so no node sends histograms
 		s.Privacy = fedavg.Privacy{}
 	}

@@ -23,8 +23,9 @@ import (
 // combine updates by it.
 type Job struct {
 	*fedavg.Algorithm
-	Schema     *schemas.Schema // schema of the rows, with the job's inputs; nil if examples are tensors
-	Task       task.Task       // what the model is asked
+	// schema of the rows, with the job's inputs; nil if examples are tensors
+	Schema     *schemas.Schema
+	Task       task.Task // what the model is asked
 	Protection protect.Protection
 	Declared   Declared
 	Review     review.Layout // see Reviewing
@@ -147,8 +148,8 @@ func (j Job) ForRunFrom(began uint64) Job {
 // Masks returns the job's settings of secure aggregation.
 func (j Job) Masks() mechanism.Masks { return mechanism.MasksOf(j.Privacy) }
 
-// ReportsTrainerMetrics says whether updates may have a trainer's own metrics. Masks would not hide a metric that
-// one node alone reports, and noise does not cover any.
+// ReportsTrainerMetrics says whether updates may have a trainer's own metrics. Masks would not hide
+// a metric that one node alone reports, and noise does not cover any.
 func (j Job) ReportsTrainerMetrics() bool {
 	return family.Part(j.Network.Family()).Has(capability.Trainer) && !j.Masks().On &&
 		mechanism.Of(j.Privacy).Part.Has(capability.ExactMetrics)

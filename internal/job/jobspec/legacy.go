@@ -82,8 +82,8 @@ func CheckLegacy(s *choirv1.JobSpec, inside bool) error {
 	return nil
 }
 
-// CheckLegacyNetwork refuses a network, batch or clip norm that a job in the old form cannot have. Its
-// rules must never change, either.
+// CheckLegacyNetwork refuses a network, batch or clip norm that a job in the old form cannot have.
+// Its rules must never change, either.
 func CheckLegacyNetwork(s *choirv1.JobSpec) error {
 	schema, err := schemas.ParseSchema(s.Schema)
 	if err != nil {

@@ -86,7 +86,8 @@ func TestWhichSumsRepeat(t *testing.T) {
 		spec := tensors(t, c.settings)
 		spec.EveryRounds = 5
 		d := Declare(spec)
-		got := [3]bool{d.IsDeterministic(train, 1), d.IsDeterministic(train, 2), d.IsDeterministic(train, 6)}
+		got := [3]bool{d.IsDeterministic(train, 1), d.IsDeterministic(train, 2),
+			d.IsDeterministic(train, 6)}
 		if run := d.ForRunFrom(7); run.IsDeterministic(train, 8) != got[0] || run.IsDeterministic(train, 11) != got[1] {
 			t.Errorf("%s: a run does not count its rounds from its beginning", name)
 		}

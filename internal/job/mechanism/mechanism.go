@@ -119,7 +119,9 @@ type Kind struct {
 const WarmStartCaveat = "starts from a given model, which its epsilon does not cover"
 
 var (
-	noPrivacyKind = Kind{Noise: "none", Guarantee: func(Privacy) string { return "no differential privacy" },
+	noPrivacyKind = Kind{Noise: "none", Guarantee: func(Privacy) string {
+		return "no differential privacy"
+	},
 		Part: capability.Part{Role: capability.Protection, Key: "privacy", Name: "a job without protection",
 			Offers: capability.Evaluations | capability.ExactMetrics | capability.Histograms | capability.Epochs |
 				capability.OwnSteps | capability.Rereading}}
@@ -156,7 +158,8 @@ func Unit(p Privacy) string {
 	return "one row"
 }
 
-// DefaultLearningRate returns the learning rate of DP-SGD with plain steps. More noise needs smaller steps.
+// DefaultLearningRate returns the learning rate of DP-SGD with plain steps. More noise needs
+// smaller steps.
 func DefaultLearningRate(p Privacy) float64 {
 	if SharesNoise(p) { // the server's optimiser adapts to the noise
 		return 1 / p.Clip

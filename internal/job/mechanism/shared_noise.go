@@ -28,8 +28,8 @@ var sharedNoiseKind = Kind{Noise: "gaussian", Start: WarmStartCaveat, Guarantee:
 // SharesNoise reports whether each node adds only a share of the noise.
 func SharesNoise(p Privacy) bool { return p.Protect == Example && p.Noise == SharedNoise }
 
-// WithoutPeers returns the settings whose epsilon holds if every peer is dishonest: only the node's own
-// share of the noise is left. Without shared noise they are p.
+// WithoutPeers returns the settings whose epsilon holds if every peer is dishonest: only the node's
+// own share of the noise is left. Without shared noise they are p.
 func WithoutPeers(p Privacy) Privacy {
 	if SharesNoise(p) {
 		p.Noise, p.NoiseMultiplier = "", p.NoiseMultiplier/math.Sqrt(float64(MasksOf(p).HideAmong))
@@ -73,7 +73,8 @@ const (
 	// down, as under a weight cap. The grid then holds coordinates of four times the size that a
 	// sum has on average if all its gradients point the same way.
 	MaxSampled = 1 << 15
-	// tailDeviations is where the noise is cut, in deviations. A draw is beyond with a chance of 1e-57.
+	// tailDeviations is where the noise is cut, in deviations. A draw is beyond with a chance of
+	// 1e-57.
 	tailDeviations = 16
 	// minClip keeps a deviation above 25 steps. A sum of h discrete Gaussians then differs from
 	// one discrete Gaussian by less than 10·h·exp(−π²·25²), by the paper's bound: by nothing.

@@ -20,8 +20,8 @@ const (
 	day = 24 * time.Hour
 )
 
-// MaxRunsPerRow returns the most runs that can read one row, in a job that rests for every between two runs;
-// 0 means that it runs once. However long runs take, k of them span k-1 rests.
+// MaxRunsPerRow returns the most runs that can read one row, in a job that rests for every between
+// two runs; 0 means that it runs once. However long runs take, k of them span k-1 rests.
 func MaxRunsPerRow(window int, every time.Duration) int {
 	if window <= 0 || every <= 0 {
 		return 1

@@ -42,7 +42,8 @@ func TestSmallNodesTakeShorterSteps(t *testing.T) {
 		e := NoisedStats{Units: units}
 		if got := e.expectedBatchSize(calibrated, .5); math.Abs(got-want) > 1e-9 ||
 			e.expectedBatchSize(plain, .5) != float64(units)/2 {
-			t.Errorf("%d units: divisor %v, want %v; plain %v", units, got, want, e.expectedBatchSize(plain, .5))
+			t.Errorf("%d units: divisor %v, want %v; plain %v", units, got, want,
+				e.expectedBatchSize(plain, .5))
 		}
 	}
 }

@@ -85,7 +85,9 @@ func NoiseStats(p fedavg.Privacy, units int, sums *schemas.Bounded, random RandS
 }
 
 // NoiseRowStats is Enter for rows of a schema.
-func NoiseRowStats(p fedavg.Privacy, s *schemas.Schema, rows []schemas.Row, random RandSource) NoisedStats {
+func NoiseRowStats(
+	p fedavg.Privacy, s *schemas.Schema, rows []schemas.Row, random RandSource,
+) NoisedStats {
 	sums := NewSums(p, s)
 	sums.Add(rows)
 	return sums.Noised(random)
@@ -141,8 +143,8 @@ func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(
 	}
 }
 
-// CheckEnough returns an error if a step would have less than one unit on average, or the node fewer
-// than minimum. It reads only the noised count, so its text may leave the node.
+// CheckEnough returns an error if a step would have less than one unit on average, or the node
+// fewer than minimum. It reads only the noised count, so its text may leave the node.
 func (e NoisedStats) CheckEnough(p fedavg.Privacy, minimum int64) error {
 	if want := max(minimum, minUnits(p)); e.Units < want {
 		return fmt.Errorf("by its noised count it has fewer than the %d rows or users that the job "+
@@ -172,7 +174,9 @@ const (
 // Privacy", Algorithm 1). Unlike there the noise is a discrete Gaussian, which floating-point
 // numbers cannot betray (Canonne, Kamath and Steinke 2020), and the divisor is noised, too. users
 // is nil if each row is a unit. The algorithm must have been checked.
-func (e NoisedStats) ConfigureDPSGD(w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, random RandSource) {
+func (e NoisedStats) ConfigureDPSGD(
+	w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, random RandSource,
+) {
 	p, noiseOf := a.Privacy, localNoise
 	if mechanism.SharesNoise(p) {
 		noiseOf = distributedNoise
@@ -200,7 +204,8 @@ const (
 	maxDamping = 4
 )
 
-// expectedBatchSize returns the number of units that a step samples on average, by the noised count.
+// expectedBatchSize returns the number of units that a step samples on average, by the noised
+// count.
 //
 // With calibrated clipping a small node divides by more. Noise spreads the logits of its own model,
 // which raises the mean probability of a rare class, so it lowers them all. The average of the

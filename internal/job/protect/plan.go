@@ -72,8 +72,8 @@ func (s dpSGD) plan(rounds int) (fedavg.Privacy, error) {
 	return planned, nil
 }
 
-// withMaxNoise returns the settings with the most noise that they allow. Statistics get a tenth of the
-// budget at an epsilon of 1, and a thirtieth at 8.
+// withMaxNoise returns the settings with the most noise that they allow. Statistics get a tenth of
+// the budget at an epsilon of 1, and a thirtieth at 8.
 func withMaxNoise(p fedavg.Privacy, rounds int) fedavg.Privacy {
 	p.NoiseMultiplier = cmp.Or(p.NoiseMultiplier, mechanism.MaxNoise)
 	p.StatisticsNoise = cmp.Or(p.StatisticsNoise,

@@ -66,7 +66,8 @@ func TestAnyNoiseGivesStatistics(t *testing.T) {
 		t.Fatal(err)
 	}
 	for seed := range uint64(300) {
-		e := NoiseRowStats(fedavg.Privacy{StatisticsNoise: mechanism.MaxNoise}, s, rows[:seed], Seeded(seed, "n"))
+		e := NoiseRowStats(fedavg.Privacy{StatisticsNoise: mechanism.MaxNoise}, s, rows[:seed],
+			Seeded(seed, "n"))
 		stats, err := schemas.NoisedStatistics(s, e.Statistics, max(e.Units, 1))
 		if err != nil {
 			t.Fatalf("%d rows: %v", seed, err)

@@ -80,9 +80,9 @@ func (p dpSGD) Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Sta
 	return schemas.NoisedStatistics(schema, sums, sum.Weight)
 }
 
-// plausiblePositives returns the noised count of a boolean label's yes, which is the last sum, with at
-// least one deviation of the noise for each answer. Noise can make a rare answer vanish. The first
-// model would then rule it out, and its few rows are too weak to undo that.
+// plausiblePositives returns the noised count of a boolean label's yes, which is the last sum, with
+// at least one deviation of the noise for each answer. Noise can make a rare answer vanish. The
+// first model would then rule it out, and its few rows are too weak to undo that.
 func (p dpSGD) plausiblePositives(schema *schemas.Schema, sum *fedavg.Sum) int64 {
 	norm := schemas.CollectBounded(schema, nil, nil).Shares.Norm
 	all := sum.Weight * mechanism.StatisticsGrid

@@ -15,7 +15,9 @@ const sharedEpochs = 20
 
 // distributedNoise returns the noise of a job with shared noise, and the clip norm in steps of its
 // grid. The noise leaves whole steps in the sum. Limiting a coordinate moves no two sums apart.
-func distributedNoise(p fedavg.Privacy, parameters int, source *dp.Source) (func([]float32), float64) {
+func distributedNoise(
+	p fedavg.Privacy, parameters int, source *dp.Source,
+) (func([]float32), float64) {
 	g, err := mechanism.SharedGrid(p, parameters)
 	if err != nil {
 		panic(err) // Algorithm.Check has refused such settings

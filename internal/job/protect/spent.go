@@ -2,8 +2,8 @@ package protect
 
 import "choir.example/privacy/dp"
 
-// Spent is what the audit log shows that some rows have paid in one job. Coordinators tell it to the
-// node that has restored those rows.
+// Spent is what the audit log shows that some rows have paid in one job. Coordinators tell it to
+// the node that has restored those rows.
 type Spent struct {
 	Rounds int64 `json:"rounds,omitempty"` // trainings, of a job without a window
 	// of a job with a window, by day: its trainings, and 1 if it has paid for statistics

@@ -30,7 +30,8 @@ const (
 	rowsPerNoise = .4
 	// DefaultUnits stands in where nobody knows how many rows or users the nodes have.
 	DefaultUnits = 10_000
-	// minReportedUnits are too few to mention, except for texts, of which small federations have fewer.
+	// minReportedUnits are too few to mention, except for texts, of which small federations have
+	// fewer.
 	minReportedUnits = 1000
 )
 
@@ -52,11 +53,13 @@ func (t Training) UnitsNeeded() float64 {
 	}
 	// as if one step read all rows
 	noise := p.NoiseMultiplier / p.SampleRate / math.Sqrt(float64(t.Rounds)*float64(p.Steps))
-	return rowsPerNoise * noise * math.Sqrt(max(draws, 1)*t.essentialParams()*float64(max(s.Classes(), 1)))
+	return rowsPerNoise * noise * math.Sqrt(max(draws,
+		1)*t.essentialParams()*float64(max(s.Classes(), 1)))
 }
 
-// essentialParams is the number of parameters that the model cannot learn without. Beside plain columns, it
-// can do without embeddings. Alone they count four times, as a row reads only a few of them.
+// essentialParams is the number of parameters that the model cannot learn without. Beside plain
+// columns, it can do without embeddings. Alone they count four times, as a row reads only a few of
+// them.
 func (t Training) essentialParams() (n float64) {
 	_, plain := t.Schema.IDColumn()
 	for _, l := range t.Network.Layers() {
@@ -71,8 +74,8 @@ func (t Training) essentialParams() (n float64) {
 	return n
 }
 
-// NoiseWarning says that noise drowns what so many rows or users can teach, with a cure. It is empty if
-// they may be enough.
+// NoiseWarning says that noise drowns what so many rows or users can teach, with a cure. It is
+// empty if they may be enough.
 func (t Training) NoiseWarning(units int) string {
 	needed, unit := t.UnitsNeeded(), "rows"
 	if needed <= float64(units) {
@@ -89,8 +92,8 @@ func (t Training) NoiseWarning(units int) string {
 		format.Thousands(fmt.Sprint(int64(math.Ceil(needed/digit)*digit)), ","), unit, t.hint())
 }
 
-// UnitsWarning is Drowned for a reader who knows the number of rows. It is empty if the job has no texts
-// and needs few rows.
+// UnitsWarning is Drowned for a reader who knows the number of rows. It is empty if the job has no
+// texts and needs few rows.
 func (t Training) UnitsWarning() string {
 	isText := func(c schemas.Column) bool { return c.Kind == schemas.Text }
 	if t.Schema == nil || !slices.ContainsFunc(t.Schema.Columns, isText) {

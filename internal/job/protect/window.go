@@ -52,7 +52,8 @@ func countNoise(p fedavg.Privacy, rounds int) float64 {
 	return min(max(noise, mechanism.CountNoise), mechanism.MaxCountNoise)
 }
 
-// ExplainRecurrence explains how a job with a window spreads its epsilon over runs of so many rounds.
+// ExplainRecurrence explains how a job with a window spreads its epsilon over runs of so many
+// rounds.
 func ExplainRecurrence(p fedavg.Privacy, runs, rounds int) string {
 	text := fmt.Sprintf("each round reads the rows that first reached their node in the last %d "+
 		"days (UTC)", p.Window)

@@ -59,8 +59,8 @@ type MeasureResult struct {
 	Coarse []float64 `json:"coarse_percents,omitempty"`
 }
 
-// minTailCount is how many values a quantile must lie from both ends of its cell. Otherwise p99 of a
-// small cell would be its largest row. Every cell has enough values for a median.
+// minTailCount is how many values a quantile must lie from both ends of its cell. Otherwise p99 of
+// a small cell would be its largest row. Every cell has enough values for a median.
 const minTailCount = MinOwners / 2
 
 // Answer reads the sum of the nodes' vectors. The caller adds which nodes these were.
@@ -160,8 +160,8 @@ func (q *Question) Refined(a *Answer) *Question {
 	return &next
 }
 
-// ExceedsTolerance reports whether a quantile may be off by more than Tolerance, and by more than half a
-// value.
+// ExceedsTolerance reports whether a quantile may be off by more than Tolerance, and by more than
+// half a value.
 func (m MeasureResult) ExceedsTolerance(q Quantile) bool {
 	return q.RankError > Tolerance && q.RankError > .5/float64(m.Values)
 }

@@ -41,12 +41,13 @@ func TimeColumn(s *schemas.Schema) string {
 	return s.Columns[i].Name
 }
 
-// A columnCheck says why a column cannot serve some purpose in a question. The rules name what is allowed,
-// so a new kind of column is refused.
+// A columnCheck says why a column cannot serve some purpose in a question. The rules name what is
+// allowed, so a new kind of column is refused.
 type columnCheck func(c *schemas.Column) error
 
 func checkFilterable(c *schemas.Column) error {
-	return allow(c, "filters take only listed categories and booleans", schemas.Category, schemas.Boolean)
+	return allow(c, "filters take only listed categories and booleans", schemas.Category,
+		schemas.Boolean)
 }
 
 func checkGroupable(c *schemas.Column) error {

@@ -159,8 +159,10 @@ func TestNoQuestionReadsWhatSinglesOut(t *testing.T) {
 	for q, harmless := range questions {
 		key := harmless
 		key.Key = true
-		other := map[schemas.Kind]schemas.Column{schemas.Category: number, schemas.Numeric: listed}[harmless.Kind]
-		for _, c := range []schemas.Column{key, other, {Kind: schemas.Key, Key: true}, {Kind: schemas.Text},
+		other := map[schemas.Kind]schemas.Column{schemas.Category: number,
+			schemas.Numeric: listed}[harmless.Kind]
+		for _, c := range []schemas.Column{key, other, {Kind: schemas.Key, Key: true},
+			{Kind: schemas.Text},
 			{Kind: schemas.ID, Categories: []string{"a"}}, {Kind: schemas.ID, Owner: true},
 			{Kind: schemas.Sequence}, {Kind: schemas.Image}} {
 			c.Name = "x"

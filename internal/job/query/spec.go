@@ -17,7 +17,9 @@ func (p *Plan) Shape() fedavg.Shape {
 
 // Spec returns the job that asks a question: a statistics round with all nodes that are there, and
 // nothing after it.
-func (q *Question) Spec(name string, schema *schemas.Schema, minimumCohort uint32) *choirv1.JobSpec {
+func (q *Question) Spec(
+	name string, schema *schemas.Schema, minimumCohort uint32,
+) *choirv1.JobSpec {
 	return &choirv1.JobSpec{Name: name, Model: name, Schema: schema.WithoutKeys().Encode(),
 		Query: q.Encode(), Protocol: protocol.Queries.Version(), Algorithm: []byte("{}"),
 		Publish: "none", WeightCap: Weight, MinimumCohort: minimumCohort, PresentPercent: 1,

@@ -83,8 +83,8 @@ func (a *applier) readSpan(body *[]byte) ([]byte, error) {
 	return nil, errTruncated
 }
 
-// readItems reads a count, and cuts that many items of a width off the front of some bytes. These may be
-// the rest of the chain.
+// readItems reads a count, and cuts that many items of a width off the front of some bytes. These
+// may be the rest of the chain.
 func (a *applier) readItems(from *[]byte, width uint64) (front []byte, ok bool) {
 	n, size := binary.Uvarint(a.rest)
 	if size <= 0 {

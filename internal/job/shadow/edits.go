@@ -12,8 +12,8 @@ import (
 // versionEdits is the first byte of a difference that is a list of edits.
 const versionEdits = 2
 
-// IsAppendOnly reports whether rounds only add to a job's model, as they do to trees. Such a model is its
-// own shadow, and its differences come from Edits.
+// IsAppendOnly reports whether rounds only add to a job's model, as they do to trees. Such a model
+// is its own shadow, and its differences come from Edits.
 func IsAppendOnly(a *fedavg.Algorithm) bool {
 	_, ok := family.Of(a.Network.Family()).(family.Growing)
 	return ok

@@ -23,7 +23,8 @@ const (
 // stepOf returns the step of a level. It has four significant bits.
 func stepOf(level int) float32 { return float32(math.Ldexp(float64(8+level&7), level>>3-3)) }
 
-// residual is what a shadow lacks of the exact model. Its arithmetic is the same on every processor.
+// residual is what a shadow lacks of the exact model. Its arithmetic is the same on every
+// processor.
 type residual struct {
 	shadow, exact []float32
 	spans         []span

@@ -64,8 +64,8 @@ func Advance(file, exact []byte, network *model.Network) (difference []byte, ok 
 	return difference, true
 }
 
-// FrozenBytes returns the number of bytes behind the trained ones in a model's file. They are frozen
-// layers, or a trainer's frozen and personal tensors, the same in all models of a job.
+// FrozenBytes returns the number of bytes behind the trained ones in a model's file. They are
+// frozen layers, or a trainer's frozen and personal tensors, the same in all models of a job.
 func FrozenBytes(file []byte, network *model.Network) int {
 	body := len(file) - bodyStart(file)
 	return body - 4*min(network.Size()-network.Frozen(), body/4)

@@ -1,5 +1,5 @@
-// Package trainermetrics has the metrics that trainers report under names of their own. They are integers
-// that add up exactly and in any order, to means that are weighted by examples:
+// Package trainermetrics has the metrics that trainers report under names of their own. They are
+// integers that add up exactly and in any order, to means that are weighted by examples:
 //
 //	list, dropped := reported.Of(numbers, "", examples) // on a node
 //	sum = reported.Fold(sum, list, 1)                   // on coordinators
@@ -60,8 +60,9 @@ func Of(numbers map[string]any, prefix string, examples int) (list []Metric, dro
 	n := int64(min(examples, maxExamples))
 	for _, key := range slices.Sorted(maps.Keys(numbers)) {
 		v, isNumber := numbers[key].(float64)
-		if !isNumber || !(math.Abs(v) < maxMagnitude) || !ValidName(key) || strings.HasPrefix(key, TrainingPrefix) &&
-			prefix == "" || !ValidName(prefix+key) || len(list) == MaxInReply {
+		if !isNumber || !(math.Abs(v) < maxMagnitude) || !ValidName(key) ||
+			strings.HasPrefix(key, TrainingPrefix) &&
+				prefix == "" || !ValidName(prefix+key) || len(list) == MaxInReply {
 			dropped = append(dropped, key)
 			continue
 		}

@@ -27,7 +27,8 @@ func bandEdges() (edges []int) {
 // banded is a histogram of evaluation i that travels in bands. A band's sum goes to its middle bin.
 func banded(i int, of func(*model.Evaluation) []int64) field {
 	edges := bandEdges()
-	return field{name: "evaluation", length: len(edges) - 1, bounds: constantBounds(0, fedavg.MaxExamples),
+	return field{name: "evaluation", length: len(edges) - 1, bounds: constantBounds(0,
+		fedavg.MaxExamples),
 		read: func(u *updatePass, offset int, dst []int64) {
 			clear(dst)
 			bins := of(&u.Evaluations[i])

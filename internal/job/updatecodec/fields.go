@@ -71,9 +71,9 @@ func (r Round) vectorField(i int, unit uint64) (all []field) {
 	return all
 }
 
-// weightedField is a vector whose coordinates q count weight times. A sum of weight·q over few nodes
-// could be decoded, because weights are public. So the node multiplies first, and then rounds at
-// random to a multiple of the round's unit: it sends x = ⌊(weight·q + dither) / unit⌋.
+// weightedField is a vector whose coordinates q count weight times. A sum of weight·q over few
+// nodes could be decoded, because weights are public. So the node multiplies first, and then rounds
+// at random to a multiple of the round's unit: it sends x = ⌊(weight·q + dither) / unit⌋.
 func (r Round) weightedField(i int, unit uint64) field {
 	shift, limit := bits.TrailingZeros64(unit), r.Limit
 	if r.Shape.ClipSquared > 0 {
@@ -160,8 +160,8 @@ func (r Round) review() field {
 		write: func(s *fedavg.Sum, offset int, src []int64) { copy(s.Scalars[offset:], src) }}
 }
 
-// meanFields are the scalars of a training round. Each is a high and a low digit of 23 bits, both times
-// the weight. They travel as one number, which is rounded as in weighted.
+// meanFields are the scalars of a training round. Each is a high and a low digit of 23 bits, both
+// times the weight. They travel as one number, which is rounded as in weighted.
 func meanFields(n int, unit uint64) field {
 	shift := bits.TrailingZeros64(unit)
 	digit := bits.TrailingZeros64(fedavg.MaxQ) - shift // bits of the low digit after rounding

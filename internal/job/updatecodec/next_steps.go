@@ -11,12 +11,12 @@ import (
 // square of a vector's weighted sum, divided by the group's reach. They follow the sums alone. All
 // arithmetic here is the same on every processor.
 
-// maxStepDecrease is how far a step falls from one rotated round to the next. It is little, because one
-// quiet round must not make the next one wrap.
+// maxStepDecrease is how far a step falls from one rotated round to the next. It is little, because
+// one quiet round must not make the next one wrap.
 const maxStepDecrease = intcodec.StepsPerOctave / 2
 
-// sumNormFactor is how much longer a weighted sum is than its updates. That is Σw if they agree, and
-// √Σw² if they are independent. In a group, the geometric mean is within a factor of 3 of both.
+// sumNormFactor is how much longer a weighted sum is than its updates. That is Σw if they agree,
+// and √Σw² if they are independent. In a group, the geometric mean is within a factor of 3 of both.
 func sumNormFactor(weights []uint64) float64 {
 	var sum, squares uint64
 	for _, w := range weights {

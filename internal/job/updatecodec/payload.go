@@ -11,8 +11,8 @@ import (
 // versionMasked begins a masked payload or sum. Those of package fedavg begin with other numbers.
 const versionMasked = 7
 
-// appendMaskedHeader appends what a masked payload has before its input. docs/internals/wire.md has the
-// format.
+// appendMaskedHeader appends what a masked payload has before its input. docs/internals/wire.md has
+// the format.
 func appendMaskedHeader(dst []byte, h fedavg.Header, weight int64) []byte {
 	w := canon.Writer{Buf: dst}
 	w.Uint(versionMasked)

@@ -40,7 +40,8 @@ func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error)
 	if r.SeparateEvaluations {
 		evaluations := h.update.Evaluations
 		if h.Evaluated() {
-			h.separateEvaluations = &PendingUpdate{update: &fedavg.Update{Weight: 1, Evaluations: evaluations}}
+			h.separateEvaluations = &PendingUpdate{update: &fedavg.Update{Weight: 1,
+				Evaluations: evaluations}}
 		}
 		h.update.Evaluations = make([]model.Evaluation, len(evaluations))
 	}
@@ -58,7 +59,9 @@ func (h *PendingUpdate) Evaluated() bool {
 
 // Encode masks the update, and returns the payload that the node signs. n must have opened the
 // boxes of the sharers. It masks only once.
-func (h *PendingUpdate) Encode(head fedavg.Header, n *secagg.Node, sharers secagg.Set) ([]byte, error) {
+func (h *PendingUpdate) Encode(
+	head fedavg.Header, n *secagg.Node, sharers secagg.Set,
+) ([]byte, error) {
 	return h.EncodeIn(head, n, sharers, 0)
 }
 

@@ -8,8 +8,8 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// ExactRows returns the number of rows that an update's exact weight would tell. It is 0 for a tally
-// that does not know it.
+// ExactRows returns the number of rows that an update's exact weight would tell. It is 0 for a
+// tally that does not know it.
 func (r Round) ExactRows(u *fedavg.Update) int64 {
 	if r.Tally != nil {
 		return r.Tally.Examples(u.Vectors[0])
@@ -17,9 +17,9 @@ func (r Round) ExactRows(u *fedavg.Update) int64 {
 	return u.Weight
 }
 
-// SetPublicWeight gives an update a public weight of at least Rows, in place of its exact one. It changes the
-// update, and returns the round that holds it. capped says that a tally has counted at most
-// weight_cap rows; otherwise the cap cannot bound it.
+// SetPublicWeight gives an update a public weight of at least Rows, in place of its exact one. It
+// changes the update, and returns the round that holds it. capped says that a tally has counted at
+// most weight_cap rows; otherwise the cap cannot bound it.
 func (r Round) SetPublicWeight(u *fedavg.Update, public int64, capped bool) Round {
 	if r.Tally != nil {
 		r.public = hiddenExamplesWeight
@@ -44,9 +44,9 @@ func (r Round) SetCoarseWeight(u *fedavg.Update) Round {
 	return r
 }
 
-// announcedWeight returns the weight that a node makes public with its keys. A tally's update weighs 1.
-// It announces a bound of its examples instead, because they bound its sums: that of Weigh, or else
-// a power of two.
+// announcedWeight returns the weight that a node makes public with its keys. A tally's update
+// weighs 1. It announces a bound of its examples instead, because they bound its sums: that of
+// Weigh, or else a power of two.
 func (r Round) announcedWeight(u *fedavg.Update) uint64 {
 	if r.Tally == nil {
 		return uint64(u.Weight)

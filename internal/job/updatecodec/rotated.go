@@ -18,21 +18,23 @@ import (
 // the sum must fit into that ring. We differ in that a wrap is detected, and voids the round.
 
 const (
-	// headroomDeviations is how many of its expected deviations a sum may lie from zero. The largest of a million
-	// normal numbers lies at 5, so the updates may grow about fivefold from one round to the next.
-	// The price is an error of a tenth of a deviation.
+	// headroomDeviations is how many of its expected deviations a sum may lie from zero. The largest
+	// of a million normal numbers lies at 5, so the updates may grow about fivefold from one round to
+	// the next. The price is an error of a tenth of a deviation.
 	headroomDeviations = 32
-	// minRotatedLength is the length of the shortest vector that is rotated. Below it, the protocol's own
-	// messages outweigh the saving.
+	// minRotatedLength is the length of the shortest vector that is rotated. Below it, the protocol's
+	// own messages outweigh the saving.
 	minRotatedLength = 4096
-	// maxStepRatio is how many times the step may exceed the one that would suit the lightest survivors.
+	// maxStepRatio is how many times the step may exceed the one that would suit the lightest
+	// survivors.
 	maxStepRatio = 8
 )
 
 // Rotates reports whether the round's vectors are rotated, if it has steps. Nothing may round
 // after shared noise.
 func (r Round) Rotates() bool {
-	return r.Adaptive && !r.Shape.Summed && len(r.Shape.Vectors) > 0 && r.Shape.Vectors[0] >= minRotatedLength
+	return r.Adaptive && !r.Shape.Summed && len(r.Shape.Vectors) > 0 &&
+		r.Shape.Vectors[0] >= minRotatedLength
 }
 
 func (r Round) narrow() bool { return r.Rotates() && len(r.Steps) == len(r.Shape.Vectors) }
@@ -81,7 +83,8 @@ func (r Round) ring(i int, unit uint64) (step float64, width int) {
 	return max(step, float64(unit)), width // a finer step would not hide the weights, see weighted
 }
 
-// rotatedField is a vector that is weighted and then rounded, as in weighted, but to a coarser step.
+// rotatedField is a vector that is weighted and then rounded, as in weighted, but to a coarser
+// step.
 func (r Round) rotatedField(i int, unit uint64) field {
 	step, width := r.ring(i, unit)
 	return field{name: "vector", length: r.Shape.Vectors[i], ring: width, step: step,

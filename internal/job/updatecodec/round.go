@@ -58,8 +58,8 @@ func Training(a *fedavg.Algorithm, number uint64) Round {
 	return r
 }
 
-// isDeterministic reports whether updates may follow from the model and the rows alone. After a void
-// round they would enter a second sum, so they must not risk a wrap.
+// isDeterministic reports whether updates may follow from the model and the rows alone. After a
+// void round they would enter a second sum, so they must not risk a wrap.
 func isDeterministic(a *fedavg.Algorithm) bool {
 	_, once := a.Strategy.(fedavg.FedSGD)
 	return once || a.Local.Optimiser.Kind == "gd"
@@ -78,7 +78,8 @@ func Cipher(m mechanism.Masks) secagg.Cipher {
 	return secagg.AES
 }
 
-// hiddenExamplesWeight is the announced weight of a tally that does not tell its number of examples.
+// hiddenExamplesWeight is the announced weight of a tally that does not tell its number of
+// examples.
 const hiddenExamplesWeight = fedavg.MaxWeight
 
 // weight returns the weight of an update that was announced with a weight.

@@ -9,8 +9,8 @@ import (
 	"choir.example/model/compress"
 )
 
-// TopItems is what a recommender answered to one row: some different items, and their probabilities,
-// which add up to 1.
+// TopItems is what a recommender answered to one row: some different items, and their
+// probabilities, which add up to 1.
 type TopItems struct {
 	Items         []int32
 	Probabilities []float32
@@ -25,7 +25,9 @@ const (
 
 // distilTopItems trains a recommender on the cross entropy with its teacher's best items (Hinton,
 // Vinyals and Dean 2015, §2, at temperature 1). All other items have probability 0.
-func (c *Builder) distilTopItems(ctx context.Context, cfg compress.DistilConfig) (*model.Model, error) {
+func (c *Builder) distilTopItems(
+	ctx context.Context, cfg compress.DistilConfig,
+) (*model.Model, error) {
 	student, spec := *c.Float, *cfg.Student
 	spec.Loss, student.Variant = "softmax", model.VariantStudent
 	var err error
@@ -36,12 +38,14 @@ func (c *Builder) distilTopItems(ctx context.Context, cfg compress.DistilConfig)
 	if err != nil {
 		return nil, err
 	}
-	trainer, err := model.NewTrainer(learning, min(max(len(c.TeacherItems)/minSteps, 8), topItemsBatch))
+	trainer, err := model.NewTrainer(learning, min(max(len(c.TeacherItems)/minSteps, 8),
+		topItemsBatch))
 	if err != nil {
 		return nil, err
 	}
 	student.Params = learning.Initial(cfg.Seed)
-	from := &teacherSource{x: c.Public, targets: c.TeacherItems, epochs: cfg.Epochs, progress: c.Progress}
+	from := &teacherSource{x: c.Public, targets: c.TeacherItems, epochs: cfg.Epochs,
+		progress: c.Progress}
 	_, err = trainer.TrainFrom(ctx, student.Params, from, model.TrainConfig{Epochs: cfg.Epochs,
 		Rate: topItemsRate, Seed: cfg.Seed, Optimiser: cfg.Optimiser,
 		Schedule: model.Schedule{Kind: "cosine"}})
@@ -51,8 +55,8 @@ func (c *Builder) distilTopItems(ctx context.Context, cfg compress.DistilConfig)
 	return &student, nil
 }
 
-// teacherSource is a model.Source that spells out the targets of one batch at a time. Those of all rows
-// would take a number for each row and item.
+// teacherSource is a model.Source that spells out the targets of one batch at a time. Those of all
+// rows would take a number for each row and item.
 type teacherSource struct {
 	x             []float32
 	targets       []TopItems
@@ -71,7 +75,8 @@ func (l *teacherSource) Begin(rng *rand.Rand) {
 	if rng == nil {
 		return
 	}
-	rng.Shuffle(len(l.remaining), func(i, j int) { l.remaining[i], l.remaining[j] = l.remaining[j], l.remaining[i] })
+	rng.Shuffle(len(l.remaining),
+		func(i, j int) { l.remaining[i], l.remaining[j] = l.remaining[j], l.remaining[i] })
 	l.epoch++
 	if l.progress != nil {
 		l.progress.Begin(fmt.Sprintf("student, epoch %d of %d", l.epoch, l.epochs))

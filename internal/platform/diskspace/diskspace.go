@@ -7,8 +7,9 @@ import (
 	"syscall"
 )
 
-// reservedBytes is how many bytes of a disk stay free, or a tenth of a smaller disk. The node needs them
-// for its own work and to remove what did not fit; other programs on the machine need some, too.
+// reservedBytes is how many bytes of a disk stay free, or a tenth of a smaller disk. The node needs
+// them for its own work and to remove what did not fit; other programs on the machine need some,
+// too.
 const reservedBytes = 64 << 20
 
 // Check refuses to write so many bytes to a directory if that would use some of the reserved space.

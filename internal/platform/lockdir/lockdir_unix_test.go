@@ -15,7 +15,8 @@ func TestNoLocks(t *testing.T) {
 	for _, why := range []syscall.Errno{syscall.ENOSYS, syscall.EOPNOTSUPP, syscall.ENOLCK} {
 		path := filepath.Join(t.TempDir(), "lock")
 		_, err := lock(path, func(int, int) error { return why })
-		if !errors.Is(err, ErrUnsupported) || !errors.Is(err, why) || !strings.Contains(err.Error(), path) {
+		if !errors.Is(err, ErrUnsupported) || !errors.Is(err, why) ||
+			!strings.Contains(err.Error(), path) {
 			t.Errorf("%v: %v", why, err)
 		}
 	}

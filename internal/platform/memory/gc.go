@@ -7,7 +7,8 @@ import (
 	"runtime/metrics"
 )
 
-// LargeBytes is the size in bytes from which a copy of a model is not left to the garbage collector.
+// LargeBytes is the size in bytes from which a copy of a model is not left to the garbage
+// collector.
 const LargeBytes = 16 << 20
 
 // Release returns unused memory to the system, after work on so many bytes, if they are Large. A

@@ -59,7 +59,8 @@ func physical(root fs.FS) int64 {
 	_, group, _ := strings.Cut(string(groups), "0::")
 	group, _, _ = strings.Cut(group, "\n")
 	for group = path.Clean("/" + group); ; group = path.Dir(group) {
-		lowest = min(lowest, readNumber(root, path.Join("sys/fs/cgroup", group, "memory.max"), "", unlimited))
+		lowest = min(lowest, readNumber(root, path.Join("sys/fs/cgroup", group, "memory.max"), "",
+			unlimited))
 		if group == "/" {
 			return lowest
 		}

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// prefaultPages has the system map unused memory at once, in huge pages if it has them. A fault for each
-// small page takes five times as long. It changes no contents, and older kernels ignore it.
+// prefaultPages has the system map unused memory at once, in huge pages if it has them. A fault for
+// each small page takes five times as long. It changes no contents, and older kernels ignore it.
 func prefaultPages(start unsafe.Pointer, bytes uintptr) {
 	const huge = 2 << 20
 	skip := -uintptr(start) % huge

@@ -31,7 +31,8 @@ func open(path string, flag int, attributes uint32) (*os.File, error) {
 	}
 	var h windows.Handle
 	if err = cmp.Or(err, failed); err == nil {
-		h, err = windows.CreateFile(name, accessMode(flag), shareAll, private, creationDisposition(flag), attributes, 0)
+		h, err = windows.CreateFile(name, accessMode(flag), shareAll, private, creationDisposition(flag),
+			attributes, 0)
 	}
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: err}

@@ -49,7 +49,8 @@ func newWorld(t testing.TB, seed uint64, numbers, outputs int, kind string) *wor
 	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), numbers: numbers,
 		release: &model.Model{Network: network, Schema: schema}}
 	w.label = labelOf(w.release)
-	w.release.Statistics, err = schemas.NewStatistics(schema, schemas.Collect(schema, w.rows(1000, usual)))
+	w.release.Statistics, err = schemas.NewStatistics(schema,
+		schemas.Collect(schema, w.rows(1000, usual)))
 	must(t, err)
 	return w
 }
@@ -297,7 +298,8 @@ func TestAdaptingStaysWithinItsRoom(t *testing.T) {
 
 func TestTreesReadEachColumnOnce(t *testing.T) {
 	schema := newWorld(t, 1, 2, 1, yesOrNo).release.Schema
-	for _, inputs := range []string{schemas.InputsStandard, schemas.InputsPiecewise, schemas.InputsBins} {
+	for _, inputs := range []string{schemas.InputsStandard, schemas.InputsPiecewise,
+		schemas.InputsBins} {
 		view, err := schema.WithInputs(inputs)
 		must(t, err)
 		want := []column{{At: 0, Ordered: true}, {At: 1, Ordered: true}, {At: 2}}

@@ -44,8 +44,8 @@ func (r *Release) SelfTest() error { return r.runner.selfTest(r) }
 // Outputs returns the tensors of an answer without data, and without Reasons.
 func (r *Release) Outputs() []task.Tensor { return r.task.Answer(r.model.Thresholds, nil) }
 
-// UnseenHandler returns what Schema.ReadInputs shall call for values that the schema does not know. They
-// become warnings, or errors if the model wants that.
+// UnseenHandler returns what Schema.ReadInputs shall call for values that the schema does not know.
+// They become warnings, or errors if the model wants that.
 func (r *Release) UnseenHandler(w *Warnings) func(column string, row int, why, taken string) {
 	if r.model.Unseen == model.UnseenRefuse {
 		return nil

@@ -33,9 +33,9 @@ func Describe(m *model.Model) Model {
 		Refuses: m.Unseen == model.UnseenRefuse}
 }
 
-// WithTableOptions returns a release's schema that reads files as a table does: with its zone, its other
-// names of columns, and Grow if it takes all spellings of a category as one. It has none of the
-// table's values.
+// WithTableOptions returns a release's schema that reads files as a table does: with its zone, its
+// other names of columns, and Grow if it takes all spellings of a category as one. It has none of
+// the table's values.
 func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 	s := *release.WithZone(table.Zone())
 	s.Grow, s.Columns, s.Ignore = FoldsAllCategories(table), slices.Clone(s.Columns), nil
@@ -62,8 +62,8 @@ func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 	return &s
 }
 
-// FoldsAllCategories reports whether a table takes all spellings of any category as one. That of a key must
-// stay as it was sent, and a release does not know which columns are keys.
+// FoldsAllCategories reports whether a table takes all spellings of any category as one. That of a
+// key must stay as it was sent, and a release does not know which columns are keys.
 func FoldsAllCategories(table *schemas.Schema) bool {
 	for i := 0; table.Grow && i < len(table.Columns); i++ {
 		if c := &table.Columns[i]; c.Key && c.Kind == schemas.Category {

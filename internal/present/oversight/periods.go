@@ -33,8 +33,8 @@ func Periods(all []dp.Period) []Period {
 	return periods
 }
 
-// MergePeriods joins neighbours until at most n periods remain, n > 0. Each has the most that one of its
-// days has spent, so it never understates.
+// MergePeriods joins neighbours until at most n periods remain, n > 0. Each has the most that one
+// of its days has spent, so it never understates.
 func MergePeriods(all []Period, n int) (merged []Period) {
 	if len(all) <= n {
 		return all
@@ -66,7 +66,9 @@ func (p Period) Spent() string {
 }
 
 // FormatEpsilon formats an epsilon, rounded up.
-func FormatEpsilon(epsilon float64) string { return fmt.Sprintf("%.3f", math.Ceil(epsilon*1e3)/1e3) }
+func FormatEpsilon(epsilon float64) string {
+	return fmt.Sprintf("%.3f", math.Ceil(epsilon*1e3)/1e3)
+}
 
 // JoinFirst lists the first n items, and counts the rest.
 func JoinFirst[T any](all []T, n int) string {

@@ -7,15 +7,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// CertificateWarningPeriod is how long before their end the certificates of coordinators and the root
-// cause a warning.
+// CertificateWarningPeriod is how long before their end the certificates of coordinators and the
+// root cause a warning.
 const CertificateWarningPeriod = 60 * 24 * time.Hour
 
 // Unreachable is the state of a coordinator that does not answer.
 const Unreachable = "unreachable"
 
-// CoordinatorAlerts returns the concerns about coordinators. They need no leader, so choir status also
-// finds them by itself when there is none.
+// CoordinatorAlerts returns the concerns about coordinators. They need no leader, so choir status
+// also finds them by itself when there is none.
 func CoordinatorAlerts(replicas []*choirv1.ReplicaStatus, now time.Time) (all []*choirv1.Concern) {
 	for _, r := range replicas {
 		switch {

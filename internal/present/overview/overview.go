@@ -106,8 +106,8 @@ func FormatDuration(d time.Duration) string {
 	return format.Count(int64(d/(24*time.Hour)), "day")
 }
 
-// RelativeTime writes a Unix time in milliseconds as seen from another: "3 days ago", "in 5 hours". It
-// is empty for 0.
+// RelativeTime writes a Unix time in milliseconds as seen from another: "3 days ago", "in 5 hours".
+// It is empty for 0.
 func RelativeTime(ms, nowMs int64) string {
 	d := time.Duration(ms-nowMs) * time.Millisecond
 	switch {

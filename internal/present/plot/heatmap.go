@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// Heatmap is a heat map: a table of cells, where a larger number gives a darker cell. A page with it
-// needs Style.
+// Heatmap is a heat map: a table of cells, where a larger number gives a darker cell. A page with
+// it needs Style.
 type Heatmap struct {
 	Title          string
 	XLabel, YLabel string
@@ -92,8 +92,8 @@ func (h Heatmap) cell(b *strings.Builder, r, c int, side, rowHeight, share float
 		heatLeft+side*float64(c), heatTop+rowHeight*float64(r), side, rowHeight, share, html.EscapeString(words))
 }
 
-// labelStride returns n if only every n-th cell can have its name beside it, because a name takes more
-// space than the side of a cell.
+// labelStride returns n if only every n-th cell can have its name beside it, because a name takes
+// more space than the side of a cell.
 func labelStride(room, side float64) int { return max(1, int(math.Ceil(room/side))) }
 
 // maxNameLength returns the length of the longest name in letters, plus one.

@@ -96,8 +96,8 @@ type Mark struct {
 	Text string
 }
 
-// colourStyle are the style classes for the lines' colours. A page without a chart of more than three
-// lines need not set the colours after the third.
+// colourStyle are the style classes for the lines' colours. A page without a chart of more than
+// three lines need not set the colours after the third.
 const colourStyle = `.chart .s0{stroke:var(--c0)}.chart .s1{stroke:var(--c1)}.chart .s2{stroke:var(--c2)}
 .chart .s3{stroke:var(--c3)}.chart .s4{stroke:var(--c4)}.chart .s5{stroke:var(--c5)}.chart .s6{stroke:var(--c6)}.chart .s7{stroke:var(--c7)}
 .chart .k0{fill:var(--c0)}.chart .k1{fill:var(--c1)}.chart .k2{fill:var(--c2)}
@@ -299,8 +299,8 @@ func positions(ps [][2]float64, x, y scale) string {
 	return b.String()
 }
 
-// labelY returns a height for the text beside a mark at x where it probably does not cover the lines
-// to the right of the mark: at the top or at the bottom.
+// labelY returns a height for the text beside a mark at x where it probably does not cover the
+// lines to the right of the mark: at the top or at the bottom.
 func (c Chart) labelY(x float64, y scale) float64 {
 	var sum, n float64
 	for _, l := range c.Lines {

@@ -6,8 +6,9 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// DescribeEvaluationData says what a release's figures were measured on: so many rows of so many nodes, which may
-// have read only their newest. No nodes stand for a public set. It is empty without rows.
+// DescribeEvaluationData says what a release's figures were measured on: so many rows of so many
+// nodes, which may have read only their newest. No nodes stand for a public set. It is empty
+// without rows.
 func DescribeEvaluationData(nodes, rows int64, newest bool) string {
 	switch {
 	case rows == 0:

@@ -45,8 +45,8 @@ func Release(u *choirv1.Uptake) string {
 const VerifiedNote = "(verified): the node protects its rows, or an officer's policy does. It " +
 	"tells only which release it verified, and may serve an older one"
 
-// ExplainState explains a state. It is empty for a node that is current, unless that serves a smaller
-// variant than it wants.
+// ExplainState explains a state. It is empty for a node that is current, unless that serves a
+// smaller variant than it wants.
 func ExplainState(u *choirv1.Uptake) string {
 	switch u.State {
 	case Current:

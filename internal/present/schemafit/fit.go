@@ -1,5 +1,5 @@
-// Package schemafit words how the nodes' rows fit a job: what its schema leaves out, and which nodes are
-// far from its statistics. Commands, the console and a node's status share it.
+// Package schemafit words how the nodes' rows fit a job: what its schema leaves out, and which
+// nodes are far from its statistics. Commands, the console and a node's status share it.
 package schemafit
 
 import (
@@ -96,7 +96,8 @@ func ExportCommand(table string) string {
 	return "choir data schema --table " + table + " -o json > FILE"
 }
 
-// DescribeExcluded words what a schema leaves out, the worst columns first. It is empty if that is nothing.
+// DescribeExcluded words what a schema leaves out, the worst columns first. It is empty if that is
+// nothing.
 func DescribeExcluded(rows int64, columns []Column) string {
 	var parts []string
 	if names := listByCount(columns, func(c Column) int64 { return c.Rows }); names != "" {

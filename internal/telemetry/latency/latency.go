@@ -35,8 +35,8 @@ func lowerBound(bucket int) time.Duration {
 	return whole
 }
 
-// Percentile returns the time within which a percentage of the answers came, rounded up to the end of
-// its bucket; 0 if there are none.
+// Percentile returns the time within which a percentage of the answers came, rounded up to the end
+// of its bucket; 0 if there are none.
 func Percentile(counts []int64, percent int64) time.Duration {
 	var all, so int64
 	for _, n := range counts {

@@ -35,8 +35,8 @@ func RegisterProcess(r *prometheus.Registry, version string) {
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 }
 
-// RegisterDisk registers the size and the free space of the disk that holds a directory. The names of the
-// metrics begin with prefix.
+// RegisterDisk registers the size and the free space of the disk that holds a directory. The names
+// of the metrics begin with prefix.
 func RegisterDisk(r *prometheus.Registry, prefix, dir string) {
 	gauge := func(name, help string, pick func(size, free uint64) uint64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + name, Help: help},

@@ -33,8 +33,8 @@ func Main(m *testing.M, parallel int) {
 // question that it gets just before it stops.
 const raftWaiter = "choir.example/coordinator/internal/cluster.await[...].func1"
 
-// leakedGoroutines finds goroutines that still run. It gives those of memberlist time to end: they do so with
-// their current probe, within a second, or within several if many probes have failed.
+// leakedGoroutines finds goroutines that still run. It gives those of memberlist time to end: they
+// do so with their current probe, within a second, or within several if many probes have failed.
 func leakedGoroutines() (err error) {
 	for range 60 { // Find itself waits for about a second
 		if err = goleak.Find(goleak.IgnoreAnyFunction(raftWaiter)); err == nil {

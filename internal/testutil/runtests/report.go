@@ -43,7 +43,8 @@ func (r *report) fail(test, output, command string) {
 		fmt.Sprintf("\n--- FAIL: %s\n%srepeat: %s\n", test, elideMiddle(output), command))
 }
 
-// elideMiddle leaves out the middle of a long output. A panic is at the start, and an error at the end.
+// elideMiddle leaves out the middle of a long output. A panic is at the start, and an error at the
+// end.
 func elideMiddle(output string) string {
 	const keep = 60 // lines at each end
 	lines := slices.Collect(strings.Lines(output))

@@ -64,8 +64,9 @@ func (l *Link) Cut(outage time.Duration) {
 // Blackhole drops all later bytes of the open connections, like a router that has restarted.
 func (l *Link) Blackhole() { l.blackholes.Add(1) }
 
-// Relay relays between the machine's end of a connection and the far one. It closes both, and returns,
-// when either has ended or the line is cut. The first bytes wait a round trip, for TCP's handshake.
+// Relay relays between the machine's end of a connection and the far one. It closes both, and
+// returns, when either has ended or the line is cut. The first bytes wait a round trip, for TCP's
+// handshake.
 func (l *Link) Relay(near, far net.Conn) {
 	ctx, cut := context.WithCancel(context.Background())
 	l.mu.Lock()
@@ -102,7 +103,9 @@ type delayedPacket struct {
 	arrivalTime time.Time
 }
 
-func (l *Link) send(ctx context.Context, direction int, from net.Conn, inFlight chan<- delayedPacket) {
+func (l *Link) send(
+	ctx context.Context, direction int, from net.Conn, inFlight chan<- delayedPacket,
+) {
 	defer close(inFlight)
 	for known := l.blackholes.Load(); ; {
 		data := make([]byte, packetSize)

@@ -80,7 +80,8 @@ func (m *cachedModel) isUsable() bool {
 	hasTokeniser := m.hasFile(tokenizerFile) ||
 		m.hasFile(vocabularyFile) && !isBrokenLink(filepath.Join(m.snapshot(), tokenizerFile))
 	// sentence-transformers fetches the pooling last, so an interrupted download lacks only that.
-	return hasTokeniser && m.hasFile("config.json") && m.hasFile("modules.json") && m.hasFile(weightsFile) &&
+	return hasTokeniser && m.hasFile("config.json") && m.hasFile("modules.json") &&
+		m.hasFile(weightsFile) &&
 		!errors.Is(textencoder.Check(os.DirFS(m.snapshot())), fs.ErrNotExist)
 }
 
@@ -120,7 +121,8 @@ func (m *cachedModel) ensureOptionalFile(ctx context.Context, file string) error
 	return err
 }
 
-// ensureFile brings a file into the snapshot. The error is fs.ErrNotExist if the model has no such file.
+// ensureFile brings a file into the snapshot. The error is fs.ErrNotExist if the model has no such
+// file.
 func (m *cachedModel) ensureFile(ctx context.Context, file string) error {
 	if !fs.ValidPath(file) || !filepath.IsLocal(file) {
 		return fmt.Errorf("it names the file %.60q, which is outside its folder", file)

@@ -42,7 +42,8 @@ func (m *cachedModel) download(ctx context.Context, e fileInfo, path string) err
 func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(m.IdleTimeout, func() { cancel(fmt.Errorf("no answer in %v", m.IdleTimeout)) })
+	silence := time.AfterFunc(m.IdleTimeout,
+		func() { cancel(fmt.Errorf("no answer in %v", m.IdleTimeout)) })
 	defer silence.Stop()
 	have := sizeOf(partial)
 	if e.size >= 0 && have > e.size {

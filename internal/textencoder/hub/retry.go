@@ -34,7 +34,8 @@ func (e *statusError) isTemporary() bool {
 // RateLimit: "resolvers";r=0;t=55.
 var rateLimitPattern = regexp.MustCompile(`;\s*r=0\s*;\s*t=(\d+)`)
 
-// retryAfter returns how long the hub asks its clients to wait. It is not positive if it does not ask.
+// retryAfter returns how long the hub asks its clients to wait. It is not positive if it does not
+// ask.
 func (e *statusError) retryAfter() time.Duration {
 	after := e.header.Get("Retry-After")
 	match := rateLimitPattern.FindStringSubmatch(e.header.Get("RateLimit"))

@@ -61,8 +61,8 @@ func (n normalizer) types() string {
 	return strings.Join(types, ", ")
 }
 
-// readWordPieceNormalizers reads the steps before WordPiece. sentence-transformers saves do_lower_case as a
-// Lowercase before the model's own normaliser.
+// readWordPieceNormalizers reads the steps before WordPiece. sentence-transformers saves
+// do_lower_case as a Lowercase before the model's own normaliser.
 func (f *tokenizerJSON) readWordPieceNormalizers(c *Config) error {
 	rest := f.Normalizer.steps()
 	_, c.LowerFirst = rest.popIf("Lowercase")
@@ -76,7 +76,8 @@ func (f *tokenizerJSON) readWordPieceNormalizers(c *Config) error {
 	return nil
 }
 
-// readUnigramNormalizers reads the steps before Unigram, as transformers converts them from SentencePiece.
+// readUnigramNormalizers reads the steps before Unigram, as transformers converts them from
+// SentencePiece.
 func (f *tokenizerJSON) readUnigramNormalizers(c *Config, t *Tables) error {
 	rest := f.Normalizer.steps()
 	_, c.LowerFirst = rest.popIf("Lowercase")

@@ -114,7 +114,8 @@ func (t *Tokeniser) Append(ids []int32, text string, maxTokens int) (_ []int32, 
 	return append(ids[:min(len(ids), end)], t.Last), len(ids) > end
 }
 
-// appendRaw appends the tokens of a text without raw added tokens, until ids is longer than maxTokens.
+// appendRaw appends the tokens of a text without raw added tokens, until ids is longer than
+// maxTokens.
 func (t *Tokeniser) appendRaw(ids []int32, text string, maxTokens int) []int32 {
 	pieces := t.appendWordPieces
 	if t.Unigram {

@@ -11,7 +11,8 @@ var (
 		R32: []unicode.Range32{{0x111C9, 0x111C9, 1}}}
 )
 
-// addedAfterUnicode8 reports whether an accent, punctuation mark or control character was none in Unicode 8.
+// addedAfterUnicode8 reports whether an accent, punctuation mark or control character was none in
+// Unicode 8.
 func addedAfterUnicode8(r rune) bool { return unicode.Is(afterUnicode8, r) }
 
 var afterUnicode8 = &unicode.RangeTable{

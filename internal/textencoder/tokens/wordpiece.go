@@ -68,7 +68,8 @@ func (t *Tokeniser) normaliseAsBert(text string) string {
 func lower(text string) string { return strings.ToLower(strings.ReplaceAll(text, "İ", "i\u0307")) }
 
 func withoutAccent(r rune) rune {
-	accent := unicode.Is(unicode.Mn, r) && !addedAfterUnicode8(r) && !unicode.Is(unicode8Punctuation, r)
+	accent := unicode.Is(unicode.Mn, r) && !addedAfterUnicode8(r) &&
+		!unicode.Is(unicode8Punctuation, r)
 	if accent || unicode.Is(unicode8Accents, r) {
 		return -1
 	}
@@ -99,7 +100,8 @@ func isControl(r rune) bool {
 	if r == '\t' || r == '\n' || r == '\r' {
 		return false
 	}
-	return r == utf8.RuneError || unicode.In(r, unicode.Cc, unicode.Cf, unicode.Co) && !addedAfterUnicode8(r)
+	return r == utf8.RuneError || unicode.In(r, unicode.Cc, unicode.Cf, unicode.Co) &&
+		!addedAfterUnicode8(r)
 }
 
 func isPunctuation(r rune) bool {

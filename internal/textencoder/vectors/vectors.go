@@ -46,8 +46,8 @@ func NeedsEncoder(s *schemas.Schema) bool {
 	return false
 }
 
-// EncodeRows replaces the texts in rows by their vectors, and returns how many texts were cut. Missing
-// texts and vectors stay.
+// EncodeRows replaces the texts in rows by their vectors, and returns how many texts were cut.
+// Missing texts and vectors stay.
 func (set Set) EncodeRows(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
 	for c := range Columns(s) {
 		from, to := s.Place(c.Name)

@@ -32,7 +32,8 @@ func write(t *testing.T, name, text string) string {
 }
 
 func TestReadOutputs(t *testing.T) {
-	yes, number := schemas.Column{Kind: schemas.Boolean}, schemas.Column{Kind: schemas.Numeric, Min: 5, Max: 50}
+	yes, number := schemas.Column{Kind: schemas.Boolean}, schemas.Column{Kind: schemas.Numeric,
+		Min: 5, Max: 50}
 	abc := schemas.Column{Kind: schemas.Category, Categories: []string{"a", "b", "c"}}
 	digits := schemas.Column{Kind: schemas.Category, Categories: []string{"3", "5"}}
 	const plain, turned = "'<f4', 'fortran_order': False, ", "'<f8', 'fortran_order': True, "

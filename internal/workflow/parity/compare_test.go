@@ -84,8 +84,9 @@ func TestMatchingPredictionsPass(t *testing.T) {
 	}{
 		"two classes":   {"xgboost-two", boolean, same},
 		"three classes": {"lightgbm-three", classes, same},
-		"numbers":       {"lightgbm-number", schemas.Column{Kind: schemas.Numeric, Min: -99, Max: 99}, same},
-		"out of range":  {"lightgbm-number", schemas.Column{Kind: schemas.Numeric, Max: 1}, same},
+		"numbers": {"lightgbm-number", schemas.Column{Kind: schemas.Numeric, Min: -99, Max: 99},
+			same},
+		"out of range": {"lightgbm-number", schemas.Column{Kind: schemas.Numeric, Max: 1}, same},
 		"a rounded probability": {"xgboost-two", boolean, func(_ schemas.Row, p []float32) []float32 {
 			return []float32{float32(math.Round(1e3*float64(p[1])) / 1e3)}
 		}},

@@ -217,7 +217,8 @@ func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 			s.NodesBy, len(groups), MaxNodes),
 			"name another with --nodes-by, or let values share a node with --nodes 4")
 	case s.NodesBy != "" && s.Nodes > len(groups):
-		return nil, usererr.WithHint(fmt.Errorf("column %s has %d values, too few for %d nodes", s.NodesBy,
+		return nil, usererr.WithHint(fmt.Errorf("column %s has %d values, too few for %d nodes",
+			s.NodesBy,
 			len(groups), s.Nodes), "leave out --nodes-by, or --nodes")
 	case s.NodesBy != "":
 		n = cmp.Or(s.Nodes, len(groups))

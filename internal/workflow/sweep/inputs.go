@@ -129,7 +129,8 @@ func (d *runDir) relocatedInputs(
 	return digests
 }
 
-// checkInputs returns an *filedigest.Changed if a finished run read other inputs than there are now.
+// checkInputs returns an *filedigest.Changed if a finished run read other inputs than there are
+// now.
 func (cfg *RunConfig) checkInputs(done *simulate.Result) (err error) {
 	if done.Inputs == nil {
 		return nil

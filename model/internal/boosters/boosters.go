@@ -57,7 +57,8 @@ func unsupported(library, what string) error {
 	return fmt.Errorf("%s with %.80s is not supported; %s", library, what, distilHint)
 }
 
-// bindFeatures returns each feature's column: by name if the model has names, and otherwise in order.
+// bindFeatures returns each feature's column: by name if the model has names, and otherwise in
+// order.
 func bindFeatures(features []feature, columns []classic.Column) ([]classic.Column, error) {
 	if !slices.ContainsFunc(features, func(f feature) bool { return f.name != "" }) {
 		if len(features) != len(columns) {

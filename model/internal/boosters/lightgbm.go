@@ -207,7 +207,8 @@ func (s section) addTo(e *ensemble, score int, factor float64) error {
 		s.numbers("left_child"), s.numbers("right_child"), s.numbers("leaf_value"),
 		s.numbers("cat_boundaries"), s.numbers("cat_threshold")}
 	n := len(t.features)
-	all := slices.Concat(t.features, t.thresholds, t.decisionTypes, t.left, t.right, t.setEnds, t.setBits)
+	all := slices.Concat(t.features, t.thresholds, t.decisionTypes, t.left, t.right, t.setEnds,
+		t.setBits)
 	if len(t.thresholds) != n || len(t.decisionTypes) != n || len(t.left) != n || len(t.right) != n ||
 		len(t.leaves) != n+1 || slices.ContainsFunc(all, math.IsNaN) || !slices.IsSorted(t.setEnds) {
 		return malformed(lightGBM, "a tree's lists do not fit each other")
@@ -255,15 +256,16 @@ func (e *ensemble) addComparison(s split, kind int, threshold float64) nodeRef {
 	if kind&zeroMissing == 0 {
 		return e.addSplit(s)
 	}
-	zero := split{feature: s.feature, mode: modeEQ, missingGoesTrue: true, trueBranch: s.falseBranch, falseBranch: e.addSplit(s)}
+	zero := split{feature: s.feature, mode: modeEQ, missingGoesTrue: true, trueBranch: s.falseBranch,
+		falseBranch: e.addSplit(s)}
 	if s.missingGoesTrue {
 		zero.trueBranch = s.trueBranch
 	}
 	return e.addSplit(zero)
 }
 
-// float32Threshold returns the float32 threshold that divides values as a float64 one does. Only the
-// nearest float32 is in doubt. It stands for itself if the model has learnt from float32, whose
+// float32Threshold returns the float32 threshold that divides values as a float64 one does. Only
+// the nearest float32 is in doubt. It stands for itself if the model has learnt from float32, whose
 // thresholds lie just above the middle of two such values, and else for its shortest decimal.
 func float32Threshold(threshold float64) float32 {
 	const spareBits = 22 // of a float64, beyond those of most sums of two float32
@@ -284,7 +286,8 @@ func (t *lgbTree) hasSet(i float64) bool {
 		t.setEnds[int(i)+1] <= float64(len(t.setBits))
 }
 
-// leftCategories returns the categories that go left. The file has them as the bits of 32-bit words.
+// leftCategories returns the categories that go left. The file has them as the bits of 32-bit
+// words.
 func (t *lgbTree) leftCategories(i int) (members []float32) {
 	for at, word := range t.setBits[int(t.setEnds[i]):int(t.setEnds[i+1])] {
 		for left := uint32(int64(word)); left != 0; left &= left - 1 {

@@ -20,8 +20,8 @@ func CheckNamed(name string, s *schemas.Schema) error {
 		name, s.Columns[unread].Name, s.Columns[unread].Kind, suggestArchitecture(s))
 }
 
-// supportsColumns reports whether the architecture reads all columns: only plain ones, or as many of ids and
-// texts as it has tables.
+// supportsColumns reports whether the architecture reads all columns: only plain ones, or as many
+// of ids and texts as it has tables.
 func (a architecture) supportsColumns(s *schemas.Schema) bool {
 	ids, plain := s.IDColumn()
 	if len(a.ids) == 0 {

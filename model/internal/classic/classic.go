@@ -94,15 +94,26 @@ type operator func(r *graphReader, n *onnxfile.Node, x value) (value, error)
 
 // operators has what may come before a model, and the models. Endings have a table of their own.
 var operators = map[string]operator{
-	"Identity": (*graphReader).identity, "Cast": (*graphReader).cast, "Reshape": (*graphReader).reshape,
-	"Concat": (*graphReader).concat, "Gather": (*graphReader).gather, "ArrayFeatureExtractor": (*graphReader).gather,
-	"Add": (*graphReader).arithmetic, "Sub": (*graphReader).arithmetic, "Mul": (*graphReader).arithmetic,
-	"Div": (*graphReader).arithmetic, "Scaler": (*graphReader).scaler, "Imputer": (*graphReader).imputer,
-	"OneHotEncoder": (*graphReader).oneHot, "LabelEncoder": (*graphReader).labelEncoder,
-	"Where": (*graphReader).where,
+	"Identity":              (*graphReader).identity,
+	"Cast":                  (*graphReader).cast,
+	"Reshape":               (*graphReader).reshape,
+	"Concat":                (*graphReader).concat,
+	"Gather":                (*graphReader).gather,
+	"ArrayFeatureExtractor": (*graphReader).gather,
+	"Add":                   (*graphReader).arithmetic,
+	"Sub":                   (*graphReader).arithmetic,
+	"Mul":                   (*graphReader).arithmetic,
+	"Div":                   (*graphReader).arithmetic,
+	"Scaler":                (*graphReader).scaler,
+	"Imputer":               (*graphReader).imputer,
+	"OneHotEncoder":         (*graphReader).oneHot,
+	"LabelEncoder":          (*graphReader).labelEncoder,
+	"Where":                 (*graphReader).where,
 
-	"MatMul": (*graphReader).matMul, "LinearClassifier": (*graphReader).linearClassifier,
-	"LinearRegressor": (*graphReader).linearRegressor, "TreeEnsemble": (*graphReader).treeEnsemble,
+	"MatMul":                 (*graphReader).matMul,
+	"LinearClassifier":       (*graphReader).linearClassifier,
+	"LinearRegressor":        (*graphReader).linearRegressor,
+	"TreeEnsemble":           (*graphReader).treeEnsemble,
 	"TreeEnsembleClassifier": (*graphReader).treeClassifier,
 	"TreeEnsembleRegressor":  (*graphReader).treeRegressor,
 }
@@ -141,7 +152,8 @@ func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 	return m, err
 }
 
-// predictionOutput names the output with probabilities or numbers. A classifier's label comes before it.
+// predictionOutput names the output with probabilities or numbers. A classifier's label comes
+// before it.
 func predictionOutput(g *onnxfile.Graph) (string, error) {
 	for _, out := range g.Outputs {
 		if out.Type == 0 || out.Type.IsFloat() { // ZipMap's is no tensor
@@ -233,8 +245,8 @@ func (r *graphReader) tensor(name string) *onnxfile.Tensor {
 	return cmp.Or(r.graph.Constants[name], r.folded[name])
 }
 
-// foldConstant computes the constants that skl2onnx leaves to the runtime: the deviations of a PCA, and the
-// word that an imputer fills in.
+// foldConstant computes the constants that skl2onnx leaves to the runtime: the deviations of a PCA,
+// and the word that an imputer fills in.
 func (r *graphReader) foldConstant(n *onnxfile.Node) error {
 	t, words := *r.constant(n, 0), n.Strings("values_strings")
 	if r.features += len(t.Floats); r.features > maxFeatures {

@@ -245,7 +245,8 @@ func TestCutsAreExact(t *testing.T) {
 		v := f.eval(random())
 		below, upTo := f.breakpoints(v)
 		after := func(x float32) float32 { return math.Nextafter32(x, math.MaxFloat32) }
-		if f.eval(below) == v || f.eval(after(below)) != v || f.eval(upTo) != v || f.eval(after(upTo)) == v {
+		if f.eval(below) == v || f.eval(after(below)) != v || f.eval(upTo) != v ||
+			f.eval(after(upTo)) == v {
 			t.Fatalf("%v is %v between %v and %v", f.steps, v, below, upTo)
 		}
 	}

@@ -46,9 +46,10 @@ func (r *graphReader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 		f.strict = !slices.ContainsFunc(codes, func(code float32) bool { return code != code })
 	}
 	for _, code := range codes {
-		hot.features = append(hot.features, feature{column: f.column, table: f.table, missingValue: f.missingValue,
-			strict: f.strict && n.Int("zeros", 1) == 0,
-			steps:  append(slices.Clip(f.steps), step{opEquals, code})})
+		hot.features = append(hot.features, feature{column: f.column, table: f.table,
+			missingValue: f.missingValue,
+			strict:       f.strict && n.Int("zeros", 1) == 0,
+			steps:        append(slices.Clip(f.steps), step{opEquals, code})})
 	}
 	return hot, err
 }
@@ -59,7 +60,8 @@ func (r *graphReader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
 	keys = append(keys, toFloat64s(n.Floats("keys_floats"))...)
 	values, other := n.Floats("values_floats"), n.Float("default_float", 0)
 	if values == nil {
-		values, other = toFloat32s(toFloat64s(n.Ints("values_int64s"))), float32(n.Int("default_int64", -1))
+		values, other = toFloat32s(toFloat64s(n.Ints("values_int64s"))), float32(n.Int("default_int64",
+			-1))
 	}
 	if len(x.features) != 1 || len(values) == 0 || len(values) != len(texts)+len(keys) ||
 		x.features[0].text != (len(keys) == 0) || len(texts) > 0 && len(keys) > 0 {
@@ -98,10 +100,12 @@ func (r *graphReader) lookUp(
 		}
 	}
 	last := len(c.Categories)
-	return feature{column: f.column, table: table[:last], missingValue: table[last], strict: found[last] < 0}, err
+	return feature{column: f.column, table: table[:last], missingValue: table[last],
+		strict: found[last] < 0}, err
 }
 
-// stringKeyIndices returns the place among the keys of each category, and then of a gap; -1 for none.
+// stringKeyIndices returns the place among the keys of each category, and then of a gap; -1 for
+// none.
 func (f feature) stringKeyIndices(keys []string, c Column) ([]int, error) {
 	codes, err := codesOf(keys, c)
 	found := append(c.Match(keys), slices.IndexFunc(codes, func(code float32) bool {
@@ -179,7 +183,8 @@ func toFloat64s[T int64 | float32](list []T) (wide []float64) {
 // isBinary reports whether the feature is 0 or 1 for each category and for a gap.
 func (f feature) isBinary() bool {
 	other := func(v float32) bool { return v != 0 && v != 1 }
-	return f.table != nil && f.steps == nil && !other(f.missingValue) && !slices.ContainsFunc(f.table, other)
+	return f.table != nil && f.steps == nil && !other(f.missingValue) &&
+		!slices.ContainsFunc(f.table, other)
 }
 
 // where reads an imputer of words, which replaces the word that stands for a gap. In choir's rows

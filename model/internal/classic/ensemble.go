@@ -143,9 +143,11 @@ func allHaveLen(n int, lists ...[]int64) bool {
 	return !slices.ContainsFunc(lists, func(list []int64) bool { return len(list) != n })
 }
 
-// readLegacyEnsemble reads the older operators, whose nodes are named by a tree's id and their own. A tree's
-// first node is its root. The attributes of votes begin with prefix.
-func (r *graphReader) readLegacyEnsemble(n *onnxfile.Node, x value, prefix string, count int64) (*ensemble, error) {
+// readLegacyEnsemble reads the older operators, whose nodes are named by a tree's id and their own.
+// A tree's first node is its root. The attributes of votes begin with prefix.
+func (r *graphReader) readLegacyEnsemble(
+	n *onnxfile.Node, x value, prefix string, count int64,
+) (*ensemble, error) {
 	var modes []int64
 	for _, name := range n.Strings("nodes_modes") {
 		modes = append(modes, int64(slices.Index(modeNames, name)))
@@ -270,8 +272,8 @@ func (e *ensemble) treeWeight() float64 {
 	return 1
 }
 
-// outputsProbabilities reports whether the scores are probabilities, as those of a random forest are: no vote
-// is negative, and the votes of each leaf add up to an equal share of 1.
+// outputsProbabilities reports whether the scores are probabilities, as those of a random forest
+// are: no vote is negative, and the votes of each leaf add up to an equal share of 1.
 func (e *ensemble) outputsProbabilities() bool {
 	for _, n := range e.nodes {
 		var sum float64

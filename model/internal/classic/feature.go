@@ -77,9 +77,9 @@ func (f feature) find(op string) int {
 	return slices.IndexFunc(f.steps, func(s step) bool { return s.op == op })
 }
 
-// breakpoints returns two values of the column. The feature compares alike with v for all values up to the
-// first, for those up to the second, and for the others. So a split on a scaled feature becomes one
-// on its column, without any error of rounding.
+// breakpoints returns two values of the column. The feature compares alike with v for all values up
+// to the first, for those up to the second, and for the others. So a split on a scaled feature
+// becomes one on its column, without any error of rounding.
 func (f feature) breakpoints(v float32) (below, upTo float32) {
 	if i := f.find(opEquals); i >= 0 {
 		f.steps, v = f.steps[:i], f.steps[i].operand
@@ -105,7 +105,8 @@ func lastWhere(holds func(float32) bool) float32 {
 	if !holds(0) {
 		from = -top
 	}
-	n := sort.Search(int(top), func(i int) bool { return !holds(forest.FromSortKey(from + int32(i) + 1)) })
+	n := sort.Search(int(top),
+		func(i int) bool { return !holds(forest.FromSortKey(from + int32(i) + 1)) })
 	return forest.FromSortKey(from + int32(n))
 }
 

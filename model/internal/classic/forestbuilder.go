@@ -81,7 +81,8 @@ func (e *ensemble) buildTrees(width int) (*forest.Forest, error) {
 		if s.left > 0 {
 			distance = at - int(s.left)
 		}
-		f.Children, f.SplitInputs = append(f.Children, float32(distance)), append(f.SplitInputs, float32(s.input))
+		f.Children, f.SplitInputs = append(f.Children, float32(distance)), append(f.SplitInputs,
+			float32(s.input))
 		f.Thresholds = append(f.Thresholds, s.threshold)
 	}
 	f.Values, f.Shape = p.values, forest.Shape{Inputs: e.inputs, Trees: len(roots),

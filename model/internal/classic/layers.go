@@ -10,9 +10,9 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// layerBuilder is the first sums of a model on their way into layers. A frozen scale holds the pipeline's
-// scaling, so that the dense layer behind it can be trained and quantised. An embedding holds what
-// each category adds to the sums.
+// layerBuilder is the first sums of a model on their way into layers. A frozen scale holds the
+// pipeline's scaling, so that the dense layer behind it can be trained and quantised. An embedding
+// holds what each category adds to the sums.
 type layerBuilder struct {
 	count         int       // of scores
 	scales, shift []float32 // by column
@@ -71,8 +71,9 @@ func (l *linear) build(bias []float32, link string) (Model, error) {
 	return m, err
 }
 
-// missingInputs returns for each column the input that gives its features what a missing value gives them
-// in the graph. It is NaN if the graph has no answer then, so that the column keeps its stand-in.
+// missingInputs returns for each column the input that gives its features what a missing value
+// gives them in the graph. It is NaN if the graph has no answer then, so that the column keeps its
+// stand-in.
 func (l *linear) missingInputs() ([]float32, error) {
 	gaps, lost := slices.Repeat([]float32{missing}, len(l.columns)), make([]bool, len(l.columns))
 	for _, f := range l.features {

@@ -29,7 +29,8 @@ const (
 	// SGDClassifier's sigmoid, which is then divided by its sum unless that is 0
 	explicitSigmoid = "Reciprocal(Add(Exp(Mul(z,-1)),1))"
 	sumIsZero       = "Not(Cast(ReduceSum(" + explicitSigmoid + ")))"
-	dividedBySum    = "Div(Add(" + explicitSigmoid + "," + sumIsZero + "),Add(ReduceSum(" + explicitSigmoid +
+	dividedBySum    = "Div(Add(" + explicitSigmoid + "," + sumIsZero + "),Add(ReduceSum(" +
+		explicitSigmoid +
 		"),Mul(" + sumIsZero + ",%d)))"
 )
 
@@ -57,7 +58,8 @@ func (r *graphReader) applyPostOp(n *onnxfile.Node, x value) (value, error) {
 	case n.Op == "MatMul" || n.Op == "LinearClassifier" || n.Op == "LinearRegressor":
 		return operators[n.Op](r, n, x)
 	case strings.HasPrefix(n.Op, "TreeEnsemble"):
-		return x, errors.New("trees read single columns, and not sums such as a PCA gives; " + unsupportedHint)
+		return x, errors.New("trees read single columns, and not sums such as a PCA gives; " +
+			unsupportedHint)
 	case n.Op == "Sum" && x.expr == calibrated:
 		return r.sumOfCalibrated(n)
 	case !r.isRowWise(n):

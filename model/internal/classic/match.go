@@ -21,7 +21,9 @@ func (c Column) Match(keys []string) []int {
 	for i := range open {
 		open[i] = i
 	}
-	for _, form := range []func(string) string{func(s string) string { return s }, normaliseName, canonicalValue} {
+	for _, form := range []func(string) string{func(s string) string {
+		return s
+	}, normaliseName, canonicalValue} {
 		places := map[string]int{}
 		for at, key := range keys {
 			name := form(key)
@@ -51,8 +53,8 @@ var (
 	anyNumber   = regexp.MustCompile(`^[-+.\deE]+$`)
 )
 
-// canonicalValue spells all forms of a number alike, and Python's True and False as JSON does. Whole
-// numbers keep digits that a float64 would lose.
+// canonicalValue spells all forms of a number alike, and Python's True and False as JSON does.
+// Whole numbers keep digits that a float64 would lose.
 func canonicalValue(text string) string {
 	text = normaliseName(text)
 	if strings.EqualFold(text, "true") || strings.EqualFold(text, "false") {
@@ -101,11 +103,15 @@ func (r *graphReader) recordUnmatchedNumbers(f feature, keys []float64) {
 	for _, key := range keys {
 		names = append(names, strconv.FormatFloat(key, 'f', -1, 64))
 	}
-	r.recordUnmatched(c, names, f.numberKeyIndices(keys, c), func(key string) bool { return key == "NaN" })
+	r.recordUnmatched(c, names, f.numberKeyIndices(keys, c),
+		func(key string) bool { return key == "NaN" })
 }
 
-// recordUnmatched keeps a column's first finding. found has the key of each category, and then that of a gap.
-func (r *graphReader) recordUnmatched(c Column, keys []string, found []int, isGap func(string) bool) {
+// recordUnmatched keeps a column's first finding. found has the key of each category, and then that
+// of a gap.
+func (r *graphReader) recordUnmatched(
+	c Column, keys []string, found []int, isGap func(string) bool,
+) {
 	u, used := modelimport.UnmatchedCategories{Column: c.Name}, make([]bool, len(keys))
 	for i, key := range found {
 		if key >= 0 {

@@ -85,7 +85,9 @@ func matches(patterns []string, name string) bool {
 
 // checkPatterns refuses a pattern that names nothing: a typing error must not send a private
 // tensor.
-func checkPatterns(key string, patterns []string, all []safetensors.Tensor, tied tiedTensors) error {
+func checkPatterns(
+	key string, patterns []string, all []safetensors.Tensor, tied tiedTensors,
+) error {
 	for i, p := range patterns {
 		fits := func(t safetensors.Tensor) bool { return tied.matches(patterns[i:i+1], t.Name) }
 		if !slices.ContainsFunc(all, fits) {

@@ -6,7 +6,8 @@ import (
 	"choir.example/internal/encoding/safetensors"
 )
 
-// tiedTensors has all names of each tensor that has several, such as an embedding that is also the head.
+// tiedTensors has all names of each tensor that has several, such as an embedding that is also the
+// head.
 type tiedTensors map[string][]string
 
 // tiesOf reads the ties of a file. choir.py and save_model of safetensors note each in the

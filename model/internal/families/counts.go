@@ -81,7 +81,8 @@ func compileCounts(s nn.Spec) (*Compiled, error) {
 	table := []int{f.items, f.maxNeighbours}
 	f.tensors = flat.Layout{{Name: "weight", Shape: table, Table: true},
 		{Name: "neighbours", Shape: table}, {Name: "popularity", Shape: []int{f.items}}}
-	c.AddLast(s, []int{f.items}, int64(2*len(f.positionWeights)*f.maxNeighbours+4*f.items), f.tensors...)
+	c.AddLast(s, []int{f.items}, int64(2*len(f.positionWeights)*f.maxNeighbours+4*f.items),
+		f.tensors...)
 	if size := c.Tensors.Size(); size > nn.MaxParameters {
 		return nil, s.LayerError(last, fmt.Errorf("%d parameters up to here, at most 2^28", size))
 	}
@@ -106,8 +107,9 @@ func newCounts(s nn.Spec) (*counts, error) {
 			"and both need the loss softmax")
 	}
 	votes, err := nn.RecencyWeights(s.Input[0], l.Recency)
-	return &counts{name: s.LayerName(last), items: l.Units, maxNeighbours: l.Dim, positionWeights: votes,
-			repeats: l.Repeats},
+	return &counts{name: s.LayerName(last), items: l.Units, maxNeighbours: l.Dim,
+			positionWeights: votes,
+			repeats:         l.Repeats},
 		cmp.Or(nn.CheckRange("units", l.Units, 2, nn.MaxWidth),
 			nn.CheckRange("dim", l.Dim, 1, l.Units), err)
 }
@@ -162,7 +164,8 @@ func (c *counts) Predictor(params []float32) family.Predictor {
 }
 
 func (c *counts) int8Predictor(tensors []flat.Int8Tensor) family.Predictor {
-	p := &countsPredictor{counts: c, counted: dequantised(c.tensors, tensors[len(tensors)-len(c.tensors):])}
+	p := &countsPredictor{counts: c, counted: dequantised(c.tensors,
+		tensors[len(tensors)-len(c.tensors):])}
 	if c.base != nil {
 		p.scores = nn.NewInt8Predictor(c.base, tensors)
 	}

@@ -17,7 +17,8 @@ func (c *counts) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) on
 		g.Floats("zeros", []int{c.items}, make([]float32, c.items)))
 	neighbours := g.CastIDs(onnx.Value{Name: g.Gather(g.AddWeight(g.LayerWeights[1]), ids, 0)})
 	spread := g.Op("ScatterElements",
-		[]string{zeros, neighbours, g.LookUp(g.Table(g.LayerWeights[0]), ids, places)}, onnx.IntAttribute("axis", 2))
+		[]string{zeros, neighbours, g.LookUp(g.Table(g.LayerWeights[0]), ids,
+			places)}, onnx.IntAttribute("axis", 2))
 	sum := func(x string) string {
 		return g.Op("ReduceSum", []string{x, g.Ints(1)}, onnx.IntAttribute("keepdims", 1))
 	}

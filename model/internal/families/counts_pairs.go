@@ -16,13 +16,13 @@ var pairWeights = [...]int32{12, 6, 4, 3, 2}
 const (
 	// maxPair is the largest count of one pair in one place. It fits an update.
 	maxPair = 1<<23 - 1
-	// countSmoothing is added to the sum of an item's counts, about as much as ten purchases add. So a rare
-	// item has a weak vote.
+	// countSmoothing is added to the sum of an item's counts, about as much as ten purchases add. So a
+	// rare item has a weak vote.
 	countSmoothing = 800
 )
 
-// pairTally is the round of counts. Each node sends how often items followed each other, and the exact
-// sum is the table of all rows in one place.
+// pairTally is the round of counts. Each node sends how often items followed each other, and the
+// exact sum is the table of all rows in one place.
 type pairTally struct{ *counts }
 
 func (p pairTally) Len() int { return p.items * p.items }
@@ -63,7 +63,9 @@ func (p pairTally) Contribute(_, x, y []float32, _ *family.Cache) ([]int32, erro
 	return table, nil
 }
 
-func (p pairTally) ContributeFrom(_ []float32, from family.Source, _ *family.Cache) ([]int32, error) {
+func (p pairTally) ContributeFrom(
+	_ []float32, from family.Source, _ *family.Cache,
+) ([]int32, error) {
 	if from.Len() == 0 {
 		return nil, flat.ErrEmpty
 	}

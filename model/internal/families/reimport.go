@@ -71,8 +71,9 @@ func (c *Compiled) readVerbatim(g *onnxfile.Graph, params []float32) error {
 // firstMarker has the bits of the smallest normal float32.
 const firstMarker = 1 << 23
 
-// readPermuted reads tensors that layers have transposed, reordered or padded. It exports parameters
-// whose bits are their own indices, and sees where they land. So no layer needs an inverse.
+// readPermuted reads tensors that layers have transposed, reordered or padded. It exports
+// parameters whose bits are their own indices, and sees where they land. So no layer needs an
+// inverse.
 func (c *Compiled) readPermuted(g *onnxfile.Graph, params []float32) error {
 	for i := range params {
 		params[i] = math.Float32frombits(firstMarker + uint32(i))

@@ -181,7 +181,9 @@ func (b boostedTrees) Tally(_, _ uint64) family.Tally { return b }
 
 func (b boostedTrees) Coarse() family.Family { return boostedTrees{b.coarse, b.layer, b.coarse} }
 
-func (b boostedTrees) Contribute(params, x, y []float32, cache *family.Cache) (_ []int32, err error) {
+func (b boostedTrees) Contribute(
+	params, x, y []float32, cache *family.Cache,
+) (_ []int32, err error) {
 	if len(y) == 0 {
 		return nil, flat.ErrEmpty
 	}

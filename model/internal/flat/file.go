@@ -47,7 +47,8 @@ func (l Layout) untransposed(params []float32, quantised []Int8Tensor) []safeten
 			used := TrimTrailingZeros(params[t.Offset:][:t.Len()])
 			ts = append(ts, storedTensor(t.Name, "F32", []int{len(used)}, raw.Bytes(used)))
 		case quantised == nil:
-			ts = append(ts, storedTensor(t.Name, "F32", FileShape(t), raw.Bytes(params[t.Offset:][:t.Len()])))
+			ts = append(ts, storedTensor(t.Name, "F32", FileShape(t),
+				raw.Bytes(params[t.Offset:][:t.Len()])))
 		case t.numScales() > 0:
 			ts = append(ts, quantised[i].fileTensors(t)...)
 		default:
@@ -57,7 +58,8 @@ func (l Layout) untransposed(params []float32, quantised []Int8Tensor) []safeten
 	return ts
 }
 
-// TrimTrailingZeros cuts off the zeros at the end, but keeps a value: some readers refuse an empty tensor.
+// TrimTrailingZeros cuts off the zeros at the end, but keeps a value: some readers refuse an empty
+// tensor.
 func TrimTrailingZeros(x []float32) []float32 {
 	for len(x) > 1 && math.Float32bits(x[len(x)-1]) == 0 {
 		x = x[:len(x)-1]

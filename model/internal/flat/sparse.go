@@ -13,8 +13,8 @@ import (
 // maskLen is the length in bytes of the mask of n weights.
 func maskLen(n int) int { return (n + 7) / 8 }
 
-// sparseIsSmaller reports whether a mask and the kept ones of n weights are smaller than all n. Without any
-// kept weight there would be an empty tensor, which some readers refuse.
+// sparseIsSmaller reports whether a mask and the kept ones of n weights are smaller than all n.
+// Without any kept weight there would be an empty tensor, which some readers refuse.
 func sparseIsSmaller(kept, n int) bool { return kept > 0 && kept+maskLen(n) < n }
 
 // PackSparse returns the weights that are not 0, and their mask.

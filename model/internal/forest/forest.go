@@ -136,8 +136,8 @@ func isIndex(v float32, n int) bool {
 	return v >= 0 && float64(v) < float64(n) && v == float32(int(v))
 }
 
-// AppendDense appends a dense layer to the forest. weights are the forest's outputs × len(bias). It does
-// not write to the parameters that the forest views.
+// AppendDense appends a dense layer to the forest. weights are the forest's outputs × len(bias). It
+// does not write to the parameters that the forest views.
 func (f *Forest) AppendDense(weights, bias []float32) {
 	times := func(row []float32, o int) (sum float64) {
 		for k, v := range row {

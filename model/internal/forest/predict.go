@@ -50,7 +50,9 @@ func NewPredictor(f *Forest) (*Predictor, error) {
 		return nil, err
 	}
 	p := &Predictor{Forest: f, nodes: make([]node, f.Nodes), link: links[f.Link].apply}
-	p.workspaces.New = func() any { return &workspace{make([]int32, 1+2*f.Inputs), make([]float64, f.Sums)} }
+	p.workspaces.New = func() any {
+		return &workspace{make([]int32, 1+2*f.Inputs), make([]float64, f.Sums)}
+	}
 	for i, child := range f.Children {
 		p.nodes[i] = node{SortKey(f.Thresholds[i]), 1 + uint32(f.SplitInputs[i]), uint32(i + int(child))}
 		if child == 0 {

@@ -27,7 +27,8 @@ func (b *builder) activated(x value, name string) (value, error) {
 	return x.viewOn(nn.LayerSpec{Kind: "activation", Activation: name}), nil
 }
 
-// almostEqual reports whether an attribute is a number, but for the rounding to float32 or to six digits.
+// almostEqual reports whether an attribute is a number, but for the rounding to float32 or to six
+// digits.
 func almostEqual(have float32, want float64) bool { return math.Abs(float64(have)/want-1) < 3e-6 }
 
 func hardSigmoid(f *formula, c *call, x value) value {

@@ -35,8 +35,8 @@ func arithmetic(c *call) (value, error) {
 	return v, f.err
 }
 
-// sameLayoutArithmetic is arithmetic in which one value has the shape of the result, and the other is a
-// constant, is laid out alike, or has a factor for each channel.
+// sameLayoutArithmetic is arithmetic in which one value has the shape of the result, and the other
+// is a constant, is laid out alike, or has a factor for each channel.
 func (c *call) sameLayoutArithmetic(a, b value) (value, error) {
 	shape, rows, err := broadcastShape(a, b)
 	if err != nil {

@@ -20,8 +20,8 @@ func (i interval) isInUnit() bool {
 	return i.low >= -probabilityTolerance && i.high <= 1+probabilityTolerance
 }
 
-// outputBounds returns where a layer's outputs lie for any input. It follows products, sums and choices
-// of sigmoids by interval arithmetic. The layers must not be fused yet.
+// outputBounds returns where a layer's outputs lie for any input. It follows products, sums and
+// choices of sigmoids by interval arithmetic. The layers must not be fused yet.
 func outputBounds(last *layer) interval {
 	layers, _ := topologicalOrder(last)
 	known, out := map[*layer]interval{}, unboundedInterval
@@ -68,7 +68,8 @@ func (l *layer) bounds(in []interval) interval {
 	case "scale":
 		for k, factor := range l.tensors[0] {
 			factor, shift := float64(factor), float64(l.tensors[1][k])
-			ends = append(ends, multiplyIntervals(a.low, factor)+shift, multiplyIntervals(a.high, factor)+shift)
+			ends = append(ends, multiplyIntervals(a.low, factor)+shift, multiplyIntervals(a.high,
+				factor)+shift)
 		}
 	default:
 		return unboundedInterval

@@ -151,8 +151,8 @@ func (b *builder) holdsIntegers(v value) bool {
 	})
 }
 
-// embeddingRows returns, for each value of an input from 0 on, the row that it names in a table of n
-// rows; -1 where the graph would fail.
+// embeddingRows returns, for each value of an input from 0 on, the row that it names in a table of
+// n rows; -1 where the graph would fail.
 func (b *builder) embeddingRows(o origin, n int) ([]int, error) {
 	c := b.columnAt[int32(o.index)]
 	if c == nil || !c.IDs && c.Categories == nil {

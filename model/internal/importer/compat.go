@@ -11,8 +11,9 @@ import (
 // The newest versions of the file format and of the domain ai.onnx.ml: those of onnx 1.24.
 const newestIR, newestMLOpset = 14, 5
 
-// CompatibilityWarnings returns warnings about the versions of an ONNX file, and about what an import ignores.
-// Unlike package classic, Import refuses other opsets and unknown attributes of a network.
+// CompatibilityWarnings returns warnings about the versions of an ONNX file, and about what an
+// import ignores. Unlike package classic, Import refuses other opsets and unknown attributes of a
+// network.
 func CompatibilityWarnings(g *onnxfile.Graph) (warnings []string) {
 	check := func(format string, version, newest int64) {
 		if version > newest {

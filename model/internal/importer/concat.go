@@ -46,7 +46,8 @@ func (c *call) concatValues(parts []value, axis int) (v value, err error) {
 			return value{}, err
 		}
 	}
-	v = value{present: true, shape: shape, batchAxis: v.batchAxis, float: v.float, layer: parts[0].layer}
+	v = value{present: true, shape: shape, batchAxis: v.batchAxis, float: v.float,
+		layer: parts[0].layer}
 	for i, blocks := 0, size(shape[:axis]); i < blocks; i++ {
 		for _, p := range parts {
 			v.floats = append(v.floats, nthChunk(p.floats, i, blocks)...)

@@ -18,7 +18,8 @@ func shapeOf(c *call) (value, error) {
 			lengths[axis] = c.batch
 		}
 	}
-	first, end := clampSliceBound(c.Int("start", 0), len(lengths)), clampSliceBound(c.Int("end", maxRank), len(lengths))
+	first, end := clampSliceBound(c.Int("start", 0), len(lengths)),
+		clampSliceBound(c.Int("end", maxRank), len(lengths))
 	lengths = lengths[first:max(first, end)]
 	return integers([]int{len(lengths)}, lengths...), nil
 }

@@ -6,9 +6,9 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// dequantisedGraph returns the float32 form of an int8 graph that choir has exported. Version 2 wrote
-// those of images without the metadata by which others come back. Weights are dequantised, and the
-// operators that round a layer's inputs are bypassed.
+// dequantisedGraph returns the float32 form of an int8 graph that choir has exported. Version 2
+// wrote those of images without the metadata by which others come back. Weights are dequantised,
+// and the operators that round a layer's inputs are bypassed.
 func dequantisedGraph(g *onnxfile.Graph) *onnxfile.Graph {
 	plain, makers := *g, map[string]onnxfile.Node{}
 	plain.Nodes, plain.Constants = nil, maps.Clone(g.Constants)

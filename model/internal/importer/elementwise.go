@@ -104,7 +104,9 @@ func variadicOp(combine func(f *formula, a, b value) value) func(c *call) ([]val
 		y := c.args[0]
 		for _, x := range c.args[1:] {
 			if x.layer == nil && y.layer == nil && c.Op != "Sum" {
-				y = f.try(func() (value, error) { return foldConstants(&call{c.builder, c.Node, []value{y, x}}) })
+				y = f.try(func() (value, error) {
+					return foldConstants(&call{c.builder, c.Node, []value{y, x}})
+				})
 			} else {
 				y = combine(f, y, x).withTypeOf(x)
 			}

@@ -27,9 +27,11 @@ func (c *call) image() (value, error) {
 	return c.moveAxis(x, 1, 3)
 }
 
-// slidingWindow adds a layer that slides a window over an image, and returns its output with the channels
-// first.
-func (c *call) slidingWindow(x value, spec nn.LayerSpec, channels int, own ...[]float32) (value, error) {
+// slidingWindow adds a layer that slides a window over an image, and returns its output with the
+// channels first.
+func (c *call) slidingWindow(
+	x value, spec nn.LayerSpec, channels int, own ...[]float32,
+) (value, error) {
 	from, err := c.arrangePortably(x.layer, x.indices, x.shape[1:])
 	if err != nil {
 		return value{}, err
@@ -153,7 +155,8 @@ func (c *call) convBias(filters int) ([]float32, error) {
 	return c.constantVector(2, filters)
 }
 
-// convAfterGlobalPool is a 1 × 1 convolution after a global pool, whose output is no image in choir.
+// convAfterGlobalPool is a 1 × 1 convolution after a global pool, whose output is no image in
+// choir.
 func (c *call) convAfterGlobalPool(x, w value, bias []float32) (value, error) {
 	w.shape = w.shape[2:]
 	y, err := c.dense(x, w, bias)

@@ -131,7 +131,8 @@ func dependencies(g *onnxfile.Graph, output string) (nodes []*onnxfile.Node) {
 // run applies a node's operator, and keeps the values of its outputs.
 func (b *builder) run(n *onnxfile.Node) error {
 	op := operators[qualifiedName(n)]
-	if len(n.Inputs) < op.minInputs || len(n.Inputs) > max(op.maxInputs, op.minInputs) && op.maxInputs != variadic {
+	if len(n.Inputs) < op.minInputs || len(n.Inputs) > max(op.maxInputs, op.minInputs) &&
+		op.maxInputs != variadic {
 		return malformed("it has %d inputs", len(n.Inputs))
 	}
 	c := &call{builder: b, Node: n, args: make([]value, max(len(n.Inputs), op.maxInputs))}

@@ -12,8 +12,8 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// An outputMapping is what a label needs, made of a graph's outputs: (old[plus] - old[minus])·scale + shift.
-// The index -1 stands for zero.
+// An outputMapping is what a label needs, made of a graph's outputs: (old[plus] - old[minus])·scale
+// + shift. The index -1 stands for zero.
 type outputMapping struct {
 	plus, minus  int
 	scale, shift float32

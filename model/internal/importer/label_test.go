@@ -26,7 +26,8 @@ func labelStatistics(t *testing.T, label schemas.Column) *schemas.Statistics {
 	label.Name = "y"
 	s, _ := (&schemas.Schema{Name: "s", Unit: "row", Label: "y",
 		Columns: []schemas.Column{{Name: "x", Kind: schemas.Numeric, Max: 1}, label}}).WithInputs(schemas.InputsRaw)
-	statistics, err := schemas.NewStatistics(s, schemas.Collect(s, []schemas.Row{{0, 0}, {1, 1}, {1, 1}}))
+	statistics, err := schemas.NewStatistics(s,
+		schemas.Collect(s, []schemas.Row{{0, 0}, {1, 1}, {1, 1}}))
 	if err != nil {
 		t.Fatal(err)
 	}

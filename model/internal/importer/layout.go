@@ -60,8 +60,8 @@ func (l *layer) arranged(places []int32, shape []int) *layer {
 	return l.gathered(places, shape)
 }
 
-// arrangePortably is arranged with the layers that all protocols for imports have, where they suffice: these
-// flatten, and choose and reorder channels. It does not transpose.
+// arrangePortably is arranged with the layers that all protocols for imports have, where they
+// suffice: these flatten, and choose and reorder channels. It does not transpose.
 func (b *builder) arrangePortably(l *layer, places []int32, shape []int) (*layer, error) {
 	if err := chargeBudget(&b.indexBudget, len(places)); err != nil {
 		return nil, err
@@ -79,7 +79,8 @@ func (b *builder) arrangePortably(l *layer, places []int32, shape []int) (*layer
 	return l.selectChannels(places[:channels])
 }
 
-// sameChannelsEverywhere reports whether places has the same n channels of each position of l, in order.
+// sameChannelsEverywhere reports whether places has the same n channels of each position of l, in
+// order.
 func (l *layer) sameChannelsEverywhere(places []int32, n int) bool {
 	if len(places) != size(l.positions())*n || int(slices.Max(places[:n])) >= l.channels() {
 		return false
@@ -171,8 +172,8 @@ func (v value) isBijective() bool {
 	return true
 }
 
-// makeBijective returns v as a view that shows each value of its layer once, so that a layer on top of
-// that one computes nothing else.
+// makeBijective returns v as a view that shows each value of its layer once, so that a layer on top
+// of that one computes nothing else.
 func (b *builder) makeBijective(v value) (value, error) {
 	if err := chargeBudget(&b.indexBudget, len(v.indices)); err != nil || v.isBijective() {
 		return v, err

@@ -46,8 +46,8 @@ func (b *builder) network(last *layer) (Result, error) {
 	return r, nil
 }
 
-// freezeFormulas freezes the constants of formulas. If the network needs the protocol of gather layers
-// anyway, one of them replaces each concat of many selections.
+// freezeFormulas freezes the constants of formulas. If the network needs the protocol of gather
+// layers anyway, one of them replaces each concat of many selections.
 func freezeFormulas(last *layer) {
 	layers, _ := topologicalOrder(last)
 	specs, seen := make([]nn.LayerSpec, len(layers)), map[*layer]bool{}
@@ -116,8 +116,8 @@ func checkLayers(spec nn.Spec, layers []*layer) error {
 
 var errMismatch = errors.New("it has another shape than the graph's; please report this as a bug")
 
-// topologicalOrder returns the layers that last depends on, and last, each after those that it reads. It
-// leaves out the input.
+// topologicalOrder returns the layers that last depends on, and last, each after those that it
+// reads. It leaves out the input.
 func topologicalOrder(last *layer) (layers []*layer, readers map[*layer]int) {
 	readers = map[*layer]int{}
 	var visit func(l *layer)
@@ -160,7 +160,8 @@ func (l *layer) fuseNext(next *layer, room *int) bool {
 	switch {
 	case next.Kind == "activation" && nn.Fusable(next.Activation):
 		l.Activation = next.Activation
-	case next.Kind == "scale" && next.Frozen == l.Frozen && chargeBudget(room, len(l.tensors[0])) == nil:
+	case next.Kind == "scale" && next.Frozen == l.Frozen &&
+		chargeBudget(room, len(l.tensors[0])) == nil:
 		factor, shift := next.tensors[0], next.tensors[1]
 		for outputs := range slices.Chunk(l.tensors[0], len(factor)) {
 			for i := range outputs {

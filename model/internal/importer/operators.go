@@ -62,16 +62,19 @@ func singleOutput(apply func(c *call) (value, error)) func(c *call) ([]value, er
 
 // operators is the table of operators, by their qualified names.
 var operators = map[string]operator{
-	"Gemm": {2, 3, attributes{"alpha": floatAttr, "beta": floatAttr, "transA": falseAttr, "transB": boolAttr},
+	"Gemm": {2, 3, attributes{"alpha": floatAttr, "beta": floatAttr, "transA": falseAttr,
+		"transB": boolAttr},
 		singleOutput(gemm)},
 	"MatMul": {2, 0, nil, singleOutput(matMul)},
 	"Einsum": {1, variadic, attributes{"equation": {kind: onnxfile.KindString}}, formulaOp(einsum)},
 	"Conv":   {2, 3, windowAttributes.with(attributes{"group": intAttr}), singleOutput(conv)},
 
-	"MaxPool": {1, 0, windowAttributes.with(attributes{"ceil_mode": boolAttr, "storage_order": boolAttr}),
+	"MaxPool": {1, 0, windowAttributes.with(attributes{"ceil_mode": boolAttr,
+		"storage_order": boolAttr}),
 		singleOutput(pool)},
 	"AveragePool": {1, 0,
-		windowAttributes.with(attributes{"ceil_mode": boolAttr, "count_include_pad": boolAttr}), singleOutput(pool)},
+		windowAttributes.with(attributes{"ceil_mode": boolAttr, "count_include_pad": boolAttr}),
+		singleOutput(pool)},
 	"GlobalAveragePool": {1, 0, nil, singleOutput(globalAveragePool)},
 
 	"ReduceMean":      reduction((*formula).mean),
@@ -88,19 +91,21 @@ var operators = map[string]operator{
 
 	"BatchNormalization": {5, 0, attributes{"epsilon": floatAttr, "momentum": floatAttr,
 		"training_mode": falseAttr, "spatial": oneOf(onnxfile.KindInt, "1")}, singleOutput(batchNorm)},
-	"LayerNormalization": {2, 3, attributes{"axis": intAttr, "epsilon": floatAttr, "stash_type": intAttr},
+	"LayerNormalization": {2, 3, attributes{"axis": intAttr, "epsilon": floatAttr,
+		"stash_type": intAttr},
 		singleOutput(layerNorm)},
 
-	"Relu":        {1, 0, nil, singleOutput(activate("relu"))},
-	"Sigmoid":     {1, 0, nil, singleOutput(activate("sigmoid"))},
-	"Tanh":        {1, 0, nil, singleOutput(activate("tanh"))},
-	"HardSwish":   {1, 0, nil, singleOutput(activate("hardswish"))},
-	"HardSigmoid": {1, 0, attributes{"alpha": floatAttr, "beta": floatAttr}, unaryFloatOp(hardSigmoid)},
-	"LeakyRelu":   {1, 0, attributes{"alpha": floatAttr}, unaryFloatOp(leakyReLU)},
-	"PRelu":       {2, 0, nil, unaryFloatOp(parametricReLU)},
-	"Elu":         {1, 0, attributes{"alpha": floatAttr}, unaryFloatOp(elu)},
-	"Selu":        {1, 0, attributes{"alpha": floatAttr, "gamma": floatAttr}, unaryFloatOp(elu)},
-	"Softplus":    {1, 0, nil, unaryFloatOp(softplus)},
+	"Relu":      {1, 0, nil, singleOutput(activate("relu"))},
+	"Sigmoid":   {1, 0, nil, singleOutput(activate("sigmoid"))},
+	"Tanh":      {1, 0, nil, singleOutput(activate("tanh"))},
+	"HardSwish": {1, 0, nil, singleOutput(activate("hardswish"))},
+	"HardSigmoid": {1, 0, attributes{"alpha": floatAttr, "beta": floatAttr},
+		unaryFloatOp(hardSigmoid)},
+	"LeakyRelu": {1, 0, attributes{"alpha": floatAttr}, unaryFloatOp(leakyReLU)},
+	"PRelu":     {2, 0, nil, unaryFloatOp(parametricReLU)},
+	"Elu":       {1, 0, attributes{"alpha": floatAttr}, unaryFloatOp(elu)},
+	"Selu":      {1, 0, attributes{"alpha": floatAttr, "gamma": floatAttr}, unaryFloatOp(elu)},
+	"Softplus":  {1, 0, nil, unaryFloatOp(softplus)},
 	"Gelu": {1, 0, attributes{"approximate": oneOf(onnxfile.KindString, "none", "tanh")},
 		unaryFloatOp(gelu)},
 	"Clip":       {1, 3, attributes{"min": floatAttr, "max": floatAttr}, formulaOp(clip)},
@@ -150,11 +155,13 @@ var operators = map[string]operator{
 	"Slice":     {3, 5, nil, singleOutput(slice)},
 	"Split":     {1, 2, attributes{"axis": intAttr, "split": intsAttr, "num_outputs": intAttr}, split},
 
-	"SplitToSequence": {2, 0, attributes{"axis": intAttr, "keepdims": boolAttr}, singleOutput(splitToSequence)},
-	"SequenceAt":      {2, 0, nil, singleOutput(sequenceAt)},
+	"SplitToSequence": {2, 0, attributes{"axis": intAttr, "keepdims": boolAttr},
+		singleOutput(splitToSequence)},
+	"SequenceAt": {2, 0, nil, singleOutput(sequenceAt)},
 
-	"Shape":           {1, 0, attributes{"start": intAttr, "end": intAttr}, singleOutput(shapeOf)},
-	"ConstantOfShape": {1, 0, attributes{"value": {kind: onnxfile.KindTensor}}, singleOutput(constantOfShape)},
+	"Shape": {1, 0, attributes{"start": intAttr, "end": intAttr}, singleOutput(shapeOf)},
+	"ConstantOfShape": {1, 0, attributes{"value": {kind: onnxfile.KindTensor}},
+		singleOutput(constantOfShape)},
 }
 
 // The versions of the standard operators whose meaning is known here.

@@ -45,7 +45,8 @@ func (f *formula) reductionMatrix(x value, axes []int) (matrix value, shape []in
 		for _, axis := range axes {
 			shape[axis] = 1
 		}
-		kept := slices.DeleteFunc(indexRange(len(shape)), func(i int) bool { return slices.Contains(axes, i) })
+		kept := slices.DeleteFunc(indexRange(len(shape)),
+			func(i int) bool { return slices.Contains(axes, i) })
 		m, err := f.transposed(x, append(kept, slices.Sorted(slices.Values(axes))...)...)
 		m.shape, m.batchAxis = []int{size(shape), len(x.indices) / size(shape)}, noAxis
 		return m, err

@@ -179,7 +179,8 @@ func (r Result) freeName(name string) string {
 	return name
 }
 
-// WithoutSchema imports a graph without a schema. The shape of an example follows from the graph's inputs.
+// WithoutSchema imports a graph without a schema. The shape of an example follows from the graph's
+// inputs.
 func WithoutSchema(g *onnxfile.Graph) (Result, error) {
 	in, err := ownInput(g)
 	if err != nil {

@@ -58,7 +58,8 @@ func gather(c *call) (value, error) {
 // gatherND takes constant indices into the first axes, as PyTorch writes z[:, i, j].
 func gatherND(c *call) (value, error) {
 	v, at := c.args[0], c.args[1]
-	if at.layer != nil || at.float || at.batchAxis != noAxis || len(at.ints) == 0 || len(at.shape) == 0 {
+	if at.layer != nil || at.float || at.batchAxis != noAxis || len(at.ints) == 0 ||
+		len(at.shape) == 0 {
 		return value{}, unsupported("gathering at computed indices, or at none,")
 	}
 	last := len(at.shape) - 1

@@ -43,9 +43,11 @@ func (r Result) standardised(t *schemas.Statistics) (Result, error) {
 
 func isRaw(s schemas.Spread) bool { return s.Deviation > 0 }
 
-// rawOutputSpreads returns the spread of each output of a layer that is a raw value, and zero for the
-// others. It is nil unless the output has one axis. raw has the same for the layers before.
-func rawOutputSpreads(l nn.LayerSpec, info nn.LayerInfo, raw map[string][]schemas.Spread) (out []schemas.Spread) {
+// rawOutputSpreads returns the spread of each output of a layer that is a raw value, and zero for
+// the others. It is nil unless the output has one axis. raw has the same for the layers before.
+func rawOutputSpreads(
+	l nn.LayerSpec, info nn.LayerInfo, raw map[string][]schemas.Spread,
+) (out []schemas.Spread) {
 	if len(info.Output) != 1 {
 		return nil
 	}
@@ -77,8 +79,8 @@ func unbounded(activation string) bool {
 		"exp", "log", "sqrt", "reciprocal", "erf", "log-sigmoid"}, activation)
 }
 
-// outputMagnitudes estimates the size of a dense layer's outputs, as if its inputs were independent. It is
-// zero for outputs of an ordinary size.
+// outputMagnitudes estimates the size of a dense layer's outputs, as if its inputs were
+// independent. It is zero for outputs of an ordinary size.
 func outputMagnitudes(in []schemas.Spread, dense []float32) []schemas.Spread {
 	const ordinary = 4
 	out := make([]schemas.Spread, len(dense)/(len(in)+1))

@@ -13,7 +13,9 @@ import (
 // A unsupportedError is a valid use of an operator that no layer can express.
 type unsupportedError string
 
-func (l unsupportedError) Error() string { return string(l) + " is not supported; " + unsupportedHint }
+func (l unsupportedError) Error() string {
+	return string(l) + " is not supported; " + unsupportedHint
+}
 
 func unsupported(format string, args ...any) error {
 	return unsupportedError(fmt.Sprintf(format, args...))

@@ -83,8 +83,8 @@ func (b *builder) viewOf(l *layer, shape []int, rows int) (value, error) {
 	return v, nil
 }
 
-// A stridedWalk goes through the elements of a value. For each axis of the result, it has the offsets of
-// that axis' steps.
+// A stridedWalk goes through the elements of a value. For each axis of the result, it has the
+// offsets of that axis' steps.
 type stridedWalk [][]int
 
 // walkOf returns the walk that leaves a value of this shape as it is.
@@ -223,7 +223,8 @@ func (c *call) constantInput(i, rank int) (value, error) {
 	return v, chargeBudget(&c.constantBudget, v.shape...)
 }
 
-// constantVector returns a copy of input i, which must be a constant of n floats; zeros if it is left out.
+// constantVector returns a copy of input i, which must be a constant of n floats; zeros if it is
+// left out.
 func (c *call) constantVector(i, n int) ([]float32, error) {
 	if !c.args[i].present {
 		return make([]float32, n), nil

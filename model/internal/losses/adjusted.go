@@ -6,11 +6,11 @@ import (
 	"choir.example/model/kernel"
 )
 
-// logitAdjusted is softmax with the logarithm of each class's share of the examples added to its logit.
-// The logits themselves then do not learn how frequent a class is, so that nodes with different
-// labels learn the same ones (Menon et al. 2021, "Long-Tail Learning via Logit Adjustment"; for
-// nodes Zhang et al. 2022, "Federated Learning with Label Distribution Skew via Logits
-// Calibration"). A class without examples is left out of the softmax and keeps its logits.
+// logitAdjusted is softmax with the logarithm of each class's share of the examples added to its
+// logit. The logits themselves then do not learn how frequent a class is, so that nodes with
+// different labels learn the same ones (Menon et al. 2021, "Long-Tail Learning via Logit
+// Adjustment"; for nodes Zhang et al. 2022, "Federated Learning with Label Distribution Skew via
+// Logits Calibration"). A class without examples is left out of the softmax and keeps its logits.
 type logitAdjusted struct {
 	Softmax
 	shift []float32 // of each class

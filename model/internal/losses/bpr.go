@@ -7,8 +7,8 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// rankingLoss is the common part of losses that rank items: at every position the first output is the
-// score of the chosen item, and the others are scores of randomly drawn items. There are no
+// rankingLoss is the common part of losses that rank items: at every position the first output is
+// the score of the chosen item, and the others are scores of randomly drawn items. There are no
 // targets.
 type rankingLoss struct{ positions, scores int }
 

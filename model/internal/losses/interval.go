@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// intervalLoss is the loss of a number with the window in which it falls. The first of three outputs
-// learns the mean by half the squared error. The others learn a lower and an upper quantile by the
-// pinball loss (Koenker and Bassett 1978, "Regression Quantiles").
+// intervalLoss is the loss of a number with the window in which it falls. The first of three
+// outputs learns the mean by half the squared error. The others learn a lower and an upper quantile
+// by the pinball loss (Koenker and Bassett 1978, "Regression Quantiles").
 type intervalLoss struct {
 	squared
 	quantiles [2]float64

@@ -17,8 +17,8 @@ var activations = map[string]kernel.Activation{
 	"relu6": kernel.ReLU6, "hardsigmoid": kernel.HardSigmoid,
 }
 
-// elementwiseFunc is a function that only a layer of its own applies, because its derivative is computed from
-// its input.
+// elementwiseFunc is a function that only a layer of its own applies, because its derivative is
+// computed from its input.
 type elementwiseFunc struct {
 	apply func(dst, x []float32)        // dst is not x
 	grad  func(grad, x, work []float32) // multiplies grad by the derivative; work is as long

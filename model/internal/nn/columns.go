@@ -39,7 +39,8 @@ func (n *Network) CheckColumns(s *schemas.Schema) error {
 
 // HoldsIDs reports whether a column's features are ids.
 func HoldsIDs(c *schemas.Column) bool {
-	return c.Kind == schemas.ID || c.Kind == schemas.Text && c.Encoder == "" || c.Kind == schemas.Sequence
+	return c.Kind == schemas.ID || c.Kind == schemas.Text && c.Encoder == "" ||
+		c.Kind == schemas.Sequence
 }
 
 // CheckTables returns an error if an embedding has no row for an id that the schema allows, or if

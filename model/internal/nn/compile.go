@@ -137,7 +137,8 @@ func (c *compiler) layer(l LayerSpec) error {
 	}
 	at.needsGrad, at.root = at.needsGrad || at.trainable(), len(n.nodes)
 	if at.trainable() {
-		n.trained = appendRange(n.trained, flat.Range{From: at.paramOffset, To: at.paramOffset + at.size()})
+		n.trained = appendRange(n.trained, flat.Range{From: at.paramOffset, To: at.paramOffset +
+			at.size()})
 	}
 	if _, ok := at.layer.(reshape); ok {
 		at.root = n.root(at.inputs[0])
@@ -187,8 +188,8 @@ func (c *compiler) checkUsed() error {
 	return nil
 }
 
-// markAccumulation decides, for each value that several nodes read, which node writes its gradient in the
-// backward pass and which ones add to it.
+// markAccumulation decides, for each value that several nodes read, which node writes its gradient
+// in the backward pass and which ones add to it.
 func (c *compiler) markAccumulation() {
 	nodes := c.network.nodes
 	given := make([]bool, len(nodes))

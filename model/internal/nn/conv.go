@@ -126,8 +126,8 @@ func (c *conv) input(group int) patchGrid {
 		c.perRow}
 }
 
-// productRepeats says how a product is repeated over n images: once for each row of the output, or only once
-// if the windows are single pixels side by side.
+// productRepeats says how a product is repeated over n images: once for each row of the output, or
+// only once if the windows are single pixels side by side.
 func (c *conv) productRepeats(n int) (images, lines, positions int) {
 	if c.kernel == 1 && c.stride == 1 {
 		return 1, 1, n * c.rows * c.columns
@@ -181,7 +181,8 @@ func (c *conv) backward(p *pass) {
 	// from the weights before the step changes them
 	transposed, work := p.work[:c.weights()], p.work[c.weights()+c.wideSize():]
 	if p.din[0] != nil {
-		kernel.Transpose(matrix(transposed, c.patchSize()), matrix(p.params, c.filters), c.patchSize(), c.filters)
+		kernel.Transpose(matrix(transposed, c.patchSize()), matrix(p.params, c.filters), c.patchSize(),
+			c.filters)
 	}
 	if p.frozen {
 		c.backwardInputs(p, transposed, work)
@@ -275,7 +276,8 @@ func (c *conv) backwardInput(din, dout, transposed, work []float32, group int, a
 	from := kernel.Strided{Data: dout[group*filters:], Row: c.filters, Column: 1, Block: filters}
 	for k := range c.kernel {
 		to := kernel.Matrix{Data: t.data[k*t.column:], Stride: c.stride * t.column}
-		w := kernel.Matrix{Data: transposed[group*filters*c.patchSize()+k*v.block():], Stride: c.patchSize()}
+		w := kernel.Matrix{Data: transposed[group*filters*c.patchSize()+k*v.block():],
+			Stride: c.patchSize()}
 		kernel.Products(down, to, from, w, positions, v.block(), filters, 1, kernel.Epilogue{Beta: beta})
 	}
 	if !v.isPointwise() {
@@ -308,8 +310,9 @@ func (c *conv) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 // channels × rows × columns.
 func (c *conv) convolve(g *onnx.Graph, v onnx.Value) onnx.Value {
 	weights := g.AddWeight(g.LayerWeights[0].Transposed(0, 3, 2, 1))
-	y := g.Op("Conv", []string{g.ToChannelsFirst(v), weights, g.AddWeight(g.LayerWeights[1])}, append(windowAttributes(c.kernel, c.stride),
-		onnx.IntAttribute("group", c.groups),
-		onnx.IntsAttribute("pads", c.padding, c.padding, c.padding, c.padding))...)
+	y := g.Op("Conv", []string{g.ToChannelsFirst(v), weights, g.AddWeight(g.LayerWeights[1])},
+		append(windowAttributes(c.kernel, c.stride),
+			onnx.IntAttribute("group", c.groups),
+			onnx.IntsAttribute("pads", c.padding, c.padding, c.padding, c.padding))...)
 	return imageValue(g.Activate(y, c.act), c.output())
 }

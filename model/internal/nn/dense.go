@@ -86,8 +86,8 @@ func (d *dense) backward(p *pass) {
 	}
 }
 
-// backwardChunk is the number of inputs that backward handles at a time. With few rows, its two products
-// mostly wait for large weights, and the second should find them in the cache.
+// backwardChunk is the number of inputs that backward handles at a time. With few rows, its two
+// products mostly wait for large weights, and the second should find them in the cache.
 func (d *dense) backwardChunk(rows int) int {
 	const few, large, part = 16, 1 << 18, 48
 	if rows < few && d.weights() > large && d.outputs >= 256 && d.outputs <= 1024 {
@@ -104,7 +104,8 @@ func (d *dense) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	if g.Quantised {
 		x = g.QuantisedRows(x, d.inputs)
 	}
-	y := g.Binary("Add", g.Binary("MatMul", x, g.AddWeight(g.LayerWeights[0].Transposed(1, 0))), g.AddWeight(g.LayerWeights[1]))
+	y := g.Binary("Add", g.Binary("MatMul", x, g.AddWeight(g.LayerWeights[0].Transposed(1, 0))),
+		g.AddWeight(g.LayerWeights[1]))
 	y = g.Activate(y, d.act)
 	if g.Quantised && len(d.shape) > 1 {
 		y = g.Reshape(y, d.shape...)

@@ -33,8 +33,8 @@ func (d *depthwise) tileWeights(dst, w []float32, rows int) {
 	}
 }
 
-// tapRange says which part of a row a kernel value applies to: columns from to to of the output. The
-// first of them reads column at of the input.
+// tapRange says which part of a row a kernel value applies to: columns from to to of the output.
+// The first of them reads column at of the input.
 func (d *depthwise) tapRange(tap int) (from, to, at int) {
 	shift := tap/d.kernel - d.padding
 	from = max(0, (d.stride-1-shift)/d.stride)
@@ -42,15 +42,15 @@ func (d *depthwise) tapRange(tap int) (from, to, at int) {
 	return from, max(from, to), from*d.stride + shift
 }
 
-// inputRow returns the image row that a kernel value reads for output row y; ok is false outside of the
-// image.
+// inputRow returns the image row that a kernel value reads for output row y; ok is false outside of
+// the image.
 func (d *depthwise) inputRow(tap, y int) (row int, ok bool) {
 	row = y*d.stride + tap%d.kernel - d.padding
 	return row, row >= 0 && row < d.height
 }
 
-// eachTap calls f for every row of the output and every kernel value that applies to it. lo and hi are
-// the range in the row, out and in the offsets of the output row and of the input.
+// eachTap calls f for every row of the output and every kernel value that applies to it. lo and hi
+// are the range in the row, out and in the offsets of the output row and of the input.
 func (d *depthwise) eachTap(n int, f func(tap, out, lo, hi, in int)) {
 	for i := range n * d.rows {
 		for tap := range d.taps() {

@@ -29,8 +29,8 @@ const (
 	// offsetSlope is the part of the clip norm that the offset takes for a residual of one deviation
 	// of the label.
 	offsetSlope = .1
-	// maxOffsetShare is the largest such part. So residuals count in full up to 9.5 deviations, and the
-	// rest keeps at least √(1 − .95²), or 31 %.
+	// maxOffsetShare is the largest such part. So residuals count in full up to 9.5 deviations, and
+	// the rest keeps at least √(1 − .95²), or 31 %.
 	maxOffsetShare = .95
 	// offsetGain lengthens the offset's steps, which offsetSlope makes short. Without it the offset
 	// would lag behind the rest in the two rounds of a recurring job's first run.
@@ -50,7 +50,8 @@ type biasOffset struct {
 	reserved float64 // part of the clip norm
 }
 
-// newBiasOffset returns the offset of a training, and the clip norm of the rest until reserve cuts it.
+// newBiasOffset returns the offset of a training, and the clip norm of the rest until reserve cuts
+// it.
 func newBiasOffset(n *Network, params []float32, p *Private) (o biasOffset, rest float64) {
 	last := n.last()
 	if !p.Calibrated || !losses.LearnsMean(n.loss) || n.CheckBaseRate() != nil || !last.trainable() {
@@ -145,7 +146,8 @@ func (c *clipper) probe(n, padded int) {
 			}
 		}
 		for i := range n {
-			c.maxSquaredNorms[i] = max(c.maxSquaredNorms[i], c.materialisedSquaredNorm(c.squaredNorm(i, i+1)))
+			c.maxSquaredNorms[i] = max(c.maxSquaredNorms[i],
+				c.materialisedSquaredNorm(c.squaredNorm(i, i+1)))
 			zero(c.unitGrad, c.writtenRanges)
 		}
 	}
@@ -159,8 +161,8 @@ func argmin(logits []float32) float32 {
 	return float32(max(slices.Index(logits, slices.Min(logits)), 0))
 }
 
-// setUnitWeights prepares the clipping of a unit of so many examples, for those of them that are in the
-// chunk. For a number it splits the clip norm, and for classes it scales the deltas.
+// setUnitWeights prepares the clipping of a unit of so many examples, for those of them that are in
+// the chunk. For a number it splits the clip norm, and for classes it scales the deltas.
 func (c *clipper) setUnitWeights(from, to, examples int) {
 	if c.offset.index >= 0 {
 		c.clip = c.offset.reserve(c.residual(from, to), to-from, examples)

@@ -30,10 +30,11 @@ type clipper struct {
 	total         []float64 // sum over the units that have left the float32 sum
 
 	// For Private.Calibrated:
-	numProbes       int        // labels for each example, see probes
-	label           [1]float32 // the one that is being tried
-	maxSquaredNorms []float64  // for each example of the chunk: the largest squared norm that they give
-	residuals       []float64  // for each example of the chunk: output minus target, if there is an offset
+	numProbes int        // labels for each example, see probes
+	label     [1]float32 // the one that is being tried
+	// for each example of the chunk: the largest squared norm that they give
+	maxSquaredNorms []float64
+	residuals       []float64 // for each example of the chunk: output minus target, if there is an offset
 	offset          biasOffset
 }
 
@@ -240,8 +241,8 @@ func (c *clipper) addUnit(sum []float32, from, to int) {
 	}
 }
 
-// squaredNorm returns the squared norm of some examples' gradient in the ghost layers, and forms the
-// rest of it in c.unit.
+// squaredNorm returns the squared norm of some examples' gradient in the ghost layers, and forms
+// the rest of it in c.unit.
 func (c *clipper) squaredNorm(from, to int) (squares float64) {
 	for _, l := range c.trained {
 		var ghost float64
@@ -271,8 +272,8 @@ func (c *clipper) addLarge(sum, x, y []float32, rows []int32) {
 	}
 }
 
-// addMaterialised clips the gradient in c.unit, adds it if ok, and clears it. squares is the squared norm
-// of the unit's gradient in the ghost layers, which must be scaled by the same factor.
+// addMaterialised clips the gradient in c.unit, adds it if ok, and clears it. squares is the
+// squared norm of the unit's gradient in the ghost layers, which must be scaled by the same factor.
 func (c *clipper) addMaterialised(sum []float32, squares float64, ok bool) (factor float32) {
 	if factor = clipFactor(c.materialisedSquaredNorm(squares), c.clip); ok && factor > 0 {
 		for _, r := range c.writtenRanges {
@@ -283,7 +284,8 @@ func (c *clipper) addMaterialised(sum []float32, squares float64, ok bool) (fact
 	return factor
 }
 
-// materialisedSquaredNorm adds the squared norm of c.unit to squares, and notes its ranges in c.formed.
+// materialisedSquaredNorm adds the squared norm of c.unit to squares, and notes its ranges in
+// c.formed.
 func (c *clipper) materialisedSquaredNorm(squares float64) float64 {
 	c.writtenRanges = c.writtenRanges[:0]
 	for _, l := range c.trained {

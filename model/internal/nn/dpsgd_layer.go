@@ -150,7 +150,8 @@ func (l *clippedLayer) addGradient(dst []float32, from, to int) {
 	}
 }
 
-// takeWrittenRanges appends the ranges that addGradient wrote for the present unit, and forgets them.
+// takeWrittenRanges appends the ranges that addGradient wrote for the present unit, and forgets
+// them.
 func (l *clippedLayer) takeWrittenRanges(to []flat.Range) []flat.Range {
 	switch {
 	case l.table != nil:

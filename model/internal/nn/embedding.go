@@ -232,7 +232,8 @@ func (e *embedding) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	before := in[0].Shape[: last-1 : last-1] // appending copies
 	if len(e.tables) == 1 {
 		picked := g.Gather(ids, g.Ints(e.columns...), last)
-		return onnx.Value{Name: g.LookUp(g.Table(g.LayerWeights[0]), picked, append(before, len(e.columns))...),
+		return onnx.Value{Name: g.LookUp(g.Table(g.LayerWeights[0]), picked,
+			append(before, len(e.columns))...),
 			Shape: e.shape}
 	}
 	var parts []string

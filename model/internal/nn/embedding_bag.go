@@ -35,7 +35,8 @@ type embeddingBag struct {
 
 func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
 	last := len(in[0]) - 1
-	b := &embeddingBag{width: in[0][last], bagSize: in[0][last], dim: l.Dim, pool: cmp.Or(l.Pool, "mean"),
+	b := &embeddingBag{width: in[0][last], bagSize: in[0][last], dim: l.Dim,
+		pool: cmp.Or(l.Pool, "mean"),
 		gain: float32(cmp.Or(l.Gain, 1)), zeros: l.Zeros}
 	if err := cmp.Or(CheckRange("dim", l.Dim, 1, MaxWidth),
 		setting.CheckRange("gain", l.Gain, 0, 1000)); err != nil {
@@ -84,11 +85,13 @@ func RecencyWeights(places int, recency float64) (votes []float32, err error) {
 	return votes, setting.CheckRange("recency", recency, 0, MaxRecency)
 }
 
-func (b *embeddingBag) output() []int            { return b.shape }
-func (b *embeddingBag) size() int                { return b.tableRows * b.dim }
-func (b *embeddingBag) scratch(int) int          { return 0 }
-func (b *embeddingBag) work(int) int             { return 0 }
-func (b *embeddingBag) flops() int64             { return int64(flat.NumElements(b.shape)) * int64(b.bagSize) }
+func (b *embeddingBag) output() []int   { return b.shape }
+func (b *embeddingBag) size() int       { return b.tableRows * b.dim }
+func (b *embeddingBag) scratch(int) int { return 0 }
+func (b *embeddingBag) work(int) int    { return 0 }
+func (b *embeddingBag) flops() int64 {
+	return int64(flat.NumElements(b.shape)) * int64(b.bagSize)
+}
 func (b *embeddingBag) rows() (rows, length int) { return b.tableRows, b.dim }
 func (b *embeddingBag) tensors() []flat.Tensor   { return tableTensors([]int{b.tableRows}, b.dim) }
 
@@ -182,14 +185,17 @@ func (b *embeddingBag) backward(p *pass) {
 func (b *embeddingBag) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	ids := g.CastIDs(in[0])
 	if b.bagSize < b.width {
-		ids = g.Gather(ids, g.Ints(spanIndices([][]int{{b.first, b.first + b.bagSize}})...), len(in[0].Shape))
+		ids = g.Gather(ids, g.Ints(spanIndices([][]int{{b.first, b.first + b.bagSize}})...),
+			len(in[0].Shape))
 	}
 	ids = g.Reshape(ids, b.bagSize)
 	rows := g.LookUp(g.Table(g.LayerWeights[0]), ids, b.bagSize)
 	counts := g.Op("Cast",
-		[]string{g.Binary("Greater", ids, g.Constant(g.TempName("zero"), onnx.Int64, nil, make([]byte, 8)))},
+		[]string{g.Binary("Greater", ids, g.Constant(g.TempName("zero"), onnx.Int64, nil,
+			make([]byte, 8)))},
 		onnx.IntAttribute("to", int(onnx.Float)))
-	counts = g.Binary("Mul", g.Reshape(counts, 1, b.bagSize), g.Floats("votes", []int{b.bagSize}, b.positionWeights))
+	counts = g.Binary("Mul", g.Reshape(counts, 1, b.bagSize), g.Floats("votes", []int{b.bagSize},
+		b.positionWeights))
 	sum := g.Binary("MatMul", counts, rows)
 	if b.pool != "sum" {
 		n := g.Op("ReduceSum", []string{counts, g.Ints(2)}, onnx.IntAttribute("keepdims", 1))

@@ -14,9 +14,12 @@ var formulaFuncs = map[string]elementwiseFunc{
 	"erf":        newElementwiseFunc(math.Erf, erfSlope, operator("Erf")),
 }
 
-// newElementwiseFunc makes a curve of f and its derivative, which compute in float64. A gradient of zero
-// stays zero even where the slope is not finite, as in a branch that a where layer has not chosen.
-func newElementwiseFunc(f, slope func(float64) float64, export func(*onnx.Graph, string) string) elementwiseFunc {
+// newElementwiseFunc makes a curve of f and its derivative, which compute in float64. A gradient of
+// zero stays zero even where the slope is not finite, as in a branch that a where layer has not
+// chosen.
+func newElementwiseFunc(
+	f, slope func(float64) float64, export func(*onnx.Graph, string) string,
+) elementwiseFunc {
 	apply := func(dst, x []float32) {
 		for i, v := range x {
 			dst[i] = float32(f(float64(v)))

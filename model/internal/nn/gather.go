@@ -18,7 +18,8 @@ func newGather(l LayerSpec, in [][]int) (layer, error) {
 	if err := checkShape(l.Shape); err != nil {
 		return nil, setting.Errorf("shape", ": %w", err)
 	}
-	g := gather{shape: l.Shape, runs: l.Runs, in: flat.NumElements(in[0]), out: flat.NumElements(l.Shape)}
+	g := gather{shape: l.Shape, runs: l.Runs, in: flat.NumElements(in[0]),
+		out: flat.NumElements(l.Shape)}
 	left := g.out
 	for _, r := range l.Runs {
 		if len(r) != 3 || r[1] < 1 || r[1] > left || !isRunWithin(r[0], r[1], r[2], g.in) {

@@ -10,7 +10,8 @@ import "choir.example/model/kernel"
 //
 // h' is the output of the last step. The input feeds n, z and r, and h' feeds z, r and q: these are
 // the column orders of the two weight matrices.
-var gruCell = cell{sums: 4, inputGates: 3, firstRecurrentGate: 1, forgetGate: -1, forward: gruForward, backward: gruBackward}
+var gruCell = cell{sums: 4, inputGates: 3, firstRecurrentGate: 1, forgetGate: -1,
+	forward: gruForward, backward: gruBackward}
 
 func newGRU(l LayerSpec, in [][]int) (layer, error) { return newRecurrent(gruCell, l, in) }
 

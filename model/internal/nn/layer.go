@@ -52,8 +52,8 @@ type pass struct {
 	rng       *rand.Rand // random source of dropout; nil unless train
 }
 
-// gradTarget says where the gradient of params[from:to] goes: dst = beta·dst + alpha·gradient. Without
-// a gradient buffer this is a step of plain SGD on the parameters themselves, which saves a
+// gradTarget says where the gradient of params[from:to] goes: dst = beta·dst + alpha·gradient.
+// Without a gradient buffer this is a step of plain SGD on the parameters themselves, which saves a
 // separate pass over them.
 func (p *pass) gradTarget(from, to int) (dst []float32, alpha, beta float32) {
 	if p.grad != nil {
@@ -62,7 +62,8 @@ func (p *pass) gradTarget(from, to int) (dst []float32, alpha, beta float32) {
 	return p.params[from:to], -p.rate, 1
 }
 
-// biasGrad computes the gradient of the n biases at params[at:]: the column sums of the rows of dout.
+// biasGrad computes the gradient of the n biases at params[at:]: the column sums of the rows of
+// dout.
 func (p *pass) biasGrad(at, n int, dout []float32, rows int) {
 	dst, alpha, beta := p.gradTarget(at, at+n)
 	if beta == 0 {
@@ -79,8 +80,8 @@ func (p *pass) beta(i int) float32 {
 	return 0
 }
 
-// writeInputGrad writes factor·d to din[i] from an offset on, or adds it. Multiplying the present content
-// by beta would keep a NaN of an earlier batch.
+// writeInputGrad writes factor·d to din[i] from an offset on, or adds it. Multiplying the present
+// content by beta would keep a NaN of an earlier batch.
 func (p *pass) writeInputGrad(i, at int, factor float32, d []float32) {
 	din := p.din[i][at:][:len(d)]
 	if !p.accumulate[i] {
@@ -89,7 +90,8 @@ func (p *pass) writeInputGrad(i, at int, factor float32, d []float32) {
 	kernel.Axpy(din, factor, d)
 }
 
-// inputGradBuffer returns the first n values of din[i], ready to be added to; nil if they are not needed.
+// inputGradBuffer returns the first n values of din[i], ready to be added to; nil if they are not
+// needed.
 func (p *pass) inputGradBuffer(i, n int) []float32 {
 	if p.din[i] == nil {
 		return nil

@@ -48,7 +48,8 @@ func newGroupNorm(l LayerSpec, in [][]int) (layer, error) {
 func newLayerNorm(_ LayerSpec, in [][]int) (layer, error) {
 	shape := in[0]
 	c := shape[len(shape)-1]
-	return &norm{shape: shape, outer: flat.NumElements(shape) / c, rows: 1, width: c, channels: c, groups: 1,
+	return &norm{shape: shape, outer: flat.NumElements(shape) / c, rows: 1, width: c, channels: c,
+		groups:    1,
 		positions: 1}, nil
 }
 
@@ -73,7 +74,9 @@ func (n *norm) init(params []float32, _ *rand.Rand) {
 }
 
 // scratch holds the normalised values, and the inverse deviation for each group of each part.
-func (n *norm) scratch(batch int) int { return batch * (flat.NumElements(n.shape) + n.outer*n.groups) }
+func (n *norm) scratch(batch int) int {
+	return batch * (flat.NumElements(n.shape) + n.outer*n.groups)
+}
 
 // work holds three rows, a part, and sums of the channels.
 func (n *norm) work(int) int { return 3*n.width + n.rows*n.width + 4*n.channels }
@@ -208,11 +211,13 @@ func (n *norm) backwardInput(p *pass, part int, sums, inverse []float32) {
 func (n *norm) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	switch v := in[0]; {
 	case n.positions == 1: // only over the channels of each position
-		hat := g.Reshape(n.onnxGroupNorm(g, g.Reshape(g.ToChannelsLast(v), n.groups, n.channels/n.groups)),
+		hat := g.Reshape(n.onnxGroupNorm(g, g.Reshape(g.ToChannelsLast(v), n.groups,
+			n.channels/n.groups)),
 			n.shape...)
 		return onnx.Value{Name: affine(g, hat, n.channels), Shape: n.shape}
 	case len(n.shape) == 3:
-		hat := n.onnxGroupNorm(g, g.Reshape(g.ToChannelsFirst(v), n.groups, flat.NumElements(n.shape)/n.groups))
+		hat := n.onnxGroupNorm(g, g.Reshape(g.ToChannelsFirst(v), n.groups,
+			flat.NumElements(n.shape)/n.groups))
 		hat = g.Reshape(hat, n.channels, n.shape[0], n.shape[1])
 		return imageValue(affine(g, hat, n.channels, 1, 1), n.shape)
 	default: // a sequence

@@ -134,8 +134,8 @@ func (o Optimiser) betas() (beta1, beta2 float64) {
 	return cmp.Or(o.Beta1, .9), cmp.Or(o.Beta2, .999)
 }
 
-// biasCorrections returns Adam's bias corrections after some steps. It is computed once a step, because the
-// powers cost more than the update of an embedding row.
+// biasCorrections returns Adam's bias corrections after some steps. It is computed once a step,
+// because the powers cost more than the update of an embedding row.
 func (o Optimiser) biasCorrections(steps int) moments {
 	beta1, beta2 := o.betas()
 	return moments{1 - math.Pow(beta1, float64(steps)), 1 - math.Pow(beta2, float64(steps))}

@@ -2,8 +2,8 @@ package nn
 
 import "choir.example/model/kernel"
 
-// patchGrid describes how a square kernel slides over some channels of an image: the rows of a matrix
-// product. An example's image is height × width × channels.
+// patchGrid describes how a square kernel slides over some channels of an image: the rows of a
+// matrix product. An example's image is height × width × channels.
 type patchGrid struct {
 	height, width, channels   int
 	firstChannel, numChannels int // first channel that it reads, and their number
@@ -11,10 +11,10 @@ type patchGrid struct {
 	perRow                    int // windows that share a row of a product
 }
 
-// columnMajorImage is an image, or its gradient, in the form that products read and write: padded, and
-// ordered by columns. The part of a pixel column under a window is then contiguous, and these parts
-// are equally spaced. So windows are rows of a matrix that consists of blocks, and a convolution is
-// one product with the weights. im2col would copy every value kernel² times instead.
+// columnMajorImage is an image, or its gradient, in the form that products read and write: padded,
+// and ordered by columns. The part of a pixel column under a window is then contiguous, and these
+// parts are equally spaced. So windows are rows of a matrix that consists of blocks, and a
+// convolution is one product with the weights. im2col would copy every value kernel² times instead.
 type columnMajorImage struct {
 	data        []float32
 	column, row int // distance from a pixel to its right and lower neighbour
@@ -80,7 +80,9 @@ func (v patchGrid) fromColumnMajor(image []float32, t columnMajorImage, add bool
 }
 
 // at is the index of pixel x, y in a turned image.
-func (v patchGrid) at(x, y int) int { return (x+v.padding)*v.column() + (y+v.padding)*v.numChannels }
+func (v patchGrid) at(x, y int) int {
+	return (x+v.padding)*v.column() + (y+v.padding)*v.numChannels
+}
 
 // rows returns the windows of the first row of the output as rows of a matrix, perRow windows in
 // each. The next rows lie stride pixels further down.

@@ -172,7 +172,8 @@ func (a avgPool) forward(p *pass) {
 	clear(p.out[:p.n*a.rows*a.columns*a.channels])
 	c := a.channels
 	for image := range p.n {
-		a.each(image, func(out, in int) { kernel.Axpy(p.out[out:][:c], a.pixelWeight(), p.in[0][in:][:c]) })
+		a.each(image,
+			func(out, in int) { kernel.Axpy(p.out[out:][:c], a.pixelWeight(), p.in[0][in:][:c]) })
 	}
 }
 
@@ -180,7 +181,8 @@ func (a avgPool) backward(p *pass) {
 	c := a.channels
 	for image := range p.n {
 		a.zeroUnlessAccumulating(p, image)
-		a.each(image, func(out, in int) { kernel.Axpy(p.din[0][in:][:c], a.pixelWeight(), p.dout[out:][:c]) })
+		a.each(image,
+			func(out, in int) { kernel.Axpy(p.din[0][in:][:c], a.pixelWeight(), p.dout[out:][:c]) })
 	}
 }
 
@@ -218,7 +220,8 @@ func (g globalPool) backward(p *pass) {
 }
 
 func (p maxPool) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	return imageValue(g.Op("MaxPool", []string{g.ToChannelsFirst(in[0])}, p.windowAttributes()...), p.output())
+	return imageValue(g.Op("MaxPool", []string{g.ToChannelsFirst(in[0])}, p.windowAttributes()...),
+		p.output())
 }
 
 func (p avgPool) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {

@@ -104,8 +104,9 @@ type layerParams struct {
 
 func (r *recurrent) part(l int) layerParams {
 	h := r.units
-	p := layerParams{inputs: r.inputs, gateCols: r.sums * h, inputCols: r.inputGates * h, firstRecurrentCol: r.cell.firstRecurrentGate * h,
-		recurrentCols: (r.sums - r.cell.firstRecurrentGate) * h}
+	p := layerParams{inputs: r.inputs, gateCols: r.sums * h, inputCols: r.inputGates * h,
+		firstRecurrentCol: r.cell.firstRecurrentGate * h,
+		recurrentCols:     (r.sums - r.cell.firstRecurrentGate) * h}
 	if l > 0 {
 		below := r.part(l - 1)
 		p.inputs, p.ih = h, below.end
@@ -134,9 +135,11 @@ func (r *recurrent) tensors() []flat.Tensor {
 	for l := range r.depth {
 		p := r.part(l)
 		ts = append(ts,
-			flat.Tensor{Name: fmt.Sprint("weight_ih_l", l), Shape: []int{p.inputs, p.inputCols}, Offset: p.ih,
+			flat.Tensor{Name: fmt.Sprint("weight_ih_l", l), Shape: []int{p.inputs, p.inputCols},
+				Offset: p.ih,
 				Weight: true},
-			flat.Tensor{Name: fmt.Sprint("weight_hh_l", l), Shape: []int{r.units, p.recurrentCols}, Offset: p.hh,
+			flat.Tensor{Name: fmt.Sprint("weight_hh_l", l), Shape: []int{r.units, p.recurrentCols},
+				Offset: p.hh,
 				Weight: true},
 			flat.Tensor{Name: fmt.Sprint("bias_l", l), Shape: []int{p.gateCols}, Offset: p.bias})
 	}
@@ -159,8 +162,8 @@ func (r *recurrent) init(params []float32, rng *rand.Rand) {
 	}
 }
 
-// layerBuffers is one layer's memory for a sequence. For backward it keeps every step. A prediction keeps
-// the sums of one chunk and the saved values of two steps.
+// layerBuffers is one layer's memory for a sequence. For backward it keeps every step. A prediction
+// keeps the sums of one chunk and the saved values of two steps.
 type layerBuffers struct {
 	x     []float32 // steps × rows × inputs
 	sums  []float32 // steps × rows × wide
@@ -193,7 +196,8 @@ func (r *recurrent) work(batch int) int {
 	return max(predict, rows*widest+h+r.units+max(panels, kernel.NTScratch))
 }
 
-// usesPanels reports whether training reads the weights often enough to lay them out as panels first.
+// usesPanels reports whether training reads the weights often enough to lay them out as panels
+// first.
 func (r *recurrent) usesPanels() bool { return r.steps >= 8 }
 
 // takeFront takes n values off the front of a buffer.
@@ -205,8 +209,8 @@ func takeFront(buffer *[]float32, n int) []float32 {
 
 // multiplier multiplies with a layer's weights, as floats or int8.
 type multiplier interface {
-	// inputProduct sets the first sums of rows to the contribution of the input, and adds the bias to all
-	// sums.
+	// inputProduct sets the first sums of rows to the contribution of the input, and adds the bias to
+	// all sums.
 	inputProduct(p *pass, l int, sums, x []float32, rows int)
 	// recurrentProduct adds the contribution of the last step's output.
 	recurrentProduct(p *pass, l int, sums, last []float32, rows int)
@@ -283,7 +287,8 @@ func (r *recurrent) trainForward(p *pass, l int, at layerBuffers) {
 	w, rows := r.part(l), r.steps*p.n
 	bias := p.params[w.bias:w.end]
 	ih := kernel.PanelsOf(p.work, matrix(p.params[w.ih:], w.inputCols), w.inputs, w.inputCols)
-	ih.Product(matrix(at.sums, w.gateCols), matrix(at.x, w.inputs), rows, 1, kernel.Epilogue{Bias: bias})
+	ih.Product(matrix(at.sums, w.gateCols), matrix(at.x, w.inputs), rows, 1,
+		kernel.Epilogue{Bias: bias})
 	r.setRecurrentBias(at.sums, bias, rows)
 	hh := kernel.PanelsOf(p.work, matrix(p.params[w.hh:], w.recurrentCols), r.units, w.recurrentCols)
 	for t := range r.steps {
@@ -339,7 +344,8 @@ func (r *recurrent) step(at layerBuffers, t, rows int) step {
 func (r *recurrent) inputProduct(p *pass, l int, sums, x []float32, rows int) {
 	at := r.part(l)
 	bias := p.params[at.bias:at.end]
-	kernel.NN(matrix(sums, at.gateCols), matrix(x, at.inputs), matrix(p.params[at.ih:at.hh], at.inputCols), rows,
+	kernel.NN(matrix(sums, at.gateCols), matrix(x, at.inputs), matrix(p.params[at.ih:at.hh],
+		at.inputCols), rows,
 		at.inputCols, at.inputs,
 		kernel.Epilogue{Bias: bias[:at.inputCols]})
 	r.setRecurrentBias(sums, bias, rows)
@@ -407,7 +413,8 @@ func (r *recurrent) layerBackward(p *pass, l int, at layerBuffers, douts, buffer
 	clear(carried)
 	var hh kernel.Panels
 	if r.steps > 1 { // transposed once, because each step multiplies with them
-		hh = kernel.PanelsOfTransposed(buffer, matrix(p.params[w.hh:w.bias], w.recurrentCols), w.recurrentCols, r.units)
+		hh = kernel.PanelsOfTransposed(buffer, matrix(p.params[w.hh:w.bias], w.recurrentCols),
+			w.recurrentCols, r.units)
 	}
 	for t := r.steps - 1; t >= 0; t-- {
 		s := r.step(at, t, p.n)
@@ -418,7 +425,8 @@ func (r *recurrent) layerBackward(p *pass, l int, at layerBuffers, douts, buffer
 		r.cell.backward(s)
 		if t > 0 {
 			hh = hh.Reversed()
-			hh.Product(matrix(s.prevDout, r.units), matrix(s.gates[w.firstRecurrentCol:], w.gateCols), p.n, 1,
+			hh.Product(matrix(s.prevDout, r.units), matrix(s.gates[w.firstRecurrentCol:], w.gateCols), p.n,
+				1,
 				kernel.Epilogue{Beta: 1})
 		}
 	}
@@ -435,7 +443,8 @@ func (r *recurrent) inputGradient(p *pass, l int, at layerBuffers, douts, buffer
 	if l == 0 && direct {
 		dst, beta = p.din[0], p.beta(0)
 	}
-	to, sums, ih := matrix(dst, w.inputs), matrix(at.sums, w.gateCols), matrix(p.params[w.ih:w.hh], w.inputCols)
+	to, sums, ih := matrix(dst, w.inputs), matrix(at.sums, w.gateCols), matrix(p.params[w.ih:w.hh],
+		w.inputCols)
 	if r.usesPanels() {
 		panels := kernel.PanelsOfTransposed(buffer, ih, w.inputCols, w.inputs)
 		panels.Product(to, sums, rows, 1, kernel.Epilogue{Beta: beta})
@@ -499,7 +508,8 @@ func (r *recurrent) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 		}
 		all, last := g.TempName("y"), g.TempName("y_h")
 		g.Operators = append(g.Operators, onnx.Operator(kind, "",
-			[]string{g.FakeQuantise(x, r.part(l).inputs), g.AddWeight(weights.Unsqueezed()), g.AddWeight(own[1].Unsqueezed()),
+			[]string{g.FakeQuantise(x, r.part(l).inputs), g.AddWeight(weights.Unsqueezed()),
+				g.AddWeight(own[1].Unsqueezed()),
 				g.AddWeight(bias)}, []string{all, last}, attributes))
 		if l == r.depth-1 && !r.sequence {
 			return onnx.Value{Name: g.Binary("Squeeze", last, g.Ints(0)), Shape: r.shape}

@@ -3,7 +3,8 @@ package nn
 import "choir.example/model/kernel"
 
 // rnnCell is the simple recurrent network (Elman 1990): h = tanh(sum).
-var rnnCell = cell{sums: 1, inputGates: 1, forgetGate: -1, forward: rnnForward, backward: rnnBackward}
+var rnnCell = cell{sums: 1, inputGates: 1, forgetGate: -1, forward: rnnForward,
+	backward: rnnBackward}
 
 func newRNN(l LayerSpec, in [][]int) (layer, error) { return newRecurrent(rnnCell, l, in) }
 

@@ -98,8 +98,8 @@ func (t *Trainer) checkIDs(first int, x []float32) error {
 	return nil
 }
 
-// findTouched finds the parts of the parameters that training on x may change: all except frozen layers,
-// and except the embedding rows that x does not read, unless every is set.
+// findTouched finds the parts of the parameters that training on x may change: all except frozen
+// layers, and except the embedding rows that x does not read, unless every is set.
 func (t *Trainer) findTouched(x []float32, every bool) {
 	for i := range t.network.nodes {
 		if l := t.network.nodes[i].table; l != nil {

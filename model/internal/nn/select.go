@@ -84,7 +84,8 @@ func (l selection) scatter(p *pass, rows int) {
 }
 
 func (l selection) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
-	return onnx.Value{Name: g.Gather(in[0].Name, g.Ints(spanIndices(l.spans)...), 1), Shape: l.output()}
+	return onnx.Value{Name: g.Gather(in[0].Name, g.Ints(spanIndices(l.spans)...), 1),
+		Shape: l.output()}
 }
 
 // channels passes on parts of the last axis of an image or a sequence.

@@ -37,7 +37,8 @@ func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
 		case at.kind == "dense" && image != nil:
 			reorder([]int{at.width, image[2], image[0], image[1]}, 0, 2, 3, 1)
 			image = nil
-		case image != nil && image[0]*image[1] > 1 && (at.size() > 0 || at.width != flat.NumElements(image)):
+		case image != nil && image[0]*image[1] > 1 &&
+			(at.size() > 0 || at.width != flat.NumElements(image)):
 			return fmt.Errorf("layer %s reads a flattened image, whose order differs in PyTorch; "+
 				"want a dense layer there", at.name)
 		}

@@ -142,7 +142,8 @@ func (t *Trainer) connect(i int) {
 		}
 		return
 	}
-	p.out, p.scratch, p.accumulate = make([]float32, t.batch*n.width), make([]float32, n.scratch(t.batch)),
+	p.out, p.scratch, p.accumulate = make([]float32, t.batch*n.width),
+		make([]float32, n.scratch(t.batch)),
 		n.accumulate
 	if n.needsGrad {
 		p.dout = make([]float32, t.batch*n.width)

@@ -34,7 +34,9 @@ func (e Export) Network(description string) ([]byte, error) {
 
 // Columns returns the file of a graph that reads a schema's columns, and answers in the label's
 // terms. description becomes the metadata property "choir".
-func (e Export) Columns(s *schemas.Schema, t *schemas.Statistics, description string) ([]byte, error) {
+func (e Export) Columns(
+	s *schemas.Schema, t *schemas.Statistics, description string,
+) ([]byte, error) {
 	g := &Graph{names: map[string]bool{}, Quantised: e.Quantised, Layer: "features"}
 	input := Value{Name: g.features(s, t, e.MissingBooleans), Shape: e.Input}
 	output, probability := g.uniqueName("output"), g.uniqueName("probability")
@@ -63,7 +65,8 @@ func (e Export) add(g *Graph, input Value, output string) []int {
 var dtypeNumbers = map[string]Type{"F64": 11, "F32": 1, "F16": 10, "BF16": 16,
 	"I64": 7, "I32": 6, "I16": 5, "I8": 3, "U8": 2, "BOOL": 9}
 
-// FillInitializers returns another program's file, whose graph has tensors as inputs, with their values.
+// FillInitializers returns another program's file, whose graph has tensors as inputs, with their
+// values.
 func FillInitializers(file []byte, all []safetensors.Tensor) []byte {
 	// Readers merge a second graph into the first, where initialisers give inputs their values.
 	var graph message

@@ -5,7 +5,8 @@ import (
 	"choir.example/model/internal/losses"
 )
 
-// addValueOutput adds the output "value", the label in its own unit, and "window" if the model has one.
+// addValueOutput adds the output "value", the label in its own unit, and "window" if the model has
+// one.
 func (g *Graph) addValueOutput(s *schemas.Schema, t *schemas.Statistics, loss, output string) {
 	c, value, window := schemas.TargetOf(s), g.uniqueName("value"), g.uniqueName("window")
 	shift, scale := t.TargetScale()
@@ -76,8 +77,8 @@ func (g *Graph) clipToRange(c *schemas.Column) string {
 	return g.Binary("Min", g.Binary("Max", c.Name, g.Scalar(float32(c.Min))), g.Scalar(float32(c.Max)))
 }
 
-// maskUnknownIDs replaces the unknown ids of a column by 0, a missing id. In a sequence the known ids move
-// to the end.
+// maskUnknownIDs replaces the unknown ids of a column by 0, a missing id. In a sequence the known
+// ids move to the end.
 func (g *Graph) maskUnknownIDs(c *schemas.Column) string {
 	low := int(c.Min)
 	switch {

@@ -145,8 +145,8 @@ func (g *Graph) Activate(x string, act kernel.Activation) string {
 	return g.Unary(onnxActivations[act], x)
 }
 
-// QuantisedRows returns a value as rows of width values, rounded like the inputs of int8 layers: to int8,
-// with a scale computed from each row.
+// QuantisedRows returns a value as rows of width values, rounded like the inputs of int8 layers: to
+// int8, with a scale computed from each row.
 func (g *Graph) QuantisedRows(x string, width int) string {
 	rows := g.Reshape(x, width)
 	top := g.Op("ReduceMax", []string{g.Unary("Abs", rows)}, IntsAttribute("axes", 1),
@@ -203,8 +203,8 @@ func (g *Graph) file(description string) ([]byte, error) {
 // maxONNX keeps a file below 2^31 bytes, the most that readers of protocol buffers accept.
 const maxONNX = 1<<31 - 1<<24
 
-// AlignLayouts returns the names of values with the same order of axes: channels first if any value has
-// this order. like describes a value made from them.
+// AlignLayouts returns the names of values with the same order of axes: channels first if any value
+// has this order. like describes a value made from them.
 func (g *Graph) AlignLayouts(in []Value) (names []string, like Value) {
 	order := g.ToChannelsLast
 	for _, v := range in {

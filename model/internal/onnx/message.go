@@ -117,8 +117,8 @@ func Operator(kind, domain string, in, out []string, attributes []Attribute) mes
 	return m
 }
 
-// valueInfo is a ValueInfoProto: an input or output of a graph, or an inner value. Its first axis is
-// the batch, of any length.
+// valueInfo is a ValueInfoProto: an input or output of a graph, or an inner value. Its first axis
+// is the batch, of any length.
 func valueInfo(name string, kind Type, shape []int) message {
 	var dims, batch message
 	batch.text(2, "batch")

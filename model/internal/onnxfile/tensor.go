@@ -28,8 +28,9 @@ const (
 )
 
 // elementSizes are the bytes of an element.
-var elementSizes = map[Type]int{Float: 4, Uint8: 1, Int8: 1, Uint16: 2, Int16: 2, Int32: 4, Int64: 8,
-	Bool: 1, Float16: 2, Double: 8, BFloat16: 2}
+var elementSizes = map[Type]int{Float: 4, Uint8: 1, Int8: 1, Uint16: 2, Int16: 2, Int32: 4,
+	Int64: 8,
+	Bool:  1, Float16: 2, Double: 8, BFloat16: 2}
 
 // IsFloat reports whether elements of the type are floating-point numbers.
 func (t Type) IsFloat() bool { return t == Float || t == Double || t == Float16 || t == BFloat16 }

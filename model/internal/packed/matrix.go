@@ -40,9 +40,11 @@ func (w *Matrix) MultiplyRows(dst, x []float32, rows int, e kernel.Epilogue) {
 	}
 }
 
-// MultiplyWindows is like Rows for the windows of an image. a has the rows of the first line of the output,
-// and those of each further line begin down floats later.
-func (w *Matrix) MultiplyWindows(dst []float32, a kernel.Strided, rows, lines, down int, e kernel.Epilogue) {
+// MultiplyWindows is like Rows for the windows of an image. a has the rows of the first line of the
+// output, and those of each further line begin down floats later.
+func (w *Matrix) MultiplyWindows(
+	dst []float32, a kernel.Strided, rows, lines, down int, e kernel.Epilogue,
+) {
 	maxRows, first := max(1, w.band()/rows), a.Data
 	for y := 0; y < lines; y += maxRows {
 		a.Data = first[y*down:]

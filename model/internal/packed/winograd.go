@@ -19,8 +19,8 @@ func (c Conv) step() int { return tileSide + 1 - c.Kernel }
 func (c Conv) outputs(axis int) int { return axis + 2*c.Padding - c.Kernel + 1 }
 func (c Conv) tiles(axis int) int   { return (c.outputs(axis) + c.step() - 1) / c.step() }
 
-// WinogradIsFaster reports whether Winograd can compute the convolution, and is worth its larger weights: with
-// few tiles, reading them takes as long as the multiplications that they save.
+// WinogradIsFaster reports whether Winograd can compute the convolution, and is worth its larger
+// weights: with few tiles, reading them takes as long as the multiplications that they save.
 func (c Conv) WinogradIsFaster() bool {
 	return (c.Kernel == 3 || c.Kernel == 5) && c.tiles(c.Height)*c.tiles(c.Width) >= 32 &&
 		c.Channels%kernel.WinogradLanes == 0 && c.Filters%kernel.WinogradLanes == 0

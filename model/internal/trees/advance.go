@@ -59,7 +59,8 @@ func (m *paramView) fitLeaves(t summedVector) (weight float64) {
 			steps[i] -= (sums[i].g + float64(steps[parent]*sums[i].h)) / (sums[i].h + shrink)
 		}
 	}
-	held := t.read(make([]gradSums, k), m.histogramsOffset()-2*k, fixedPointOne, m.Objective.hessianUnit())
+	held := t.read(make([]gradSums, k), m.histogramsOffset()-2*k, fixedPointOne,
+		m.Objective.hessianUnit())
 	leaves := m.leavesOf(m.finishingTree())
 	for place := range first {
 		leaf := steps[(first+place)*k:][:k]

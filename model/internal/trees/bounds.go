@@ -26,8 +26,8 @@ func (e *Ensemble) Examples(vector []int32) (rows int64) {
 	return rows
 }
 
-// minChildWeight is the least sum of Hessians on each side of a split. Histograms count no rows, so it
-// is what LeafRows rows weigh at most.
+// minChildWeight is the least sum of Hessians on each side of a split. Histograms count no rows, so
+// it is what LeafRows rows weigh at most.
 func (e *Ensemble) minChildWeight() float64 {
 	row := e.Objective.maxHessianSum()
 	if u := e.units; u.dithered {

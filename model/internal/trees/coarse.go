@@ -18,13 +18,15 @@ type histogramUnits struct {
 	maxPerRow gradPair // of a row, in these units
 }
 
-// histogramUnitsOf returns the units of an ensemble's histograms. Equal rows have the same dither, so their
-// errors do not average out. A table that can have few kinds of rows therefore keeps fine units.
+// histogramUnitsOf returns the units of an ensemble's histograms. Equal rows have the same dither,
+// so their errors do not average out. A table that can have few kinds of rows therefore keeps fine
+// units.
 func histogramUnitsOf(e *Ensemble) histogramUnits {
 	row := e.Objective.maxMagnitude()
 	if !e.coarse || e.hasFewDistinctRows() {
 		return histogramUnits{g: histogramShift, h: histogramShift,
-			maxPerRow: gradPair{row.g>>histogramShift + 1, (row.h + 1<<histogramShift - 1) >> histogramShift}}
+			maxPerRow: gradPair{row.g>>histogramShift +
+				1, (row.h + 1<<histogramShift - 1) >> histogramShift}}
 	}
 	g, h := e.Objective.droppedBits()
 	return histogramUnits{g, h, true, gradPair{row.g >> g, row.h >> h}}
@@ -57,8 +59,8 @@ func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	}
 }
 
-// mergeFactor is how many neighbouring cells of a grouped input travel as one at a level. A level has
-// twice the nodes of the last, each with half the rows.
+// mergeFactor is how many neighbouring cells of a grouped input travel as one at a level. A level
+// has twice the nodes of the last, each with half the rows.
 func (e *Ensemble) mergeFactor(level int) int {
 	if !e.coarse {
 		return 1
@@ -71,8 +73,8 @@ const (
 	minBins   = 4 // thresholds that every level compares
 )
 
-// sentCells is the length of an input's histogram in a vector. Merged cells begin at a random place, so
-// they need one more.
+// sentCells is the length of an input's histogram in a vector. Merged cells begin at a random
+// place, so they need one more.
 func (e *Ensemble) sentCells(input, level int) int {
 	cells, n := e.cells(input), e.mergeFactor(level)
 	if n == 1 || cells > e.Inputs[input].Bins {

@@ -46,7 +46,8 @@ type stepAccumulator struct {
 }
 
 func (e *Ensemble) newStepAccumulator(params []float32) *stepAccumulator {
-	s := &stepAccumulator{paramView: e.model(params), w: e.workspaces.Get().(*workspace), vector: make([]int32, e.Len())}
+	s := &stepAccumulator{paramView: e.model(params), w: e.workspaces.Get().(*workspace),
+		vector: make([]int32, e.Len())}
 	s.p, s.d = s.plan(), digits{low: s.vector[:e.Len()/2], high: s.vector[e.Len()/2:]}
 	s.w.begin(s.paramView, s.p)
 	return s
@@ -218,7 +219,8 @@ func add(sums []int64, width int, places []uint8, cells []uint16, pairs []int64)
 	}
 }
 
-// histogramQuad are histograms of one width. The arrays reach beyond them, which spares checks of indices.
+// histogramQuad are histograms of one width. The arrays reach beyond them, which spares checks of
+// indices.
 type histogramQuad struct {
 	sums  [4]*[1 << 16]int64
 	cells [4]*[blockRows]uint16

@@ -2,7 +2,8 @@ package trees
 
 import "math"
 
-// intervalObjective is Squared for the first output, and the pinball loss of two quantiles for the others.
+// intervalObjective is Squared for the first output, and the pinball loss of two quantiles for the
+// others.
 //
 // The pinball loss has no curvature, so a Newton step needs the density of the label at the
 // quantile. window takes that of a logistic distribution with the row's present interval.
@@ -80,8 +81,8 @@ type calibrator interface {
 	calibrate(leaf, root []float64, held []gradSums, rate float64)
 }
 
-// maxDistinctWithoutHoldOut is the number of different rows of inputs up to which no row is held out. Equal rows are
-// held out together, which would bias the value if there were few others.
+// maxDistinctWithoutHoldOut is the number of different rows of inputs up to which no row is held
+// out. Equal rows are held out together, which would bias the value if there were few others.
 const maxDistinctWithoutHoldOut = 1 << 12
 
 func (e *Ensemble) hasFewDistinctRows() bool {

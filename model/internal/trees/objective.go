@@ -12,8 +12,8 @@ type Objective interface {
 	// 1/hessianUnit. Gradients are within ±maxGradient.
 	gradients(outputs, y []float32, d []gradPair)
 	hessianUnit() float64
-	// maxMagnitude bounds the magnitudes of what derive writes, and of its sum over any outputs of a row
-	// that are searched together.
+	// maxMagnitude bounds the magnitudes of what derive writes, and of its sum over any outputs of a
+	// row that are searched together.
 	maxMagnitude() gradPair
 	// maxHessianSum bounds the Hessians of a row in the histograms of an input, added up.
 	maxHessianSum() float64
@@ -62,7 +62,8 @@ func logisticGradPair(p, y float64) gradPair {
 	return gradPair{int32((p - y) * fixedPointOne), int32(p*(1-p)*fixedPointOne) + 1}
 }
 
-// smoothedCount returns the number of rows of a class, and half a row, from sums at its probability p.
+// smoothedCount returns the number of rows of a class, and half a row, from sums at its probability
+// p.
 func smoothedCount(s gradSums, p float64) float64 {
 	d := logisticGradPair(p, 0)
 	return max(float64(s.h/float64(d.h)*float64(d.g))-s.g, 0) + .5

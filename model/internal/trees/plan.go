@@ -12,8 +12,8 @@ const (
 	// levelHistograms bounds an update for any number of inputs: the nodes of a level have together as
 	// many cells as this number of ordered inputs.
 	levelHistograms = 1 << 10
-	// maxSplitGradients bounds the gradients that splits are chosen by. More classes are drawn into so many
-	// groups, a sketch as in Iosipoi and Vakhrushev 2022, "SketchBoost". Leaves have all classes.
+	// maxSplitGradients bounds the gradients that splits are chosen by. More classes are drawn into so
+	// many groups, a sketch as in Iosipoi and Vakhrushev 2022, "SketchBoost". Leaves have all classes.
 	maxSplitGradients = 4
 	// numBinRanges is the number of parts into which the bins of an ordered input fall, see stride.
 	numBinRanges = 8
@@ -85,7 +85,8 @@ func (e *Ensemble) countedCells() (n int) {
 	return n
 }
 
-// stepPlan is what a step draws. It follows from the parameters, so nodes and the server have the same.
+// stepPlan is what a step draws. It follows from the parameters, so nodes and the server have the
+// same.
 type stepPlan struct {
 	levels   [][]histogramLayout // the widest first; empty for a level at which no tree grows
 	grouping []grouping          // by input
@@ -127,7 +128,8 @@ func (p *stepPlan) threshold(h histogramLayout, cell int) int {
 func (m *paramView) plan() stepPlan {
 	random := rand.NewPCG(uint64(wordAt(m.state[seedIndex])), uint64(m.steps()))
 	below := func(n int) int { return int(random.Uint64() >> 32 * uint64(n) >> 32) }
-	p := stepPlan{levels: make([][]histogramLayout, m.Depth), grouping: make([]grouping, len(m.Inputs)),
+	p := stepPlan{levels: make([][]histogramLayout, m.Depth), grouping: make([]grouping,
+		len(m.Inputs)),
 		groups: make([]int, m.outputs)}
 	for _, input := range m.binnedInputs {
 		stride := m.stride(input)
@@ -153,7 +155,8 @@ func (m *paramView) plan() stepPlan {
 				room -= cells
 			}
 		}
-		slices.SortStableFunc(p.levels[level], func(a, b histogramLayout) int { return b.cells - a.cells })
+		slices.SortStableFunc(p.levels[level],
+			func(a, b histogramLayout) int { return b.cells - a.cells })
 		for i := range p.levels[level] {
 			h := &p.levels[level][i]
 			h.sentCells = m.sentCells(h.input, level)

@@ -60,8 +60,8 @@ func (m *paramView) walk(tree, node int, weight float32, row, out []float32) {
 	}
 }
 
-// bitBatch predicts up to 64 rows at once, each in one bit of a word. A node takes the rows that reach
-// it and splits them by one AND, which costs less than following each row.
+// bitBatch predicts up to 64 rows at once, each in one bit of a word. A node takes the rows that
+// reach it and splits them by one AND, which costs less than following each row.
 type bitBatch struct {
 	binBlock
 	// For each ordered input, the rows in which it is missing, and then for each threshold those above

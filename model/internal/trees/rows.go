@@ -21,8 +21,8 @@ type Rows struct {
 	scoreCache
 }
 
-// scoreCache has the outputs of the first trees of a model for some rows. The digest tells whether a
-// later model still has these trees: a job may go back, and leaves may be fitted again.
+// scoreCache has the outputs of the first trees of a model for some rows. The digest tells whether
+// a later model still has these trees: a job may go back, and leaves may be fitted again.
 type scoreCache struct {
 	outputs         []float32
 	trees, setWords int
@@ -131,8 +131,8 @@ func (r *Rows) resetDescents() {
 	}
 }
 
-// nodeIndices returns the place of each row in a level of a tree. Those in the trees of one step stay
-// valid until the next, in which the rows only go one level further.
+// nodeIndices returns the place of each row in a level of a tree. Those in the trees of one step
+// stay valid until the next, in which the rows only go one level further.
 func (r *Rows) nodeIndices(m *paramView, router *router, tree, level int) []uint8 {
 	d, codes := &r.descents[tree%len(r.descents)], m.splitsOf(tree)[:1<<level-1]
 	if len(d.codes) == 0 || len(d.codes) > len(codes) || !slices.Equal(d.codes, codes[:len(d.codes)]) {

@@ -12,8 +12,8 @@ const (
 	minChildHessian = 1
 	// smoothing is added to the weight of a category before categories are sorted.
 	smoothing = 10
-	// categoryPenalty is what the best split of categories gains for each of them if the label does not
-	// depend on any: (E|z|)² for a normal z, in units of the gradients' variance.
+	// categoryPenalty is what the best split of categories gains for each of them if the label does
+	// not depend on any: (E|z|)² for a normal z, in units of the gradients' variance.
 	categoryPenalty = 2 / math.Pi
 )
 
@@ -62,7 +62,8 @@ func (s *splitSearch) bestSplit(level, place int) (best split) {
 func (s *splitSearch) load(h histogramLayout, level, place int) bool {
 	for k := range s.splitGradients {
 		at := s.histogramsOffset() + 2*(h.sentOffset+(k<<level+place)*h.sentCells)
-		cells := s.summedVector.read(resize(s.sums[k], h.sentCells), at, float64(int(fixedPointOne)>>s.units.g),
+		cells := s.summedVector.read(resize(s.sums[k], h.sentCells), at,
+			float64(int(fixedPointOne)>>s.units.g),
 			s.Objective.hessianUnit()/float64(int(1)<<s.units.h))
 		var all gradSums
 		for _, c := range cells {
@@ -119,8 +120,8 @@ func (s *splitSearch) rightEighths(left *sideSums) int {
 	return min(max(int(shares*(1-s.weight(left)/s.weight(&s.all))), 0), shares-1)
 }
 
-// bestThreshold finds the best split of an ordered input if it gains more than limit. Missing values try
-// both sides. If the node has none, they go with the majority.
+// bestThreshold finds the best split of an ordered input if it gains more than limit. Missing
+// values try both sides. If the node has none, they go with the majority.
 func (s *splitSearch) bestThreshold(h histogramLayout, limit float64) (best split, gain float64) {
 	var left, with sideSums
 	missing := s.addCell(&with, 0)

@@ -269,7 +269,8 @@ func TestIntervalsHoldTheirShare(t *testing.T) {
 // With few different rows, equal ones would be held out together.
 func TestFewKindsOfRowsAreAllFitted(t *testing.T) {
 	for bins, want := range map[int]bool{64: false, 65: true} {
-		e := New(Shape{Inputs: []Input{{64, false}, {bins, false}}, Objective: Interval(.1, .9), Depth: 1})
+		e := New(Shape{Inputs: []Input{{64, false}, {bins, false}}, Objective: Interval(.1, .9),
+			Depth: 1})
 		if got := e.calibrationRows([]float32{1, 1}, []float32{0}) != nil; got != want {
 			t.Errorf("64 × %d categories: rows are held out: %v", bins, got)
 		}
@@ -283,14 +284,16 @@ func TestTheLargestNodeFitsAVector(t *testing.T) {
 	r := &run{e, t, make([]float32, e.ends[3])}
 	all := table{x: make([]float32, rows), y: slices.Repeat([]float32{7}, rows)}
 	cell := make([]gradSums, 1)
-	summedVector(r.sum(r.prepare(all)...)).read(cell, e.histogramsOffset(), fixedPointOne>>histogramShift, 1)
+	summedVector(r.sum(r.prepare(all)...)).read(cell, e.histogramsOffset(),
+		fixedPointOne>>histogramShift, 1)
 	if cell[0] != (gradSums{-7 * rows, rows}) {
 		t.Errorf("sums %v", cell)
 	}
 	classes := New(Shape{Inputs: e.Inputs, Objective: Logistic{}, Trees: 9, Depth: 1, Bins: 2})
 	c := &run{classes, t, make([]float32, classes.ends[3])}
 	all.y = slices.Repeat([]float32{1}, rows)
-	summedVector(c.sum(c.prepare(all)...)).read(cell, classes.histogramsOffset(), fixedPointOne>>histogramShift, fixedPointOne>>histogramShift)
+	summedVector(c.sum(c.prepare(all)...)).read(cell, classes.histogramsOffset(),
+		fixedPointOne>>histogramShift, fixedPointOne>>histogramShift)
 	if cell[0].g != -rows/2 || math.Abs(cell[0].h/rows-.25) > 1e-3 {
 		t.Errorf("sums of classes %v", cell)
 	}

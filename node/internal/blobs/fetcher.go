@@ -122,7 +122,8 @@ func (f *Fetcher) fetchCached(
 		if d.IsOnDisk() {
 			from = d.Disk
 		}
-		if len(t.Candidates) > 1 && bytes.Equal(id, t.Candidates[0]) && len(body) <= smallCandidateBytes &&
+		if len(t.Candidates) > 1 && bytes.Equal(id, t.Candidates[0]) &&
+			len(body) <= smallCandidateBytes &&
 			len(f.Cache.FrozenTensors(t.Key.GetJob())) == 0 && f.Client.IsHighLatency() {
 			f.prefetchCandidates(ctx, t, job)
 		}
@@ -145,8 +146,8 @@ func (f *Fetcher) fetchCached(
 	return body, nil
 }
 
-// fetchByDiffs makes a task's model from the one that the node trained from before. It returns nil if
-// the model must be fetched whole.
+// fetchByDiffs makes a task's model from the one that the node trained from before. It returns nil
+// if the model must be fetched whole.
 func (f *Fetcher) fetchByDiffs(ctx context.Context, t *choirv1.Task) []byte {
 	base := f.Cache.baseOf(t)
 	if len(base) != len(t.Model) {

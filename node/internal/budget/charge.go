@@ -33,7 +33,8 @@ func (t totals) begin(c charge) totals {
 
 func (t totals) pay(c charge) totals {
 	t = t.begin(c)
-	return totals{t.worstCase.Pay(c.days, c.price.worstCase, 1), t.honestPeers.Pay(c.days, c.price.honestPeers, 1)}
+	return totals{t.worstCase.Pay(c.days, c.price.worstCase, 1), t.honestPeers.Pay(c.days,
+		c.price.honestPeers, 1)}
 }
 
 // costs returns what a job costs once, and for each training. Without the owner's consent only the

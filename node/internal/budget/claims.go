@@ -131,8 +131,8 @@ func (k *Succession) handleReply(
 	})
 }
 
-// IsDefinitive reports whether the outcome of a call is the coordinators' answer to a claim, so that
-// asking another would not help.
+// IsDefinitive reports whether the outcome of a call is the coordinators' answer to a claim, so
+// that asking another would not help.
 func IsDefinitive(callErr error) bool {
 	return slices.Contains([]codes.Code{codes.OK, codes.Unimplemented, codes.NotFound,
 		codes.FailedPrecondition, codes.InvalidArgument}, status.Code(callErr))

@@ -18,7 +18,8 @@ func (b ledgerState) paidIn(j Job, days dp.Window) (entries, rounds int64) {
 			entered, trained = addCounts(entered, a.entered(j.Privacy.Window)), addCounts(trained, a.Days)
 		}
 	}
-	return entered.Most(days), max(trained.Most(days), b.Succession.Logged[j.Spec.Name].Days.Most(days))
+	return entered.Most(days), max(trained.Most(days),
+		b.Succession.Logged[j.Spec.Name].Days.Most(days))
 }
 
 // entered returns the days that have paid for the account's statistics. Older ledgers do not say,

@@ -141,7 +141,8 @@ func (b ledgerState) checkPayable(days dp.Window) error {
 // errEnteredElsewhere refuses to draw a job's noised statistics a second time.
 var errEnteredElsewhere = refusal.Public(reasons.EnteredElsewhere)
 
-// checkJoinable refuses a job whatever its days. A job with a window may still find days without a hold.
+// checkJoinable refuses a job whatever its days. A job with a window may still find days without a
+// hold.
 func (b ledgerState) checkJoinable(job string, entered bool, p fedavg.Privacy) error {
 	switch {
 	case p.Window > 0 && b.Succession.Successor == "":
@@ -171,12 +172,14 @@ func (l *Ledger) Change(edit func(*Snapshot) error) error {
 
 func (l *Ledger) snapshot(s ledgerState) Snapshot {
 	t := s.totals()
-	return Snapshot{Alone: t.worstCase, Honest: t.honestPeers, Jobs: s.Jobs, Unprotected: l.unprotected(),
-		Succession: s.Succession}
+	return Snapshot{Alone: t.worstCase, Honest: t.honestPeers, Jobs: s.Jobs,
+		Unprotected: l.unprotected(),
+		Succession:  s.Succession}
 }
 
 // ProtectsRows reports whether the node's rows were in a private job, here or before a restore.
 func (l *Ledger) ProtectsRows() bool {
 	s := l.current()
-	return len(s.Jobs)+len(s.Days.Daily) > 0 || s.Spent != dp.Price{} || s.Succession.HasProtectedRows()
+	return len(s.Jobs)+len(s.Days.Daily) > 0 || s.Spent != dp.Price{} ||
+		s.Succession.HasProtectedRows()
 }

@@ -20,7 +20,8 @@ const successionFile = "estate"
 // OpenLedger reads the ledger, or its spare. If both are lost, the ledger pays for nothing: a new
 // one would give the budget back. Call HoldIfLost next.
 func OpenLedger(dir string, box *seal.Box) (*Ledger, error) {
-	l := &Ledger{file: sealedfile.MirroredIn(dir, ledgerFile, box), successionCopy: sealedfile.MirroredIn(dir, successionFile, box)}
+	l := &Ledger{file: sealedfile.MirroredIn(dir, ledgerFile, box),
+		successionCopy: sealedfile.MirroredIn(dir, successionFile, box)}
 	l.write = l.file.WriteJSON
 	err := l.file.ReadJSON(&l.state)
 	if errors.Is(err, sealedfile.ErrLost) || !l.file.Exists() && l.successionCopy.Exists() {

@@ -68,8 +68,8 @@ type Hold struct {
 	Refused string `json:"refused,omitempty"` // why the last claim has not lifted it
 }
 
-// RefusalReason says why the rows of some days may pay nothing: to the owner, and to coordinators. Both
-// are empty if they may.
+// RefusalReason says why the rows of some days may pay nothing: to the owner, and to coordinators.
+// Both are empty if they may.
 func (e SuccessionState) RefusalReason(days dp.Window) (text string, public *reasons.Reason) {
 	if e.Successor != "" {
 		return fmt.Sprintf("this node has passed its privacy ledger to %s, and takes part in no "+
@@ -120,8 +120,8 @@ func withoutHold(holds []Hold, key []byte) []Hold {
 	return slices.DeleteFunc(slices.Clone(holds), func(h Hold) bool { return bytes.Equal(h.Key, key) })
 }
 
-// mergeMax makes the ledger at least as high as another state of the same rows. Rows that the two do
-// not share have paid only one of them, so the larger number bounds every row.
+// mergeMax makes the ledger at least as high as another state of the same rows. Rows that the two
+// do not share have paid only one of them, so the larger number bounds every row.
 func (b *Snapshot) mergeMax(to Snapshot) {
 	b.Alone, b.Honest = b.Alone.Max(to.Alone), b.Honest.Max(to.Honest)
 	jobs := map[string]JobAccount{}

@@ -38,7 +38,8 @@ func (k *Succession) Export() ([]byte, error) {
 
 // isProtected reports whether the node has a policy, or rows that were in a private job.
 func (k *Succession) isProtected(b Snapshot) bool {
-	return k.Policy || len(b.Jobs) > 0 || b.Alone.Most() != dp.Price{} || b.Succession.HasProtectedRows()
+	return k.Policy || len(b.Jobs) > 0 || b.Alone.Most() != dp.Price{} ||
+		b.Succession.HasProtectedRows()
 }
 
 // Retire ends the node's part in private jobs for ever, and returns its final ledger. A second

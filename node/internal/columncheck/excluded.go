@@ -37,7 +37,8 @@ func spanOf(s *schemas.Schema, column string) (p span) {
 func (p span) of(row schemas.Row) []float64 { return row[p.from:p.to] }
 
 func newExclusionCounter(table, job *schemas.Schema) *exclusionCounter {
-	l := &exclusionCounter{terms: schemas.NewTerms(table, job), converted: make(schemas.Row, job.Values())}
+	l := &exclusionCounter{terms: schemas.NewTerms(table, job), converted: make(schemas.Row,
+		job.Values())}
 	l.Columns = make([]review.ColumnCount, len(job.Columns))
 	for i, c := range job.Columns {
 		same := func(own schemas.Column) bool { return own.Name == c.Name && reflect.DeepEqual(own, c) }

@@ -7,7 +7,8 @@ import (
 	"choir.example/internal/eval/review"
 )
 
-// RangeCounter counts the values that statistics have not seen, or that their models cannot tell apart.
+// RangeCounter counts the values that statistics have not seen, or that their models cannot tell
+// apart.
 type RangeCounter struct {
 	counts *review.ColumnCounts
 	checks []rangeCheck

@@ -12,10 +12,12 @@ import (
 // minValues is the number of values from which statistics say what is usual.
 const minValues = 30
 
-// typicalMagnitudes returns for each column of numbers the median size in the federation. A few rows in
-// another unit spoil a mean and a deviation, and must not decide it. own are the statistics of the
-// node's own part, and may be nil.
-func typicalMagnitudes(stats, own *schemas.Statistics, noised bool) map[string]validate.TypicalRange {
+// typicalMagnitudes returns for each column of numbers the median size in the federation. A few
+// rows in another unit spoil a mean and a deviation, and must not decide it. own are the statistics
+// of the node's own part, and may be nil.
+func typicalMagnitudes(
+	stats, own *schemas.Statistics, noised bool,
+) map[string]validate.TypicalRange {
 	all, schema := map[string]validate.TypicalRange{}, stats.Schema()
 	for i := range schema.Columns {
 		c := &schema.Columns[i]
@@ -113,8 +115,8 @@ func (m moments) without(own moments, seen schemas.Seen) (rest moments, ok bool)
 // skew is the mean divided by the median, if the values are log-normal.
 func (m moments) skew() float64 { return math.Sqrt(max(1, m.squares*m.n/(m.sum*m.sum))) }
 
-// lowerBound returns a size that most values reach. It is 0 if they are so skewed that a minority in a
-// larger unit could have made the mean.
+// lowerBound returns a size that most values reach. It is 0 if they are so skewed that a minority
+// in a larger unit could have made the mean.
 func (m moments) lowerBound(c *schemas.Column) float64 {
 	if m.n < minValues || !(m.skew() <= math.Sqrt(3)) {
 		return 0
@@ -122,8 +124,8 @@ func (m moments) lowerBound(c *schemas.Column) float64 {
 	return untransformed(c, math.Abs(m.sum)/m.n) / (m.skew() * m.skew())
 }
 
-// upperBound returns a size that the median does not exceed by much. One stray number can cause any skew,
-// so only some of it counts. More does if the node's own mean is further above than a costly
+// upperBound returns a size that the median does not exceed by much. One stray number can cause any
+// skew, so only some of it counts. More does if the node's own mean is further above than a costly
 // shop's: the skew then comes from a second shop in its unit.
 func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) float64 {
 	mean, counted := math.Abs(m.sum)/m.n, 2.

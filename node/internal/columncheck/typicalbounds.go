@@ -24,7 +24,8 @@ type typicalBounds struct {
 func updateBounds(
 	before map[string]typicalBounds, stats, own *schemas.Statistics, noised bool,
 ) map[string]typicalBounds {
-	all, now, schema := map[string]typicalBounds{}, typicalMagnitudes(stats, own, noised), stats.Schema()
+	all, now, schema := map[string]typicalBounds{}, typicalMagnitudes(stats, own, noised),
+		stats.Schema()
 	for i := range schema.Columns {
 		c := &schema.Columns[i]
 		u, known := before[c.Name]
@@ -54,7 +55,8 @@ func updateBounds(
 	return all
 }
 
-// update follows new statistics. others is the size of the other nodes' numbers, 0 if it is unknown.
+// update follows new statistics. others is the size of the other nodes' numbers, 0 if it is
+// unknown.
 func (u *typicalBounds) update(to validate.TypicalRange, others float64) {
 	was := u.TypicalRange
 	if to.Min < was.Min {

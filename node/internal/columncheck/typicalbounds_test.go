@@ -25,7 +25,8 @@ type chain struct {
 func newChain(t *testing.T, c source, inputs string) *chain {
 	label := c
 	label.Name = "y"
-	ch := &chain{r: rand.New(rand.NewPCG(7, 7)), world: world{c, label}, rows: make([][]schemas.Row, 3)}
+	ch := &chain{r: rand.New(rand.NewPCG(7, 7)), world: world{c, label},
+		rows: make([][]schemas.Row, 3)}
 	ch.schema = ch.world.schema(inputs)
 	box := fedtest.Box(t, t.TempDir())
 	for range ch.rows {

@@ -1,9 +1,10 @@
-// Package columncheck compares a node's columns with what a job knows of them. It counts what the job's
-// schema leaves out and what lies beyond its statistics, and finds numbers in another unit than the
-// federation's.
+// Package columncheck compares a node's columns with what a job knows of them. It counts what the
+// job's schema leaves out and what lies beyond its statistics, and finds numbers in another unit
+// than the federation's.
 //
-// CountExcluded and RangeCounter make the counts that a review sums over all nodes. A Watch keeps the
-// findings about the node's own rows, for its owner. Nothing here changes what a job learns from.
+// CountExcluded and RangeCounter make the counts that a review sums over all nodes. A Watch keeps
+// the findings about the node's own rows, for its owner. Nothing here changes what a job learns
+// from.
 package columncheck
 
 import (
@@ -83,7 +84,8 @@ const (
 	idlePerScan = 100
 	// smallTableValues is the most values that a round or a status waits for.
 	smallTableValues = 200_000
-	// retentionAfterEnd is how long a job is followed after its end, while people look at what it made.
+	// retentionAfterEnd is how long a job is followed after its end, while people look at what it
+	// made.
 	retentionAfterEnd = 7 * 24 * time.Hour
 )
 
@@ -91,7 +93,8 @@ const (
 func Open(
 	dir string, box *seal.Box, tables *store.Tables, rowsProtected func() bool, log *slog.Logger,
 ) *Watch {
-	w := &Watch{tables: tables, rowsProtected: rowsProtected, log: log, file: sealedfile.In(dir, stateFile, box),
+	w := &Watch{tables: tables, rowsProtected: rowsProtected, log: log,
+		file: sealedfile.In(dir, stateFile, box),
 		sent: map[string][]int64{}}
 	err := w.file.ReadJSON(&w.jobs)
 	for _, j := range w.jobs {
@@ -104,13 +107,15 @@ func Open(
 			"error", err)
 		w.jobs = nil
 		if errors.Is(err, seal.ErrSealed) && os.Remove(w.file.Path) == nil {
-			sealedfile.RecordRepair(dir, stateFile, "removed; the node compares its columns in the next round")
+			sealedfile.RecordRepair(dir, stateFile,
+				"removed; the node compares its columns in the next round")
 		}
 	}
 	return w
 }
 
-// RecordSums takes the node's sums of a statistics round, so that it can tell its rows from the others.
+// RecordSums takes the node's sums of a statistics round, so that it can tell its rows from the
+// others.
 func (w *Watch) RecordSums(job string, sums []int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -274,7 +279,8 @@ func (w *Watch) refresh(ctx context.Context, j *trackedJob) {
 	}
 }
 
-// delayAfterScan is 0 for a table that is read in a moment, so that its status is always up to date.
+// delayAfterScan is 0 for a table that is read in a moment, so that its status is always up to
+// date.
 func delayAfterScan(read time.Duration) time.Duration {
 	return idlePerScan * max(read-100*time.Millisecond, 0)
 }

@@ -256,9 +256,10 @@ func TestLeftOut(t *testing.T) {
 	storetest.Import(t, table, store.Held, head+"none,b,,999\n")
 	w := Open(t.TempDir(), fedtest.Box(t, t.TempDir()), tables, nil, slog.New(slog.DiscardHandler))
 	w.Follow(t.Context(), Job{Name: "sold", Schema: job}, nil)
-	want := []Findings{{Job: "sold", Table: "sales", Rows: 5, LeftOutRows: 2, LeftOut: []schemafit.Column{
-		{Name: "offer", Values: 1}, {Name: "shop", Rows: 1}, {Name: "seen", Values: 1},
-		{Name: "sold", Rows: 2}}}}
+	want := []Findings{{Job: "sold", Table: "sales", Rows: 5, LeftOutRows: 2,
+		LeftOut: []schemafit.Column{
+			{Name: "offer", Values: 1}, {Name: "shop", Rows: 1}, {Name: "seen", Values: 1},
+			{Name: "sold", Rows: 2}}}}
 	if got := w.Findings(t.Context()); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}

@@ -48,7 +48,8 @@ const maxColumns = 128
 func Watched(s *schemas.Schema) (all []int) {
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		plain := slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Boolean, schemas.Category, schemas.ID}, c.Kind)
+		plain := slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Boolean, schemas.Category,
+			schemas.ID}, c.Kind)
 		if plain && c.Feature() && c.Part == "" && s.Image == nil && len(all) < maxColumns {
 			all = append(all, i)
 		}

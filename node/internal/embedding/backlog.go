@@ -97,8 +97,9 @@ func Remaining(table *store.Store, schema *schemas.Schema) (rows int) {
 // ErrBacklogTooLong says that a backlog would take too long.
 var ErrBacklogTooLong = errors.New("too many texts are not encoded yet")
 
-// Finish encodes what a schema needs of a table. It returns ErrBacklogTooLong as soon as its pace shows that
-// this takes longer than timeout, unless only a SmallBacklog is left. What it has done stays.
+// Finish encodes what a schema needs of a table. It returns ErrBacklogTooLong as soon as its pace
+// shows that this takes longer than timeout, unless only a SmallBacklog is left. What it has done
+// stays.
 func (w *Worker) Finish(
 	ctx context.Context, table *store.Store, schema *schemas.Schema, timeout time.Duration,
 ) error {

@@ -45,7 +45,8 @@ func (k *Cache) Run(ctx context.Context) {
 func (k *Cache) verifyIfDue(e *entry) {
 	k.mu.Lock()
 	first := e.verified == nil
-	due := e.present && len(k.owners(e.digest)) > 0 && (first || k.Now().Sub(e.checked) >= verifyInterval)
+	due := e.present && len(k.owners(e.digest)) > 0 &&
+		(first || k.Now().Sub(e.checked) >= verifyInterval)
 	k.mu.Unlock()
 	if !due {
 		return

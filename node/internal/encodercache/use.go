@@ -19,7 +19,8 @@ import (
 )
 
 // ErrMissing says that an encoder's file is not here. If it is wanted, it is on its way.
-var ErrMissing = usererr.WithKind(errors.New("the node does not have the encoder yet"), fs.ErrNotExist)
+var ErrMissing = usererr.WithKind(errors.New("the node does not have the encoder yet"),
+	fs.ErrNotExist)
 
 // mapping is an open encoder. Cache.mu guards users.
 type mapping struct {
@@ -66,8 +67,8 @@ func (k *Cache) Check(digest string) error {
 	return err
 }
 
-// EncodeRows replaces the texts in the rows of a prediction by their vectors, and returns how many texts
-// were cut. It waits for no download, and for no other work.
+// EncodeRows replaces the texts in the rows of a prediction by their vectors, and returns how many
+// texts were cut. It waits for no download, and for no other work.
 func (k *Cache) EncodeRows(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
 	set := vectors.Set{}
 	for _, digest := range Digests(s) {

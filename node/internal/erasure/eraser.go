@@ -231,7 +231,8 @@ func (r *Eraser) Start(ctx context.Context) (stop func()) {
 		for pause.For(ctx, clockCheckInterval) == nil {
 			ran := time.Since(swept)
 			stepped := (r.Now().Sub(sweptAtNodeTime) - ran).Abs() > clockCheckInterval
-			if ran >= maxSweepDelay || (ran >= sweepInterval || stepped) && !r.Busy() && r.delays.Load() == 0 {
+			if ran >= maxSweepDelay || (ran >= sweepInterval || stepped) && !r.Busy() &&
+				r.delays.Load() == 0 {
 				sweep()
 			}
 		}

@@ -8,9 +8,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// AddAffectedModels fills in those releases and jobs that have a round behind them which read a table
-// after an owner's rows came into it. sent says when the node sent a round's update. Where the
-// table or the time is not known, it names a model rather than miss one.
+// AddAffectedModels fills in those releases and jobs that have a round behind them which read a
+// table after an owner's rows came into it. sent says when the node sent a round's update. Where
+// the table or the time is not known, it names a model rather than miss one.
 func AddAffectedModels(
 	o *store.Owned, all *choirv1.LearntReply, sent func(job string, round uint64) (time.Time, bool),
 ) {

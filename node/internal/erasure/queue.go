@@ -135,9 +135,11 @@ func (q *Queue) change(edit func(b *queueState) error) error {
 	return nil
 }
 
-// Enqueue is the handler of verified erasure orders. It reads no row, so that the node's next call to
-// a coordinator comes at the same time whatever it holds.
-func (q *Queue) Enqueue(_ context.Context, o *audit.Order, secret []byte) (outcome string, _ error) {
+// Enqueue is the handler of verified erasure orders. It reads no row, so that the node's next call
+// to a coordinator comes at the same time whatever it holds.
+func (q *Queue) Enqueue(
+	_ context.Context, o *audit.Order, secret []byte,
+) (outcome string, _ error) {
 	id, unreadable := ownerid.Unpack(secret)
 	err := q.change(func(b *queueState) error {
 		i := slices.IndexFunc(b.Answers, func(a signedOutcome) bool { return a.Number == o.Number })

@@ -84,7 +84,8 @@ func (b *queueState) schedule(cfg Config, now time.Duration) map[uint64]time.Dur
 func (b *queueState) load(file sealedfile.Mirrored) error {
 	err := file.ReadJSON(b)
 	if errors.Is(err, sealedfile.ErrLost) {
-		sealedfile.RecordRepair(file.Dir, file.Name, "the waiting erasures are fetched again, and wait anew")
+		sealedfile.RecordRepair(file.Dir, file.Name,
+			"the waiting erasures are fetched again, and wait anew")
 		err = file.Remove()
 	}
 	if err != nil {

@@ -42,13 +42,14 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 }
 
 // Arrivals calls do with the training and validation rows that came after a mark and before a time:
-// all, or the newest if there are more than maxRows. A row that replaces another is not new. has is as
-// in Validation.
+// all, or the newest if there are more than maxRows. A row that replaces another is not new. has is
+// as in Validation.
 func (r *Reader) Arrivals(
 	after Mark, before time.Time, maxRows int, do func(rows []schemas.Row, has [][]int32) error,
 ) error {
-	f := filter{part: trainAndValidation, from: earliest, first: after.Arrived, firstPosition: after.Place + 1,
-		until: before.Unix() - 1}
+	f := filter{part: trainAndValidation, from: earliest, first: after.Arrived,
+		firstPosition: after.Place + 1,
+		until:         before.Unix() - 1}
 	s, err := r.newest(f, maxRows)
 	if err != nil || s.n == 0 {
 		return err
@@ -56,17 +57,19 @@ func (r *Reader) Arrivals(
 	return s.each(true, do)
 }
 
-// OrderCache is what readers have learnt of the order of a table's blocks. It holds no values. The zero
-// value is empty.
+// OrderCache is what readers have learnt of the order of a table's blocks. It holds no values. The
+// zero value is empty.
 type OrderCache struct {
 	table *store.Store
 	from  *store.Snapshot // closed; its Err tells whether rows have gone since
 	order *timeOrder
 }
 
-// Incremental is Background for a caller that comes back. The reader keeps in a layout what it learns, so the
-// next one reads only the blocks that have changed.
-func (p *Pool) Incremental(table *store.Store, schema *schemas.Schema, l *OrderCache) (*Reader, error) {
+// Incremental is Background for a caller that comes back. The reader keeps in a layout what it
+// learns, so the next one reads only the blocks that have changed.
+func (p *Pool) Incremental(
+	table *store.Store, schema *schemas.Schema, l *OrderCache,
+) (*Reader, error) {
 	r, err := p.Background(table, schema)
 	if err != nil {
 		return nil, err

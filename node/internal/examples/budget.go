@@ -90,7 +90,8 @@ type MemoryError struct {
 
 func (e *MemoryError) Error() string { return e.text }
 
-// memoryError returns the error for something that needs so many bytes, and would fit a budget of enough.
+// memoryError returns the error for something that needs so many bytes, and would fit a budget of
+// enough.
 func (b Budget) memoryError(what string, need, enough int64, otherwise string) *MemoryError {
 	if !b.Explicit {
 		return &MemoryError{text: fmt.Sprintf("%s: about %s, too much for this machine; %s", what,
@@ -137,7 +138,8 @@ func (b Budget) checkModel(bytes, held, served int64) error {
 }
 
 func formatShortage(enough, has int64) string {
-	return fmt.Sprintf("it needs about %s and has %s", memory.FormatSize(enough), memory.FormatSize(has))
+	return fmt.Sprintf("it needs about %s and has %s", memory.FormatSize(enough),
+		memory.FormatSize(has))
 }
 
 // HistoryRows is the number of a table's newest rows from which predictions know what customers

@@ -22,8 +22,8 @@ func (b Budget) Limit(schema *schemas.Schema, part store.Part) int {
 	return b.MaxRows
 }
 
-// DescribeLimits says which rows of a table the node leaves out, and what sets the limit. Predictions know
-// the histories of so many rows, or with 0 of all.
+// DescribeLimits says which rows of a table the node leaves out, and what sets the limit.
+// Predictions know the histories of so many rows, or with 0 of all.
 func (b Budget) DescribeLimits(table *store.Store, historyRows int) (cuts []string) {
 	sn := table.Snapshot()
 	defer sn.Close()

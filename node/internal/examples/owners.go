@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/platform/memory"
 )
 
-// ownerReader reads rows so that all rows of an owner are in one window, in their order. Histories and
-// clipping by user need that. A window has the owners whose hashes lie in a range, and costs a scan
-// of the table. If all rows fit, there is one window.
+// ownerReader reads rows so that all rows of an owner are in one window, in their order. Histories
+// and clipping by user need that. A window has the owners whose hashes lie in a range, and costs a
+// scan of the table. If all rows fit, there is one window.
 type ownerReader struct {
 	*rows
 	w           *window

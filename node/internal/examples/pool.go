@@ -89,8 +89,8 @@ func (p *Pool) Round(table *store.Store, schema *schemas.Schema) (*Reader, error
 	return r, nil
 }
 
-// Background is Round for the node's own comparisons. The reader has a smaller share of the budget, and
-// the pool keeps nothing of it.
+// Background is Round for the node's own comparisons. The reader has a smaller share of the budget,
+// and the pool keeps nothing of it.
 func (p *Pool) Background(table *store.Store, schema *schemas.Schema) (*Reader, error) {
 	return p.reader(table, schema, p.forRows()/4)
 }
@@ -118,7 +118,8 @@ func (r *Reader) reserve(stay, passing int64) {
 // cacheFor returns what is kept for the reader's rows with these statistics.
 func (r *Reader) cacheFor(stats *schemas.Statistics) *tableCache {
 	key := string(r.digest[:]) + string(stats.Encode()) +
-		fmt.Sprint(r.limits, r.minRows, r.train, r.eval, r.arrived, r.second.digest, r.excludeTrained, r.coarse)
+		fmt.Sprint(r.limits, r.minRows, r.train, r.eval, r.arrived, r.second.digest, r.excludeTrained,
+			r.coarse)
 	k, revision := r.cache, r.snapshot.Revision()
 	if key == k.key && revision == k.revision {
 		return k

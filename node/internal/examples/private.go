@@ -10,9 +10,9 @@ import (
 // Private has the rows of a private job. Their number and size decide only how they are read, and
 // never whether: nothing here fails for lack of memory, and no limit of rows applies.
 //
-// A user counts with the first MaxRowsPerUser rows. That number follows from the budget and the schema,
-// so what a user adds still depends on nobody else's rows. Rows that are read at once are no more,
-// so the rule holds for them, too.
+// A user counts with the first MaxRowsPerUser rows. That number follows from the budget and the
+// schema, so what a user adds still depends on nobody else's rows. Rows that are read at once are
+// no more, so the rule holds for them, too.
 type Private struct {
 	*rows
 	privacy    fedavg.Privacy
@@ -70,7 +70,8 @@ func (p *Private) Enter(rng protect.RandSource) (protect.NoisedStats, error) {
 	if p.privacy.User != "" {
 		err = eachUserWindow(p.users(1), sums.Add)
 	} else {
-		err = p.inOrder(p.rowsThatFit(p.scanBytes()), func(rows []schemas.Row) error { sums.Add(rows); return nil })
+		err = p.inOrder(p.rowsThatFit(p.scanBytes()),
+			func(rows []schemas.Row) error { sums.Add(rows); return nil })
 	}
 	if err != nil {
 		return protect.NoisedStats{}, err
@@ -83,7 +84,8 @@ func (p *Private) Count(round uint64, rng protect.RandSource) (_ protect.NoisedS
 	units := p.n
 	if user := p.privacy.User; user != "" {
 		units = 0
-		err = eachUserWindow(p.users(1), func(rows []schemas.Row) { units += len(p.schema.Users(rows, user)) })
+		err = eachUserWindow(p.users(1),
+			func(rows []schemas.Row) { units += len(p.schema.Users(rows, user)) })
 	}
 	return protect.NoisedCount(p.privacy, units, round, rng), err
 }

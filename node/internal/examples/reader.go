@@ -108,7 +108,9 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 }
 
 // Intersect makes two readers of a snapshot use only the rows that both of their schemas keep.
-func (r *Reader) Intersect(other *Reader) { r.second, other.second = other.conversion, r.conversion }
+func (r *Reader) Intersect(other *Reader) {
+	r.second, other.second = other.conversion, r.conversion
+}
 
 // Close ends the snapshot.
 func (r *Reader) Close() { r.snapshot.Close() }

@@ -77,7 +77,8 @@ const maxSelections = 16
 
 // rowsOf returns the rows of a part in a window: all, or the newest if there are more than maxRows.
 func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, error) {
-	c := selectionKey{r.digest, r.second.digest, 0, part, w, max(r.minRows[part], 1), maxRows, r.excludeTrained, r.coarse}
+	c := selectionKey{r.digest, r.second.digest, 0, part, w, max(r.minRows[part], 1), maxRows,
+		r.excludeTrained, r.coarse}
 	if part == store.Validation {
 		c.first = r.arrived
 	}

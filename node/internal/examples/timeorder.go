@@ -44,8 +44,8 @@ type span struct {
 	estimated      bool  // some are those of earlier rows
 }
 
-// timeOrder is what a node knows about the order of a table's rows in time. It has nothing for single
-// rows, and a change of the table costs only a read of the changed blocks.
+// timeOrder is what a node knows about the order of a table's rows in time. It has nothing for
+// single rows, and a change of the table costs only a read of the changed blocks.
 type timeOrder struct {
 	column     string // with the times; empty if there is none
 	offset     int    // of that column in a row
@@ -95,7 +95,8 @@ func (o *timeOrder) follow(sn *store.Snapshot) {
 			delete(o.starts, key)
 		}
 	}
-	*o = timeOrder{column, place, sn.Revision(), blocks, spans, o.starts, map[selectionKey]*selection{},
+	*o = timeOrder{column, place, sn.Revision(), blocks, spans, o.starts,
+		map[selectionKey]*selection{},
 		horizon, map[int]int64{}}
 }
 
@@ -164,7 +165,8 @@ func (r *Reader) stampOf(block int, rows *store.Batch, i int) stamp {
 	}
 	t := schemas.StoredTime(rows.Row(i)[o.offset])
 	own := t.Unix()
-	ahead := own > m.Arrived+day && m.Arrived >= minPlausibleTime || own > o.horizon+day && o.horizon > 0
+	ahead := own > m.Arrived+day && m.Arrived >= minPlausibleTime || own > o.horizon+day &&
+		o.horizon > 0
 	if !t.IsZero() && max(own, -own) > 366*day && !ahead {
 		s.time = own
 	}

@@ -75,10 +75,11 @@ func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 	return block, err
 }
 
-// HasLargeBacklog reports whether more than a small backlog of the table's texts lacks the vectors that
-// a schema needs.
+// HasLargeBacklog reports whether more than a small backlog of the table's texts lacks the vectors
+// that a schema needs.
 func (r *Reader) HasLargeBacklog(schema *schemas.Schema) bool {
-	return len(encodedColumns(schema)) > 0 && embedding.Remaining(r.table, schema) > embedding.SmallBacklog
+	return len(encodedColumns(schema)) > 0 &&
+		embedding.Remaining(r.table, schema) > embedding.SmallBacklog
 }
 
 // Owners counts the owners of the training rows that a round uses, up to maxRows. A row without an

@@ -252,8 +252,8 @@ func (r *Reader) ByAge(do func(band int, inEvalWindow bool, c Chunk) error) erro
 	})
 }
 
-// EachInEvalWindow calls do with the training and validation rows of the judging window, some at a time and
-// without histories or vectors. They are valid during the call.
+// EachInEvalWindow calls do with the training and validation rows of the judging window, some at a
+// time and without histories or vectors. They are valid during the call.
 func (r *Reader) EachInEvalWindow(do func(rows []schemas.Row) error) error {
 	s, err := r.rowsOf(trainAndValidation, r.eval, allRows)
 	if err != nil {

@@ -51,8 +51,8 @@ func (id *Identity) CheckCertificate(chain [][]byte, now time.Time) error {
 	return nil
 }
 
-// renewalGracePeriod is how long an expired certificate can be renewed. After that the node needs a new
-// token.
+// renewalGracePeriod is how long an expired certificate can be renewed. After that the node needs a
+// new token.
 const renewalGracePeriod = 30 * 24 * time.Hour
 
 // NeedsReenrolment reports whether the certificate has expired for too long to be renewed.

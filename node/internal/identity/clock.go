@@ -107,7 +107,8 @@ func (c *Clock) CheckSkew(unixMS int64) {
 	}
 }
 
-// ExplainError doubts the clock if a certificate is not valid by it, and adds the time to the error.
+// ExplainError doubts the clock if a certificate is not valid by it, and adds the time to the
+// error.
 func (c *Clock) ExplainError(err error) error {
 	if c == nil || !errors.Is(err, seal.ErrExpired) {
 		return err

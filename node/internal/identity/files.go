@@ -23,8 +23,8 @@ func readReplaceable(f sealedfile.Mirrored, then string) (plain []byte, found bo
 	return plain, found, nil
 }
 
-// readTrustFile reads a file that says whom the node trusts. A lost one stays as it is, so that the node
-// knows of the loss at its next start, too.
+// readTrustFile reads a file that says whom the node trusts. A lost one stays as it is, so that the
+// node knows of the loss at its next start, too.
 func readTrustFile(f sealedfile.Mirrored) (plain []byte, found bool, lost, err error) {
 	plain, found, err = f.Read()
 	if errors.Is(err, sealedfile.ErrLost) {

@@ -20,8 +20,9 @@ import (
 // sums over one set of nodes. The node records that set before the first such sum can be opened.
 // It takes another only after a regrouping that the audit log proves.
 
-// metricsSumID identifies all sums of a job's figures under one of its groupings. Only its last 8 bytes
-// differ between groupings. Trees had fixed groups before there were any; those count as the first.
+// metricsSumID identifies all sums of a job's figures under one of its groupings. Only its last 8
+// bytes differ between groupings. Trees had fixed groups before there were any; those count as the
+// first.
 func metricsSumID(grouping uint64) [32]byte {
 	var w canon.Writer
 	w.String("all rounds")
@@ -70,7 +71,8 @@ func (all *Sessions) Grouping(ctx context.Context, t *choirv1.Task) (uint64, err
 		return t.Grouping, err
 	case t.Grouping <= 1:
 		return 1, nil
-	case slices.ContainsFunc(u.sums, func(s sumID) bool { return s.content == metricsSumID(t.Grouping) }):
+	case slices.ContainsFunc(u.sums,
+		func(s sumID) bool { return s.content == metricsSumID(t.Grouping) }):
 		return t.Grouping, nil
 	}
 	if err := all.checkRegrouping(ctx, t); err != nil {
@@ -128,7 +130,8 @@ func (s *session) ownSet(j groupState, w *Work) secagg.Set {
 	return j.set
 }
 
-// withRegroupHint advises a regrouping if that gives the node another set. It does not change weights.
+// withRegroupHint advises a regrouping if that gives the node another set. It does not change
+// weights.
 func withRegroupHint(err error, job string) error {
 	if errors.Is(err, errOtherSet) || errors.Is(err, secagg.ErrDemand) {
 		return fmt.Errorf("%w; an operator can run choir job regroup %s", err, job)

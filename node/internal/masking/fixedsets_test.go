@@ -37,14 +37,17 @@ func TestGuardANodeRemembersItsSet(t *testing.T) {
 	for run := range 2 * maxSums {
 		u = u.with(sumID{content: [32]byte{1, byte(run), byte(run >> 8)}})
 	}
-	if u.allows(9, sumID{metricsSumID(1), other}) == nil || r.pinSet("j", sumID{metricsSumID(1), other}) == nil {
+	if u.allows(9, sumID{metricsSumID(1), other}) == nil ||
+		r.pinSet("j", sumID{metricsSumID(1), other}) == nil {
 		t.Error("it takes another set")
 	}
-	if err := errors.Join(u.allows(9, sumID{metricsSumID(1), own}), r.pinSet("j", sumID{metricsSumID(70), other}),
+	if err := errors.Join(u.allows(9, sumID{metricsSumID(1), own}),
+		r.pinSet("j", sumID{metricsSumID(70), other}),
 		r.pinSet("k", sumID{metricsSumID(70), other})); err != nil {
 		t.Error(err)
 	}
-	if r.pinSet("j", sumID{metricsSumID(70), own}) == nil || r.pinSet("k", sumID{metricsSumID(1), own}) == nil {
+	if r.pinSet("j", sumID{metricsSumID(70), own}) == nil ||
+		r.pinSet("k", sumID{metricsSumID(1), own}) == nil {
 		t.Error("it takes a second set after one regrouping")
 	}
 }

@@ -17,8 +17,8 @@ import (
 // setupTTL is how long a setup that has its group waits for its task.
 const setupTTL = 10 * time.Minute
 
-// nextSetup takes the steps keys and shares of a job's next round, beside the session of the present
-// one. Its secrets stay in its goroutine, which hands them to one session or erases them.
+// nextSetup takes the steps keys and shares of a job's next round, beside the session of the
+// present one. Its secrets stay in its goroutine, which hands them to one session or erases them.
 type nextSetup struct {
 	key   *choirv1.RoundKey // of the attempt that it prepares
 	work  [32]byte          // over which it signs its keys

@@ -137,8 +137,8 @@ type unmaskHistory struct {
 	sums  []sumID  // oldest first
 }
 
-// RepeatedSumError refuses a round that would give coordinators a second sum to subtract from a first.
-// Coordinators may hear its text.
+// RepeatedSumError refuses a round that would give coordinators a second sum to subtract from a
+// first. Coordinators may hear its text.
 type RepeatedSumError struct{ text string }
 
 func (e *RepeatedSumError) Error() string { return e.text }
@@ -176,8 +176,8 @@ func (r *Records) check(job string, round uint64) error {
 	return u.allows(round, sumID{})
 }
 
-// HasEvaluated reports whether the last round that the node helped to unmask began with this model, and
-// so had the node's evaluation of it.
+// HasEvaluated reports whether the last round that the node helped to unmask began with this model,
+// and so had the node's evaluation of it.
 func (r *Records) HasEvaluated(job string, model []byte) bool {
 	u, err := r.history(job)
 	return err != nil || len(model) > 0 && bytes.Equal(u.model, model)

@@ -15,8 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// unmaskReply is all that a node keeps of a round once it has confirmed the survivors. It has one share
-// for each sharer, so no restart can make the node give the other.
+// unmaskReply is all that a node keeps of a round once it has confirmed the survivors. It has one
+// share for each sharer, so no restart can make the node give the other.
 type unmaskReply struct {
 	key      *choirv1.RoundKey
 	sum      sumID
@@ -67,7 +67,8 @@ func (a *unmaskReply) encode() []byte {
 
 func decodeReply(b []byte) (a *unmaskReply, err error) {
 	r := canon.NewReader(b)
-	a = &unmaskReply{key: &choirv1.RoundKey{Job: r.String(), Round: r.Uint(), Attempt: uint32(r.Uint())}}
+	a = &unmaskReply{key: &choirv1.RoundKey{Job: r.String(), Round: r.Uint(),
+		Attempt: uint32(r.Uint())}}
 	a.sum, a.model, a.to = readSum(r), r.Bytes(), make([]string, r.Len(1))
 	for i := range a.to {
 		a.to[i] = r.String()

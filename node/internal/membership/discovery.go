@@ -133,7 +133,9 @@ func (d *discovery) verify(replies []reply, f *searchResult) (more []string, don
 }
 
 // adoptRoster saves the end of a chain if its certificates are valid now.
-func (d *discovery) adoptRoster(next audit.Roster, from reply, replies []reply, f *searchResult) error {
+func (d *discovery) adoptRoster(
+	next audit.Roster, from reply, replies []reply, f *searchResult,
+) error {
 	at := from.now()
 	if now := d.id.Clock.Now(); d.id.Roster.Version() > 0 && now.After(at) {
 		at = now // a new roster may not turn the clock back to revive its own certificates
@@ -201,7 +203,8 @@ func (d *discovery) query(
 		handshake.Store(&t)
 		return err
 	}
-	conn, err := rpc.Dial(address, transport.DialWithin(timeoutFor(transport.InquiryDial), d.deps.Dial),
+	conn, err := rpc.Dial(address, transport.DialWithin(timeoutFor(transport.InquiryDial),
+		d.deps.Dial),
 		config)
 	if err != nil {
 		return t
@@ -220,8 +223,8 @@ func (d *discovery) query(
 	return t
 }
 
-// verifyHandshake checks a handshake at the time at which its certificates were made, because the node's own
-// time is in question. Before enrolment the token names the root.
+// verifyHandshake checks a handshake at the time at which its certificates were made, because the
+// node's own time is in question. Before enrolment the token names the root.
 func (d *discovery) verifyHandshake(cs tls.ConnectionState) (reply, error) {
 	t := reply{peerCerts: cs.PeerCertificates}
 	made := func() time.Time { return identity.NewestStart(t.peerCerts) }
@@ -249,7 +252,8 @@ func majorityTime(r audit.Roster, replies []reply) (time.Time, error) {
 			timeByName[t.who.Name] = now
 		}
 	}
-	times, majority := slices.SortedFunc(maps.Values(timeByName), time.Time.Compare), len(r.Coordinators)/2+1
+	times, majority := slices.SortedFunc(maps.Values(timeByName), time.Time.Compare),
+		len(r.Coordinators)/2+1
 	for ; len(times) >= majority; times = times[1:] {
 		if identity.ClocksAgree(times[0], times[majority-1]) {
 			return times[majority/2], nil

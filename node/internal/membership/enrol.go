@@ -158,8 +158,8 @@ func isRefusal(err error) bool {
 		errors.Is(err, seal.ErrUnfitToken)
 }
 
-// isUnavailable reports whether a coordinator could not be reached, or cannot answer yet. A server with
-// a wrong certificate is not absent.
+// isUnavailable reports whether a coordinator could not be reached, or cannot answer yet. A server
+// with a wrong certificate is not absent.
 func isUnavailable(err error) bool {
 	if u, ok := errors.AsType[*rpc.NoResponseError](err); ok {
 		return u.Unwrap() == nil || errors.Is(u, rpc.ErrClosed)

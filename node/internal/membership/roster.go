@@ -111,8 +111,8 @@ func (m *Member) rosterChanged(was uint64) {
 	m.resetConnections()
 }
 
-// resetConnections closes all connections, which were verified by another roster or time, and ends the
-// pauses after calls that may have failed for that reason.
+// resetConnections closes all connections, which were verified by another roster or time, and ends
+// the pauses after calls that may have failed for that reason.
 func (m *Member) resetConnections() {
 	m.client.Reset()
 	m.searches, m.renewal.pace = transport.Backoff{}, transport.Backoff{}

@@ -17,7 +17,8 @@ func Model(t testing.TB, name string, seed uint64) *model.Model {
 // ModelOf returns a model of a schema like the toy schema, with parameters from a seed.
 func ModelOf(t testing.TB, schema *schemas.Schema, name string, seed uint64) *model.Model {
 	t.Helper()
-	rows := []schemas.Row{{20, 100, 0, 1, 1}, {40, 5000, 1, 0, 0}, {60, 900, 2, 1, 1}, {33, 70, 0, 0, 0}}
+	rows := []schemas.Row{{20, 100, 0, 1, 1}, {40, 5000, 1, 0, 0}, {60, 900, 2, 1, 1},
+		{33, 70, 0, 0, 0}}
 	stats, err := schemas.NewStatistics(schema, schemas.Collect(schema, rows))
 	if err != nil {
 		t.Fatal(err)

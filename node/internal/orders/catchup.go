@@ -72,7 +72,8 @@ func (f *Follower) logIsComplete() bool {
 func (f *Follower) catchUp(ctx context.Context) {
 	f.mu.Lock()
 	lost := f.verified.lost
-	whole := f.behind && f.polled && !hasUnknownOrder(f.known(), f.announced) && (lost == nil || f.logIsComplete())
+	whole := f.behind && f.polled && !hasUnknownOrder(f.known(), f.announced) &&
+		(lost == nil || f.logIsComplete())
 	f.mu.Unlock()
 	if !whole {
 		return

@@ -131,8 +131,8 @@ func (f *Follower) Confirm(number uint64, outcome, gaps string) error {
 	return f.verified.save()
 }
 
-// signOutcome signs an outcome, with the entry's gaps if the coordinators can read them. f.mu must be
-// held.
+// signOutcome signs an outcome, with the entry's gaps if the coordinators can read them. f.mu must
+// be held.
 func (f *Follower) signOutcome(e *entry, outcome string) {
 	c := &audit.Confirmation{Node: f.Node, Order: e.Number, Outcome: outcome,
 		TimeMS: f.Now().UnixMilli()}

@@ -150,8 +150,8 @@ func (j *Journal) isComplete() bool {
 	return j.file != nil
 }
 
-// recordSending records an update before its first byte is sent. An update that is sent again keeps its
-// entry, even if it was counted.
+// recordSending records an update before its first byte is sent. An update that is sent again keeps
+// its entry, even if it was counted.
 func (j *Journal) recordSending(
 	t *choirv1.Task, update [32]byte, envelope int, now time.Time, p Protection,
 ) error {

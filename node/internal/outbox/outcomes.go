@@ -102,7 +102,8 @@ func (o *Outbox) spooled(name string) (*fedavg.Header, []byte, error) {
 		return &h, payload, nil
 	}
 	o.deps.Log.Error("spooled update is damaged and is removed", "file", name, "error", err)
-	sealedfile.RecordRepair(filepath.Dir(o.Spool.dir), "spool/"+name, "removed; its round may count without it")
+	sealedfile.RecordRepair(filepath.Dir(o.Spool.dir), "spool/"+name,
+		"removed; its round may count without it")
 	return nil, nil, o.Spool.remove(name)
 }
 

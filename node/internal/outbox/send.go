@@ -52,8 +52,8 @@ func (o *Outbox) Send(ctx context.Context, d Delivery) (*Ack, error) {
 	return o.uploadUntilAcked(ctx, h, u)
 }
 
-// ackGracePeriod is how long after a round's end the node continues to ask for an answer. Without one, it
-// keeps the payload and asks again later.
+// ackGracePeriod is how long after a round's end the node continues to ask for an answer. Without
+// one, it keeps the payload and asks again later.
 const ackGracePeriod = time.Minute
 
 // settle asks for the outcome of a payload that was sent before a restart. It does not send the

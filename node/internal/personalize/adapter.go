@@ -1,5 +1,5 @@
-// Package personalize keeps a personal model for each release that a node serves. It trains one in the
-// background after a release and as the rows change, saves it, and gives it up when rows are
+// Package personalize keeps a personal model for each release that a node serves. It trains one in
+// the background after a release and as the rows change, saves it, and gives it up when rows are
 // erased.
 //
 //	a := adapt.New(cfg, deps)

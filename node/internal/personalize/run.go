@@ -79,7 +79,8 @@ func storedRows(rows *store.Snapshot) int {
 // errYielded ends a training when a round or a release needs its memory, or the node rests.
 var errYielded = errors.New("other work needs the memory, or the node rests")
 
-// retrain trains the personal model of a release and serves it, unless something has come in between.
+// retrain trains the personal model of a release and serves it, unless something has come in
+// between.
 func (a *Adapter) retrain(ctx context.Context, used inference.ModelInUse, release *model.Model) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)

@@ -94,7 +94,8 @@ func (p Rules) Check() error {
 			" is %.40q, want example, or none without epsilon and user", p.Protect)
 	}
 	return cmp.Or(setting.CheckRange("policy.epsilon", p.Epsilon, 0, 1000),
-		setting.CheckRange("policy.delta", p.DeltaOrDefault(), 1e-12, mechanism.MaxDelta), p.checkUpdates())
+		setting.CheckRange("policy.delta", p.DeltaOrDefault(), 1e-12,
+			mechanism.MaxDelta), p.checkUpdates())
 }
 
 // Forbidden returns a refusal by the policy. It says nothing about rows, so coordinators hear it.

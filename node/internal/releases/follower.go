@@ -91,8 +91,8 @@ func (f *Follower) HandlePollReply(named map[string]uint64, reply *choirv1.PollR
 	f.trackCanaries(reply.Canaries)
 }
 
-// OnChange has cancel called when the next poll would say something else about releases. It replaces
-// the function before.
+// OnChange has cancel called when the next poll would say something else about releases. It
+// replaces the function before.
 func (f *Follower) OnChange(cancel func()) { f.offers.onChange(cancel) }
 
 // HasQueued reports whether a release is about to be taken.

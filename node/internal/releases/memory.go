@@ -51,8 +51,8 @@ func estimateSize(rel *audit.Released, v *audit.Variant) size {
 
 func (f *Follower) pool() *examples.Pool { return f.Evaluator.Examples }
 
-// memoryNeeded returns the memory of all models while a release of one loads. With successor it also has
-// room for the release after that, which will load beside it.
+// memoryNeeded returns the memory of all models while a release of one loads. With successor it
+// also has room for the release after that, which will load beside it.
 func (f *Follower) memoryNeeded(model string, s size, successor bool) int64 {
 	own, others := f.pool().Served(model)
 	if successor {
@@ -109,7 +109,8 @@ func (f *Follower) shortage(rel *audit.Released, wanted *audit.Variant) *example
 	if _, others := f.pool().Served(rel.Model); others > 0 {
 		what += " and for the other models"
 	}
-	return f.pool().Budget().ModelMemoryError(what, f.memoryNeeded(rel.Model, s, true), "release a smaller model")
+	return f.pool().Budget().ModelMemoryError(what, f.memoryNeeded(rel.Model, s, true),
+		"release a smaller model")
 }
 
 // memoryShortage says what the node lacks memory for.
@@ -247,8 +248,9 @@ func (f *Follower) isHidden(name string) bool {
 	return hidden
 }
 
-// retryFallbacks looks again at the releases that are in use in a smaller variant for lack of memory,
-// except for one model's. To ask for a release tells that it is in use, so hidden ones stay.
+// retryFallbacks looks again at the releases that are in use in a smaller variant for lack of
+// memory, except for one model's. To ask for a release tells that it is in use, so hidden ones
+// stay.
 func (f *Follower) retryFallbacks(except string) {
 	for _, m := range f.Server.InUse() {
 		if m.Name != except && f.isFallback(m.Variant) && !f.isHidden(m.Name) {

@@ -65,8 +65,8 @@ func (o *offers) onChange(f func()) {
 	o.cancelPoll = f
 }
 
-// update queues the releases in the reply to a poll that named some versions. It forgets failed ones
-// that were withdrawn, and tries them again if the roster has changed.
+// update queues the releases in the reply to a poll that named some versions. It forgets failed
+// ones that were withdrawn, and tries them again if the roster has changed.
 func (o *offers) update(named map[string]uint64, reply *choirv1.PollReply, roster uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -16,7 +16,8 @@ import (
 // further release may come. So the node keeps its file, and compares it again when the rows have
 // changed. To fetch it again would tell of the refusal.
 
-// retryCheckInterval is how often a node looks whether its rows have changed since it refused a release.
+// retryCheckInterval is how often a node looks whether its rows have changed since it refused a
+// release.
 const retryCheckInterval = 10 * time.Minute
 
 // refusedPath is where the refused release of a model is kept, in the form of a saved one.

@@ -166,7 +166,8 @@ func (f *Follower) loadRelease(path string) error {
 		return err
 	}
 	if len(file) < 40 || blob.ID(file[40:]) != [32]byte(file[8:40]) {
-		sealedfile.RecordRepair(f.Dir, filepath.Base(path), "fetched again, as soon as a coordinator answers")
+		sealedfile.RecordRepair(f.Dir, filepath.Base(path),
+			"fetched again, as soon as a coordinator answers")
 		return errors.New("it is damaged")
 	}
 	s, err := sizeOf(file[40:])

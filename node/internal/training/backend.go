@@ -68,15 +68,21 @@ func (builtinBackend) check(_ *Trainer, job *Spec, schema *schemas.Schema) error
 	return nil
 }
 
-func (builtinBackend) withDeadline(ctx context.Context, _ *choirv1.Task) (context.Context, context.CancelFunc) {
+func (builtinBackend) withDeadline(
+	ctx context.Context, _ *choirv1.Task,
+) (context.Context, context.CancelFunc) {
 	return ctx, func() {}
 }
 
-func (builtinBackend) stage() choirv1.Stage                  { return choirv1.Stage_STAGE_COMPUTING }
+func (builtinBackend) stage() choirv1.Stage {
+	return choirv1.Stage_STAGE_COMPUTING
+}
 func (builtinBackend) trainMetrics() []trainermetrics.Metric { return nil }
 func (builtinBackend) close()                                {}
 
-func (builtinBackend) open(_ *Trainer, _ *choirv1.Task, _ *ParsedJob, m *model.Model) (runner, error) {
+func (builtinBackend) open(
+	_ *Trainer, _ *choirv1.Task, _ *ParsedJob, m *model.Model,
+) (runner, error) {
 	return builtinBackend{m}, capability.Check(family.Part(m.Network.Family()),
 		capability.Part{Name: "this job", Needs: capability.Native,
 			Alternative: "evaluate it in a job of its own"})
@@ -116,12 +122,16 @@ func (externalBackend) check(w *Trainer, job *Spec, schema *schemas.Schema) erro
 }
 
 // withDeadline leaves a little of the round, to tell the coordinators of a trainer that hangs.
-func (externalBackend) withDeadline(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc) {
+func (externalBackend) withDeadline(
+	ctx context.Context, t *choirv1.Task,
+) (context.Context, context.CancelFunc) {
 	left := time.Duration(min(cmp.Or(t.RemainingMs, maxRoundMs), maxRoundMs)) * time.Millisecond
 	return context.WithTimeout(ctx, left-left/20)
 }
 
-func (externalBackend) open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model) (runner, error) {
+func (externalBackend) open(
+	w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model,
+) (runner, error) {
 	if len(t.Candidates) > 0 && t.Job.Imported &&
 		family.Part(m.Network.Family()).Has(capability.Native) {
 		return builtinBackend{m}, nil // a variant of the trainer's model

@@ -59,7 +59,8 @@ func TestMaskedSumsAreEqualOrManyRowsApart(t *testing.T) {
 				}
 			}
 		}
-		for part, minRows := range map[string]int64{"training": 40, "validation": 10, "all": 50, "new": 50} {
+		for part, minRows := range map[string]int64{"training": 40, "validation": 10, "all": 50,
+			"new": 50} {
 			cuts[part][0] = true
 			sizes := slices.Sorted(maps.Keys(cuts[part]))
 			for i := 1; i < len(sizes); i++ {

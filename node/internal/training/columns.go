@@ -23,8 +23,8 @@ func (w *Trainer) countColumns(s *ParsedJob, stats *schemas.Statistics) ([]int64
 	return counts.Integers(), err
 }
 
-// watchColumns has the node's columns compared with a job's statistics, which are nil before it has any.
-// Nothing that a task does or tells depends on the outcome.
+// watchColumns has the node's columns compared with a job's statistics, which are nil before it has
+// any. Nothing that a task does or tells depends on the outcome.
 func (w *Trainer) watchColumns(ctx context.Context, s *ParsedJob, stats *schemas.Statistics) {
 	if w.Columns != nil && s.Schema != nil {
 		w.Columns.Follow(ctx, columncheck.Job{Name: s.spec.Name, Model: s.spec.Model, Schema: s.Schema,

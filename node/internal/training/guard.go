@@ -88,8 +88,8 @@ func (plainGuard) publicDifference(w *Trainer, difference string) string {
 	return difference
 }
 
-// redactedDifference stands for a difference of schemas. A drafted schema's ranges and categories may come
-// from a single row, so only the owner of protected rows hears them.
+// redactedDifference stands for a difference of schemas. A drafted schema's ranges and categories
+// may come from a single row, so only the owner of protected rows hears them.
 const redactedDifference = "choir node status on its machine names the difference"
 
 func (plainGuard) compute(
@@ -112,12 +112,15 @@ func (plainGuard) compute(
 	})
 }
 
-func (plainGuard) settle(_ context.Context, _ *Trainer, _ *choirv1.Task, _ *ParsedJob, err error) error {
+func (plainGuard) settle(
+	_ context.Context, _ *Trainer, _ *choirv1.Task, _ *ParsedJob, err error,
+) error {
 	return err
 }
 
-// ProtectsRows reports whether the node's rows are protected, by its policy or since its first private
-// or masked job. Then no refusal or report may tell of them, whatever job or model it is about.
+// ProtectsRows reports whether the node's rows are protected, by its policy or since its first
+// private or masked job. Then no refusal or report may tell of them, whatever job or model it is
+// about.
 func (w *Trainer) ProtectsRows() bool {
 	return w.Policy.Protects() || w.Ledger.ProtectsRows() || w.Policy.Masks().On || w.Records.Any()
 }

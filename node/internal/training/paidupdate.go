@@ -26,8 +26,8 @@ func paidFor(t *choirv1.Task) string {
 	return tasks
 }
 
-// savePaidUpdate saves an update with the strategy's memory, or no update with the text of an error.
-// A share of the noise serves one sum only: in two, the peers' shares would average out.
+// savePaidUpdate saves an update with the strategy's memory, or no update with the text of an
+// error. A share of the noise serves one sum only: in two, the peers' shares would average out.
 func (w *Trainer) savePaidUpdate(t *choirv1.Task, s *ParsedJob, update, rest []byte) error {
 	if mechanism.SharesNoise(s.Privacy) {
 		return nil

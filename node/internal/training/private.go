@@ -21,9 +21,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// privateGuard is the guard of a job with differential privacy. It reads its rows by examples.Private
-// alone, and they reach the outside only through package protect. No refusal depends on them
-// other than by the noised count, so checkCount leaves that to admit.
+// privateGuard is the guard of a job with differential privacy. It reads its rows by
+// examples.Private alone, and they reach the outside only through package protect. No refusal
+// depends on them other than by the noised count, so checkCount leaves that to admit.
 type privateGuard struct{}
 
 func (privateGuard) checkCount(*Trainer, *Spec, *schemas.Schema) error { return nil }
@@ -59,7 +59,8 @@ func (w *Trainer) today() dp.Day {
 	return dp.DayOf(w.Now())
 }
 
-// maxWindowLagDays is how many days a task's window may end before today. A round lasts at most a week.
+// maxWindowLagDays is how many days a task's window may end before today. A round lasts at most a
+// week.
 const maxWindowLagDays = 8
 
 // checkDay refuses a window that is far from the node's time. Privacy does not rest on this, since

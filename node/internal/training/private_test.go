@@ -327,7 +327,8 @@ func TestUserOfGrownTable(t *testing.T) {
 	b.Rand, b.settings.Privacy.User = protect.Seeded(1, b.Name), "customer"
 	owned := nodetest.Schema(t)
 	owned.Columns = append(owned.Columns,
-		schemas.Column{Name: "customer", Kind: schemas.ID, Min: 1, Max: 1000, Owner: true, Required: true})
+		schemas.Column{Name: "customer", Kind: schemas.ID, Min: 1, Max: 1000, Owner: true,
+			Required: true})
 	owned = nodetest.ParseSchema(t, string(owned.Encode()))
 	b.ok(b.store.SetSchema(owned))
 	csv := "customer," + nodetest.Header

@@ -17,7 +17,8 @@ func TestTablesOnlyDeclinesJobsWithoutASchema(t *testing.T) {
 			t.Fatal(err)
 		}
 		w := &Trainer{Programs: p}
-		with, without := externalBackend{}.check(w, job, nodetest.Schema(t)), externalBackend{}.check(w, job, nil)
+		with, without := externalBackend{}.check(w, job, nodetest.Schema(t)), externalBackend{}.check(w,
+			job, nil)
 		if with != nil || (without != nil) != only || p.MayReadOwnData() == only {
 			t.Errorf("tables_only %v: with a schema %v, without %v", only, with, without)
 		}

@@ -72,8 +72,8 @@ func (of Requirements) OutdatedBy(t Task) bool {
 	return of.Job() == t.Key.GetJob() && !bytes.Equal(of.terms, t.Terms)
 }
 
-// UnfitReason tells coordinators why the node's present data, budget or policy do not suit a job. It
-// returns nil if they do. It changes nothing.
+// UnfitReason tells coordinators why the node's present data, budget or policy do not suit a job.
+// It returns nil if they do. It changes nothing.
 func (w *Trainer) UnfitReason(of Requirements) *choirv1.Unfit {
 	spent := w.checkBudget(of.job, w.today())
 	why, unfit := errors.AsType[*refusal.Error](cmp.Or(spent, w.checkExamples(of)))

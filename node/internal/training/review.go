@@ -18,9 +18,10 @@ import (
 
 // reviewer gathers a node's review while the candidates of an evaluation round pass, one at a time.
 type reviewer struct {
-	own        review.NodeReview
-	unit       *schemas.Statistics // of the first candidate
-	evalLosses [][]float32         // each model's losses in the judging window, if they will be compared
+	own  review.NodeReview
+	unit *schemas.Statistics // of the first candidate
+	// each model's losses in the judging window, if they will be compared
+	evalLosses [][]float32
 
 	comparer comparer
 }

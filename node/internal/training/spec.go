@@ -50,7 +50,8 @@ type Spec struct {
 }
 
 func readSpec(job *choirv1.JobSpec) *Spec {
-	s := &Spec{JobSpec: job, Declared: jobspec.Declare(job), guard: plainGuard{}, backend: builtinBackend{}}
+	s := &Spec{JobSpec: job, Declared: jobspec.Declare(job), guard: plainGuard{},
+		backend: builtinBackend{}}
 	if s.IsPrivate() {
 		s.guard = privateGuard{}
 	}

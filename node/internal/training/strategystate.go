@@ -80,8 +80,8 @@ func attemptFile(k *choirv1.RoundKey) string {
 // privatePrefix begins the state of a private job.
 const privatePrefix = "private "
 
-// runPrefix follows in the state of a run with a plan. Coordinators begin each such run without their
-// part of the state, so a node's part of another run would not match.
+// runPrefix follows in the state of a run with a plan. Coordinators begin each such run without
+// their part of the state, so a node's part of another run would not match.
 const runPrefix = "run "
 
 // statePrefixOf returns what the state of a job begins with.

@@ -86,8 +86,8 @@ func tooFewOwners(job *Spec, n int) error {
 		job.Name, minOwners, n), reasons.TooFewOwners, minOwners)
 }
 
-// withHashedRowsHint adds the cure to a refusal for too few rows, if the job's encoder leaves out rows
-// that have only hashes. Where rows are hidden, only the node's owner hears of those.
+// withHashedRowsHint adds the cure to a refusal for too few rows, if the job's encoder leaves out
+// rows that have only hashes. Where rows are hidden, only the node's owner hears of those.
 func (w *Trainer) withHashedRowsHint(job *Spec, schema *schemas.Schema, tooFew error) error {
 	why, refused := errors.AsType[*refusal.Error](tooFew)
 	if !refused || !vectors.NeedsEncoder(schema) {

@@ -86,7 +86,8 @@ func NodeSeed(t *choirv1.Task, node string) uint64 {
 	return seeds.Derive("choir/node/v1", t.Seed, node, t.Key.Round)
 }
 
-// prepareFromRows prepares training on the node's rows, and evaluates the model on the validation part.
+// prepareFromRows prepares training on the node's rows, and evaluates the model on the validation
+// part.
 func (w *Trainer) prepareFromRows(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, work *fedavg.Work,
 ) (before model.Evaluation, err error) {
@@ -101,8 +102,8 @@ func (w *Trainer) prepareFromRows(
 	return w.evaluateModel(ctx, t, s, m)
 }
 
-// evaluateModel evaluates a model on the validation part, or on the trainer's own data. The model stays
-// with the runner.
+// evaluateModel evaluates a model on the validation part, or on the trainer's own data. The model
+// stays with the runner.
 func (w *Trainer) evaluateModel(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model,
 ) (e model.Evaluation, err error) {
@@ -115,8 +116,8 @@ func (w *Trainer) evaluateModel(
 	return w.runValidation(ctx, t, s, m, nil)
 }
 
-// runValidation evaluates the model that the runner has on the validation part. If c is not nil, it gets the
-// model's answers.
+// runValidation evaluates the model that the runner has on the validation part. If c is not nil, it
+// gets the model's answers.
 func (w *Trainer) runValidation(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, c *comparer,
 ) (e model.Evaluation, err error) {
@@ -183,7 +184,9 @@ func (s *ParsedJob) checkArchitecture(id []byte, network *model.Network) error {
 }
 
 // fetchServerState fetches the server state that the strategy shares with nodes.
-func (w *Trainer) fetchServerState(ctx context.Context, t *choirv1.Task, s *ParsedJob) ([][]float32, error) {
+func (w *Trainer) fetchServerState(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob,
+) ([][]float32, error) {
 	needs := s.Strategy.Needs()
 	if needs.Shared == 0 {
 		return nil, nil
@@ -234,8 +237,8 @@ func (w *Trainer) evaluate(
 	return u, err
 }
 
-// evaluateCandidate evaluates a candidate, and reviews it if the task says so. The last of several may be
-// a served model of an older schema.
+// evaluateCandidate evaluates a candidate, and reviews it if the task says so. The last of several
+// may be a served model of an older schema.
 func (w *Trainer) evaluateCandidate(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, i int, r *reviewer,
 ) (e model.Evaluation, err error) {
@@ -263,8 +266,8 @@ func (w *Trainer) evaluateCandidate(
 	return w.evaluateModel(ctx, t, s, m)
 }
 
-// fetchModel fetches a model. If the model has a schema, it must be the job's, or if older is set one
-// that the job's rows suit.
+// fetchModel fetches a model. If the model has a schema, it must be the job's, or if older is set
+// one that the job's rows suit.
 func (w *Trainer) fetchModel(
 	ctx context.Context, id []byte, schema *schemas.Schema, older bool,
 ) (*model.Model, error) {

@@ -39,7 +39,8 @@ import (
 )
 
 // Trainer works on tasks with the node's own data. It keeps features and buffers between rounds.
-// Fill in the exported fields first. One goroutine at a time may call Check, Work and RequirementsOf.
+// Fill in the exported fields first. One goroutine at a time may call Check, Work and
+// RequirementsOf.
 type Trainer struct {
 	Name    string // of the node; its random seeds derive from the round's seed and this name
 	Key     ed25519.PublicKey
@@ -230,9 +231,9 @@ func (w *Trainer) computeOnce(
 // model worse. More would have small nodes judge by rows from long before a change.
 const minEvalRows = 5
 
-// applyWindows applies a task's windows. They hold the job's minimum_examples, which the table has. In a
-// private job, one row must not decide which others are read. Where rows are to stay hidden, no
-// choice of windows may pick single ones.
+// applyWindows applies a task's windows. They hold the job's minimum_examples, which the table has.
+// In a private job, one row must not decide which others are read. Where rows are to stay hidden,
+// no choice of windows may pick single ones.
 func (w *Trainer) applyWindows(t *choirv1.Task, s *ParsedJob) error {
 	train, evalWindow := review.WindowOf(t.TrainWindow), review.WindowOf(t.JudgeWindow)
 	if err := cmp.Or(train.Check(), evalWindow.Check()); err != nil {

@@ -35,8 +35,8 @@ func (w *Trainer) Weigh(
 	return round.SetPublicWeight(u, public, w.Policy.MaxShare > 0 && s.Schema != nil), nil
 }
 
-// countWeightRows counts the training rows of a masked task. It counts those outside its windows, too:
-// coordinators choose windows freely, so weights that followed them would count single rows.
+// countWeightRows counts the training rows of a masked task. It counts those outside its windows,
+// too: coordinators choose windows freely, so weights that followed them would count single rows.
 //
 // weight_cap alone limits neither tallies nor evaluations. So if the owner bounds the node's share,
 // a tally reads no more rows than the cap, and an evaluation the same part of the validation rows.

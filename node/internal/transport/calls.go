@@ -91,8 +91,8 @@ func (c *Client) ProveHead(
 	})
 }
 
-// ClaimSuccession asks one coordinator after the other, once each, until one accepts or refuses a claim.
-// isAnswer tells a refusal from a failed call.
+// ClaimSuccession asks one coordinator after the other, once each, until one accepts or refuses a
+// claim. isAnswer tells a refusal from a failed call.
 func (c *Client) ClaimSuccession(
 	ctx context.Context, req *choirv1.SucceedRequest, isAnswer func(error) bool,
 ) (reply *choirv1.SucceedReply, err error) {

@@ -95,7 +95,8 @@ func (c *Client) Leaf() *x509.Certificate {
 	return leaf
 }
 
-// SetCertificate uses a new certificate from now on. It closes the connections made with the old one.
+// SetCertificate uses a new certificate from now on. It closes the connections made with the old
+// one.
 func (c *Client) SetCertificate(chain [][]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// persistAfter is the time from which a transfer is worth keeping on disk, and how often a download is
-// written. On a fast line the disk sees nothing.
+// persistAfter is the time from which a transfer is worth keeping on disk, and how often a download
+// is written. On a fast line the disk sees nothing.
 const persistAfter = time.Second
 
 const (

@@ -62,8 +62,8 @@ func (p *Backoff) Postpone(first time.Duration, reached bool) time.Duration {
 	return pause
 }
 
-// AddTraffic puts the next inquiry off if the last ones were large, as with a long chain of rosters. It
-// waits a day at most.
+// AddTraffic puts the next inquiry off if the last ones were large, as with a long chain of
+// rosters. It waits a day at most.
 func (p *Backoff) AddTraffic(bytes int) {
 	now := time.Now()
 	if free := now.Add(-freeInquiryBytes * inquiryPausePerByte); p.paid.Before(free) {

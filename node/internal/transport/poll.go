@@ -115,8 +115,8 @@ func (c *Client) pollAt(
 	return reply, nil
 }
 
-// requestCompactTask tells a poll what its task need not bring, and what it may enclose. An idle node says
-// nothing of that: it would cost each poll, and the line may have changed.
+// requestCompactTask tells a poll what its task need not bring, and what it may enclose. An idle
+// node says nothing of that: it would cost each poll, and the line may have changed.
 func (c *Client) requestCompactTask(req *choirv1.PollRequest) {
 	req.Parts, req.Models, req.EncloseBytes = nil, nil, 0
 	switch {
@@ -162,8 +162,8 @@ func (c *Client) lastPoll(ctx context.Context, address string, req *choirv1.Poll
 	return err
 }
 
-// RecordTaskEnd records that a task has ended now, so that the next may come at any moment. Only the
-// polling goroutine may call it.
+// RecordTaskEnd records that a task has ended now, so that the next may come at any moment. Only
+// the polling goroutine may call it.
 func (c *Client) RecordTaskEnd() { c.lastTaskEnd = time.Now() }
 
 // Reset closes all connections, which were verified by another roster or time. It also ends the

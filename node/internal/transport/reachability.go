@@ -92,8 +92,8 @@ var errRevoked = fmt.Errorf("the federation has revoked this node for good; to t
 	"again, enrol under another name, with an empty directory and a new token: %w",
 	seal.ErrRevoked)
 
-// ErrEnrolmentLost says what to do if the node enrolled after the backup from which the federation was
-// restored.
+// ErrEnrolmentLost says what to do if the node enrolled after the backup from which the federation
+// was restored.
 var ErrEnrolmentLost = errors.New("the federation was restored from a backup that does not " +
 	"have this node; give it a new token with --join-file; it keeps its data")
 

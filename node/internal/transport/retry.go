@@ -70,9 +70,11 @@ func (c *Client) Jitter(d time.Duration) time.Duration {
 	return d/2 + time.Duration(draw%uint64(d+1))
 }
 
-// tryEach calls f for each coordinator until it succeeds, fails for good, or ctx ends. It returns the
-// last error.
-func (c *Client) tryEach(ctx context.Context, r *route, f func(context.Context, *link) error) error {
+// tryEach calls f for each coordinator until it succeeds, fails for good, or ctx ends. It returns
+// the last error.
+func (c *Client) tryEach(
+	ctx context.Context, r *route, f func(context.Context, *link) error,
+) error {
 	tried := map[string]bool{}
 	for address := c.next(r, tried); ; {
 		err := c.callAt(ctx, address, r, f)
@@ -106,8 +108,8 @@ func (c *Client) next(r *route, tried map[string]bool) string {
 	return append(left, "")[0]
 }
 
-// callAt calls f for one coordinator. It calls again if that says to wait, and if the connection was
-// cut, which says more about the line than about the coordinator.
+// callAt calls f for one coordinator. It calls again if that says to wait, and if the connection
+// was cut, which says more about the line than about the coordinator.
 func (c *Client) callAt(
 	ctx context.Context, address string, r *route, f func(context.Context, *link) error,
 ) error {

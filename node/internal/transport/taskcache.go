@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// taskCache is what the latest tasks have brought, so that the next need not bring it again. A restored
-// task is checked like any other. Both lists have the oldest first.
+// taskCache is what the latest tasks have brought, so that the next need not bring it again. A
+// restored task is checked like any other. Both lists have the oldest first.
 type taskCache struct {
 	parts  []part
 	models []jobModel

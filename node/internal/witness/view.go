@@ -103,10 +103,12 @@ func (v *view) recordFork(known, other audit.KeptHead) {
 	}
 }
 
-// justifyingRestore returns the restore in a reply if it lets the log start over: the root signed it, it lies
-// between the newest head and the next, and the next one continues its backup. A roster's version
-// alone would not do, since coordinators choose it.
-func (v *view) justifyingRestore(next audit.KeptHead, reply *choirv1.ProveHeadReply) *audit.Restored {
+// justifyingRestore returns the restore in a reply if it lets the log start over: the root signed
+// it, it lies between the newest head and the next, and the next one continues its backup. A
+// roster's version alone would not do, since coordinators choose it.
+func (v *view) justifyingRestore(
+	next audit.KeptHead, reply *choirv1.ProveHeadReply,
+) *audit.Restored {
 	record, _ := audit.Decode(reply.Restored) // most replies have none
 	r, ok := record.(*audit.Restored)
 	if !ok || r.Number <= v.restore() || r.Number > audit.RestoreBefore(next.Roster.Version) ||

@@ -32,8 +32,8 @@ import (
 // others, and holds no secret.
 const File = "heads"
 
-// refreshInterval is the least time between two requests for a newer head. Each costs about 1 kB and one
-// write.
+// refreshInterval is the least time between two requests for a newer head. Each costs about 1 kB
+// and one write.
 const refreshInterval = 10 * time.Minute
 
 // Witness follows the heads of the log. Fill in the exported fields, then call Open and Run. It is
@@ -190,7 +190,8 @@ func (w *Witness) Run(ctx context.Context) {
 		h, err := audit.DecodeHead(announced)
 		roster, ok := w.Roster()
 		present := audit.RestoreBefore(roster.Version)
-		if err != nil || !ok || sameHead(h, settled) || time.Since(asked) < refreshInterval && present == restore {
+		if err != nil || !ok || sameHead(h, settled) || time.Since(asked) < refreshInterval &&
+			present == restore {
 			continue
 		}
 		asked, restore = time.Now(), present

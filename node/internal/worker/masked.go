@@ -115,7 +115,9 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 }
 
 // prepareForSets prepares an update of a job that sums its figures over fixed sets.
-func (w *Worker) prepareForSets(t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work) {
+func (w *Worker) prepareForSets(
+	t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work,
+) {
 	r.SeparateEvaluations = !t.Spec.Declared.GroupsAreSets(t.Kind, t.Key.Round)
 	if len(u.Evaluations) > 0 {
 		work.Validates = u.Evaluations[0].Examples > 0
@@ -157,8 +159,8 @@ func (w *Worker) declineLost(keys ...*choirv1.RoundKey) {
 	}
 }
 
-// DeclineUnconfirmed declines the attempts in doubt once a poll has brought no task. A task of their own
-// job settles them, too.
+// DeclineUnconfirmed declines the attempts in doubt once a poll has brought no task. A task of
+// their own job settles them, too.
 func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 	w.unconfirmed = slices.DeleteFunc(w.unconfirmed, func(key *choirv1.RoundKey) bool {
 		if t == nil {
@@ -168,8 +170,9 @@ func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 	})
 }
 
-// UploadInBackground sends masked updates while the node works on a task, until ctx ends. The rounds
-// of other jobs then need not wait for that task. It reports whether it left answers to be fetched.
+// UploadInBackground sends masked updates while the node works on a task, until ctx ends. The
+// rounds of other jobs then need not wait for that task. It reports whether it left answers to be
+// fetched.
 func (w *Worker) UploadInBackground(ctx context.Context, task *choirv1.RoundKey) (sent bool) {
 	for t := w.Sessions.AwaitUpload(ctx); t != nil; t = w.Sessions.AwaitUpload(ctx) {
 		if proto.Equal(t.Key, task) {

@@ -18,8 +18,8 @@ import (
 // maxShared is how many shared errors the node's status lists.
 const maxShared = 8
 
-// ErrorSharing decides whether a failed trainer's last lines leave the node, and remembers those that
-// did. The zero value lets none leave.
+// ErrorSharing decides whether a failed trainer's last lines leave the node, and remembers those
+// that did. The zero value lets none leave.
 type ErrorSharing struct {
 	Share   bool        // the owner has set trainer.share_errors
 	Allowed func() bool // reports whether findings about rows may leave now

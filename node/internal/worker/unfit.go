@@ -84,7 +84,8 @@ func (w *Worker) UntilDataChange(
 			}
 			start := time.Now()
 			now := w.Unfit()
-			same = slices.EqualFunc(now, reported, func(a, b *choirv1.Unfit) bool { return proto.Equal(a, b) })
+			same = slices.EqualFunc(now, reported,
+				func(a, b *choirv1.Unfit) bool { return proto.Equal(a, b) })
 			if same {
 				_ = pause.For(ctx, max(recheckPause, recheckShare*time.Since(start))) // ctx ends the loop
 			}

@@ -47,7 +47,8 @@ func checkBackup(path string, file *os.File, hint string) error {
 	if n, err := file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read backup: %w", err)
 	} else if string(b[:n]) != begin {
-		return usererr.WithHint(fmt.Errorf("%s is not a backup: it is not encrypted with age", path), hint)
+		return usererr.WithHint(fmt.Errorf("%s is not a backup: it is not encrypted with age", path),
+			hint)
 	}
 	return nil
 }

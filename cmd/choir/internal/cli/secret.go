@@ -13,7 +13,8 @@ import (
 	"golang.org/x/term"
 )
 
-// MaxSecretBytes is the largest file of a secret. Tokens with many addresses and labels have a few KiB.
+// MaxSecretBytes is the largest file of a secret. Tokens with many addresses and labels have a few
+// KiB.
 const MaxSecretBytes = 64 << 10
 
 // ReadSecret reads a file that only its owner may read; "-" means standard input. what names the

@@ -66,8 +66,9 @@ func (f *Federation) Backup(ctx context.Context, unconfirmed bool) (*BackupStrea
 	s, err := f.openBackup(ctx, false)
 	if status.Code(err) == codes.Unavailable && isServerError(err) {
 		if !unconfirmed {
-			return nil, usererr.WithHint(rpc.RemoteError(err), "choir cluster status shows the coordinators' state; "+
-				"if their majority is lost, add --unconfirmed to save what one of them knows")
+			return nil, usererr.WithHint(rpc.RemoteError(err),
+				"choir cluster status shows the coordinators' state; "+
+					"if their majority is lost, add --unconfirmed to save what one of them knows")
 		}
 		s, err = f.openBackup(ctx, true)
 	}

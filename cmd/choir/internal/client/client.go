@@ -142,9 +142,9 @@ func (a *failoverConn) connect(
 	return conn, nil
 }
 
-// addressForAttempt returns the address to try in the i-th turn. First all addresses come in order, then again
-// those that were silent, because they may only be slow. due is false if the address is skipped in
-// this turn.
+// addressForAttempt returns the address to try in the i-th turn. First all addresses come in order,
+// then again those that were silent, because they may only be slow. due is false if the address is
+// skipped in this turn.
 func (f *Federation) addressForAttempt(i int) (address string, waitLonger, due bool) {
 	n := len(f.Addresses)
 	address, waitLonger = f.Addresses[i%n], i >= n

@@ -113,7 +113,8 @@ func Open(dir string) (*Federation, error) {
 	}
 	slices.Reverse(der)
 	if f.Roots, err = seal.Recall(der...); err != nil {
-		return nil, usererr.WithHint(fmt.Errorf("read context: %s: %w", filepath.Join(dir, "root.crt"), err),
+		return nil, usererr.WithHint(fmt.Errorf("read context: %s: %w", filepath.Join(dir, "root.crt"),
+			err),
 			"copy it again from another context of this federation")
 	}
 	f.RootCertificate = f.Roots.Present()

@@ -66,8 +66,8 @@ func unavailableHint(err, text error) error {
 const tlsPassthroughHint = "a load balancer or proxy must pass TLS through unchanged: " +
 	"TCP mode, without the PROXY protocol"
 
-// closedDuringHandshake reports whether a server accepted the connection and closed it without showing a
-// certificate. gRPC keeps only the text of such an error.
+// closedDuringHandshake reports whether a server accepted the connection and closed it without
+// showing a certificate. gRPC keeps only the text of such an error.
 func closedDuringHandshake(err error) bool {
 	return strings.Contains(err.Error(), "EOF") || strings.Contains(err.Error(), "connection reset")
 }

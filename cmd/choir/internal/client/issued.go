@@ -33,7 +33,8 @@ func IsMarkedRevoked(dir, fingerprint string) bool {
 	return err == nil
 }
 
-// FindCertificate returns a certificate that belongs to this context or was issued from it, else nil.
+// FindCertificate returns a certificate that belongs to this context or was issued from it, else
+// nil.
 func FindCertificate(dir, fingerprint string) []byte {
 	paths, _ := filepath.Glob(filepath.Join(dir, "*.crt")) // the pattern is well-formed
 	for _, path := range append(paths, filepath.Join(dir, "issued", fingerprint+".crt")) {

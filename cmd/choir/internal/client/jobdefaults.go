@@ -10,11 +10,14 @@ import (
 )
 
 // NodesBelowProtocol returns the federation's status with the nodes that lack a protocol.
-func (f *Federation) NodesBelowProtocol(ctx context.Context, version uint32) (*choirv1.StatusReply, error) {
+func (f *Federation) NodesBelowProtocol(
+	ctx context.Context, version uint32,
+) (*choirv1.StatusReply, error) {
 	return f.Operators().GetStatus(ctx, &choirv1.StatusRequest{OlderNodes: true, OlderThan: version})
 }
 
-// ReleaseWithSettings returns a release with the settings of its model, or nil if there is no such release.
+// ReleaseWithSettings returns a release with the settings of its model, or nil if there is no such
+// release.
 func (f *Federation) ReleaseWithSettings(
 	ctx context.Context, ref *choirv1.ReleaseRef,
 ) (*choirv1.Release, error) {

@@ -17,9 +17,11 @@ import (
 // labels some KiB.
 const pageSize = 500
 
-// allPages joins the pages of a list. get fetches the page with a token; the first page has an empty
-// one.
-func allPages[T any](get func(token string) (page []T, next string, err error)) (all []T, err error) {
+// allPages joins the pages of a list. get fetches the page with a token; the first page has an
+// empty one.
+func allPages[T any](
+	get func(token string) (page []T, next string, err error),
+) (all []T, err error) {
 	for token := ""; ; {
 		page, next, err := get(token)
 		if err != nil {
@@ -123,8 +125,8 @@ func (f *Federation) JoinRequest(ctx context.Context, name string) (*choirv1.Joi
 		"start it with choir coordinator --join TOKEN-FILE --config FILE")
 }
 
-// DeprioritizeAddress moves a coordinator to the end of the addresses. A coordinator that is removed may stop
-// before it answers.
+// DeprioritizeAddress moves a coordinator to the end of the addresses. A coordinator that is
+// removed may stop before it answers.
 func (f *Federation) DeprioritizeAddress(ctx context.Context, name string) error {
 	s, err := f.Status(ctx)
 	if err != nil {

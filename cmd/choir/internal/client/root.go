@@ -50,7 +50,8 @@ func (r *RootFlags) OpenRoot(t *cli.Terminal, f *Federation) (*seal.Root, error)
 		return nil, err
 	}
 	if f.IsEarlierRoot(root.Certificate()) {
-		return nil, usererr.WithHint(fmt.Errorf("%s is the root key %s, which was replaced by %s", r.RootKey,
+		return nil, usererr.WithHint(fmt.Errorf("%s is the root key %s, which was replaced by %s",
+			r.RootKey,
 			root.Fingerprint(), f.Root), "use --root-key with the key that choir cluster rotate-root made")
 	}
 	if got := root.Fingerprint(); !strings.EqualFold(got, f.Root) {

@@ -102,8 +102,8 @@ func (p *Proxy) ServeAt(host string) { p.host = host }
 // URL is the address to open. It works once.
 func (p *Proxy) URL() string { return "http://" + p.host + "/open/" + p.secret }
 
-// cookieName is the name of the session's cookie. It contains the port, because browsers send cookies
-// to all ports of a host.
+// cookieName is the name of the session's cookie. It contains the port, because browsers send
+// cookies to all ports of a host.
 func (p *Proxy) cookieName() string {
 	_, port, _ := strings.Cut(p.host, ":")
 	return "choir-console-" + port

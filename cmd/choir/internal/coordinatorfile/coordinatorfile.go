@@ -85,7 +85,8 @@ func Read(path string) (File, error) {
 	c := f.Config()
 	// the directory has the real values
 	c.Cluster, c.Voters = cmp.Or(c.Cluster, "unknown"), []coordinator.Voter{{Name: c.Name}}
-	return f, daemon.LocateError(path, f, cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), c.Validate()))
+	return f, daemon.LocateError(path, f, cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(),
+		c.Validate()))
 }
 
 // Config returns the settings that package coordinator takes.

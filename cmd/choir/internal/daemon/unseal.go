@@ -53,8 +53,11 @@ func (k UnsealKeys) Check() error {
 	return nil
 }
 
-// readUnsealSecret reads the secret that opens or seals the keys. fresh is true for a new passphrase.
-func (k UnsealKeys) readUnsealSecret(t *cli.Terminal, dir string, fresh bool) (u seal.Unseal, err error) {
+// readUnsealSecret reads the secret that opens or seals the keys. fresh is true for a new
+// passphrase.
+func (k UnsealKeys) readUnsealSecret(
+	t *cli.Terminal, dir string, fresh bool,
+) (u seal.Unseal, err error) {
 	u.Work = t.ScryptWork
 	switch u.Mode = seal.UnsealMode(k.Unseal); u.Mode {
 	case seal.UnsealCredential:

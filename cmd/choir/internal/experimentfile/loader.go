@@ -47,7 +47,9 @@ func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 }
 
 // resolve reads a schema, and gets its encoders.
-func (l *Loader) resolve(ctx context.Context, t *cli.Terminal, path string) (*schemas.Schema, error) {
+func (l *Loader) resolve(
+	ctx context.Context, t *cli.Terminal, path string,
+) (*schemas.Schema, error) {
 	s, err := rowsfile.ReadSchema(path)
 	if err != nil {
 		return nil, err

@@ -16,8 +16,8 @@ func (s *source) calibratesByDefault() bool {
 	return s.file.Privacy.Clipping == "" && mechanism.Calibrates(s.file.Privacy)
 }
 
-// negotiateClipping falls back on plain clipping if the federation needs it, and says what that costs.
-// A job that names calibrated clipping keeps it, with a note of who cannot take part.
+// negotiateClipping falls back on plain clipping if the federation needs it, and says what that
+// costs. A job that names calibrated clipping keeps it, with a note of who cannot take part.
 func (s *Submission) negotiateClipping(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !mechanism.Calibrates(s.file.Privacy) {
 		return nil

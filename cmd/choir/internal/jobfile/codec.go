@@ -30,8 +30,8 @@ func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 
 func (s *source) setsCompression() bool { return s.file.SetsCompression() }
 
-// protectRunningStats keeps a trainer's running statistics off the codec's coarse grids, and reports
-// whether it could.
+// protectRunningStats keeps a trainer's running statistics off the codec's coarse grids, and
+// reports whether it could.
 func (s *source) protectRunningStats(coded *fedavg.Settings) bool {
 	if s.external != nil {
 		return coded.FitTo(s.external) == nil && (len(coded.Running) == 0 || !coded.Privacy.Protects())

@@ -72,8 +72,11 @@ func (s *source) withoutImport(stderr io.Writer, why string) {
 	fmt.Fprintf(stderr, "%s: releases get no int8 and no student, because %s\n", s.path, why)
 }
 
-// negotiateImport takes the variants from an external model if they need more than the federation has.
-func (s *Submission) negotiateImport(ctx context.Context, to Federation, stderr io.Writer) (err error) {
+// negotiateImport takes the variants from an external model if they need more than the federation
+// has.
+func (s *Submission) negotiateImport(
+	ctx context.Context, to Federation, stderr io.Writer,
+) (err error) {
 	if !s.imported {
 		return nil
 	}

@@ -13,8 +13,8 @@ import (
 const labelMetricOnlyNote = "choir: the gates judge the label's metric alone, because the coordinators " +
 	"have agreed on protocol %d; upgrade all of them\n"
 
-// negotiateGates leaves out the default of gate_answers if coordinators are too old for it. Older nodes
-// just compare no answers.
+// negotiateGates leaves out the default of gate_answers if coordinators are too old for it. Older
+// nodes just compare no answers.
 func (s *Submission) negotiateGates(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.Spec.GateAnswers || s.file.GateAnswers != nil {
 		return nil

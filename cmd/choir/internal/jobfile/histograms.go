@@ -11,9 +11,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// negotiateHistograms leaves out the default of coarse histograms if a node or a coordinator is too old
-// for it. A job that names them keeps them, with a note of who cannot take part.
-func (s *Submission) negotiateHistograms(ctx context.Context, to Federation, stderr io.Writer) error {
+// negotiateHistograms leaves out the default of coarse histograms if a node or a coordinator is too
+// old for it. A job that names them keeps them, with a note of who cannot take part.
+func (s *Submission) negotiateHistograms(
+	ctx context.Context, to Federation, stderr io.Writer,
+) error {
 	if !isCoarse(s.Spec) {
 		return nil
 	}

@@ -122,7 +122,8 @@ func ReadContext(
 	if j.Model == "" {
 		j.Model = j.Name
 	}
-	from := source{path: path, lines: lines, codecMayBeDefault: key == "", coarseMayBeDefault: key == ""}
+	from := source{path: path, lines: lines, codecMayBeDefault: key == "",
+		coarseMayBeDefault: key == ""}
 	s, err := newSubmission(ctx, &j, from, stderr)
 	if key != "" {
 		err = withExperimentKeys(err)

@@ -37,7 +37,8 @@ func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
 	return ""
 }
 
-// EmbeddingsNote says what a job with an encoder and without privacy reveals; it is empty for others.
+// EmbeddingsNote says what a job with an encoder and without privacy reveals; it is empty for
+// others.
 func (s *Submission) EmbeddingsNote() string {
 	if s.file.Privacy.Protects() || s.Spec.Rounds == 0 {
 		return ""

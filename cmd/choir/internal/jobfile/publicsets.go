@@ -87,7 +87,8 @@ func readSet(
 		return nil, err
 	}
 	how.Own = true
-	plain := &byteLimitWriter{remaining: maxCompressionRatio * limit, errFull: tooLargeError(path, int64(limit))}
+	plain := &byteLimitWriter{remaining: maxCompressionRatio * limit, errFull: tooLargeError(path,
+		int64(limit))}
 	rows, _, err := format.Plain(bytes.NewReader(set), path, schema, how, plain)
 	switch {
 	case err == nil && rows == 0:

@@ -39,8 +39,8 @@ type Pushed struct {
 	olderProtocol bool // the coordinators have not agreed on protocol 4; see FitGates
 }
 
-// maxSetBytes returns the largest size of the push's sets in bytes. Images travel beside the job, where
-// as many as coordinators take fit without a loss.
+// maxSetBytes returns the largest size of the push's sets in bytes. Images travel beside the job,
+// where as many as coordinators take fit without a loss.
 func (p *Pushed) maxSetBytes() int {
 	if p.Model.Schema.ImageInput() != "" && !p.olderProtocol {
 		return rpc.MaxPushedSets

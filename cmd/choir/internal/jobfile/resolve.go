@@ -64,8 +64,8 @@ type Federation interface {
 	ReleaseWithSettings(context.Context, *choirv1.ReleaseRef) (*choirv1.Release, error)
 }
 
-// Negotiate adapts the job's defaults to a federation. A job that starts from a release inherits its
-// architecture and inputs. Older nodes or coordinators get the earlier defaults, with a note.
+// Negotiate adapts the job's defaults to a federation. A job that starts from a release inherits
+// its architecture and inputs. Older nodes or coordinators get the earlier defaults, with a note.
 func (s *Submission) Negotiate(ctx context.Context, to Federation, stderr io.Writer) error {
 	if err := s.negotiateZone(ctx, to, stderr); err != nil {
 		return err
@@ -124,7 +124,8 @@ func (s *Submission) inheritSettings(ctx context.Context, from Federation) (uint
 	return rel.Version, err
 }
 
-// negotiateProtocol falls back on the earlier defaults if the federation needs them and they suffice.
+// negotiateProtocol falls back on the earlier defaults if the federation needs them and they
+// suffice.
 func (s *Submission) negotiateProtocol(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.file.HasDefaultSettings() || !protocol.TunedDefaults.In(s.Spec.Protocol) {
 		return nil
@@ -147,8 +148,8 @@ func (s *Submission) negotiateProtocol(ctx context.Context, to Federation, stder
 	return nil
 }
 
-// negotiatePersonal leaves out the default of personal models if coordinators are too old for it. Older
-// nodes just serve the shared model.
+// negotiatePersonal leaves out the default of personal models if coordinators are too old for it.
+// Older nodes just serve the shared model.
 func (s *Submission) negotiatePersonal(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.Spec.Personalise || s.file.Personalise != nil {
 		return nil
@@ -163,8 +164,8 @@ func (s *Submission) negotiatePersonal(ctx context.Context, to Federation, stder
 	return err
 }
 
-// outdatedReason says what keeps the job from using a feature and how to fix that, or returns "". Nodes
-// outside where count, too, because they serve the job's releases.
+// outdatedReason says what keeps the job from using a feature and how to fix that, or returns "".
+// Nodes outside where count, too, because they serve the job's releases.
 func (s *Submission) outdatedReason(
 	ctx context.Context, to Federation, f protocol.Feature,
 ) (string, error) {

@@ -26,7 +26,9 @@ type federation struct {
 	variants int              // of the release
 }
 
-func (f federation) NodesBelowProtocol(_ context.Context, version uint32) (*choirv1.StatusReply, error) {
+func (f federation) NodesBelowProtocol(
+	_ context.Context, version uint32,
+) (*choirv1.StatusReply, error) {
 	if version != protocol.V3 && version != protocol.V4 { // which the defaults need
 		return nil, fmt.Errorf("asked for the nodes that lack protocol %d", version)
 	}
@@ -34,7 +36,9 @@ func (f federation) NodesBelowProtocol(_ context.Context, version uint32) (*choi
 		OlderNodes: []string{"a", "b", "c"}[:min(f.older, 3)]}, nil
 }
 
-func (f federation) ReleaseWithSettings(context.Context, *choirv1.ReleaseRef) (r *choirv1.Release, err error) {
+func (f federation) ReleaseWithSettings(
+	context.Context, *choirv1.ReleaseRef,
+) (r *choirv1.Release, err error) {
 	r = &choirv1.Release{Version: 7, Variants: make([]*choirv1.Variant, f.variants)}
 	if f.release != nil {
 		r.Algorithm, err = jobspec.Encode(f.release)
@@ -168,7 +172,8 @@ func TestStartFromAForestIsRefused(t *testing.T) {
 	forest := &fedavg.Settings{Inputs: "raw-nan", Architecture: model.Architecture{Loss: "logistic",
 		Layers: []model.LayerSpec{{Kind: "forest", Units: 1, Trees: 1, Rows: []int{1, 2}, Dim: 1,
 			Groups: 1}}}}
-	err := s.Negotiate(t.Context(), federation{protocol: protocol.Current, release: forest}, io.Discard)
+	err := s.Negotiate(t.Context(), federation{protocol: protocol.Current, release: forest},
+		io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "serve the release as it is") {
 		t.Errorf("%v, want a refusal with a cure", err)
 	}

@@ -15,7 +15,9 @@ import (
 )
 
 // Submit fits the job to a federation and submits it. It prints notes and warnings to talk.
-func (s *Submission) Submit(ctx context.Context, f *client.Federation, stderr io.Writer) (err error) {
+func (s *Submission) Submit(
+	ctx context.Context, f *client.Federation, stderr io.Writer,
+) (err error) {
 	if err := s.Negotiate(ctx, f, stderr); err != nil {
 		return client.Explain(err)
 	}

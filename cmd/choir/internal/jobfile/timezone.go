@@ -10,7 +10,8 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// negotiateZone leaves out the schema's zone, which drafts write unasked, if members are too old for it.
+// negotiateZone leaves out the schema's zone, which drafts write unasked, if members are too old
+// for it.
 func (s *Submission) negotiateZone(ctx context.Context, to Federation, stderr io.Writer) error {
 	if s.schema == nil || s.schema.Zone() == "" {
 		return nil

@@ -17,7 +17,9 @@ import (
 // withoutZones is a federation whose older nodes speak protocol 3.
 type withoutZones struct{ federation }
 
-func (f withoutZones) NodesBelowProtocol(_ context.Context, version uint32) (*choirv1.StatusReply, error) {
+func (f withoutZones) NodesBelowProtocol(
+	_ context.Context, version uint32,
+) (*choirv1.StatusReply, error) {
 	if version <= protocol.V3 {
 		f.older = 0
 	}
@@ -98,7 +100,8 @@ func TestAPushedZoneDoesNotKeepOlderNodesOut(t *testing.T) {
 }
 
 func TestAJobWithHoursButNoZoneIsWarnedOf(t *testing.T) {
-	at, hour := schemas.Column{Name: "at", Kind: schemas.Time}, schemas.Column{Part: schemas.PartHour, Of: "at"}
+	at, hour := schemas.Column{Name: "at", Kind: schemas.Time}, schemas.Column{Part: schemas.PartHour,
+		Of: "at"}
 	hours := &schemas.Schema{Columns: []schemas.Column{at, hour}}
 	onlyTime := &schemas.Schema{Columns: []schemas.Column{at}}
 	for _, schema := range []*schemas.Schema{hours, hours.WithZone("UTC"), onlyTime, nil} {

@@ -87,13 +87,14 @@ func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
 	return nil
 }
 
-// selectableShops returns the shops if there are several, and no flag has chosen. It writes the shop's name in
-// place of another one that --node has.
+// selectableShops returns the shops if there are several, and no flag has chosen. It writes the
+// shop's name in place of another one that --node has.
 func (n *Flag) selectableShops() []shopsfile.Shop {
 	_, shops, _ := n.shops() // ReadConfig reports the error, if the command needs a node
 	is := func(name string) bool { return strings.EqualFold(name, n.Node) }
 	if n.Node != "" && !slices.ContainsFunc(shops, func(s shopsfile.Shop) bool { return is(s.Name) }) {
-		if at := slices.IndexFunc(shops, func(s shopsfile.Shop) bool { return is(fileStem(s)) }); at >= 0 {
+		if at := slices.IndexFunc(shops,
+			func(s shopsfile.Shop) bool { return is(fileStem(s)) }); at >= 0 {
 			n.Node = shops[at].Name
 		}
 	}
@@ -108,8 +109,8 @@ func (n *Flag) selectShop(t *cli.Terminal, shop string) {
 	fmt.Fprintf(t.Err, "choir: node %s; --node NAME picks another\n", shop)
 }
 
-// fileStem is the name of a shop's file without its extensions. It may have letters that the name of a
-// node cannot have. For a shop in a combined file it is the shop's first value.
+// fileStem is the name of a shop's file without its extensions. It may have letters that the name
+// of a node cannot have. For a shop in a combined file it is the shop's first value.
 func fileStem(s shopsfile.Shop) string {
 	if s.Rows != nil {
 		return s.Rows.Values[0]
@@ -202,8 +203,11 @@ func shopOf(file string, shops []shopsfile.Shop) string {
 	return named[0]
 }
 
-// shopsInFileName returns the shops whose word a file's name has, other than as a part of another's.
-func shopsInFileName(file string, shops []shopsfile.Shop, word func(shopsfile.Shop) string) []string {
+// shopsInFileName returns the shops whose word a file's name has, other than as a part of
+// another's.
+func shopsInFileName(
+	file string, shops []shopsfile.Shop, word func(shopsfile.Shop) string,
+) []string {
 	found := slices.DeleteFunc(slices.Clone(shops), func(s shopsfile.Shop) bool {
 		return word(s) == "" || !fileNameHasShop(filepath.Base(file), word(s))
 	})
@@ -219,8 +223,8 @@ func shopsInFileName(file string, shops []shopsfile.Shop, word func(shopsfile.Sh
 	return names
 }
 
-// fileNameHasShop reports whether a file's name has a shop's name as a word: south2.csv has south, but
-// southwest.csv does not, and shop12.csv does not have shop1.
+// fileNameHasShop reports whether a file's name has a shop's name as a word: south2.csv has south,
+// but southwest.csv does not, and shop12.csv does not have shop1.
 func fileNameHasShop(file, shop string) bool {
 	after := `\pL`
 	if last := shop[len(shop)-1]; '0' <= last && last <= '9' {

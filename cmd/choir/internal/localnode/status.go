@@ -60,8 +60,8 @@ func openStopped(ctx context.Context, t *cli.Terminal, file File) (*node.Node, e
 const wrongNodeHint = "is this the right node? Give its configuration with --config, or enrol a new " +
 	"node with choir node --join-file"
 
-// notEnrolledError explains err. A node that waits for its first coordinator has no control socket yet,
-// and answers only at its health address, if it has one.
+// notEnrolledError explains err. A node that waits for its first coordinator has no control socket
+// yet, and answers only at its health address, if it has one.
 func notEnrolledError(ctx context.Context, file File, err error) error {
 	silent := &cli.Terminal{Out: io.Discard}
 	probeErr := daemon.AliveFlag{}.Probe(ctx, silent, "node "+file.Name, file.Health)

@@ -19,7 +19,8 @@ func TestStatusOfANodeThatWaitsToEnrol(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for probeErr, want := range map[string]string{waits: waits, "another daemon": "it is not enrolled"} {
+	for probeErr, want := range map[string]string{waits: waits,
+		"another daemon": "it is not enrolled"} {
 		health := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			inference.ReplyError(w, http.StatusServiceUnavailable, errors.New(probeErr))
 		}))

@@ -197,7 +197,8 @@ func (r *Run) takePending() entries {
 	return r.pending
 }
 
-// recordOutcome records how the delivery of e went. Only a server that hangs goes on owing its answer.
+// recordOutcome records how the delivery of e went. Only a server that hangs goes on owing its
+// answer.
 func (r *Run) recordOutcome(e entries, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -79,7 +79,8 @@ func TestAServerThatHangsDelaysNoRound(t *testing.T) {
 		<-req.Context().Done()
 		return nil, req.Context().Err()
 	}
-	for rounds, limit := range map[int]time.Duration{1: responseTimeout, 10: minEndWait, 33: minEndWait,
+	for rounds, limit := range map[int]time.Duration{1: responseTimeout, 10: minEndWait,
+		33:  minEndWait,
 		100: minEndWait} {
 		synctest.Test(t, func(t *testing.T) {
 			said, took := train(t, "http://tracker.invalid", &faulty{fault: hangs}, rounds)

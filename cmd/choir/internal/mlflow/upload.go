@@ -172,8 +172,8 @@ func (d *uploader) send(ctx context.Context, e entries) error {
 	return d.call(ctx, "runs/update", update, &object{})
 }
 
-// takeParamsAndTags takes the parameters and tags of one request. A parameter never changes in MLflow, so a
-// later value becomes a tag.
+// takeParamsAndTags takes the parameters and tags of one request. A parameter never changes in
+// MLflow, so a later value becomes a tag.
 func (d *uploader) takeParamsAndTags(e *entries) (params, tags []pair) {
 	params, tags = []pair{}, []pair{}
 	tag := func(p pair) {

@@ -34,7 +34,9 @@ var encodings = map[string]encoding.Encoding{
 	dialects.EncodingGBK:     simplifiedchinese.GB18030,
 }
 
-func (t *csvFormat) Append(b []byte, layout dialects.Layout, rows []Row, outputs []task.Tensor) []byte {
+func (t *csvFormat) Append(
+	b []byte, layout dialects.Layout, rows []Row, outputs []task.Tensor,
+) []byte {
 	t.layout = layout
 	start, answered := len(b), 0
 	if !t.headerWritten {

@@ -1,5 +1,5 @@
-// Package predictionfile writes the rows of a file again, each with its answers: as CSV that is written
-// like the file, or as JSON lines.
+// Package predictionfile writes the rows of a file again, each with its answers: as CSV that is
+// written like the file, or as JSON lines.
 package predictionfile
 
 import (

@@ -77,7 +77,9 @@ func outputKeys(taken nameSet, outputs []task.Tensor) (keys []string) {
 
 // appendObject appends the members of a row of JSON, and returns keys that none of them has. A line
 // that is no object becomes the text of the key "line".
-func (j *jsonLinesFormat) appendObject(b []byte, row Row, outputs []task.Tensor) ([]byte, []string) {
+func (j *jsonLinesFormat) appendObject(
+	b []byte, row Row, outputs []task.Tensor,
+) ([]byte, []string) {
 	if len(row.Cells) == 0 {
 		return b, j.keys
 	}

@@ -16,15 +16,17 @@ import (
 // badDateRatio says that a column is still one of dates if one in so many of its values is bad.
 const badDateRatio = 20
 
-// keepDateColumn gives a draft without a time column the one that only a few bad values have spoilt.
-// Reading the file then names their lines, or leaves them out. It reports whether it has found one.
+// keepDateColumn gives a draft without a time column the one that only a few bad values have
+// spoilt. Reading the file then names their lines, or leaves them out. It reports whether it has
+// found one.
 func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 	names := slices.Clone(d.Schema.Ignore)
 	for _, c := range d.Schema.Columns {
 		if c.Kind == schemas.Time {
 			return false
 		}
-		if c.Name != d.Schema.Label && (c.Kind == schemas.Category || c.Hashed || c.Kind == schemas.Text) {
+		if c.Name != d.Schema.Label && (c.Kind == schemas.Category || c.Hashed ||
+			c.Kind == schemas.Text) {
 			names = append(names, c.Name)
 		}
 	}

@@ -40,7 +40,8 @@ func TestDraftSuggestsKeyAndOwner(t *testing.T) {
 		for i := range 200 {
 			file += fmt.Sprintf("%s,%d.25,%v\n", c.row(i), i*37%90, i%7 < 3)
 		}
-		d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "orders.csv", readers.CSV{})
+		d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "orders.csv",
+			readers.CSV{})
 		if err != nil {
 			t.Fatal(err)
 		}

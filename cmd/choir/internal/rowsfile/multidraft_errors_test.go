@@ -21,7 +21,9 @@ func spoil(values func(int) string, stray string) func(int) string {
 }
 
 // aloneAndBeside drafts a file alone, and after a sound one. Messages then call it FILE.
-func aloneAndBeside(t *testing.T, sound, file string, check func(d drafted, read dialects.Options)) {
+func aloneAndBeside(
+	t *testing.T, sound, file string, check func(d drafted, read dialects.Options),
+) {
 	t.Helper()
 	for i, files := range [][]string{{file}, {sound, file}} {
 		d, err := draftChain(t, Flags{}, "", files...)

@@ -96,10 +96,11 @@ func draftChainFrom(
 	for i, shop := range d.Shops {
 		format, how, _ := readers.Configure(shop.Read)
 		yes := 0
-		_, err := format.Read(strings.NewReader(files[i]), "", s, how, func(_ int, row schemas.Row) error {
-			yes += int(row.Label(s))
-			return nil
-		})
+		_, err := format.Read(strings.NewReader(files[i]), "", s, how,
+			func(_ int, row schemas.Row) error {
+				yes += int(row.Label(s))
+				return nil
+			})
 		if err != nil {
 			t.Fatalf("file %d: %v with\n%s", i, err, d.Text)
 		}

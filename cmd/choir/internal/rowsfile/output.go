@@ -60,8 +60,8 @@ func (o Output) has(name string, body []byte) bool {
 	return err == nil && bytes.Equal(old, body)
 }
 
-// Rollback returns a function that removes those of the files that do not exist yet, and the directory
-// if that is new and then empty.
+// Rollback returns a function that removes those of the files that do not exist yet, and the
+// directory if that is new and then empty.
 func (o Output) Rollback(names ...string) func() {
 	var paths []string
 	for _, name := range append(slices.Clip(names), "") {
@@ -115,7 +115,8 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 func ignorePeriod(d *infer.Draft, name string) bool {
 	s := d.Schema
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool {
-		return strings.EqualFold(c.Name, name) && c.Kind != schemas.Time && c.Of == "" && c.Name != s.Label
+		return strings.EqualFold(c.Name, name) && c.Kind != schemas.Time && c.Of == "" &&
+			c.Name != s.Label
 	})
 	if at < 0 {
 		return false

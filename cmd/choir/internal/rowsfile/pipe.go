@@ -78,7 +78,8 @@ func (e *streamEnds) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// selfCheckingMagics are the beginnings of gzip, xlsx and Parquet, whose readers notice a missing end.
+// selfCheckingMagics are the beginnings of gzip, xlsx and Parquet, whose readers notice a missing
+// end.
 var selfCheckingMagics = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
 
 // check refuses a stream that an exporter has probably not finished.

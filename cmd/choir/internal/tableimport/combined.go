@@ -185,7 +185,8 @@ func importEach(ctx context.Context, t *cli.Terminal, each []*Command) error {
 	if failed == nil {
 		return nil
 	}
-	return usererr.WithHint(fmt.Errorf("the import failed for %d of %d nodes: %s", len(failed), len(each),
+	return usererr.WithHint(fmt.Errorf("the import failed for %d of %d nodes: %s", len(failed),
+		len(each),
 		strings.Join(failed, ", ")), "fix the cause, and import the file again with --node "+failed[0])
 }
 

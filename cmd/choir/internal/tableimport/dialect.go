@@ -13,7 +13,8 @@ import (
 	"choir.example/node/store"
 )
 
-// withStoredDialect returns a source with what its table remembers, to read it here as the node will.
+// withStoredDialect returns a source with what its table remembers, to read it here as the node
+// will.
 func withStoredDialect(
 	ctx context.Context, h localnode.Data, table string, src node.Source,
 ) (node.Source, error) {

@@ -11,8 +11,8 @@ import (
 	"choir.example/node"
 )
 
-// dryRunData is a node's data in a dry run. It keeps the schema that it is given to itself, and asks
-// the node what an import with that schema would do.
+// dryRunData is a node's data in a dry run. It keeps the schema that it is given to itself, and
+// asks the node what an import with that schema would do.
 type dryRunData struct {
 	localnode.Data
 	table   string

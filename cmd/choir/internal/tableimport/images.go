@@ -38,8 +38,8 @@ func (c *Command) loadImages(
 	return c.load(ctx, t, h, schema, file, src)
 }
 
-// imageInliner replaces the paths of images by their contents during an import, because the node may
-// not be allowed to read those files.
+// imageInliner replaces the paths of images by their contents during an import, because the node
+// may not be allowed to read those files.
 type imageInliner struct {
 	localnode.Data
 	schema *schemas.Schema
@@ -72,8 +72,8 @@ func (e imageInliner) Import(
 	return got, err
 }
 
-// saveDialect tells the table how the file was written, and returns the notes about that. The rows are
-// stored already, so a failure is no error.
+// saveDialect tells the table how the file was written, and returns the notes about that. The rows
+// are stored already, so a failure is no error.
 func (e imageInliner) saveDialect(ctx context.Context, read validate.Skipped) []string {
 	if err := e.SetDialect(ctx, *read.Dialect); err != nil && len(read.Notes) > 0 {
 		return []string{"give the flags again next time; the table cannot remember them: " + err.Error()}

@@ -121,11 +121,13 @@ func (c *Command) isIDX() (bool, error) {
 		return false, usererr.Usage("--format idx and --labels FILE go together",
 			"images and labels are two files")
 	case c.File == "-":
-		return true, usererr.Usage("images cannot be read from standard input", "save them to a file first")
+		return true, usererr.Usage("images cannot be read from standard input",
+			"save them to a file first")
 	case c.SkipBad != 0:
 		return true, usererr.Usage("--skip-bad is for rows, not for images", "")
 	case rows != rowsfile.Flags{}:
-		return true, usererr.Usage("flags about rows cannot be used with images, except for --positive", "")
+		return true, usererr.Usage("flags about rows cannot be used with images, except for --positive",
+			"")
 	}
 	return true, nil
 }
@@ -151,7 +153,8 @@ func (c *Command) source() (node.Source, error) {
 	case idx && c.Positive != "":
 		src.Positive, err = strconv.Atoi(c.Positive)
 		if err != nil || src.Positive < 1 || src.Positive > 255 {
-			return src, usererr.Usage(fmt.Sprintf("--positive is %s, want a label, 1 to 255", c.Positive), "")
+			return src, usererr.Usage(fmt.Sprintf("--positive is %s, want a label, 1 to 255", c.Positive),
+				"")
 		}
 	case !idx:
 		var format readers.Format
@@ -295,8 +298,8 @@ func (c *Command) report(
 	return err
 }
 
-// listBadRows reads the file before the import and lists its bad rows. It returns an error if there are
-// too many.
+// listBadRows reads the file before the import and lists its bad rows. It returns an error if there
+// are too many.
 func (c *Command) listBadRows(
 	t *cli.Terminal, file io.ReadSeeker, schema *schemas.Schema, src node.Source,
 ) error {

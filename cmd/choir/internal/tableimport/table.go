@@ -104,7 +104,8 @@ func (f TableFlag) setSchema(
 
 const ignoreHint = "to be rid of the column, delete all imports, set the schema, and import again"
 
-// ignoredButStored returns the names that a schema ignores, but that a table with rows would still read.
+// ignoredButStored returns the names that a schema ignores, but that a table with rows would still
+// read.
 func ignoredButStored(held, schema *schemas.Schema) (names []string) {
 	joined, _ := schema.Join(held)
 	for _, name := range schema.Ignore {
@@ -117,7 +118,8 @@ func ignoredButStored(held, schema *schemas.Schema) (names []string) {
 
 // widened returns the schema that an import sets for an existing table.
 func widened(
-	ctx context.Context, t *cli.Terminal, table localnode.Data, held, schema *schemas.Schema, rows bool,
+	ctx context.Context, t *cli.Terminal, table localnode.Data, held, schema *schemas.Schema,
+	rows bool,
 ) (*schemas.Schema, error) {
 	switch {
 	case held.Name != schema.Name && store.SameColumns(held, schema):

@@ -31,7 +31,8 @@ type location struct {
 
 func (f Folder) locationFile() string { return filepath.Join(f.Context(), "folder.json") }
 
-// recordedLocation returns the folder's last location, or "" if there is none. Earlier releases wrote none.
+// recordedLocation returns the folder's last location, or "" if there is none. Earlier releases
+// wrote none.
 func (f Folder) recordedLocation() (at Folder, record []byte) {
 	record, _ = os.ReadFile(f.locationFile())
 	var l location

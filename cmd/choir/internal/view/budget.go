@@ -23,7 +23,8 @@ func PrintBudget(w io.Writer, s *node.Spent) {
 	PrintLedgerState(w, s.Standing)
 }
 
-// PrintLedgerState says what restores and retirement mean for private jobs, and what to do about it.
+// PrintLedgerState says what restores and retirement mean for private jobs, and what to do about
+// it.
 func PrintLedgerState(w io.Writer, s *node.Standing) {
 	if s == nil {
 		return

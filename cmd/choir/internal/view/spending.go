@@ -56,7 +56,8 @@ func SpendingOfReport(r audit.Report) []Spending {
 	return all
 }
 
-// DescribeMaxSpending names the node that has spent most, and its periods. It is empty if none has spent.
+// DescribeMaxSpending names the node that has spent most, and its periods. It is empty if none has
+// spent.
 func DescribeMaxSpending(all []Spending, delta float64) string {
 	var highest Spending
 	for _, v := range all {
@@ -67,7 +68,8 @@ func DescribeMaxSpending(all []Spending, delta float64) string {
 	if highest.Epsilon == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%s has spent most: epsilon %.2f at delta %v", highest.Node, highest.Epsilon, delta)
+	text := fmt.Sprintf("%s has spent most: epsilon %.2f at delta %v", highest.Node,
+		highest.Epsilon, delta)
 	return strings.Join(append([]string{text}, DescribePeriods(highest)...), "\n")
 }
 

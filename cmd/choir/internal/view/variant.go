@@ -29,7 +29,8 @@ func WithheldHint(job string, variants []Variant) string {
 		return "the job's validation file has only one class; submit the job under another name with " +
 			"a file that has both"
 	}
-	return "the nodes' validation rows have only one class; import rows of the other class: " + retryHint
+	return "the nodes' validation rows have only one class; import rows of the other class: " +
+		retryHint
 }
 
 // Variant is one form of a released model, such as float32 or int8.

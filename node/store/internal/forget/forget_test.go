@@ -17,7 +17,8 @@ var today = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC).Unix()
 func schemaWith(owner schemas.Column) *schemas.Schema {
 	owner.Name, owner.Kind, owner.Owner = "who", schemas.ID, true
 	s := &schemas.Schema{Name: "t", Unit: "row", Label: "y",
-		Columns: []schemas.Column{owner, {Name: "at", Kind: schemas.Time}, {Name: "y", Kind: schemas.Boolean}}}
+		Columns: []schemas.Column{owner, {Name: "at", Kind: schemas.Time},
+			{Name: "y", Kind: schemas.Boolean}}}
 	s.Complete()
 	return s
 }

@@ -53,7 +53,9 @@ func WordsBeyond(s, kept *schemas.Schema) *Words {
 	return w
 }
 
-func isHistory(c *schemas.Column, of string) bool { return c.Kind == schemas.Sequence && c.Of == of }
+func isHistory(c *schemas.Column, of string) bool {
+	return c.Kind == schemas.Sequence && c.Of == of
+}
 
 // Note keeps the words of a row.
 func (w *Words) Note(row schemas.Row) {

@@ -47,7 +47,8 @@ func (c *verifyCommand) verifyReceipt(t *cli.Terminal, file []byte, root string)
 		names = append(names, one.Name)
 	}
 	at := time.UnixMilli(w.TimeMS).UTC().Format(time.RFC3339)
-	return cli.OutputFlag{Output: c.Output}.PrintResult(t, t.Out, map[string]any{"ok": true, "node": w.Node,
+	return cli.OutputFlag{Output: c.Output}.PrintResult(t, t.Out, map[string]any{"ok": true,
+		"node":    w.Node,
 		"cluster": w.Cluster, "time": at, "record": r.Proof.Leaf, "coordinators": names},
 		"ok: node %s withdrew from federation %s at %s by its own clock\n"+
 			"that is record %d of a log that a majority of these coordinators signed: %s", w.Node,

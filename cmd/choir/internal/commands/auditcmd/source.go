@@ -28,7 +28,8 @@ func (c *logSource) load(ctx context.Context, t *cli.Terminal) (*client.AuditLog
 	}
 	b, err := os.ReadFile(c.Bundle)
 	if err != nil {
-		return nil, usererr.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
+		return nil, usererr.WithHint(fmt.Errorf("read bundle: %w", err),
+			"choir audit export FILE writes one")
 	}
 	return client.VerifyAuditLog(c.Bundle, b, strings.ToLower(strings.TrimSpace(c.Root)))
 }

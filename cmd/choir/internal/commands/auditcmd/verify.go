@@ -74,7 +74,8 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 			fmt.Errorf("%s and %s show a fork of the audit log", c.Bundle, failed[audit.VerdictFork]),
 			"keep both files: they prove that coordinators signed two histories")
 	case failed[audit.VerdictBehind] != "":
-		return usererr.WithHint(fmt.Errorf("%s does not extend %s", c.Bundle, failed[audit.VerdictBehind]),
+		return usererr.WithHint(fmt.Errorf("%s does not extend %s", c.Bundle,
+			failed[audit.VerdictBehind]),
 			"give the older file to --since; if a fresh export fails too, records were dropped")
 	}
 	hint := "do not rely on this bundle: export it again, and compare the root's fingerprint with " +

@@ -83,8 +83,8 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.PrintResult(t, t.Out, all, "%s", text)
 }
 
-// applyMaskFlags adds the masks in force to a decision, changed by the flags. Where none are or were
-// required it adds nothing, because older coordinators could not read that.
+// applyMaskFlags adds the masks in force to a decision, changed by the flags. Where none are or
+// were required it adds nothing, because older coordinators could not read that.
 func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error {
 	hadMasks := old != audit.Masks{}
 	switch {
@@ -92,7 +92,8 @@ func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error
 		return usererr.Usage(fmt.Sprintf("--masks is %q, want required or optional", c.Masks), "")
 	case c.Masks == "required" || c.Masks == "" && hadMasks:
 	case c.HideAmong != nil || c.Colluders != nil:
-		return usererr.Usage("--hide-among and --colluders are for required masks", "give --masks required")
+		return usererr.Usage("--hide-among and --colluders are for required masks",
+			"give --masks required")
 	default:
 		d.LiftsMasks = hadMasks
 		return nil
@@ -109,7 +110,8 @@ func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error
 // decision returns the policy in force, changed by the flags.
 func (c *policyCommand) decision(old *choirv1.Policy) (*audit.Decision, error) {
 	if c.Officer != "" && c.Officer != "required" && c.Officer != "optional" {
-		return nil, usererr.Usage(fmt.Sprintf("--officer is %q, want required or optional", c.Officer), "")
+		return nil, usererr.Usage(fmt.Sprintf("--officer is %q, want required or optional", c.Officer),
+			"")
 	}
 	d := &audit.Decision{Action: audit.DecidePolicy,
 		Required: c.Officer == "required" || c.Officer == "" && old.OfficerRequired}

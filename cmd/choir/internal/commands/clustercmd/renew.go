@@ -33,7 +33,8 @@ func certifyCoordinator(
 		coordinatorCertLifetime); err != nil {
 		return nil, err
 	}
-	out.Issuer, err = root.CertifyIssuer(c.Name, ed25519.PublicKey(keys.Issuer), now, coordinatorCertLifetime)
+	out.Issuer, err = root.CertifyIssuer(c.Name, ed25519.PublicKey(keys.Issuer), now,
+		coordinatorCertLifetime)
 	return out, err
 }
 
@@ -90,5 +91,6 @@ func (c *renewCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "expires": expiry},
 			"the certificates of %s are valid until %s", c.Name, expiry)
 	}
-	return usererr.WithHint(fmt.Errorf("there is no coordinator %q", c.Name), usererr.Suggest(c.Name, names))
+	return usererr.WithHint(fmt.Errorf("there is no coordinator %q", c.Name),
+		usererr.Suggest(c.Name, names))
 }

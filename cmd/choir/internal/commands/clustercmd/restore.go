@@ -95,8 +95,8 @@ func (c *restoreCommand) Run(t *cli.Terminal, version cli.Version) error {
 		strings.Join(r.Lost, ", "), c.Config)
 }
 
-// updateContext adds the new coordinator's address to the operator's context, or makes the context if
-// there is none.
+// updateContext adds the new coordinator's address to the operator's context, or makes the context
+// if there is none.
 func (c *restoreCommand) updateContext(cfg coordinator.Config, root *seal.Root) error {
 	dir, err := c.ContextFlag.Dir()
 	if err != nil {

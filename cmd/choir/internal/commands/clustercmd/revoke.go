@@ -36,6 +36,7 @@ func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if _, err := f.Operators().RevokeNode(ctx, &choirv1.RevokeNodeRequest{Name: c.Node}); err != nil {
 		return client.Explain(err)
 	}
-	return c.PrintResult(t, t.Err, map[string]any{"name": c.Node, "state": "revoked"}, "node %s is revoked",
+	return c.PrintResult(t, t.Err, map[string]any{"name": c.Node, "state": "revoked"},
+		"node %s is revoked",
 		c.Node)
 }

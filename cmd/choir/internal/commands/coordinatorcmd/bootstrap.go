@@ -52,7 +52,9 @@ func (c *runCommand) FoundFederation(
 }
 
 // certifyOfficers certifies the officers' requests and returns the fingerprints of their keys.
-func (c *runCommand) certifyOfficers(t *cli.Terminal, root *seal.Root) (fingerprints [][]byte, err error) {
+func (c *runCommand) certifyOfficers(
+	t *cli.Terminal, root *seal.Root,
+) (fingerprints [][]byte, err error) {
 	for _, path := range c.Officers {
 		name, key, err := client.ReadRequest(path)
 		if err != nil {

@@ -69,6 +69,7 @@ func (c *installCommand) Run(t *cli.Terminal) error {
 		chain...); err != nil {
 		return err
 	}
-	return c.PrintResult(t, t.Out, map[string]any{"name": id.Name, "role": string(id.Role), "path": dir},
+	return c.PrintResult(t, t.Out, map[string]any{"name": id.Name, "role": string(id.Role),
+		"path": dir},
 		"%s: %s %s", dir, id.Role, id.Name)
 }

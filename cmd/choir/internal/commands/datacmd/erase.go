@@ -45,15 +45,16 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			return fmt.Errorf("nothing was erased: %w", err)
 		}
 	}
-	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag, func(h localnode.Eraser) (*store.Owned, error) {
-		switch {
-		case c.Ownerless:
-			return h.EraseOwnerless(ctx, c.Yes)
-		case c.Yes:
-			return h.EraseOwner(ctx, c.Owner)
-		}
-		return h.ShowOwner(ctx, c.Owner)
-	}, c.Yes, false)
+	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag,
+		func(h localnode.Eraser) (*store.Owned, error) {
+			switch {
+			case c.Ownerless:
+				return h.EraseOwnerless(ctx, c.Yes)
+			case c.Yes:
+				return h.EraseOwner(ctx, c.Owner)
+			}
+			return h.ShowOwner(ctx, c.Owner)
+		}, c.Yes, false)
 	if err != nil {
 		return err
 	}

@@ -68,7 +68,9 @@ type shopSearchResult struct {
 	err       error  // why not everything was searched
 }
 
-func searchShop(ctx context.Context, t *cli.Terminal, shop localnode.Flag, id string) shopSearchResult {
+func searchShop(
+	ctx context.Context, t *cli.Terminal, shop localnode.Flag, id string,
+) shopSearchResult {
 	if hasNoRows(shop) {
 		return shopSearchResult{}
 	}

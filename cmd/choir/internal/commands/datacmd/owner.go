@@ -25,8 +25,8 @@ type ownerFlags struct {
 // ownerQuery is a call that finds or erases rows.
 type ownerQuery func(localnode.Eraser) (*store.Owned, error)
 
-// runOwnerQuery calls the node. With -o json it also prints the result, which includes the rows only if
-// values is set.
+// runOwnerQuery calls the node. With -o json it also prints the result, which includes the rows
+// only if values is set.
 func runOwnerQuery(
 	ctx context.Context, t *cli.Terminal, node localnode.Flag, out cli.OutputFlag, do ownerQuery,
 	erases, values bool,

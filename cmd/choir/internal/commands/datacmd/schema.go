@@ -116,7 +116,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	tab := cli.NewTable("COLUMN", "KIND", "VALUES", "REQUIRED")
 	pixels := schema.Image != nil &&
-		!slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Image })
+		!slices.ContainsFunc(schema.Columns,
+			func(c schemas.Column) bool { return c.Kind == schemas.Image })
 	if pixels {
 		tab.Add("", "image", fmt.Sprint(schema.Image), "yes")
 	}

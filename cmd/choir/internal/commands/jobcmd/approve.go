@@ -50,7 +50,8 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	terms := oversight.TermsOf(log.Records, c.Name)
 	if terms == nil {
-		return usererr.WithHint(fmt.Errorf("job %q does not exist", c.Name), "choir job list shows the jobs")
+		return usererr.WithHint(fmt.Errorf("job %q does not exist", c.Name),
+			"choir job list shows the jobs")
 	}
 	d := &audit.Decision{Action: audit.DecideApprove, Job: c.Name, Terms: terms.Digest(),
 		Reason: c.Reason}
@@ -80,7 +81,8 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := o.Decide(ctx, d); err != nil {
 		return err
 	}
-	return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "approved_by": o.Name, "terms": terms},
+	return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "approved_by": o.Name,
+		"terms": terms},
 		"job %s is approved", c.Name)
 }
 

@@ -7,7 +7,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxShareView is the largest part of a masked sum that one node can be, in the rounds that are shown.
+// maxShareView is the largest part of a masked sum that one node can be, in the rounds that are
+// shown.
 type maxShareView struct {
 	Node  string  `json:"node"`
 	Share float64 `json:"share"`

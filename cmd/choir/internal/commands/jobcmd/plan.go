@@ -41,9 +41,9 @@ func newPlanView(s *choirv1.JobStatus) *planView {
 	return p
 }
 
-// configuredRounds returns the rounds of a job's file: those of one run if it recurs, and otherwise with
-// those that operators added. The last planned round moves with each run and each early end, so it
-// serves only where the status has no terms.
+// configuredRounds returns the rounds of a job's file: those of one run if it recurs, and otherwise
+// with those that operators added. The last planned round moves with each run and each early end,
+// so it serves only where the status has no terms.
 func configuredRounds(s *choirv1.JobStatus) uint64 {
 	t, err := termsOf(s)
 	if err != nil || t == nil || t.Rounds == 0 {
@@ -71,7 +71,8 @@ type termsCache struct {
 // addTo gives a status the terms, which it fetches whenever the plan has moved. Until it has them,
 // it removes the status's settings, because their rounds would be wrong.
 func (w *termsCache) addTo(ctx context.Context, s *choirv1.JobStatus) {
-	if w.cached == nil || w.cached.LastRound != s.LastRound || !bytes.Equal(w.cached.Algorithm, s.Algorithm) {
+	if w.cached == nil || w.cached.LastRound != s.LastRound ||
+		!bytes.Equal(w.cached.Algorithm, s.Algorithm) {
 		got, err := w.fetch(ctx)
 		if err == nil { // otherwise the next status tries again
 			w.cached = got

@@ -33,8 +33,9 @@ type windowView struct {
 // newRunView returns nil if there is nothing to say, as of a job that runs once.
 func newRunView(s *choirv1.JobStatus) *runView {
 	p := review.PlanOf(s.Plan)
-	v := runView{Train: newWindowView(p.Train), Validation: newWindowView(p.Judge), FromScratch: p.Anew,
-		Trial: p.Trial, Lost: slices.Contains(s.Notes, review.TrialLost), Failed: s.FailedRuns}
+	v := runView{Train: newWindowView(p.Train), Validation: newWindowView(p.Judge),
+		FromScratch: p.Anew,
+		Trial:       p.Trial, Lost: slices.Contains(s.Notes, review.TrialLost), Failed: s.FailedRuns}
 	if p.Why != review.Due {
 		v.Why = p.Why
 	}

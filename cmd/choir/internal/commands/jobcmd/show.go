@@ -116,7 +116,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
 	records, err := (&audit.Bundle{Records: s.TermRecords}).Decoded()
 	if err != nil {
-		return nil, usererr.WithHint(fmt.Errorf("terms of job %s: %w", s.Name, err), "upgrade this program")
+		return nil, usererr.WithHint(fmt.Errorf("terms of job %s: %w", s.Name, err),
+			"upgrade this program")
 	}
 	return oversight.TermsOf(records, s.Name), nil
 }

@@ -77,7 +77,8 @@ const stragglerInterval = 10 * time.Second
 // printStragglers prints the slow nodes if they have changed, but not too often.
 func (w *watcher) printStragglers(v jobView, now time.Time) error {
 	lines := v.stragglersText()
-	if len(lines) == 0 || slices.Equal(lines, w.stragglerLines) || now.Sub(w.stragglersPrinted) < stragglerInterval {
+	if len(lines) == 0 || slices.Equal(lines, w.stragglerLines) ||
+		now.Sub(w.stragglersPrinted) < stragglerInterval {
 		return nil
 	}
 	w.stragglerLines, w.stragglersPrinted = lines, now

@@ -116,8 +116,9 @@ type changeView struct {
 }
 
 func newUpdateView(u *choirv1.JobUpdate) *updateView {
-	v := &updateView{Pending: len(u.GetChanges()) > 0, Changes: []changeView{}, FromScratch: u.GetAnew(),
-		Replaces: u.GetReplaces(), Waits: u.GetWaits()}
+	v := &updateView{Pending: len(u.GetChanges()) > 0, Changes: []changeView{},
+		FromScratch: u.GetAnew(),
+		Replaces:    u.GetReplaces(), Waits: u.GetWaits()}
 	for _, c := range u.GetChanges() {
 		v.Changes = append(v.Changes, changeView{c.Key, c.How})
 	}

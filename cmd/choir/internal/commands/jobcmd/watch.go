@@ -78,7 +78,8 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	v := newJobView(last)
 	if !c.JSON() {
-		fmt.Fprintf(t.Out, "%s: %s after round %d%s%s\n", v.Name, v.State, v.Round, parenthesized(v.Reason),
+		fmt.Fprintf(t.Out, "%s: %s after round %d%s%s\n", v.Name, v.State, v.Round,
+			parenthesized(v.Reason),
 			v.releaseText())
 		for _, line := range v.endText() {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, line)
@@ -184,11 +185,12 @@ func (w *watcher) print(v jobView) error {
 	return nil
 }
 
-// clippedShareThreshold is the share of clipped coordinates that harms a model. It is small, because
-// clipping hits the largest coordinates.
+// clippedShareThreshold is the share of clipped coordinates that harms a model. It is small,
+// because clipping hits the largest coordinates.
 const clippedShareThreshold = .001
 
-// quantisationWarning returns a warning if quantisation spoilt the round's updates, and "" otherwise.
+// quantisationWarning returns a warning if quantisation spoilt the round's updates, and ""
+// otherwise.
 func (r roundView) quantisationWarning() string {
 	switch {
 	case r.Erased > 0:
@@ -229,7 +231,8 @@ func watchJob(
 			return nil, errors.New("interrupted; the job goes on")
 		case errors.Is(err, io.EOF) && last != nil:
 			return last, nil
-		case status.Code(err) != codes.Unavailable || last == nil || time.Since(lastStatusAt) > time.Minute:
+		case status.Code(err) != codes.Unavailable || last == nil ||
+			time.Since(lastStatusAt) > time.Minute:
 			return nil, client.JobError(name, err)
 		}
 		f.Addresses = append(f.Addresses[1:], f.Addresses[0]) // ask another one first

@@ -46,6 +46,7 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		&choirv1.DeleteReleaseRequest{Model: c.Name, Version: c.Version}); err != nil {
 		return client.Explain(err)
 	}
-	return c.PrintResult(t, t.Err, map[string]any{"model": c.Name, "version": c.Version, "deleted": true},
+	return c.PrintResult(t, t.Err, map[string]any{"model": c.Name, "version": c.Version,
+		"deleted": true},
 		"the files of %s, release %d, are deleted", c.Name, c.Version)
 }

@@ -26,7 +26,8 @@ func printFleet(w io.Writer, groups []*choirv1.UptakeGroup) error {
 	}
 	tab, verified := cli.NewTable("SERVES", "NODES", "AWAY", "NAMES", "REMARK"), false
 	for _, g := range groups {
-		tab.Add(rollout.Release(g.Uptake), g.Nodes, g.Away, rollout.Names(g), rollout.ExplainState(g.Uptake))
+		tab.Add(rollout.Release(g.Uptake), g.Nodes, g.Away, rollout.Names(g),
+			rollout.ExplainState(g.Uptake))
 		verified = verified || g.Uptake.VerifiedOnly
 	}
 	fmt.Fprintln(w)

@@ -19,7 +19,8 @@ func (listCommand) Help() string { return "Example: choir model list" }
 // Run lists releases.
 func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err := client.Listing[*choirv1.Release, releaseView]{
-		Key: "releases", EmptyText: "no releases", Get: (*client.Federation).Releases, Row: newReleaseView,
+		Key: "releases", EmptyText: "no releases", Get: (*client.Federation).Releases,
+		Row:  newReleaseView,
 		Head: []string{"MODEL", "VERSION", "JOB", "ROUND", "VARIANTS"},
 		Cells: func(r releaseView) []any {
 			return []any{r.Model, r.Version, r.Job, r.Round, r.variants()}

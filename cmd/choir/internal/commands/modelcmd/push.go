@@ -151,7 +151,8 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 // sendEncoders uploads the model's encoders, unless the coordinators have them. One that the file
 // does not carry is looked up by its name, and must have the model's digest.
 func (c *pushCommand) sendEncoders(
-	ctx context.Context, t *cli.Terminal, f *client.Federation, spec *choirv1.JobSpec, s *schemas.Schema,
+	ctx context.Context, t *cli.Terminal, f *client.Federation, spec *choirv1.JobSpec,
+	s *schemas.Schema,
 ) error {
 	return f.SendEncoders(ctx, spec, func(e jobspec.Encoder) (_ []byte, err error) {
 		digest := hex.EncodeToString(e.Blob[:])

@@ -39,7 +39,8 @@ func (c *pushCommand) errInt8() error {
 // loadModel reads the file. With --like it takes everything but the parameters from a release.
 func (c *pushCommand) loadModel(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.TeacherOutputs != "" && c.Like != "" {
-		return nil, usererr.Usage("--like is for a .safetensors file; --teacher-outputs needs --schema", "")
+		return nil, usererr.Usage("--like is for a .safetensors file; --teacher-outputs needs --schema",
+			"")
 	} else if c.TeacherOutputs != "" {
 		return c.distil(ctx, t)
 	}

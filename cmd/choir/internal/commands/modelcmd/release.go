@@ -97,10 +97,12 @@ func fetchVariant(
 		return nil, nil, usererr.WithHint(fmt.Errorf("release %d of %s was recalled", r.Version, r.Model),
 			"choir model list shows which releases still have files")
 	case r.Deleted:
-		return nil, nil, usererr.WithHint(fmt.Errorf("the files of release %d of %s were deleted", r.Version,
+		return nil, nil, usererr.WithHint(fmt.Errorf("the files of release %d of %s were deleted",
+			r.Version,
 			r.Model), "choir model list shows which releases still have files")
 	case v == nil:
-		return nil, nil, usererr.WithHint(fmt.Errorf("release %d of %s has no variant %s", r.Version, r.Model,
+		return nil, nil, usererr.WithHint(fmt.Errorf("release %d of %s has no variant %s",
+			r.Version, r.Model,
 			name), "choir model show "+r.Model+" lists the variants")
 	case !v.Published:
 		return nil, nil, usererr.WithHint(fmt.Errorf("variant %s of release %d of %s was not published: %s",

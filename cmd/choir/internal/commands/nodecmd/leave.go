@@ -68,7 +68,8 @@ func (c *leaveCommand) leave(ctx context.Context, h localnode.Eraser, name strin
 	if c.KeepRows {
 		what = "destroy its identity and models, and finish the erasures that officers have ordered"
 	}
-	return usererr.WithHint(fmt.Errorf("node %s would leave its federation for good, and %s", name, what),
+	return usererr.WithHint(fmt.Errorf("node %s would leave its federation for good, and %s",
+		name, what),
 		"add --yes if you are sure")
 }
 

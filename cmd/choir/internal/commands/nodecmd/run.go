@@ -83,8 +83,8 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	return nil
 }
 
-// notEnrolledHint adds a hint. If --join-file was given, the error is that its file is missing: Enrol
-// ignores that for enrolled nodes.
+// notEnrolledHint adds a hint. If --join-file was given, the error is that its file is missing:
+// Enrol ignores that for enrolled nodes.
 func (c *runCommand) notEnrolledHint(err error) error {
 	if _, missing := daemon.ReadToken(c.Join); c.Join != "" && missing != nil {
 		return missing

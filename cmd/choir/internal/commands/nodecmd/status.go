@@ -151,7 +151,8 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	return c.printSent(t, s)
 }
 
-// printReported lists what leaves with the node's polls. Without --all it shortens lists of figures.
+// printReported lists what leaves with the node's polls. Without --all it shortens lists of
+// figures.
 func (c *statusCommand) printReported(out io.Writer, lines []string) {
 	const shown = 3
 	if len(lines) > 0 {

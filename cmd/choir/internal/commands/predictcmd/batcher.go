@@ -109,7 +109,8 @@ func (b *batcher) read(
 
 func (b *batcher) addValidRow(line int, row schemas.Row) error {
 	for _, u := range b.pending {
-		at := slices.IndexFunc(b.unknownValues, func(old unknownValue) bool { return old.column == u.column })
+		at := slices.IndexFunc(b.unknownValues,
+			func(old unknownValue) bool { return old.column == u.column })
 		if at < 0 {
 			at, u.line = len(b.unknownValues), line
 			b.unknownValues = append(b.unknownValues, u)

@@ -27,8 +27,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// isRowsFile reports whether a word on the command line is a file of rows, and neither KEY=VALUE nor
-// an image.
+// isRowsFile reports whether a word on the command line is a file of rows, and neither KEY=VALUE
+// nor an image.
 func isRowsFile(word string) bool {
 	info, err := os.Stat(word)
 	switch {
@@ -46,7 +46,8 @@ func isRowsFile(word string) bool {
 	return !bytes.HasPrefix(head, []byte("\x89PNG")) && !bytes.HasPrefix(head, []byte("\xff\xd8\xff"))
 }
 
-// hasTableExtension reports whether a word names an existing file with the extension of a file of rows.
+// hasTableExtension reports whether a word names an existing file with the extension of a file of
+// rows.
 func hasTableExtension(word string) bool {
 	extension := filepath.Ext(strings.TrimSuffix(strings.ToLower(word), ".gz"))
 	return cli.Exists(word) && slices.Contains(
@@ -142,12 +143,13 @@ func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) 
 	if err != nil {
 		return nil, err
 	}
-	s.Schema = scoring.WithTableOptions(s.Schema, table.WithZone(cmp.Or(table.Zone(), s.Schema.Zone())))
+	s.Schema = scoring.WithTableOptions(s.Schema,
+		table.WithZone(cmp.Or(table.Zone(), s.Schema.Zone())))
 	return s, nil
 }
 
-// rememberedDialect returns how earlier files were written. It is never that of a table before its first
-// file, which would refuse a decimal comma however plain it is.
+// rememberedDialect returns how earlier files were written. It is never that of a table before its
+// first file, which would refuse a decimal comma however plain it is.
 func rememberedDialect(remembered *dialects.Dialect) *dialects.Dialect {
 	d := *cmp.Or(remembered, &dialects.Dialect{ArrowZones: true})
 	if d == (dialects.Dialect{}) {
@@ -239,8 +241,8 @@ type predictionWriter struct {
 	truncatedTexts int // texts of which an encoder read only the beginning
 }
 
-// maxBufferedBytes is the size up to which the output for a file is written at once. Some faults show only at a
-// file's end, and then leave no output at all.
+// maxBufferedBytes is the size up to which the output for a file is written at once. Some faults
+// show only at a file's end, and then leave no output at all.
 const maxBufferedBytes = 2 << 20
 
 func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) error {
@@ -282,15 +284,18 @@ func (o *predictionWriter) flush() error {
 	return nil
 }
 
-// writeAbortRow ends an output that has begun with a row that says so, for those who miss the exit code.
+// writeAbortRow ends an output that has begun with a row that says so, for those who miss the exit
+// code.
 func (o *predictionWriter) writeAbortRow(err error) error {
 	if !o.started {
 		return err
 	}
 	if !errors.Is(err, errWrite) {
-		last := predictionfile.Row{Error: "choir predict failed here; do not use this file: " + err.Error()}
+		last := predictionfile.Row{Error: "choir predict failed here; do not use this file: " +
+			err.Error()}
 		// the error at hand matters more than this one
-		_, _ = o.w.Write(o.format.Append(nil, o.last.layout, []predictionfile.Row{last}, o.predictions.Outputs))
+		_, _ = o.w.Write(o.format.Append(nil, o.last.layout, []predictionfile.Row{last},
+			o.predictions.Outputs))
 	}
 	hint := fmt.Sprintf("do not use the output, which has %s; score the file again",
 		rowCount(o.writtenRows))

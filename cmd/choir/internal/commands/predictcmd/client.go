@@ -44,7 +44,8 @@ type predictionClient struct {
 
 // newClient finds the address and the token. The token may be missing if it is not needed.
 func (s serverFlag) newClient() (*predictionClient, error) {
-	out := &predictionClient{url: strings.TrimRight(s.URL, "/"), client: &http.Client{Timeout: 30 * time.Second}}
+	out := &predictionClient{url: strings.TrimRight(s.URL, "/"),
+		client: &http.Client{Timeout: 30 * time.Second}}
 	if u, err := url.Parse(out.url); s.URL != "" &&
 		(err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
 		return nil, usererr.Usage(fmt.Sprintf("--url is %q, want the address of a prediction server",
@@ -118,7 +119,9 @@ func (s *predictionClient) call(ctx context.Context, method, path string, body, 
 }
 
 // send sends a body of some content type, unless it is nil, and returns the answer.
-func (s *predictionClient) send(ctx context.Context, method, path, kind string, body []byte) ([]byte, error) {
+func (s *predictionClient) send(
+	ctx context.Context, method, path, kind string, body []byte,
+) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, s.url+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("ask the node at %s: %w", s.url, err)

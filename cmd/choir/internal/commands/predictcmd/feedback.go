@@ -88,7 +88,9 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // send sends the outcome to a model.
-func (c *FeedbackCommand) send(ctx context.Context, s *predictionClient, model string, taken any) error {
+func (c *FeedbackCommand) send(
+	ctx context.Context, s *predictionClient, model string, taken any,
+) error {
 	path, body := "/v2/models/"+url.PathEscape(model), c.body()
 	if len(c.Values) > 0 {
 		inputs, err := s.inputs(ctx, path, c.Values)

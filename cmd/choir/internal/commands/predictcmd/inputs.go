@@ -155,7 +155,8 @@ func parseInput(datatype, value string) (any, error) {
 	}
 	switch datatype {
 	case "BOOL":
-		row, flag := make(schemas.Row, 1), &schemas.Schema{Columns: []schemas.Column{{Kind: schemas.Boolean}}}
+		row, flag := make(schemas.Row, 1),
+			&schemas.Schema{Columns: []schemas.Column{{Kind: schemas.Boolean}}}
 		if growth.New(flag).Set(row, "", value) != nil { // it knows the words of files
 			return nil, errors.New("true or false")
 		}

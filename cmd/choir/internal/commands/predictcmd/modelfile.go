@@ -84,7 +84,8 @@ func loadRelease[R any](c *Command, load func(file []byte) (*R, error)) (*R, err
 		return release, nil
 	}
 	if m, bad := model.DecodeAny(file); bad == nil && m.Schema == nil {
-		return nil, usererr.WithHint(fmt.Errorf("%s has no schema, which says what the inputs mean", path),
+		return nil, usererr.WithHint(fmt.Errorf("%s has no schema, which says what the inputs mean",
+			path),
 			"choir train writes the schema for models of rows")
 	}
 	if err = fmt.Errorf("%s: %w", path, err); errors.Is(err, model.ErrExternal) {

@@ -157,7 +157,8 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	if c.isModelFile() || c.URL != "" {
 		return nil
 	}
-	if c.Node == "" && c.Combined("") != nil && slices.ContainsFunc(c.Values, isRowsFile) && !c.Shared {
+	if c.Node == "" && c.Combined("") != nil && slices.ContainsFunc(c.Values, isRowsFile) &&
+		!c.Shared {
 		c.Shared = true // one shop's personal model must not predict for the others
 		fmt.Fprintln(t.Err, "choir: the shared model scores the file, which may have rows of all "+
 			"shops; --node NAME uses one shop's personal model")

@@ -124,7 +124,9 @@ const (
 
 // withRetry repeats a request while the node is away or serves no model. It reads the node's
 // configuration again, because a node that starts may have a new port.
-func (c *Command) withRetry(ctx context.Context, t *cli.Terminal, request func(*predictionClient) error) error {
+func (c *Command) withRetry(
+	ctx context.Context, t *cli.Terminal, request func(*predictionClient) error,
+) error {
 	lastReason := ""
 	for start := time.Now(); ; c.node = nil {
 		var err error
@@ -151,9 +153,11 @@ func (c *Command) withRetry(ctx context.Context, t *cli.Terminal, request func(*
 	}
 }
 
-// retryReason says why and how long it is worth waiting after an error; why is empty if it is not. It
-// returns the error with its cure.
-func (c *Command) retryReason(ctx context.Context, err error) (why string, _ time.Duration, _ error) {
+// retryReason says why and how long it is worth waiting after an error; why is empty if it is not.
+// It returns the error with its cure.
+func (c *Command) retryReason(
+	ctx context.Context, err error,
+) (why string, _ time.Duration, _ error) {
 	if errors.As(err, new(*unreachableError)) {
 		return "the node does not answer", nodeStartTimeout, err
 	}

@@ -104,7 +104,8 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		format.Count(len(order.Nodes), "node"), oversight.JoinFirst(order.Nodes, view.MaxNamedNodes))
 }
 
-// warnAboutExactWeights says what an erasure can reveal. It asks no question, because scripts give orders.
+// warnAboutExactWeights says what an erasure can reveal. It asks no question, because scripts give
+// orders.
 func warnAboutExactWeights(ctx context.Context, t *cli.Terminal, f *client.Federation) error {
 	plain, err := jobsWithExactWeights(ctx, f)
 	if err != nil {
@@ -121,8 +122,8 @@ func warnAboutExactWeights(ctx context.Context, t *cli.Terminal, f *client.Feder
 	return nil
 }
 
-// jobsWithExactWeights returns the jobs that have logged exact numbers of rows, or may do so again. A
-// masked job's weights are coarse, except those of older nodes.
+// jobsWithExactWeights returns the jobs that have logged exact numbers of rows, or may do so again.
+// A masked job's weights are coarse, except those of older nodes.
 func jobsWithExactWeights(ctx context.Context, f *client.Federation) (names []string, _ error) {
 	jobs, err := f.Jobs(ctx)
 	if err != nil {
@@ -173,8 +174,8 @@ func (c *eraseCommand) packOwnerID() ([]byte, error) {
 	return secret, nil
 }
 
-// repeatedOrder returns the number of the first order for the customer of --again. Without --nodes it
-// chooses the members that are outstanding.
+// repeatedOrder returns the number of the first order for the customer of --again. Without --nodes
+// it chooses the members that are outstanding.
 func (c *eraseCommand) repeatedOrder(ctx context.Context, f *client.Federation) (uint64, error) {
 	reply, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: audit.OrderErase})
 	if err != nil {

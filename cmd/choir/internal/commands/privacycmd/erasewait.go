@@ -20,8 +20,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// awaitConfirmations waits until all members have answered an erasure, or --wait is over, and lists the answers.
-// It keeps waiting while coordinators are down, since nodes may take days.
+// awaitConfirmations waits until all members have answered an erasure, or --wait is over, and lists
+// the answers. It keeps waiting while coordinators are down, since nodes may take days.
 func (c *eraseCommand) awaitConfirmations(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order,
 ) error {
@@ -44,7 +44,9 @@ func (c *eraseCommand) awaitConfirmations(
 }
 
 // fetchConfirmations returns how far an order is.
-func fetchConfirmations(ctx context.Context, f *client.Federation, o *audit.Order) (oversight.Order, error) {
+func fetchConfirmations(
+	ctx context.Context, f *client.Federation, o *audit.Order,
+) (oversight.Order, error) {
 	reply, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: o.Action})
 	if err != nil {
 		return oversight.Order{}, client.Explain(err)
@@ -58,8 +60,8 @@ func fetchConfirmations(ctx context.Context, f *client.Federation, o *audit.Orde
 	return orderProgress(o, reply.Orders[i]), nil
 }
 
-// checkConfirmations fails if a node has given another answer than "done". One that is silent may still
-// be waiting for its delay.
+// checkConfirmations fails if a node has given another answer than "done". One that is silent may
+// still be waiting for its delay.
 func (c *eraseCommand) checkConfirmations(t *cli.Terminal, o oversight.Order) error {
 	done, failed := slices.Clone(o.Nodes), 0
 	for _, n := range o.Outstanding {

@@ -86,7 +86,8 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// orderProgress returns the number and nodes of an order, and what a coordinator lists of its answers.
+// orderProgress returns the number and nodes of an order, and what a coordinator lists of its
+// answers.
 func orderProgress(o *audit.Order, status *choirv1.OrderStatus) oversight.Order {
 	open := []oversight.Outstanding{}
 	for _, n := range status.Outstanding {

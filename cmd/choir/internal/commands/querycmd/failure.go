@@ -44,7 +44,8 @@ var declineHints = []struct {
 	{reasons.PolicyCohort, "raise --minimum-cohort to what the nodes' policy demands"},
 }
 
-// failureError returns the error of a failed query, with a hint for each kind of reason that nodes gave.
+// failureError returns the error of a failed query, with a hint for each kind of reason that nodes
+// gave.
 func failureError(name string, why *reasons.Reason) error {
 	if why.Is(reasons.RoundAbandoned) && len(why.Args) == 3 { // a query's user knows of no rounds
 		why = why.Args[2]

@@ -118,7 +118,8 @@ func (c *Command) resultTable(r *result) (s resultTable) {
 	}
 	s.head = append(s.head, columnHeader{statistic: "rows"}, columnHeader{statistic: "nodes"})
 	for _, cell := range t.Cells {
-		s.lines = append(s.lines, append(slices.Clone(cell.Group), formatInt(cell.Rows), formatInt(cell.Nodes)))
+		s.lines = append(s.lines, append(slices.Clone(cell.Group), formatInt(cell.Rows),
+			formatInt(cell.Nodes)))
 	}
 	for i, m := range measures {
 		add := func(statistic string, of func(query.MeasureResult) string) {
@@ -139,7 +140,8 @@ func (c *Command) resultTable(r *result) (s resultTable) {
 			add("mean", c.formatMean)
 		}
 		for _, percent := range m.Percents {
-			add("p"+formatFloat(percent), func(m query.MeasureResult) string { return formatQuantile(m, percent) })
+			add("p"+formatFloat(percent),
+				func(m query.MeasureResult) string { return formatQuantile(m, percent) })
 		}
 	}
 	return s
@@ -152,7 +154,8 @@ func (c *Command) summaryTable(r *result) resultTable {
 		s.head = append(s.head, columnHeader{statistic: statistic})
 	}
 	add := func(column, value string, rows, nodes int64, m query.MeasureResult) {
-		s.lines = append(s.lines, []string{column, value, formatInt(rows), formatInt(nodes), c.formatMean(m),
+		s.lines = append(s.lines, []string{column, value, formatInt(rows), formatInt(nodes),
+			c.formatMean(m),
 			formatQuantile(m, 25), formatQuantile(m, 50), formatQuantile(m, 75)})
 	}
 	for _, all := range r.Tables[0].Cells {

@@ -79,8 +79,11 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.print(t, r)
 }
 
-// refineQuantiles asks again until all quantiles are near enough. If that fails, it returns the last answer.
-func refineQuantiles(ctx context.Context, f *client.Federation, r *result, stderr io.Writer) (*result, error) {
+// refineQuantiles asks again until all quantiles are near enough. If that fails, it returns the
+// last answer.
+func refineQuantiles(
+	ctx context.Context, f *client.Federation, r *result, stderr io.Writer,
+) (*result, error) {
 	for range query.MaxRefinements {
 		finer := r.plan.Refined(r.Answer)
 		if finer == nil {

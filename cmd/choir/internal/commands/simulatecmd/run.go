@@ -147,7 +147,8 @@ func (c *runCommand) addHint(ctx context.Context, x *simulate.Experiment, err er
 	var file *fs.PathError
 	switch {
 	case err != nil && ctx.Err() != nil && c.Out != "":
-		return usererr.WithHint(errors.New("interrupted"), "run the same command with --resume to continue")
+		return usererr.WithHint(errors.New("interrupted"),
+			"run the same command with --resume to continue")
 	case err != nil && ctx.Err() != nil:
 		return errors.New("interrupted; with --out you could resume it")
 	case errors.As(err, &file) && c.Out != "" && sweep.Unfinished(c.Out):

@@ -82,8 +82,9 @@ func newOverviewView(o *choirv1.Overview, confirmed bool) overviewView {
 func newModelView(m *choirv1.ModelOverview) modelView {
 	v := modelView{Model: m.Model, Release: m.Release, Released: cli.Timestamp(m.ReleasedMs),
 		Canary: m.Canary, Job: m.Job, JobState: m.JobState, LastRun: cli.Timestamp(m.LastRunMs),
-		NextRun: cli.Timestamp(m.NextRunMs), Metric: m.Promised.GetKey(), AtRelease: metricValue(m.Promised),
-		Live: metricValue(m.Live), LiveRows: m.LiveRows, LiveNodes: m.LiveNodes, Blind: m.Blind,
+		NextRun: cli.Timestamp(m.NextRunMs), Metric: m.Promised.GetKey(),
+		AtRelease: metricValue(m.Promised),
+		Live:      metricValue(m.Live), LiveRows: m.LiveRows, LiveNodes: m.LiveNodes, Blind: m.Blind,
 		LiveRelease: m.LiveRelease,
 		Serving:     m.Serving, Due: m.Due, Curve: []pointView{}, Releases: []releaseView{}}
 	if m.Live != nil {

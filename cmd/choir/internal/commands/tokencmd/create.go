@@ -97,8 +97,8 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.print(t, tokens, nil)
 }
 
-// outputPaths returns the files for the tokens. It checks them before a token is made, because the secret
-// of a token that cannot be written is lost.
+// outputPaths returns the files for the tokens. It checks them before a token is made, because the
+// secret of a token that cannot be written is lost.
 func (c *createCommand) outputPaths() (files []string, err error) {
 	if c.Out == "" {
 		return nil, nil

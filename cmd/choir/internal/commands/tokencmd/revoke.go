@@ -38,6 +38,7 @@ func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if _, err := f.Operators().RevokeToken(ctx, &choirv1.RevokeTokenRequest{Id: c.ID}); err != nil {
 		return tokenRevokeError(err)
 	}
-	return c.PrintResult(t, t.Err, map[string]any{"id": c.ID, "state": "revoked"}, "token %s is revoked",
+	return c.PrintResult(t, t.Err, map[string]any{"id": c.ID, "state": "revoked"},
+		"token %s is revoked",
 		c.ID)
 }

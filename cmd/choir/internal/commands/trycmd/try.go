@@ -110,7 +110,8 @@ func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 		return nil, err
 	}
 	if len(shops) > 1 && c.NodesBy != "" {
-		return nil, usererr.Usage(fmt.Sprintf("--nodes-by divides one file, but there are %d", len(shops)),
+		return nil, usererr.Usage(fmt.Sprintf("--nodes-by divides one file, but there are %d",
+			len(shops)),
 			"leave it out, and each file is a node; or join the files into one")
 	}
 	for _, path := range skipped {

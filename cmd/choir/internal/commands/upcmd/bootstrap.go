@@ -65,8 +65,8 @@ func clusterName(folder string) string {
 	return cmp.Or(strings.TrimRight(name[:min(len(name), limit)], "-"), "chain")
 }
 
-// bootstrap makes the root key, the operator's context and the coordinator's directory, as far as they
-// are missing.
+// bootstrap makes the root key, the operator's context and the coordinator's directory, as far as
+// they are missing.
 func (d *deployment) bootstrap(cfg coordinator.Config, deps coordinator.Deps) error {
 	if coordinator.Furnished(cfg.Dir) {
 		return nil
@@ -105,7 +105,9 @@ func (d *deployment) bootstrap(cfg coordinator.Config, deps coordinator.Deps) er
 	return nil
 }
 
-func (d *deployment) contextFile() string { return filepath.Join(d.folder.Context(), "context.yaml") }
+func (d *deployment) contextFile() string {
+	return filepath.Join(d.folder.Context(), "context.yaml")
+}
 
 func (d *deployment) makeRoot(cluster string) error {
 	root, err := seal.NewRoot(cluster, clock.Now(), rand.Reader)

@@ -120,9 +120,11 @@ func (d *deployment) dialLocally(was, address string, listens net.Addr) {
 	}
 }
 
-// finishAddressChange waits until the federation knows the coordinator's new address, and only then writes
-// it into the configuration.
-func (d *deployment) finishAddressChange(ctx context.Context, was string, cfg coordinator.Config) error {
+// finishAddressChange waits until the federation knows the coordinator's new address, and only then
+// writes it into the configuration.
+func (d *deployment) finishAddressChange(
+	ctx context.Context, was string, cfg coordinator.Config,
+) error {
 	before, err := readState(d.folder)
 	if err != nil {
 		return err

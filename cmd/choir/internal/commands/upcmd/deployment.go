@@ -148,7 +148,9 @@ func ignoreInGit(path, lines string) error {
 	return seal.WriteFile(path, append(text, lines...))
 }
 
-func (d *deployment) printf(format string, args ...any) { fmt.Fprintf(d.t.Err, format+"\n", args...) }
+func (d *deployment) printf(format string, args ...any) {
+	fmt.Fprintf(d.t.Err, format+"\n", args...)
+}
 
 // warn prints an error that does not end the command.
 func (d *deployment) warn(err error) {

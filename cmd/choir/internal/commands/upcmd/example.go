@@ -76,8 +76,8 @@ func predictExample(
 	return e, nil
 }
 
-// exampleOwnerInputs returns an input for each owner column. A node takes these also if the release does
-// not know them.
+// exampleOwnerInputs returns an input for each owner column. A node takes these also if the release
+// does not know them.
 func exampleOwnerInputs(schema *schemas.Schema) (inputs []tensor) {
 	for _, c := range schema.Columns {
 		switch {
@@ -117,7 +117,9 @@ func exampleValue(c schemas.Column, datatype string) any {
 }
 
 // postPrediction posts body to a node's prediction server. Without a body it gets the address.
-func postPrediction(ctx context.Context, file localnode.File, address string, body, into any) error {
+func postPrediction(
+	ctx context.Context, file localnode.File, address string, body, into any,
+) error {
 	text, err := json.Marshal(body)
 	if err != nil {
 		return err

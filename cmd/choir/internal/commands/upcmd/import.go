@@ -153,7 +153,9 @@ func (d *deployment) syncTable(ctx context.Context, s *shop, reimport bool) erro
 }
 
 // importIfNew imports a shop's file if it is known to be new. An old file would undo later changes.
-func (d *deployment) importIfNew(ctx context.Context, s *shop, had importState, reimport bool) error {
+func (d *deployment) importIfNew(
+	ctx context.Context, s *shop, had importState, reimport bool,
+) error {
 	file, err := digestOf(s.File)
 	rows := s.Rows.Digest(file)
 	same := file == had.fileDigest()
@@ -162,8 +164,9 @@ func (d *deployment) importIfNew(ctx context.Context, s *shop, had importState, 
 		d.printf("node %s keeps its rows; %s is gone", s.Name, s.File)
 		return nil
 	case errors.Is(err, os.ErrNotExist):
-		return usererr.WithHint(fmt.Errorf("read its file: %w", err), fmt.Sprintf("put the file there, or "+
-			"correct its path in %s; then restart choir up", d.folder.Path(shopsfile.Name)))
+		return usererr.WithHint(fmt.Errorf("read its file: %w", err),
+			fmt.Sprintf("put the file there, or "+
+				"correct its path in %s; then restart choir up", d.folder.Path(shopsfile.Name)))
 	case err != nil:
 		return usererr.FileError("its file", err)
 	case reimport, same && s.Read != had.Read && !s.initial.hasLaterImport(had.Rows):
@@ -220,7 +223,8 @@ func (d *deployment) applyEdits(ctx context.Context, s *shop, had importState) e
 	return d.saveImportState(s, now)
 }
 
-// editedKeyWarning is the warning about a changed key in shops.yaml that leaves stored rows as they are.
+// editedKeyWarning is the warning about a changed key in shops.yaml that leaves stored rows as they
+// are.
 func (d *deployment) editedKeyWarning(s *shop, key string) error {
 	err := fmt.Errorf("shop %s: %s has changed in %s, but %s is not imported again, because that "+
 		"could undo later imports", s.Name, key, shopsfile.Name, s.File)
@@ -253,7 +257,9 @@ func (d *deployment) nodeFlag(s *shop) localnode.Flag {
 }
 
 // importCommand returns the import of the rows that a filter selects in a shop's file.
-func (d *deployment) importCommand(s *shop, read dialects.Options, rows *readers.Filter) *tableimport.Command {
+func (d *deployment) importCommand(
+	s *shop, read dialects.Options, rows *readers.Filter,
+) *tableimport.Command {
 	c := &tableimport.Command{Flag: d.nodeFlag(s), File: s.File, Format: read.Format,
 		Flags: rowsfile.FlagsFor(read), Filter: rows, RefuseOverlap: true}
 	c.Table = d.schema.Name

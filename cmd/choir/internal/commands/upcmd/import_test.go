@@ -54,7 +54,8 @@ func TestACheckedFileIsNotReadAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		var errorReply strings.Builder
-		d := &deployment{t: &cli.Terminal{Out: &errorReply, Err: &errorReply}, folder: ".", schema: &schemas.Schema{},
+		d := &deployment{t: &cli.Terminal{Out: &errorReply, Err: &errorReply}, folder: ".",
+			schema:    &schemas.Schema{},
 			shopsFile: shopsfile.File{Shops: []shopsfile.Shop{north}, Ignore: c.ignore},
 			shops:     []*shop{{Shop: north, ready: true}}, state: upState{Checked: []string{checked}}}
 		if err := d.warnAboutUnlistedValues(t.Context(), nil); err != nil || (errorReply.Len() > 0) != c.read {
@@ -64,7 +65,8 @@ func TestACheckedFileIsNotReadAgain(t *testing.T) {
 }
 
 func TestHintsNameOnlyAnotherFolder(t *testing.T) {
-	here, other := (&deployment{folder: "./"}).folderSuffix(), (&deployment{folder: "chain"}).folderSuffix()
+	here, other := (&deployment{folder: "./"}).folderSuffix(),
+		(&deployment{folder: "chain"}).folderSuffix()
 	if here != "" || other != ", in chain" {
 		t.Errorf("%q and %q", here, other)
 	}

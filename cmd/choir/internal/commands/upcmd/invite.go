@@ -59,7 +59,8 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.Usage("name "+err.Error(), "")
 	}
 	if c.Expiry < time.Millisecond || c.Expiry > 30*24*time.Hour {
-		return usererr.Usage(fmt.Sprintf("--expiry is %v, want more than 0 and at most 30d", c.Expiry), "")
+		return usererr.Usage(fmt.Sprintf("--expiry is %v, want more than 0 and at most 30d", c.Expiry),
+			"")
 	}
 	out := cmp.Or(c.Out, c.Name+".invite")
 	if _, err := readInvitation(out); err != nil && cli.Exists(out) {
@@ -91,7 +92,8 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.printInstructions(t, out, inv)
 }
 
-// openDeployment returns the running federation around the working directory, if others can reach it.
+// openDeployment returns the running federation around the working directory, if others can reach
+// it.
 func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*deployment, error) {
 	folder := upfolder.Nearest()
 	if folder == "" {
@@ -120,7 +122,9 @@ func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*d
 }
 
 // newInvitation returns the invitation without its token.
-func (c *InviteCommand) newInvitation(ctx context.Context, d *deployment) (inv invitation, err error) {
+func (c *InviteCommand) newInvitation(
+	ctx context.Context, d *deployment,
+) (inv invitation, err error) {
 	for _, s := range d.shops {
 		if strings.EqualFold(s.Name, c.Name) {
 			return inv, usererr.WithHint(fmt.Errorf("shop %s has its node on this machine", s.Name),
@@ -130,7 +134,8 @@ func (c *InviteCommand) newInvitation(ctx context.Context, d *deployment) (inv i
 	names := d.shopNames()
 	like := cmp.Or(c.Like, d.firstRunningShop(ctx), names[0])
 	if !slices.Contains(names, like) {
-		return inv, usererr.Usage(fmt.Sprintf("--like: there is no shop %q", like), usererr.Suggest(like, names))
+		return inv, usererr.Usage(fmt.Sprintf("--like: there is no shop %q", like),
+			usererr.Suggest(like, names))
 	}
 	table, err := d.tableOf(ctx, like)
 	if err != nil {

@@ -88,8 +88,8 @@ func (d *deployment) hasSingleNode() bool {
 	return len(d.shops) == 1 && yamlfile.Position(path, "minimum_cohort") == path
 }
 
-// updateBeforeStart applies an edit of the job before the nodes start, so that a run that is due has the
-// new settings. It does not wait for other coordinators, and leaves it to train to report a
+// updateBeforeStart applies an edit of the job before the nodes start, so that a run that is due
+// has the new settings. It does not wait for other coordinators, and leaves it to train to report a
 // refusal.
 func (d *deployment) updateBeforeStart(ctx context.Context) {
 	if d.state.Job.Name != d.jobOnDisk.Name || d.state.Job == d.jobOnDisk {
@@ -222,15 +222,18 @@ func (d *deployment) submit(ctx context.Context, f *client.Federation, earlier s
 	return nil
 }
 
-func (d *deployment) update(ctx context.Context, f *client.Federation, to *choirv1.JobStatus) error {
+func (d *deployment) update(
+	ctx context.Context, f *client.Federation, to *choirv1.JobStatus,
+) error {
 	if to.Spec == nil {
 		return usererr.WithHint(fmt.Errorf("job %s does not recur, so it cannot change", to.Name),
 			fmt.Sprintf("to train anew, give the job another name, and write model: %s", d.model))
 	}
 	reply, err := d.job.Replace(ctx, f, to, false, false, d.t.Err)
 	if err != nil {
-		return usererr.WithHint(err, cmp.Or(hintOf(err), fmt.Sprintf("undo the edit, or try it with flags: "+
-			"choir job update %s %s", to.Name, shopsfile.Job)))
+		return usererr.WithHint(err, cmp.Or(hintOf(err),
+			fmt.Sprintf("undo the edit, or try it with flags: "+
+				"choir job update %s %s", to.Name, shopsfile.Job)))
 	}
 	if len(reply.Update.GetChanges()) > 0 {
 		d.printf("job %s is updated for its next run:", to.Name)
@@ -251,8 +254,8 @@ func (d *deployment) canStartEarly() bool {
 	return d.job.Spec.EveryMs > 0 && !jobspec.Declare(d.job.Spec).IsProtected()
 }
 
-// awaitsEmbeddings reports whether a job waits for nodes that fetch its encoder or encode their texts.
-// That ends by itself, but may take long.
+// awaitsEmbeddings reports whether a job waits for nodes that fetch its encoder or encode their
+// texts. That ends by itself, but may take long.
 func awaitsEmbeddings(s *choirv1.JobStatus) bool {
 	return reasonpb.Of(s).Is(reasons.AwaitsEncoder)
 }

@@ -178,8 +178,8 @@ func joinError(err error) error {
 	return daemon.EnrolError(err)
 }
 
-// invitedSchemaFile is the copy of the schema that the table got from an invitation. It is not called
-// schema.yaml, because the folder may have its owner's file of that name.
+// invitedSchemaFile is the copy of the schema that the table got from an invitation. It is not
+// called schema.yaml, because the folder may have its owner's file of that name.
 const invitedSchemaFile = "invited-schema.yaml"
 
 // fillTable sets the invitation's schema, unless it has done so before, and imports the file.
@@ -227,8 +227,8 @@ func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 	return &d
 }
 
-// saveDefaultNode makes the node the one that this user's commands mean. It returns the flag that they
-// need if they mean another.
+// saveDefaultNode makes the node the one that this user's commands mean. It returns the flag that
+// they need if they mean another.
 func (c *JoinCommand) saveDefaultNode(m *member) (flag string) {
 	flag = " --config " + cli.ShellQuote(m.configPath())
 	if folder, err := upfolder.Find(); err != nil || folder != "" && c.Context == "" {

@@ -42,8 +42,8 @@ func isLoopback(address string) bool {
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
-// listenAddressFor returns the key listen for an address. A host name gets all interfaces, because many
-// machines resolve their own name to loopback.
+// listenAddressFor returns the key listen for an address. A host name gets all interfaces, because
+// many machines resolve their own name to loopback.
 func listenAddressFor(address string) string {
 	host, port, _ := net.SplitHostPort(address)
 	if isLoopback(address) || net.ParseIP(host) != nil {

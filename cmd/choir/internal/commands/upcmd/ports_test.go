@@ -39,7 +39,8 @@ func TestAnOpenedCoordinatorKeepsItsPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	d, cfg := &deployment{state: upState{Opened: true}}, coordinator.Config{Address: taken.Addr().String()}
+	d, cfg := &deployment{state: upState{Opened: true}},
+		coordinator.Config{Address: taken.Addr().String()}
 	if _, err := d.listenAsCoordinator(&cfg); !sockets.IsInUse(err) {
 		t.Errorf("opened: error %v, address %s", err, cfg.Address)
 	}

@@ -126,7 +126,8 @@ func (d *deployment) pauseIfWeaker(ctx context.Context, f *client.Federation, na
 // newJobError is the error for protection that no update can give a job.
 func (d *deployment) newJobError(gap protectionGap) error {
 	err := fmt.Errorf("job %s cannot get %s after it has started", d.jobOnDisk.Name, gap.what)
-	return usererr.WithHint(err, fmt.Sprintf("write %s in %s, and restart choir up; %s", d.newJobKeys(),
+	return usererr.WithHint(err, fmt.Sprintf("write %s in %s, and restart choir up; %s",
+		d.newJobKeys(),
 		shopsfile.Job, d.revertHint()))
 }
 

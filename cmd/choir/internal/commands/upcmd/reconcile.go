@@ -13,8 +13,8 @@ import (
 	"choir.example/node/store"
 )
 
-// nodeContents is what a node has before a start. A start compares it with up.json, because either may
-// have been lost.
+// nodeContents is what a node has before a start. A start compares it with up.json, because either
+// may have been lost.
 type nodeContents struct {
 	tables  []store.Table
 	trained bool // the node has sent updates
@@ -92,7 +92,8 @@ func (d *deployment) refilledTableWarning(s *shop) error {
 	return usererr.WithHint(err, "see docs/how-to/recover-up.md; this warning is not repeated")
 }
 
-// unknownFileWarning is the warning about a file that the node may have had before up.json was lost.
+// unknownFileWarning is the warning about a file that the node may have had before up.json was
+// lost.
 func (d *deployment) unknownFileWarning(s *shop) error {
 	err := fmt.Errorf("shop %s: %s is not imported, because %s was lost, and the node's rows may be "+
 		"newer", s.Name, s.File, stateFile)

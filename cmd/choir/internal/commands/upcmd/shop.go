@@ -53,7 +53,8 @@ func (d *deployment) runningShops() []*shop {
 	return slices.DeleteFunc(slices.Clone(d.shops), func(s *shop) bool { return !s.isRunning() })
 }
 
-// checkAnyRunning returns an error if no node runs here, and no other machine needs the coordinator.
+// checkAnyRunning returns an error if no node runs here, and no other machine needs the
+// coordinator.
 func (d *deployment) checkAnyRunning() error {
 	if len(d.runningShops()) > 0 || d.state.Opened {
 		return nil

@@ -122,7 +122,8 @@ func (m *member) unit(program, environmentFile string, uid int) []byte {
 	if uid == 0 { // after sudo choir join, the folder may lie in another user's home
 		capabilities = "CAP_DAC_OVERRIDE CAP_NET_BIND_SERVICE"
 	}
-	return fmt.Appendf(nil, unitTemplate, m.Name, uid, quoteUnitArg(program), quoteUnitArg(m.configPath()),
+	return fmt.Appendf(nil, unitTemplate, m.Name, uid, quoteUnitArg(program),
+		quoteUnitArg(m.configPath()),
 		environmentFile, quoteUnitPaths(folders), privateTmp, capabilities)
 }
 
@@ -151,8 +152,8 @@ func quoteUnitArg(text string) string {
 	return strings.NewReplacer("%", "%%", "$", "$$").Replace(strconv.Quote(text))
 }
 
-// quoteUnitPaths quotes a list of paths in a unit, each as one that may be missing. Such a list has no
-// escape for control characters, so a folder with one in its name is replaced by its parent.
+// quoteUnitPaths quotes a list of paths in a unit, each as one that may be missing. Such a list has
+// no escape for control characters, so a folder with one in its name is replaced by its parent.
 func quoteUnitPaths(paths []string) string {
 	escape := strings.NewReplacer("%", "%%", `\`, `\\`, `"`, `\"`)
 	var words []string
