@@ -384,7 +384,7 @@ func (d *drafter) readRows(next func() (int, schemas.Row, error)) error {
 			return nil
 		}
 		if bad := (*validate.BadRow)(nil); errors.As(err, &bad) {
-			if err = limit.Skip(bad, err, &skipped); err == nil {
+			if err = limit.Add(bad, err, &skipped); err == nil {
 				continue
 			}
 		}

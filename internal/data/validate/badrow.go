@@ -60,8 +60,8 @@ type BadRowLimit struct {
 	first error // of the first row that Handler received
 }
 
-// Skip counts a bad row in skipped, and returns an error if reading must stop. err wraps bad.
-func (l *BadRowLimit) Skip(bad *BadRow, err error, skipped *Skipped) error {
+// Add counts a bad row in skipped, and returns an error if reading must stop. err wraps bad.
+func (l *BadRowLimit) Add(bad *BadRow, err error, skipped *Skipped) error {
 	const maxListed = 5
 	switch {
 	case l.Handler != nil:

@@ -20,7 +20,7 @@ func (r *lineRecorder) Take(bad *BadRow) error {
 func skip(limit *BadRowLimit, n int) (skipped Skipped, err error) {
 	for line := 2; line < n+2 && err == nil; line++ {
 		bad := NewBadRow("f", line, Fault{Column: "x", Err: io.ErrShortBuffer})
-		err = limit.Skip(bad, bad, &skipped)
+		err = limit.Add(bad, bad, &skipped)
 	}
 	return skipped, err
 }

@@ -82,7 +82,7 @@ func (f *rowReader) readAll(
 			err = take(line, row)
 		}
 		if bad := (*validate.BadRow)(nil); errors.As(err, &bad) {
-			err = f.badRows.Skip(bad, err, &f.skipped)
+			err = f.badRows.Add(bad, err, &f.skipped)
 		}
 		if err != nil {
 			return f.skipped, err
