@@ -171,8 +171,10 @@ func (b boostedTrees) checkTables(s *schemas.Schema) error {
 	return nil
 }
 
-// UsualBytes counts a hundred trees, and two bytes for each sum.
-func (b boostedTrees) UsualBytes() (model, update int64) {
+var _ family.Growing = boostedTrees{}
+
+// TypicalBytes counts a hundred trees, and two bytes for each sum.
+func (b boostedTrees) TypicalBytes() (model, update int64) {
 	_, splits, leaves, _ := b.Sizes()
 	return 4 * int64((splits+leaves)/b.Trees*min(b.Trees, 100)), int64(b.Len())
 }

@@ -171,7 +171,7 @@ func (e *embedding) reads(each func(column, rows int)) {
 	}
 }
 
-func (e *embedding) read(in []float32, rows *rowSet) {
+func (e *embedding) markRows(in []float32, rows *rowSet) {
 	for ; len(in) > 0; in = in[e.width:] {
 		for j := range e.columns {
 			rows.add(e.row(in, j))

@@ -124,7 +124,7 @@ func (b *embeddingBag) reads(each func(column, rows int)) {
 	}
 }
 
-func (b *embeddingBag) read(in []float32, rows *rowSet) {
+func (b *embeddingBag) markRows(in []float32, rows *rowSet) {
 	for i := range len(in) / b.width {
 		for _, v := range b.ids(in, i) {
 			if r := ID(v, b.tableRows); r > 0 {

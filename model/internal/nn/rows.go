@@ -27,6 +27,9 @@ type lookup interface {
 	reads(each func(column, rows int))
 }
 
+// The compiler finds lookup layers by a type assertion, which would fail silently.
+var _, _ lookup = (*embedding)(nil), (*embeddingBag)(nil)
+
 // ID returns v as a row number below rows, or -1.
 func ID(v float32, rows int) int {
 	i := int(v)
