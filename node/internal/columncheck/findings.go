@@ -21,7 +21,7 @@ type Findings struct {
 	// columns that are far from the federation's
 	Odd []schemafit.Outlier `json:"odd,omitempty"`
 	// whether coordinators hear of Odd
-	Reported bool `json:"told,omitempty"`
+	Told bool `json:"told,omitempty"`
 }
 
 // Lines words the findings for the node's owner, with their cures.
@@ -30,7 +30,7 @@ func (f Findings) Lines() (lines []string) {
 		line := fmt.Sprintf("column %s of table %s does not fit job %s: %s; if they are in "+
 			"another unit, such as cents, remove their imports with choir data delete, and "+
 			"import them converted", outlier.Column, f.Table, f.Job, outlier.How)
-		if f.Reported {
+		if f.Told {
 			line += "; coordinators are told this"
 		}
 		lines = append(lines, line)

@@ -331,7 +331,7 @@ func (w *Watch) known() (all []Findings) {
 		f := j.found
 		w.mu.Unlock()
 		if len(f.Odd)+len(f.LeftOut) > 0 {
-			f.Reported = len(f.Odd) > 0 && j.Plain && !w.rowsProtected()
+			f.Told = len(f.Odd) > 0 && j.Plain && !w.rowsProtected()
 			all = append(all, f)
 		}
 	}
@@ -342,7 +342,7 @@ func (w *Watch) known() (all []Findings) {
 func (w *Watch) Reportable() (all []*choirv1.OddColumn) {
 	for _, f := range w.known() {
 		for _, outlier := range f.Odd {
-			if f.Reported && len(all) < maxReported {
+			if f.Told && len(all) < maxReported {
 				all = append(all, &choirv1.OddColumn{Job: f.Job, Column: outlier.Column, How: outlier.How,
 					SinceDay: w.outlierSince(f.Job, outlier.Column)})
 			}

@@ -208,7 +208,7 @@ func TestAShopInCents(t *testing.T) {
 		w.Follow(t.Context(), job, stats)
 		w.Follow(t.Context(), job, stats)
 		const how = "its numbers are about 100 times larger than in most of the federation's rows"
-		want := []Findings{{Job: "daily", Table: "baskets", Rows: 60, Reported: true,
+		want := []Findings{{Job: "daily", Table: "baskets", Rows: 60, Told: true,
 			LeftOut: []schemafit.Column{{Name: "total", Values: 60}},
 			Odd:     []schemafit.Outlier{{Column: "total", How: how}}}}
 		told := w.Reportable()
