@@ -12,8 +12,8 @@ import (
 
 type (
 	// CSV says how a file of rows is written, where the file itself does not show it, and what to do
-	// about bad rows. The zero value detects what it can, and accepts no bad row. [parse.Config]
-	// documents the fields.
+	// about bad rows. The zero value detects what it can, and accepts no bad row. The fields
+	// are documented at [choir.example/internal/data/readers/parse.Config].
 	CSV = readers.CSV
 	// Room limits the memory and temporary files of Parquet files, workbooks and images.
 	Room = readers.Room
