@@ -56,7 +56,7 @@ func TestEveryCodeRenders(t *testing.T) {
 
 // A call with too few or too many arguments would render as nothing. Replay needs frozen sentences.
 func TestCallsFitTheirCodes(t *testing.T) {
-	codes, files, calls := declared(t), token.NewFileSet(), 0
+	codes, files, checked := declared(t), token.NewFileSet(), map[Code]bool{}
 	for _, dir := range []string{"coordinator", "coordinator/state", "coordinator/internal/*",
 		"node", "node/inference", "node/internal/*"} {
 		paths, _ := filepath.Glob("../../" + dir + "/*.go")
@@ -77,7 +77,7 @@ func TestCallsFitTheirCodes(t *testing.T) {
 				if code == "" {
 					continue
 				}
-				calls++
+				checked[code] = true
 				if args != arity(code) {
 					t.Errorf("%s: %d arguments, want %d", files.Position(call.Pos()), args,
 						arity(code))
@@ -88,8 +88,10 @@ func TestCallsFitTheirCodes(t *testing.T) {
 			}
 		}
 	}
-	if calls < 100 {
-		t.Errorf("found only %d calls", calls)
+	for name, code := range codes {
+		if arity(code) > 0 && !checked[code] {
+			t.Errorf("found no call that makes %s", name)
+		}
 	}
 }
 
@@ -102,7 +104,7 @@ func codeIn(call *ast.CallExpr, codes map[string]Code) (Code, int) {
 			return "", 0
 		}
 	case *ast.Ident:
-		if f.Name != "held" {
+		if f.Name != "holdReason" {
 			return "", 0
 		}
 		implied = 2 // the release's version and model
