@@ -106,14 +106,20 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 	case u.Version > u.Due:
 		u.State = rollout.Withdrawn
 	case n.Report.Trouble != "":
-		u.State, u.Cause = rollout.Blocked, n.Report.TroubleCause
-		u.Reason = reasonpb.Trouble(n.Report).String()
+		setBlocked(u, reasonpb.Trouble(n.Report))
 	case lastReported.GetOffered() >= u.Due && lastReported.GetReason() != "":
-		u.State, u.Reason, u.Cause = rollout.Blocked, reasonpb.Of(lastReported).String(), lastReported.Cause
+		setBlocked(u, reasonpb.Of(lastReported))
 	default:
 		u.State = rollout.Behind
 	}
 	return u
+}
+
+// setBlocked records why a node does not take a release. The text is in the present wording, which
+// cannot be decoded, so it needs a cause even if the report had none.
+func setBlocked(u *choirv1.Uptake, why *reasons.Reason) {
+	u.State, u.Reason = rollout.Blocked, why.String()
+	_, u.Cause = reasonpb.Encode(why)
 }
 
 // lostRecall returns a release that a node knows as recalled and the log does not, or 0.

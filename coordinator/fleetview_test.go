@@ -12,6 +12,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -63,6 +64,15 @@ func TestUptakeOfANode(t *testing.T) {
 			c.want) {
 			t.Errorf("%q, want %q", got, c.want)
 		}
+	}
+}
+
+// An older coordinator relays a node's report without its cause.
+func TestABlockedUptakeHasTheCodeOfAnOlderSentence(t *testing.T) {
+	report := toyReport(1, 2, reasons.New(reasons.DoesWorse).Sentence())
+	u := rolloutStatus(toyReleases(), "toy", &choirv1.NodeStatus{Name: "a", Report: report})
+	if code := reasons.Code(u.Cause.GetCode()); code != reasons.DoesWorse {
+		t.Errorf("code %q, want %q", code, reasons.DoesWorse)
 	}
 }
 
