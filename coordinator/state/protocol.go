@@ -302,7 +302,7 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 		protocol.ImportedModels.NeededIf(s.GetImported()),
 		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithmBytes),
 	)
-	if later > protocol.Oldest { // the student's layers do not count for these jobs
+	if later > protocol.Oldest { // without the student's layers, or released logs would not replay
 		return max(base, later)
 	}
 	label := task.LabelKind(s.GetSchema())

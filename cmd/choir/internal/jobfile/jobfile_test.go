@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
+	"choir.example/internal/protocol"
 	"choir.example/internal/usererr"
 )
 
@@ -145,6 +146,21 @@ func TestJobNeedsNodesThatReadItsSchema(t *testing.T) {
 		req, err := Read(filepath.Join(dir, "job.yaml"), Overrides{}, io.Discard)
 		if err != nil || req.Spec.Protocol != want {
 			t.Errorf("protocol %d, want %d: %v\n%s", req.GetSpec().GetProtocol(), want, err, text)
+		}
+	}
+}
+
+// Nodes run the student, too, whatever else the job needs.
+func TestJobNeedsNodesThatRunItsStudent(t *testing.T) {
+	const student = "student: {layers: [{kind: dense, units: 4}, " +
+		"{kind: activation, activation: erf}, {kind: dense, units: 1}]}\n"
+	for _, keys := range []string{"", "rounds: 3", "stop_early: {patience: 3, min_gain: 0.001}"} {
+		s, err := Read(jobFile(t, student+keys), Overrides{}, io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !protocol.FormulaLayers.In(s.Spec.Protocol) {
+			t.Errorf("%q: the job names protocol %d", keys, s.Spec.Protocol)
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/coordinator/state"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/job"
 	"choir.example/internal/job/mechanism"
@@ -78,7 +77,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	if req.Spec, err = j.Spec(p.Model.Schema); err != nil {
 		return nil, nil, err
 	}
-	req.Spec.Protocol = max(req.Spec.Protocol, state.SpecNeeds(req.Spec))
+	req.Spec.Protocol = max(req.Spec.Protocol, requiredProtocol(req.Spec))
 	if req.Spec.Protocol == protocol.Oldest {
 		req.Spec.Protocol = 0
 	}

@@ -34,6 +34,12 @@ func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	return s.specOf(s.file.Complete(basis))
 }
 
+// requiredProtocol returns the oldest protocol version that nodes must speak for a new job.
+// state.SpecNeeds, which replay depends on, leaves out the student of some jobs.
+func requiredProtocol(spec *choirv1.JobSpec) uint32 {
+	return max(state.SpecNeeds(spec), jobspec.StudentNeeds(spec))
+}
+
 // specOf returns the checked specification of a complete description.
 func (s *source) specOf(d job.Description) (*choirv1.JobSpec, error) {
 	spec, err := d.Spec(s.schema)
@@ -41,7 +47,7 @@ func (s *source) specOf(d job.Description) (*choirv1.JobSpec, error) {
 		return nil, yamlfile.Locate(s.path, err)
 	}
 	spec.Imported = s.imported
-	if n := state.SpecNeeds(spec); n > protocol.Oldest { // older nodes cannot read it
+	if n := requiredProtocol(spec); n > protocol.Oldest { // older nodes cannot read it
 		spec.Protocol = max(spec.Protocol, n)
 	}
 	if err := cmp.Or(jobspec.Declare(spec).CheckCohort(spec), state.CheckSpec(spec)); err != nil {
