@@ -95,7 +95,7 @@ func (p *profile) choose(explained float64, enough bool, when *profile) {
 		p.ignore("it holds lists of ids")
 	case p.personal != "" &&
 		(p.words == nil || len(p.words) > fewWords || explained < minExplained):
-		p.ignore("personal: " + p.personal)
+		p.ignore(personalReason(p.personal))
 	case kind == schemas.ID && (explained < minExplained || rowsPerID*len(p.words) > p.values):
 		p.ignore("its ids say little about the label")
 	case len(p.column.Categories) > 2*fewIDs && explained < minExplained/10:

@@ -200,7 +200,7 @@ func (c *collection) inherit(s *sharedColumn, label bool) {
 		if p.fits(schemas.Numeric) {
 			all.unit = cmp.Or(all.unit, p.probe.Unit())
 		}
-		if p.personal != "" && (all.personalIn == nil || p.ignored == "personal: "+p.personal) {
+		if p.personal != "" && (all.personalIn == nil || p.ignored == personalReason(p.personal)) {
 			all.personalIn = p
 		}
 		switch {

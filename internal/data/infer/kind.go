@@ -100,8 +100,11 @@ func ofThisCentury(t time.Time) bool { return t.Year() >= 1995 && t.Year() <= 20
 // ignore ignores a column that a model could read.
 func (p *profile) ignore(why string) { p.ignored, p.optional = why, true }
 
+// personalReason is why a column with a kind of personal values is ignored.
+func personalReason(what string) string { return "personal: " + what }
+
 // ignorePersonal ignores a column of personal values.
-func (p *profile) ignorePersonal(what string) { p.personal, p.ignored = what, "personal: "+what }
+func (p *profile) ignorePersonal(what string) { p.personal, p.ignored = what, personalReason(what) }
 
 // isTimestamp reports whether the numbers are times of this century, such as 1767225600 or
 // 20260101.

@@ -51,7 +51,7 @@ func (s *Submission) negotiateCodec(ctx context.Context, to Federation, stderr i
 	reportedLater := why != "" && s.file.HasDefaultSettings() // fitProtocol gives the same reason
 	if why == "" && err == nil && settings.Privacy.Protects() {
 		why, err = unsupportedReason(ctx, to, protocol.PrivateCodec, s.file.Protocol,
-			"no fine rounding for private updates")
+			"no fine rounding for private updates", "")
 	}
 	if why == "" || err != nil {
 		return err

@@ -31,7 +31,7 @@ func (p *Pushed) NegotiateZone(ctx context.Context, to Federation) error {
 	if p.Model.Schema.Zone() == "" {
 		return nil
 	}
-	why, err := unsupportedReason(ctx, to, protocol.TimeZones, 0, noZones)
+	why, err := unsupportedReason(ctx, to, protocol.TimeZones, 0, noZones, "")
 	if why == "" || err != nil {
 		return err
 	}
@@ -51,18 +51,15 @@ const (
 func (s *Submission) unsupportedJobReason(
 	ctx context.Context, to Federation, f protocol.Feature, lack string,
 ) (string, error) {
-	why, err := unsupportedReason(ctx, to, f, s.file.Protocol, lack)
-	if why == fmt.Sprintf(olderNodes, lack) {
-		why += fmt.Sprintf(", or set protocol: %d to train and release without them", f.Version())
-	}
-	return why, err
+	otherFix := fmt.Sprintf(", or set protocol: %d to train and release without them", f.Version())
+	return unsupportedReason(ctx, to, f, s.file.Protocol, lack, otherFix)
 }
 
 // unsupportedReason says what keeps a job or release from using a feature and how to fix that, or
 // returns "". named is the protocol that the job's file names, or 0. lack completes the sentence
-// "older programs know …".
+// "older programs know …". otherFix follows the advice to upgrade older nodes.
 func unsupportedReason(
-	ctx context.Context, to Federation, f protocol.Feature, named uint32, lack string,
+	ctx context.Context, to Federation, f protocol.Feature, named uint32, lack, otherFix string,
 ) (string, error) {
 	if named > 0 && !f.In(named) {
 		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
@@ -75,7 +72,7 @@ func unsupportedReason(
 		return fmt.Sprintf("the coordinators have agreed on protocol %d; upgrade all of them",
 			protocol.Of(fleet.Protocol)), nil
 	case fleet.OlderCount > 0 && named == 0:
-		return fmt.Sprintf(olderNodes, lack), nil
+		return fmt.Sprintf(olderNodes, lack) + otherFix, nil
 	}
 	return "", nil
 }

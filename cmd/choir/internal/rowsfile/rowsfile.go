@@ -107,6 +107,22 @@ const strictHint = "with grow: true in its schema, a table takes new values, fur
 
 // Hint returns the hint for an error about a file of rows. It is empty if only another file helps.
 func Hint(err error) string {
+	hint := hintByKind(err)
+	if hint == "" && errors.As(err, new(*validate.BadRow)) {
+		return "correct the file, or leave bad rows out with --skip-bad N"
+	}
+	return hint
+}
+
+// ScoringHint is Hint without the advice that only an import can follow.
+func ScoringHint(err error) string {
+	if errors.Is(err, schemas.ErrNewID) || errors.Is(err, validate.ErrTotals) {
+		return ""
+	}
+	return hintByKind(err)
+}
+
+func hintByKind(err error) string {
 	var matched []string
 	for _, c := range hints {
 		if errors.Is(err, c.kind) {
@@ -119,13 +135,7 @@ func Hint(err error) string {
 	if errors.Is(err, growth.ErrStrict) {
 		matched = append(matched, strictHint)
 	}
-	if len(matched) > 0 {
-		return strings.Join(matched, "; ")
-	}
-	if errors.As(err, new(*validate.BadRow)) {
-		return "correct the file, or leave bad rows out with --skip-bad N"
-	}
-	return ""
+	return strings.Join(matched, "; ")
 }
 
 // WithHint adds its hint to an error about a file of rows, if it has one.

@@ -216,11 +216,7 @@ func rowsHint(err error, s *schemas.Schema) string {
 	case errors.Is(err, validate.ErrMissingColumn):
 		return renamed
 	}
-	hint := rowsfile.Hint(err)
-	if errors.Is(err, schemas.ErrNewID) || strings.Contains(hint, "--skip-bad") { // cures for imports
-		return ""
-	}
-	return hint
+	return rowsfile.ScoringHint(err)
 }
 
 // predictionWriter answers batches and writes them.
