@@ -52,6 +52,29 @@ func TestARestoreHidesWhoIsSuspendedNow(t *testing.T) {
 	}
 }
 
+// Suspend cannot reach a table that is too damaged to open, so the repair must hide the rows.
+func TestRebuildHidesSuspendedRowsOfTheJournal(t *testing.T) {
+	f := newForgetful(t)
+	s := f.table("a", hashedOwner)
+	f.add("a", "77@-3=1 5@-2=2")
+	for _, rows := range []string{"77@-1=3", "77@-1=4 5@-1=5"} {
+		_, err := s.Append(t.Context(), strings.NewReader(f.csv(rows)), Source{Part: Train}, "")
+		f.ok(err)
+	}
+	if s.db().Stats().JournalPages == 0 {
+		t.Fatal("no rows are in the journal")
+	}
+	f = damagedCopy(t, f.dir, dataKey(t, f.dir), KeysFileName, func(b []byte) { b[len(b)/2] ^= 1 })
+	if _, err := f.Find("a"); err == nil {
+		t.Fatal("the damaged table was opened")
+	}
+	f.ok(f.Suspend(t.Context(), []string{"77"}))
+	f.repaired()
+	f.want("a", "2 5")
+	f.ok(f.Suspend(t.Context(), nil))
+	f.want("a", "1 2 3 4 5")
+}
+
 func TestSuspendAlsoShowsNoRow(t *testing.T) {
 	f := threeTables(t)
 	f.ok(f.Suspend(t.Context(), []string{"77"}))

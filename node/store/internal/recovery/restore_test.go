@@ -236,7 +236,7 @@ func FuzzBackupStream(f *testing.F) {
 			if r.readTable(bufio.NewReader(bytes.NewReader(stream)), old) == nil {
 				must(t, editBlocks(r.tx, func(*engine.Rows) {}, r.tx.Rewrite))
 				for _, b := range r.tx.Blocks() {
-					if !b.AllAssigned() {
+					if r.tx.EditImport(b.ImportID) == nil || !b.AllAssigned() {
 						t.Errorf("the block at %d could not be committed", b.Place)
 					}
 				}

@@ -22,6 +22,8 @@ func TestScrubCountsDamagedRows(t *testing.T) {
 		!strings.Contains(s.Damage(), "the first is row 1025") || s.DamagedRows() != 1030 {
 		t.Errorf("%v, %s", err, s.Damage())
 	}
+	_, err := s.Rows(engine.Train)
+	nodetest.WantError(t, err, s.Path(), "rows 1025 to 2048 of import", engine.RepairHint)
 	flipBlock(t, s, 3) // flips back
 	flipBlock(t, s, 1)
 	if err := Scrub(t.Context(), s.Table); err != nil || s.Damage() != "" {
