@@ -17,7 +17,7 @@ const (
 	pageBytes   = 4096 // of the journal
 )
 
-func (s *Store) db() engine.TestHooks { return engine.Hooks(s.table.DB) }
+func (s *Store) db() engine.TestHooks { return s.table.TestHooks() }
 
 // dataKey returns the data key in a directory, which it creates if there is none.
 func dataKey(t testing.TB, dir string) *seal.Box {

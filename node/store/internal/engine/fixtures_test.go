@@ -194,7 +194,7 @@ func wantCount(t testing.TB, db *DB, part Part, want int) {
 // wantNothing checks that a table has so many imports, and has leaked no blob, key or snapshot.
 func wantNothing(t *testing.T, db *DB, imports int) {
 	t.Helper()
-	if err, n := Hooks(db).CheckLeaks(), len(db.State().Imports); err != nil || n != imports {
+	if err, n := db.TestHooks().CheckLeaks(), len(db.State().Imports); err != nil || n != imports {
 		t.Errorf("%d imports, want %d; leaks: %v", n, imports, err)
 	}
 }

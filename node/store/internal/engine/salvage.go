@@ -52,13 +52,19 @@ type LostRows struct {
 	Rows   int
 }
 
-// Salvage copies what can be read of the table in a directory to a new file. If the table is open,
-// live is its DB, and the caller holds its edit lock until Discard.
-func Salvage(ctx context.Context, dir string, cfg Config, live *DB) (*Salvaged, error) {
+// Salvage copies what can be read of the closed table in a directory to a new file.
+func Salvage(ctx context.Context, dir string, cfg Config) (*Salvaged, error) {
+	return salvage(ctx, dir, cfg, nil)
+}
+
+// Salvage is for a table that is open in dir. The caller holds the edit lock until Discard.
+func (db *DB) Salvage(ctx context.Context, dir string, cfg Config) (*Salvaged, error) {
+	cfg.BeforeWrite = db.beforeWrite
+	return salvage(ctx, dir, cfg, db)
+}
+
+func salvage(ctx context.Context, dir string, cfg Config, live *DB) (*Salvaged, error) {
 	s := &Salvaged{path: filepath.Join(dir, FileName), live: live}
-	if live != nil {
-		cfg.BeforeWrite = live.beforeWrite
-	}
 	s.DB = newDB(s.path+rebuiltSuffix, cfg)
 	if err := s.build(ctx); err != nil {
 		return nil, errors.Join(err, s.Discard())
@@ -312,9 +318,9 @@ func (s *Salvaged) replay() error {
 	return err
 }
 
-// CheckSchema returns an error if the salvaged schema is older than the rows. Otherwise it stores
+// AdoptSchema returns an error if the salvaged schema is older than the rows. Otherwise it stores
 // the schema's shape, whose entry may be lost. tx is a transaction of s.DB.
-func (s *Salvaged) CheckSchema(tx *Tx) error {
+func (tx *Tx) AdoptSchema(s *Salvaged) error {
 	if s.live == nil && tx.outgrowsSchema() {
 		return errEarlierSchema
 	}

@@ -108,9 +108,9 @@ func busyDB(t *testing.T) *DB {
 func TestSalvageReportsLostEntries(t *testing.T) {
 	db := busyDB(t)
 	st := db.State()
-	must(t, errors.Join(Hooks(db).CorruptEntry(st.Blocks[0]),
-		Hooks(db).CorruptEntry(st.Imports[1])))
-	s, err := Salvage(t.Context(), copyFiles(t, filepath.Dir(db.path)), Config{Key: db.box}, nil)
+	must(t, errors.Join(db.TestHooks().CorruptEntry(st.Blocks[0]),
+		db.TestHooks().CorruptEntry(st.Imports[1])))
+	s, err := Salvage(t.Context(), copyFiles(t, filepath.Dir(db.path)), Config{Key: db.box})
 	must(t, err)
 	if !s.Incomplete || s.JournalDamaged ||
 		!slices.Equal(s.Recreated, []string{st.Imports[1].ID}) ||

@@ -15,13 +15,13 @@ import (
 // No product code uses it.
 type TestHooks struct{ *DB }
 
-// Hooks returns the test hooks of a DB.
-func Hooks(db *DB) TestHooks { return TestHooks{db} }
+// TestHooks returns the test hooks of the DB.
+func (db *DB) TestHooks() TestHooks { return TestHooks{db} }
 
-// SetBeforeWrite replaces Config.BeforeWrite .
+// SetBeforeWrite replaces Config.BeforeWrite.
 func (db TestHooks) SetBeforeWrite(f func() error) { db.beforeWrite = f }
 
-// SetNow replaces Config.Now .
+// SetNow replaces Config.Now.
 func (db TestHooks) SetNow(now func() time.Time) { db.now = now }
 
 // CorruptBlock lets edit change the sealed bytes of a block in the file.
@@ -54,7 +54,7 @@ func (db TestHooks) CorruptEntry(e entry) error {
 	})
 }
 
-// Stats has counters .
+// Stats has counters.
 type Stats struct {
 	Commits      int      // since Open
 	BoltPages    int      // that bbolt has allocated since Open
@@ -74,7 +74,7 @@ func (db TestHooks) Stats() Stats {
 // CollectGarbage deletes the blobs that no state needs, without waiting for more to pile up.
 func (db TestHooks) CollectGarbage() error { return db.collect(1) }
 
-// CheckLeaks collects garbage . It returns an error if a blob is left that no entry
+// CheckLeaks collects garbage. It returns an error if a blob is left that no entry
 // needs, a snapshot is open, or there are other keys than the wrapping key and the spare one.
 func (db TestHooks) CheckLeaks() error {
 	unused := 0

@@ -72,7 +72,7 @@ func openFixture(t testing.TB, dir string) *fixture {
 // wantNothing checks that a table has so many imports, and has leaked no blob, key or snapshot.
 func wantNothing(t *testing.T, s *fixture, imports int) {
 	t.Helper()
-	if err := engine.Hooks(s.DB).CheckLeaks(); err != nil || len(s.List()) != imports {
+	if err := s.TestHooks().CheckLeaks(); err != nil || len(s.List()) != imports {
 		t.Errorf("%d imports, want %d; leaks: %v", len(s.List()), imports, err)
 	}
 }

@@ -102,7 +102,7 @@ func ordersIn(t testing.TB, s *fixture) map[int]storedOrder {
 // onDay sets the store's clock, and returns its time.
 func onDay(s *fixture, day int) int64 {
 	now := time.Date(2026, 1, 1+day, 0, 0, 0, 0, time.UTC)
-	engine.Hooks(s.DB).SetNow(func() time.Time { return now })
+	s.TestHooks().SetNow(func() time.Time { return now })
 	return now.Unix()
 }
 

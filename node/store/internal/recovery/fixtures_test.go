@@ -69,7 +69,7 @@ func openFixture(t testing.TB, dir string) *fixture {
 // wantNothing checks that a table has so many imports, and has leaked no blob, key or snapshot.
 func wantNothing(t *testing.T, s *fixture, imports int) {
 	t.Helper()
-	if err := engine.Hooks(s.DB).CheckLeaks(); err != nil || len(s.List()) != imports {
+	if err := s.TestHooks().CheckLeaks(); err != nil || len(s.List()) != imports {
 		t.Errorf("%d imports, want %d; leaks: %v", len(s.List()), imports, err)
 	}
 }
@@ -77,6 +77,6 @@ func wantNothing(t *testing.T, s *fixture, imports int) {
 // flipBlock flips a bit of a block's rows. The file's pages stay valid.
 func flipBlock(t *testing.T, s *fixture, i int) {
 	t.Helper()
-	must(t, engine.Hooks(s.DB).CorruptBlock(s.State().Blocks[i],
+	must(t, s.TestHooks().CorruptBlock(s.State().Blocks[i],
 		func(b []byte) { b[len(b)-1] ^= 1 }))
 }

@@ -16,19 +16,18 @@ import (
 // it in the place of the old one. live is the open table, or nil if it could not be opened.
 func Rebuild(
 	ctx context.Context, dir string, cfg engine.Config, policy *table.Policy, live *table.Table,
-	r *Repair, dryRun bool,
-	install func(path string) error,
+	r *Repair, dryRun bool, install func(path string) error,
 ) (err error) {
-	var liveDB *engine.DB
+	salvage := engine.Salvage
 	if live != nil { // a transaction that began before the damage was known ends first
 		tx, err := live.Edit(ctx)
 		if err != nil {
 			return err
 		}
 		defer tx.Abort()
-		liveDB = live.DB
+		salvage = live.Salvage
 	}
-	salvaged, err := engine.Salvage(ctx, dir, cfg, liveDB)
+	salvaged, err := salvage(ctx, dir, cfg)
 	if errors.Is(err, engine.ErrUnsalvageable) {
 		return fmt.Errorf("%s is beyond repair: %w; run choir data drop %s --yes, and restore a "+
 			"backup or import the data again", filepath.Join(dir, engine.FileName), err, r.Table)
@@ -78,7 +77,7 @@ func adoptSalvaged(ctx context.Context, t *table.Table, s *engine.Salvaged, r *R
 		return err
 	}
 	defer tx.Abort()
-	if err := s.CheckSchema(tx.Tx); err != nil {
+	if err := tx.AdoptSchema(s); err != nil {
 		return err
 	}
 	if (s.Incomplete || s.JournalDamaged) && table.KeyColumns(tx.Schema()) != nil {

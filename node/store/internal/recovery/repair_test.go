@@ -31,7 +31,7 @@ func TestRepairTableDropsADamagedBlock(t *testing.T) {
 func TestRebuildOfAClosedTable(t *testing.T) {
 	dir := t.TempDir()
 	s := toyTable(t, dir, engine.MaxBlockRows+5)
-	must(t, errors.Join(engine.Hooks(s.DB).CorruptEntry(s.State().Blocks[1]), s.Close()))
+	must(t, errors.Join(s.TestHooks().CorruptEntry(s.State().Blocks[1]), s.Close()))
 	key, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
 	must(t, err)
 	for _, dryRun := range []bool{true, false} {

@@ -34,7 +34,7 @@ func TestScrubCountsDamagedRows(t *testing.T) {
 // A damaged directory would fail the next start. The scrub tells while memory still has it.
 func TestScrubFindsADamagedDirectory(t *testing.T) {
 	s := toyTable(t, t.TempDir(), 5)
-	must(t, engine.Hooks(s.DB).CorruptEntry(s.State().Blocks[0]))
+	must(t, s.TestHooks().CorruptEntry(s.State().Blocks[0]))
 	if err := Scrub(t.Context(), s.Table); err != nil ||
 		!strings.Contains(s.Damage(), engine.RepairHint) {
 		t.Errorf("%v, %q", err, s.Damage())

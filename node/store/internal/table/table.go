@@ -11,16 +11,23 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
+// Table and Tx embed the engine's types under unexported names. The layers above get their methods,
+// but cannot reach the versions of Edit, Begin and Commit that skip the table's rules.
+type (
+	engineDB = engine.DB
+	engineTx = engine.Tx
+)
+
 // Table is one table of a node. It is safe for concurrent use.
 type Table struct {
-	*engine.DB
+	*engineDB
 	policy    *Policy
 	rowCounts rowCounts
 	refusal   atomic.Pointer[importlog.Refusal] // the latest, also if it could not be saved
 }
 
 // New returns the table in an open DB.
-func New(db *engine.DB, policy *Policy) *Table { return &Table{DB: db, policy: policy} }
+func New(db *engine.DB, policy *Policy) *Table { return &Table{engineDB: db, policy: policy} }
 
 // Policy returns what the table shares with the others of its node.
 func (t *Table) Policy() *Policy { return t.policy }

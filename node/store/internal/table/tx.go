@@ -14,7 +14,7 @@ import (
 // Tx is a transaction that keeps a table's invariants: its commit enforces tombstones and
 // suspensions, and updates the data that is derived from rows.
 type Tx struct {
-	*engine.Tx
+	*engineTx
 	table      *Table
 	tombstones *forget.Tombstones // the node's, when the transaction began
 	staging    bool               // it began without the edit lock
@@ -24,7 +24,7 @@ type Tx struct {
 
 // Edit starts a transaction that holds the edit lock until it ends.
 func (t *Table) Edit(ctx context.Context) (*Tx, error) {
-	tx, err := t.DB.Edit(ctx)
+	tx, err := t.engineDB.Edit(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -32,11 +32,11 @@ func (t *Table) Edit(ctx context.Context) (*Tx, error) {
 }
 
 // Begin starts a transaction that stages new imports without the edit lock.
-func (t *Table) Begin() *Tx { return t.newTx(t.DB.Begin(), true) }
+func (t *Table) Begin() *Tx { return t.newTx(t.engineDB.Begin(), true) }
 
 // BeginRestore starts a transaction that fills an empty table from a backup.
 func (t *Table) BeginRestore() (*Tx, error) {
-	base, err := t.DB.BeginRestore()
+	base, err := t.engineDB.BeginRestore()
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (t *Table) BeginRestore() (*Tx, error) {
 }
 
 func (t *Table) newTx(tx *engine.Tx, staging bool) *Tx {
-	return &Tx{Tx: tx, table: t, tombstones: t.policy.tombstones.Load(), staging: staging}
+	return &Tx{engineTx: tx, table: t, tombstones: t.policy.tombstones.Load(), staging: staging}
 }
 
 // Commit applies the table's rules under the edit lock, and then commits.
@@ -60,7 +60,7 @@ func (tx *Tx) Commit() error {
 		return err
 	}
 	tx.pruneVectors()
-	return tx.Tx.Commit()
+	return tx.engineTx.Commit()
 }
 
 // DropImport removes an import with its rows, and keeps its time in the import log.
@@ -68,7 +68,7 @@ func (tx *Tx) DropImport(id string) {
 	if tx.Base().Import(id) != nil {
 		tx.keepImportLog()
 	}
-	tx.Tx.DropImport(id)
+	tx.engineTx.DropImport(id)
 }
 
 // Now returns the arrival time of a row that arrives now.

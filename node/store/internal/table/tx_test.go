@@ -84,7 +84,7 @@ func TestCommitRefusesAnOwnerWhoWasErasedMeanwhile(t *testing.T) {
 		if err := tx.Commit(); (err != nil) != refused || (len(table.List()) == 0) != refused {
 			t.Errorf("after the erasure of %s: %v, %d imports", id, err, len(table.List()))
 		}
-		must(t, engine.Hooks(table.DB).CheckLeaks())
+		must(t, table.TestHooks().CheckLeaks())
 	}
 }
 
@@ -116,7 +116,7 @@ func TestDryRunAndEndedTransactionsCommitNothing(t *testing.T) {
 // The index is built from the stored rows. A key keeps its first day after its row is gone.
 func TestKeyIndexOutlivesRows(t *testing.T) {
 	table, id := openTable(t), ""
-	engine.Hooks(table.DB).SetNow(func() time.Time { return time.Unix(1e9, 0) })
+	table.TestHooks().SetNow(func() time.Time { return time.Unix(1e9, 0) })
 	edit(t, table, func(tx *Tx) { id = addRows(t, tx, 5, 7) })
 	check := func(tx *Tx) {
 		index, err := tx.OpenKeyIndex(t.Context())
@@ -138,7 +138,7 @@ func TestKeyIndexOutlivesRows(t *testing.T) {
 func TestImportLogIsWrittenOnceAnHour(t *testing.T) {
 	table, writes := openTable(t), 0
 	for n := range 6 {
-		engine.Hooks(table.DB).SetNow(
+		table.TestHooks().SetNow(
 			func() time.Time { return time.Date(2026, 3, 4, 12, 20*n, 0, 0, time.UTC) })
 		edit(t, table, func(tx *Tx) {
 			tx.LogRows()
