@@ -75,7 +75,7 @@ type consoleSource struct{ *Coordinator }
 // Now is the time by which approvals end.
 func (c consoleSource) Now() time.Time { return c.deps.Now() }
 
-// State is the state applied here. doubt says why no leader confirms it.
+// State is the state applied here. staleErr says why no leader confirms it.
 func (c consoleSource) State(ctx context.Context) (s *state.State, staleErr error) {
 	staleErr = c.freshness.confirm(ctx)
 	return c.replica.State(), staleErr

@@ -137,7 +137,7 @@ func (u *freshnessChecker) catchUp(ctx context.Context) error {
 		u.replica.State().Index, index))
 }
 
-// withDiskError adds the likely cause to a doubt, if the last write to the log failed.
+// withDiskError adds the likely cause to staleErr, if the last write to the log failed.
 func (u *freshnessChecker) withDiskError(staleErr error) error {
 	if why := u.replica.LastWriteError(); why != nil {
 		return fmt.Errorf("%w: its disk takes no more: %w", staleErr, why)
@@ -229,7 +229,8 @@ func (u *freshnessChecker) markFresh(now *state.State) {
 	}
 }
 
-// status returns why this coordinator may be behind, or nil. turned closes when that changes.
+// status returns why this coordinator may be behind, or nil. freshnessChanged closes when that
+// changes.
 func (u *freshnessChecker) status() (freshnessChanged <-chan struct{}, staleErr error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -254,7 +255,7 @@ func (u *freshnessChecker) ready() error {
 	return u.staleErr
 }
 
-// setStale notes the present doubt and returns the previous one.
+// setStale records staleErr and returns its previous value.
 func (u *freshnessChecker) setStale(staleErr error) (was error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

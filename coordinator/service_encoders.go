@@ -21,7 +21,8 @@ type encodersService struct {
 	*Coordinator
 }
 
-// Put stores an encoder on a majority. One that no job comes to name is deleted after strayAfter.
+// Put stores an encoder on a majority. One that no job comes to name is deleted after
+// orphanBlobAge.
 func (c encodersService) Put(stream choirv1.Encoders_PutServer) error {
 	const doing = "store encoder"
 	first, err := stream.Recv()

@@ -46,7 +46,7 @@ func (l *Local) addProximalTerm(mu float64) {
 type externalEngine struct {
 	*Client
 	inPlace bool      // whether training leaves the delta in local.Params, see begin
-	copied  []float32 // see apart
+	copied  []float32 // see unaliased
 }
 
 func (c *externalEngine) touchedRanges() []model.Range { return c.changed }

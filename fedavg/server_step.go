@@ -37,7 +37,7 @@ func (a *Algorithm) stepsInBlocks() bool {
 	return false
 }
 
-// serverStepByBlock is serve for one block of the round after the other.
+// serverStepByBlock is serverStep for one block of the round after the other.
 func (a *Algorithm) serverStepByBlock(whole *Round, s *Sum, step func(int) float64) error {
 	r, weight := *whole, float64(s.Weight)
 	r.State = make([][]float32, len(whole.State))

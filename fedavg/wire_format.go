@@ -59,7 +59,7 @@ func (f wireFormat) write(w *canon.Writer) {
 	}
 }
 
-// readFormat reads what format.write wrote.
+// readFormat reads what wireFormat.write wrote.
 func readFormat(r *canon.Reader) (f wireFormat) {
 	takes := func(version byte) bool {
 		next := r.Peek(1)
@@ -95,7 +95,7 @@ func (f wireFormat) writeVectors(w *canon.Writer, vs [][]int32) {
 }
 
 // readVectors reads what writeVectors wrote. Those with more coordinates than bytes have at most
-// most coordinates in all.
+// maxN coordinates in all.
 func (f wireFormat) readVectors(r *canon.Reader, maxN int) (vs [][]int32) {
 	for n := readParts(r); len(vs) < n && r.Err() == nil; {
 		read := f.readValues
@@ -123,7 +123,7 @@ func (f wireFormat) writeValues(w *canon.Writer, v []int32) {
 }
 
 // openValues begins to read what writeValues wrote. Unless they are in whole bytes, there are at
-// most most coordinates, and each block but the last must have blockLength of them.
+// most maxN coordinates, and each block but the last must have blockLength of them.
 func (f wireFormat) openValues(r *canon.Reader, maxN int) *intReader[int32] {
 	if !f.coded && f.bits == 0 {
 		return newIntReader[int32](r)

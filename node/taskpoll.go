@@ -96,7 +96,7 @@ type taskPoller struct {
 	unfit    []*choirv1.Unfit
 }
 
-// reportProgress polls until telling ends or the attempt is over, and reports whether it is.
+// reportProgress polls until progressCtx ends or the attempt is over, and reports whether it is.
 func (l *taskPoller) reportProgress(ctx, progressCtx context.Context) (over bool) {
 	began, busy := time.Now(), l.node.client.Busy()
 	for wait := taskPollDelay + busy/2; pause.For(progressCtx, wait) == nil && progressCtx.Err() == nil; {
@@ -131,8 +131,8 @@ func (l *taskPoller) pollDelay(reply *choirv1.PollReply) time.Duration {
 	return idleDelay(reply)
 }
 
-// pollForNextTask polls for the next task while an update travels, until onward ends. Its last poll
-// may outlast the task. left is what the task leaves for a poll. over says that the update is
+// pollForNextTask polls for the next task while an update travels, until nextPollCtx ends. Its last
+// poll may outlast the task. left is what the task leaves for a poll. over says that the update is
 // counted, or never will be.
 func (l *taskPoller) pollForNextTask(
 	ctx, nextPollCtx, working context.Context, left *choirv1.PollRequest,

@@ -70,7 +70,7 @@ func (e *savedDivergence) Is(target error) bool {
 	return target == model.ErrDiverged || e.Server && target == fedavg.ErrServerDiverged
 }
 
-// loadFailedStep is a round for which coordinators could make no model. It is kept in a file,
+// failedStep is a round for which coordinators could make no model. It is kept in a file,
 // because coordinators give up such a round and do not repeat the reason when the run is resumed.
 type failedStep struct {
 	Round int             `json:"round"`

@@ -32,7 +32,7 @@ type trainerPool struct {
 	programs      []*trainer.Program
 	settings      []byte // the experiment's, as JSON; nil if it has none
 
-	statesLost bool // see refuseStates
+	statesLost bool // see rejectStates
 
 	evaluated []trainermetrics.Metric // of the last measurement
 	mu        sync.Mutex              // guards the fields below
@@ -184,7 +184,7 @@ func (t *trial) withSession(
 const trainerTimeout = time.Hour
 
 // update makes a node's update, by the worker's process if the model is external. It also
-// returns the trainer's new state for the node, which the caller passes to keepState.
+// returns the trainer's new state for the node, which the caller passes to storeState.
 func (w *worker) update(
 	ctx context.Context, node int, work fedavg.Work,
 ) (u *fedavg.Update, state []byte, err error) {

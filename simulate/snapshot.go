@@ -194,7 +194,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 }
 
 // identity identifies the run by its experiment and seed. Where inputs have digests, which
-// identifyInputs compares, their paths do not count.
+// recordInputs compares, their paths do not count.
 func (t *trial) identity() (_ string, err error) {
 	x := *t.exp
 	x.Personalise = nil // it changes no round

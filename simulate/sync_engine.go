@@ -121,7 +121,7 @@ type mathRound struct {
 	shared          [][]float32
 	sampled         []participant
 	clientStates    *clientStates
-	stagedStates    *clientStates // for the next round, see draft
+	stagedStates    *clientStates // for the next round, see stageStates
 	caches          []fedavg.Cache
 	next            atomic.Int64 // next index in drawn
 	errs            []error      // by index in drawn

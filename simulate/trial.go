@@ -63,7 +63,7 @@ type trial struct {
 	// Of the current round:
 	sent       atomic.Int64 // bytes of updates
 	saturated  atomic.Int64 // coordinates outside the grid
-	overflowed bool         // whether the round is void, see voidByWrap
+	overflowed bool         // whether the round is void, see reasonOverflow
 }
 
 // newEmptyTrial returns a trial that has read and checked nothing.

@@ -125,7 +125,7 @@ func (t *transition) startFromServed(
 			return err
 		}
 	}
-	if r.Job == j.Name && !j.carriesOver(r, b) { // trainAgain has taken its model as it is
+	if r.Job == j.Name && !j.carriesOver(r, b) { // retrain has taken its model as it is
 		return nil
 	}
 	if j.From, err = optionalDigest("start", b.Start); err != nil {

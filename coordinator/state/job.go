@@ -126,7 +126,7 @@ type Job struct {
 
 	Tally tally.Job `json:",omitzero"` // its times and bytes; empty before protocol V4
 
-	parsed *parsedSpec // of Spec; see read
+	parsed *parsedSpec // of Spec; see parsedSpec
 }
 
 // JobSpec decodes a job's specification.

@@ -73,7 +73,7 @@ func formatMinute(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04")
 }
 
-// formatMinuteOrNever is minute for a time at which 0 means never.
+// formatMinuteOrNever is formatMinute for a time at which 0 means never.
 func formatMinuteOrNever(ms int64) string {
 	if ms == 0 {
 		return "never"

@@ -45,7 +45,7 @@ func DialOnce(address string, dial Dialer, config *tls.Config,
 // callTracker records how far a call came.
 type callTracker struct {
 	mu        sync.Mutex // guards the fields below
-	cause     error      // as in Unanswered
+	cause     error      // as in NoResponseError
 	gotStatus bool       // the call's status came from the server
 }
 

@@ -48,8 +48,8 @@ func ClientOptions() []grpc.DialOption {
 		grpc.WithInitialConnWindowSize(connWindow))
 }
 
-// EdgeClientOptions is Client for a line that may be slow. Its windows start at 64 KiB and follow
-// the line, so that answers do not queue behind a megabyte of a download.
+// EdgeClientOptions is ClientOptions for a line that may be slow. Its windows start at 64 KiB and
+// follow the line, so that answers do not queue behind a megabyte of a download.
 func EdgeClientOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		experimental.WithBufferPool(newBufferPool()),

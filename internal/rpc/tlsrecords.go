@@ -46,7 +46,7 @@ func (r *RecordBatcher) Write(record []byte) (int, error) {
 	return len(record), nil
 }
 
-// sizeReportingConn tells Records how long each write is. It takes one write at a time.
+// sizeReportingConn tells RecordBatcher how long each write is. It takes one write at a time.
 type sizeReportingConn struct {
 	net.Conn
 	records *RecordBatcher

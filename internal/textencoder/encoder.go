@@ -1,8 +1,8 @@
 // Package textencoder runs a frozen pretrained text encoder of the BERT kind (Devlin et al. 2019),
 // as sentence-transformers does (Reimers and Gurevych 2019).
 //
-//	file, err := encoder.Convert(os.DirFS(folder), encoder.Int8)
-//	e, err := encoder.Open(file)
+//	file, err := textencoder.Convert(os.DirFS(folder), textencoder.Int8)
+//	e, err := textencoder.Open(file)
 //	cut := e.Encode("Where is my parcel?", vector)
 //
 // Convert reads a published folder, and writes the one file that coordinators and nodes hold. Open

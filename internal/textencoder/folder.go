@@ -203,7 +203,7 @@ func readJSON(folder fs.FS, name string, v any) error {
 	return nil
 }
 
-// readFile reads a regular file of at most so many bytes. As in transformers, a vocab.txt stands in
+// readFile reads a regular file of at most limit bytes. As in transformers, a vocab.txt stands in
 // for a missing tokenizer.json.
 func readFile(folder fs.FS, name string, limit int64) ([]byte, error) {
 	info, err := fs.Stat(folder, name)

@@ -8,7 +8,7 @@ import (
 )
 
 // A schema may come from anybody. Its names enter the C text in three ways only: by identifier, by
-// quoted in comments, and as numbers by program.words. There are no string literals.
+// quoted in comments, and as numbers by program.stringTable. There are no string literals.
 
 // maxNameLen is the number of a name's bytes that identifiers and comments keep.
 const maxNameLen = 48

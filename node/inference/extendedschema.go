@@ -12,7 +12,7 @@ import (
 // A release replaces values that it does not know. The store's schema may have grown to know them,
 // and may have a key, an owner and other columns that the release lacks. Feedback must store all
 // these as an import would. So such inputs are read twice. For values that neither knows, see
-// sent.go.
+// rawinputs.go.
 
 // extendedSchema caches a release's schema with the columns that have grown in the store, followed
 // by the store's further columns.

@@ -164,7 +164,7 @@ func startGRPC(
 	return s, &stockClient{conn: conn, file: publicMessages(t)}
 }
 
-// grpcRequest is what byNames is in JSON, but for the missing value.
+// The same request as in the JSON tests, but for the missing value.
 const (
 	grpcContents = `{"modelName":"toy","id":"7","inputs":[
 		{"name":"age","datatype":"INT32","shape":[2],"contents":{"intContents":[30,40]}},

@@ -18,7 +18,7 @@ type Asked struct {
 	Odd      map[string]float64 // by column: the share of unknown values, or of those out of range
 }
 
-// Asked returns up to most of today's remembered rows of a release in use, evenly spaced. If there
+// Asked returns up to limit of today's remembered rows of a release in use, evenly spaced. If there
 // are fewer than minimum requests, yesterday's count too. Days are those of UTC.
 func (s *Server) Asked(m *model.Model, places []int, minimum, limit int) Asked {
 	r := s.models()[m.Name]

@@ -28,7 +28,7 @@ type rawInput struct {
 const maxRawInputBytes = 256
 
 // replacedValues returns the inputs that rows of a schema have lost: unknown words and ids, and
-// numbers beyond a range. columns are the values of the inputs. odd says that reading them has
+// numbers beyond a range. columns are the values of the inputs. warnings says that reading them has
 // warned, as it does of all but an open category.
 func replacedValues(
 	s *schemas.Schema, in inputs, columns []schemas.Values, rows []schemas.Row, warnings bool,

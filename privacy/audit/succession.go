@@ -180,8 +180,8 @@ func (l *Ledger) inherit(s Succession) {
 	}
 }
 
-// inherited returns the account after a succession. The heir lacks the old node's last update, so
-// a further attempt at that round is not free.
+// inherited returns the account after a succession. The successor lacks the old node's last update,
+// so a further attempt at that round is not free.
 func (a Account) inherited(successor, from string) *Account {
 	a.Paid, a.Days = maps.Clone(a.Paid), maps.Clone(a.Days)
 	paid := a.Paid[successor]

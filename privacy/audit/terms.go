@@ -17,7 +17,7 @@ import (
 // Unprotected is JobTerms.Privacy of a job without differential privacy.
 const Unprotected = mechanism.None
 
-// WarmStartCaveat is what people must know about a private job with a StartModel.
+// UncoveredStart is what people must know about a private job with a StartModel.
 const UncoveredStart = mechanism.WarmStartCaveat
 
 // JobTerms says why a job runs, what it protects and what that costs. It is what an officer

@@ -72,7 +72,7 @@ func (d lossDistribution) normalised() lossDistribution {
 }
 
 // onGrid doubles the spacing until it is at least grid. Each point that goes is split among its
-// neighbours so that both P and Q keep their mass, as in pair.discretise.
+// neighbours so that both P and Q keep their mass, as in dominatingPair.discretise.
 func (d lossDistribution) onGrid(grid float64) lossDistribution {
 	for d.grid < grid {
 		up := math.Exp(d.tilt*d.grid) / (1 + math.Exp(-d.grid))

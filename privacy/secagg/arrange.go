@@ -248,7 +248,7 @@ func (d *draftGroup) terms() Terms {
 // slack returns how many members the group can lose. It is negative if the group is too small.
 func (d *draftGroup) slack() int { return len(d.members) - d.terms().Threshold(len(d.members)) }
 
-// slackWith returns what spare would return after add.
+// slackWith returns what slack would return after add.
 func (d *draftGroup) slackWith(c *candidate) int {
 	t, own := d.job, c.demand
 	for i, m := range d.members {

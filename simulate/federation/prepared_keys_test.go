@@ -97,7 +97,7 @@ func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
 	}
 }
 
-// addRow changes a node's weight.
+// addRows changes a node's weight.
 func (s *shops) addRows(name string, round uint64) {
 	var file bytes.Buffer
 	rows := noisyRows(s.rng, 16*int(round), false) // enough to change its weight

@@ -69,7 +69,7 @@ func (q QuantityPowerLaw) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int
 	return splitWithMinSize(q.Least, shares, shuffled(len(x.Labels), rng))
 }
 
-// splitWithMinSize gives every node least examples of the list, and divides the rest by shares.
+// splitWithMinSize gives every node minSize examples of the list, and divides the rest by shares.
 func splitWithMinSize(minSize int, shares []float64, list []int32) ([][]int32, error) {
 	nodes := len(shares)
 	minSize = defaultMinSize(minSize, len(list), nodes)

@@ -30,8 +30,9 @@ type maskedAttempt struct {
 	before    *maskedAttempt // of the job's closed round before; may be nil
 }
 
-// maskedSum is unmasked for either kind of groups. The log does not say whether they were prepared
-// during the round before. If so, a member that dropped out has announced what it held then.
+// maskedSum is expectedSum for either kind of groups. The log does not say whether they were
+// prepared during the round before. If so, a member that dropped out has announced what it held
+// then.
 func (k *Collector) maskedSum(
 	a attemptKey, r *attemptRecords, held []Held,
 ) (*fedavg.Sum, int, error) {

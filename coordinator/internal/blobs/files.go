@@ -71,7 +71,7 @@ func (s *Store) StoredWithin(id state.Digest, within time.Duration) bool {
 	return ok && time.Since(at) < within
 }
 
-// ForgetOlder frees what Recent knows of blobs that were stored longer ago.
+// ForgetOlder frees what StoredWithin knows of blobs that were stored longer ago.
 func (s *Store) ForgetOlder(than time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

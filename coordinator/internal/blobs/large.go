@@ -31,7 +31,7 @@ func (s *Store) Replicate(ctx context.Context, id [32]byte) error {
 	return err
 }
 
-// touch notes that a command may soon name a blob; see Recent.
+// touch notes that a command may soon name a blob; see StoredWithin.
 func (s *Store) touch(id [32]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -59,7 +59,7 @@ type Store struct {
 	slotsByPeer map[string]chan struct{}   // by peer
 	reading     map[[32]byte]chan struct{} // closed when the reader is done
 	cache       blobCache
-	storedAt    map[[32]byte]time.Time // see Recent
+	storedAt    map[[32]byte]time.Time // see StoredWithin
 }
 
 // Peer is another voter that stores blobs.

@@ -31,8 +31,8 @@ var ErrNotLeader = errors.New("this coordinator does not lead")
 // ApplyTimeout bounds the wait for a place in the leader's queue.
 const ApplyTimeout = 2 * time.Second
 
-// maxAppendEntries is the most log entries in one message; raftBytes also limits it. Raft's default
-// of 64 stalls under a backlog.
+// maxAppendEntries is the most log entries in one message; maxAppendBytes also limits it. Raft's
+// default of 64 stalls under a backlog.
 const maxAppendEntries = 512
 
 // Replica connects the pure state to raft: it applies committed commands in order and returns the

@@ -1,6 +1,6 @@
 package cluster
 
-// Wake ends each Pause, as a new state would.
+// Wake ends each WaitForChange, as a new state would.
 func (r *Replica) Wake() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

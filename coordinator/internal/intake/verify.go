@@ -28,7 +28,7 @@ func refuse(reason, format string, args ...any) error {
 	return &RefusedError{Reason: reason, Err: fmt.Errorf(format, args...)}
 }
 
-// PayloadReader reads a payload as encoding.Adder's Scan does.
+// PayloadReader reads a payload as updatecodec.Adder's Scan does.
 type PayloadReader func(r io.Reader, size int64) (*fedavg.Payload, error)
 
 // openedUpdate is an update that its node has signed.

@@ -122,7 +122,7 @@ type roundUpdates struct {
 	// by group of a masked round: whether it is in the sum
 	counted      []bool
 	steps        []int32 // of the adaptive codec, that follow from a masked round's sums
-	underflowPPM uint32  // see erasedMillionths
+	underflowPPM uint32  // see underflowPPM
 	// fixed sets whose evaluations are in the sum
 	sets []*choirv1.SetEvaluation
 }

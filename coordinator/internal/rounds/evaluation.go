@@ -23,7 +23,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// publishedEvaluation returns the public sum of one evaluation. It is empty if fewer than least
+// publishedEvaluation returns the public sum of one evaluation. It is empty if fewer than minCohort
 // nodes had examples, as their results would not hide each other. A private job never reaches that
 // number.
 func publishedEvaluation(sum *fedavg.Sum, i int, minCohort int64) *choirv1.EvaluationSum {

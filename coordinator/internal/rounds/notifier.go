@@ -14,7 +14,7 @@ type Notifier struct {
 	next chan struct{}
 }
 
-// Changed returns a channel that the next Tell closes. Call it before looking for news.
+// Changed returns a channel that the next Notify closes. Call it before looking for changes.
 func (n *Notifier) Changed() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()

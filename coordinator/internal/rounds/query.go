@@ -33,7 +33,7 @@ func whyQueryNotOpened(nodes selection) *reasons.Reason {
 	return reasons.Join(parts...)
 }
 
-// tooFewAnswers is tooFew for a query.
+// tooFewAnswers is tooFewError for a query.
 func (a leaderAttempt) tooFewAnswers(ctx context.Context, n uint32, within string) *abandonError {
 	have := format.Count(n, "node") + " answered" + within
 	return &abandonError{reasons.Join(reasons.New(reasons.QueryCohort, have, a.spec.MinimumCohort),

@@ -164,7 +164,8 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 }
 
 // checkZero refuses an explicit 0 if 0 means the default: somebody who writes momentum: 0 does not
-// want 0.9. The same goes for a section of zeros. usual is the default, or empty if 0 means 0.
+// want 0.9. The same goes for a section of zeros. zeroDefault is the default, or empty if 0 means
+// 0.
 func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, zeroDefault string) error {
 	if zeroDefault == "" || !v.IsZero() || n.Kind == yaml.MappingNode && len(n.Content) == 0 {
 		return nil

@@ -68,7 +68,7 @@ type OddForms struct {
 	Numbers   string `json:"numbers,omitempty"`
 	Dates     string `json:"dates,omitempty"`
 	Encoding  string `json:"encoding,omitempty"`
-	Positive  string `json:"positive,omitempty"` // ordinaryWords for those that need no setting
+	Positive  string `json:"positive,omitempty"` // StandardLabels for those that need no setting
 	Negative  string `json:"negative,omitempty"`
 }
 

@@ -1,6 +1,6 @@
 package dialects
 
-// Ways to write numbers, for CSV.Numbers. Each one shows 1249.5.
+// Ways to write numbers, for parse.Config.Numbers. Each one shows 1249.5.
 const (
 	NumbersPoint          = "1249.5"
 	NumbersComma          = "1249,5"
@@ -16,7 +16,7 @@ func HasDecimalComma(form string) bool {
 	return form == NumbersComma || form == NumbersGroupedByPoint
 }
 
-// Encodings of CSV.Encoding.
+// Encodings of parse.Config.Encoding.
 const (
 	EncodingUTF8    = "utf-8"
 	EncodingUTF16   = "utf-16"

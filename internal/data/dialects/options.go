@@ -1,7 +1,7 @@
 package dialects
 
-// Options describe a file of rows in words, as configuration files and flags do. See CSV for their
-// meaning.
+// Options describe a file of rows in words, as configuration files and flags do. See parse.Config
+// for their meaning.
 type Options struct {
 	Format string `json:"format,omitempty" yaml:"format"` // csv, jsonl or text; default: detected
 	// between columns: one character, or tab; default: detected

@@ -30,7 +30,7 @@ func (k Kind) IsKnown() bool {
 	return false
 }
 
-// Error lets errkind.Of give an error a kind.
+// Error lets usererr.WithKind give an error a kind.
 func (k Kind) Error() string { return string(k) }
 
 // KindOf returns the kind of an error that came from reading a file.

@@ -122,7 +122,7 @@ func (p *profile) isTimestamp() bool {
 		})
 }
 
-// inferFromNumbers tells measured numbers from those that identify something. For codes see codes.
+// inferFromNumbers tells measured numbers from those that identify something. See also detectCodes.
 func (p *profile) inferFromNumbers(rows int) {
 	h, many := p.header, p.words == nil || len(p.words) > fewIDs
 	if p.whole && !p.hasUnits() && !h.Measure {

@@ -72,7 +72,8 @@ var gapWords = []string{"?", "-", "--", "—", ".", "unknown", "missing", "n.a."
 
 func isGap(word string) bool { return slices.Contains(gapWords, strings.ToLower(word)) }
 
-// missingWords returns those that keep a column from being numeric, in the form of CSV.Missing.
+// missingWords returns those that keep a column from being numeric, in the form of
+// readers.CSV.Missing.
 func (d *drafter) missingWords() string {
 	var all []string
 	for _, p := range d.columns {

@@ -122,7 +122,7 @@ func (t *tally) observe(row schemas.Row, owner int) {
 	}
 }
 
-// listable returns the column's words that may be shared. least is the number of rows that a word
+// listable returns the column's words that may be shared. minRows is the number of rows that a word
 // needs. The first word always stays, because a list cannot be empty; it came with the column.
 func (t *tally) listable(c *schemas.Column, label bool, minRows int) (words []string) {
 	p := &profile{header: coltype.Of(c.Name), words: map[string]int{}}

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Values of CSV.Dates, for dates such as 03/04/2026.
+// Values of parse.Config.Dates, for dates such as 03/04/2026.
 const (
 	DatesDayFirst   = "day-first"
 	DatesMonthFirst = "month-first"

@@ -22,7 +22,7 @@ type BadRows interface {
 	Take(*BadRow) error
 }
 
-// Faults returns everything that is wrong in a row that CSV.Bad receives, at least one fault.
+// Faults returns everything that is wrong in a row that BadRows.Take receives, at least one fault.
 func (b *BadRow) Faults() []Fault {
 	if b.faults == nil {
 		return nil

@@ -16,8 +16,8 @@ var ErrLabelWords = errors.New("the label has words of its own")
 var ErrMissingWord = errors.New("a word for missing values is read only when asked for")
 
 var (
-	// ErrDecimalComma is wrapped by errors about numbers such as 1,5 if CSV does not allow a decimal
-	// comma.
+	// ErrDecimalComma is wrapped by errors about numbers such as 1,5 if parse.Config does not allow
+	// a decimal comma.
 	ErrDecimalComma = errors.New("a decimal comma is read only when asked for")
 	// ErrThousands is wrapped by errors about numbers that may mean a thousand times as much.
 	ErrThousands = errors.New("it may be a thousand times as much")

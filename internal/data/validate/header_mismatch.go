@@ -27,7 +27,8 @@ func UnknownColumnsError(s *schemas.Schema, names []string) error {
 		ErrUnknownColumn)
 }
 
-// RenamedColumnsError is unknownColumns for a file that also lacks columns. It suggests aliases.
+// RenamedColumnsError is UnknownColumnsError for a file that also lacks columns. It suggests
+// aliases.
 func RenamedColumnsError(s *schemas.Schema, absent []int, unknown, header []string) error {
 	return fmt.Errorf("%w; %s", UnknownColumnsError(s, unknown),
 		AliasHint(s, absent, unknown, header))

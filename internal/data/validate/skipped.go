@@ -22,9 +22,10 @@ type Skipped struct {
 	// says that a boolean label has the same value in many rows, and never the other
 	OneLabel string `json:"one_label,omitempty"`
 
-	// With CSV.Earlier: what the table should remember now, and lines that say what is new in it.
+	// With parse.Config.Earlier: what the table should remember now, and lines that say what is new
+	// in it.
 	Dialect *dialects.Dialect `json:"-"`
 	Notes   []string          `json:"notes,omitempty"`
-	// the zone that has replaced the schema's, by CSV.SetsZone; empty if none has
+	// the zone that has replaced the schema's, by parse.Config.SetsZone; empty if none has
 	Zone string `json:"-"`
 }

@@ -84,7 +84,7 @@ func (r *Reader) fill(n int) {
 	r.buf = r.window[:have+r.readAtLeast(r.window[have:], n-have)]
 }
 
-// readAtLeast reads at least so many bytes from the source into p, and returns their number.
+// readAtLeast reads at least minBytes from the source into p, and returns their number.
 func (r *Reader) readAtLeast(p []byte, minBytes int) int {
 	got, err := io.ReadAtLeast(r.source, p[:min(len(p), r.remaining)], minBytes)
 	r.remaining -= got

@@ -30,7 +30,7 @@ func WriteHeader(w *canon.Writer, h Header, weight int64) {
 	w.Int(weight)
 }
 
-// ReadHeader reads what Write wrote.
+// ReadHeader reads what WriteHeader wrote.
 func ReadHeader(r *canon.Reader) (h Header, weight int64) {
 	h.Cluster, h.Job, h.Round = r.String(), r.String(), r.Uint()
 	attempt := r.Uint()

@@ -23,7 +23,7 @@ const (
 // a parameter, and its grid reaches to ±32.
 const FirstStep = -18 * StepsPerOctave
 
-// How far a step may move from one round to the next, once it has left First. A fall only costs
+// How far a step may move from one round to the next, once it has left FirstStep. A fall only costs
 // bytes, so it may be faster.
 const (
 	MaxStepRise = 2 * StepsPerOctave
@@ -37,7 +37,7 @@ var stepMantissas = [StepsPerOctave]float64{1, 38968.0 / 32768, 46341.0 / 32768,
 // StepSize returns the size of a step.
 func StepSize(e int32) float64 { return math.Ldexp(stepMantissas[e&(StepsPerOctave-1)], int(e>>2)) }
 
-// StepAtMost returns the coarsest step that is no larger than size, or Finest if there is none.
+// StepAtMost returns the coarsest step that is no larger than size, or FinestStep if there is none.
 func StepAtMost(size float64) int32 {
 	e := int32(CoarsestStep)
 	for e > FinestStep && !(StepSize(e) <= size) {
@@ -50,7 +50,7 @@ func StepAtMost(size float64) int32 {
 func NearestStep(size float64) int32 { return StepAtMost(size * 1.0905) } // 2^(1/8)
 
 // CheckStep refuses steps out of bounds, and steps that lie too far from those of the round before.
-// before is empty if that round had First.
+// before is empty if that round had FirstStep.
 func CheckStep(before, next []int32) error {
 	if len(before) > 0 && len(next) != len(before) {
 		return fmt.Errorf("%d steps follow %d", len(next), len(before))

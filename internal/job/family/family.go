@@ -51,7 +51,7 @@ type Tally interface {
 	// belongs to these examples, or is nil. It saves time, and never changes the vector.
 	Contribute(params, x, y []float32, cache *Cache) ([]int32, error)
 	// ContributeFrom returns the same vector as Contribute, for the examples of a source. cache may
-	// have served other examples, or be nil. It stays within the source's Room.
+	// have served other examples, or be nil. It stays within the source's CacheBytes.
 	ContributeFrom(params []float32, from Source, cache *Cache) ([]int32, error)
 	// Advance changes params into the next model's, with the same bits on every processor. It
 	// must bear any sum, because nodes may lie.
@@ -76,13 +76,13 @@ func Recounts(round, period uint64) bool {
 // their bounds.
 type Bounded interface {
 	// Bounds describes every coordinate of the vector of up to so many examples, at most 2^40. Only
-	// Least and Most depend on their number.
+	// Min and Max depend on their number.
 	Bounds(examples int64) []Span
 	// Examples returns the number of examples behind a node's vector, or 0 if it does not tell.
 	Examples(vector []int32) int64
 }
 
-// Span is Len numbers from Least to Most in a vector, at At, At+Stride, and so on. Least is at most
+// Span is Len numbers from Min to Max in a vector, at At, At+Stride, and so on. Min is at most
 // 0. If High is not 0, each number has two digits: a signed one of 16 bits at its place, and the
 // rest High places later.
 type Span struct {

@@ -35,7 +35,7 @@ type Declared struct {
 
 	deterministic bool   // a node's gradients follow from the model and its rows alone
 	period        uint64 // training rounds of each run of a recurring job
-	began         uint64 // see Since
+	began         uint64 // see ForRunFrom
 }
 
 // ForRunFrom returns the declaration for a run whose rounds count from a number.

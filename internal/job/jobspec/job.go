@@ -28,11 +28,11 @@ type Job struct {
 	Task       task.Task // what the model is asked
 	Protection protect.Protection
 	Declared   Declared
-	Review     review.Layout // see Reviewing
+	Review     review.Layout // see WithReview
 	// Query is nil unless the job is a query. That has no algorithm, task or protection.
 	Query *query.Plan
 
-	steps    []int32 // see At
+	steps    []int32 // see WithSteps
 	compared int     // variants of a release, if the gates compare their answers; otherwise 0
 }
 

@@ -62,7 +62,8 @@ type Grid struct {
 	Clip      int64 // the clip norm
 	Deviation int64 // of one node's noise
 	// Limits of a coordinate of the sum, and of the noise. Each is limited by itself, before they
-	// are added. Together they fill Room, so no wrap, refusal or check word depends on the rows.
+	// are added. Together they fill MaxCoordinate, so no wrap, refusal or check word depends on the
+	// rows.
 	Sum, Noise int64
 }
 

@@ -84,7 +84,7 @@ func NoiseStats(p fedavg.Privacy, units int, sums *schemas.Bounded, random RandS
 	return e
 }
 
-// NoiseRowStats is Enter for rows of a schema.
+// NoiseRowStats is NoiseStats for rows of a schema.
 func NoiseRowStats(
 	p fedavg.Privacy, s *schemas.Schema, rows []schemas.Row, random RandSource,
 ) NoisedStats {
@@ -124,7 +124,7 @@ func (s *Sums) Noised(random RandSource) NoisedStats {
 
 // SampleUsers is Poisson sampling of users who are too many to be numbered. Each call of the result
 // begins a step, and returns who is in it. A user is in it if AES of the user's id, under a secret
-// key of that step, is below the rate. So the draws are as independent as those of Entry.Train,
+// key of that step, is below the rate. So the draws are as independent as those of ConfigureDPSGD,
 // which come from a cipher, too.
 func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(user uint64) bool {
 	source, threshold := random.source("users", round), uint64(min(p.SampleRate, 1)*0x1p63)

@@ -3,8 +3,8 @@
 //
 //	p, err := protect.Plan(p, rounds)           // the noise that keeps epsilon
 //	entry, round := dp.Prices(p)
-//	e := protect.Enter(p, n, sums, random)      // once a job: noised count and statistics
-//	e.Train(&work, a, users, random)            // each round: DP-SGD
+//	e := protect.NoiseStats(p, n, sums, random) // once a job: noised count and statistics
+//	e.ConfigureDPSGD(&work, a, users, random)   // each round: DP-SGD
 //
 // Two sets of rows are neighbours if one has a unit more: a row, or all rows of a user. Whoever
 // calls this package keeps the ledger.

@@ -92,8 +92,8 @@ func (t Training) NoiseWarning(units int) string {
 		format.Thousands(fmt.Sprint(int64(math.Ceil(needed/digit)*digit)), ","), unit, t.hint())
 }
 
-// UnitsWarning is Drowned for a reader who knows the number of rows. It is empty if the job has no
-// texts and needs few rows.
+// UnitsWarning is NoiseWarning for a reader who knows the number of rows. It is empty if the job
+// has no texts and needs few rows.
 func (t Training) UnitsWarning() string {
 	isText := func(c schemas.Column) bool { return c.Kind == schemas.Text }
 	if t.Schema == nil || !slices.ContainsFunc(t.Schema.Columns, isText) {

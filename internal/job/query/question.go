@@ -3,11 +3,11 @@
 // adds them up, and the sum is the answer.
 //
 //	plan, err := query.Parse(spec.Query, schema) // on both sides
-//	tally, err := plan.Tally(table)              // on a node
-//	tally.Add(row)
-//	answer := plan.Answer(sum)                   // on the leader, from the sum of tally.Scalars()
+//	acc, err := plan.NewAccumulator(table)       // on a node
+//	acc.Add(row)
+//	answer := plan.Answer(sum)                   // on the leader, from the sum of acc.Scalars()
 //
-// Answers are exact, without noise. A node leaves out each cell with fewer than LeastOwners owners.
+// Answers are exact, without noise. A node leaves out each cell with fewer than MinOwners owners.
 // That rule does not reach the bins of a quantile's sketch, which show coordinators single values.
 package query
 

@@ -3,8 +3,8 @@
 // and both sides add that difference to the shadow. What the rounding misses stays in the gap, so
 // later rounds make up for it.
 //
-//	difference, ok := shadow.Follow(file, exact, network) // the server
-//	file, err := shadow.Apply(file, difference)           // a node; its file is now the server's
+//	difference, ok := shadow.Advance(file, exact, network) // the server
+//	file, err := shadow.Apply(file, difference)            // a node; its file is now the server's
 //
 // A shadow is an ordinary model file. Both functions change its numbers in place, with the same
 // bits on every processor. docs/internals/wire.md has the format of a difference.

@@ -3,7 +3,7 @@
 //
 //	p := trainer.New(cfg)                    // starts nothing yet
 //	defer p.Close()
-//	s, err := p.Open(m, trainer.Who{…})      // puts the model into a file that both can reach
+//	s, err := p.Open(m, trainer.Caller{…})   // puts the model into a file that both can reach
 //	defer s.Close()
 //	err = s.Predict(ctx, x, out)
 //	update, err := client.Update(ctx, fedavg.Work{Trainer: s, …})

@@ -125,7 +125,7 @@ func (c *process) exchange(q *request, rows *stream) (*reply, error) {
 	}
 }
 
-// receive reads a message with a body of at most so many bytes.
+// receive reads a message with a body of at most maxBytes.
 func (c *process) receive(maxBytes int) (*reply, error) {
 	line, err := c.in.ReadSlice('\n')
 	if err != nil && !errors.Is(err, bufio.ErrBufferFull) {

@@ -1,8 +1,8 @@
 // Package trainermetrics has the metrics that trainers report under names of their own. They are
 // integers that add up exactly and in any order, to means that are weighted by examples:
 //
-//	list, dropped := reported.Of(numbers, "", examples) // on a node
-//	sum = reported.Fold(sum, list, 1)                   // on coordinators
+//	list, dropped := trainermetrics.Of(numbers, "", examples) // on a node
+//	sum = trainermetrics.Accumulate(sum, list, 1)             // on coordinators
 //	mean := sum[0].Millionths()
 //
 // They are only shown. No gate, early stop or choice of a round reads them.

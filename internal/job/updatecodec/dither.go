@@ -13,7 +13,7 @@ import (
 // updatePass is one pass over an update.
 type updatePass struct {
 	*fedavg.Update
-	rotated [][]float32 // see Held
+	rotated [][]float32 // see PendingUpdate
 	seed    uint64
 	random  *rand.ChaCha8 // nil until it is needed
 }

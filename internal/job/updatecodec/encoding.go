@@ -3,13 +3,13 @@
 // statistics, deltas, counts and evaluations. It knows no layers. Masks need a range for each
 // number of an evaluation, so it asks the job's task for those ranges; it never reads a label.
 //
-//	payload, err := encoding.Of(shape).Encode(header, u) // a node, without masks
-//	held, err := round.Hold(u, seed)                     // with masks, before it has a group
-//	payload, err := held.Encode(header, session, sharers)
+//	payload, err := updatecodec.Of(shape).Encode(header, u) // a node, without masks
+//	pending, err := round.NewPending(u, seed)               // with masks, before it has a group
+//	payload, err := pending.Encode(header, session, sharers)
 //
 // Coordinators add up either kind through an Adder: Plain, or Round.Masked, which also unmasks.
 // Both end in a fedavg.Sum. Round.Unmasked gives the bits of a masked sum without any masks.
-// With the adaptive codec, masked vectors are rotated and rounded; Round.Follow gives the steps.
+// With the adaptive codec, masked vectors are rotated and rounded; Round.NextSteps gives the steps.
 package updatecodec
 
 import (

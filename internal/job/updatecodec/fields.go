@@ -161,7 +161,7 @@ func (r Round) review() field {
 }
 
 // meanFields are the scalars of a training round. Each is a high and a low digit of 23 bits, both
-// times the weight. They travel as one number, which is rounded as in weighted.
+// times the weight. They travel as one number, which is rounded as in weightedField.
 func meanFields(n int, unit uint64) field {
 	shift := bits.TrailingZeros64(unit)
 	digit := bits.TrailingZeros64(fedavg.MaxQ) - shift // bits of the low digit after rounding

@@ -15,7 +15,7 @@ type PendingUpdate struct {
 	update              *fedavg.Update
 	rotated             [][]float32 // in place of the update's vectors; may be nil
 	seed                uint64
-	separateEvaluations *PendingUpdate // the evaluations, if they have examples and the round is Apart
+	separateEvaluations *PendingUpdate // if they have examples; see Round.SeparateEvaluations
 }
 
 // NewPending checks and copies an update. seed is the node's in this round. It is the same in every
@@ -97,8 +97,8 @@ func (h *PendingUpdate) input(f *frame) secagg.Input {
 }
 
 // Unmasked returns what the masked updates of one group add up to, bit for bit, without any masks.
-// unit and evaluates are those of the group; see also Among. The error is secagg.ErrWrapped if the
-// sum does not fit its ring.
+// unit and evaluates are those of the group; see also ForGroup. The error is secagg.ErrWrapped if
+// the sum does not fit its ring.
 func (r Round) Unmasked(unit uint64, evaluates bool, group ...*PendingUpdate) (*fedavg.Sum, error) {
 	var weights []uint64
 	for _, h := range group {

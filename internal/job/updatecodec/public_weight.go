@@ -17,9 +17,9 @@ func (r Round) ExactRows(u *fedavg.Update) int64 {
 	return u.Weight
 }
 
-// SetPublicWeight gives an update a public weight of at least Rows, in place of its exact one. It
-// changes the update, and returns the round that holds it. capped says that a tally has counted at
-// most weight_cap rows; otherwise the cap cannot bound it.
+// SetPublicWeight gives an update a public weight of at least ExactRows, in place of its exact one.
+// It changes the update, and returns the round that holds it. capped says that a tally has counted
+// at most weight_cap rows; otherwise the cap cannot bound it.
 func (r Round) SetPublicWeight(u *fedavg.Update, public int64, capped bool) Round {
 	if r.Tally != nil {
 		r.public = hiddenExamplesWeight
@@ -36,7 +36,7 @@ func (r Round) SetPublicWeight(u *fedavg.Update, public int64, capped bool) Roun
 	return r
 }
 
-// SetCoarseWeight is Weigh for a node whose rows have never changed, as in an experiment.
+// SetCoarseWeight is SetPublicWeight for a node whose rows have never changed, as in an experiment.
 func (r Round) SetCoarseWeight(u *fedavg.Update) Round {
 	if rows := r.ExactRows(u); rows > 0 {
 		return r.SetPublicWeight(u, weight.Coarse(rows), false)
@@ -46,7 +46,7 @@ func (r Round) SetCoarseWeight(u *fedavg.Update) Round {
 
 // announcedWeight returns the weight that a node makes public with its keys. A tally's update
 // weighs 1. It announces a bound of its examples instead, because they bound its sums: that of
-// Weigh, or else a power of two.
+// SetPublicWeight, or else a power of two.
 func (r Round) announcedWeight(u *fedavg.Update) uint64 {
 	if r.Tally == nil {
 		return uint64(u.Weight)

@@ -46,7 +46,7 @@ func (r Round) ForGroup(weights []uint64, threshold int) Round {
 	return r
 }
 
-// ForRosterGroup is Among for a group of a roster.
+// ForRosterGroup is ForGroup for a group of a roster.
 func (r Round) ForRosterGroup(g *secagg.Group) Round {
 	return r.ForGroup(g.Weights(^secagg.Set(0)), g.Threshold())
 }
@@ -80,10 +80,10 @@ func (r Round) ring(i int, unit uint64) (step float64, width int) {
 	for step = math.Ldexp(half*sumNormFactor(r.members), 1-width); step > maxN; step /= 2 {
 		width++
 	}
-	return max(step, float64(unit)), width // a finer step would not hide the weights, see weighted
+	return max(step, float64(unit)), width // a finer step reveals weights; see weightedField
 }
 
-// rotatedField is a vector that is weighted and then rounded, as in weighted, but to a coarser
+// rotatedField is a vector that is weighted and then rounded, as in weightedField, but to a coarser
 // step.
 func (r Round) rotatedField(i int, unit uint64) field {
 	step, width := r.ring(i, unit)
@@ -104,7 +104,7 @@ func (r Round) rotatedField(i int, unit uint64) field {
 		}}
 }
 
-// unrotate turns a sum of rotated steps into a sum on the grid, within ±most.
+// unrotate turns a sum of rotated steps into a sum on the grid, within ±maxN.
 func unrotate(sum []int64, seed uint64, step, maxN float64) {
 	v := make([]float32, len(sum))
 	for k, x := range sum {

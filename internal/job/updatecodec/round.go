@@ -32,7 +32,8 @@ type Round struct {
 
 	// whether the job has the adaptive codec, and this round may be void; see Rotates
 	Adaptive bool
-	// of the round, one for each vector, checked by steps.Check; without them the round is exact
+	// of the round, one for each vector, checked by intcodec.CheckStep; without them the round is
+	// exact
 	Steps []int32
 	// distance between neighbours on the vectors' grid
 	Spacing float64
@@ -40,9 +41,9 @@ type Round struct {
 	Number uint64
 
 	banded    bool     // whether the histograms of evaluations travel in bands
-	members   []uint64 // see Among
+	members   []uint64 // see ForGroup
 	threshold int
-	public    uint64 // of a tally, see Weigh
+	public    uint64 // of a tally, see SetPublicWeight
 }
 
 // Training describes a training round of an algorithm, without evaluations.

@@ -13,8 +13,8 @@ import (
 )
 
 // An update may enter the sum of whoever survives, but an evaluation only that of the node's fixed
-// set. So in a round that is Apart, evaluations are a second input at the end of the payload. A
-// node that has none to give leaves it out.
+// set. So in a round with SeparateEvaluations, evaluations are a second input at the end of the
+// payload. A node that has none to give leaves it out.
 
 // evaluations returns the frame of the second inputs of a set of n nodes.
 func (r Round) evaluations(n int) (*frame, error) {
@@ -74,8 +74,8 @@ type maskedSet struct {
 	frame   *frame
 }
 
-// WithSets tells the adder of a round that is Apart the sets within each group. Call it once,
-// before any other method.
+// WithSets tells the adder of a round with SeparateEvaluations the sets within each group. Call it
+// once, before any other method.
 func (m *Masked) WithSets(sets [][]secagg.Set) error {
 	if len(sets) != len(m.groups) {
 		return fmt.Errorf("sets of %d groups, want %d", len(sets), len(m.groups))

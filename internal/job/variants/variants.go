@@ -25,7 +25,8 @@ type Builder struct {
 	// outputs of another teacher for the public rows, as compress.DistilAnswers takes them; may be
 	// nil. The usual student then has the architecture of Float
 	TeacherOutputs []float32
-	// in place of Answers, the best items of another recommender for each public row; may be nil
+	// in place of TeacherOutputs, the best items of another recommender for each public row; may be
+	// nil
 	TeacherItems []TopItems
 	Progress     compress.Progress // may be nil
 

@@ -3,7 +3,8 @@
 //
 //	public = weight.Next(public, rows)
 //
-// Weights also say how much of a masked sum one node can be: see Share. The package keeps no state.
+// Weights also say how much of a masked sum one node can be: see MaxShare. The package keeps no
+// state.
 package weight
 
 import (

@@ -23,7 +23,7 @@ var pool struct {
 	all []weak.Pointer[[]byte]
 }
 
-// Buffer returns an empty slice with room for n bytes. The room may hold old contents. If a Large
+// Buffer returns an empty slice with room for n bytes. The room may hold old contents. If a large
 // one must be made, unused memory goes back to the system first.
 func Buffer(n int) []byte {
 	if n >= minPooledBytes {

@@ -11,20 +11,20 @@ import (
 // collector.
 const LargeBytes = 16 << 20
 
-// Release returns unused memory to the system, after work on so many bytes, if they are Large. A
-// caller that is done with one copy of a model calls it before it makes the next.
+// Release returns unused memory to the system, after work on so many bytes, if they reach
+// LargeBytes. A caller that is done with one copy of a model calls it before it makes the next.
 func Release(bytes int) {
 	if bytes >= LargeBytes {
 		debug.FreeOSMemory()
 	}
 }
 
-// minHeapGrowth is what Pace lets a large heap grow by in any case, in bytes.
+// minHeapGrowth is what PaceGC lets a large heap grow by in any case, in bytes.
 const minHeapGrowth = 16 << 20
 
 // PaceGC makes the garbage collector of this process run earlier while most of the heap is numbers.
 // Go lets garbage grow as large as the live heap, because it takes the time of a collection to
-// follow that size. But a collection never looks into a model. The variable GOGC turns Pace off.
+// follow that size. But a collection never looks into a model. The variable GOGC turns PaceGC off.
 func PaceGC() {
 	if os.Getenv("GOGC") == "" {
 		paceAfterCollection(100)

@@ -69,7 +69,7 @@ func physical(root fs.FS) int64 {
 
 const unlimited = 1 << 60
 
-// readNumber returns the number behind a key in a file, or otherwise if there is none.
+// readNumber returns the number behind a key in a file, or fallback if there is none.
 func readNumber(root fs.FS, file, key string, fallback int64) int64 {
 	b, _ := fs.ReadFile(root, file) // other systems have no such files
 	_, rest, _ := strings.Cut(string(b), key)

@@ -88,7 +88,7 @@ func (l label) predictionFor(z []float32, y float32) float32 {
 	return z[0]
 }
 
-// loss returns the squared error or the cross entropy of a hit.
+// loss returns the squared error or the cross entropy of a prediction.
 func (l label) loss(prediction, y float32) float64 {
 	if l.Kind == schemas.Numeric {
 		return float64(prediction-y) * float64(prediction-y)

@@ -163,7 +163,7 @@ func (m *Model) loss(rows []heldOut, of blendPrediction) (sum float64) {
 	return sum
 }
 
-// isWorse reports whether one blend's loss is above another's by so many standard errors.
+// isWorse reports whether one blend's loss is above another's by zScore standard errors.
 func (m *Model) isWorse(rows []heldOut, one, than blendPrediction, zScore float64) bool {
 	var rise eval.Sample
 	for i := range rows {

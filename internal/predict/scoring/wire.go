@@ -59,7 +59,7 @@ func DecodeRows(b []byte, s *schemas.Schema) ([]schemas.Row, error) {
 	return rows, nil
 }
 
-// reply is the JSON of Answers. The outputs are without their numbers.
+// reply is the JSON of Predictions. The outputs are without their numbers.
 type reply struct {
 	Predictions
 	Numbers []int // by output: how many it has

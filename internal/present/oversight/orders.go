@@ -21,7 +21,7 @@ type Order struct {
 
 	Nodes       []string      `json:"nodes"` // that are to confirm it
 	Outstanding []Outstanding `json:"outstanding"`
-	// those whose "done" for an erasure follows the older rules; see OlderDone
+	// those whose "done" for an erasure follows the older rules; see LegacyDoneNote
 	Unchecked []string `json:"unchecked,omitempty"`
 }
 
@@ -34,7 +34,7 @@ type Outstanding struct {
 	Gaps string `json:"gaps,omitempty"`
 }
 
-// OrderOf describes an order. gone reports whether a node is no longer a member.
+// OrderOf describes an order. departed reports whether a node is no longer a member.
 func OrderOf(s audit.OrderState, departed func(node string) bool) Order {
 	r := s.Order
 	o := Order{Number: r.Number, Record: s.Leaf, Time: time.UnixMilli(r.TimeMS).UTC(), By: r.By,

@@ -12,7 +12,7 @@ import (
 type Bars struct {
 	Title          string
 	XLabel, YLabel string
-	Parts          []string    // names of the pieces, for the legend; at most Colours
+	Parts          []string    // names of the pieces, for the legend; at most NumColours
 	Rows           []string    // names of the bars
 	Cells          [][]float64 // for each row the lengths of its pieces, none negative
 }

@@ -10,7 +10,7 @@ import (
 
 // Grid is a table of numbers. The larger a number, the stronger the colour of its cell. It
 // compares, for example, the results for each pair of two settings. For more cells than a reader
-// can read one by one, use Heat.
+// can read one by one, use Heatmap.
 type Grid struct {
 	Title          string
 	XLabel, YLabel string      // of the columns and the rows; may be empty

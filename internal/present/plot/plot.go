@@ -5,8 +5,8 @@
 //	c := plot.Chart{Title: "AUC", XLabel: "round", Lines: []plot.Line{{X: rounds, Y: auc}}}
 //	page += c.SVG() // in a page with plot.Style, which sets --ink, --card, --rule, --bad and --c0 to --c2, up to --c7 for more lines
 //
-// Chart draws lines, Bars bars, Intervals estimates, Grid a table of numbers and Heat a heat map.
-// File makes a file of a drawing, for a paper.
+// Chart draws lines, Bars bars, Intervals estimates, Grid a table of numbers and Heatmap a heat
+// map. File makes a file of a drawing, for a paper.
 //
 // There are no logarithmic axes.
 package plot

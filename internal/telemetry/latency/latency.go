@@ -1,7 +1,7 @@
 // Package latency counts how long answers took, in buckets that add up over machines.
 //
 //	counts[latency.Bucket(took)]++
-//	most := latency.Within(counts, 95) // 95 % of the answers took at most this long
+//	p95 := latency.Percentile(counts, 95) // 95 % of the answers took at most this long
 package latency
 
 import (

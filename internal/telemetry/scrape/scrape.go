@@ -2,8 +2,8 @@
 // about the process, its version and its disk, and a server from which a Prometheus server on
 // another machine reads them.
 //
-//	scrape.About(registry, version)
-//	scrape.Disk(registry, "choir_node", dir)
+//	scrape.RegisterProcess(registry, version)
+//	scrape.RegisterDisk(registry, "choir_node", dir)
 //	server, err := scrape.Listen(scrape.Config{Listen: ":9301", TokenFile: "metrics.token"}, registry, seal.ReadPrivate)
 //	err = server.Serve(ctx)
 //

@@ -1,7 +1,5 @@
 //go:build race
 
-// Package race tells tests whether they run under the race detector. It makes programs slower and
-// larger, so tests skip their limits on time and memory then.
 package race
 
 // Watches is true in a program that was built with the race detector.

@@ -33,7 +33,7 @@ type Link struct {
 	traffic    Traffic
 	idleAt     [2]time.Time // when each direction has sent what it began
 	downUntil  time.Time    // end of an outage
-	blackholes atomic.Int64 // counts the calls of Forget
+	blackholes atomic.Int64 // counts the calls of Blackhole
 	cuts       map[net.Conn]context.CancelFunc
 }
 

@@ -108,7 +108,8 @@ func createIfAbsent(path, content string) error {
 	return cmp.Or(err, f.Close())
 }
 
-// ensureOptionalFile is need for a file that a model may lack. The cache remembers if it does.
+// ensureOptionalFile is ensureFile for a file that a model may lack. The cache remembers if it
+// does.
 func (m *cachedModel) ensureOptionalFile(ctx context.Context, file string) error {
 	mark := filepath.Join(m.dir, ".no_exist", m.commit, file)
 	if filepath.IsLocal(file) && exists(mark) && !m.hasFile(file) {

@@ -3,7 +3,7 @@
 //	folder, err := hub.Fetch(ctx, hub.FromEnvironment(os.Getenv), "intfloat/e5-small-v2", progress)
 //
 // Files go into the cache of Python's huggingface_hub, in its layout, so each program finds what
-// the other has fetched. Only the files that package encoder reads are fetched, each within a
+// the other has fetched. Only the files that package textencoder reads are fetched, each within a
 // limit, and checked against the hash that the hub states. The package only adds to the cache: it
 // removes or replaces no file but its own unfinished downloads.
 //
@@ -48,7 +48,8 @@ const (
 	weightsFile    = "model.safetensors"
 )
 
-// maxBytesOf returns the most bytes that are fetched of a file, as package encoder reads no more.
+// maxBytesOf returns the most bytes that are fetched of a file, as package textencoder reads no
+// more.
 func maxBytesOf(file string) int64 {
 	switch file {
 	case weightsFile:
@@ -61,7 +62,7 @@ func maxBytesOf(file string) int64 {
 
 // Fetch returns the folder of a model in the cache. A model that is there keeps its revision, so a
 // name keeps its meaning on one machine. The weights come last, so a model whose settings or
-// tokeniser package encoder refuses costs none. Progress is that of the current file, in bytes.
+// tokeniser package textencoder refuses costs none. Progress is that of the current file, in bytes.
 //
 // The hub is asked once for each optional file that the cache lacks and has not marked as absent.
 // If only that fails, Fetch returns the folder with the error, which the caller must show.

@@ -107,7 +107,7 @@ func (t *Tokeniser) normalise(text string) string {
 }
 
 // Append appends the tokens of a text in UTF-8 to ids, between First and Last. It appends at most
-// so many, which must be 2 or more, and reports whether the text has lost its end.
+// maxTokens, which must be 2 or more, and reports whether the text has lost its end.
 func (t *Tokeniser) Append(ids []int32, text string, maxTokens int) (_ []int32, cut bool) {
 	end := len(ids) + maxTokens - 1
 	ids = splitOnAdded(append(ids, t.First), text, end, t.raw, t.appendRaw)

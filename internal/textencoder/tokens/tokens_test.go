@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The tests of package encoder compare tokens with those of Hugging Face.
+// The tests of package textencoder compare tokens with those of Hugging Face.
 
 func FuzzCompile(f *testing.F) {
 	for _, name := range []string{"wordpiece", "unigram"} {

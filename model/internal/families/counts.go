@@ -28,8 +28,8 @@ const (
 // the scores of a network, or else the items' popularity. The outputs are logarithms of
 // probabilities.
 //
-// One round counts, see pairs. If there is a network, the other rounds train it as if there were no
-// counts: it would trust counts too much that contain its own examples.
+// One round counts, see pairTally. If there is a network, the other rounds train it as if there
+// were no counts: it would trust counts too much that contain its own examples.
 type counts struct {
 	name                 string
 	items, maxNeighbours int

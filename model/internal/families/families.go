@@ -3,7 +3,7 @@
 // family does in a round. Here each one also describes its tensors, and may add int8 predictions
 // and an ONNX graph.
 //
-// A new family is a file with a compile function, and a row in table.
+// A new family is a file with a compile function, and a row in familyDefs.
 package families
 
 import (

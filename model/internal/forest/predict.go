@@ -78,7 +78,7 @@ func SortKey(x float32) int32 {
 	return (bits&math.MaxInt32 ^ sign) - sign
 }
 
-// FromSortKey is the inverse of Key.
+// FromSortKey is the inverse of SortKey.
 func FromSortKey(key int32) float32 {
 	if key < 0 {
 		return -math.Float32frombits(uint32(-key))

@@ -54,7 +54,7 @@ type builder struct {
 	columnAt map[int32]*Column // by the place in a row
 	values   map[string]value  // by the graph's names
 	folded   map[string]bool   // biases that the exporter made of BatchNorms; see convBias
-	batch    int64             // number of rows that the graph takes, or anyRows
+	batch    int64             // number of rows that the graph takes, or dynamicBatch
 	// Numbers that may still be computed: of constants, and places of layers' outputs.
 	constantBudget, indexBudget int
 }

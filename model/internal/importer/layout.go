@@ -123,7 +123,7 @@ func (l *layer) selectChannels(channels []int32) (*layer, error) {
 	return all, nil
 }
 
-// selectAscending is pick for channels in rising order.
+// selectAscending is selectChannels for channels in rising order.
 func (l *layer) selectAscending(channels []int32) *layer {
 	if len(channels) == l.channels() {
 		return l

@@ -36,8 +36,8 @@ func treeInputSchema(s *schemas.Schema) (*schemas.Schema, error) {
 }
 
 // ForSchema imports a graph that reads a schema's raw values and predicts its label. The statistics
-// are those of View. positive names the graph's class that means true, and may be empty. codes
-// name the columns whose categories reach the graph as the numbers that they spell.
+// are those of RawInputSchema. positive names the graph's class that means true, and may be empty.
+// codes name the columns whose categories reach the graph as the numbers that they spell.
 func ForSchema(
 	g *onnxfile.Graph, t *schemas.Statistics, positive string, codes ...string,
 ) (Result, error) {

@@ -55,7 +55,7 @@ func chargeBudget(room *int, shape ...int) error {
 	return nil
 }
 
-// chargeBudgetLike is spend for a new value of the same sort as v.
+// chargeBudgetLike is chargeBudget for a new value of the same sort as v.
 func (b *builder) chargeBudgetLike(v value, shape []int) error {
 	if v.layer == nil {
 		return chargeBudget(&b.constantBudget, shape...)

@@ -14,7 +14,7 @@ import (
 // sequence.
 type Loss interface {
 	Targets() int // number of targets for one example
-	// Accepts reports whether a target is valid; Wants describes the valid ones for errors.
+	// Accepts reports whether a target is valid; ValidTargets describes the valid ones for errors.
 	Accepts(y float32) bool
 	ValidTargets() string
 	// Gradient writes to dout the gradient of the mean loss of n examples with respect to out, and

@@ -26,7 +26,7 @@ type Graph struct {
 	Operators, initializers, inputs, outputs []message
 	// of inner values whose types readers cannot infer
 	types    []message
-	metadata []message // metadata; see Keep
+	metadata []message // metadata; see StoreInMetadata
 
 	names        map[string]bool
 	ml           bool   // whether an operator of ai.onnx.ml is used

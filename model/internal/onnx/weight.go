@@ -104,7 +104,7 @@ func (g *Graph) StoreInMetadata(name string, values []float32) {
 		property(Description+":"+name, base64.StdEncoding.EncodeToString(raw.Bytes(values))))
 }
 
-// FromMetadata returns what Keep has put into the metadata, or nothing.
+// FromMetadata returns what StoreInMetadata has put into the metadata, or nothing.
 func FromMetadata(metadata map[string]string, name string) []float32 {
 	b, err := base64.StdEncoding.DecodeString(metadata[Description+":"+name])
 	if err != nil {

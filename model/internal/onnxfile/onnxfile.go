@@ -44,7 +44,7 @@ type Graph struct {
 type Value struct {
 	Name  string
 	Type  Type  // 0 if it is no tensor
-	Shape []int // nil if the file does not say; may hold Unknown
+	Shape []int // nil if the file does not say; may hold DynamicDim
 }
 
 var errMalformed = errors.New("it is damaged, or is no ONNX file; export the model again")

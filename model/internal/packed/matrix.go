@@ -40,8 +40,8 @@ func (w *Matrix) MultiplyRows(dst, x []float32, rows int, e kernel.Epilogue) {
 	}
 }
 
-// MultiplyWindows is like Rows for the windows of an image. a has the rows of the first line of the
-// output, and those of each further line begin down floats later.
+// MultiplyWindows is like MultiplyRows for the windows of an image. a has the rows of the first
+// line of the output, and those of each further line begin down floats later.
 func (w *Matrix) MultiplyWindows(
 	dst []float32, a kernel.Strided, rows, lines, down int, e kernel.Epilogue,
 ) {

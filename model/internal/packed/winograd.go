@@ -38,7 +38,7 @@ type Winograd struct {
 }
 
 // NewWinograd transforms weights of kernel columns × kernel rows × channels × filters, for a
-// convolution that Gains.
+// convolution for which WinogradIsFaster is true.
 func NewWinograd(c Conv, weights []float32) *Winograd {
 	w := &Winograd{Conv: c, tileRows: c.tiles(c.Height), tileCols: c.tiles(c.Width)}
 	w.band = min(w.tileRows, (bandTiles+w.tileCols-1)/w.tileCols)

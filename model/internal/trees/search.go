@@ -23,7 +23,7 @@ type splitSearch struct {
 	stepPlan
 	summedVector
 	shrink    float64 // see shrinkage
-	minWeight float64 // see leastWeight
+	minWeight float64 // see minChildWeight
 	noise     float64 // the variance of a gradient for each unit of Hessian
 
 	// Of one node and input. Gradients are centred, so that those of all cells add up to 0.

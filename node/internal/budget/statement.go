@@ -71,7 +71,7 @@ func decodeClaim(b []byte) *audit.Succeeded {
 	return r
 }
 
-// checkFinal refuses a statement unless its node has retired in favour of an heir.
+// checkFinal refuses a statement unless its node has retired in favour of successor.
 func (s statement) checkFinal(cluster, successor string) error {
 	switch {
 	case s.final == nil:

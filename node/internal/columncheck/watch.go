@@ -89,7 +89,8 @@ const (
 	retentionAfterEnd = 7 * 24 * time.Hour
 )
 
-// Open reads the jobs that were followed. hides reports whether the node's rows are protected.
+// Open reads the jobs that were followed. rowsProtected reports whether the node's rows are
+// protected.
 func Open(
 	dir string, box *seal.Box, tables *store.Tables, rowsProtected func() bool, log *slog.Logger,
 ) *Watch {
@@ -297,7 +298,7 @@ func (w *Watch) logChanges(before, now Findings) {
 	}
 }
 
-// Run keeps the findings up to date until ctx ends, except while the node rests.
+// Run keeps the findings up to date until ctx ends, except while the node is paused.
 func (w *Watch) Run(ctx context.Context, paused func() bool) {
 	w.running.Store(true)
 	defer w.running.Store(false)

@@ -1,6 +1,6 @@
 // Package encodercache keeps the pretrained text encoders that a node's jobs and releases name.
 //
-//	k.Want(encoders.Job("intent"), encoders.Digests(schema)...) // Run fetches them
+//	k.Want(encodercache.Job("intent"), encodercache.Digests(schema)...) // Run fetches them
 //	e, release, err := k.Acquire(ctx, digest)
 //	defer release()
 //

@@ -86,7 +86,7 @@ func (p *Pool) Incremental(
 type Stored struct{ s *rows }
 
 // StoredAfter returns the rows that came after a mark: all, or the newest if there are more than
-// most.
+// maxRows.
 func (r *Reader) StoredAfter(after Mark, maxRows int) (Stored, error) {
 	s, err := r.newest(filter{part: trainAndValidation, from: earliest, first: after.Arrived,
 		firstPosition: after.Place + 1, until: noDeadline, raw: true}, maxRows)
@@ -120,7 +120,7 @@ func (s Stored) Each(pause func() error, do func(schemas.Row)) error {
 	return nil
 }
 
-// newest is count for at most so many of the newest rows.
+// newest is count for at most maxRows of the newest rows.
 func (r *Reader) newest(f filter, maxRows int) (*rows, error) {
 	s, err := r.count(f)
 	if err == nil && s.n > maxRows {

@@ -17,7 +17,7 @@ func (r *Reader) Coarse() { r.coarse = true }
 var cellRows = map[store.Part]int{store.Train: 40, store.Validation: 10, trainAndValidation: 50}
 
 // inCells returns how many of all rows a coarse reader takes, if it wants so many of the newest.
-// If no cut lies between least and most, it takes most, whatever it wants.
+// If no cut lies between minRows and maxRows, it takes maxRows, whatever it wants.
 func inCells(part store.Part, all, wanted, minRows, maxRows int) int {
 	cell := cellRows[part]
 	minRows = max(minRows, cell)

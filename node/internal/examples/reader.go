@@ -143,7 +143,7 @@ func (r *Reader) Count(part store.Part) (int, error) {
 	return s.n, nil
 }
 
-// Limit makes the round use only the newest rows of a part, at most so many.
+// Limit makes the round use only the newest rows of a part, at most maxRows.
 func (r *Reader) Limit(part store.Part, maxRows int) {
 	if r.limits == nil {
 		r.limits = map[store.Part]int{}
@@ -171,7 +171,7 @@ func (r *Reader) used(part store.Part) (*rows, error) {
 	return s, err
 }
 
-// Statistics sums up the first training rows, at most so many. Of more rows than the usual limit,
+// Statistics sums up the first training rows, at most maxRows. Of more rows than the usual limit,
 // and in a run with a window, it takes every few, because the first may be those of one year or one
 // class.
 func (r *Reader) Statistics(maxRows int64) (sums []int64, summed int64, err error) {

@@ -216,7 +216,7 @@ type ReadError struct{ error }
 
 func (e *ReadError) Unwrap() error { return e.error }
 
-// inOrder calls do with the rows in their order, without histories, at most so many at a time.
+// inOrder calls do with the rows in their order, without histories, at most maxRows at a time.
 func (s *rows) inOrder(maxRows int, do func([]schemas.Row) error) error {
 	w, failed := newWindow(min(maxRows, s.n), s.values), error(nil)
 	flush := func() {

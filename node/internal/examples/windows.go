@@ -103,7 +103,7 @@ func shareOf(rows int, millionths uint32) int {
 }
 
 // bandStarts returns the stamps with which the bands of age begin. They are exact in a table of up
-// to sampleStamps rows, and otherwise come from one sample.
+// to maxSampleStamps rows, and otherwise come from one sample.
 func (r *Reader) bandStarts() ([]stamp, error) {
 	if r.bands != nil {
 		return r.bands, nil

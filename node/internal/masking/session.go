@@ -258,7 +258,7 @@ func (s *session) send(ctx context.Context, message []byte) ([]byte, error) {
 	return reply.GetQuestion(), err
 }
 
-// exchange is ask with the whole reply.
+// exchange is send with the whole reply.
 func (s *session) exchange(
 	ctx context.Context, message []byte, validates bool,
 ) (*choirv1.ExchangeReply, error) {

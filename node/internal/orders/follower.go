@@ -69,7 +69,7 @@ func (f *Follower) Open(dir string, box *seal.Box) (err error) {
 	return err
 }
 
-// Notify takes the news in the reply to a poll. They only prompt the node to ask.
+// Notify takes the summary in the reply to a poll. It only prompts the node to ask.
 func (f *Follower) Notify(summary *choirv1.OrderNews) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -209,7 +209,7 @@ func (f *Follower) known() []uint64 {
 	return numbers
 }
 
-// hasUnknownOrder reports whether the news tell of an order that is not known.
+// hasUnknownOrder reports whether summary names an order that is not known.
 func hasUnknownOrder(known []uint64, summary *choirv1.OrderNews) bool {
 	unknown := func(number uint64) bool {
 		_, ok := slices.BinarySearch(known, number)

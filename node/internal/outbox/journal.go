@@ -202,7 +202,7 @@ func (j *Journal) writeOutcome(s Sent) error {
 }
 
 // settle records how the round of a masked update with a receipt ended, and reports whether that is
-// news. A reason may follow later.
+// a change. A reason may follow later.
 func (j *Journal) settle(key *choirv1.RoundKey, outcome, reason string) (changed bool, _ error) {
 	j.settling.Lock()
 	defer j.settling.Unlock()

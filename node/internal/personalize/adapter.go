@@ -2,7 +2,7 @@
 // the background after a release and as the rows change, saves it, and gives it up when rows are
 // erased.
 //
-//	a := adapt.New(cfg, deps)
+//	a := personalize.New(cfg, deps)
 //	a.Load()
 //	go a.Run(ctx)
 //	own := a.Of(release) // nil: answer with the shared model

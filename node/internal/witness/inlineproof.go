@@ -33,7 +33,7 @@ func WithReply(
 	return context.WithValue(ctx, inlineProofKey{}, inlineProof{req, reply})
 }
 
-// proveHead is Ask, unless the enclosed reply is for the same head and take accepts it.
+// proveHead is ProveHead, unless the enclosed reply is for the same head and take accepts it.
 func (w *Witness) proveHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {

@@ -129,8 +129,8 @@ func (w *Witness) Fork() string {
 }
 
 // Admit returns nil if a head, such as the one in a proof, is signed by a majority and belongs to
-// the history that the node knows. modern says that the proof's record exists only since protocol
-// 3, so that its coordinators cannot be too old to give proofs.
+// the history that the node knows. requireProof says that the proof's record exists only since
+// protocol 3, so that its coordinators cannot be too old to give proofs.
 func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) error {
 	offered, err := w.verify(h)
 	if err != nil {

@@ -754,7 +754,7 @@ type SucceedReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Spent         []byte                 `protobuf:"bytes,1,opt,name=spent,proto3" json:"spent,omitempty"`     // dp.Account in JSON: what the log shows for the rows
 	Entered       []string               `protobuf:"bytes,2,rep,name=entered,proto3" json:"entered,omitempty"` // jobs without a window whose entry they have paid
-	Jobs          []byte                 `protobuf:"bytes,3,opt,name=jobs,proto3" json:"jobs,omitempty"`       // protect.Paid by job, in JSON; older coordinators do not say
+	Jobs          []byte                 `protobuf:"bytes,3,opt,name=jobs,proto3" json:"jobs,omitempty"`       // protect.Spent by job, in JSON; older coordinators do not say
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

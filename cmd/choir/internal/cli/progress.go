@@ -71,7 +71,7 @@ func (m *Meter) Count(done, total int64, unit string) {
 	}
 }
 
-// Rounds shows that done of total rounds are finished, some words about the last one, and the time
+// Rounds shows that done of total rounds are finished, a detail of the last one, and the time
 // left. It estimates that time from the rounds since first.
 func (m *Meter) Rounds(first, done, total int, detail string) {
 	if !m.due() {

@@ -17,7 +17,7 @@ import (
 // KiB.
 const MaxSecretBytes = 64 << 10
 
-// ReadSecret reads a file that only its owner may read; "-" means standard input. what names the
+// ReadSecret reads a file that only its owner may read; "-" means standard input. label names the
 // secret in errors.
 func ReadSecret(label, path string) ([]byte, error) {
 	if path == "-" {

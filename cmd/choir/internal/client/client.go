@@ -126,7 +126,7 @@ func (a *failoverConn) tryFrom(
 	return i, failed
 }
 
-// connect connects to an address. Unless patient is true, it first checks that the coordinator
+// connect connects to an address. Unless waitLonger is true, it first checks that the coordinator
 // answers quickly.
 func (a *failoverConn) connect(
 	ctx context.Context, address string, waitLonger bool,

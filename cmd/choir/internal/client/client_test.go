@@ -213,7 +213,7 @@ func (r testRoot) serveBy(
 	return l.Addr().String()
 }
 
-// person returns an operator's context.
+// Person returns an operator's context.
 func (r testRoot) Person(t *testing.T, addresses []string) *Federation {
 	return &Federation{
 		ContextFile: ContextFile{Cluster: "shop", Addresses: addresses}, Dir: t.TempDir(),

@@ -48,7 +48,7 @@ func (s *Submission) negotiateCodec(ctx context.Context, to Federation, stderr i
 		return err
 	}
 	why, err := s.outdatedReason(ctx, to, protocol.UpdateCodec)
-	reportedLater := why != "" && s.file.HasDefaultSettings() // fitProtocol gives the same reason
+	reportedLater := why != "" && s.file.HasDefaultSettings() // by negotiateProtocol
 	if why == "" && err == nil && settings.Privacy.Protects() {
 		why, err = unsupportedReason(ctx, to, protocol.PrivateCodec, s.file.Protocol,
 			"no fine rounding for private updates", "")

@@ -16,7 +16,7 @@ import (
 )
 
 // readImageSet is readSet for images. The set holds them at the schema's size: as PNG if they fit
-// the room so, or else as the best JPEG that does.
+// within limit, or else as the best JPEG that does.
 func readImageSet(
 	path string, schema *schemas.Schema, format readers.Format, how readers.CSV, limit int,
 ) ([]byte, error) {

@@ -86,8 +86,8 @@ type source struct {
 }
 
 // Read reads a job's file or an experiment's, and the files that it names. Their paths are relative
-// to it, except for given, which replaces them. It prints notes to talk. The job has the defaults
-// of an up-to-date federation, until Fit knows better.
+// to it, except for given, which replaces them. It prints notes to stderr. The job has the defaults
+// of an up-to-date federation, until Negotiate knows better.
 func Read(path string, given Overrides, stderr io.Writer) (*Submission, error) {
 	return ReadContext(context.Background(), path, given, stderr)
 }

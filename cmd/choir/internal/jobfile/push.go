@@ -35,7 +35,7 @@ type Pushed struct {
 	WantsStudent bool
 	Stderr       io.Writer // gets notes about the student's rows
 
-	olderProtocol bool // the coordinators have not agreed on protocol 4; see FitGates
+	olderProtocol bool // the coordinators have not agreed on protocol 4; see NegotiateGates
 }
 
 // maxSetBytes returns the largest size of the push's sets in bytes. Images travel beside the job,

@@ -14,7 +14,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Submit fits the job to a federation and submits it. It prints notes and warnings to talk.
+// Submit fits the job to a federation and submits it. It prints notes and warnings to stderr.
 func (s *Submission) Submit(
 	ctx context.Context, f *client.Federation, stderr io.Writer,
 ) (err error) {

@@ -13,8 +13,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// NegotiateUpdate is Fit for a file that updates a job. The job keeps the defaults that it was
-// submitted with: of the defaults of all protocol versions, the file gets those that change least.
+// NegotiateUpdate is Negotiate for a file that updates a job. The job keeps the defaults that it
+// was submitted with: of the defaults of all protocol versions, the file gets those that change
+// least.
 func (s *Submission) NegotiateUpdate(
 	ctx context.Context, to Federation, present *choirv1.JobSpec, stderr io.Writer,
 ) (err error) {

@@ -22,8 +22,8 @@ type Eraser interface {
 	Leave(ctx context.Context, how node.Leaving) error
 }
 
-// WithEraser calls f with the node, and returns the node's name. If f takes long, it prints doing
-// as a sign of progress.
+// WithEraser calls f with the node, and returns the node's name. If f takes long, it prints
+// activity as a sign of progress.
 func (n Flag) WithEraser(
 	ctx context.Context, t *cli.Terminal, activity string, f func(Eraser) error,
 ) (name string, err error) {

@@ -72,7 +72,7 @@ type entries struct {
 }
 
 // Start begins to report. It continues the experiment's run with the same identity, if there is
-// one, and adds only what that lacks. Warnings go to talk. The caller must call End.
+// one, and adds only what that lacks. Warnings go to stderr. The caller must call End.
 func (s *Server) Start(name, identity string, stderr io.Writer) *Run {
 	ctx, cancel := context.WithCancel(context.Background()) // an interrupted run is reported, too
 	r := &Run{url: s.url, stderr: stderr, cancel: cancel, wake: make(chan struct{}, 1),

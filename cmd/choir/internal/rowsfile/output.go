@@ -50,7 +50,7 @@ func (o Output) WriteIfChanged(name string, body []byte) error {
 	return o.Write(name, body)
 }
 
-// CheckWrite returns the error with which Keep would refuse to write over a file.
+// CheckWrite returns the error with which WriteIfChanged would refuse to write over a file.
 func (o Output) CheckWrite(name string, body []byte) error {
 	return cli.CheckOverwrite(o.Path(name), o.force || o.has(name, body))
 }
@@ -82,7 +82,7 @@ type SchemaSource struct {
 	Flags        *Flags
 	Schema       string // path of the user's schema; empty for a draft
 	Draft        infer.DraftOptions
-	Owner        string // for DraftChain: the owner column, NoOwner, or empty to recognise one
+	Owner        string // for DraftShared: the owner column, NoOwner, or empty to recognise one
 	Period       string // a column that a draft ignores unless it has times; may be empty
 	Encoder      string // for all text columns: a hub's model or a folder; may be empty
 	Out          string // directory in which the schema will lie

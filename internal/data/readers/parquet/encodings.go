@@ -195,7 +195,7 @@ type deltas struct {
 	inMini      int64 // numbers that are left in it
 }
 
-// newDeltas reads the header of at most so many numbers.
+// newDeltas reads the header of at most limit numbers.
 func newDeltas(page []byte, limit int) deltas {
 	var head [3]int64 // numbers in a block, its miniblocks, all numbers
 	for i := range head {

@@ -25,8 +25,8 @@ func updateForm(usual, odd, shown string) (_, _ string) {
 	return usual, shown
 }
 
-// updateNumbers is weigh for numbers. Forms agree if they have the same decimal sign, and files the
-// same separator.
+// updateNumbers is updateForm for numbers. Forms agree if they have the same decimal sign, and
+// files the same separator.
 func updateNumbers(d *dialects.Dialect, s numberStyle) {
 	agrees := func(separator, form string) bool {
 		return form != "" && separator == s.separator &&
@@ -44,7 +44,7 @@ func updateNumbers(d *dialects.Dialect, s numberStyle) {
 	}
 }
 
-// updateEncoding is weigh for the encodings that a file does not show for sure.
+// updateEncoding is updateForm for the encodings that a file does not show for sure.
 func updateEncoding(d *dialects.Dialect, shown string) {
 	switch shown {
 	case dialects.EncodingUTF8:
@@ -59,7 +59,7 @@ func updateEncoding(d *dialects.Dialect, shown string) {
 	}
 }
 
-// updateLabels is weigh for the words of a label.
+// updateLabels is updateForm for the words of a label.
 func updateLabels(d *dialects.Dialect, f *fieldParser) {
 	yes, no := f.yes, f.no
 	switch w := &f.labels; {

@@ -16,7 +16,7 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// fieldParser reads the fields of a file into rows, according to its CSV settings.
+// fieldParser reads the fields of a file into rows, according to its Config.
 type fieldParser struct {
 	config         Parser
 	pointsMayGroup bool // whether points may separate thousands

@@ -116,7 +116,7 @@ func (p Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Ta
 	return t, nil
 }
 
-// startRecords reads CSV from the start of a row on. most is the size limit of a row.
+// startRecords reads CSV from the start of a row on. limit is the maximum size of a row.
 func (t *Table) startRecords(r io.Reader, limit int) {
 	t.limit = newLimit(r, limit)
 	t.quotes = newBareQuotes(t.limit, t.Separator)

@@ -88,7 +88,7 @@ func (p Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, 
 
 func (p Parser) room() grid.Room { return *cmp.Or(p.Room, &grid.Room{}) }
 
-// openTyped is openTable for a Parquet file or a workbook. packed is its size as it was given.
+// openTyped is OpenTable for a Parquet file or a workbook. packed is its size as it was given.
 func (p Parser) openTyped(
 	in *io.SectionReader, packed int64, name string, s *schemas.Schema,
 ) (*Table, error) {
@@ -180,7 +180,7 @@ func (p Parser) readSheetHeader(t *Table, s *schemas.Schema) error {
 	return nil
 }
 
-// BufferSize reads the first rows: about as many as are looked at in a CSV file.
+// readAhead reads the first rows: about as many as are looked at in a CSV file.
 func (r *typedRows) readAhead() error {
 	const maxRows = 1000
 	for start := r.allowance; len(r.ahead) < maxRows; {

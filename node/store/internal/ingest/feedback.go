@@ -30,7 +30,7 @@ type Outcome struct {
 	Zoneless bool
 }
 
-// Taken says what AddOutcomes has changed.
+// Taken says what GrowByOutcomes has changed.
 type Taken struct {
 	Added     [][]schemas.Row // for each outcome, its new rows as they are stored
 	Given     [][]int         // for each row of Added, its index in the outcome's Rows
@@ -44,7 +44,7 @@ type Taken struct {
 	Schema *schemas.Schema // of the rows above; nil unless they needed a growth
 }
 
-// GrowByOutcomes is AddOutcomes for rows of a growth of the table's schema, which may be nil.
+// GrowByOutcomes is Store.AddOutcomes for rows of a growth of the table's schema, which may be nil.
 func (im *Importer) GrowByOutcomes(
 	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {

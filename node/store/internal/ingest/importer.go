@@ -7,7 +7,7 @@
 //
 // A row of a file passes these steps. All of them are one transaction.
 //
-//	read         source.go       parsed, and checked against the schema, by package data
+//	read         source.go       parsed, and checked against the schema, by package readers
 //	validate     validate*.go    compared with earlier rows; warnings.go stores the result
 //	filter       filewriter.go   left out if it has expired, or its owner was erased
 //	stage        staged.go       written to blocks that nobody sees yet

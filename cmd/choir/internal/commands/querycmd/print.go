@@ -45,7 +45,7 @@ func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 	return err
 }
 
-// notes says where the figures are not what they seem. cure says how to get coarse quantiles.
+// notes says where the figures are not what they seem. hint says how to get coarse quantiles.
 func (r *result) notes(hint string) []string {
 	notes := []string{suppressionNote}
 	add := func(text string, args ...any) {

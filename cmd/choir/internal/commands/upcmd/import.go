@@ -287,7 +287,7 @@ func stderrTerminal(t *cli.Terminal) *cli.Terminal {
 }
 
 // setSchema gives a node's table the schema in a file, as an import does. A table that has no rows
-// also gets the spelling, unless that is nil.
+// also gets the dialect, unless that is nil.
 func setSchema(
 	ctx context.Context, t *cli.Terminal, flag localnode.Flag, path string, dialect *dialects.Dialect,
 ) (err error) {

@@ -45,7 +45,7 @@ type importState struct {
 	Lost bool `json:"lost,omitempty"`
 }
 
-// unknownRows is loaded.Rows if up.json was lost after the node had taken rows.
+// unknownRows is importState.Rows if up.json was lost after the node had taken rows.
 const unknownRows = "unknown"
 
 // appliedJob is the job that was last submitted or updated, with the digest of its files.
