@@ -34,7 +34,7 @@ func (c *Coordinator) update(
 	case j.MustSpec().EveryMs == 0:
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: it does not recur; submit a job "+
 			"of another name, with model: %s", doing, name, j.MustSpec().Model)
-	case !protocol.SwitchToMasking.In(s.Speaks()) && !j.Declared().IsProtected() &&
+	case !protocol.SwitchToMasking.In(s.Speaks()) && !j.Declared().Guarded() &&
 		jobspec.Declare(req.Spec).NeedsSets():
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: a switch to masks needs protocol "+
 			"%d, and the coordinators have agreed on %d; upgrade all of them", doing, name,
@@ -70,7 +70,7 @@ func (c *Coordinator) update(
 	}
 	update.Repeated = repeated
 	reply := &choirv1.SubmitJobReply{Name: name, Update: update}
-	if !jobspec.Declare(cmd.Spec).IsProtected() { // it may invite further nodes
+	if !jobspec.Declare(cmd.Spec).Guarded() { // it may invite further nodes
 		reply.Warnings = rounds.PlainJobWarnings(s, j)
 	}
 	return reply, nil

@@ -36,22 +36,22 @@ func (a *Algorithm) checkParts() error {
 		capability.Setting("local.logit_adjustment", l.LogitAdjustment, capability.Native|capability.ExactMetrics),
 		capability.Setting("local.negatives", l.Negatives > 0,
 			capability.Gradients|capability.Native|capability.ExactMetrics),
-		capability.Setting("local.epochs", a.explicit.epochs, capability.Epochs).WithAlternative("set privacy.steps"),
-		capability.Setting("local.batch", a.explicit.batch, capability.Epochs).WithAlternative("set privacy.sample_rate"),
+		capability.Setting("local.epochs", a.explicit.epochs, capability.Epochs).Or("set privacy.steps"),
+		capability.Setting("local.batch", a.explicit.batch, capability.Epochs).Or("set privacy.sample_rate"),
 	)
 }
 
 func (a *Algorithm) strategyPart() capability.Part {
 	p := capability.Part{Role: capability.Strategy, Key: "strategy.name",
-		Alternative: "use strategy fedavg",
-		Name:        "strategy " + cmp.Or(a.explicit.strategy, "of this job"),
-		Needs:       capability.Gradients, Offers: capability.Rounds | capability.NoMemory}
+		Instead: "use strategy fedavg",
+		Name:    "strategy " + cmp.Or(a.explicit.strategy, "of this job"),
+		Needs:   capability.Gradients, Offers: capability.Rounds | capability.NoMemory}
 	needs := a.Strategy.Needs()
 	if _, ok := a.Strategy.(FedAvg); ok {
 		p.Needs = 0 // rounds that tally are what it would do
 	}
 	if _, ok := a.Strategy.(Personal); ok {
-		p.Needs, p.Alternative = p.Needs|capability.Native, "name a trainer's tensors in architecture.personal"
+		p.Needs, p.Instead = p.Needs|capability.Native, "name a trainer's tensors in architecture.personal"
 	}
 	if _, ok := a.Strategy.(Asynchronous); ok {
 		p.Needs, p.Offers = p.Needs|capability.Deltas, p.Offers&^capability.Rounds
@@ -65,7 +65,7 @@ func (a *Algorithm) strategyPart() capability.Part {
 	switch a.Strategy.(type) {
 	case FedAvg, FedSGD, FedAvgM, FedAdagrad, FedAdam, FedYogi:
 		if needs.Uniform && mechanism.Of(a.Privacy).Part.Needs&capability.OneGradient != 0 {
-			p.Alternative = "leave strategy.uniform out"
+			p.Instead = "leave strategy.uniform out"
 		} else {
 			p.Offers |= capability.OneGradient
 		}
@@ -83,12 +83,12 @@ func (a *Algorithm) strategyPart() capability.Part {
 func (a *Algorithm) checkUnclipped(name string) error {
 	return capability.Check(capability.Setting("privacy.clip", a.Clip > 0, capability.Clipping),
 		capability.Part{Role: capability.Strategy, Name: "strategy " + name,
-			Alternative: "use strategy fedavg"})
+			Instead: "use strategy fedavg"})
 }
 
 func (a *Algorithm) rulePart() capability.Part {
 	p := capability.Setting("robust.rule", a.Rule != nil, capability.Deltas|capability.SingleUpdates).
-		WithAlternative("use rule mean")
+		Or("use rule mean")
 	p.Name = "robust rule " + cmp.Or(a.explicit.rule, "of this job")
 	if a.Trusts() {
 		// the server makes an update itself, which is never stale and has no node's memory

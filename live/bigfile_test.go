@@ -20,10 +20,10 @@ import (
 // bigBytes is the size of the file. The test needs three times as much in TMPDIR.
 func bigBytes() int64 { return int64(tier.Size(300)) << 20 }
 
-// mostImport is the memory that an import may take in bytes, whatever the file's size: for the
+// maxImport is the memory that an import may take in bytes, whatever the file's size: for the
 // process itself, a few transactions of 4 MiB, and the pages of the store that the kernel counts
 // for it.
-const mostImport = 100 << 20
+const maxImport = 100 << 20
 
 // A large CSV file is imported in pieces, with the node running or stopped. A bad row at
 // its end refuses all of it, and a kill in the middle imports nothing. Neither costs disk space
@@ -167,14 +167,14 @@ func (s *site) importBig(rows int, node *process) {
 	peak := p.cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss << 10
 	s.t.Logf("  imported in %v, %.0f rows/s; peak RSS of the command %d MB", took.Round(time.Second),
 		float64(rows)/took.Seconds(), peak>>20)
-	if peak > mostImport {
-		s.t.Errorf("the command took %d MB of memory, want at most %d", peak>>20, mostImport>>20)
+	if peak > maxImport {
+		s.t.Errorf("the command took %d MB of memory, want at most %d", peak>>20, maxImport>>20)
 	}
 	if node != nil {
 		peak := node.status(s.t, "VmHWM:")
 		s.t.Logf("  peak RSS of the node %d MB, afterwards %d MB", peak>>20, node.memory(s.t)>>20)
-		if peak > mostImport {
-			s.t.Errorf("the node took %d MB of memory, want at most %d", peak>>20, mostImport>>20)
+		if peak > maxImport {
+			s.t.Errorf("the node took %d MB of memory, want at most %d", peak>>20, maxImport>>20)
 		}
 	}
 	if got := s.examples("n1"); got != before+rows {

@@ -26,9 +26,9 @@ type format interface {
 // What each format needs of a model's family.
 var (
 	nativeFormatNeeds = capability.Part{Name: "a file without the names of a trainer's tensors",
-		Needs: capability.Native, Alternative: "take the file of a release"}
+		Needs: capability.Native, Instead: "take the file of a release"}
 	trainerFormatNeeds = capability.Part{Name: "a file of a trainer's tensors",
-		Needs: capability.Trainer, Alternative: "encode it without them"}
+		Needs: capability.Trainer, Instead: "encode it without them"}
 )
 
 func (m *Model) format() format {

@@ -229,8 +229,8 @@ func (n *Network) CheckNegatives() error {
 // CheckPrivate returns an error that names the first layer that private training does not support.
 func (n *Network) CheckPrivate() error {
 	return capability.Check(n.compiled.Part, capability.Part{Name: "private training",
-		Needs:       capability.ExampleGradients,
-		Alternative: "train without it"})
+		Needs:   capability.ExampleGradients,
+		Instead: "train without it"})
 }
 
 // Proximal returns FedProx's term (Li et al. 2020, §3.2) for TrainConfig.Adjust: it pulls

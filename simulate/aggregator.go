@@ -48,7 +48,7 @@ func (t *trial) masks() mechanism.Masks { return mechanism.MasksOf(t.exp.Privacy
 // minGroupSize is the fewest updates that the encoding can add up.
 func (t *trial) minGroupSize() int {
 	if m := t.masks(); m.On {
-		return max(m.MinSumSize(), secagg.MinGroup)
+		return max(m.LeastSum(), secagg.MinGroup)
 	}
 	return 1
 }

@@ -96,7 +96,7 @@ func (x *Experiment) placeholderData() (*dataset.Dataset, error) {
 func (t *trial) setUpTrainers() error {
 	a, cfg := t.exp.Architecture, t.exp.Trainer
 	alone := capability.Setting("trainer", !cfg.IsSet(), capability.Native).
-		WithAlternative("set trainer: {command: [python3, train.py]}")
+		Or("set trainer: {command: [python3, train.py]}")
 	alone.Name = "an experiment without a trainer"
 	capErr := capability.Check(family.Part(t.exp.Head.Family(a)), alone,
 		capability.Setting("trainer", cfg.IsSet(), capability.Trainer))

@@ -67,7 +67,7 @@ func TestDailyPrivateJob(t *testing.T) {
 	if t.Failed() || private == nil {
 		return
 	}
-	limit := private.mostEpsilon()
+	limit := private.maxEpsilon()
 	t.Logf("%d days: %d rows counted, most epsilon of a row %.4f", dailyDays(),
 		len(private.read), limit)
 	if limit > dailyCap || limit < dailyCap-.5 {
@@ -465,8 +465,8 @@ func classRatios(m *model.Model, rows []schemas.Row) []float64 {
 	return ratios
 }
 
-// mostEpsilon returns the most that any row has spent, by an accountant of its own.
-func (d *daily) mostEpsilon() (limit float64) {
+// maxEpsilon returns the most that any row has spent, by an accountant of its own.
+func (d *daily) maxEpsilon() (limit float64) {
 	p, seen := d.privacy, map[dailyReads]bool{}
 	for _, reads := range d.read {
 		if seen[reads] {

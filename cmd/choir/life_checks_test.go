@@ -35,8 +35,8 @@ const (
 // metricSlack allows for the bins of the reported AUC, and for rounding.
 const metricSlack = .01
 
-// Up to leastJudged rows, a recurring job is judged on all that it learns from.
-const leastJudged = 4000
+// Up to minEvaluated rows, a recurring job is judged on all that it learns from.
+const minEvaluated = 4000
 
 // lifeModel is what users have done, and have been told.
 type lifeModel struct {
@@ -237,7 +237,7 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 			}
 		}
 	}
-	r.mayCut = job.recurs && (forgot || rows > leastJudged)
+	r.mayCut = job.recurs && (forgot || rows > minEvaluated)
 	return r
 }
 

@@ -74,7 +74,7 @@ func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 }
 
 // MayRenew reports whether the job's terms let it gather its statistics again.
-func (j *Job) MayRenew() bool { return j.Renews || !j.Declared().IsProtected() }
+func (j *Job) MayRenew() bool { return j.Renews || !j.Declared().Guarded() }
 
 // termKinds are the records that make up terms and approvals.
 var termKinds = []audit.Kind{audit.KindJobSubmitted, audit.KindJobTerms, audit.KindStartModel,

@@ -18,7 +18,7 @@ import (
 
 // WholeIn returns the fixed sets that take part in a round only whole.
 func (j *Job) WholeIn(kind choirv1.RoundKind, round uint64) [][]string {
-	if j == nil || !j.Declared().GroupsAreSets(kind, round) {
+	if j == nil || !j.Declared().WholeGroups(kind, round) {
 		return nil
 	}
 	return j.Fixed

@@ -17,7 +17,7 @@ import (
 func (m *Masks) Apart() bool { return m != nil && m.Grouping > 0 && !m.Whole }
 
 // SmallestSet returns the fewest nodes in a set of the job.
-func (j *Job) SmallestSet() int { return max(secagg.MinGroup, j.Declared().Masks.MinSumSize()) }
+func (j *Job) SmallestSet() int { return max(secagg.MinGroup, j.Declared().Masks.LeastSum()) }
 
 // beginSets makes the job sum its figures over fixed sets from the opening round on, if that asks.
 func (j *Job) beginSets(c *choirv1.OpenRound) error {

@@ -126,7 +126,7 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	u.Interrupts = j.Update != nil && j.Update.Interrupts
 	if protocol.SwitchToMasking.In(t.Speaks()) && !was.Masks.Meets(terms.Masks) {
 		u.Interrupts = true
-		u.NeedsRegrouping = !j.Declared().IsProtected() && len(t.Tables[j.Table].Plain) > 0
+		u.NeedsRegrouping = !j.Declared().Guarded() && len(t.Tables[j.Table].Plain) > 0
 	}
 	j.Update = u
 	t.record(&audit.JobUpdated{Terms: *terms})
@@ -219,7 +219,7 @@ func (s *State) WhyUpdateWaits(j *Job) string {
 
 // whyUpdateIsBlocked is WhyUpdateWaits for a job that runs.
 func (s *State) whyUpdateIsBlocked(j *Job) string {
-	smallest := max(secagg.MinGroup, (&Job{Spec: j.Update.Spec}).Declared().Masks.MinSumSize())
+	smallest := max(secagg.MinGroup, (&Job{Spec: j.Update.Spec}).Declared().Masks.LeastSum())
 	switch {
 	case j.Update.AwaitsRegrouping():
 		return "for a regrouping, because earlier plain reports can be subtracted from masked sums: " +

@@ -58,7 +58,7 @@ func (j *Job) Stated() *audit.JobTerms {
 		clamp := func(n, minimum int) uint32 { return uint32(min(max(n, minimum), math.MaxInt32)) }
 		terms.Masks = audit.Masks{HideAmong: clamp(m.HideAmong, 1), Colluders: clamp(m.Colluders, 0)}
 		terms.FixedGroups = d.FixedGroups
-		terms.Repeats = d.IsDeterministic(choirv1.RoundKind_ROUND_KIND_TRAIN, 0)
+		terms.Repeats = d.Repeats(choirv1.RoundKind_ROUND_KIND_TRAIN, 0)
 	}
 	return terms
 }

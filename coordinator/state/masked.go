@@ -29,9 +29,9 @@ func (j *Job) newMasks(c *choirv1.OpenRound) *Masks {
 	if !d.Masks.On {
 		return nil
 	}
-	return &Masks{Step: choirv1.Step_STEP_KEYS, Repeats: d.IsDeterministic(c.Kind, c.Key.Round),
+	return &Masks{Step: choirv1.Step_STEP_KEYS, Repeats: d.Repeats(c.Kind, c.Key.Round),
 		Time: c.TimeMs, Grouping: j.Grouping,
-		Whole: j.Grouping > 0 && d.GroupsAreSets(c.Kind, c.Key.Round)}
+		Whole: j.Grouping > 0 && d.WholeGroups(c.Kind, c.Key.Round)}
 }
 
 // countingRules has the rules in which masked rounds differ from plain ones: which of the accepted

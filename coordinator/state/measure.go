@@ -18,7 +18,7 @@ func (t *transition) measure(old map[string]*Job, c *choirv1.Command) {
 		return
 	}
 	var worked uint64
-	j.Tally, worked = j.Tally.Apply(m, tally.Change{
+	j.Tally, worked = j.Tally.After(m, tally.Change{
 		Index: t.index, Worked: was.isActive(), Works: j.isActive(), HadRounds: was.Attempts() > 0,
 		InRound: was.Active() != nil || j.Active() != nil,
 		Woke:    was.Wakes > 0 && j.Wakes == 0 && !was.Ending.Resumes,

@@ -28,7 +28,7 @@ func (j *Job) parsedSpec() *parsedSpec {
 
 // Declared returns what the job's family and protection declare. Its type is internal to choir, and
 // may change.
-func (j *Job) Declared() jobspec.Declared { return j.parsedSpec().declared.ForRunFrom(j.Began) }
+func (j *Job) Declared() jobspec.Declared { return j.parsedSpec().declared.Since(j.Began) }
 
 // task returns what the job's model is asked.
 func (j *Job) task() task.Task { return j.parsedSpec().task }

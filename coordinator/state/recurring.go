@@ -57,7 +57,7 @@ func (s *State) runNow(j *Job) bool {
 
 // hasFixedSchedule reports whether a job may not run more often than its terms say. Budgets count
 // periods, and masked sums of runs in quick succession differ by the rows of few nodes.
-func (j *Job) hasFixedSchedule() bool { return j.Approved != "" || j.Declared().IsProtected() }
+func (j *Job) hasFixedSchedule() bool { return j.Approved != "" || j.Declared().Guarded() }
 
 // retrain starts the next rounds of a resting job.
 func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {

@@ -72,7 +72,7 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	}
 	t.Jobs, t.Deleted = maps.Clone(t.Jobs), put(t.Deleted, j.Name, true)
 	delete(t.Jobs, j.Name)
-	if protocol.FixedSets.In(t.Speaks()) && !j.Declared().IsProtected() {
+	if protocol.FixedSets.In(t.Speaks()) && !j.Declared().Guarded() {
 		// No update weakens a job's protection, so it has always been plain, and nodes may go on
 		// reporting on its releases.
 		t.editReleasesOf(j, func(r *Release) { r.WasPlain = true })

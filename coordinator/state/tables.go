@@ -48,7 +48,7 @@ func (s *State) PlainReporters(j *Job) map[string]bool {
 // notePlainReports records that coordinators may read the reports of some nodes, if the job is
 // neither masked nor private.
 func (t *transition) notePlainReports(j *Job, nodes []string) {
-	if j.Table == "" || j.Declared().IsProtected() {
+	if j.Table == "" || j.Declared().Guarded() {
 		return
 	}
 	table := t.Tables[j.Table]

@@ -164,7 +164,7 @@ func (d *Description) completeCohort(b Basis) {
 		return
 	}
 	if d.MinimumCohort == Defaults().MinimumCohort && !b.hasKey("minimum_cohort") {
-		d.MinimumCohort = uint32(m.MinSumSize())
+		d.MinimumCohort = uint32(m.LeastSum())
 	}
 	minimum := uint64(max(d.MinimumCohort, mechanism.MinGroup))
 	invited, goal := minimum+(minimum+3)/4, uint64(d.Goal)

@@ -13,9 +13,9 @@ import (
 // FixedRounds is the length of a training that neither names its rounds nor stops by itself.
 const FixedRounds = 20
 
-// DefaultRounds is FixedRounds, unless the protection has a length of its own.
+// UsualRounds is FixedRounds, unless the protection has a length of its own.
 func DefaultRounds(p fedavg.Privacy) uint64 {
-	return cmp.Or(mechanism.Of(p).Part.DefaultRounds, FixedRounds)
+	return cmp.Or(mechanism.Of(p).Part.UsualRounds, FixedRounds)
 }
 
 // runsPerBudget is how many runs of a recurring private job together have the rounds of a job that
@@ -51,8 +51,8 @@ func lengthFor(schema *schemas.Schema, p fedavg.Privacy) trainingLength {
 func (d *Description) completeLength(b Basis, l trainingLength) {
 	f, protection := d.FamilyPart(), mechanism.Of(d.Privacy).Part
 	// Stopping early needs evaluations. Without them a refusal would name a key that nobody set.
-	if f.DefaultRounds > 0 && protection.Has(capability.Evaluations) {
-		l = trainingLength{rounds: f.DefaultRounds, patience: f.Patience}
+	if f.UsualRounds > 0 && protection.Has(capability.Evaluations) {
+		l = trainingLength{rounds: f.UsualRounds, patience: f.Patience}
 	}
 	switch recurs := d.Every != 0; {
 	case f.Rounds > 0 && f.Rounds < l.rounds:

@@ -27,7 +27,7 @@ func TestEachByteCountsOnce(t *testing.T) {
 		{"the new one again", 2, 7, 50, 200, true},
 	} {
 		old, before := j, j.Counted[voter]
-		j, _ = j.Apply(&choirv1.Measurement{TimeMs: 1, Traffic: []*choirv1.TrafficReading{
+		j, _ = j.After(&choirv1.Measurement{TimeMs: 1, Traffic: []*choirv1.TrafficReading{
 			{Coordinator: voter, Process: step.process, Applied: step.applied, Up: step.up},
 			{Coordinator: "stranger", Up: 1000},
 		}}, tally.Change{Index: uint64(i + 1), Worked: true, Works: true, InRound: true,
@@ -44,7 +44,7 @@ func TestEachByteCountsOnce(t *testing.T) {
 func TestAClockThatGoesBackTakesNoTimeAway(t *testing.T) {
 	var j tally.Job
 	for _, now := range []int64{5000, 7000, 1000, 2000} {
-		j, _ = j.Apply(&choirv1.Measurement{TimeMs: now},
+		j, _ = j.After(&choirv1.Measurement{TimeMs: now},
 			tally.Change{Worked: true, Works: true, InRound: true})
 	}
 	if run, _ := j.Messages(2500, true); run.Ms != 3500 || run.StartedMs != 5000 || run.LacksBytes {

@@ -132,7 +132,7 @@ func (c *curious) ledgers() map[string]*ledger {
 			c.must(err)
 			job.Review = review.LayoutOf(job.Schema, len(p.Scalars))
 		}
-		round := job.ForRunFrom(h.began).Round(choirv1.RoundKind(o.RoundKind), o.Round, len(o.Candidates))
+		round := job.Since(h.began).Round(choirv1.RoundKind(o.RoundKind), o.Round, len(o.Candidates))
 		for name, payload := range h.plain {
 			p, err := fedavg.DecodePayload(payload)
 			c.must(err)

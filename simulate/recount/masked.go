@@ -159,7 +159,7 @@ func (k *Collector) updates(
 	if err != nil {
 		return round, nil, err
 	}
-	job = jobWithReview(job.ForRunFrom(r.run.Began).WithSteps(r.steps), r.opened, k.plain[a])
+	job = jobWithReview(job.Since(r.run.Began).WithSteps(r.steps), r.opened, k.plain[a])
 	round = job.Round(choirv1.RoundKind(r.opened.RoundKind), a.round, len(r.opened.Candidates))
 	round.SeparateEvaluations = r.fixed.InSets && !r.fixed.Whole
 	seed, maxWeight := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)

@@ -65,7 +65,7 @@ func (a *assessor) watchedJobs() map[string]string {
 	for name, j := range a.State.Jobs {
 		model := j.MustSpec().Model
 		r, released := a.State.Newest(model)
-		hidden := j.Declared().IsProtected() || WhyNoMetrics(a.State) != "" ||
+		hidden := j.Declared().Guarded() || WhyNoMetrics(a.State) != "" ||
 			released && whyProtected(a.State, r) != ""
 		if !hidden && (!j.Ended() || r.Job == name) {
 			models[name] = model

@@ -26,7 +26,7 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 			fix: "choir node status on the node says why; remove the cause, such as by importing " +
 				"rows with the job's schema (choir data import --schema SCHEMA FILE); to go on " +
 				"without the node: choir cluster revoke NODE"}
-		if whyNoReports(a.Nodes[i]) == "" && !j.Declared().IsProtected() {
+		if whyNoReports(a.Nodes[i]) == "" && !j.Declared().Guarded() {
 			one.text += ": " + reasonpb.Of(d).String()
 		}
 		found.add(a.Nodes[i], one)

@@ -28,7 +28,7 @@ func whyProtected(s *state.State, r state.Release) string {
 	switch j := s.Jobs[r.Job]; {
 	case j == nil && !r.WasPlain:
 		return "its job is deleted, and may have been masked or private"
-	case j != nil && j.Declared().IsProtected():
+	case j != nil && j.Declared().Guarded():
 		return "its job is masked or private"
 	}
 	return ""

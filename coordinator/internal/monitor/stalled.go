@@ -131,7 +131,7 @@ func (a *assessor) wasNotEvaluated(j *state.Job) bool {
 
 // thenRun ends a fix that takes effect with a job's next run.
 func thenRun(j *state.Job) string {
-	if j.Approved != "" || j.Declared().IsProtected() { // it keeps its calendar
+	if j.Approved != "" || j.Declared().Guarded() { // it keeps its calendar
 		return "; the alert ends with the job's next run"
 	}
 	return "; then run choir job continue " + j.Name

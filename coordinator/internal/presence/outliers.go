@@ -29,7 +29,7 @@ func (p *Tracker) OutlierNodes(
 	ctx context.Context, s *state.State, j *state.Job,
 ) []*choirv1.OddNode {
 	schema := j.MustSpec().Schema
-	if len(schema) == 0 || j.Declared().IsProtected() {
+	if len(schema) == 0 || j.Declared().Guarded() {
 		return nil
 	}
 	all := p.Fleet(ctx, s)

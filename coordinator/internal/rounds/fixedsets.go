@@ -34,7 +34,7 @@ func planSets(
 	older = slices.DeleteFunc(older, func(node string) bool { return !j.Whole([]string{node}) })
 	free = slices.DeleteFunc(slices.Clone(nodes.free),
 		func(node string) bool { return slices.Contains(older, node) })
-	if d := j.Declared(); d.FixedGroups || !d.GroupsAreSets(kind, key.Round) ||
+	if d := j.Declared(); d.FixedGroups || !d.WholeGroups(kind, key.Round) ||
 		len(older) >= j.SmallestSet() || len(free) < int(spec.MinimumCohort) {
 		free = nodes.free
 	}

@@ -15,7 +15,7 @@ func (u *unmasking) explainSets() {
 	j := u.Replica.State().Jobs[u.job]
 	u.reports.edit(u.job, func(r *stepReport) {
 		r.Evaluations, r.silenced = "", false
-		if j != nil && len(j.Fixed) > 0 && u.all.sum.Evaluated[0] < u.declared.MinEvaluated {
+		if j != nil && len(j.Fixed) > 0 && u.all.sum.Evaluated[0] < u.declared.LeastEvaluated {
 			why, absence := u.whyUnevaluated(j, r.validates)
 			r.Evaluations = fmt.Sprintf("round %d has no evaluation, as %s", u.round.Number, why)
 			r.silenced = !absence

@@ -55,7 +55,7 @@ func (c *jobCache) get(j *state.Job) (*ParsedJob, error) {
 		delete(c.byJob, j.Name)
 		return nil, known.err
 	}
-	known.parsed.Job = known.parsed.ForRunFrom(j.Began)
+	known.parsed.Job = known.parsed.Since(j.Began)
 	return known.parsed, nil
 }
 

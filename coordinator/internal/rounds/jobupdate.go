@@ -32,7 +32,7 @@ func (rs *Rounds) PrepareUpdate(
 	if err := cmp.Or(was.checkSameTask(now), was.checkShape(now)); err != nil {
 		return err
 	}
-	if !was.Declared.IsProtected() && now.Declared.NeedsSets() { // the switch cannot be undone
+	if !was.Declared.Guarded() && now.Declared.NeedsSets() { // the switch cannot be undone
 		if why := whyNoSet(rs.Replica.State(), j, now.spec); why != "" {
 			return errors.New(why + "; " + FixForNoSet)
 		}
@@ -58,7 +58,7 @@ func (rs *Rounds) PrepareUpdate(
 	served, ok := s.Baseline(cmd.Spec)
 	mustRenew := ok && s.IsRecalled(served) && len(changes) > 0 ||
 		cmd.Reshapes && (len(b.GetStart()) == 0 || !b.Comparable)
-	cmd.Renews = now.Declared.IsProtected() && now.Schema != nil &&
+	cmd.Renews = now.Declared.Guarded() && now.Schema != nil &&
 		(j.MayRenew() || req.RenewStatistics || mustRenew)
 	if len(changes) == 0 && cmd.Renews == j.Renews { // however another program has encoded it
 		cmd.Spec = j.MustSpec()

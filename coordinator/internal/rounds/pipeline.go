@@ -49,7 +49,7 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 	spec := j.MustSpec()
 	sampled := r.Fleet > state.MaxMasked || spec.Goal > 0 && spec.Goal < r.Fleet
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Number >= spec.Rounds || sampled ||
-		rs.Config.Available != nil || len(spec.Schema) == 0 || j.Declared().ChargesAttempts {
+		rs.Config.Available != nil || len(spec.Schema) == 0 || j.Declared().PaysAttempts {
 		return next
 	}
 	p, err := rs.ParsedJob(j)

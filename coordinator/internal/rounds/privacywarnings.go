@@ -73,7 +73,7 @@ const FixForNoSet = "add nodes, or let the new ones take part in one plain run f
 // specification, because too few have sent plain reports and too few have not. Else it is empty.
 func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 	plain := s.PlainReporters(j)
-	smallest := max(secagg.MinGroup, jobspec.Declare(spec).Masks.MinSumSize())
+	smallest := max(secagg.MinGroup, jobspec.Declare(spec).Masks.LeastSum())
 	hidden, seen := partition(s.Eligible(spec), func(node string) bool { return plain[node] })
 	if len(plain) == 0 || max(len(hidden), len(seen)) >= smallest {
 		return ""
@@ -84,7 +84,7 @@ func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 
 // PlainJobWarnings warn if a plain job can be subtracted from the masked sums on its table.
 func PlainJobWarnings(s *state.State, j *state.Job) []string {
-	if j.Declared().IsProtected() {
+	if j.Declared().Guarded() {
 		return nil
 	}
 	plain := s.PlainReporters(j)

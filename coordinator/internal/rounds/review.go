@@ -50,7 +50,7 @@ func (rs *Rounds) reviewOf(
 		return nil, err
 	}
 	layout := p.forRound(r).Review
-	read, err := layout.Read(sum.Scalars[:layout.Len()], sum.Count, p.Declared.MinEvaluated)
+	read, err := layout.Read(sum.Scalars[:layout.Len()], sum.Count, p.Declared.LeastEvaluated)
 	if err != nil {
 		return nil, abandon(err)
 	}
@@ -72,7 +72,7 @@ func (rs *Rounds) addDistances(
 		return err
 	}
 	scalars := sum.Scalars[p.forRound(r).Review.Len():]
-	for i, distance := range p.Distances(len(r.Candidates)).Read(scalars, p.Declared.MinEvaluated) {
+	for i, distance := range p.Distances(len(r.Candidates)).Read(scalars, p.Declared.LeastEvaluated) {
 		if to[i].Examples > 0 {
 			to[i].DistancePpm = distance
 		}

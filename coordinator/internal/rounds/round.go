@@ -97,7 +97,7 @@ func (rs *Rounds) close(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates, m roundResult,
 ) error {
 	j, sum := rs.Replica.State().Jobs[job], all.sum
-	spec, minCohort := j.MustSpec(), j.Declared().MinEvaluated
+	spec, minCohort := j.MustSpec(), j.Declared().LeastEvaluated
 	review, err := rs.reviewOf(j, r, sum)
 	if err != nil {
 		return err

@@ -30,8 +30,8 @@ func (rs *Rounds) StartFromRelease(ctx context.Context, spec *choirv1.JobSpec) e
 	}
 	if spec.GetStart() == nil {
 		return jobspec.Declare(spec).Check(capability.Part{Key: "architecture", Needs: capability.Native,
-			Name:        "a job without a first model",
-			Alternative: "name the file that it starts from, as in {name: external, model: FILE}"})
+			Name:    "a job without a first model",
+			Instead: "name the file that it starts from, as in {name: external, model: FILE}"})
 	}
 	s := rs.Replica.State()
 	rel, err := startRelease(s, spec.Start)

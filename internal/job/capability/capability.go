@@ -93,13 +93,13 @@ type Part struct {
 	Needs  Traits
 	Offers Traits
 	// what would do in its place, such as "use recommend: neural"; empty: to leave the key out
-	Alternative string
-	Protocol    uint32 // the oldest version that has the part; 0 for all
-	Rounds      uint64 // the most training rounds that are of use; 0 for any number
+	Instead  string
+	Protocol uint32 // the oldest version that has the part; 0 for all
+	Rounds   uint64 // the most training rounds that are of use; 0 for any number
 	// A family may bound the rounds of a job that names none, and end it after Patience rounds
 	// without improvement.
-	DefaultRounds uint64
-	Patience      uint32
+	UsualRounds uint64
+	Patience    uint32
 	// of a family that reads only one kind of inputs: those of a job that names none
 	Inputs string
 	Sparse bool // of a family whose vectors are mostly zeros, and travel without them unless masked
@@ -121,9 +121,9 @@ func Setting(key string, set bool, needs Traits) Part {
 	return Part{Key: key, Needs: needs}
 }
 
-// WithAlternative returns the part with what would do in its place.
-func (p Part) WithAlternative(instead string) Part {
-	p.Alternative = instead
+// Or returns the part with what would do in its place.
+func (p Part) Or(instead string) Part {
+	p.Instead = instead
 	return p
 }
 
@@ -154,4 +154,4 @@ func Check(all ...Part) error {
 	return nil
 }
 
-func (p Part) alternative() string { return cmp.Or(p.Alternative, "leave "+p.Key+" out") }
+func (p Part) alternative() string { return cmp.Or(p.Instead, "leave "+p.Key+" out") }

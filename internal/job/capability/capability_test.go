@@ -11,7 +11,7 @@ func TestCheck(t *testing.T) {
 	masks := Part{Role: Encoding, Key: "privacy.updates", Name: "masking"}
 	median := Part{Key: "robust.rule", Name: "robust rule median", Needs: SingleUpdates | Deltas}
 	network := Part{Role: Family, Offers: Deltas}
-	err := Check(network, median.WithAlternative("use rule mean"), masks)
+	err := Check(network, median.Or("use rule mean"), masks)
 	const want = "robust rule median needs each node's update by itself, which masking does not " +
 		"offer; use rule mean, or leave privacy.updates out"
 	if about := (*setting.Error)(nil); !errors.As(err, &about) || about.Path != "robust.rule" ||

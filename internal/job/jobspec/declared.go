@@ -15,13 +15,15 @@ import (
 // Declared is what a job's family and protection declare. It follows from a specification of any
 // version without compiling a model, so the rules of the agreed state may use it.
 // Methods that take a specification want the one that it was read from.
+//
+// The public method state.Job.Declared returns it, so its exported names are permanent.
 type Declared struct {
 	Family     capability.Part
 	Protection protection
 	Privacy    fedavg.Privacy // only Protect and Window are set
 	Terms      string         // the privacy settings as the job's terms state them
 	// number of nodes with examples from which the sum of their evaluations is published
-	MinEvaluated int64
+	LeastEvaluated int64
 	// whether the gates compare variants on the nodes' rows, or on synthetic ones; neither if the
 	// job has public validation rows
 	NodesEvaluate, Synthetic bool
@@ -29,17 +31,17 @@ type Declared struct {
 	// whether each set of nodes whose masked sum was unmasked must stay together for the whole job
 	FixedGroups bool
 	// whether each attempt spends privacy budget, even if it fails
-	ChargesAttempts bool
-	Settings        string // for trainers, as JSON; empty if there are none
-	Query           bool   // the job asks a question, and trains nothing
+	PaysAttempts bool
+	Settings     string // for trainers, as JSON; empty if there are none
+	Query        bool   // the job asks a question, and trains nothing
 
 	deterministic bool   // a node's gradients follow from the model and its rows alone
 	period        uint64 // training rounds of each run of a recurring job
-	began         uint64 // see ForRunFrom
+	began         uint64 // see Since
 }
 
-// ForRunFrom returns the declaration for a run whose rounds count from a number.
-func (d Declared) ForRunFrom(began uint64) Declared {
+// Since returns the declaration for a run whose rounds count from a number.
+func (d Declared) Since(began uint64) Declared {
 	d.began = began
 	return d
 }
@@ -76,15 +78,15 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	unvalidated := len(spec.GetValidation()) == 0
 	d := Declared{Family: familyOf(spec, model.Head{Recommend: sections.Recommend}.Family(a)),
 		Protection: protectionOf(p), Privacy: p, Terms: mechanism.None,
-		MinEvaluated: int64(spec.GetMinimumCohort()), NodesEvaluate: unvalidated}
+		LeastEvaluated: int64(spec.GetMinimumCohort()), NodesEvaluate: unvalidated}
 	d.Masks, d.period = mechanism.MasksOf(privacy), spec.GetEveryRounds()
 	d.Settings, d.Query = string(sections.Settings), IsQuery(spec)
 	d.FixedGroups = d.Masks.On && d.Family.FixedGroups
 	d.deterministic = !p.Protects() &&
 		(sections.Strategy.Name == "fedsgd" || sections.Local.Optimiser.Kind == "gd")
 	if p.Protects() {
-		d.Terms, d.MinEvaluated = string(sections.Privacy), math.MaxInt64
-		d.NodesEvaluate, d.Synthetic, d.ChargesAttempts = false, unvalidated, true
+		d.Terms, d.LeastEvaluated = string(sections.Privacy), math.MaxInt64
+		d.NodesEvaluate, d.Synthetic, d.PaysAttempts = false, unvalidated, true
 	}
 	return d
 }
@@ -98,9 +100,9 @@ func familyOf(spec *choirv1.JobSpec, f model.Family) capability.Part {
 	return p
 }
 
-// IsDeterministic reports whether nodes would send the same numbers if a round were done again
+// Repeats reports whether nodes would send the same numbers if a round were done again
 // under another number. Two masked sums of such a round reveal a node that is missing from one.
-func (d Declared) IsDeterministic(kind choirv1.RoundKind, round uint64) bool {
+func (d Declared) Repeats(kind choirv1.RoundKind, round uint64) bool {
 	return d.deterministic || d.sendsNoGradients(kind, round)
 }
 
@@ -110,16 +112,16 @@ func (d Declared) sendsNoGradients(kind choirv1.RoundKind, round uint64) bool {
 		d.Family.Recounts && family.Recounts(family.RoundInRun(round, d.began), d.period)
 }
 
-// IsProtected reports whether the job is masked or private.
-func (d Declared) IsProtected() bool { return d.Masks.On || d.Privacy.Protects() }
+// Guarded reports whether the job is masked or private.
+func (d Declared) Guarded() bool { return d.Masks.On || d.Privacy.Protects() }
 
 // NeedsSets reports whether the job's figures may only be summed over fixed sets of nodes. A
 // private job has no evaluations, and pays for each of its statistics.
 func (d Declared) NeedsSets() bool { return d.Masks.On && !d.Privacy.Protects() }
 
-// GroupsAreSets reports whether each group of a round is one of the job's fixed sets, if it has
+// WholeGroups reports whether each group of a round is one of the job's fixed sets, if it has
 // any. Otherwise the sets lie within the groups, and only the evaluations are summed over them.
-func (d Declared) GroupsAreSets(kind choirv1.RoundKind, round uint64) bool {
+func (d Declared) WholeGroups(kind choirv1.RoundKind, round uint64) bool {
 	return d.FixedGroups || d.sendsNoGradients(kind, round)
 }
 
@@ -131,7 +133,7 @@ func (d Declared) Check(settings ...capability.Part) error {
 
 // WithoutSchema is a model that is released although no schema describes its inputs.
 var WithoutSchema = capability.Part{Key: "schema", Name: "a release without a schema",
-	Needs: capability.Trainer, Alternative: "name a schema"}
+	Needs: capability.Trainer, Instead: "name a schema"}
 
 // Evaluated returns the settings that depend on evaluations. Apply refuses by them, so their needs
 // must never change.
@@ -143,6 +145,6 @@ func (d Declared) Evaluated(spec *choirv1.JobSpec) []capability.Part {
 		capability.Setting("stop_early", spec.Patience > 0, capability.Evaluations),
 		best,
 		capability.Setting("every", spec.EveryMs > 0 && d.Privacy.Window == 0, capability.Rereading).
-			WithAlternative("add a window, such as window: 30d; or remove every"),
+			Or("add a window, such as window: 30d; or remove every"),
 	}
 }

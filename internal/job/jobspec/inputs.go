@@ -36,15 +36,15 @@ func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 		return nil, err
 	}
 	needs := capability.Part{Key: "inputs", Name: "inputs: " + view.Inputs(),
-		Needs: capability.Histograms | capability.Native, Alternative: "use inputs: standard"}
+		Needs: capability.Histograms | capability.Native, Instead: "use inputs: standard"}
 	switch inputs := view.Inputs(); {
 	case inputs == f.Inputs && inputs == schemas.InputsRawNaN:
 		return view, nil
 	case inputs == f.Inputs:
 		needs = capability.Part{Key: f.Key, Name: f.Name, Needs: capability.Histograms,
-			Alternative: f.Alternative}
+			Instead: f.Instead}
 	case f.Inputs != "":
-		return nil, setting.At("inputs", &capability.ConflictError{Part: needs.WithAlternative(""),
+		return nil, setting.At("inputs", &capability.ConflictError{Part: needs.Or(""),
 			Other:   f,
 			Missing: "a model that reads other inputs than " + f.Inputs})
 	case inputs == schemas.InputsBins || inputs == schemas.InputsRawNaN || inputs == textvalue.Inputs:

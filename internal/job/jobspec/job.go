@@ -85,7 +85,7 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 	return capability.Check(append(j.Declared.Evaluated(spec),
 		familyOf(spec, j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
 		capability.Setting("imported", spec.Imported, capability.Trainer),
-		capability.Setting("rounds", spec.Rounds > 0, capability.Learning).WithAlternative("serve the release as it is"),
+		capability.Setting("rounds", spec.Rounds > 0, capability.Learning).Or("serve the release as it is"),
 		capability.Setting("canary", spec.CanaryPercent > 0, capability.SingleReports),
 		capability.Setting("prune", spec.PrunePercent > 0, capability.Compression),
 		capability.Setting("student", SpecifiesStudent(spec) && !studentOnly(j.Declared.Family),
@@ -134,14 +134,14 @@ func (j Job) ForTask(t *choirv1.Task) Job {
 	return j.WithSteps(t.Steps).WithReview(len(t.Reviewed), t.AgainstServed)
 }
 
-// ForRunFrom returns the job for a run whose rounds count from a number.
-func (j Job) ForRunFrom(began uint64) Job {
+// Since returns the job for a run whose rounds count from a number.
+func (j Job) Since(began uint64) Job {
 	if j.Query != nil {
 		return j
 	}
 	a := *j.Algorithm
 	a.Began = began
-	j.Algorithm, j.Declared = &a, j.Declared.ForRunFrom(began)
+	j.Algorithm, j.Declared = &a, j.Declared.Since(began)
 	return j
 }
 
@@ -158,10 +158,10 @@ func (j Job) ReportsTrainerMetrics() bool {
 // CheckCohort refuses a minimum cohort or a goal with which masks cannot hide a node.
 func (d Declared) CheckCohort(spec *choirv1.JobSpec) error {
 	m := d.Masks
-	switch group := max(m.MinSumSize(), mechanism.MinGroup); {
-	case int64(spec.MinimumCohort) < int64(m.MinSumSize()):
+	switch group := max(m.LeastSum(), mechanism.MinGroup); {
+	case int64(spec.MinimumCohort) < int64(m.LeastSum()):
 		return setting.Errorf("minimum_cohort", " is %d, but a masked sum has hide_among + colluders "+
-			"nodes; want at least %d, or leave it out", spec.MinimumCohort, m.MinSumSize())
+			"nodes; want at least %d, or leave it out", spec.MinimumCohort, m.LeastSum())
 	case m.On && spec.Goal > 0 && int64(spec.Goal) < int64(group):
 		return setting.Errorf("goal", " is %d, but a masked group has at least %d nodes; "+
 			"raise it, or leave it out", spec.Goal, group)

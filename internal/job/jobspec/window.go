@@ -19,8 +19,8 @@ func (d Declared) Runs(spec *choirv1.JobSpec) (runs, rounds int) {
 		int(min(spec.EveryRounds, 1<<30))
 }
 
-// MaxRoundsPerRow returns the most training rounds of a private job that read one row.
-func (d Declared) MaxRoundsPerRow(spec *choirv1.JobSpec) int64 {
+// RoundsOfRow returns the most training rounds of a private job that read one row.
+func (d Declared) RoundsOfRow(spec *choirv1.JobSpec) int64 {
 	runs, rounds := d.Runs(spec)
 	return int64(runs) * int64(rounds)
 }
@@ -42,9 +42,9 @@ func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
 	return nil
 }
 
-// CheckValidationSet refuses a recurring private job that has nothing to compare its releases on.
+// CheckJudged refuses a recurring private job that has nothing to compare its releases on.
 // validated says whether the job has public validation rows.
-func (d Declared) CheckValidationSet(spec *choirv1.JobSpec, validated bool) error {
+func (d Declared) CheckJudged(spec *choirv1.JobSpec, validated bool) error {
 	if spec.EveryMs > 0 && !validated && !d.Protection.Part.Has(capability.Evaluations) {
 		return setting.Errorf("every", " compares each new model with the served one, and nodes of a "+
 			"private job measure nothing; name a file of public rows as validation, or remove every")

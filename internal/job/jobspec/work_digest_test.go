@@ -86,14 +86,14 @@ func TestWhichSumsRepeat(t *testing.T) {
 		spec := tensors(t, c.settings)
 		spec.EveryRounds = 5
 		d := Declare(spec)
-		got := [3]bool{d.IsDeterministic(train, 1), d.IsDeterministic(train, 2),
-			d.IsDeterministic(train, 6)}
-		if run := d.ForRunFrom(7); run.IsDeterministic(train, 8) != got[0] || run.IsDeterministic(train, 11) != got[1] {
+		got := [3]bool{d.Repeats(train, 1), d.Repeats(train, 2),
+			d.Repeats(train, 6)}
+		if run := d.Since(7); run.Repeats(train, 8) != got[0] || run.Repeats(train, 11) != got[1] {
 			t.Errorf("%s: a run does not count its rounds from its beginning", name)
 		}
 		if got != c.rounds || d.FixedGroups != (name == "trees") ||
-			!d.IsDeterministic(choirv1.RoundKind_ROUND_KIND_STATISTICS, 0) ||
-			!d.IsDeterministic(choirv1.RoundKind_ROUND_KIND_EVALUATE, 7) {
+			!d.Repeats(choirv1.RoundKind_ROUND_KIND_STATISTICS, 0) ||
+			!d.Repeats(choirv1.RoundKind_ROUND_KIND_EVALUATE, 7) {
 			t.Errorf("%s: training repeats %v, fixed groups %v", name, got, d.FixedGroups)
 		}
 	}

@@ -74,8 +74,8 @@ func MasksOf(p Privacy) Masks {
 		Colluders: p.Colluders.count(), Cipher: cmp.Or(p.Cipher, AES)}
 }
 
-// MinSumSize is the fewest updates in a sum that is unmasked.
-func (m Masks) MinSumSize() int { return m.HideAmong + m.Colluders }
+// LeastSum is the fewest updates in a sum that is unmasked.
+func (m Masks) LeastSum() int { return m.HideAmong + m.Colluders }
 
 // Part declares what the updates' encoding needs and offers.
 func (m Masks) Part() capability.Part {
@@ -113,9 +113,9 @@ func CheckMasks(p Privacy) error {
 		setting.CheckRange("privacy.colluders", float64(m.Colluders), 0, MaxGroup-2)); err != nil {
 		return err
 	}
-	if m.MinSumSize() > MaxGroup {
+	if m.LeastSum() > MaxGroup {
 		return setting.Errorf("privacy.hide_among", " and colluders are %d together, want at most %d, "+
-			"the largest group", m.MinSumSize(), MaxGroup)
+			"the largest group", m.LeastSum(), MaxGroup)
 	}
 	return nil
 }

@@ -129,7 +129,7 @@ var (
 	dpSGDKind = Kind{Noise: "gaussian", Start: WarmStartCaveat, Guarantee: guarantee,
 		Part: capability.Part{Role: capability.Protection, Key: "privacy", Name: "differential privacy",
 			Needs: capability.ExampleGradients | capability.Rounds, Offers: capability.OwnSteps,
-			Alternative: "leave privacy.protect out"}}
+			Instead: "leave privacy.protect out"}}
 )
 
 // Of returns the protection that the settings name.

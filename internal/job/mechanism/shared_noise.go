@@ -22,8 +22,8 @@ const SharedRounds = 100
 
 var sharedNoiseKind = Kind{Noise: "gaussian", Start: WarmStartCaveat, Guarantee: sharedGuarantee,
 	Part: capability.Part{Role: capability.Protection, Key: "privacy.noise", Name: "shared noise",
-		Needs:       capability.ExampleGradients | capability.Rounds | capability.OneGradient,
-		Alternative: "leave privacy.noise out", DefaultRounds: SharedRounds}}
+		Needs:   capability.ExampleGradients | capability.Rounds | capability.OneGradient,
+		Instead: "leave privacy.noise out", UsualRounds: SharedRounds}}
 
 // SharesNoise reports whether each node adds only a share of the noise.
 func SharesNoise(p Privacy) bool { return p.Protect == Example && p.Noise == SharedNoise }

@@ -47,9 +47,9 @@ type Change struct {
 	IsVoter       func(coordinator string) bool
 }
 
-// Apply returns the tally after a command, and for how many milliseconds the job has worked since
+// After returns the tally after a command, and for how many milliseconds the job has worked since
 // the last measurement. It does not change j.
-func (j Job) Apply(m *choirv1.Measurement, c Change) (_ Job, worked uint64) {
+func (j Job) After(m *choirv1.Measurement, c Change) (_ Job, worked uint64) {
 	add := j.newBytes(m.Traffic, c)
 	measuring := j.Run.Runs > 0 && !j.Due && j.Working && c.Worked
 	if measuring {

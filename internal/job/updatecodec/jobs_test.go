@@ -260,8 +260,8 @@ func TestGuardWhichJobsAreRotated(t *testing.T) {
 		for _, kind := range []choirv1.RoundKind{choirv1.RoundKind_ROUND_KIND_STATISTICS,
 			choirv1.RoundKind_ROUND_KIND_TRAIN, choirv1.RoundKind_ROUND_KIND_EVALUATE} {
 			got, trains := job.Round(kind, 2, 1).Rotates(), kind == choirv1.RoundKind_ROUND_KIND_TRAIN
-			if got != (c.rotates && trains) || got && declared.IsDeterministic(kind, 2) {
-				t.Errorf("%s, %v: rotated %v, repeats %v", name, kind, got, declared.IsDeterministic(kind, 2))
+			if got != (c.rotates && trains) || got && declared.Repeats(kind, 2) {
+				t.Errorf("%s, %v: rotated %v, repeats %v", name, kind, got, declared.Repeats(kind, 2))
 			}
 		}
 	}

@@ -2,5 +2,5 @@
 
 package race
 
-// Watches is true in a program that was built with the race detector.
-const Watches = true
+// Enabled is true in a program that was built with the race detector.
+const Enabled = true

@@ -43,10 +43,10 @@ type counts struct {
 var (
 	countsPart = capability.Part{Role: capability.Family, Key: "recommend", Name: "recommend: counts",
 		Offers:   capability.Learning | capability.Native | capability.LocalSteps | capability.Compression,
-		Protocol: protocol.Recommenders.Version(), Rounds: 1, Alternative: "use recommend: neural"}
+		Protocol: protocol.Recommenders.Version(), Rounds: 1, Instead: "use recommend: neural"}
 	mixedPart = capability.Part{Role: capability.Family, Key: "recommend", Name: "recommend: both",
 		Offers: countsPart.Offers | capability.Gradients, Protocol: protocol.Recommenders.Version(),
-		Recounts: true, Alternative: countsPart.Alternative}
+		Recounts: true, Instead: countsPart.Instead}
 )
 
 const (

@@ -24,7 +24,7 @@ type external struct{}
 
 var externalPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "an external model",
 	Offers:   capability.Learning | capability.Gradients | capability.Deltas | capability.Trainer | capability.LocalSteps,
-	Protocol: protocol.ExternalModels.Version(), Alternative: "use one of choir's own architectures"}
+	Protocol: protocol.ExternalModels.Version(), Instead: "use one of choir's own architectures"}
 
 func compileExternal(s nn.Spec) (*Compiled, error) {
 	last := len(s.Layers) - 1

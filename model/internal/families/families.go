@@ -63,7 +63,7 @@ func familyOf(layers []nn.LayerSpec) (r familyDef, layer int) {
 func Part(layers []nn.LayerSpec) capability.Part {
 	r, layer := familyOf(layers)
 	if layer >= 0 && layers[layer].Trees > 0 { // a round makes a tree
-		r.part.DefaultRounds = uint64(layers[layer].Trees)
+		r.part.UsualRounds = uint64(layers[layer].Trees)
 	}
 	return r.part
 }

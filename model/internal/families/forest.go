@@ -21,7 +21,7 @@ const ForestKind = "forest"
 
 var forestPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "an imported forest",
 	Offers: capability.Native, Protocol: protocol.Trees.Version(), Inputs: schemas.InputsRawNaN,
-	Alternative: "grow new trees with architecture: {name: trees}"}
+	Instead: "grow new trees with architecture: {name: trees}"}
 
 // importedForest is the family of such trees. No round changes them.
 type importedForest struct{ forest.Shape }

@@ -16,7 +16,7 @@ type network struct{ net *nn.Network }
 
 var networkPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "a neural network",
 	Offers: capability.Learning | capability.Gradients | capability.Deltas | capability.Native | capability.Compression |
-		capability.LocalSteps | capability.ExampleGradients, Alternative: "use architecture external"}
+		capability.LocalSteps | capability.ExampleGradients, Instead: "use architecture external"}
 
 func compileNetwork(s nn.Spec) (*Compiled, error) {
 	net, err := s.Compile()
@@ -34,7 +34,7 @@ func restrictByLayers(p capability.Part, net *nn.Network) capability.Part {
 	if l := net.Unclippable(); l != nil && p.Has(capability.ExampleGradients) {
 		p.Offers &^= capability.ExampleGradients
 		p.Name = fmt.Sprintf("layer %s of kind %s", l.Name, l.Kind)
-		p.Alternative = "freeze it with architecture.frozen, or use dense, conv, scale, embedding, " +
+		p.Instead = "freeze it with architecture.frozen, or use dense, conv, scale, embedding, " +
 			"embedding-bag and layers without parameters"
 	}
 	return p

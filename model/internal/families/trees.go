@@ -23,8 +23,8 @@ const TreesKind = "trees"
 
 var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "architecture trees",
 	Offers: capability.Native | capability.Learning, Protocol: protocol.Trees.Version(),
-	Inputs: schemas.InputsBins, Sparse: true, FixedGroups: true, DefaultRounds: 400, Patience: 20,
-	Alternative: "use a neural network"}
+	Inputs: schemas.InputsBins, Sparse: true, FixedGroups: true, UsualRounds: 400, Patience: 20,
+	Instead: "use a neural network"}
 
 // Defaults and limits of trees. Room for trees costs memory, but nothing in files.
 const (

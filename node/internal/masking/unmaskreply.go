@@ -31,9 +31,9 @@ type unmaskReply struct {
 func sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
 	t, d := work.Task, work.Declared
 	switch {
-	case d.FixedGroups || work.Grouping > 0 && d.GroupsAreSets(t.Kind, t.Key.Round):
+	case d.FixedGroups || work.Grouping > 0 && d.WholeGroups(t.Kind, t.Key.Round):
 		return sumID{metricsSumID(work.Grouping), digestOf(survivors)}
-	case !d.IsDeterministic(t.Kind, t.Key.Round):
+	case !d.Repeats(t.Kind, t.Key.Round):
 		return sumID{}
 	}
 	var w canon.Writer

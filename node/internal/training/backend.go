@@ -85,7 +85,7 @@ func (builtinBackend) open(
 ) (runner, error) {
 	return builtinBackend{m}, capability.Check(family.Part(m.Network.Family()),
 		capability.Part{Name: "this job", Needs: capability.Native,
-			Alternative: "evaluate it in a job of its own"})
+			Instead: "evaluate it in a job of its own"})
 }
 
 func (r builtinBackend) predictor(context.Context) func(x, out []float32) error {

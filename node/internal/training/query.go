@@ -41,7 +41,7 @@ func (w *Trainer) AdmitQuery(job *Spec) error {
 		return refusal.Public(reasons.RowsProtected)
 	case !w.metricsAllowed.Load():
 		return refusal.Public(reasons.OfficerForbids)
-	case job.Declared.IsProtected():
+	case job.Declared.Guarded():
 		return refusal.Public(reasons.QueryNotExact)
 	}
 	return w.Policy.Allows(job.JobSpec, fedavg.Privacy{})

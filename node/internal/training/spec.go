@@ -18,7 +18,7 @@ type Task struct {
 // NewTask reads a task's job. It refuses nothing; Trainer.Check does.
 func NewTask(t *choirv1.Task) Task {
 	s := readSpec(t.Job)
-	s.began, s.Declared = t.Began, s.Declared.ForRunFrom(t.Began)
+	s.began, s.Declared = t.Began, s.Declared.Since(t.Began)
 	return Task{t, s}
 }
 

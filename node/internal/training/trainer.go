@@ -112,7 +112,7 @@ func (w *Trainer) parseJob(job *Spec) (*ParsedJob, error) {
 	if s.Job, err = jobspec.Parse(job.JobSpec, w.Algorithm); err != nil {
 		return nil, err
 	}
-	s.Job = s.ForRunFrom(job.began)
+	s.Job = s.Since(job.began)
 	w.lastJob, w.cache = s, fedavg.Cache{}
 	return s, nil
 }

@@ -118,7 +118,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 func (w *Worker) prepareForSets(
 	t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work,
 ) {
-	r.SeparateEvaluations = !t.Spec.Declared.GroupsAreSets(t.Kind, t.Key.Round)
+	r.SeparateEvaluations = !t.Spec.Declared.WholeGroups(t.Kind, t.Key.Round)
 	if len(u.Evaluations) > 0 {
 		work.Validates = u.Evaluations[0].Examples > 0
 	} else if rows := w.Trainer.Source(); rows != nil {

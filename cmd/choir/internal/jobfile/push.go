@@ -60,7 +60,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	if m := p.Masks; m.On {
 		j.Privacy.Updates, j.Privacy.HideAmong = mechanism.Masked, m.HideAmong
 		j.Privacy.Colluders = cmp.Or(mechanism.Colluders(m.Colluders), mechanism.NoColluders)
-		j.MinimumCohort = max(j.MinimumCohort, uint32(m.MinSumSize()), mechanism.MinGroup)
+		j.MinimumCohort = max(j.MinimumCohort, uint32(m.LeastSum()), mechanism.MinGroup)
 		masks = fmt.Sprintf(" masked %d %d", m.HideAmong, m.Colluders)
 	}
 	if p.Validation != "" {

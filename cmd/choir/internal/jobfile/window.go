@@ -20,7 +20,7 @@ func (s *Submission) checkWindow() error {
 		return setting.Errorf("window", " needs a key in schema %s, or a row that is exported again "+
 			"would get a new budget; give its id column key: true, here and on the nodes", table.Name)
 	}
-	return jobspec.Declare(s.Spec).CheckValidationSet(s.Spec, s.file.Validation != "")
+	return jobspec.Declare(s.Spec).CheckJudged(s.Spec, s.file.Validation != "")
 }
 
 // WindowNote explains the job's window to whoever submits it; empty if it has none.

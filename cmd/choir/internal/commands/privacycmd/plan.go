@@ -106,7 +106,7 @@ func (c *planCommand) experimentOfJob(
 	d.ToExperiment(&x)
 	if d.Window != "" {
 		declared := jobspec.Declare(file.Spec)
-		x.Privacy.Window, x.Rounds = declared.Privacy.Window, int(declared.MaxRoundsPerRow(file.Spec))
+		x.Privacy.Window, x.Rounds = declared.Privacy.Window, int(declared.RoundsOfRow(file.Spec))
 		if x.Local.Optimiser == (model.Optimiser{}) { // the job's default suits only its own epsilon
 			x.Local.LearningRate = named.Local.LearningRate
 		}

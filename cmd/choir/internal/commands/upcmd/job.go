@@ -251,7 +251,7 @@ func (d *deployment) update(
 // canStartEarly reports whether choir job continue can begin the job's next run early. A private
 // or masked job keeps its calendar.
 func (d *deployment) canStartEarly() bool {
-	return d.job.Spec.EveryMs > 0 && !jobspec.Declare(d.job.Spec).IsProtected()
+	return d.job.Spec.EveryMs > 0 && !jobspec.Declare(d.job.Spec).Guarded()
 }
 
 // awaitsEmbeddings reports whether a job waits for nodes that fetch its encoder or encode their
