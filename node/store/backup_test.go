@@ -20,7 +20,7 @@ func fullStore(t *testing.T) *Store {
 	t.Helper()
 	s := toyStore(t, t.TempDir(), 0)
 	if _, err := s.Import(t.Context(), strings.NewReader(nodetest.CSV(2500)),
-		Source{Name: "a.csv", Shares: Shares{70, 20, 10}}); err != nil {
+		Source{Name: "a.csv", Shares: Shares{Train: 70, Validation: 20, Held: 10}}); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 3 {

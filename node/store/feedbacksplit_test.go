@@ -61,8 +61,9 @@ func TestFeedbackHasTheUsualShares(t *testing.T) {
 	}{
 		{nil, DefaultShares()},
 		{[]Shares{{Train: 100}, {Validation: 100}}, DefaultShares()},
-		{[]Shares{{60, 25, 15}, {60, 25, 15}, {50, 50, 0}, {Train: 100}}, Shares{60, 25, 15}},
-		{[]Shares{{80, 20, 0}, {50, 50, 0}}, Shares{50, 50, 0}},
+		{[]Shares{shares(60, 25, 15), shares(60, 25, 15), shares(50, 50, 0), {Train: 100}},
+			shares(60, 25, 15)},
+		{[]Shares{shares(80, 20, 0), shares(50, 50, 0)}, shares(50, 50, 0)},
 	} {
 		s := toyStore(t, t.TempDir(), 0)
 		for i, shares := range c.imports {
@@ -102,7 +103,7 @@ func TestFeedbackKeepsItsPart(t *testing.T) {
 	wantShares(t, s, DefaultShares())
 	before := partsBy(t, s, 1)
 	other, err := s.Import(t.Context(), strings.NewReader(nodetest.CSV(1)),
-		Source{Shares: Shares{10, 90, 0}})
+		Source{Shares: Shares{Train: 10, Validation: 90, Held: 0}})
 	must(t, err)
 	answerMany(t, s, 0, 1000, 0, true)
 	_, err = s.Delete(other.Import.ID)
@@ -171,4 +172,8 @@ func TestFeedbackIsSplitByItsKey(t *testing.T) {
 	if got, want := partsBy(t, s, 0, 2), partsBy(t, exported, 0, 2); !maps.Equal(got, want) {
 		t.Errorf("feedback is split %v, an export %v", got, want)
 	}
+}
+
+func shares(train, validation, held int) Shares {
+	return Shares{Train: train, Validation: validation, Held: held}
 }

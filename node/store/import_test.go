@@ -90,7 +90,7 @@ func TestRowsAreDivided(t *testing.T) {
 	for range 2 {
 		s := toyStore(t, t.TempDir(), 0)
 		if _, err := s.Import(t.Context(), strings.NewReader(nodetest.CSV(n)),
-			Source{Name: "a.csv", Shares: Shares{70, 20, 10}}); err != nil {
+			Source{Name: "a.csv", Shares: Shares{Train: 70, Validation: 20, Held: 10}}); err != nil {
 			t.Fatal(err)
 		}
 		stores = append(stores, s)
@@ -123,7 +123,7 @@ func TestRowsAreDivided(t *testing.T) {
 }
 
 func TestParseShares(t *testing.T) {
-	if s, err := ParseShares("70/20/10"); err != nil || s != (Shares{70, 20, 10}) {
+	if s, err := ParseShares("70/20/10"); err != nil || s != shares(70, 20, 10) {
 		t.Errorf("%v, %v", s, err)
 	}
 	for _, text := range []string{"", "80", "80/20", "80/20/1", "120/-20/0", "80/20/0/0", "a/b/c",
@@ -134,7 +134,7 @@ func TestParseShares(t *testing.T) {
 	}
 	s := toyStore(t, t.TempDir(), 0)
 	_, err := s.Import(t.Context(), strings.NewReader(nodetest.CSV(1)),
-		Source{Name: "a.csv", Shares: Shares{50, 20, 10}})
+		Source{Name: "a.csv", Shares: Shares{Train: 50, Validation: 20, Held: 10}})
 	nodetest.WantError(t, err, "shares 50/20/10", "add up to 100")
 }
 

@@ -89,7 +89,8 @@ func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
 			var lacks []Loss
 			f.ok(f.BackupSound(t.Context(), "", &backup, lock,
 				func(l Loss) { lacks = append(lacks, l) }))
-			all, want := f.repaired(), []Loss{{"orders", id, "orders.csv", engine.MaxBlockRows}}
+			all, want := f.repaired(), []Loss{
+				{Table: "orders", Import: id, File: "orders.csv", Rows: engine.MaxBlockRows}}
 			if !slices.Equal(lacks, want) || !slices.Equal(all[0].Lost, want) ||
 				all[0].Rows != engine.MaxBlockRows+9 || !all[1].Sound() {
 				t.Fatalf("the backup lacks %v; repaired: %+v", lacks, all)

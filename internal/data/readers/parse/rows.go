@@ -205,7 +205,7 @@ func (f *rowReader) columnError(column string, err error) error {
 		return nil
 	}
 	if f.fields.config.Bad != nil {
-		f.faults = append(f.faults, validate.Fault{column, err})
+		f.faults = append(f.faults, validate.Fault{Column: column, Err: err})
 		return nil
 	}
 	return fmt.Errorf("column %s: %w", column, err)

@@ -55,7 +55,8 @@ func (f *fileWriter) workbookImports() []*engine.ImportRecord {
 func sheetFormatOf(read validate.Skipped, schema *schemas.Schema) engine.SheetFormat {
 	d := cmp.Or(read.Dialect, &dialects.Dialect{})
 	hours := cmp.Or(read.Zone, schema.Zone())
-	return engine.SheetFormat{d.Numbers, d.Dates, cmp.Or(d.Zone, hours), hours}
+	return engine.SheetFormat{Numbers: d.Numbers, Dates: d.Dates, Zone: cmp.Or(d.Zone, hours),
+		Hours: hours}
 }
 
 // formatsDiffer reports whether one cell may have two values. Without a form, a sheet had no cell

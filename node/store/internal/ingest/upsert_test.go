@@ -258,7 +258,8 @@ func TestGatheredHistoriesAreNoChange(t *testing.T) {
 
 func TestPrivateJobsTakeRowsThatKeysDeal(t *testing.T) {
 	s := ordersTable(t, orderKey)
-	got := importOrders(t, s, ordersFrom(0, 300), Source{Shares: engine.Shares{70, 20, 10}}).Import
+	shares := engine.Shares{Train: 70, Validation: 20, Held: 10}
+	got := importOrders(t, s, ordersFrom(0, 300), Source{Shares: shares}).Import
 	rows, err := s.PrivateRows(ordersSchema())
 	if err != nil || got.Held == 0 || len(rows) != got.Train+got.Validation {
 		t.Errorf("%d rows of %+v: %v", len(rows), got, err)
