@@ -4,7 +4,10 @@ import "math"
 
 // TypicalRange is the size of other people's numbers, without zeros. Where that is uncertain, it
 // lies between Min and Max. An end that is 0 is unknown.
-type TypicalRange struct{ Min, Max float64 }
+type TypicalRange struct {
+	Min float64 `json:"Least"` // nodes store these keys
+	Max float64 `json:"Most"`
+}
 
 // UnitCheck finds numbers in another unit than the usual ones, among all that a table has in a
 // column: most of them, those of some imports, or the newest. Give it the numbers in the order of

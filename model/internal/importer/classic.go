@@ -42,7 +42,7 @@ func (in Input) values() []classic.Column {
 	columns := make([]classic.Column, in.Shape[0])
 	for _, c := range in.Columns {
 		for i := range c.Width {
-			columns[c.Offset+i] = classic.Column{Name: c.Name, Categories: c.Categories,
+			columns[c.At+i] = classic.Column{Name: c.Name, Categories: c.Categories,
 				Numbers: c.Numbers, Boolean: c.Boolean}
 		}
 	}

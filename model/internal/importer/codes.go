@@ -92,7 +92,7 @@ func (b *builder) originOf(l *layer, place int) (o origin, ok bool) {
 			o.index = place
 			return o, true
 		case l.codes != nil:
-			o.index, o.coded = l.codes[place].Offset, true
+			o.index, o.coded = l.codes[place].At, true
 			return o, true
 		case l.Kind == "scale":
 			factor, shift := l.tensors[0][channel], l.tensors[1][channel]
@@ -158,8 +158,8 @@ func (b *builder) embeddingRows(o origin, n int) ([]int, error) {
 	if c == nil || !c.IDs && c.Categories == nil {
 		return nil, unsupported("an embedding of sums with a column that is no id or category")
 	}
-	count := max(c.MaxID+1, len(c.Categories))
-	if c.IDs && c.MaxID == 0 { // all ids that reach the table
+	count := max(c.Largest+1, len(c.Categories))
+	if c.IDs && c.Largest == 0 { // all ids that reach the table
 		if o.factor < 1 || math.Abs(o.shift) > maxExact {
 			return nil, unsupported("an embedding of this function of ids")
 		}

@@ -23,13 +23,13 @@ type Input struct {
 
 // A Column is a part of a row of features.
 type Column struct {
-	Name          string
-	Offset, Width int
-	IDs           bool      // whether it holds ids
-	Boolean       bool      // whether it holds 0 for false and 1 for true
-	Categories    []string  // of a category, whose feature is its index here
-	Numbers       []float32 // that the graph knows the categories by; nil if by their indices
-	MaxID         int       // of its ids; 0 if unknown
+	Name       string
+	At, Width  int
+	IDs        bool      // whether it holds ids
+	Boolean    bool      // whether it holds 0 for false and 1 for true
+	Categories []string  // of a category, whose feature is its index here
+	Numbers    []float32 // that the graph knows the categories by; nil if by their indices
+	Largest    int       // of its ids; 0 if unknown
 }
 
 // Result is an imported model. Its outputs have one axis, and are logits or numbers.

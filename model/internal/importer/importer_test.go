@@ -224,7 +224,7 @@ func TestInputsAreMatchedByNameOrElseInOrder(t *testing.T) {
 	for columns, want := range map[string]float64{"xy": 12, "yx": 21, "yzx": 31, "ab": 12} {
 		s.in = Input{Shape: []int{len(columns)}}
 		for at, name := range columns {
-			s.in.Columns = append(s.in.Columns, Column{Name: string(name), Offset: at, Width: 1})
+			s.in.Columns = append(s.in.Columns, Column{Name: string(name), At: at, Width: 1})
 		}
 		r, err := Import(s.Graph, s.in)
 		if err != nil {
@@ -235,7 +235,7 @@ func TestInputsAreMatchedByNameOrElseInOrder(t *testing.T) {
 		}
 	}
 	s.in = Input{Shape: []int{2},
-		Columns: []Column{{Name: "y", Width: 1}, {Name: "b", Offset: 1, Width: 1}}}
+		Columns: []Column{{Name: "y", Width: 1}, {Name: "b", At: 1, Width: 1}}}
 	s.refused(t, "name all of the graph's inputs")
 	s.refused(t, `lacks the model's inputs ["x"]; add a column`)
 	s.in = Input{Shape: []int{1}, Columns: []Column{{Name: "x", Width: 1}}}
@@ -244,7 +244,7 @@ func TestInputsAreMatchedByNameOrElseInOrder(t *testing.T) {
 
 func TestIDsMayComeAsFloats(t *testing.T) {
 	s := newSketch(2)
-	s.in.Columns = []Column{{Name: "x", Width: 1}, {Name: "id", Offset: 1, Width: 1, IDs: true}}
+	s.in.Columns = []Column{{Name: "x", Width: 1}, {Name: "id", At: 1, Width: 1, IDs: true}}
 	id := s.op("Cast", s.op("Gather", "x", listOf(1), set{"axis": 1}), set{"to": 7})
 	table := ones(2, 1)
 	table.Floats = []float32{5, 7}

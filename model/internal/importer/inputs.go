@@ -21,7 +21,7 @@ func (b *builder) bindInputs() error {
 	for i, c := range b.in.Columns {
 		byName[c.Name] = c
 		for k := range c.Width {
-			b.columnAt[int32(c.Offset+k)] = &b.in.Columns[i]
+			b.columnAt[int32(c.At+k)] = &b.in.Columns[i]
 		}
 	}
 	var strangers []string
@@ -39,9 +39,9 @@ func (b *builder) bindInputs() error {
 		c := byName[in.Name]
 		if !named {
 			own := c
-			c = Column{Offset: next, Width: b.widthAt(next, in)}
+			c = Column{At: next, Width: b.widthAt(next, in)}
 			next += c.Width
-			misplaced := own.Width > 0 && own.Offset != c.Offset || next > width || c.Width == 0
+			misplaced := own.Width > 0 && own.At != c.At || next > width || c.Width == 0
 			if misplaced && strangers != nil && len(strangers) < len(inputs) {
 				return fmt.Errorf("the schema lacks the model's inputs %.80q; add a column of each name, "+
 					"which is no key or owner and not under ignore; or name all of the graph's inputs "+
@@ -68,7 +68,7 @@ func (b *builder) widthAt(at int, in onnxfile.Value) int {
 		}
 	}
 	for _, c := range b.in.Columns {
-		if c.Offset == at && len(b.graph.Inputs) > 1 {
+		if c.At == at && len(b.graph.Inputs) > 1 {
 			return c.Width
 		}
 	}
@@ -85,7 +85,7 @@ func (b *builder) bind(in onnxfile.Value, c Column) error {
 		return err
 	}
 	shape, channelsFirst := b.shapeOf(in.Shape[1:], c.Width)
-	if shape == nil || c.Offset+c.Width > size(b.in.Shape) {
+	if shape == nil || c.At+c.Width > size(b.in.Shape) {
 		return fmt.Errorf("its shape %v does not fit the schema's features, %v; check the "+
 			"schema's columns, or its image", in.Shape[1:], b.in.Shape)
 	}
@@ -94,7 +94,7 @@ func (b *builder) bind(in onnxfile.Value, c Column) error {
 		return err
 	}
 	for i := range v.indices {
-		v.indices[i] += int32(c.Offset)
+		v.indices[i] += int32(c.At)
 	}
 	if v, err = b.withCodes(v); err != nil {
 		return err

@@ -80,11 +80,11 @@ func InputOf(s *schemas.Schema) Input {
 		if s.Image != nil || c.Name == s.Label || !c.Feature() {
 			continue
 		}
-		column := Column{Name: c.Name, Offset: at, Width: schemas.WidthOf(s, c),
+		column := Column{Name: c.Name, At: at, Width: schemas.WidthOf(s, c),
 			Boolean: c.Kind == schemas.Boolean,
 			IDs:     c.Kind == schemas.ID || c.Kind == schemas.Text || c.Kind == schemas.Sequence}
 		if c.Kind == schemas.ID || c.Kind == schemas.Sequence {
-			column.MaxID = int(c.Max)
+			column.Largest = int(c.Max)
 		}
 		if c.Kind == schemas.Category && schemas.IsRaw(s) {
 			column.Categories = c.Categories
@@ -210,7 +210,7 @@ func ownInput(g *onnxfile.Graph) (in Input, err error) {
 		case len(axes) > 1 || v.Type == onnxfile.String:
 			return in, fmt.Errorf("input %.80q is no row of numbers and no image; name a schema", v.Name)
 		}
-		c := Column{Name: v.Name, Offset: width, Width: 1,
+		c := Column{Name: v.Name, At: width, Width: 1,
 			IDs: v.Type == onnxfile.Int64 || v.Type == onnxfile.Int32}
 		if len(axes) == 1 {
 			c.Width = min(axes[0], nn.MaxWidth+1)

@@ -15,7 +15,7 @@ import (
 // typicalBounds is what a node holds for usual in a column.
 type typicalBounds struct {
 	validate.TypicalRange
-	// Most stays above Floor, and Least below Ceiling, because the node has sound rows of about
+	// Max stays above Floor, and Min below Ceiling, because the node has sound rows of about
 	// those sizes. They are 0 until it has summed enough rows.
 	Floor, Ceiling float64 `json:",omitempty"`
 }

@@ -1,6 +1,7 @@
 package columncheck
 
 import (
+	"encoding/json"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -97,5 +98,16 @@ func TestNewStatisticsKeepTheOddShopNamed(t *testing.T) {
 				want("a half from the start", slices.DeleteFunc(got, func(i int) bool { return i == 2 }))
 			}
 		}
+	}
+}
+
+func TestStoredBoundsKeepTheirKeys(t *testing.T) {
+	const stored = `{"Least":20,"Most":50,"Floor":30,"Ceiling":40}` // as version 4 wrote them
+	var b typicalBounds
+	if err := json.Unmarshal([]byte(stored), &b); err != nil {
+		t.Fatal(err)
+	}
+	if b.Min != 20 || b.Max != 50 || b.Floor != 30 || b.Ceiling != 40 {
+		t.Errorf("%s reads as %+v", stored, b)
 	}
 }
