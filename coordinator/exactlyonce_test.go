@@ -38,7 +38,7 @@ func trained(
 
 // The identity of an update does not depend on its recipients: sealed anew, it is the same update
 // and counts once.
-func TestSealedAnewCountsOnce(t *testing.T) {
+func TestResealedUpdateCountsOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f, nodes, tasks := trained(t, 1, Observer{}, "a", "b")

@@ -160,7 +160,7 @@ func TestLostRaftLogIsRefused(t *testing.T) {
 
 // A coordinator whose data key is gone makes no other beside what the lost one sealed, and says
 // what is left to do.
-func TestLostDataKeyIsNotMadeAnew(t *testing.T) {
+func TestLostDataKeyIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	root, cfg, deps := founded(t)
 	key := filepath.Join(cfg.Dir, "keys", "data.key")

@@ -129,7 +129,7 @@ func TestUpdatesAreCombinedOneByOne(t *testing.T) {
 
 // A round of whose updates no model can be made is abandoned with the reason, and the observer is
 // told why: as an error, and before.
-func TestStepThatDivergesIsTold(t *testing.T) {
+func TestStepThatDivergesIsReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		type failure struct {

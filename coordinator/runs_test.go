@@ -94,7 +94,7 @@ func (j plannedJob) params(id []byte) []float32 {
 
 // A trial anew trains like the first run. After it has lost, the job goes on from the served model
 // and its statistics. Without a gain that run ends after its patience.
-func TestRunAnewAndQuietDay(t *testing.T) {
+func TestRunFromScratchAndQuietDay(t *testing.T) {
 	withPlannedJob(t, func(t *testing.T, j plannedJob) {
 		spec := testJob(t, 30)
 		spec.Patience, spec.MinGainPpm, spec.Protocol = 2, 1000, protocol.V3
@@ -127,7 +127,7 @@ func TestRunAnewAndQuietDay(t *testing.T) {
 	})
 }
 
-func TestRunAnewKeepsPretrainedWeights(t *testing.T) {
+func TestRunFromScratchKeepsPretrainedWeights(t *testing.T) {
 	withPlannedJob(t, func(t *testing.T, j plannedJob) {
 		once := testJob(t, 1)
 		once.Name, once.Model = "once", "base"

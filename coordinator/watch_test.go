@@ -31,7 +31,7 @@ func (b *syncBuffer) String() string {
 
 // Rounds are logged and counted when they end, and not again when a coordinator reads its log after
 // a restart.
-func TestOldRoundsAreNoNews(t *testing.T) {
+func TestOldRoundsAreNotAnnounced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)

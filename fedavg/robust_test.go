@@ -281,11 +281,11 @@ func TestRulesIgnoreOrder(t *testing.T) {
 	}
 }
 
-// TestLiarsDoNotDecide adds f vectors that are as far away as the grid allows, all on one side.
+// TestByzantineNodesDoNotDecide adds f vectors that are as far away as the grid allows, all on one side.
 // They must not move the result further from the mean of the honest vectors than those are apart
 // from each other. The exception is norm-bound, which only limits how far each vector can pull:
 // there the result may be off by twice the norm of that mean.
-func TestLiarsDoNotDecide(t *testing.T) {
+func TestByzantineNodesDoNotDecide(t *testing.T) {
 	const n, size = 20, 200
 	for _, r := range append(robustRules(),
 		named{name: "bucketing", rule: Bucketing{CoordinateMedian{liarsInTests}, liarsInTests, 2}},
@@ -634,9 +634,9 @@ func (scalarsOnly) Server(r *Round) error {
 	return nil
 }
 
-// TestScalarsOfLiars checks that a robust rule combines scalars by their median, because a single
+// TestScalarsOfByzantineNodes checks that a robust rule combines scalars by their median, because a single
 // liar could decide their mean.
-func TestScalarsOfLiars(t *testing.T) {
+func TestScalarsOfByzantineNodes(t *testing.T) {
 	for _, c := range []struct {
 		rule Rule
 		want float32

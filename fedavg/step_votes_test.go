@@ -181,7 +181,7 @@ func TestStepFollowsTheUpdates(t *testing.T) {
 
 // A liar with the largest weight sends the largest integers and votes for one end, from round 1 on.
 // The step stays between the votes of the two honest nodes. Against one it can only hold the step.
-func TestLiarCannotMoveTheStep(t *testing.T) {
+func TestByzantineNodeCannotMoveTheStep(t *testing.T) {
 	for _, end := range []int{0, ballotLen - 1} {
 		three, two := newVoters(t, 4096, Settings{}), newVoters(t, 4096, Settings{})
 		lie := three.update(three.delta(1e6))

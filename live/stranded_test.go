@@ -49,7 +49,7 @@ func stranded(t *testing.T) (*site, *shopLine) {
 }
 
 // One token mends all nodes that an earlier version has stranded. They train on the rows that they had.
-func TestStrandedNodesAreMended(t *testing.T) {
+func TestStrandedNodesAreRepaired(t *testing.T) {
 	tier.Upgrade.Require(t)
 	t.Parallel()
 	s, _ := stranded(t)

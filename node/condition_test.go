@@ -39,7 +39,7 @@ func withLiveFigure(t *testing.T, change func(*Config), test func(*testing.T, *N
 	})
 }
 
-func TestAPollHasFiguresOnlyWithAFreshPermission(t *testing.T) {
+func TestAPollHasMetricsOnlyWithAFreshPermission(t *testing.T) {
 	withLiveFigure(t, func(c *Config) { c.Hours = "2-3 UTC" }, func(t *testing.T, n *Node) {
 		after := func(reply *choirv1.PollReply) *choirv1.Condition {
 			n.handlePollReply(t.Context(), n.pollRequest(nil), reply)
@@ -68,7 +68,7 @@ func TestAPollHasFiguresOnlyWithAFreshPermission(t *testing.T) {
 	})
 }
 
-func TestNoCoordinatorGetsFiguresAgainstTheOwner(t *testing.T) {
+func TestNoCoordinatorGetsMetricsAgainstTheOwner(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"report": func(c *Config) { c.Report = new(false) },
 		"policy": func(c *Config) { c.Policy.Epsilon = 3 },

@@ -13,7 +13,7 @@ import (
 
 // If the data key is missing beside files that it sealed, the node makes no new one. In an empty
 // directory it does.
-func TestLostDataKeyIsNotMadeAnew(t *testing.T) {
+func TestLostDataKeyIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"identity", "store.db", "store.keys", "roots", "officers", "roster",
 		"spool/aa.1.1"} {

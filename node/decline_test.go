@@ -22,7 +22,7 @@ import (
 )
 
 // If a node declines a task, its next poll says why, once, and reveals nothing about its data.
-func TestDeclineIsTold(t *testing.T) {
+func TestDeclineIsReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")

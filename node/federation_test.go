@@ -220,7 +220,7 @@ func importRows(
 // Two jobs release a model: one learns, the other hardly does. The node serves the first release
 // and refuses the second, which does worse on its rows, until its owner wants it. It says what a
 // model is worth that it trains alone.
-func TestNodeJudgesReleasesOfRealCoordinators(t *testing.T) {
+func TestNodeEvaluatesReleasesOfRealCoordinators(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	schema, rows, regions, err := samples.Shoppers()

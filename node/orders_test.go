@@ -155,7 +155,7 @@ func TestForgedOrdersAreRefused(t *testing.T) {
 
 // A coordinator that holds an order back, or drops the confirmation, is passed by. Nothing brings
 // the model back: neither its old file, nor a release with another number.
-func TestRecallPassesALiarAndLasts(t *testing.T) {
+func TestRecallPassesAByzantineNodeAndLasts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newRecallScene(t)

@@ -15,7 +15,7 @@ import (
 )
 
 // The experiments of a shop reach their figures on the test parts, in the mean of three seeds.
-func TestShopFigures(t *testing.T) {
+func TestShopMetrics(t *testing.T) {
 	tier.Quality.Require(t)
 	bounds := map[string]map[string][2]float64{
 		"next-item":             {"hr@10": {.285, 1}, "ndcg@10": {.203, 1}},

@@ -69,8 +69,8 @@ func measureCodec(t *testing.T, x Experiment) (f codecFigures) {
 	return f
 }
 
-// TestCodecFigures measures the table of docs/explanation/compression.md.
-func TestCodecFigures(t *testing.T) {
+// TestCodecMetrics measures the table of docs/explanation/compression.md.
+func TestCodecMetrics(t *testing.T) {
 	tier.Datasets.Require(t)
 	dir := tier.DataDir(t)
 	for _, x := range codecExperiments(t, dir) {

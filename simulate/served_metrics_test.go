@@ -12,7 +12,7 @@ import (
 )
 
 // Each of three shops adds its own amount to the label, and the model cannot see the shop.
-func TestServedFiguresAreThoseOfPersonalModels(t *testing.T) {
+func TestServedMetricsAreThoseOfPersonalModels(t *testing.T) {
 	t.Parallel()
 	columns := append(numberColumns(1, 9),
 		schemas.Column{Name: "y", Kind: schemas.Numeric, Min: -20, Max: 20})

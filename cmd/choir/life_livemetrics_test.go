@@ -98,7 +98,7 @@ func TestANodeMeasuresWhatItServes(t *testing.T) {
 }
 
 // The owner sees the figures in each case.
-func TestProtectionStopsLiveFigures(t *testing.T) {
+func TestProtectionStopsLiveMetrics(t *testing.T) {
 	tier.Long.Require(t)
 	for name, c := range map[string]struct {
 		protect func(l *life, s *lifeShop)
@@ -162,7 +162,7 @@ func TestRequiredMasksStopCanaryCounts(t *testing.T) {
 }
 
 // The shop is off during the masked job, so it protects nothing by itself.
-func TestFiguresOfAMaskedReleaseNeverLeave(t *testing.T) {
+func TestMetricsOfAMaskedReleaseNeverLeave(t *testing.T) {
 	tier.Long.Require(t)
 	liveStory(t, "", func(l *life, s *lifeShop) {
 		l.switchOff(s)
@@ -183,7 +183,7 @@ func TestFiguresOfAMaskedReleaseNeverLeave(t *testing.T) {
 	})
 }
 
-func TestOnlyTheSharedFigureLeaves(t *testing.T) {
+func TestOnlyTheSharedMetricLeaves(t *testing.T) {
 	tier.Long.Require(t)
 	personalStory(t, "", func(l *life, odd *lifeShop) {
 		l.wantAnswer(odd, "personal")

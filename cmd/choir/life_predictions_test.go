@@ -47,7 +47,7 @@ func TestEraseWaitsForAnswers(t *testing.T) {
 
 // Two nodes cannot reach all rows. The officer sees why, their owners follow the cures, and the
 // order closes.
-func TestPartialErasuresAreCured(t *testing.T) {
+func TestPartialErasuresAreFixed(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {

@@ -79,7 +79,7 @@ func TestGoneNodesStopCounting(t *testing.T) {
 }
 
 // The shops may have been there all the time that the job lacked an approval or was on hold.
-func TestGuardNodesDoNotGoWhileNoRunIsJudged(t *testing.T) {
+func TestGuardNodesDoNotGoWhileNoRunIsEvaluated(t *testing.T) {
 	for _, idle := range []string{"", "abcdef"} {
 		d, present := backedByAll(t, ""), kiosks+idle
 		d.idle = idle
@@ -97,7 +97,7 @@ func TestRevokedNodesStopCountingAtOnce(t *testing.T) {
 	d.run(kiosks, state.RunReleased)
 }
 
-func TestNewNodesBackAReleaseThatTheyHaveJudged(t *testing.T) {
+func TestNewNodesBackAReleaseThatTheyHaveEvaluated(t *testing.T) {
 	d := newRecurring(t, 4, "")
 	d.run(kiosks, state.RunReleased)
 	d.run("abcdef", state.RunHeld, "only 0 of the 2 nodes")

@@ -204,7 +204,7 @@ func TestJobPage(t *testing.T) {
 	}
 }
 
-func TestAJobShowsTheFigureOfItsRelease(t *testing.T) {
+func TestAJobShowsTheMetricOfItsRelease(t *testing.T) {
 	s := site(t)
 	s.state.Releases["shop"][0].Variants[0].Evaluation.AUC = 934_500
 	want(t, page(t, s, "/jobs"), "0.9345<small>AUC of release 1<")

@@ -153,7 +153,7 @@ func TestFirstModelAnswersTheBaseRate(t *testing.T) {
 	}
 }
 
-func TestInitIsRefusedWithACure(t *testing.T) {
+func TestInitIsRefusedWithAFix(t *testing.T) {
 	squashed := []model.LayerSpec{{Kind: "dense", Units: 1, Activation: "tanh"}}
 	for want, s := range map[string]fedavg.Settings{
 		"want random or base-rate": {Architecture: model.Architecture{Name: "mlp"},

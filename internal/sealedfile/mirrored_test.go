@@ -36,7 +36,7 @@ func wantContents(t *testing.T, f Mirrored, want string) {
 	}
 }
 
-func TestEitherCopyMendsTheOther(t *testing.T) {
+func TestEitherCopyRepairsTheOther(t *testing.T) {
 	f := written(t)
 	for _, path := range []string{f.Path(), f.sparePath(), f.Path()} {
 		must(t, os.Truncate(path, 5))

@@ -37,7 +37,7 @@ func TestModelsUseEachRoutine(t *testing.T) {
 	}
 }
 
-func TestRefusalsNameTheCure(t *testing.T) {
+func TestRefusalsNameTheFix(t *testing.T) {
 	good := newModel(schemaOf(boolean, plainColumns), "", perceptron)
 	with := func(s *schemas.Schema) *model.Model {
 		m := *good

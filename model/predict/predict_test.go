@@ -58,7 +58,7 @@ func TestFileOfTheExample(t *testing.T) {
 }
 
 // Each group spells one value in several ways. Its answers are equal, and unlike the last group's.
-func TestSpellingsOfValues(t *testing.T) {
+func TestFormatsOfValues(t *testing.T) {
 	type count uint8
 	const id = 1234567890123456789
 	for _, c := range []struct {

@@ -84,7 +84,7 @@ func TestFeedbackGrowsTheTableByItsValuesAsSent(t *testing.T) {
 	}
 }
 
-func TestGrowingNodeAnswersAllSpellingsAlike(t *testing.T) {
+func TestGrowingNodeAnswersAllFormatsAlike(t *testing.T) {
 	s := answeringServer(t)
 	answer := func(colour string) string {
 		request := strings.Replace(nodetest.Request, "blue", colour, 1)
@@ -172,7 +172,7 @@ func TestValuesAsSentHaveBoundedMemory(t *testing.T) {
 }
 
 // Feedback has read its new item as number 6, and waits. The table takes another item first.
-func TestFeedbackIsJudgedAfterConcurrentGrowth(t *testing.T) {
+func TestFeedbackIsValidatedAfterConcurrentGrowth(t *testing.T) {
 	s := shopServer(t)
 	m, table := s.models()["toy"], s.deps.Store
 	own := *m.model.Schema

@@ -110,7 +110,7 @@ func TestCSVByHTTPReadsTheTablesMemoryAndNothingByHTTPWritesIt(t *testing.T) {
 	}
 }
 
-func TestARequestWithAnAmbiguousDateNamesTheCure(t *testing.T) {
+func TestARequestWithAnAmbiguousDateNamesTheFix(t *testing.T) {
 	s, m := bareServer(t), hourModel(t, hourSchema(""))
 	_, digest := nodetest.Encode(t, m)
 	s.Swap(m, 1, digest)

@@ -168,7 +168,7 @@ func TestGapsWaitForCoordinatorsThatCanReadThem(t *testing.T) {
 	})
 }
 
-func TestDoubtfulOrderIsNotObeyed(t *testing.T) {
+func TestUnverifiedOrderIsNotObeyed(t *testing.T) {
 	for name, give := range map[string]func(*centre){
 		"an operator erases": func(c *centre) { c.give(seal.RoleOperator, erasure("n1"), customer) },
 		"for another node":   func(c *centre) { c.give(seal.RoleOfficer, erasure("n2"), customer) },

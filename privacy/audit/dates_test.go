@@ -16,7 +16,7 @@ import (
 const aYear = 365 * 24 * time.Hour
 
 // Signers are judged at the log's last date, whenever the bundle is exported or read.
-func TestSignersAreJudgedAtTheLastDate(t *testing.T) {
+func TestSignersAreCheckedAtTheLastDate(t *testing.T) {
 	f := found(t, 1, "a", "b", "c")
 	f.genesis.Coordinators[1].Chain = f.certify(seal.RoleCoordinator, "b", f.keys["b"], time.Hour)
 	const late = time.Hour + time.Second // for b

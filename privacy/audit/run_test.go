@@ -66,7 +66,7 @@ func TestPlansOfRuns(t *testing.T) {
 }
 
 // A model that began anew has learnt nothing from earlier rounds, unless it kept their weights.
-func TestLineageOfARunAnew(t *testing.T) {
+func TestLineageOfARunFromScratch(t *testing.T) {
 	f := found(t, 1, "a")
 	for start, want := range map[[32]byte]string{
 		{}:      "rounds [3 4], from n: 1, descendants: 0",

@@ -213,7 +213,7 @@ func TestIssuerNeedsItsConstraint(t *testing.T) {
 	}
 }
 
-func TestVerifyChainRefusesOtherSpellings(t *testing.T) {
+func TestVerifyChainRefusesOtherFormats(t *testing.T) {
 	f := newFederation(t, "shop", noon)
 	uri := func(texts ...string) func(*x509.Certificate) {
 		return func(c *x509.Certificate) {

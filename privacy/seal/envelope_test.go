@@ -83,7 +83,7 @@ func TestEnvelopeOpensForEachVoter(t *testing.T) {
 
 // The digest does not depend on the recipients: an update that is sealed again for other voters is
 // still the same update.
-func TestSealingAnewKeepsTheUpdate(t *testing.T) {
+func TestResealingKeepsTheUpdate(t *testing.T) {
 	signer, payload := newKey(t), []byte("payload")
 	keys, recipients := voters(t, 3)
 	first, err := open(sealUpdate(t, payload, signer, recipients[:2]), keys[0], public(signer))

@@ -72,7 +72,7 @@ func TestOpenKeysGoesOnAfterACrash(t *testing.T) {
 	}
 }
 
-func TestOpenKeysNamesFileAndCure(t *testing.T) {
+func TestOpenKeysNamesFileAndFix(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil func(t *testing.T, dir string)
 		words []string

@@ -247,7 +247,7 @@ func TestSettingsAreChecked(t *testing.T) {
 	}
 }
 
-func TestLiars(t *testing.T) {
+func TestByzantineNodes(t *testing.T) {
 	count := func(s Settings, seed uint64) (n int, byzantine []bool) {
 		byzantine, err := s.Liars(20, seed)
 		if err != nil {

@@ -71,7 +71,7 @@ func TestRecountWaitsForTheLastReceipts(t *testing.T) {
 }
 
 // Anything wrong in the recount makes the demo fail, even if no leader was killed.
-func TestTallyIsJudgedWithoutAKill(t *testing.T) {
+func TestTallyIsCheckedWithoutAKill(t *testing.T) {
 	tier.Long.Require(t)
 	for _, c := range []struct {
 		tally recount.Tally

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"choir.example/coordinator"
-	"choir.example/internal/platform/entropy"
+	"choir.example/internal/platform/randsource"
 	"choir.example/privacy/seal"
 )
 
@@ -56,7 +56,7 @@ func (f *Federation) newIdentity(name string) (*coordinatorIdentity, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := seal.NewKey(entropy.Reader(f.ctx, name))
+	key, err := seal.NewKey(randsource.Reader(f.ctx, name))
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (f *Federation) prepare(s *coordinatorIdentity) (*runningCoordinator, error
 	return &runningCoordinator{coordinatorSetup: coordinatorSetup{config: config,
 		deps: coordinator.Deps{
 			Log: f.cfg.Log.With("coordinator", s.Name), Listener: l, Dial: f.cfg.Network.Dialer(s.Name),
-			Now: f.cfg.Now, Rand: entropy.Reader(f.ctx, s.Name),
+			Now: f.cfg.Now, Rand: randsource.Reader(f.ctx, s.Name),
 			Root: f.root, Credential: &seal.Credential{Chain: s.Chain, Key: ed25519.NewKeyFromSeed(s.Key)},
 			Issuer:    &seal.Issuer{Certificate: s.Issuer, Key: ed25519.NewKeyFromSeed(s.IssuerKey)},
 			Observe:   f.cfg.Coordinator,

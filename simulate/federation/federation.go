@@ -28,8 +28,8 @@ import (
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/platform/entropy"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/randsource"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -141,7 +141,7 @@ func Start(ctx context.Context, cfg FederationConfig) (_ *Federation, err error)
 
 // create makes all keys, and starts coordinators and nodes.
 func (f *Federation) create() (err error) {
-	f.authority, err = seal.NewRoot(f.cfg.Cluster, f.cfg.Now(), entropy.Reader(f.ctx, "root"))
+	f.authority, err = seal.NewRoot(f.cfg.Cluster, f.cfg.Now(), randsource.Reader(f.ctx, "root"))
 	if err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func (f *Federation) awaitBootstrap() error {
 
 // issueKey makes a key, certified by the root.
 func (f *Federation) issueKey(role seal.Role, name string) (*seal.Credential, error) {
-	key, err := seal.NewKey(entropy.Reader(f.ctx, name))
+	key, err := seal.NewKey(randsource.Reader(f.ctx, name))
 	if err != nil {
 		return nil, err
 	}

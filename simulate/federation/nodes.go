@@ -16,7 +16,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/platform/entropy"
+	"choir.example/internal/platform/randsource"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -144,12 +144,12 @@ func (f *Federation) newNode(name string) *runningNode {
 	}
 	deps := node.Deps{
 		Log: f.cfg.Log.With("node", name), Dial: f.cfg.Network.Dialer(name), Now: f.cfg.Now,
-		Rand: entropy.Reader(f.ctx, name), Lab: f.cfg.Lab, Algorithm: f.cfg.Algorithm,
+		Rand: randsource.Reader(f.ctx, name), Lab: f.cfg.Lab, Algorithm: f.cfg.Algorithm,
 	}
 	if f.cfg.NoiseSeed != nil {
 		deps.Chance = protect.Seeded(*f.cfg.NoiseSeed, name)
-	} else if entropy.Seeded(f.ctx) {
-		deps.Chance = protect.FromStream(entropy.Reader(f.ctx, name))
+	} else if randsource.Seeded(f.ctx) {
+		deps.Chance = protect.FromStream(randsource.Reader(f.ctx, name))
 	}
 	if f.cfg.Node != nil {
 		deps.Observe = f.cfg.Node(name)

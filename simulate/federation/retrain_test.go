@@ -228,7 +228,7 @@ func changingJobs() []changingJob {
 	}
 }
 
-func TestJobBeginsAnewAfterAChange(t *testing.T) {
+func TestJobBeginsFromScratchAfterAChange(t *testing.T) {
 	tier.Long.Require(t)
 	for _, c := range changingJobs() {
 		t.Run(c.name, func(t *testing.T) {
@@ -253,7 +253,7 @@ func TestJobBeginsAnewAfterAChange(t *testing.T) {
 }
 
 // The leader dies in the statistics round of a trial.
-func TestRunAnewOutlastsItsLeader(t *testing.T) {
+func TestRunFromScratchOutlastsItsLeader(t *testing.T) {
 	tier.Long.Require(t)
 	var k *LeaderKill
 	withShops(t, 1, 3, 3, func(s *shops) {

@@ -301,7 +301,7 @@ func (s *shops) notesOldSchema(want bool) {
 }
 
 // An update cures a job whose first run finds no nodes, and one that a release has put on hold.
-func TestUpdateCuresAJob(t *testing.T) {
+func TestUpdateFixesAJob(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		narrow := visits(t)

@@ -454,7 +454,7 @@ func FuzzDecodeLog(f *testing.F) {
 }
 
 // A write that fails is told, and not in a flood.
-func TestFailedWriteIsTold(t *testing.T) {
+func TestFailedWriteIsReported(t *testing.T) {
 	s := openStore(t, filepath.Join(t.TempDir(), "raft.db"), fixture.NewBox(t))
 	var out bytes.Buffer
 	s.onWriteError = disk.RateLimitedError(slog.New(slog.NewTextHandler(&out, nil)),

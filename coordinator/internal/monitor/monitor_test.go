@@ -179,7 +179,7 @@ func lines(concerns []*choirv1.Concern) (all []string) {
 	return all
 }
 
-func TestOrdinaryLifeRaisesNoConcern(t *testing.T) {
+func TestOrdinaryLifeRaisesNoAlert(t *testing.T) {
 	for name, change := range map[string]func(*world){
 		"a steady world keeps its release": func(*world) {},
 		"a weekend": func(w *world) {
@@ -270,7 +270,7 @@ func TestOrdinaryLifeRaisesNoConcern(t *testing.T) {
 }
 
 // Each change raises one concern. A star stands for any text.
-func TestConcerns(t *testing.T) {
+func TestAlerts(t *testing.T) {
 	root, _ := fixture.Credentials(t)
 	for want, change := range map[string]func(*world){
 		"critical quality: *AUC has fallen from .800 to .550*rollback buy --to 1": func(w *world) {
@@ -494,7 +494,7 @@ func TestOverviewOfAModel(t *testing.T) {
 }
 
 // Figures that came before a rule applied are not shown, and the overview says why.
-func TestForbiddenFiguresAreHidden(t *testing.T) {
+func TestForbiddenMetricsAreHidden(t *testing.T) {
 	for _, c := range []struct {
 		why             string
 		change          func(*world)
@@ -555,7 +555,7 @@ func TestAPlainReleaseOutlivesItsJob(t *testing.T) {
 	}
 }
 
-func TestNoCureBringsBackADeletedRelease(t *testing.T) {
+func TestNoFixBringsBackADeletedRelease(t *testing.T) {
 	w := newWorld()
 	w.release("daily", 8*day).Canary = state.Canary{Percent: 10, After: 2}
 	w.State.Releases["buy"][1].Deleted = true
@@ -565,7 +565,7 @@ func TestNoCureBringsBackADeletedRelease(t *testing.T) {
 	}
 }
 
-func TestModelsThatCannotBeToldAreProtected(t *testing.T) {
+func TestUnidentifiedModelsAreProtected(t *testing.T) {
 	w := newWorld()
 	got := ProtectedModels(w.State, map[string]uint64{"buy": 7, "other": 1}, nil)
 	if !slices.Equal(got, []string{"buy", "other"}) {
@@ -579,7 +579,7 @@ func TestModelsThatCannotBeToldAreProtected(t *testing.T) {
 }
 
 // Nodes word their troubles freely, but cannot make the overview long.
-func TestConcernsAreBoundedAndSorted(t *testing.T) {
+func TestAlertsAreBoundedAndSorted(t *testing.T) {
 	w := newWorld()
 	w.Nodes = nil
 	for i := range 500 {

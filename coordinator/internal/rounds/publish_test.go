@@ -115,7 +115,7 @@ func (answers) Predict(x, outputs []float32) { copy(outputs, x) }
 
 // All variants order the rows alike. The answers of int8 have shrunk, and the student has four
 // times the cross entropy.
-func TestGatesJudgeAnswersIfTheJobSaysSo(t *testing.T) {
+func TestGatesEvaluateAnswersIfTheJobSaysSo(t *testing.T) {
 	for name, c := range map[string]struct {
 		judges bool
 		older  string // nodes that send no scalars

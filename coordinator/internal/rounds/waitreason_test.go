@@ -92,7 +92,7 @@ func TestWhatAJobWaitsFor(t *testing.T) {
 }
 
 // Node a is away. The newcomers x, y and z are too few for a set of this job.
-func TestARunAnewThatLacksWholeSetsNamesTheRegrouping(t *testing.T) {
+func TestARunFromScratchThatLacksWholeSetsNamesTheRegrouping(t *testing.T) {
 	spec, err := proto.Marshal(&choirv1.JobSpec{Name: "mine", Rounds: 9, EveryRounds: 4,
 		EveryMs: 86400e3, MinimumCohort: 3, Schema: []byte("{}"),
 		Algorithm: []byte(`{"privacy":{"updates":"masked","hide_among":4}}`)})

@@ -172,7 +172,7 @@ func TestMisfitStatisticsAreRenewedOnTheSameRows(t *testing.T) {
 	}
 }
 
-func TestWhenAnOrdinaryRunTrainsAnew(t *testing.T) {
+func TestWhenAnOrdinaryRunTrainsFromScratch(t *testing.T) {
 	for name, c := range map[string]struct {
 		past      Past
 		rows      int64 // of the last run anew
@@ -227,7 +227,7 @@ func TestALostTrialOfOneKindDoesNotHoldBackTheOther(t *testing.T) {
 	}
 }
 
-func TestAJobWithFixedRoundsTrainsOnIfItsTrialAnewLoses(t *testing.T) {
+func TestAJobWithFixedRoundsTrainsOnIfItsTrialFromScratchLoses(t *testing.T) {
 	p := changed(t).past
 	if plan, ok := Next(p, 1, false); ok {
 		t.Errorf("a job that stops by itself plans %+v", plan)
@@ -256,7 +256,7 @@ func TestAGrossChangeShowsOnADayOfASmallFleet(t *testing.T) {
 }
 
 // A window's oldest rows may be from before the change, and masked nodes round windows up.
-func TestRunsAfterAChangeAreJudgedWellWithinTheirWindow(t *testing.T) {
+func TestRunsAfterAChangeAreEvaluatedWellWithinTheirWindow(t *testing.T) {
 	w := newWorld(1)
 	w.day(2000, 1, false)
 	trial := w.day(800, 50, true)

@@ -124,7 +124,7 @@ func TestBetter(t *testing.T) {
 	}
 }
 
-func TestNoteNamesFiguresAndCure(t *testing.T) {
+func TestNoteNamesMetricsAndFix(t *testing.T) {
 	var curve []Point
 	for r := 1; r <= 8; r++ {
 		curve = append(curve, point(r, 100, .5+float64(r)/32, 1-float64(r)/32))

@@ -179,7 +179,7 @@ func flowerRound(
 }
 
 // The single file runs a client without get_parameters, and says what it cannot do alone.
-func TestSingleFileNamesTheCure(t *testing.T) {
+func TestSingleFileNamesTheFix(t *testing.T) {
 	tier.Python.Require(t)
 	const script = `
 import choir, os

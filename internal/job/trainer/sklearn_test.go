@@ -101,7 +101,7 @@ func learnable(features, outputs int, loss string) (x, y []float32) {
 	return x, y
 }
 
-func TestEstimatorsThatDoNotFitNameTheCure(t *testing.T) {
+func TestEstimatorsThatDoNotFitNameTheFix(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()
 	command, start := python.Packaged(t, t.TempDir(), "sklearn",

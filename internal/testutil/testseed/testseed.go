@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"choir.example/internal/platform/entropy"
+	"choir.example/internal/platform/randsource"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -64,7 +64,7 @@ func Reader(t testing.TB, name string) io.Reader {
 func Context(t testing.TB) context.Context {
 	t.Helper()
 	s := stateOf(t)
-	return entropy.WithSource(t.Context(),
+	return randsource.WithSource(t.Context(),
 		func(name string) io.Reader { return s.stream(t.Name(), name) })
 }
 

@@ -7,7 +7,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-func TestFiguresByHand(t *testing.T) {
+func TestMetricsByHand(t *testing.T) {
 	one := func(x float64) prediction { return prediction{values: []float64{x}} }
 	abc := prediction{[]float64{.5, .25, .25}, []string{"a", "b", "c"}, nil}
 	for _, c := range []struct {

@@ -11,7 +11,7 @@ import (
 )
 
 // Features that are made by batch change no figure.
-func TestFeaturesByBatchGiveTheSameFigures(t *testing.T) {
+func TestFeaturesByBatchGiveTheSameMetrics(t *testing.T) {
 	csv := []byte("n,y\n")
 	for i := range 200 {
 		csv = fmt.Appendf(csv, "%d,%v\n", i, i+i%7*20 > 150)

@@ -59,7 +59,7 @@ func run(t *testing.T, c Config) *Result {
 
 // The shops' tariffs are 5 apart, and no column tells them apart. So a shared model is off by
 // √(50/3) = 4.1, and a shop alone by nearly nothing. A shop's mean misses the weight: √(100/12).
-func TestShopsThatDifferAreJudgedByTheirPersonalModels(t *testing.T) {
+func TestShopsThatDifferAreEvaluatedByTheirPersonalModels(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	r := run(t, parcels(t, 1200, func(kg float64, shop int) float64 { return kg + 5*float64(shop) }))

@@ -75,7 +75,7 @@ func TestAColumnThatGivesTheLabelAwayIsNamed(t *testing.T) {
 	}
 }
 
-func TestAnHonestColumnMattersMostAndAllFiguresAgree(t *testing.T) {
+func TestAnHonestColumnMattersMostAndAllMetricsAgree(t *testing.T) {
 	t.Parallel()
 	r := run(t, orders(t, 1, 300, "kind: boolean",
 		func(rng *rand.Rand, amount, _ float64) any { return rng.Float64() < amount }))

@@ -126,7 +126,7 @@ func TestRatesOfRefusal(t *testing.T) {
 }
 
 // A shop with another base rate has a higher loss under a release that ranks its rows better.
-func TestABetterFigureIsNotRefused(t *testing.T) {
+func TestABetterMetricIsNotRefused(t *testing.T) {
 	rng, labelTask := rand.New(rand.NewPCG(1, 2)), task.ForClasses(1)
 	before, now := answers(rng, labelTask, 1, 400, .9), answers(rng, labelTask, 1, 400, .5)
 	now.value, before.value = before.value, now.value

@@ -30,7 +30,7 @@ func TestTheMarkOutlastsAWrongClock(t *testing.T) {
 	}
 }
 
-func TestFiguresHaveFiftyOutcomesOfTheirOwn(t *testing.T) {
+func TestMetricsHaveFiftyOutcomesOfTheirOwn(t *testing.T) {
 	first, h := time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC), history{}
 	add := func(days time.Duration, rows int64, weight float64) {
 		h.open = &Period{Day: first.Add(days * day), Release: 1,

@@ -108,7 +108,7 @@ func TestAReleaseOfTheSameModelIsNotFetched(t *testing.T) {
 }
 
 // If the configured variant changes, the node stops using the old one and fetches the new one.
-func TestAnotherVariantIsFetchedAnew(t *testing.T) {
+func TestAnotherVariantIsFetchedFromScratch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, dir, s := newTestFederation(t, "test"), t.TempDir(), fedtest.NewPublisher()

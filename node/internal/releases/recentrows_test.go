@@ -51,7 +51,7 @@ func TestAWorseReleaseIsRefusedOnFewRows(t *testing.T) {
 	}
 }
 
-func TestAReleaseIsJudgedOnItsWindow(t *testing.T) {
+func TestAReleaseIsEvaluatedOnItsWindow(t *testing.T) {
 	t.Parallel()
 	before, after := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestAReleaseIsJudgedOnItsWindow(t *testing.T) {
 }
 
 // The status follows new rows without a new release, also after a restart.
-func TestFiguresAreOfTheNewestRows(t *testing.T) {
+func TestMetricsAreOfTheNewestRows(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	before, after := fedtest.GoodAndBadModel(t)
@@ -220,7 +220,7 @@ func TestARefusedReleaseWithoutAFileIsAskedForAgain(t *testing.T) {
 }
 
 // A private job trains on the validation rows of an import that has training rows, too.
-func TestAPrivateReleaseIsJudgedOnRowsThatItDidNotRead(t *testing.T) {
+func TestAPrivateReleaseIsEvaluatedOnRowsThatItDidNotRead(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {

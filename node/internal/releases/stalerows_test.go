@@ -31,7 +31,7 @@ func wantRefusal(t *testing.T, n *testNode, reason string) {
 }
 
 // A shop has imported once, and only serves. Its rows say nothing about a later change.
-func TestOldRowsDoNotJudgeAChange(t *testing.T) {
+func TestOldRowsDoNotEvaluateAChange(t *testing.T) {
 	t.Parallel()
 	before, after := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -45,7 +45,7 @@ func TestGuardCheaperChargeNeedsPinnedPeers(t *testing.T) {
 		Policy: policy.Rules{Epsilon: 3.5}}, b.today()), "would make 4.")
 }
 
-func TestGuardRetryDrawsAnewAndPays(t *testing.T) {
+func TestGuardRetryDrawsNewNoiseAndPays(t *testing.T) {
 	t.Parallel()
 	b := newSharingTrainer(t)
 	first := b.do(b.round(1, 1))

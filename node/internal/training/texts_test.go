@@ -46,7 +46,7 @@ func wantPublic(t *testing.T, err error, public string) {
 }
 
 // A text takes 30 ms, and a round 20 s.
-func TestABacklogIsEncodedOrTold(t *testing.T) {
+func TestABacklogIsEncodedOrReported(t *testing.T) {
 	tier.Long.Require(t)
 	const large = embedding.SmallBacklog + 400
 	for name, c := range map[string]struct {

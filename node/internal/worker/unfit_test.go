@@ -59,7 +59,7 @@ func TestSchemaDifferenceIsReported(t *testing.T) {
 	}
 }
 
-func TestAnUpdatedJobIsJudgedAnew(t *testing.T) {
+func TestAnUpdatedJobIsReevaluated(t *testing.T) {
 	t.Parallel()
 	p := newTestFederation(t, "test")
 	w := p.worker(t.TempDir(), outbox.Observer{})

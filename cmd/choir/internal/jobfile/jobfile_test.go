@@ -112,7 +112,7 @@ func TestJobFileErrors(t *testing.T) {
 }
 
 // Hints about a public set name keys of the job's file.
-func TestPublicSetInDoubt(t *testing.T) {
+func TestPublicSetWithWarnings(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"job.yaml": "name: toy\nschema: toy.yaml\nvalidation: v.csv\n",

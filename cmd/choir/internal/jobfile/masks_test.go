@@ -57,7 +57,7 @@ func TestNoColludersIsWrittenAsZero(t *testing.T) {
 	}
 }
 
-func TestMaskedTreesGetALeastLeaf(t *testing.T) {
+func TestMaskedTreesGetAMinimumLeaf(t *testing.T) {
 	released := &fedavg.Settings{Architecture: model.Architecture{Name: "trees"}}
 	for keys, want := range map[string]int{
 		trees: 0, trees + "\n" + masked: 20, "start: j\n" + masked: 20,

@@ -30,7 +30,7 @@ func readWindowed(t *testing.T, keys string) (*Submission, error) {
 
 const windowedJob = "schema: keyed.yaml; privacy: {protect: example, epsilon: 8}; "
 
-func TestWindowsAreRefusedWithTheCure(t *testing.T) {
+func TestWindowsAreRefusedWithTheFix(t *testing.T) {
 	for keys, want := range map[string]string{
 		windowedJob + "every: 24h":                           "add a window",
 		windowedJob + "every: 24h; window: 30d":              "public rows as validation",

@@ -35,7 +35,7 @@ func aloneAndBeside(
 	}
 }
 
-func TestAStrayCellKeepsItsColumn(t *testing.T) {
+func TestAOutlierCellKeepsItsColumn(t *testing.T) {
 	tier.Long.Require(t)
 	prices := func(i int) string { return fmt.Sprintf("%d.5", i*7%45) }
 	days := func(i int) string { return fmt.Sprintf("%02d/03/2026", 28-i%28) }
@@ -68,7 +68,7 @@ func TestAStrayCellKeepsItsColumn(t *testing.T) {
 	}
 }
 
-func TestStraysInOtherSpellings(t *testing.T) {
+func TestOutliersInOtherFormats(t *testing.T) {
 	const schema = `{name: own, unit: row, label: back, columns: [
   {name: total, kind: numeric, max: 99}, {name: back, kind: boolean}]}`
 	total := func(pattern, stray string) func(int) string {
@@ -91,7 +91,7 @@ func TestStraysInOtherSpellings(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoStray(t *testing.T) {
+func TestWhatIsNoOutlier(t *testing.T) {
 	for header, values := range map[string]func(int) string{
 		"order_id": spoil(from("%d", 7000), "C7007"),
 		"rooms":    cycle("1 2 3 more"),
@@ -193,7 +193,7 @@ func TestFilesThatDifferOrAgreeTooMuch(t *testing.T) {
 	}
 }
 
-func TestAliasesCureOtherHeaders(t *testing.T) {
+func TestAliasesFixOtherHeaders(t *testing.T) {
 	first := labelled("yes no no")
 	for _, header := range []string{"Summe,Retoure", "Summe,back"} {
 		other := strings.Replace(first, "total,back", header, 1)

@@ -228,7 +228,7 @@ func TestFilesThatAreNoCommonTable(t *testing.T) {
 	}
 }
 
-func TestFilesGetTheirSpellingForAGivenSchema(t *testing.T) {
+func TestFilesGetTheirFormatForAGivenSchema(t *testing.T) {
 	const schema = `{name: own, unit: row, label: back, columns: [{name: id, key: true},
   {name: total, kind: numeric, max: 99}, {name: back, kind: boolean}]}`
 	first := with("id", from("a%d", 1))

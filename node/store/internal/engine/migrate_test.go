@@ -162,7 +162,7 @@ func TestMigrationOnANearlyFullDisk(t *testing.T) {
 
 // The log tells of a conversion. Afterwards the old keys are gone, and the new file of keys has a
 // version that older programs refuse.
-func TestMigrationIsTold(t *testing.T) {
+func TestMigrationIsReported(t *testing.T) {
 	o := makeOld(t, t.TempDir(), 10, 3)
 	before := copyFiles(t, o.dir)
 	var log strings.Builder

@@ -7,13 +7,13 @@
 //
 // A row of a file passes these steps. All of them are one transaction.
 //
-//	read         source.go       parsed, and checked against the schema, by package readers
-//	validate     validate*.go    compared with earlier rows; warnings.go stores the result
-//	filter       filewriter.go   left out if it has expired, or its owner was erased
-//	stage        staged.go       written to blocks that nobody sees yet
-//	deduplicate  upsert.go       by its key; dedup_*.go does so by file digest and by values
-//	backfill     backfill_*.go   gives an equal stored row the key, owner or text that it lacks
-//	commit       filewriter.go   made visible, with the growth of the schema
+//	read         source.go        parsed, and checked against the schema, by package readers
+//	validate     validate*.go     compared with earlier rows; warnings.go stores the result
+//	filter       importwriter.go  left out if it has expired, or its owner was erased
+//	stage        staged.go        written to blocks that nobody sees yet
+//	deduplicate  dedup_*.go       by its key (an upsert), by file digest, or by values
+//	backfill     backfill_*.go    gives an equal stored row the key, owner or text that it lacks
+//	commit       importwriter.go  made visible, with the growth of the schema
 //
 // append.go and feedback.go do the same for small batches, which are held in memory.
 package ingest

@@ -36,7 +36,7 @@ func judged(t *testing.T, file, imported []uint64) Verdict {
 	return verdicts[0]
 }
 
-func TestOverlapsAreToldFromChance(t *testing.T) {
+func TestOverlapsAreDistinguishedFromChance(t *testing.T) {
 	for _, values := range []uint64{4, 50, 1000, 30_000, 1 << 60} {
 		chance := rand.New(rand.NewPCG(1, values))
 		rows := draw(chance, 2000, values)

@@ -8,7 +8,7 @@ import (
 )
 
 // The watcher prints each new state and each finished round once. The command prints the end.
-func TestWatchPrintsNewsOnce(t *testing.T) {
+func TestWatchPrintsEachChangeOnce(t *testing.T) {
 	var out strings.Builder
 	w := watcher{out: &out, printed: map[[2]uint64]bool{}}
 	one := roundView{Round: 1, Attempt: 1, Kind: "train", State: "closed", Invited: 3, Accepted: 3}

@@ -1,7 +1,7 @@
-// Package entropy lets tests replace the randomness of an in-process federation. The replacement
+// Package randsource lets tests replace the randomness of an in-process federation. The replacement
 // travels in a context under a private key, so no flag, file, variable or exported field can select
 // it. Only internal/testutil may call WithSource; a test of the repository checks that.
-package entropy
+package randsource
 
 import (
 	"context"
