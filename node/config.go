@@ -249,9 +249,9 @@ type Deps struct {
 	// For experiments, whose nodes have no data of their own and may use algorithms from outside
 	// choir; nil in a deployment.
 	Lab       Simulation
-	Chance    protect.NoiseSource // of private jobs
-	Algorithm jobspec.Builder     // replaces the job's algorithm; safe for concurrent use
-	Replies   map[string]string   // the owner's texts for the labels that models name; may be nil
+	Chance    protect.Chance    // of private jobs
+	Algorithm jobspec.Builder   // replaces the job's algorithm; safe for concurrent use
+	Replies   map[string]string // the owner's texts for the labels that models name; may be nil
 }
 
 // dataKey opens the data key of a node's directory.

@@ -16,7 +16,7 @@ import (
 // docs/reference/files.md lists the cases.
 
 // Mended says that a damaged or missing file was mended.
-type Mended = sealedfile.Repair
+type Mended = sealedfile.Mended
 
 // damages returns all damage that the node has not mended. No public text depends on what rows
 // hold, or on how many are damaged.

@@ -17,8 +17,10 @@ const RepairsDir = "mended"
 // repairRetention is how long a node tells of a mended file.
 const repairRetention = 30 * 24 * time.Hour
 
-// Repair says that a damaged or missing file was mended.
-type Repair struct {
+// Mended says that a damaged or missing file was mended.
+//
+// The public type node.Mended is an alias of it, so its name is permanent.
+type Mended struct {
 	File string    `json:"file"` // in the node's directory
 	How  string    `json:"how"`
 	Time time.Time `json:"time"` // by the machine's clock
@@ -28,19 +30,19 @@ type Repair struct {
 // note. Files are mended before the node knows its own time, so notes go by the machine's clock.
 func RecordRepair(dir, file, how string) {
 	notes := filepath.Join(dir, RepairsDir)
-	note, err := json.Marshal(Repair{filepath.ToSlash(file), how, time.Now().UTC()})
+	note, err := json.Marshal(Mended{filepath.ToSlash(file), how, time.Now().UTC()})
 	if err == nil && osfile.MkdirAll(notes) == nil {
 		_ = os.WriteFile(filepath.Join(notes, url.PathEscape(filepath.ToSlash(file))), note, 0o600)
 	}
 }
 
 // Repairs returns what was mended in the last 30 days, sorted by file. It removes older notes.
-func Repairs(dir string) (all []Repair) {
+func Repairs(dir string) (all []Mended) {
 	entries, _ := os.ReadDir(filepath.Join(dir, RepairsDir)) // most nodes have none
 	for _, e := range entries {
 		path := filepath.Join(dir, RepairsDir, e.Name())
 		note, err := os.ReadFile(path)
-		var m Repair
+		var m Mended
 		if err != nil || json.Unmarshal(note, &m) != nil {
 			continue // it may be being written
 		}

@@ -260,7 +260,11 @@ func TestPinnedFleetWithANewcomer(t *testing.T) {
 
 		s.submit("plain", 4, noRelease)
 		s.until("status names the pinned nodes", 2*time.Minute, func() bool {
-			return strings.Count(fmt.Sprint(s.job("plain").LeftOut), "updates: masked") == 3
+			named := 0
+			for _, n := range s.job("plain").LeftOut {
+				named += strings.Count(n.Reason, "updates: masked")
+			}
+			return named == 3
 		})
 		for _, sent := range s.status(far).Sent {
 			if sent.Job == "plain" {

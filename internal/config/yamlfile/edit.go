@@ -30,18 +30,18 @@ func replaceEntry(text []byte, key string, line []byte) ([]byte, error) {
 	if err := yaml.Unmarshal(text, &doc); err != nil {
 		return nil, err
 	}
-	for _, top := range doc.Content {
-		k, v := childNode(top, key)
-		if k == nil {
-			break
-		}
-		lines := slices.Collect(bytes.Lines(text))
-		if k.Column != 1 || v.Line > len(lines) || !bytes.Contains(lines[k.Line-1], []byte(key)) {
-			return nil, fmt.Errorf("cannot change %s, because it does not begin a line", key)
-		}
-		return bytes.Join(slices.Replace(lines, k.Line-1, v.Line, line), nil), nil
+	var k, v *yaml.Node
+	if len(doc.Content) > 0 {
+		k, v = childNode(doc.Content[0], key)
 	}
-	return slices.Concat(bytes.TrimRight(text, "\n"), []byte("\n"), line), nil
+	if k == nil {
+		return slices.Concat(bytes.TrimRight(text, "\n"), []byte("\n"), line), nil
+	}
+	lines := slices.Collect(bytes.Lines(text))
+	if k.Column != 1 || v.Line > len(lines) || !bytes.Contains(lines[k.Line-1], []byte(key)) {
+		return nil, fmt.Errorf("cannot change %s, because it does not begin a line", key)
+	}
+	return bytes.Join(slices.Replace(lines, k.Line-1, v.Line, line), nil), nil
 }
 
 // SetInItem sets a key in a file's text, in that item of a top-level list which has this name.

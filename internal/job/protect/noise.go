@@ -20,10 +20,12 @@ import (
 // RandSource gives one node a source for each purpose and round. The zero value draws from
 // crypto/rand. Whoever knows the batches or the noise knows much more than epsilon allows, so
 // neither may follow from a job's seed.
-type RandSource = NoiseSource
+type RandSource = Chance
 
-// NoiseSource is RandSource. The struct keeps this name because a public field of node.Deps has it.
-type NoiseSource struct {
+// Chance is RandSource. The struct keeps this name because a public field of node.Deps has it.
+//
+// The public field node.Deps.Chance has this type, so its name is permanent.
+type Chance struct {
 	node   string // empty unless seeded
 	seed   uint64
 	stream io.Reader // nil except in tests

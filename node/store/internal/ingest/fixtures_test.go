@@ -69,14 +69,6 @@ func openFixture(t testing.TB, dir string) *fixture {
 	return &fixture{opened, New(opened, nil)}
 }
 
-// wantNothing checks that a table has so many imports, and has leaked no blob, key or snapshot.
-func wantNothing(t *testing.T, s *fixture, imports int) {
-	t.Helper()
-	if err := s.TestHooks().CheckLeaks(); err != nil || len(s.List()) != imports {
-		t.Errorf("%d imports, want %d; leaks: %v", len(s.List()), imports, err)
-	}
-}
-
 func reopen(t *testing.T, s *fixture) *fixture {
 	t.Helper()
 	must(t, s.Close())

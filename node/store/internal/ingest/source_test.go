@@ -79,12 +79,6 @@ func TestWorkbookIsSpooledBesideTheStore(t *testing.T) {
 	}
 }
 
-// sheet has visits of these ids: on 05/04/2026, and from 50 on on 04/04/2026.
-type sheet struct {
-	name string
-	ids  []int
-}
-
 // toyTable returns a store with the toy schema and n training rows.
 func toyTable(t testing.TB, dir string, n int) *fixture {
 	t.Helper()
