@@ -241,6 +241,11 @@ func (s *pageScanner) takeBucket(key []byte, value span, flipped bool) bool {
 	if value.n != bucketHeader && !inline {
 		return false
 	}
+	// Only an inline bucket has no root page. A flipped bit can cut its length to the header's.
+	if !inline && !flipped && s.isLeaf(leaf, 0) &&
+		bytes.Equal(s.read(span{value.at, 8}), make([]byte, 8)) {
+		return false
+	}
 	s.old = s.old || bytes.Equal(key, oldImports)
 	if len(key) == 8 && !bytes.Equal(key, bucketFeedback) {
 		s.noteBlob(binary.BigEndian.Uint64(key), value)

@@ -52,6 +52,7 @@ func TestSalvageOfAFlippedElement(t *testing.T) {
 		for at := 0; flags(page) == flagLeaf && at < pageHeader+count(page)*pageElement; at++ {
 			for bit := range 8 {
 				hard := at%pageElement == 8 && bit == 3 || at%pageElement == 5 && bit == 6 ||
+					at%pageElement == 13 && bit == 1 || // 528 bytes become a bucket's header
 					at == 12 && bit < 2 // the page seems to include the free pages after it
 				if !hard && !tier.Soak.Enabled() {
 					continue
