@@ -24,8 +24,9 @@ type concern struct {
 func (s *story) concerns() []concern {
 	var status struct{ Concerns []concern }
 	must(s.t, json.Unmarshal([]byte(s.choir(seal.RoleOperator, "status", "-o", "json")), &status))
-	return slices.DeleteFunc(status.Concerns, func(c concern) bool { // these do end in a year
-		return c.Kind == overview.Certificate && len(c.Nodes) == 0
+	// Certificates other than the nodes' do expire in a year. Disk alerts depend on the host.
+	return slices.DeleteFunc(status.Concerns, func(c concern) bool {
+		return c.Kind == overview.Certificate && len(c.Nodes) == 0 || c.Kind == overview.Disk
 	})
 }
 
