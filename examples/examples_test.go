@@ -36,12 +36,12 @@ func TestExamplesRun(t *testing.T) {
 			t.Errorf("%s has %d lines, want fewer than 40", path, n)
 		}
 		out, err := exec.Command("go", "run", "./"+name).CombinedOutput()
-		m := regexp.MustCompile(`^accuracy (0\.\d{4})\n$`).FindSubmatch(out)
+		m := regexp.MustCompile(`^accuracy (0\.\d{3})\n$`).FindSubmatch(out)
 		if err != nil || m == nil {
 			t.Errorf("%s: %v: %s", name, err, out)
 			continue
 		}
-		if a, _ := strconv.ParseFloat(string(m[1]), 64); a < .845 { // the accuracy of guessing
+		if a, _ := strconv.ParseFloat(string(m[1]), 64); a <= .845 { // the accuracy of guessing
 			t.Errorf("%s: accuracy %v", name, a)
 		}
 	}

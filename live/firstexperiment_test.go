@@ -34,7 +34,7 @@ func TestFirstExperiment(t *testing.T) {
 	if len(accuracy) != 5 || accuracy["scaffold"] <= max(accuracy["fedavg"], accuracy["fedadam"]) {
 		t.Errorf("accuracies %v, want five, and scaffold ahead of the other strategies", accuracy)
 	}
-	if accuracy["mean"] > .7 || accuracy["median"] < .87 {
+	if accuracy["mean"] >= .7 || accuracy["median"] <= .87 {
 		t.Errorf("under attack the mean has %v and the median %v", accuracy["mean"], accuracy["median"])
 	}
 	digests := regexp.MustCompile(`(?m)^model [0-9a-f]{64}$`).FindAllString(said, -1)

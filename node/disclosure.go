@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/eval/livequality"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
@@ -101,7 +100,7 @@ func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
 			rows += fmt.Sprintf(" (%d pairs of yes and no per row)", m.Weights[i])
 		}
 		metricTexts = append(metricTexts, fmt.Sprintf("%s on %s up to %s",
-			livequality.Format(float64(m.Values[i])), rows, date(m.Days[i])))
+			format.Metric(float64(m.Values[i])), rows, date(m.Days[i])))
 	}
 	if len(metricTexts) > 0 {
 		lines = append(lines, fmt.Sprintf("model %s, shared %s: %s", m.Model, m.Metric,

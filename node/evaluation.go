@@ -27,7 +27,7 @@ type LocalEvaluation struct {
 }
 
 // String says it in a line, such as
-// "questions: accuracy alone .871, with the others .904 (release 2)".
+// "questions: accuracy alone 0.871, with the others 0.904 (release 2)".
 func (e LocalEvaluation) String() string {
 	return acceptance.Result{Model: e.Model, Metric: e.Figure, Release: e.Release, Federated: e.Others,
 		Local: e.Alone, Personal: e.Personal}.String()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"choir.example/internal/present/format"
 )
 
 // Builtin is an experiment that choir knows by name, with the results of others for comparison. If
@@ -100,7 +102,7 @@ func (e Expected) Unit(value float64) string {
 	if e.Metric == roundsToMetric {
 		return fmt.Sprintf("%.0f", value)
 	}
-	return fmt.Sprintf("%.1f\u00a0%%", 100*value)
+	return format.Metric(value)
 }
 
 // trimFloatNoise rounds away the digits that come from dividing percentages by 100.
@@ -110,14 +112,14 @@ func trimFloatNoise(share float64) float64 { return math.Round(share*1e4) / 1e4 
 func expectAfterRound(round int, value float64, from string) Expected {
 	return Expected{Metric: accuracyMetric, Rounds: []int{round}, Value: trimFloatNoise(value),
 		From: from,
-		Text: fmt.Sprintf("%.1f %% after round %d (%s)", 100*value, round, from)}
+		Text: fmt.Sprintf("%s after round %d (%s)", format.Metric(value), round, from)}
 }
 
 // expectReachedIn expects an accuracy to be reached in a round.
 func expectReachedIn(level float64, round int, from string) Expected {
 	return Expected{
 		Metric: roundsToMetric, Level: level, Value: float64(round), From: from,
-		Text: fmt.Sprintf("%.0f %% in round %d (%s)", 100*level, round, from),
+		Text: fmt.Sprintf("%s in round %d (%s)", format.Metric(level), round, from),
 	}
 }
 
@@ -125,7 +127,7 @@ func expectReachedIn(level float64, round int, from string) Expected {
 func expectMean(value float64, rounds []int, from string) Expected {
 	return Expected{
 		Metric: accuracyMetric, Rounds: rounds, Value: trimFloatNoise(value), From: from,
-		Text: fmt.Sprintf("%.1f %%, mean of rounds %d to %d (%s)", 100*value, rounds[0],
+		Text: fmt.Sprintf("%s, mean of rounds %d to %d (%s)", format.Metric(value), rounds[0],
 			rounds[len(rounds)-1], from),
 	}
 }
@@ -137,9 +139,9 @@ func expectClaim(text string) Expected { return Expected{Metric: claimMetric, Te
 func expectFinal(value, spread float64, from string) Expected {
 	e := Expected{Metric: accuracyMetric, Value: trimFloatNoise(value), Spread: trimFloatNoise(spread),
 		From: from,
-		Text: fmt.Sprintf("%.1f %%", 100*value)}
+		Text: format.Metric(value)}
 	if spread > 0 {
-		e.Text += fmt.Sprintf(" ± %.1f", 100*spread)
+		e.Text += " ± " + format.Metric(spread)
 	}
 	e.Text += " in the end (" + from + ")"
 	return e

@@ -65,9 +65,10 @@ func reddiBuiltins() (all []Builtin) {
 		// FedAvgM's server rate: with momentum .9 its steps grow to ten times those of FedAvg
 		momentum float64
 	}{
-		{"fmnist", "Fashion-MNIST, Dirichlet .1", "fashion-mnist", model.Architecture{Name: "mlp"}, .1,
+		{"fmnist", "Fashion-MNIST, Dirichlet 0.1", "fashion-mnist", model.Architecture{Name: "mlp"}, .1,
 			.03, .1},
-		{"banking77", "Banking77, Dirichlet .1", "banking77", model.Architecture{Name: "text"}, .1, 1, 1},
+		{"banking77", "Banking77, Dirichlet 0.1", "banking77", model.Architecture{Name: "text"}, .1,
+			1, 1},
 	} {
 		for _, s := range servers {
 			s.ServerRate = cmp.Or(s.ServerRate, task.momentum)

@@ -19,7 +19,7 @@ var niidPublished = []struct {
 }{
 	{"iid", "IID", partition.Settings{Kind: "iid"},
 		[4][2]float64{{89.1, .2}, {89.1, .2}, {89.3, .1}, {89.2, .2}}},
-	{"dir", "Dirichlet .5", partition.Settings{Kind: "dirichlet", Alpha: .5},
+	{"dir", "Dirichlet 0.5", partition.Settings{Kind: "dirichlet", Alpha: .5},
 		[4][2]float64{{88.1, .6}, {88.1, .9}, {88.4, .5}, {88.5, .5}}},
 	{"c1", "1 label", partition.Settings{Kind: "labels", Labels: 1},
 		[4][2]float64{{11.2, 2}, {28.9, 3.9}, {12.8, 4.8}, {14.8, 5.9}}},

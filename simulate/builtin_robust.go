@@ -66,7 +66,7 @@ func robustBuiltins() []Builtin {
 		partition     partition.Settings
 	}{
 		{"", "rules and attacks, IID", partition.Settings{Kind: "iid", Nodes: 20}},
-		{"-dir", "rules and attacks, Dirichlet .1",
+		{"-dir", "rules and attacks, Dirichlet 0.1",
 			partition.Settings{Kind: "dirichlet", Nodes: 20, Alpha: .1}},
 	} {
 		for _, rule := range robustRules() {

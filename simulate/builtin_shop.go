@@ -22,7 +22,7 @@ func shopBuiltins() []Builtin {
 			Local:        fedavg.LocalSettings{Epochs: 1, Batch: 16, LearningRate: .1},
 			Rounds:       60, Evaluation: EvaluationSettings{Every: 10}, Seeds: []uint64{0, 1, 2},
 		},
-		Expected: []Expected{expectClaim("AUC .802 with all data in one place (bench/pooled.py)")},
+		Expected: []Expected{expectClaim("AUC 0.802 with all data in one place (bench/pooled.py)")},
 	}, {
 		Experiment: Experiment{
 			Name:         "delivery-by-zone",
@@ -65,8 +65,8 @@ func recommendBuiltins() []Builtin {
 	customers.Strategy = fedavg.StrategySettings{Name: "fedadam", ServerRate: .02, Tau: 1e-5}
 	customers.Rounds, customers.Evaluation.Every = 400, 50
 
-	pooled := []Expected{expectClaim("HR@10 .2858 by counts and .2806 by a network with all data in one place; .0358 by popularity")}
+	pooled := []Expected{expectClaim("HR@10 0.2858 by counts and 0.2806 by a network with all data in one place; 0.0358 by popularity")}
 	return []Builtin{{Experiment: item, Expected: pooled}, {Experiment: both, Expected: pooled},
 		{Experiment: customers, Expected: pooled}, {Experiment: visit,
-			Expected: []Expected{expectClaim("HR@10 .0418 by counts with all data in one place; .0154 by popularity")}}}
+			Expected: []Expected{expectClaim("HR@10 0.0418 by counts with all data in one place; 0.0154 by popularity")}}}
 }

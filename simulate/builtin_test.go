@@ -147,7 +147,7 @@ func TestExpectedFindsItsValue(t *testing.T) {
 			t.Errorf("%+v: %v, %t, want %v, %t", c.e, got, ok, c.want, c.ok)
 		}
 	}
-	if got := expectFinal(.881, .006, "Li").Text; !strings.HasPrefix(got, "88.1 % ± 0.6 in the end (Li") {
+	if got := expectFinal(.881, .006, "Li").Text; !strings.HasPrefix(got, "0.881 ± 0.0060 in the end (Li") {
 		t.Errorf("text %q", got)
 	}
 }

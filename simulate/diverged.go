@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"choir.example/fedavg"
+	"choir.example/internal/present/format"
 	"choir.example/model"
 )
 
@@ -31,7 +32,7 @@ const maxLoss = 1e4
 // checkLoss returns model.ErrDiverged if the loss exploded.
 func checkLoss(m Measured) error {
 	if !(m.Loss < maxLoss) {
-		return fmt.Errorf("the loss on the test set is %.4g: %w", m.Loss, model.ErrDiverged)
+		return fmt.Errorf("the loss on the test set is %s: %w", format.Metric(m.Loss), model.ErrDiverged)
 	}
 	return nil
 }

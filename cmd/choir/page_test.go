@@ -26,11 +26,11 @@ func TestPagesInABrowser(t *testing.T) {
 	}
 	b := openTab(t)
 	for page, want := range map[string][]string{
-		"run": {"20 nodes trained together in 20 rounds", "right answers 88.0 %",
-			"AUC: .5 is guessing, 1 is perfect 0.9",
-			"Always answering “Revenue: no” is right in about 84.5 %"},
+		"run": {"20 nodes trained together in 20 rounds", "accuracy 0.880",
+			"AUC: 0.5 is guessing, 1 is perfect 0.9",
+			"Always answering “Revenue: no” has an accuracy of about 0.845"},
 		"sweep": {"12 runs",
-			"of the answers are right with the best setup: quick learning_rate=0.03 server_rate=1"},
+			"is the accuracy of the best setup: quick learning_rate=0.03 server_rate=1"},
 	} {
 		b.do(chromedp.Navigate("file://" + filepath.Join(dir, page, "report.html")))
 		text := b.text()

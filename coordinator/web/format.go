@@ -12,7 +12,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/overview"
@@ -91,7 +90,7 @@ func formatMetric(f *choirv1.Figure) string {
 	if f == nil {
 		return "–"
 	}
-	return f.Title + " " + livequality.Format(float64(f.Millionths)/1e6)
+	return f.Title + " " + format.Metric(float64(f.Millionths)/1e6)
 }
 
 // plural formats a number with its noun.

@@ -1,13 +1,13 @@
 package web
 
 import (
-	"fmt"
 	"html/template"
 	"slices"
 	"strings"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/plot"
 	"choir.example/model/task"
 )
@@ -15,7 +15,7 @@ import (
 // metricValue is how good a model is in one respect.
 type metricValue struct {
 	Title string // such as AUC
-	Value string // four digits; empty if it is not known
+	Value string // empty if it is not known
 }
 
 // metricValues returns the figures of an evaluation, which may be empty.
@@ -24,7 +24,7 @@ func metricValues(labelTask task.Task, e state.Evaluation) (all []metricValue) {
 	for i, f := range labelTask.Figures() {
 		row := metricValue{Title: strings.ToUpper(f.Title[:1]) + f.Title[1:]}
 		if values != nil && values[i] != task.Unknown {
-			row.Value = fmt.Sprintf("%.4f", float64(values[i])/1e6)
+			row.Value = format.Metric(float64(values[i]) / 1e6)
 		}
 		all = append(all, row)
 	}
@@ -38,7 +38,7 @@ func metricValues(labelTask task.Task, e state.Evaluation) (all []metricValue) {
 func meanRatio(e state.Evaluation) metricValue {
 	f := metricValue{Title: strings.ToUpper(eval.MeanRatioTitle[:1]) + eval.MeanRatioTitle[1:]}
 	if e.MeanRatio > 0 {
-		f.Value = fmt.Sprintf("%.4f", float64(e.MeanRatio)/1e6)
+		f.Value = format.Metric(float64(e.MeanRatio) / 1e6)
 	}
 	return f
 }

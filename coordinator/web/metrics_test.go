@@ -14,7 +14,7 @@ func TestTrainerWithoutAccuracyShowsItsLoss(t *testing.T) {
 	for _, labelTask := range []task.Task{jobspec.Task(&choirv1.JobSpec{}), task.ForClasses(2)} {
 		for correct, want := range map[int64]bool{0: false, 3: true} {
 			e := state.Evaluation{Examples: 4, Correct: correct, Loss: 1 << 20}
-			if got := primaryMetric(labelTask, e); (got == metricValue{"Loss", "0.2500"}) == want {
+			if got := primaryMetric(labelTask, e); (got == metricValue{"Loss", "0.250"}) == want {
 				t.Errorf("%d correct: headline %v", correct, got)
 			}
 			for _, f := range metricValues(labelTask, e) {
@@ -36,6 +36,6 @@ func TestAPrivateReleaseShowsItsCalibration(t *testing.T) {
 	never(t, page(t, s, "/releases/shop/1"), "Mean answer")
 	s.state.Releases["shop"][0].Variants[0].Evaluation.MeanRatio = 231_000
 	want(t, page(t, s, "/releases/shop/1"), `<th class="n">Mean answer over mean label</th>`,
-		`data-name="Mean answer over mean label"><span>0.2310</span>`,
+		`data-name="Mean answer over mean label"><span>0.231</span>`,
 		`data-name="Mean answer over mean label"><span>–</span>`)
 }

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/plot"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -91,7 +92,7 @@ func nodeModels(
 		}
 		row, line := nodeModel{ModelCondition: own}, nodeLine(own, now.UnixMilli())
 		if last := len(line.X) - 1; last >= 0 {
-			row.Newest = &latestMetric{capitalize(title), livequality.Format(line.Y[last]), own.Days[last],
+			row.Newest = &latestMetric{capitalize(title), format.Metric(line.Y[last]), own.Days[last],
 				own.Rows[last]}
 			row.Chart = liveChart(title, line, all, now.UnixMilli(), fleetLine("all nodes", all))
 		}

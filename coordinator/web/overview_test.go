@@ -66,7 +66,7 @@ func TestOverviewComesFirst(t *testing.T) {
 	s := watchedSite(t)
 	body := page(t, s, "/")
 	want(t, body, "2 nodes: 1 present, 1 resting", "2 concerns, 1 critical", "3 days ago",
-		"24 hours ago", "in 6 hours", "AUC .812", "AUC .550", "1 of 2 nodes", "cure: roll back",
+		"24 hours ago", "in 6 hours", "AUC 0.812", "AUC 0.550", "1 of 2 nodes", "cure: roll back",
 		`<a href="/nodes/n1">n1</a> and 30 more`, "n2 is protected", "promised by the release",
 		"<circle", `href="/releases/shop/1"`, `href="/cluster"`)
 	never(t, body, "<script", "Term", "Nothing needs you")
@@ -83,10 +83,10 @@ func TestNodePage(t *testing.T) {
 	s := watchedSite(t)
 	body := page(t, s, "/nodes/n1")
 	want(t, body, "state present", "a column has drifted",
-		".600 <small>on 70 rows up to <time>2026-01-01",
+		"0.600 <small>on 70 rows up to <time>2026-01-01",
 		"price</b>: new rows have higher values", "all nodes", "2025-12-27 12:00", "overdue",
 		"no import since", "has not fetched release 1", "4.1", "less than a tenth", "rows lost")
-	never(t, body, "<script", "AUC has fallen", ".900")
+	never(t, body, "<script", "AUC has fallen", "0.900")
 	s.off = 3 * 24 * time.Hour // it may have imported since
 	never(t, page(t, s, "/nodes/n1"), "overdue")
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -68,7 +69,7 @@ func newCanaryComparison(version uint64, c *choirv1.Canary) *canaryComparison {
 		{Version: c.After, ServingSum: c.Before}} {
 		row.Within = time.Duration(row.GetLatencyUs()) * time.Microsecond
 		if n := row.GetExamples(); n > 0 {
-			row.Right = fmt.Sprintf("%.1f%%", 100*float64(row.GetCorrect())/float64(n))
+			row.Right = format.Metric(float64(row.GetCorrect()) / float64(n))
 		}
 		t.Rows = append(t.Rows, row)
 	}

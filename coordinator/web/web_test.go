@@ -192,9 +192,9 @@ func TestNodesPageShowsSpentEpsilon(t *testing.T) {
 
 func TestJobPage(t *testing.T) {
 	want(t, page(t, site(t), "/jobs"), "1 training task", `href="/jobs/purchase"`, "2 of 5",
-		"training round 3, 1 of 2 counted, attempt 2", "0.9123", "shop 1")
+		"training round 3, 1 of 2 counted, attempt 2", "0.912", "shop 1")
 	body := page(t, site(t), "/jobs/purchase")
-	want(t, body, "running", "too few updates", "attempt 2", "0.9123", "0.2500", "0.7000", "32 16",
+	want(t, body, "running", "too few updates", "attempt 2", "0.912", "0.250", "0.700", "32 16",
 		"at most 1m30s", "1 or 2",
 		`<a href="/nodes/n2">n2</a></td>`, audit.ReasonShape, "4 refusals of older rounds",
 		`aria-label="AUC on the nodes`)
@@ -207,10 +207,10 @@ func TestJobPage(t *testing.T) {
 func TestAJobShowsTheMetricOfItsRelease(t *testing.T) {
 	s := site(t)
 	s.state.Releases["shop"][0].Variants[0].Evaluation.AUC = 934_500
-	want(t, page(t, s, "/jobs"), "0.9345<small>AUC of release 1<")
-	want(t, page(t, s, "/jobs/purchase"), "AUC of release 1</dt><dd>0.9345<")
+	want(t, page(t, s, "/jobs"), "0.934<small>AUC of release 1<")
+	want(t, page(t, s, "/jobs/purchase"), "AUC of release 1</dt><dd>0.934<")
 	s.state.Jobs["purchase"].Release = 0
-	want(t, page(t, s, "/jobs/purchase"), "AUC before round 2</dt><dd>0.9123<")
+	want(t, page(t, s, "/jobs/purchase"), "AUC before round 2</dt><dd>0.912<")
 }
 
 // A release of which nothing was published is none, and says why.
@@ -266,7 +266,7 @@ func TestCanaryOnItsPage(t *testing.T) {
 		state.Canary{Percent: 10, After: 1}
 	f.state.Releases["shop"] = append(f.state.Releases["shop"], again)
 	want(t, page(t, trying{f}, "/releases/shop/2"), "which olga brought back", "10% of the nodes",
-		"the others keep version 1", "Not to be promoted yet: too slow", "1\u202f234", "1.536ms", "75.0%")
+		"the others keep version 1", "Not to be promoted yet: too slow", "1\u202f234", "1.536ms", "0.750")
 	never(t, page(t, trying{f}, "/releases/shop/1"), "of the nodes get it first")
 	want(t, page(t, replaced{f}, "/releases/shop/2"), "10% of the nodes")
 }
@@ -282,7 +282,7 @@ func TestYoungJob(t *testing.T) {
 func TestReleasePages(t *testing.T) {
 	want(t, page(t, site(t), "/releases"), "1 published version", `href="/releases/shop/1"`,
 		"20.5 kB", `state withheld`)
-	want(t, page(t, site(t), "/releases/shop/1"), "published", "withheld", "AUC 1 against 2", "0.9123",
+	want(t, page(t, site(t), "/releases/shop/1"), "published", "withheld", "AUC 1 against 2", "0.912",
 		state.Digest{0xab}.String())
 }
 

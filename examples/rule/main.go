@@ -38,5 +38,5 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Printf("accuracy %.4f\n", r.Final.Accuracy)
+	fmt.Printf("accuracy %.3f\n", r.Final.Accuracy)
 }

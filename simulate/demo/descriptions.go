@@ -52,7 +52,7 @@ var descriptions = []*Description{
 		metrics: []Figure{auc, accuracy},
 		Rows:    "the web-shop sessions", Owner: "region", sums: "summed histograms",
 		predictionName: "this session ends in a purchase with a probability of", unit: "%",
-		Explained: "AUC is the chance that the model rates a visit with a purchase above one without: .5 is guessing, 1 is perfect. Cross entropy is how far its answers are from the truth, in nat.",
+		Explained: "AUC is the chance that the model rates a visit with a purchase above one without: 0.5 is guessing, 1 is perfect. Cross entropy is how far its answers are from the truth, in nat.",
 		Source:    "Online Shoppers Purchasing Intention, 12,330 web-shop sessions, Sakar et al. 2019, CC BY 4.0",
 	},
 	{
@@ -105,7 +105,7 @@ var descriptions = []*Description{
 		Rows:          "the loans", Owner: "state", sums: "summed histograms",
 		predictionName: "this loan is lost with a probability of", unit: "%",
 		Smaller:   "few rounds; choir simulate run risk-by-state has 60",
-		Explained: "AUC is the chance that the model rates a lost loan above one that was paid back: .5 is guessing, 1 is perfect. Cross entropy is how far its answers are from the truth, in nat.",
+		Explained: "AUC is the chance that the model rates a lost loan above one that was paid back: 0.5 is guessing, 1 is perfect. Cross entropy is how far its answers are from the truth, in nat.",
 		Source:    "17,491 loans with a guarantee of the U.S. Small Business Administration, 1989 to 2010, Li et al. 2018, public domain",
 	},
 	{

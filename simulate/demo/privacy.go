@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/eval"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/present/format"
 	"choir.example/simulate/federation"
 )
 
@@ -76,11 +77,11 @@ func (r *DemoResult) PrivacyLine() string {
 	if p == nil {
 		return ""
 	}
-	line := fmt.Sprintf("epsilon %v (delta %v) costs %.4f of AUC (%.4f without) and hides one "+
-		"session of one region, not a visitor nor a region", p.Epsilon, p.Delta, p.Unprotected-auc,
-		p.Unprotected)
+	line := fmt.Sprintf("epsilon %v (delta %v) costs %s of AUC (%s without) and hides one "+
+		"session of one region, not a visitor nor a region", p.Epsilon, p.Delta,
+		format.Metric(p.Unprotected-auc), format.Metric(p.Unprotected))
 	if alone >= auc {
-		line += fmt.Sprintf("; staying alone would have been as good (%.4f)", alone)
+		line += fmt.Sprintf("; staying alone would have been as good (%s)", format.Metric(alone))
 	}
-	return line + fmt.Sprintf("; %s %.4f", eval.MeanRatioTitle, p.MeanRatio)
+	return line + fmt.Sprintf("; %s %s", eval.MeanRatioTitle, format.Metric(p.MeanRatio))
 }

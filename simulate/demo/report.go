@@ -17,7 +17,6 @@ var pageText string
 
 // page is the demo's report: one file without scripts that loads nothing.
 var page = template.Must(template.New("report").Funcs(template.FuncMap{
-	"pct":   func(x float64) string { return fmt.Sprintf("%.2f\u00a0%%", 100*x) },
 	"shown": func(f Figure) string { return strings.ReplaceAll(f.String(), " ", "\u00a0") },
 	"us":    formatLatency,
 	"num":   groupThousands,
@@ -36,7 +35,7 @@ func WriteReport(w io.Writer, r *DemoResult) error {
 	}
 	learning := func(of Figure) template.HTML {
 		value := func(name string, all []Figure) string {
-			return fmt.Sprintf("%s: %.4f", name, findMetric(all, of.Key))
+			return name + ": " + format.Metric(findMetric(all, of.Key))
 		}
 		c := plot.Chart{Title: capitalise(of.Title), XLabel: "training rounds done"}
 		line := plot.Line{End: true}

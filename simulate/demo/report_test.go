@@ -58,11 +58,11 @@ func shown() *DemoResult {
 func TestReport(t *testing.T) {
 	markup, text := pageOf(t, shown())
 	for _, want := range []string{
-		"the federation at the end: 0.9304", "each region alone (mean of 9): 0.9050",
-		"all data in one place: 0.9350",
+		"the federation at the end: 0.930", "each region alone (mean of 9): 0.905",
+		"all data in one place: 0.935",
 		"leader killed", "0 lost, 0 twice", "1,098 receipts, 1,098 counted", "lost 0 counted twice 0",
 		"11,076", "Smallest model 5,008 bytes",
-		"The untrained model is not drawn: AUC 0.5211", "abababababab…", "c2 was killed in round 3",
+		"The untrained model is not drawn: AUC 0.521", "abababababab…", "c2 was killed in round 3",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the page lacks %q:\n%s", want, text)

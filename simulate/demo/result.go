@@ -3,6 +3,8 @@ package demo
 import (
 	"cmp"
 	"fmt"
+
+	"choir.example/internal/present/format"
 )
 
 // DemoResult is the outcome of the demo. Scripts rely on its JSON form, see MarshalJSON. The fields
@@ -88,24 +90,21 @@ func (r *DemoResult) description() *Description { return cmp.Or(r.About, descrip
 // SumsGap says how exact the first figure of rounds is.
 func (r *DemoResult) SumsGap() string {
 	a := r.description()
-	return fmt.Sprintf("%s from %s differs from the exact one by %.6f", a.metrics[0].Title, a.sums,
-		r.HistogramGap)
+	return fmt.Sprintf("%s from %s differs from the exact one by %s", a.metrics[0].Title, a.sums,
+		format.Metric(r.HistogramGap))
 }
 
 // Figure says how good a model is in one respect.
 type Figure struct {
 	Key     string // name in JSON, such as auc
 	Title   string // name for people, such as AUC
-	Percent bool   // a share that people read in percent
+	Percent bool   // true for a proportion, such as accuracy; String ignores it
 	Value   float64
 }
 
 // String is the value.
 func (f Figure) String() string {
-	if f.Percent {
-		return fmt.Sprintf("%.2f %%", 100*f.Value)
-	}
-	return fmt.Sprintf("%.4f", f.Value)
+	return format.Metric(f.Value)
 }
 
 // Training is a way to train a model, and how good that is.

@@ -281,11 +281,11 @@ func TestCanary(t *testing.T) {
 	if c := r.Canary; c.Percent != 10 || c.After != 1 || c.Own.Nodes != 2 || c.Before.Nodes != 3 ||
 		c.Own.Examples != 60 || c.Own.Correct != 30 || c.Before.Correct != 81 || c.Own.Failed != 0 ||
 		c.Own.LatencyUs == 0 ||
-		!strings.Contains(c.Objection, "50% of its predictions were right, and 90%") {
+		!strings.Contains(c.Objection, "its accuracy was 0.500, against 0.900") {
 		t.Errorf("%+v", c)
 	}
 	refused(rpc.CanaryWorse,
-		"release 2 of visits is worse than release 1: 50% of its predictions were right, and 90%")
+		"release 2 of visits is worse than release 1: its accuracy was 0.500, against 0.900")
 
 	// It is taken back, and the next one does well.
 	if _, err := f.Rollouts().RollBack(ctx,

@@ -1,10 +1,10 @@
 package report
 
 import (
-	"fmt"
 	"math"
 	"slices"
 
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/plot"
 	"choir.example/simulate"
 )
@@ -61,12 +61,12 @@ func (r *Report) Crosses() (all []*Cross) {
 // Grids returns the tables as drawings.
 func (r *Report) Grids() (all []Figure) {
 	for _, c := range r.Crosses() {
-		g := plot.Grid{Title: c.Title + ": accuracy, %", XLabel: c.ColumnKey, YLabel: c.RowKey,
-			Columns: c.Columns, Rows: c.Rows, Format: "%.1f"}
+		g := plot.Grid{Title: c.Title + ": accuracy", XLabel: c.ColumnKey, YLabel: c.RowKey,
+			Columns: c.Columns, Rows: c.Rows, Format: format.Metric}
 		for _, row := range c.Cells {
 			var values []float64
 			for _, cell := range row {
-				values = append(values, 100*cell.Mean)
+				values = append(values, cell.Mean)
 			}
 			g.Cells = append(g.Cells, values)
 		}
@@ -82,10 +82,10 @@ func (c *Cross) put(row, column string, s *Setup) {
 		c.Cells = append(c.Cells, nil)
 	}
 	for len(c.Cells[i]) <= k {
-		c.Cells[i] = append(c.Cells[i], Cell{Mean: math.NaN(), Text: percent(math.NaN())})
+		c.Cells[i] = append(c.Cells[i], Cell{Mean: math.NaN(), Text: cellText(math.NaN())})
 	}
 	found, published := s.headlineAccuracy()
-	c.Cells[i][k] = Cell{Mean: found.Mean, Text: percent(found.Mean), Published: published,
+	c.Cells[i][k] = Cell{Mean: found.Mean, Text: cellText(found.Mean), Published: published,
 		Diverged: s.Diverged()}
 	c.Published, c.Diverged = c.Published || published != "", c.Diverged || s.Diverged() != ""
 }
@@ -104,7 +104,7 @@ func indexOrAppend(list *[]string, name string) int {
 func (s *Setup) headlineAccuracy() (found Spread, published string) {
 	for _, e := range s.Expected() {
 		if e.Metric == "accuracy" {
-			return s.spreadOf(func(r *Run) (float64, bool) { return e.Found(r.Result) }), percent(e.Value)
+			return s.spreadOf(func(r *Run) (float64, bool) { return e.Found(r.Result) }), cellText(e.Value)
 		}
 	}
 	return s.Accuracy(), ""
@@ -117,7 +117,7 @@ func (c *Cross) finish() {
 	low, high := math.Inf(1), math.Inf(-1)
 	for i, from := range rows {
 		for _, k := range columns {
-			cell := Cell{Mean: math.NaN(), Text: percent(math.NaN())}
+			cell := Cell{Mean: math.NaN(), Text: cellText(math.NaN())}
 			if k < len(c.Cells[from]) {
 				if cell = c.Cells[from][k]; !math.IsNaN(cell.Mean) {
 					low, high = min(low, cell.Mean), max(high, cell.Mean)
@@ -152,9 +152,9 @@ func reorder(names []string, places []int) (out []string) {
 	return out
 }
 
-func percent(v float64) string {
+func cellText(v float64) string {
 	if math.IsNaN(v) {
 		return "–"
 	}
-	return fmt.Sprintf("%.1f", 100*v)
+	return format.Metric(v)
 }

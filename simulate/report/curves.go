@@ -107,7 +107,7 @@ func (p panel) chart(what, x string, of func(simulate.Measured) float64) plot.Ch
 		l := s.curve(of)
 		l.Name = p.names[i]
 		if n := len(l.Y); n > 0 && l.Name == "" {
-			l.Name, l.End = fmt.Sprintf("%.4f in the end", l.Y[n-1]), true
+			l.Name, l.End = format.Metric(l.Y[n-1])+" in the end", true
 		}
 		if n := len(s.Runs); n > 1 {
 			l.Name += fmt.Sprintf(", %d seeds", n)

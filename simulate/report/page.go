@@ -21,16 +21,8 @@ var pageText string
 
 // page is one file without scripts that loads nothing.
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
-	"pct": func(s Spread) string {
-		return nonBreaking(formatSpread(s, func(v float64) string { return percent(v) + "\u00a0%" }))
-	},
-	"nat": func(s Spread) string {
-		return nonBreaking(formatSpread(s, func(v float64) string { return fmt.Sprintf("%.3f", v) }))
-	},
-	"titled": metricTitle,
-	"share": func(s Spread) string {
-		return nonBreaking(formatSpread(s, func(v float64) string { return fmt.Sprintf("%.4f", v) }))
-	},
+	"metric":  func(s Spread) string { return nonBreaking(formatSpread(s, format.Metric)) },
+	"titled":  metricTitle,
 	"bytes":   func(s Spread) string { return formatBytes(s.Mean) },
 	"seconds": func(s *Setup) string { return fmt.Sprintf("%.1f", s.seconds()) },
 }).Parse(pageText))
@@ -105,8 +97,8 @@ func (r *Report) Best() (best *Setup) {
 func (s *Setup) Guess() (words string) {
 	if p := s.Runs[0].Picture; p != nil {
 		if name, share := p.Commonest(); share > 0 {
-			return fmt.Sprintf("Always answering \u201c%s\u201d is right in about %s\u00a0%% of the cases",
-				name, percent(share))
+			return fmt.Sprintf("Always answering \u201c%s\u201d has an accuracy of about %s",
+				name, format.Metric(share))
 		}
 	}
 	return ""

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"choir.example/internal/data/filedigest"
+	"choir.example/internal/present/format"
 	"choir.example/simulate"
 )
 
@@ -76,7 +76,7 @@ func (r *Report) Published() (all []Published) {
 				p.Ours += fmt.Sprintf(" in %d of %d runs", n, len(s.Runs))
 			}
 			if e.Spread > 0 {
-				p.Theirs += fmt.Sprintf(" ± %.1f", 100*e.Spread)
+				p.Theirs += " ± " + format.Metric(e.Spread)
 			}
 			all = append(all, p)
 		}
@@ -88,7 +88,7 @@ func (r *Report) Published() (all []Published) {
 func describeMetric(e simulate.Expected) string {
 	switch {
 	case e.Metric == "rounds_to":
-		return fmt.Sprintf("first round at %.4g %%", 100*e.Level)
+		return "first round at " + format.Metric(e.Level)
 	case len(e.Rounds) == 1:
 		return fmt.Sprintf("accuracy after round %d", e.Rounds[0])
 	case len(e.Rounds) > 1:
@@ -106,6 +106,5 @@ func formatSpread(s Spread, unit func(float64) string) string {
 	case unit(s.Least) == unit(s.Most):
 		return unit(s.Mean)
 	}
-	return fmt.Sprintf("%s (%s–%s)", unit(s.Mean), strings.TrimSuffix(unit(s.Least), "\u00a0%"),
-		strings.TrimSuffix(unit(s.Most), "\u00a0%"))
+	return fmt.Sprintf("%s (%s–%s)", unit(s.Mean), unit(s.Least), unit(s.Most))
 }

@@ -158,8 +158,8 @@ func TestTableOfAPaper(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 	published := r.Published()
-	if len(published) != 2 || published[1].Theirs != "89.1\u00a0% ± 0.2" ||
-		published[1].Ours != "89.0\u00a0% (88.0–90.0)" {
+	if len(published) != 2 || published[1].Theirs != "0.891 ± 0.0020" ||
+		published[1].Ours != "0.890 (0.880–0.900)" {
 		t.Errorf("%+v", published)
 	}
 }
@@ -222,7 +222,7 @@ func TestPage(t *testing.T) {
 		t.Error("there is no backdoor")
 	}
 	whole.Result.Final.Backdoor = new(.125)
-	if !strings.Contains(write(whole), "<td>12.5\u00a0%</td>") {
+	if !strings.Contains(write(whole), "<td>0.125</td>") {
 		t.Error("the backdoor's share is missing")
 	}
 	for _, bad := range []string{"<script", "<b>", "src=", "href=", "url(", "NaN", "no data"} {
@@ -230,7 +230,7 @@ func TestPage(t *testing.T) {
 			t.Errorf("the page has %q", bad)
 		}
 	}
-	for _, want := range []string{"&lt;b&gt;", "round 3: it &amp; that", "90.0\u00a0%",
+	for _, want := range []string{"&lt;b&gt;", "round 3: it &amp; that", "0.900",
 		"10\u00a0B", "no differential privacy", "width=device-width", "prefers-color-scheme:dark"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the page lacks %q", want)
@@ -338,7 +338,7 @@ func TestDivergedRunsAreInNoMean(t *testing.T) {
 	if err := r.WritePage(&page); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"<td>50.0\u00a0%<small>1 of 2 diverged</small></td>",
+	for _, want := range []string{"<td>0.500<small>1 of 2 diverged</small></td>",
 		"–<small>diverged</small></td>",
 		"If some seeds diverged, the cell shows the mean of the others"} {
 		if !strings.Contains(page.String(), want) {
@@ -358,7 +358,7 @@ func TestDivergedRunsAreInNoMean(t *testing.T) {
 func TestPublishedCountsRunsThatReachedLevel(t *testing.T) {
 	x := builtin(t, "fmnist-2nn-iid")
 	for _, p := range New([]Run{run(x, 0, .5, .76), run(x, 1, .5, .6)}).Published() {
-		if p.What == "first round at 75 %" && p.Ours != "2 in 1 of 2 runs" {
+		if p.What == "first round at 0.750" && p.Ours != "2 in 1 of 2 runs" {
 			t.Errorf("%q", p.Ours)
 		}
 	}

@@ -106,7 +106,7 @@ func TestCompare(t *testing.T) {
 		"slower, and fast enough": {sum(1000, 1, 8192, 100, 90), before, "", ""},
 		"one request failed":      {sum(100, 1, 1024, 0, 0), sum(10_000, 0, 1024, 0, 0), "", ""},
 		"less often right": {sum(1000, 1, 1024, 100, 80), before,
-			"80% of its predictions were right, and 90%", ""},
+			"its accuracy was 0.800, against 0.900", ""},
 		"outcomes come later": {sum(1000, 1, 1024, 49, 49), before, "",
 			"49 outcomes of its predictions are known"},
 		"few outcomes before": {sum(1000, 1, 1024, 1000, 0), sum(1000, 1, 1024, 49, 49), "",

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"choir.example/internal/eval"
+	"choir.example/internal/present/format"
 
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -48,8 +49,9 @@ func Compare(canary, before *choirv1.ServingSum) Verdict {
 	case canary.Examples >= minOutcomes && before.Examples >= minOutcomes &&
 		higher(canary.Examples-canary.Correct, canary.Examples,
 			before.Examples-before.Correct, before.Examples):
-		return worse("%s of its predictions were right, and %s with the release before",
-			percent(canary.Correct, canary.Examples), percent(before.Correct, before.Examples))
+		now, was := format.MetricPair(float64(canary.Correct)/float64(canary.Examples),
+			float64(before.Correct)/float64(before.Examples))
+		return worse("its accuracy was %s, against %s with the previous release", now, was)
 	case before.LatencyUs > 0 && canary.LatencyUs > latencyFactor*before.LatencyUs &&
 		micros(canary.LatencyUs) > latencyAllowance:
 		return worse("%d%% of its answers took up to %v, and %v with the release before",

@@ -273,10 +273,10 @@ func TestOrdinaryLifeRaisesNoAlert(t *testing.T) {
 func TestAlerts(t *testing.T) {
 	root, _ := fixture.Credentials(t)
 	for want, change := range map[string]func(*world){
-		"critical quality: *AUC has fallen from .800 to .550*rollback buy --to 1": func(w *world) {
+		"critical quality: *AUC has fallen from 0.800 to 0.550*rollback buy --to 1": func(w *world) {
 			degradation(w.Nodes...)
 		},
-		"critical quality: *to .550 (release 1); * → *whether release 2 does better": func(w *world) {
+		"critical quality: *to 0.550 (release 1); * → *whether release 2 does better": func(w *world) {
 			degradation(w.Nodes...)
 			for _, n := range w.Nodes {
 				n.Condition.Models[0].Release = 1

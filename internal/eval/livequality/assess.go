@@ -5,10 +5,9 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
-	"strings"
 
 	"choir.example/internal/eval"
+	"choir.example/internal/present/format"
 
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -32,7 +31,7 @@ type Assessment struct {
 type Degradation struct {
 	Nodes []string // the affected ones, sorted; never empty
 	Fleet bool     // it shows in the points of all reporting nodes together
-	Text  string   // such as "AUC has fallen from .81 to .55"
+	Text  string   // such as "AUC has fallen from 0.810 to 0.550"
 }
 
 const (
@@ -183,20 +182,10 @@ func belowReleaseMetric(
 		live = valueOf(key, eval.Quantile(last, .5))
 	}
 	slices.Sort(nodes)
+	liveText, releaseText := format.MetricPair(live, atRelease)
 	text := fmt.Sprintf("%s is %s on new rows, and the release promised %s", metric.Title,
-		Format(live), Format(atRelease))
+		liveText, releaseText)
 	return Degradation{Nodes: nodes, Fleet: true, Text: text}, true
-}
-
-// Format returns a metric with three digits, such as .812 or 14.1.
-func Format(value float64) string {
-	digits := 3
-	if value >= 1 {
-		digits = max(2-int(math.Log10(value)), 0)
-	} else if value > 0 && value < .01 {
-		digits = min(2-int(math.Floor(math.Log10(value))), 12)
-	}
-	return strings.TrimPrefix(strconv.FormatFloat(value, 'f', digits, 64), "0")
 }
 
 // detectDegradations tests the whole fleet, and if that has not degraded, each node.
@@ -206,8 +195,8 @@ func detectDegradations(metric *choirv1.Figure, recent []series, live float64) [
 		if metric.Lower {
 			verb = "risen"
 		}
-		return fmt.Sprintf("%s has %s from %s to %s", metric.Title, verb,
-			Format(valueOf(metric.Key, before)), Format(now))
+		from, to := format.MetricPair(valueOf(metric.Key, before), now)
+		return fmt.Sprintf("%s has %s from %s to %s", metric.Title, verb, from, to)
 	}
 	degraded := map[string]change{}
 	for i := range spans {

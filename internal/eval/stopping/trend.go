@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/present/format"
 	"choir.example/model/task"
 )
 
@@ -84,6 +85,7 @@ func (f metric) best(curve []Point, window int) (top int64, at int) {
 }
 
 func (f metric) describeChange(from, to Point) string {
-	return fmt.Sprintf("%s went from %.4f in round %d to %.4f in round %d", f.title,
-		float64(f.value(from))/1e6, from.Round, float64(f.value(to))/1e6, to.Round)
+	before, after := format.MetricPair(float64(f.value(from))/1e6, float64(f.value(to))/1e6)
+	return fmt.Sprintf("%s went from %s in round %d to %s in round %d", f.title,
+		before, from.Round, after, to.Round)
 }

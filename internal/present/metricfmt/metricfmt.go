@@ -7,6 +7,7 @@ import (
 	"math"
 	"strings"
 
+	"choir.example/internal/present/format"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -81,7 +82,7 @@ func (q Quality) First() *choirv1.Figure {
 	return q.Figures[0]
 }
 
-// Others describes the figures after the first, such as "macro F1 0.8712, cross entropy 0.5121".
+// Others describes the figures after the first, such as "macro F1 0.871, cross entropy 0.512".
 func (q Quality) Others() string {
 	var each []string
 	for _, f := range q.Figures[min(1, len(q.Figures)):] {
@@ -90,7 +91,7 @@ func (q Quality) Others() string {
 	return strings.Join(each, ", ")
 }
 
-// OfTrainers describes the trainers' own metrics, such as "f1 0.8712, train.loss 0.5121".
+// OfTrainers describes the trainers' own metrics, such as "f1 0.871, train.loss 0.512".
 func (q Quality) OfTrainers() string {
 	var each []string
 	for _, f := range q.Reported {
@@ -99,21 +100,30 @@ func (q Quality) OfTrainers() string {
 	return strings.Join(each, ", ")
 }
 
-// Text returns a figure such as 0.9312, empty for nil.
+// Text returns a figure such as 0.931, empty for nil.
 func Text(f *choirv1.Figure) string {
 	if f == nil {
 		return ""
 	}
-	return fmt.Sprintf("%.4f", float64(f.Millionths)/1e6)
+	return format.Metric(float64(f.Millionths) / 1e6)
 }
 
-// Better reports whether people see that figure a is better than b. Either may be nil.
+// Pair formats two metrics that a message compares, so that unequal values look different.
+func Pair(a, b *choirv1.Figure) (string, string) {
+	if a == nil || b == nil {
+		return Text(a), Text(b)
+	}
+	return format.MetricPair(float64(a.Millionths)/1e6, float64(b.Millionths)/1e6)
+}
+
+// Better reports whether metric a is better than b when both are rounded to four decimals. Either
+// may be nil. Use Pair to print the two.
 func Better(a, b *choirv1.Figure) bool {
 	if a == nil || b == nil || a.Key != b.Key {
 		return a != nil && b == nil
 	}
-	shown := func(f *choirv1.Figure) float64 { return math.Round(float64(f.Millionths) / 100) }
-	return shown(a) != shown(b) && shown(a) > shown(b) != a.Lower
+	rounded := func(f *choirv1.Figure) float64 { return math.Round(float64(f.Millionths) / 100) }
+	return rounded(a) != rounded(b) && rounded(a) > rounded(b) != a.Lower
 }
 
 // WorseThanMean warns of a model of a number whose R² is negative.
@@ -127,7 +137,7 @@ func Miscalibrated(ratio float64) string {
 	if math.Abs(ratio-1) <= .15 {
 		return ""
 	}
-	return fmt.Sprintf("warning: on average the answers are %.2f times the labels; if the job "+
+	return fmt.Sprintf("warning: on average the answers are %s times the labels; if the job "+
 		"names clip or clipping: plain, remove that; otherwise use more rows, a larger epsilon, or "+
-		"a narrower range for a numeric label", ratio)
+		"a narrower range for a numeric label", format.Metric(ratio))
 }

@@ -13,10 +13,10 @@ import (
 // can read one by one, use Heatmap.
 type Grid struct {
 	Title          string
-	XLabel, YLabel string      // of the columns and the rows; may be empty
-	Columns, Rows  []string    // their names
-	Cells          [][]float64 // by row; a value that is not finite is left out
-	Format         string      // how to print a value, such as %.1f
+	XLabel, YLabel string               // of the columns and the rows; may be empty
+	Columns, Rows  []string             // their names
+	Cells          [][]float64          // by row; a value that is not finite is left out
+	Format         func(float64) string // formats a value
 }
 
 // Sizes in the chart's units. A letter is about 6.5 wide.
@@ -52,7 +52,7 @@ func (g Grid) SVG() string {
 			v, x := g.Cells[r][c], edge+cell*float64(c)
 			fmt.Fprintf(&b, `<rect class="k0" x="%.1f" y="%.1f" width="%.1f" height="%g" fill-opacity="%.3f"/>`, x, y, cell, gridRowHeight, maxGridOpacity*(v-low)/(top-low))
 			fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" text-anchor="middle" font-size="%.1f">%s</text>`,
-				x+cell/2, y+16, min(12, cell/3), html.EscapeString(fmt.Sprintf(g.Format, v)))
+				x+cell/2, y+16, min(12, cell/3), html.EscapeString(g.Format(v)))
 		}
 	}
 	for c, column := range g.Columns {

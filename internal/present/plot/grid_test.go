@@ -3,6 +3,7 @@ package plot
 import (
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"strings"
@@ -12,8 +13,9 @@ import (
 func TestGrid(t *testing.T) {
 	g := Grid{
 		Title: "a & b", XLabel: "x", YLabel: "y", Columns: []string{"one", "<two>"},
-		Rows:  []string{"first", "second", "third"},
-		Cells: [][]float64{{.5, math.NaN()}, {.75, 1}}, Format: "%.2f",
+		Rows:   []string{"first", "second", "third"},
+		Cells:  [][]float64{{.5, math.NaN()}, {.75, 1}},
+		Format: func(v float64) string { return fmt.Sprintf("%.2f", v) },
 	}
 	svg := g.SVG()
 	for d := xml.NewDecoder(strings.NewReader(svg)); ; {

@@ -153,6 +153,7 @@ func (a *evaluation) gateFailure(name string, teacher *evaluation, ppm int64) st
 	if first := a.task.Figures()[0]; own.GetKey() != first.Key {
 		return fmt.Sprintf("the rows give no %s", first.Title)
 	}
-	return fmt.Sprintf("%s %s against %s; the gate is %v", own.Title, metricfmt.Text(own),
-		metricfmt.Text(before), float64(ppm)/1e6)
+	ownText, beforeText := metricfmt.Pair(own, before)
+	return fmt.Sprintf("%s %s against %s; the gate is %v", own.Title, ownText,
+		beforeText, float64(ppm)/1e6)
 }

@@ -45,7 +45,7 @@ func TestGatesSeeProbabilities(t *testing.T) {
 	for _, c := range []struct {
 		slope, low, high float64
 		want             string
-	}{{4.01, .999, .99999, ""}, {3.6, .5, .9, "agreement 0."}, {0, 0, 0, "AUC 0.5000 against"}} {
+	}{{4.01, .999, .99999, ""}, {3.6, .5, .9, "agreement 0."}, {0, 0, 0, "AUC 0.500 against"}} {
 		a := evaluate(c.slope)
 		agreement, why := a.agreement(s, full), a.gateFailure(model.VariantPrunedInt8, full, 5000)
 		if agreement < c.low || agreement > c.high || !strings.HasPrefix(why, c.want) ||

@@ -4,8 +4,6 @@ import (
 	_ "embed"
 	"fmt"
 	"io"
-	"math"
-	"strconv"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
@@ -104,17 +102,13 @@ func (s *Scores) Formatted(metric string) (texts []string) {
 	return texts
 }
 
-// format writes a metric with about four digits.
+// format writes a metric, or "-" if it is unknown.
 func (f Metrics) format(key string) string {
 	x, known := f[key]
 	if !known {
 		return "-"
 	}
-	decimals := 4
-	if x >= 1 || key != logLoss.key && x > 0 && x < .1 {
-		decimals = max(0, 3-int(math.Floor(math.Log10(x))))
-	}
-	return strconv.FormatFloat(x, 'f', decimals, 64)
+	return format.Metric(x)
 }
 
 //go:embed page.html

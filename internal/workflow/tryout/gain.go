@@ -1,12 +1,12 @@
 package tryout
 
 import (
-	"fmt"
 	"math"
 	"slices"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
+	"choir.example/internal/present/format"
 )
 
 // Gain says by how much one model is better than another on the same rows, in the metric's unit.
@@ -16,8 +16,6 @@ type Gain struct {
 	// the ends of the 95 % confidence interval; nil if the rows are too few for one
 	Low  *float64 `json:"low,omitempty"`
 	High *float64 `json:"high,omitempty"`
-
-	decimals int
 }
 
 func (g *Gain) clearlyAbove() bool { return g != nil && g.Low != nil && *g.Low > 0 }
@@ -28,7 +26,7 @@ func (g *Gain) String() string {
 	if g == nil {
 		return "-"
 	}
-	return g.format(g.Value)
+	return format.SignedMetric(g.Value)
 }
 
 // Interval formats the interval.
@@ -36,16 +34,7 @@ func (g *Gain) Interval() string {
 	if g == nil || g.Low == nil {
 		return "-"
 	}
-	return g.format(*g.Low) + " to " + g.format(*g.High)
-}
-
-// format takes more decimals if a number would otherwise look like 0.
-func (g *Gain) format(v float64) string {
-	decimals := g.decimals
-	for v != 0 && math.Abs(v) < .5*math.Pow10(-decimals) {
-		decimals++
-	}
-	return fmt.Sprintf("%+.*f", decimals, v)
+	return format.SignedMetric(*g.Low) + " to " + format.SignedMetric(*g.High)
 }
 
 const (
@@ -59,7 +48,7 @@ const (
 // for dependent rows. It returns nil if the rows do not give the metric.
 func (s scorer) gain(nodes []node, with, without []scores) *Gain {
 	own := metricsOf(s.task, with...)
-	g := &Gain{Value: own.advantage(metricsOf(s.task, without...)), decimals: own.decimals()}
+	g := &Gain{Value: own.advantage(metricsOf(s.task, without...))}
 	if math.IsNaN(g.Value) {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/plot"
 	"choir.example/simulate"
 )
@@ -74,7 +75,7 @@ func (r *Result) columnsChart() plot.Intervals {
 			break
 		}
 		c.Rows = append(c.Rows, plot.Interval{Name: column.Column, Value: column.Loss,
-			Text: fmt.Sprintf("%.3g", column.Loss)})
+			Text: format.Metric(column.Loss)})
 	}
 	return c
 }

@@ -3,9 +3,9 @@ package tryout
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"math"
 
+	"choir.example/internal/present/format"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -70,18 +70,7 @@ func (f Metrics) String() string {
 	if math.IsNaN(f.primary()) {
 		return "-"
 	}
-	return fmt.Sprintf("%.*f", f.decimals(), f.primary())
-}
-
-// decimals is the number of decimals that show the primary metric.
-func (f Metrics) decimals() int {
-	switch v := f.primary(); {
-	case v >= 100:
-		return 1
-	case v > 0 && v < .001:
-		return 6
-	}
-	return 4
+	return format.Metric(f.primary())
 }
 
 // MarshalJSON writes the known metrics by their keys.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
 )
 
 // Outcome is the verdict for scripts.
@@ -117,12 +118,14 @@ func (r *Result) Headline() string {
 
 // Reason gives the metrics behind the headline.
 func (r *Result) Reason() string {
-	together := fmt.Sprintf("%s %v together (%s)", r.metricTitle(), r.BestModel.Federated, r.Best)
-	against := func(rival string, g *Gain) string {
+	against := func(pattern string, other Metrics, g *Gain) string {
+		own, theirs := format.MetricPair(r.BestModel.Federated.primary(), other.primary())
+		together := fmt.Sprintf("%s %v together (%s)", r.metricTitle(), own, r.Best)
+		rival := fmt.Sprintf(pattern, theirs)
 		return fmt.Sprintf("%s, %s; a gain of %v (95 %% interval %s).", together, rival, g,
 			g.Interval())
 	}
-	trivial := against(fmt.Sprintf("%v for the trivial answer", r.Baseline), r.GainOverBaseline)
+	trivial := against("%v for the trivial answer", r.Baseline, r.GainOverBaseline)
 	switch {
 	case r.Outcome == tooFewRows && r.Metric == "auc":
 		return fmt.Sprintf("The AUC needs %d test rows with each value of the label, on nodes "+
@@ -138,7 +141,7 @@ func (r *Result) Reason() string {
 	case r.Outcome == inconclusive && r.Gain.clearlyAbove():
 		return trivial
 	}
-	reason := against(fmt.Sprintf("%v alone", r.BestLocal), r.Gain)
+	reason := against("%v alone", r.BestLocal, r.Gain)
 	switch {
 	case r.lacksNodeColumn && (r.Outcome == inconclusive || r.Outcome == federationWorse):
 		reason += " The nodes differ, and no column tells the shared model which node a row is from. " +

@@ -20,6 +20,7 @@ import (
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/personal"
+	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/node/inference"
@@ -192,8 +193,9 @@ func (e *Evaluator) whyWorse(
 		}
 		before, now, err := measureBoth(old, e.Server.Predictor(old), m, rows)
 		if title, was, is, worse := now.clearlyWorse(before, margin); worse && err == nil {
+			isText, wasText := format.MetricPair(is, was)
 			why = fmt.Sprintf("its %s on this node's %s rows is %s, that of release %d in use is %s%s",
-				title, which, FormatMetric(is), version, FormatMetric(was), b.ageNote(rows))
+				title, which, isText, version, wasText, b.ageNote(rows))
 		}
 		rows.Close()
 		if err == nil {

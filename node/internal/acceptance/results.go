@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"choir.example/internal/present/format"
 	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
@@ -131,24 +132,19 @@ func (w *results) largest() map[string]Size {
 	return sizes
 }
 
-// FormatMetric returns a metric with three digits, such as .904.
-func FormatMetric(value float64) string {
-	return strings.TrimPrefix(fmt.Sprintf("%.3f", value), "0")
-}
-
 // String says it in a line, such as
-// "questions: accuracy alone .871, with the others .904 (release 2)".
+// "questions: accuracy alone 0.871, with the others 0.904 (release 2)".
 func (w Result) String() string {
 	var parts []string
 	if w.Local != nil {
-		parts = append(parts, "alone "+FormatMetric(*w.Local))
+		parts = append(parts, "alone "+format.Metric(*w.Local))
 	}
 	if w.Federated != nil && w.Personal != nil {
 		parts = append(parts, fmt.Sprintf("shared %s, personal %s (release %d)",
-			FormatMetric(*w.Federated), FormatMetric(*w.Personal), w.Release))
+			format.Metric(*w.Federated), format.Metric(*w.Personal), w.Release))
 	} else if w.Federated != nil {
 		parts = append(parts, fmt.Sprintf("with the others %s (release %d)",
-			FormatMetric(*w.Federated), w.Release))
+			format.Metric(*w.Federated), w.Release))
 	}
 	return fmt.Sprintf("%s: %s %s", w.Model, w.Metric, strings.Join(parts, ", "))
 }

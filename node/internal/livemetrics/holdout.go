@@ -7,7 +7,6 @@ import (
 
 	"choir.example/internal/present/format"
 	"choir.example/model"
-	"choir.example/node/internal/acceptance"
 )
 
 const laterDays = 30
@@ -67,14 +66,14 @@ func (w *Monitor) served(name string) (m *model.Model) {
 	return m
 }
 
-// String says it, such as "AUC alone .811, shared .692, personal .824 on 4,310 later rows that
+// String says it, such as "AUC alone 0.811, shared 0.692, personal 0.824 on 4,310 later rows that
 // arrived in the last 30 days".
 func (l Later) String() string {
 	var parts []string
 	names := []string{"alone ", "shared ", "personal "}
 	for i, value := range []*float64{l.Alone, &l.Shared, l.Personal} {
 		if value != nil {
-			parts = append(parts, names[i]+acceptance.FormatMetric(*value))
+			parts = append(parts, names[i]+format.Metric(*value))
 		}
 	}
 	line := fmt.Sprintf("%s %s on %s that arrived in the last %d days", l.Figure,

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
 	"choir.example/node/internal/drift"
 )
@@ -88,10 +87,10 @@ func (q Quality) Lines(all bool) (lines []string) {
 func (d Day) String() string {
 	metrics := "too few to tell"
 	if d.Shared != nil {
-		metrics = "shared " + livequality.Format(*d.Shared)
+		metrics = "shared " + format.Metric(*d.Shared)
 	}
 	if d.Shared != nil && d.Personal != nil {
-		metrics += ", personal " + livequality.Format(*d.Personal)
+		metrics += ", personal " + format.Metric(*d.Personal)
 	}
 	return fmt.Sprintf("%s, release %d, %s: %s", d.Day.Format(time.DateOnly), d.Release,
 		format.Count(d.Rows, "row"), metrics)

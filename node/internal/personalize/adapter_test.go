@@ -119,7 +119,7 @@ func TestAModelFollowsItsRows(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		shown := s.Evaluator.Results()[0].String()
-		if !regexp.MustCompile(`shared \.0\d\d, personal 1\.000 \(release 1\)`).MatchString(shown) {
+		if !regexp.MustCompile(`shared 0\.0\d+, personal 1\.000 \(release 1\)`).MatchString(shown) {
 			t.Error(shown)
 		}
 		s.busy.Store(true)

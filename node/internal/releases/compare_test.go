@@ -81,7 +81,7 @@ func TestAWorseReleaseIsNotServed(t *testing.T) {
 		s.release(t, n, bad, 2)
 		for range 2 { // at once, and after a restart
 			if r := result(t, n).Refused; r == nil || r.Release != 2 || r.Reason !=
-				"its AUC on this node's validation rows is .000, that of release 1 in use is 1.000; serve_worse: true in the node's configuration serves it all the same" {
+				"its AUC on this node's validation rows is 0.000, that of release 1 in use is 1.000; serve_worse: true in the node's configuration serves it all the same" {
 				t.Errorf("refused: %+v", r)
 			}
 			if v, _ := n.Server.Version("toy"); v != 1 || n.Versions()["toy"] != 2 {
@@ -250,11 +250,11 @@ func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
 					s.p.Log.Count("trained a model alone"), trained)
 			}
 		}
-		compared(0, "toy: AUC with the others .000 (release 1)")
+		compared(0, "toy: AUC with the others 0.000 (release 1)")
 		storetest.Import(t, n.Store(), store.Train, fedtest.Members(301))
 		job := fedtest.ToyJob(t)
 		n.Evaluator.RememberJob(job, jobspec.Declare(job))
-		compared(1, "toy: AUC alone 1.000, with the others .000 (release 1)")
+		compared(1, "toy: AUC alone 1.000, with the others 0.000 (release 1)")
 		s.release(t, n, good, 2)
 		compared(1, "toy: AUC alone 1.000, with the others 1.000 (release 2)")
 		_ = n.Close()

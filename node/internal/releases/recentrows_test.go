@@ -102,7 +102,7 @@ func TestMetricsAreOfTheNewestRows(t *testing.T) {
 		}
 		run(func() {}, "alone 1.000, with the others 1.000 (release 1)")
 		run(func() { change(t, n, store.Validation, 101) },
-			"alone .491, with the others .495 (release 1)")
+			"alone 0.491, with the others 0.495 (release 1)")
 		change(t, n, store.Train, 299)
 		s.Window = newestShare(250_000)
 		s.release(t, n, after, 2)

@@ -64,7 +64,8 @@ func warnOfChance(w io.Writer, m *model.Model, rows []schemas.Row) error {
 		return err
 	}
 	fmt.Fprintf(w, "warning: the model is no better than chance on %d validation rows: "+
-		"%s is %.3f, and guessing gets %.3f\n", c.Rows, c.Metric, c.Value, c.Guessing)
+		"%s is %s, and guessing gets %s\n", c.Rows, c.Metric, format.Metric(c.Value),
+		format.Metric(c.Guessing))
 	fmt.Fprintln(w, "hint: an imported model gets raw values, and pixels from 0 to 255; its file "+
 		"must hold any normalisation. Check the order of columns, categories and classes")
 	return nil

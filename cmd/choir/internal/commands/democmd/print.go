@@ -76,10 +76,7 @@ func printTrained(w io.Writer, trained []demo.Training) {
 
 // columnWidth is the width of a figure's column.
 func columnWidth(f demo.Figure) int {
-	if f.Percent {
-		return max(len(f.Title), len("99.99 %")+1)
-	}
-	return max(len(f.Title), len("0.9999"))
+	return max(len(f.Title), len("0.0099"))
 }
 
 // stageText describes the progress of the demo.
@@ -89,7 +86,7 @@ func stageText(s demo.DemoProgress) string {
 	}
 	line := fmt.Sprintf("%s: round %d of %d", s.Stage, s.Round, s.Of)
 	if s.After > 0 {
-		line += fmt.Sprintf(", %s %.4f after round %d", s.Best.Title, s.Best.Value, s.After)
+		line += fmt.Sprintf(", %s %s after round %d", s.Best.Title, format.Metric(s.Best.Value), s.After)
 	}
 	return line
 }

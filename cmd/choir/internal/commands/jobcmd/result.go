@@ -45,9 +45,15 @@ func (v *jobView) qualityText() (lines []string) {
 	if first == nil {
 		return nil
 	}
+	round, best := v.bestRound()
+	better := metricfmt.Better(best, first) && !v.releasesBest
+	bestText, firstText := metricfmt.Pair(best, first)
 	var each []string
-	for _, x := range v.Variants {
+	for i, x := range v.Variants {
 		text := x.Name + " " + metricfmt.Text(x.Metrics.First())
+		if i == 0 && better {
+			text = x.Name + " " + firstText
+		}
 		if !x.Published {
 			text += " (withheld)"
 		}
@@ -72,11 +78,11 @@ func (v *jobView) qualityText() (lines []string) {
 			lines = append(lines, off)
 		}
 	}
-	if round, f := v.bestRound(); metricfmt.Better(f, first) && !v.releasesBest {
+	if better {
 		lines = append(lines,
 			fmt.Sprintf("round %d was better, with %s %s; to publish the best model, "+
 				"set release: best in the job's file; to fetch this one, use choir job model %s --round %d",
-				round, f.Title, metricfmt.Text(f), v.Name, round))
+				round, best.Title, bestText, v.Name, round))
 	}
 	return lines
 }

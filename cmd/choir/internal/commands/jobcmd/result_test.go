@@ -30,9 +30,9 @@ func TestQualityNamesABetterRound(t *testing.T) {
 	}}
 	v.Variants = []view.Variant{{Name: "float32", Published: true, Metrics: auc(.8)},
 		{Name: "int8", Metrics: auc(.6)}}
-	want := []string{"AUC on validation rows: float32 0.8000, int8 0.6000 (withheld)",
-		"float32: accuracy 0.0000, cross entropy 0.0000",
-		"round 2 was better, with AUC 0.8200; to publish the best model, set release: best in the job's file; to fetch this one, use choir job model j --round 2"}
+	want := []string{"AUC on validation rows: float32 0.800, int8 0.600 (withheld)",
+		"float32: accuracy 0.000, cross entropy 0.000",
+		"round 2 was better, with AUC 0.820; to publish the best model, set release: best in the job's file; to fetch this one, use choir job model j --round 2"}
 	if got := v.qualityText(); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

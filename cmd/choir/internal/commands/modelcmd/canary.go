@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -54,7 +55,7 @@ func (c *canaryView) print(t *cli.Terminal, r releaseView) error {
 	}{{r.Version, c.Own}, {c.After, c.Before}} {
 		right := ""
 		if row.Outcomes > 0 {
-			right = fmt.Sprintf("%.1f%%", 100*float64(row.Correct)/float64(row.Outcomes))
+			right = format.Metric(float64(row.Correct) / float64(row.Outcomes))
 		}
 		tab.Add(row.version, row.Nodes, row.Requests, row.Failed,
 			time.Duration(row.Latency*float64(time.Millisecond)), row.Outcomes, right)

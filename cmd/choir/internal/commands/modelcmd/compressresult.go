@@ -31,7 +31,7 @@ func printCompressResult(w io.Writer, r *modelcompress.Result) error {
 			gate = gateStatus(v)
 		}
 		tab.Add(v.Name, size, ratio(float64(teacher.Bytes), float64(v.Bytes)),
-			metricfmt.Text(v.Metrics.First()), fmt.Sprintf("%.4f", v.Agreement), latency,
+			metricfmt.Text(v.Metrics.First()), format.Metric(v.Agreement), latency,
 			ratio(teacher.Latency, v.Latency), gate)
 	}
 	if err := tab.Print(w, "no variants"); err != nil {

@@ -87,9 +87,10 @@ func warnOfRegression(w io.Writer, r, served *choirv1.Release) {
 			minDegradation*math.Abs(float64(before.Millionths)) {
 		return
 	}
+	nowText, beforeText := metricfmt.Pair(now, before)
 	fmt.Fprintf(w, "warning: release %d is published, but worse than release %d: %s %s against "+
 		"%s, each on its job's validation rows\n",
-		r.Version, served.Version, now.Title, metricfmt.Text(now), metricfmt.Text(before))
+		r.Version, served.Version, now.Title, nowText, beforeText)
 	if !served.Deleted {
 		fmt.Fprintf(w, "hint: take it back with choir model rollback %s --to %d\n", r.Model,
 			served.Version)

@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/eval"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/simulate"
@@ -157,7 +158,7 @@ func drawPlan(w io.Writer, runs []plannedRun) error {
 			epsilon += fmt.Sprintf(" (%.2f without honest peers)", math.Ceil(r.Alone*100)/100)
 		}
 		if v, ok := r.Figures[key]; ok {
-			metric, bar = fmt.Sprintf("%.4f", v), strings.Repeat("#", 1+int(39*(v-low)/(high-low+1e-12)))
+			metric, bar = format.Metric(v), strings.Repeat("#", 1+int(39*(v-low)/(high-low+1e-12)))
 		}
 		table.Add(epsilon, fmt.Sprint(r.NoiseMultiplier), metric, bar)
 	}
@@ -167,7 +168,7 @@ func drawPlan(w io.Writer, runs []plannedRun) error {
 	var ratios []string
 	for _, r := range runs {
 		if ratio, ok := r.Figures[eval.MeanRatioKey]; ok {
-			ratios = append(ratios, fmt.Sprintf("%.2f at epsilon %v", ratio, r.Epsilon))
+			ratios = append(ratios, fmt.Sprintf("%s at epsilon %v", format.Metric(ratio), r.Epsilon))
 		}
 	}
 	if ratios != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/sweep"
 	"choir.example/simulate/report"
@@ -140,10 +141,10 @@ func printSetups(w io.Writer, r *report.Report) error {
 	return nil
 }
 
-// formatMetric formats a share with four digits. It is empty for NaN.
+// formatMetric formats a metric. It is empty for NaN.
 func formatMetric(v float64) string {
 	if v != v {
 		return ""
 	}
-	return fmt.Sprintf("%.4f", v)
+	return format.Metric(v)
 }

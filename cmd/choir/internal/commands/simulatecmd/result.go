@@ -27,12 +27,12 @@ func printRun(w io.Writer, run report.Run, dir string) error {
 	if all.OnlyLoss() {
 		table = cli.NewTable("ROUND", "LOSS")
 		for _, m := range sampleRounds(r.Series) {
-			table.Add(m.Round, fmt.Sprintf("%.4f", m.Loss))
+			table.Add(m.Round, format.Metric(m.Loss))
 		}
 	} else if !all.Classifies() {
 		table = cli.NewTable("FIGURE", "MODEL")
 		for _, name := range slices.Sorted(maps.Keys(r.Figures)) {
-			table.Add(name, fmt.Sprintf("%.4f", r.Figures[name]))
+			table.Add(name, format.Metric(r.Figures[name]))
 		}
 	}
 	if all.Classifies() && r.ReleasedRound > 0 {
@@ -83,7 +83,7 @@ func metricsRow(round any, m simulate.Measured) []any {
 	row := []any{round}
 	_, values := report.OfRound(m)
 	for _, v := range values {
-		row = append(row, fmt.Sprintf("%.4f", v))
+		row = append(row, format.Metric(v))
 	}
 	return row
 }
@@ -97,7 +97,7 @@ func printNotes(w io.Writer, r *simulate.Result) {
 	if len(r.Metrics) > 0 {
 		var each []string
 		for _, name := range slices.Sorted(maps.Keys(r.Metrics)) {
-			each = append(each, fmt.Sprintf("%s %.4f", name, r.Metrics[name]))
+			each = append(each, fmt.Sprintf("%s %s", name, format.Metric(r.Metrics[name])))
 		}
 		fmt.Fprintln(w, "\ntrainers: "+strings.Join(each, ", "))
 	}
@@ -105,17 +105,18 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		fmt.Fprintln(w, "\n"+note)
 	}
 	if p := r.Personal; p != nil {
-		fmt.Fprintf(w, "\non the examples of %s: accuracy %.4f (deviation %.4f, worst %.4f) with the "+
-			"global model, %.4f (%.4f, %.4f) with their personal models\n",
-			format.Count(p.Nodes, "node"), p.Global.Mean, p.Global.Deviation, p.Global.Worst, p.Own.Mean,
-			p.Own.Deviation, p.Own.Worst)
+		fmt.Fprintf(w, "\non the examples of %s: accuracy %s (deviation %s, worst %s) with the "+
+			"global model, %s (%s, %s) with their personal models\n",
+			format.Count(p.Nodes, "node"), format.Metric(p.Global.Mean),
+			format.Metric(p.Global.Deviation), format.Metric(p.Global.Worst), format.Metric(p.Own.Mean),
+			format.Metric(p.Own.Deviation), format.Metric(p.Own.Worst))
 	}
 	if served, ok := r.Figures["served_"+r.Decides]; ok {
-		fmt.Fprintf(w, "\nnodes serve personal models: %s %.4f, where the shared model has %.4f\n",
-			r.Decides, served, r.Figures[r.Decides])
+		fmt.Fprintf(w, "\nnodes serve personal models: %s %s, where the shared model has %s\n",
+			r.Decides, format.Metric(served), format.Metric(r.Figures[r.Decides]))
 	}
 	if accuracy, ok := r.Figures["surest_80"]; ok {
-		fmt.Fprintf(w, "\naccuracy of the surest 80 %%: %.4f\n", accuracy)
+		fmt.Fprintf(w, "\naccuracy of the surest 80 %%: %s\n", format.Metric(accuracy))
 	}
 	if p := r.Privacy; p != nil {
 		printCalibration(w, r.Figures)
@@ -150,10 +151,10 @@ func printNotes(w io.Writer, r *simulate.Result) {
 func printCalibration(w io.Writer, metrics map[string]float64) {
 	var each []string
 	if ratio, ok := metrics[eval.MeanRatioKey]; ok {
-		each = append(each, fmt.Sprintf("%s %.4f", eval.MeanRatioTitle, ratio))
+		each = append(each, fmt.Sprintf("%s %s", eval.MeanRatioTitle, format.Metric(ratio)))
 	}
 	if ece, ok := metrics["calibration_error"]; ok {
-		each = append(each, fmt.Sprintf("calibration error %.4f", ece))
+		each = append(each, fmt.Sprintf("calibration error %s", format.Metric(ece)))
 	}
 	if each != nil {
 		fmt.Fprintln(w, "\n"+strings.Join(each, ", "))

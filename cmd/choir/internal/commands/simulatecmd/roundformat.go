@@ -1,11 +1,11 @@
 package simulatecmd
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/format"
 	"choir.example/model/task"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
@@ -27,12 +27,12 @@ func (f roundFormatter) text(p simulate.Point) string {
 		return "not measured"
 	}
 	if p.Accuracy == 0 && p.AUC == nil { // a trainer may not count correct predictions
-		return fmt.Sprintf("loss %.4f", p.Loss)
+		return "loss " + format.Metric(p.Loss)
 	}
 	parts, values := report.OfRound(
 		simulate.Measured{Accuracy: p.Accuracy, Loss: p.Loss, AUC: p.AUC})
 	for i, v := range values {
-		parts[i] += fmt.Sprintf(" %.4f", v)
+		parts[i] += " " + format.Metric(v)
 	}
 	return strings.Join(parts, ", ")
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
@@ -106,5 +105,5 @@ func formatMetric(f *choirv1.Figure) string {
 	if f == nil {
 		return ""
 	}
-	return f.Title + " " + livequality.Format(float64(f.Millionths)/1e6)
+	return f.Title + " " + format.Metric(float64(f.Millionths)/1e6)
 }

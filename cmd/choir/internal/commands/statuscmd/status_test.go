@@ -80,7 +80,7 @@ func TestALargeFederationFitsOnAScreen(t *testing.T) {
 	lines := strings.Split(screen.String(), "\n")
 	if len(lines) > 36 || lines[0] != "shop has 5000 nodes: 4000 present, 900 resting, 100 away" ||
 		strings.Join(strings.Fields(lines[3]), " ") !=
-			"m29 2 3 days 2 hours ago in 5 hours AUC .810 AUC .810 on 4000 nodes 4999 of 5000" ||
+			"m29 2 3 days 2 hours ago in 5 hours AUC 0.810 AUC 0.810 on 4000 nodes 4999 of 5000" ||
 		!strings.Contains(screen.String(), "and 22 more concerns: choir status --all") {
 		t.Error(screen.String())
 	}

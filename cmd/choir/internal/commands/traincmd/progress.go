@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/present/format"
 	"choir.example/internal/workflow/central"
 )
 
@@ -56,7 +57,7 @@ func (p *progress) printValidation(s central.Step) {
 	if metrics, err := s.Validate(); err == nil {
 		texts = nil
 		for _, m := range metrics {
-			texts = append(texts, fmt.Sprintf("%s %.4f", m.Name, m.Value))
+			texts = append(texts, m.Name+" "+format.Metric(m.Value))
 		}
 	}
 	p.validated = time.Now()

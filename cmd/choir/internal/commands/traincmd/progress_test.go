@@ -18,7 +18,7 @@ func TestProgressPrintsValidationMetrics(t *testing.T) {
 	for i := range 12 {
 		p.step(central.Step{Epoch: i / 5, Index: i % 5, PerEpoch: 5, Validate: validate})
 	}
-	if got := out.String(); got != "epoch 1 of 3, 60 s: validation accuracy 0.5000, auc 0.7500\n" {
+	if got := out.String(); got != "epoch 1 of 3, 60 s: validation accuracy 0.500, auc 0.750\n" {
 		t.Errorf("printed %q", got)
 	}
 }

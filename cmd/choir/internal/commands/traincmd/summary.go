@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/present/format"
 	"choir.example/internal/workflow/central"
 	"choir.example/model"
 )
@@ -57,16 +58,16 @@ func (c *Command) print(out io.Writer, s *summary) error {
 	if s.Trees > 0 {
 		work = fmt.Sprintf("%d trees", s.Trees)
 	}
-	fmt.Fprintf(out, "%s on %s: %d examples, %s in %.1f s, seed %d, loss %.4f\n", s.Model,
-		s.Data, s.Examples, work, s.Seconds, s.Seed, s.Loss)
+	fmt.Fprintf(out, "%s on %s: %d examples, %s in %.1f s, seed %d, loss %s\n", s.Model,
+		s.Data, s.Examples, work, s.Seconds, s.Seed, format.Metric(s.Loss))
 	tab := cli.NewTable("METRIC", "VALIDATION", "TEST")
 	for _, m := range s.Validation {
 		test := ""
 		if i := slices.IndexFunc(s.Test,
 			func(o central.Metric) bool { return o.Name == m.Name }); i >= 0 {
-			test = fmt.Sprintf("%.4f", s.Test[i].Value)
+			test = format.Metric(s.Test[i].Value)
 		}
-		tab.Add(m.Name, fmt.Sprintf("%.4f", m.Value), test)
+		tab.Add(m.Name, format.Metric(m.Value), test)
 	}
 	if err := tab.Print(out, "nothing was measured"); err != nil || s.File == "" {
 		return err
