@@ -127,7 +127,7 @@ func TestCross(t *testing.T) {
 		c.Columns) != "local.epochs[2 10]local.learning_rate[0.03 0.3 10]" {
 		t.Fatalf("%+v", c)
 	}
-	if c.Cells[0][1].Text != "90.0" || c.Cells[0][1].Share != 100 || c.Cells[1][0].Share != 0 ||
+	if c.Cells[0][1].Text != "0.900" || c.Cells[0][1].Share != 100 || c.Cells[1][0].Share != 0 ||
 		c.Cells[1][1].Share != 49 && c.Cells[1][1].Share != 50 || c.Cells[1][2].Text != "–" {
 		t.Errorf("%+v", c.Cells)
 	}
@@ -154,7 +154,7 @@ func TestTableOfAPaper(t *testing.T) {
 	if len(all) != 1 || fmt.Sprint(all[0].Rows, all[0].Columns) != "[2 labels IID] [fedavg scaffold]" {
 		t.Fatalf("%+v", all)
 	}
-	if c := all[0].Cells[1][0]; c.Text != "89.0" || c.Published != "89.1" {
+	if c := all[0].Cells[1][0]; c.Text != "0.890" || c.Published != "0.891" {
 		t.Errorf("%+v", c)
 	}
 	published := r.Published()
@@ -331,7 +331,7 @@ func TestDivergedRunsAreInNoMean(t *testing.T) {
 	}
 	c := r.Crosses()[0]
 	if cell := c.Cells[0][1]; cell.Text != "–" || cell.Diverged != "diverged" || !c.Diverged ||
-		c.Cells[0][0].Text != "50.0" || c.Cells[1][1].Share != 0 {
+		c.Cells[0][0].Text != "0.500" || c.Cells[1][1].Share != 0 {
 		t.Errorf("%+v", c)
 	}
 	var page strings.Builder
