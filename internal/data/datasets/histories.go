@@ -5,20 +5,20 @@ import (
 	"slices"
 )
 
-// Histories holds the items of each user in the order of time, for recommenders that learn from
-// implicit feedback. Each item occurs once, at its first time. A user's last item is for testing,
-// the one before for validation, and all others for training. Ids of users and items begin with 1;
-// 0 means none.
+// Histories holds each user's items in chronological order, for recommenders that learn from
+// implicit feedback. An item appears once per user, at its first occurrence. A user's last item is
+// for testing, the second to last for validation, and all others for training. User and item ids
+// start at 1; 0 means no user or item.
 type Histories struct {
 	MaxUser, MaxItem int       // the largest ids
-	User             []int32   // id of each user, ascending; the other slices have the same order
-	Train            [][]int32 // training items, the oldest first
-	Validation, Test []int32   // the second last item, and the last
+	User             []int32   // user ids in ascending order; the other slices use the same order
+	Train            [][]int32 // training items, oldest first
+	Validation, Test []int32   // each user's second-to-last item and last item
 	Country          []int32   // country of each user's first purchase; nil if unknown
 }
 
-// Windows returns an example for each training item except a user's first: the input is the newest
-// length items before it, padded with 0 in front, and the target is the item. Classes are 0 to
+// Windows returns one example for each training item except a user's first. The target is the item,
+// and the input is the length items that precede it, left-padded with 0. Classes range from 0 to
 // MaxItem.
 func (h *Histories) Windows(length int) Set {
 	s := Set{Input: []int{length}, Targets: 1, Classes: h.MaxItem + 1}
@@ -31,9 +31,9 @@ func (h *Histories) Windows(length int) Set {
 	return s
 }
 
-// Queries returns, for each user, the window before the next item, and that item as target. The
-// next item is the validation item or, for test, the one after it. seen holds all items before it,
-// which a recommender should not offer again.
+// Queries returns one evaluation example per user. The target is the validation item, or the test
+// item if test is true, and the input is the window of items before the target. For each user, seen
+// holds all items before the target, which a recommender should not offer again.
 func (h *Histories) Queries(length int, test bool) (s Set, seen [][]int32) {
 	s = Set{Input: []int{length}, Targets: 1, Classes: h.MaxItem + 1}
 	for u, items := range h.Train {
@@ -57,9 +57,10 @@ func appendNewest(x []float32, items []int32, length int) []float32 {
 	return x
 }
 
-// Pairs returns pairs of a user and an item. Each training item has the target 1 and is followed by
-// a number of random other items with the target 0, which are not among the user's training items.
-// A user who has all items gets none of these.
+// Pairs returns (user, item) examples with negative sampling. Each training item has the target 1.
+// It is followed by the given number of negatives, which have the target 0 and are drawn at random
+// from outside the user's training items. A user whose training items include every item gets no
+// negatives.
 func (h *Histories) Pairs(negatives int, seed uint64) Set {
 	s := Set{Input: []int{2}, Targets: 1, Classes: 1}
 	rng := rand.New(rand.NewPCG(seed, 0x7061697273))

@@ -1,7 +1,9 @@
-// Package datasets holds examples in memory, for simulations and baselines: rows that are split for
-// training, validation and testing, their features, and the histories of a recommender's users.
+// Package datasets holds examples in memory for simulations and baselines. Split divides rows into
+// training, validation and test splits, Set holds their feature matrices, Source computes features
+// batch by batch, and Histories holds per-user item sequences for recommenders.
 //
-// Package model/data has aliases of its types, so their exported methods and fields are public.
+// Package model/data declares aliases of these types, so their exported methods and fields are part
+// of the public API.
 package datasets
 
 import (
@@ -11,19 +13,19 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Set holds examples in the form that trainers take. It is for public data sets and baselines in
-// one place, never for a node's rows.
+// Set holds examples as flat arrays of inputs and targets, ready for training. It is used for
+// public data sets and pooled baselines, never for a node's rows.
 type Set struct {
-	X     []float32 // inputs, one example after the other
-	Y     []float32 // targets, one example after the other: class, 0 or 1, or next id
+	X     []float32 // the inputs of all examples, concatenated
+	Y     []float32 // the targets of all examples, concatenated: a class, 0 or 1, or the next id
 	Input []int     // shape of one example in X: [features], [ids], or [height, width, channels]
-	// number of targets in an example: 1, or one for each time step; 0 for losses that rank values of
-	// X
+	// Targets is the number of targets per example: 1, or one per time step. It is 0 for ranking
+	// losses, which only use values in X.
 	Targets int
-	Classes int // targets are 0 to Classes-1; 1 for a target that is 0 or 1
+	Classes int // number of classes (targets are 0 to Classes-1); 1 for a binary target
 }
 
-// Len is the number of examples.
+// Len returns the number of examples.
 func (s *Set) Len() int {
 	if s.Targets == 0 {
 		return len(s.X) / s.Values()
@@ -31,7 +33,7 @@ func (s *Set) Len() int {
 	return len(s.Y) / s.Targets
 }
 
-// Values is the number of values in X for one example.
+// Values returns the number of values in X per example.
 func (s *Set) Values() int {
 	n := 1
 	for _, side := range s.Input {
@@ -40,7 +42,7 @@ func (s *Set) Values() int {
 	return n
 }
 
-// emptyLike returns an empty set of the same form with capacity for n examples.
+// emptyLike returns an empty set with the same shape as s and capacity for n examples.
 func (s *Set) emptyLike(n int) Set {
 	c := *s
 	c.X, c.Y = make([]float32, 0, n*s.Values()), make([]float32, 0, n*s.Targets)
@@ -53,8 +55,8 @@ func (s *Set) take(from *Set, i int) {
 	s.X, s.Y = append(s.X, from.X[i*n:(i+1)*n]...), append(s.Y, from.Y[i*m:(i+1)*m]...)
 }
 
-// Divide copies a random share of the examples, from 0 to 1, into part and all others into rest,
-// both in their old order.
+// Divide copies a random fraction of the examples into part and the remainder into rest. The
+// fraction is share, between 0 and 1. Both sets keep the original order.
 func (s *Set) Divide(share float64, seed uint64) (rest, part Set) {
 	all := s.Len()
 	n := int(min(max(share, 0), 1) * float64(all))
@@ -74,27 +76,28 @@ func (s *Set) Divide(share float64, seed uint64) (rest, part Set) {
 	return rest, part
 }
 
-// Tabular divides rows like Split and standardises them by the statistics of the training part.
+// Tabular splits rows as Split does and standardises them using the statistics of the training
+// split.
 func Tabular(
 	s *schemas.Schema, rows []schemas.Row, seed uint64,
 ) (train, validation, test Set, stats *schemas.Statistics, err error) {
 	return Split(s, rows, seed).Sets(s)
 }
 
-// Sets returns the parts as examples, standardised by the statistics of the training part.
+// Sets converts the splits to examples, standardised using the statistics of the training split.
 func (p Parts) Sets(
 	s *schemas.Schema,
 ) (train, validation, test Set, stats *schemas.Statistics, err error) {
 	all := len(p.Train) + len(p.Validation) + len(p.Held)
 	if len(p.Train) == 0 {
 		return Set{}, Set{}, Set{}, nil,
-			fmt.Errorf("%d rows leave none to learn from, want 10 or more", all)
+			fmt.Errorf("splitting %d rows leaves none for training; provide at least 10 rows", all)
 	}
 	if err := CheckMemory(s, len(p.Train)+len(p.Validation)+len(p.Held)); err != nil {
 		return Set{}, Set{}, Set{}, nil, err
 	}
 	if stats, err = schemas.NewStatistics(s, schemas.Collect(s, p.Train)); err != nil {
-		return Set{}, Set{}, Set{}, nil, fmt.Errorf("%d rows to learn from: %w", len(p.Train), err)
+		return Set{}, Set{}, Set{}, nil, fmt.Errorf("%d training rows: %w", len(p.Train), err)
 	}
 	set := func(rows []schemas.Row) Set {
 		x, y := stats.Matrix(rows)

@@ -8,8 +8,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Source is a model.Source of rows in memory. It makes their features a batch at a time, so that
-// many categories or ramps cost no memory. Training gives the same bits as on Statistics.Matrix.
+// Source is a model.Source backed by rows in memory. It computes features one batch at a time, so
+// wide encodings (many categories or ramp features) need no extra memory. Training on a Source
+// gives bit-identical results to training on Statistics.Matrix.
 type Source struct {
 	stats       *schemas.Statistics
 	width       int
@@ -17,15 +18,16 @@ type Source struct {
 	order, left []int32
 }
 
-// NewSource returns the examples of rows. It keeps the rows and only reads them.
+// NewSource returns a Source for rows. It retains rows but does not modify them.
 func NewSource(t *schemas.Statistics, rows []schemas.Row) *Source {
 	return &Source{stats: t, width: t.Schema().Features(), rows: rows}
 }
 
-// Len is the number of rows.
+// Len returns the number of rows.
 func (s *Source) Len() int { return len(s.rows) }
 
-// Begin starts a pass: in the rows' order if rng is nil, or else with the last order shuffled.
+// Begin starts a pass over the rows. If rng is nil, the pass uses the original order. Otherwise it
+// shuffles the order of the previous pass.
 func (s *Source) Begin(rng *rand.Rand) {
 	if rng == nil || s.order == nil {
 		s.order = slices.Grow(s.order[:0], len(s.rows))
@@ -40,10 +42,10 @@ func (s *Source) Begin(rng *rand.Rand) {
 	s.left = s.order
 }
 
-// Read writes the features and labels of the next len(y) rows.
+// Read fills x and y with the features and labels of the next len(y) rows.
 func (s *Source) Read(x, y []float32) error {
 	if len(y) > len(s.left) || len(x) != len(y)*s.width {
-		return fmt.Errorf("read %d values and %d labels of %d rows with %d features",
+		return fmt.Errorf("cannot read %d values and %d labels from %d remaining rows with %d features",
 			len(x), len(y), len(s.left), s.width)
 	}
 	s.batch = s.batch[:0]

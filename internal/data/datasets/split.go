@@ -7,21 +7,22 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Parts are the disjoint parts of a data set.
+// Parts holds the disjoint training, validation and test splits of a data set.
 type Parts struct {
 	Train      []schemas.Row // for training
-	Validation []schemas.Row // to measure models in rounds and for release gates
-	Held       []schemas.Row // only for final results
+	Validation []schemas.Row // for evaluation during rounds and for quality gates
+	Held       []schemas.Row // the test split, used only for final results
 }
 
-// Split divides rows 70/10/20 by the seed, with the same shares for every class of a boolean or
-// category label. It does not change rows; the parts share their memory.
+// Split divides rows at random into 70 % training, 10 % validation and 20 % test rows, using seed.
+// The split is stratified if the label is a boolean or a category. Split does not modify rows, and
+// the result shares their memory.
 func Split(s *schemas.Schema, rows []schemas.Row, seed uint64) Parts {
 	return splitByTenths(s, rows, seed, 7, 8)
 }
 
-// SplitFor is Split for callers with separate test rows: 90 % are for training and 10 % for
-// validation. If test is nil, it is Split.
+// SplitFor is like Split for callers that have separate test rows. It uses 90 % of rows for
+// training and 10 % for validation. If test is nil, it is equivalent to Split.
 func SplitFor(s *schemas.Schema, rows, test []schemas.Row, seed uint64) Parts {
 	if test == nil {
 		return Split(s, rows, seed)
@@ -31,8 +32,8 @@ func SplitFor(s *schemas.Schema, rows, test []schemas.Row, seed uint64) Parts {
 	return p
 }
 
-// splitByTenths divides rows. validate and hold are the tenths at which the validation part and the
-// held part begin.
+// splitByTenths splits rows at random. The validation split starts at validate tenths of the rows,
+// and the test split at hold tenths.
 func splitByTenths(s *schemas.Schema, rows []schemas.Row, seed uint64, validate, hold int) Parts {
 	rng := rand.New(rand.NewPCG(seed, 0x73706c6974))
 	var p Parts
@@ -49,8 +50,8 @@ func splitByTenths(s *schemas.Schema, rows []schemas.Row, seed uint64, validate,
 	return p
 }
 
-// classes returns the rows of each class in order. If the label is an id or a number, it returns all
-// rows together, as there may be too few for each.
+// classes groups rows by class, in class order. If the label is an id or a number, it returns a
+// single group, because there may be too few rows per value.
 func classes(s *schemas.Schema, rows []schemas.Row) [][]schemas.Row {
 	label := s.LabelColumn()
 	if label.Kind == schemas.ID || label.Kind == schemas.Numeric {

@@ -12,41 +12,43 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// DraftOf drafts a schema and reads the file with it. Every row must fit.
+// DraftOf infers a schema from text and then reads text with that schema. The test fails unless
+// every row is valid.
 func DraftOf(t *testing.T, text string, how readers.CSV) *infer.Draft {
 	t.Helper()
 	d, err := infer.FromReader(readers.Format(""), strings.NewReader(text), "visits.csv", how)
 	if err != nil {
-		t.Fatalf("draft of %.200q: %v", text, err)
+		t.Fatalf("infer schema from %.200q: %v", text, err)
 	}
 	rows := 0
 	_, err = readers.Format("").Read(strings.NewReader(text), "visits.csv", d.Schema, how,
 		func(int, schemas.Row) error { rows++; return nil })
 	if err != nil || rows != d.Rows {
-		t.Fatalf("%d rows of %d fit %s: %v\n%.300s", rows, d.Rows, d.Schema.Encode(), err, text)
+		t.Fatalf("%d of %d rows match schema %s: %v\n%.300s", rows, d.Rows, d.Schema.Encode(), err, text)
 	}
 	return d
 }
 
-// DraftFor drafts a schema with options, and reads the file as the draft says. Every row with a
-// label must fit.
+// DraftFor infers a schema from text with the given options, and then reads text with the inferred
+// schema and format options. The test fails unless every labelled row is valid.
 func DraftFor(t *testing.T, text string, want infer.DraftOptions) *infer.Draft {
 	t.Helper()
 	d, err := infer.FromFile(readers.Format(""), strings.NewReader(text), "shop.csv",
 		readers.CSV{}, want)
 	if err != nil {
-		t.Fatalf("draft of %.200q: %v", text, err)
+		t.Fatalf("infer schema from %.200q: %v", text, err)
 	}
 	rows := 0
 	skipped, err := readers.Format("").Read(strings.NewReader(text), "shop.csv", d.Schema, d.How,
 		func(int, schemas.Row) error { rows++; return nil })
 	if err != nil || rows+skipped.NoOutcome+skipped.NoOwner != d.Rows-d.How.SkipBad {
-		t.Fatalf("%d rows of %d fit %.500s: %v", rows, d.Rows, d.Schema.Encode(), err)
+		t.Fatalf("%d of %d rows match schema %.500s: %v", rows, d.Rows, d.Schema.Encode(), err)
 	}
 	return d
 }
 
-// MakeCSV returns a CSV file whose rows a function makes, with a seeded source of chance.
+// MakeCSV returns the text of a CSV file. It generates each row by calling row with a seeded random
+// number generator.
 func MakeCSV(header string, rows int, row func(i int, r *rand.Rand) []any) string {
 	var b strings.Builder
 	b.WriteString(header + "\n")
@@ -56,13 +58,14 @@ func MakeCSV(header string, rows int, row func(i int, r *rand.Rand) []any) strin
 		for _, v := range row(i, r) {
 			fields = append(fields, fmt.Sprint(v))
 		}
-		_ = w.Write(fields) // into memory
+		_ = w.Write(fields) // writing to memory cannot fail
 	}
 	w.Flush()
 	return b.String()
 }
 
-// Drafted returns a column of the schema; the zero one if it is ignored.
+// Drafted returns the named column of the draft's schema, or the zero Column if the column is
+// ignored.
 func Drafted(d *infer.Draft, name string) schemas.Column {
 	if i := schemas.ColumnIndex(d.Schema, name); i >= 0 {
 		return d.Schema.Columns[i]
@@ -70,7 +73,7 @@ func Drafted(d *infer.Draft, name string) schemas.Column {
 	return schemas.Column{}
 }
 
-// Shown returns all that a schema file shows of a draft.
+// Shown returns all the text of a draft that would appear in its schema file.
 func Shown(d *infer.Draft) string {
 	text := fmt.Sprint(string(d.Schema.Encode()), d.Notes, d.Warnings)
 	for _, c := range d.Ignored {

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// Directory returns a directory with the files of a data set.
+// Directory writes files (contents by name) to a temporary directory and returns its path.
 func Directory(t testing.TB, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -26,7 +26,7 @@ func Directory(t testing.TB, files map[string]string) string {
 	return dir
 }
 
-// Gzip returns a text as gzip.
+// Gzip returns text compressed with gzip.
 func Gzip(t testing.TB, text string) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -40,7 +40,7 @@ func Gzip(t testing.TB, text string) []byte {
 	return out.Bytes()
 }
 
-// IDXImages returns a file of images of the given height and width.
+// IDXImages returns the contents of an IDX file with images of the given height and width.
 func IDXImages(height, width int, images ...string) string {
 	head := []byte{0, 0, 8, 3}
 	for _, n := range []int{len(images), height, width} {
@@ -49,13 +49,13 @@ func IDXImages(height, width int, images ...string) string {
 	return string(head) + strings.Join(images, "")
 }
 
-// IDXLabels returns a file of labels.
+// IDXLabels returns the contents of an IDX file with the given labels.
 func IDXLabels(labels ...byte) string {
 	return string(binary.BigEndian.AppendUint32([]byte{0, 0, 8, 1},
 		uint32(len(labels)))) + string(labels)
 }
 
-// Workbook returns the smallest workbook with these rows and shared strings.
+// Workbook returns a minimal Excel workbook with the given XML for rows, shared strings and styles.
 func Workbook(t testing.TB, method uint16, rows, shared, styles string) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -83,10 +83,11 @@ func Workbook(t testing.TB, method uint16, rows, shared, styles string) []byte {
 	return out.Bytes()
 }
 
-// TillHeader is the header of TillRows.
+// TillHeader is the CSV header for the rows that TillRows returns.
 const TillHeader = "who,qty,amount,paid\n"
 
-// TillRows returns rows, and a format for their total, which takes its first and its last cell.
+// TillRows returns n random sales rows as CSV, and a format string for their totals row. The format
+// has two %s verbs, for the first and the last cell.
 func TillRows(seed uint64, n int) (rows, total string) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	var text strings.Builder

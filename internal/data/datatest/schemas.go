@@ -1,4 +1,5 @@
-// Package datatest has the schemas, files and drafts that the tests below internal/data share.
+// Package datatest provides schemas, files and helpers that are shared by the tests of the packages
+// under internal/data.
 package datatest
 
 import (
@@ -35,8 +36,8 @@ func Visits(t testing.TB) *schemas.Schema {
 	return s
 }
 
-// EventsJSON is a schema that gathers two histories of bought items: for each user the last 3, for
-// each shop the last 2.
+// EventsJSON is a schema that derives two sequences of purchased items from earlier rows: the last
+// 3 items per user and the last 2 per shop.
 const EventsJSON = `{"name":"events","unit":"purchase","label":"bought","columns":[
 	{"name":"user","kind":"id","max":50,"required":true},
 	{"name":"item","kind":"id","min":1,"max":99},
@@ -46,13 +47,14 @@ const EventsJSON = `{"name":"events","unit":"purchase","label":"bought","columns
 	{"name":"latest","kind":"sequence","length":2,"max":200,"of":"item","by":"shop"},
 	{"name":"bought","kind":"boolean"}]}`
 
-// NoteJSON is a schema with a sequence that the file contains, a text, and an id as the label.
+// NoteJSON is a schema with a sequence that is read directly from the file, a text column, and an
+// id label.
 const NoteJSON = `{"name":"notes","unit":"note","label":"next","columns":[
 	{"name":"past","kind":"sequence","length":4,"max":9,"required":true},
 	{"name":"text","kind":"text","length":3,"buckets":1000,"words":1,"seed":3},
 	{"name":"next","kind":"id","min":1,"max":9}]}`
 
-// SchemaOf parses a valid schema.
+// SchemaOf parses a schema and fails the test if it is invalid.
 func SchemaOf(t testing.TB, text string) *schemas.Schema {
 	t.Helper()
 	s, err := schemas.ParseSchema([]byte(text))
@@ -62,7 +64,7 @@ func SchemaOf(t testing.TB, text string) *schemas.Schema {
 	return s
 }
 
-// Equal compares rows, where NaN equals NaN.
+// Equal reports whether two rows are equal, treating NaN as equal to NaN.
 func Equal(a, b schemas.Row) bool {
 	return slices.EqualFunc(a, b, func(x, y float64) bool { return x == y || x != x && y != y })
 }
@@ -85,7 +87,7 @@ func ReadAll(s *schemas.Schema, text string) (rows []schemas.Row, lines []int, e
 	return rows, lines, err
 }
 
-// RowsOf reads a file with a schema.
+// RowsOf reads all rows from r using the schema s.
 func RowsOf(r io.Reader, s *schemas.Schema, how readers.CSV) (rows []schemas.Row, err error) {
 	_, err = readers.Format("").Read(r, "f", s, how, func(_ int, row schemas.Row) error {
 		rows = append(rows, row)
@@ -94,8 +96,8 @@ func RowsOf(r io.Reader, s *schemas.Schema, how readers.CSV) (rows []schemas.Row
 	return rows, err
 }
 
-// ShoppersCopy is samples.Shoppers for tests of other things. It unpacks the file once, and returns
-// copies.
+// ShoppersCopy is a cached samples.Shoppers, for tests that only need its data. It decompresses the
+// file once and returns a fresh copy on each call.
 func ShoppersCopy() (*schemas.Schema, []schemas.Row, []int, error) {
 	read := readShoppers()
 	rows := make([]schemas.Row, len(read.rows))
@@ -115,7 +117,8 @@ var readShoppers = sync.OnceValue(func() (read struct {
 	return read
 })
 
-// ReadColumn reads quoted values as the column x, and returns the last row.
+// ReadColumn reads values as the quoted cells of a CSV column named x, and returns the last row.
+// column is the JSON definition of x.
 func ReadColumn(
 	t *testing.T, column string, how readers.CSV, values ...string,
 ) (schemas.Row, error) {

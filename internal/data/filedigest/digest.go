@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// Digest returns the digest of all that write writes.
+// Digest calls write and returns the hex SHA-256 digest of its output.
 func Digest(write func(io.Writer) error) (string, error) {
 	h := sha256.New()
 	if err := write(h); err != nil {

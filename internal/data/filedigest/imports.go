@@ -7,14 +7,16 @@ import (
 	"strings"
 )
 
-// importStatement captures the module after from, and the list after import.
+// importStatement matches a Python import statement. It captures the module after "from" and the
+// list of names after "import".
 var importStatement = regexp.MustCompile(
 	`(?m)(?:^|[;:])[ \t]*(?:from[ \t]+(\S+)[ \t]+)?import[ \t]*(\([^)]*\)|[^\n;]+)`)
 
-// comment also matches a # in a string, where no import statement follows in ordinary code.
+// comment matches a Python comment. It also matches a # inside a string, which is harmless because
+// ordinary code has no import statement later on such a line.
 var comment = regexp.MustCompile(`#.*`)
 
-// addImports adds the modules that a Python file below root imports.
+// addImports adds the modules imported by the Python file at path, which is under root.
 func (s *sources) addImports(root, path string) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -26,7 +28,8 @@ func (s *sources) addImports(root, path string) error {
 		from := statement[1]
 		if rest := strings.TrimLeft(from, "."); rest != from { // each dot goes up one level
 			up := strings.Repeat("../", len(from)-len(rest))
-			folder, _ := filepath.Rel(root, filepath.Join(path, up)) // path is below root
+			// cannot fail, because path is under root
+			folder, _ := filepath.Rel(root, filepath.Join(path, up))
 			from = strings.ReplaceAll(filepath.ToSlash(folder), "/", ".") + "." + rest
 		}
 		for item := range strings.SplitSeq(strings.Trim(statement[2], "()"), ",") {
@@ -42,8 +45,8 @@ func (s *sources) addImports(root, path string) error {
 	return nil
 }
 
-// addModule adds a module with a dotted name, the packages above it, and all that they import.
-// It skips those that are below no root.
+// addModule adds the module with the given dotted name, its parent packages, and everything they
+// import. Modules that are not found under any of s.roots are skipped.
 func (s *sources) addModule(name string) error {
 	parts := strings.FieldsFunc(name, func(r rune) bool { return r == '.' })
 	for _, root := range s.roots {

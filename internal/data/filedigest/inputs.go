@@ -1,8 +1,9 @@
-// Package filedigest identifies the files that an experiment reads by their content, so that a run
-// is recognised at another path, and is not mistaken for one on changed files.
+// Package filedigest identifies an experiment's input files by their content. A run is therefore
+// still recognised after its files have moved, and is not confused with a run on modified files.
 //
-// A map of digests has a SHA-256 in hex for each input. Its keys are those of the experiment that
-// name the files, such as data.path.
+// Digests are kept in a map that holds a hex SHA-256 for each input. The map's keys are the
+// experiment settings that name the files, such as data.path. File and Trainer compute digests, and
+// Compare reports which inputs have changed.
 package filedigest
 
 import (
@@ -14,7 +15,7 @@ import (
 	"strings"
 )
 
-// Keys of digests. Trainer describes those of a trainer's files.
+// Keys in a map of digests. See Trainer for the keys of a trainer's files.
 const (
 	Data    = "data.path"
 	Test    = "data.test"
@@ -24,11 +25,12 @@ const (
 	OwnData = "own.data"
 )
 
-// Settings returns an experiment as dotted keys and values. In place of each input it has what name
-// returns. path is empty for an input that the experiment does not name, such as an encoder.
+// Settings flattens an experiment into a map from dotted keys to values. The path of each input is
+// replaced by the result of name. For an input whose path is not in the experiment, such as an
+// encoder, name receives an empty path.
 //
-// It leaves out where a trainer exchanges models. If there are digests, it also leaves out the
-// trainer's directory.
+// The result omits trainer.files, the location through which a trainer exchanges models. If digests
+// is not empty, it also omits trainer.dir.
 func Settings(
 	experiment any, digests map[string]string, name func(key, path string) string,
 ) (map[string]string, error) {
@@ -38,7 +40,7 @@ func Settings(
 	}
 	var tree map[string]any
 	d := json.NewDecoder(bytes.NewReader(b))
-	d.UseNumber() // seeds have 64 bits
+	d.UseNumber() // float64 cannot hold 64-bit seeds exactly
 	if err := d.Decode(&tree); err != nil {
 		return nil, err
 	}
@@ -70,7 +72,7 @@ func Settings(
 	return values, nil
 }
 
-// Unnamed is a name for Settings that leaves out all paths.
+// Unnamed is a name function for Settings that replaces every path with the empty string.
 func Unnamed(_, _ string) string { return "" }
 
 func flatten(key string, v any, into map[string]string) {
@@ -82,7 +84,7 @@ func flatten(key string, v any, into map[string]string) {
 	case string:
 		into[key] = v
 	default:
-		b, _ := json.Marshal(v) // v came from JSON
+		b, _ := json.Marshal(v) // cannot fail, because v was decoded from JSON
 		into[key] = string(b)
 	}
 }
@@ -90,7 +92,7 @@ func flatten(key string, v any, into map[string]string) {
 // Paths returns the paths of an experiment's inputs, by key.
 func Paths(experiment any, digests map[string]string) map[string]string {
 	paths := map[string]string{}
-	// An experiment that does not encode has no paths to show.
+	// If the experiment cannot be encoded, return no paths.
 	_, _ = Settings(experiment, digests, func(key, path string) string {
 		paths[key] = path
 		return ""
@@ -100,14 +102,15 @@ func Paths(experiment any, digests map[string]string) map[string]string {
 
 // Changed is the error for inputs that differ from those of an earlier run.
 type Changed struct {
-	Inputs []string // each as its key and path
+	Inputs []string // the key and path of each changed input
 }
 
 func (c *Changed) Error() string {
-	return strings.Join(c.Inputs, ", ") + " changed since the run began"
+	return strings.Join(c.Inputs, ", ") + " changed since the run started"
 }
 
-// Compare returns a *Changed if the digests of an experiment differ from earlier ones.
+// Compare returns a *Changed error if an experiment's current digests differ from its earlier
+// digests.
 func Compare(experiment any, earlier, now map[string]string) error {
 	all := map[string]string{}
 	maps.Copy(all, earlier)

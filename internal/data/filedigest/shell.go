@@ -10,7 +10,8 @@ import (
 
 var (
 	shellComment = regexp.MustCompile(`(?m)(^|\s)#.*`)
-	// A variable or command before a slash, as in "$(dirname "$0")/train.py", is read as ".".
+	// shellExpansion matches a variable or command substitution. Matches are replaced by ".", so
+	// "$(dirname "$0")/train.py" is read as "./train.py".
 	shellExpansion = regexp.MustCompile(`\$(\w+|\{[^}]*\}|\([^)]*\))`)
 	shellWord      = regexp.MustCompile(`(?:"[^"\n]*"|'[^'\n]*'|[^\s;&|<>()"'])+`)
 )
@@ -23,7 +24,8 @@ func (s *sources) addShellFile(path string) error {
 	return s.addShell(string(b), s.dir, filepath.Dir(realPath(path)))
 }
 
-// addShell adds the scripts and modules that shell code names, relative to any of the folders.
+// addShell adds the scripts and modules that shell code refers to. Relative paths are tried in each
+// of the given directories.
 func (s *sources) addShell(code string, folders ...string) error {
 	code = shellExpansion.ReplaceAllString(shellComment.ReplaceAllString(code, ""), ".")
 	previous := ""
@@ -52,8 +54,8 @@ func (s *sources) addShell(code string, folders ...string) error {
 	return nil
 }
 
-// addScript adds a file that shell code names, if it is a script. Others may be the trainer's
-// output.
+// addScript adds a file that shell code refers to, if it is a Python or shell script. Other files
+// are ignored, because they may be the trainer's output.
 func (s *sources) addScript(path string) error {
 	if !IsFile(path) {
 		return nil

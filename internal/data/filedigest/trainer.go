@@ -10,21 +10,24 @@ import (
 	"strings"
 )
 
-// Prefixes of the keys of a trainer's sources.
+// Key prefixes for the digests of a trainer's source files.
 const (
 	modulePrefix = "trainer.module."
 	scriptPrefix = "trainer.script."
 )
 
-// Trainer adds the digests of a trainer's files. dir is the command's working directory, and env
-// has its further variables.
+// Trainer adds the digests of a trainer's files to digests. dir is the command's working directory,
+// and env holds its additional environment variables. The keys are:
 //
-// A file that word N of the command names, alone or as --flag=FILE, has the key trainer.command.N.
-// Python code that the command or its shell scripts name, and all that this code imports, has keys
-// trainer.module.NAME. Further shell scripts have keys trainer.script.NAME.
+//   - trainer.command.N for a file named by word N of the command, either directly or as
+//     --flag=FILE
+//   - trainer.module.NAME for Python code that the command or its shell scripts refer to, and for
+//     everything that this code imports
+//   - trainer.script.NAME for other shell scripts
 //
-// Imports are looked up in dir, in the folders of Python scripts, and in a PYTHONPATH that env, the
-// command or a shell script sets. Code can reorder these, so a module counts in all that have it.
+// Imports are looked up in dir, in the directories of Python scripts, and in any PYTHONPATH set by
+// env, the command or a shell script. Python code can reorder its search path, so every match of a
+// module is included in its digest.
 func Trainer(command []string, dir string, env []string, digests map[string]string) error {
 	s := &sources{dir: dir, roots: []string{dir}, seen: map[[2]string]bool{}, digests: digests}
 	for _, variable := range env {
@@ -39,7 +42,7 @@ func Trainer(command []string, dir string, env []string, digests map[string]stri
 			return err
 		}
 	}
-	// Only now are all roots known.
+	// Resolve imports last, once all search directories have been collected.
 	for _, script := range s.scripts {
 		if err := s.addImports(filepath.Dir(script), script); err != nil {
 			return err
@@ -53,11 +56,12 @@ func Trainer(command []string, dir string, env []string, digests map[string]stri
 	return nil
 }
 
-// NoSourceWarning is for a trainer of which LacksSource is true.
-const NoSourceWarning = "found no Python source of the trainer, so changes to its code may go " +
-	"unnoticed; name its files in trainer.command"
+// NoSourceWarning is the warning to print when LacksSource returns true.
+const NoSourceWarning = "the trainer's Python source was not found, so changes to its code may " +
+	"go unnoticed; name its files in trainer.command"
 
-// LacksSource reports whether there is a command, and none of the digests is of its Python code.
+// LacksSource reports whether there is a trainer command but digests covers none of its Python
+// code.
 func LacksSource(command []string, digests map[string]string) bool {
 	for i, word := range command {
 		if filepath.Ext(word) == ".py" && digests[wordKey(i)] != "" {
@@ -75,14 +79,15 @@ func LacksSource(command []string, digests map[string]string) bool {
 // sources collects the files of one trainer.
 type sources struct {
 	dir     string
-	roots   []string           // folders in which imports are looked up
-	scripts []string           // real paths of Python scripts
-	modules []string           // named by -m
-	seen    map[[2]string]bool // by key and real path
+	roots   []string           // directories in which imports are looked up
+	scripts []string           // paths of Python scripts, with symbolic links resolved
+	modules []string           // modules passed to the -m flag
+	seen    map[[2]string]bool // files already added, by digest key and resolved path
 	digests map[string]string
 }
 
-// addWord adds the file at path, or else what a word of the command names, as after sh -c.
+// addWord adds the file at path. If there is no such file, it treats word as shell code, like the
+// argument of sh -c, and adds the files that the code refers to.
 func (s *sources) addWord(key, word, path string) (err error) {
 	if !IsFile(path) {
 		return s.addShell(word, s.dir)
@@ -95,7 +100,7 @@ func (s *sources) addWord(key, word, path string) (err error) {
 		return s.addShellFile(path)
 	case ".py":
 		s.noteScript(path)
-		if filepath.Ext(word) != ".py" { // only this key tells LacksSource that it is Python
+		if filepath.Ext(word) != ".py" { // without a .py suffix, LacksSource needs a module key
 			_, err = s.add(modulePrefix+"__main__", path)
 		}
 	}
@@ -117,7 +122,8 @@ func (s *sources) add(key, path string) (bool, error) {
 	return err == nil, err
 }
 
-// noteScript notes a Python script. Python imports from the folder of a link's target.
+// noteScript records a Python script and adds its directory to the import search path. If the
+// script is a symbolic link, Python imports from the target's directory, so that is added too.
 func (s *sources) noteScript(path string) {
 	target := realPath(path)
 	s.scripts = append(s.scripts, target)
@@ -131,7 +137,8 @@ func (s *sources) addRoot(folder string) {
 	}
 }
 
-// addPythonPath adds the roots of a NAME=VALUE that sets PYTHONPATH.
+// addPythonPath adds the entries of PYTHONPATH to the import search path if variable, in the form
+// NAME=VALUE, sets PYTHONPATH.
 func (s *sources) addPythonPath(variable, dir string) {
 	if list, ok := strings.CutPrefix(variable, "PYTHONPATH="); ok {
 		for _, entry := range filepath.SplitList(list) {
@@ -140,7 +147,8 @@ func (s *sources) addPythonPath(variable, dir string) {
 	}
 }
 
-// language returns .py for a Python script and .sh for a shell script, by its name or its #! line.
+// language returns ".py" for a Python script, ".sh" for a shell script and "" for other files,
+// based on the file's extension or its #! line.
 func language(path string) string {
 	extension := filepath.Ext(realPath(path))
 	if extension == ".py" || extension == ".sh" {
@@ -148,7 +156,7 @@ func language(path string) string {
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return "" // its digest reports that
+		return "" // computing the file's digest reports this error
 	}
 	defer f.Close()
 	head, _ := io.ReadAll(io.LimitReader(f, 256))
@@ -164,7 +172,8 @@ func language(path string) string {
 
 func wordKey(i int) string { return fmt.Sprint("trainer.command.", i) }
 
-// cutFlag splits --flag=value after the equals sign. Any other word is all value.
+// cutFlag splits --flag=value after the equals sign. For any other word, flag is empty and value is
+// the whole word.
 func cutFlag(word string) (flag, value string) {
 	if !strings.HasPrefix(word, "-") {
 		return "", word
@@ -180,7 +189,7 @@ func resolve(dir, path string) string {
 	return filepath.Join(dir, path)
 }
 
-// realPath returns an absolute path without links, or path itself if that fails.
+// realPath returns the absolute path with symbolic links resolved, or path itself if that fails.
 func realPath(path string) string {
 	target, err := filepath.Abs(path)
 	if err == nil {

@@ -5,15 +5,15 @@ import (
 	"image/color"
 )
 
-// lineReader returns a function that writes line y of a decoded image as red, green and blue.
-// Transparent pixels keep their colour.
+// lineReader returns a function that writes line y of a decoded image to rgb as red, green and blue
+// bytes. The alpha channel is ignored.
 func lineReader(m image.Image) func(y int, rgb []byte) {
 	switch m := m.(type) {
 	case *image.Gray:
 		return samples(m.Pix, m.Stride, 1, 0)
 	case *image.Gray16:
 		return samples(m.Pix, m.Stride, 2, 0)
-	case *image.RGBA: // the decoders use it only for opaque images
+	case *image.RGBA: // the decoders use this type only for opaque images
 		return samples(m.Pix, m.Stride, 4, 1)
 	case *image.NRGBA:
 		return samples(m.Pix, m.Stride, 4, 1)
@@ -37,7 +37,7 @@ func lineReader(m image.Image) func(y int, rgb []byte) {
 			}
 		}
 	}
-	return func(y int, rgb []byte) { // a palette
+	return func(y int, rgb []byte) { // paletted image
 		for x := range len(rgb) / 3 {
 			c := m.At(x, y)
 			if plain, ok := c.(color.NRGBA); ok {
@@ -50,7 +50,8 @@ func lineReader(m image.Image) func(y int, rgb []byte) {
 	}
 }
 
-// samples reads lines whose pixels and channels are so many bytes apart.
+// samples returns a line reader for raw pixel data. line, pixel and channel are the strides in
+// bytes between lines, pixels and channels.
 func samples(pix []byte, line, pixel, channel int) func(y int, rgb []byte) {
 	return func(y int, rgb []byte) {
 		for x := range len(rgb) / 3 {

@@ -7,10 +7,10 @@ import (
 	"regexp"
 )
 
-// pngOrientation returns the orientation in the EXIF data of a PNG, or else in its XMP. The chunks
-// may stand before or after the pixels.
+// pngOrientation returns the orientation from a PNG's EXIF data, falling back to its XMP data.
+// These chunks may come before or after the pixel data.
 func pngOrientation(file []byte) int {
-	const frame = 12 // length, type and checksum
+	const frame = 12 // bytes per chunk for its length, type and checksum
 	var exif, xmp int
 	for b := file[len(pngMagic):]; len(b) >= frame && !has(b, 4, "IEND"); {
 		length := uint64(binary.BigEndian.Uint32(b))
@@ -30,9 +30,9 @@ func pngOrientation(file []byte) int {
 
 const exifMark, xmpMark = "Exif\x00\x00", "http://ns.adobe.com/xap/1.0/\x00"
 
-var xmpTag = regexp.MustCompile(`tiff:Orientation(?:="|>)([1-8])`) // as Pillow searches it
+var xmpTag = regexp.MustCompile(`tiff:Orientation(?:="|>)([1-8])`) // the pattern that Pillow uses
 
-// xmpOrientation returns the orientation in XMP data, or 0.
+// xmpOrientation returns the orientation in XMP data, or 0 if there is none.
 func xmpOrientation(xmp []byte) int {
 	if found := xmpTag.FindSubmatch(xmp); found != nil {
 		return int(found[1][0] - '0')
@@ -40,8 +40,9 @@ func xmpOrientation(xmp []byte) int {
 	return 0
 }
 
-// orientationIn returns the orientation in the first directory of EXIF data. It is 0 if there is
-// none, or if the data are damaged: viewers show such an image as it is stored.
+// orientationIn returns the orientation in the first image file directory (IFD) of EXIF data. It
+// returns 0 if the tag is missing or the data is corrupt, because viewers display such images
+// unrotated.
 func orientationIn(tiff []byte) int {
 	const tag, short, entry = 0x0112, 3, 12
 	var order binary.ByteOrder = binary.BigEndian
@@ -61,16 +62,17 @@ func orientationIn(tiff []byte) int {
 	return 0
 }
 
-// firstTransposed is the first orientation whose stored lines are the columns of the image.
+// firstTransposed is the lowest EXIF orientation in which rows and columns are swapped.
 const firstTransposed = 5
 
-// upright turns and mirrors stored pixels into an image of the given size.
+// upright rotates and mirrors stored pixels according to their EXIF orientation. The result has the
+// size to.
 func upright(stored []byte, to Size, orientation int) []byte {
 	if orientation <= 1 {
 		return stored
 	}
 	c := to.Channels
-	right, down, first := c, to.Width*c, 0 // steps in stored, and the place of the top left pixel
+	right, down, first := c, to.Width*c, 0 // strides in stored, and offset of the top left pixel
 	if orientation >= firstTransposed {
 		right, down = to.Height*c, c
 	}

@@ -8,23 +8,24 @@ import (
 	"strings"
 )
 
-// AnyIn reports whether there is an image below a folder.
+// AnyIn reports whether dir or any of its subdirectories contains an image file.
 func AnyIn(dir fs.FS) bool {
 	return Each(dir, func(string) error { return fs.SkipAll }) == fs.SkipAll
 }
 
-// Each calls do for the images below a folder, until it returns an error. It skips hidden names,
-// and follows links.
+// Each calls do for every image file in dir and its subdirectories, and stops at the first error.
+// It skips hidden files and directories, and follows symbolic links.
 func Each(dir fs.FS, do func(name string) error) error { return each(dir, ".", do) }
 
-// endings include formats that cannot be read, so that no image is left out in silence.
+// endings lists the extensions of image files. It includes unsupported formats, so that such images
+// are reported instead of silently skipped.
 var endings = strings.Fields(".png .jpg .jpeg .jpe .jfif " +
 	".heic .heif .webp .avif .gif .bmp .tif .tiff .ppm .pgm .jxl .jp2 .dcm")
 
 func each(dir fs.FS, folder string, do func(name string) error) error {
 	const deepest = 16
 	if strings.Count(folder, "/") > deepest {
-		return fmt.Errorf("%s lies too deep; does a link lead in a circle?", folder)
+		return fmt.Errorf("%s is nested too deeply; check for a symbolic link loop", folder)
 	}
 	entries, err := fs.ReadDir(dir, folder)
 	for i := 0; i < len(entries) && err == nil; i++ {

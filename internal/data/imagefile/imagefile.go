@@ -1,10 +1,11 @@
-// Package imagefile turns PNG and JPEG files into pixels of one size, as Pillow does with
+// Package imagefile decodes PNG and JPEG files and resizes them to a fixed size. The result matches
+// this Pillow code:
 //
 //	ImageOps.exif_transpose(image).convert("RGB").resize((width, height), Image.BILINEAR)
 //
-// An image is stretched, never cropped. Alpha and colour profiles are ignored, and of 16 bits the
-// upper 8 count. The files may come from anybody: Open reads only their headers, and says what
-// decoding will cost.
+// Images are stretched, never cropped. Alpha channels and colour profiles are ignored, and 16-bit
+// samples are truncated to their upper 8 bits. Files may be untrusted, so Open reads only the
+// header. Callers can then check the memory needed with File.Fits before they call File.Decode.
 package imagefile
 
 import (
@@ -17,7 +18,7 @@ import (
 	"image/png"
 )
 
-// Limits of a file. They admit the 50 megapixels of a phone.
+// Limits on an image file. They are large enough for a 50-megapixel phone photo.
 const (
 	MaxBytes  = 64 << 20
 	maxPixels = 64 << 20
@@ -27,7 +28,7 @@ const (
 // Size is the size of decoded images. Channels is 1 for grey, or 3 for red, green and blue.
 type Size struct{ Height, Width, Channels int }
 
-// SizeOf returns the size for a height, a width and perhaps channels.
+// SizeOf converts a shape of [height, width] or [height, width, channels] to a Size.
 func SizeOf(shape []int) Size {
 	if len(shape) == 2 {
 		return Size{shape[0], shape[1], 1}
@@ -35,21 +36,21 @@ func SizeOf(shape []int) Size {
 	return Size{shape[0], shape[1], shape[2]}
 }
 
-// Values is the number of bytes in an image.
+// Values returns the number of bytes in a decoded image.
 func (s Size) Values() int { return s.Height * s.Width * s.Channels }
 
 // File is a PNG or JPEG file whose header is within the limits.
 type File struct {
 	bytes       []byte
 	config      image.Config
-	orientation int  // as in EXIF: 1 to 8, or 0
-	jpeg        bool // or else PNG
-	passes      bool // a progressive JPEG or an interlaced PNG
-	tables      bool // a JPEG has Huffman tables
-	restarts    bool // a JPEG has restart markers
+	orientation int  // EXIF orientation from 1 to 8, or 0 if absent
+	jpeg        bool // true for JPEG, false for PNG
+	passes      bool // true for a progressive JPEG or an interlaced PNG
+	tables      bool // true if the JPEG contains Huffman tables
+	restarts    bool // true if the JPEG contains restart markers
 }
 
-// ErrFormat is wrapped by the error about bytes that are no known kind of image.
+// ErrFormat is wrapped by errors about data that is not in any recognised image format.
 var ErrFormat = errors.New("not a PNG or JPEG file")
 
 const (
@@ -57,13 +58,13 @@ const (
 	jpegMagic = "\xff\xd8\xff"
 )
 
-// Open reads the header of a file, which it keeps. Errors contain nothing of the file but its
-// format and size.
+// Open parses the header of an image file. The returned File retains the slice. Errors reveal
+// nothing about the file except its format and size.
 func Open(file []byte) (f *File, err error) {
 	f = &File{bytes: file, jpeg: has(file, 0, jpegMagic)}
 	switch other := otherFormat(file); {
 	case len(file) > MaxBytes:
-		return nil, fmt.Errorf("the image has more than %d MiB; scale it down", MaxBytes>>20)
+		return nil, fmt.Errorf("the image is larger than %d MiB; scale it down", MaxBytes>>20)
 	case f.jpeg:
 		if f.config, err = jpeg.DecodeConfig(bytes.NewReader(file)); err == nil {
 			err = f.readSegments()
@@ -73,8 +74,8 @@ func Open(file []byte) (f *File, err error) {
 		f.config, err = png.DecodeConfig(bytes.NewReader(file))
 		f.passes, f.orientation = !has(file, interlaceAt, "\x00"), pngOrientation(file)
 	case other != "":
-		return nil, fmt.Errorf("the image is %s, want PNG or JPEG; convert it, "+
-			"for example with ImageMagick: magick mogrify -format jpg FILE", other)
+		return nil, fmt.Errorf("the image is %s; expected PNG or JPEG; convert it, for example with "+
+			"ImageMagick: magick mogrify -format jpg FILE", other)
 	default:
 		return nil, ErrFormat
 	}
@@ -83,8 +84,8 @@ func Open(file []byte) (f *File, err error) {
 	}
 	w, h := f.config.Width, f.config.Height
 	if min(w, h) < 1 || max(w, h) > maxSide || w*h > maxPixels {
-		return nil, fmt.Errorf("the image has %d × %d pixels, want 1 to %d a side and at most %d "+
-			"million in all; scale it down", w, h, maxSide, maxPixels/1_000_000)
+		return nil, fmt.Errorf("the image has %d × %d pixels; expected 1 to %d per side and at most %d "+
+			"million in total; scale it down", w, h, maxSide, maxPixels/1_000_000)
 	}
 	return f, nil
 }
@@ -93,7 +94,8 @@ func has(file []byte, at int, text string) bool {
 	return len(file) >= at+len(text) && string(file[at:at+len(text)]) == text
 }
 
-// otherFormat names the format of an image that is neither PNG nor JPEG, if it can.
+// otherFormat returns the format name of an image that is neither PNG nor JPEG, or "" if the format
+// is not recognised.
 func otherFormat(file []byte) string {
 	for _, f := range []struct {
 		name, magic string
@@ -114,7 +116,7 @@ func otherFormat(file []byte) string {
 	return ""
 }
 
-// damaged words an error of a decoder, which may be nil.
+// damaged wraps a decoder's error in a message for the user. It returns nil if err is nil.
 func (f *File) damaged(err error) error {
 	if err == nil {
 		return nil
@@ -123,30 +125,33 @@ func (f *File) damaged(err error) error {
 	if f.jpeg {
 		format = "JPEG"
 	}
-	return fmt.Errorf("the %s is damaged or of a rare kind (%w); save it anew", format, err)
+	return fmt.Errorf("the %s is damaged or uses an unsupported feature (%w); export the image again",
+		format, err)
 }
 
 // Memory returns an upper bound on the bytes that Decode allocates.
 func (f *File) Memory(to Size) int64 {
-	const block, tables = 32, 1 << 20 // JPEG rounds sides up to its blocks
+	const block, tables = 32, 1 << 20 // JPEG rounds width and height up to whole blocks
 	w, h := int64(f.config.Width+block), int64(f.config.Height+block)
 	narrowed := h * int64(max(to.Width, to.Height)*to.Channels)
 	return w*h*f.pixelBytes() + narrowed + 2*int64(to.Values()) + 64*(w+h) + tables
 }
 
-// Fits returns an error if Decode may need more than so many bytes.
+// Fits returns an error if Decode may need more than room bytes of memory.
 func (f *File) Fits(to Size, room int64) error {
 	if need := f.Memory(to); need > room {
-		return fmt.Errorf("an image of %d × %d pixels needs %d MiB to decode, and there are %d MiB; "+
-			"scale it down to %d × %d, or raise the node's memory", f.config.Width, f.config.Height,
+		return fmt.Errorf("an image of %d × %d pixels needs %d MiB to decode, but only %d MiB is "+
+			"available; scale it down to %d × %d, or raise the node's memory",
+			f.config.Width, f.config.Height,
 			need>>20+1, room>>20, to.Width, to.Height)
 	}
 	return nil
 }
 
-// pixelBytes is the most that the standard library allocates for a pixel.
+// pixelBytes returns the maximum number of bytes per pixel that the standard library's decoder
+// allocates.
 func (f *File) pixelBytes() int64 {
-	const coefficient = 4 // a progressive JPEG keeps one for each sample
+	const coefficient = 4 // bytes per DCT coefficient; a progressive JPEG keeps one per sample
 	samples, converted := int64(3), int64(0)
 	switch m := f.config.ColorModel; {
 	case !f.jpeg:
@@ -170,10 +175,12 @@ func (f *File) pixelBytes() int64 {
 	return samples + converted
 }
 
-// Decode returns the pixels line by line, with the channels of a pixel together.
+// Decode decodes the image and resizes it to the given size. It returns the pixels in row-major
+// order, with interleaved channels.
 func (f *File) Decode(to Size) ([]byte, error) {
 	if to.Channels != 1 && to.Channels != 3 {
-		return nil, fmt.Errorf("PNG and JPEG give 1 or 3 channels, not %d", to.Channels)
+		return nil, fmt.Errorf("PNG and JPEG images can be decoded to 1 or 3 channels, not %d",
+			to.Channels)
 	}
 	m, err := f.decode()
 	if err != nil {

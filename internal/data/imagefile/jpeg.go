@@ -20,15 +20,15 @@ const (
 	markEnd          = 0xd9
 	markScan         = 0xda
 	markInterval     = 0xdd
-	markExif         = 0xe1 // and XMP
+	markExif         = 0xe1 // also used for XMP
 )
 
-// maxScans bounds the time of decoding: a scan of a few bytes can cost a pass over all pixels.
-// Encoders write about ten.
+// maxScans limits the number of scans in a JPEG, which bounds the decoding time: a scan of a few
+// bytes can require a pass over all pixels. Typical encoders write about ten scans.
 const maxScans = 64
 
-// eachSegment calls see with the marker and the content of each segment. Like the decoder, it skips
-// what is no marker.
+// eachSegment calls see with the marker and content of each JPEG segment. Like the decoder, it
+// skips bytes that are not markers.
 func eachSegment(file []byte, see func(mark byte, content []byte)) {
 	for b := file[2:]; ; {
 		at := bytes.IndexByte(b, 0xff)
@@ -46,7 +46,8 @@ func eachSegment(file []byte, see func(mark byte, content []byte)) {
 	}
 }
 
-// readSegments finds the orientation of a JPEG and how it is coded, and counts its scans.
+// readSegments records a JPEG's orientation and coding options. It returns an error if the file has
+// more than maxScans scans.
 func (f *File) readSegments() error {
 	var scans, exif, xmp int
 	eachSegment(f.bytes, func(mark byte, content []byte) {
@@ -72,14 +73,14 @@ func (f *File) readSegments() error {
 	return nil
 }
 
-// errRestarts names a limit of image/jpeg: in a scan of one component it counts the units between
-// restart markers as if the scan had all components.
-var errRestarts = errors.New("the JPEG is progressive and has restart markers, which choir " +
-	"cannot read together; convert it without loss: jpegtran -copy all -outfile NEW FILE")
+// errRestarts reports a limitation of image/jpeg: in a single-component scan, it counts the units
+// between restart markers as if the scan contained all components.
+var errRestarts = errors.New("choir cannot read a progressive JPEG that has restart markers; " +
+	"convert it losslessly with: jpegtran -copy all -outfile NEW FILE")
 
 func (f *File) decodeJPEG() (image.Image, error) {
 	var tables []byte
-	if !f.tables { // a frame of Motion JPEG, as webcams give it
+	if !f.tables { // Motion JPEG frames from webcams omit the Huffman tables
 		tables = standardTables()
 	}
 	m, err := jpeg.Decode(io.MultiReader(bytes.NewReader(f.bytes[:2]), bytes.NewReader(tables),
@@ -90,11 +91,12 @@ func (f *File) decodeJPEG() (image.Image, error) {
 	return m, f.damaged(err)
 }
 
-// standardTables returns a segment with the Huffman tables of ITU T.81, annex K.3. The encoder
-// always writes those.
+// standardTables returns a segment with the Huffman tables of ITU T.81, annex K.3. It extracts them
+// from the output of jpeg.Encode, which always writes these tables.
 func standardTables() (segment []byte) {
 	var file bytes.Buffer
-	_ = jpeg.Encode(&file, image.NewRGBA(image.Rect(0, 0, 1, 1)), nil) // a buffer takes it
+	// writing to a buffer cannot fail
+	_ = jpeg.Encode(&file, image.NewRGBA(image.Rect(0, 0, 1, 1)), nil)
 	eachSegment(file.Bytes(), func(mark byte, content []byte) {
 		if mark == markHuffman {
 			segment = binary.BigEndian.AppendUint16(append(segment, 0xff, mark), uint16(2+len(content)))

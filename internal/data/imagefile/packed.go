@@ -1,9 +1,11 @@
 package imagefile
 
-// Packed is the number of bytes that Pack puts into one number. A float64 holds them exactly.
+// Packed is the number of bytes that Pack stores in each float64. A float64 represents integers of
+// this size exactly.
 const Packed = 6
 
-// Pack writes pixels as whole numbers, with the first in the lowest bits. Rows hold images so.
+// Pack stores pixels as integers of Packed bytes each, with the first byte in the lowest bits. Rows
+// store images in this form.
 func Pack(pixels []byte, into []float64) {
 	for i := range into {
 		var bits uint64

@@ -5,9 +5,9 @@ import (
 	"math"
 )
 
-// resize scales an image with a triangle filter, which widens when the image shrinks, so that all
-// pixels count. It scales each line, and then the columns. The sums are integers, so all processors
-// give the same pixels.
+// resize scales an image with a triangle (bilinear) filter. When downscaling, the filter is widened
+// so that every source pixel contributes. It scales horizontally and then vertically. The sums use
+// integer arithmetic, so the result is identical on all processors.
 func resize(m image.Image, to Size) []byte {
 	w, h, c := m.Bounds().Dx(), m.Bounds().Dy(), to.Channels
 	across, read, line := filters(w, to.Width), lineReader(m), make([]byte, 3*w)
@@ -28,7 +28,7 @@ func resize(m image.Image, to Size) []byte {
 	return out
 }
 
-// filter makes one pixel or line as a weighted mean of neighbouring ones.
+// filter computes one output pixel or line as a weighted mean of adjacent input pixels or lines.
 type filter struct {
 	first   int
 	weights []int32 // in units of 2^-weightBits
@@ -36,12 +36,12 @@ type filter struct {
 
 const weightBits = 22
 
-// filters returns a filter for each of n pixels that span a side of size pixels.
+// filters returns one filter per output pixel for scaling a dimension from size pixels to n pixels.
 func filters(size, n int) []filter {
 	step := float64(size) / float64(n)
 	radius, all := max(step, 1), make([]filter, n)
 	for i := range all {
-		centre := float64((float64(i) + .5) * step) // the conversion forbids a fused operation
+		centre := float64((float64(i) + .5) * step) // the conversion prevents a fused multiply-add
 		first, end := max(int(centre-radius+.5), 0), min(int(centre+radius+.5), size)
 		height := func(k int) float64 { return max(1-math.Abs(float64(k)+.5-centre)/radius, 0) }
 		sum := 0.0
@@ -56,7 +56,8 @@ func filters(size, n int) []filter {
 	return all
 }
 
-// apply appends the mean of elements of in, each of which has size bytes.
+// apply appends to out the weighted mean of the filter's elements of in. Each element (a pixel or a
+// line) is size bytes long.
 func (f filter) apply(out, in []byte, size int) []byte {
 	for k := range size {
 		sum, at := int32(1<<(weightBits-1)), f.first*size+k

@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// OpenText is Open for a text that holds a file, its base64 in either alphabet, or a data URL.
+// OpenText is like Open for a string that contains the raw file, its standard or URL-safe base64
+// encoding, or a data URL.
 func OpenText(text string) (*File, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("the image is missing")
@@ -30,12 +31,12 @@ func OpenText(text string) (*File, error) {
 		f, err = Open(file)
 	}
 	if errors.Is(err, ErrFormat) {
-		return nil, fmt.Errorf("%w, nor the base64 of one", err)
+		return nil, fmt.Errorf("%w, either raw or base64-encoded", err)
 	}
 	return f, err
 }
 
-// Text returns the base64 of a PNG file from which Decode gets the same pixels.
+// Text encodes pixels as a base64 PNG file. Decoding the file yields the same pixels.
 func Text(pixels []byte, size Size) string {
 	bounds := image.Rect(0, 0, size.Width, size.Height)
 	var m image.Image = &image.Gray{Pix: pixels, Stride: size.Width, Rect: bounds}
@@ -49,12 +50,12 @@ func Text(pixels []byte, size Size) string {
 	}
 	var file bytes.Buffer
 	if err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&file, m); err != nil {
-		panic(err) // an image with pixels always encodes
+		panic(err) // encoding a non-empty image cannot fail
 	}
 	return base64.StdEncoding.EncodeToString(file.Bytes())
 }
 
-// PackedText is Text for packed pixels.
+// PackedText is like Text for pixels that were packed with Pack.
 func PackedText(values []float64, size Size) string {
 	pixels := make([]byte, size.Values())
 	Unpack(values, pixels, 1)

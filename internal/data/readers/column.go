@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Column is ColumnOf with the zero CSV.
+// Column is like ColumnOf with default format options.
 func (f Format) Column(
 	r io.Reader, name string, s *schemas.Schema, column string,
 	each func(line int, text string) error,
@@ -16,10 +16,10 @@ func (f Format) Column(
 	return f.ColumnOf(r, name, s, CSV{}, column, each)
 }
 
-// ColumnOf calls each for every row of a file, with the line on which it starts and the text of one
-// column, which may be in the schema or in its Ignore. It is for columns that are not features, for
-// example one that says to whom a row belongs. A missing value is an empty text. The other columns
-// are not checked.
+// ColumnOf reads a single column of a file. For every row, it calls each with the row's first line
+// number and the column's text, which is empty for a missing value. The column may be in the schema
+// or in the schema's Ignore list. ColumnOf is meant for columns that are not features, such as the
+// column that identifies the row owner. Other columns are not validated.
 func (f Format) ColumnOf(
 	r io.Reader, name string, s *schemas.Schema, how CSV, column string,
 	each func(line int, text string) error,
@@ -38,7 +38,7 @@ func (f Format) ColumnOf(
 }
 
 func noColumns(column, name string, f Format) error {
-	err := fmt.Errorf("read column %q of %s: a file of format %q has none, want csv or jsonl",
+	err := fmt.Errorf("read column %q of %s: format %q has no named columns; expected csv or jsonl",
 		column, name, f)
 	return usererr.WithKind(err, ErrNoColumn)
 }

@@ -9,33 +9,36 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// CSV says how a file of rows is written, where the file itself does not show it, and what to do
-// about bad rows. The zero value detects what it can, returns an error for values with two possible
-// readings, and accepts no bad row. Separator is only for CSV files; the other fields apply to
-// every format.
+// CSV holds the format options that cannot be detected from a data file, and the policy for invalid
+// rows. The zero value detects as much as possible, returns an error for ambiguous values, and
+// tolerates no invalid rows. Separator applies only to CSV files; the other fields apply to every
+// format.
 type CSV parse.Config
 
 type (
 	// Filter selects rows by the value of one column.
 	Filter = parse.Filter
-	// Scoring is what a caller of ReadForScoring learns about a file and its rows.
+	// Scoring passes information about a file and its rows to the caller of ReadForScoring.
 	Scoring = parse.Scoring
-	// Room limits the memory and temporary files of Parquet files, workbooks and images.
+	// Room limits the memory and temporary disk space used to read Parquet files, workbooks and
+	// images.
 	Room = grid.Room
 )
 
-// ErrNoColumn is wrapped by errors about a file that lacks the column of a Filter, or of ColumnOf.
+// ErrNoColumn is wrapped by the error returned when a file lacks the column requested by a Filter
+// or by ColumnOf.
 var ErrNoColumn = parse.ErrNoColumn
 
 // Check returns an error that names the first invalid setting.
 func (c CSV) Check() error { return parse.Config(c).Check() }
 
-// NewParser returns a parser for all formats.
+// NewParser returns a parser with the given format options that supports all formats, including
+// Parquet and Excel.
 func NewParser(how CSV) parse.Parser {
 	return parse.Parser{Config: parse.Config(how), Decoder: decoder{}}
 }
 
-// ReadCSV reads a file with the zero CSV.
+// ReadCSV is like CSV.Read with default format options.
 func ReadCSV(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
 ) error {
@@ -43,34 +46,36 @@ func ReadCSV(
 	return err
 }
 
-// Read calls each for every row of a CSV file, with the line on which it starts. The header names
-// the columns, in any order and case; lines above it, such as a title, are skipped. Each column
-// of the schema must exist. A column that is neither in the schema nor in its Ignore is an error
-// unless it is empty. Read understands gzip, UTF-16, GBK, all line endings, a byte-order mark and
-// quotes. An empty field is a missing value. Errors begin with "name:line:". Each row belongs to
-// each.
+// Read calls each for every row of a CSV file, passing the number of the line on which the row
+// starts. The callback may keep the row. The header names the columns, in any order and letter
+// case; lines above it, such as a title, are skipped. Every column of the schema must be present. A
+// column that is neither in the schema nor in its Ignore list is an error unless it is empty. Read
+// supports gzip, UTF-16, GBK, all line endings, byte-order marks and quoting. An empty field is a
+// missing value. Errors start with "name:line:".
 //
-// If the schema has Grow, further columns and rows without a label are left out, and optional
-// columns may be absent. Skipped names them. For new values see Growth.
+// If the schema sets Grow, extra columns and unlabelled rows are skipped, and optional columns may
+// be absent. The returned Skipped lists them. For new values, see Growth.
 //
-// Read also takes a Parquet file or an Excel workbook, which it knows by their content. If r cannot
-// be read at any place, it is first copied to a temporary file, see Room.
+// Read also accepts a Parquet file or an Excel workbook, which it detects by content. If r does not
+// support random access, such a file is first copied to a temporary file; see Room.
 //
-// Memory does not grow with the file, with one exception: if the schema gathers sequences, all rows
-// are held until the end and then passed on in the order of their time.
+// Memory use does not grow with the file size, with one exception: if the schema derives sequences
+// from earlier rows, all rows are buffered and then delivered in chronological order.
 func (c CSV) Read(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
 	return FormatCSV.Read(r, name, s, c, each)
 }
 
-// ReadJSONL calls each for every line of a file with one JSON object in each line, with the line's
-// number. A key is a column of the schema or a name in its Ignore, and occurs at most once. Values
-// are numbers, strings as in CSV, true and false, or a list of numbers for a sequence. A value that
-// is null or absent is missing. Up to skipBad bad lines are counted and left out. Empty lines are
-// skipped. A file that is a single array of objects works as well. For encodings see CSV.Read.
-// Errors begin with "name:line:" and name the key. Each row belongs to each. Memory grows as for
-// CSV.
+// ReadJSONL reads a file with one JSON object per line, and calls each with every row and its line
+// number. The callback may keep the row. A file that consists of a single array of objects is also
+// accepted.
+//
+// Each key must be a column of the schema or a name in its Ignore list, and may occur at most once.
+// Values are numbers, strings (parsed as in CSV), true, false, or a list of numbers for a sequence.
+// A null or absent value is treated as missing. Empty lines are ignored, and up to skipBad invalid
+// lines are counted and skipped. Errors start with "name:line:" and name the key. See CSV.Read for
+// encodings and memory use.
 func ReadJSONL(
 	r io.Reader, name string, s *schemas.Schema, skipBad int,
 	each func(line int, row schemas.Row) error,
@@ -78,9 +83,9 @@ func ReadJSONL(
 	return NewParser(CSV{SkipBad: skipBad}).ReadJSON(r, name, s, each)
 }
 
-// ReadText calls each for every line of a file of labelled texts: a label, a tab, and the text up
-// to the end of the line. There is no header and no quoting. The schema has exactly two columns,
-// its label and a text. Bad lines, errors and rows are handled as in ReadJSONL.
+// ReadText calls each for every line of a file of labelled texts. A line consists of a label, a tab
+// and the text. There is no header and no quoting. The schema must have exactly two columns, the
+// label and a text. Invalid lines, errors and rows are handled as in ReadJSONL.
 func ReadText(
 	r io.Reader, name string, s *schemas.Schema, skipBad int,
 	each func(line int, row schemas.Row) error,
@@ -88,8 +93,8 @@ func ReadText(
 	return NewParser(CSV{SkipBad: skipBad}).ReadText(r, name, s, each)
 }
 
-// Decompress returns the content of r, decompressed if it is gzip. The first two bytes tell.
-// Reading fails once the content exceeds both 16 MiB and 200 times the bytes that it came from.
+// Decompress returns the content of r, decompressing it if its first two bytes identify it as gzip.
+// Reading fails once the output exceeds both 16 MiB and 200 times the compressed bytes read.
 func Decompress(r io.Reader) (io.Reader, error) {
 	in, err := parse.WithoutGzip(r, false)
 	if err != nil {

@@ -7,14 +7,14 @@ import (
 	"choir.example/internal/data/readers/xlsx"
 )
 
-// decoder opens Parquet files and workbooks for a parser.
+// decoder opens Parquet files and Excel workbooks on behalf of a parse.Parser.
 type decoder struct{}
 
 func (decoder) Detects(head []byte) bool { return parquet.Is(head) || xlsx.Is(head) }
 
 func (decoder) Open(file grid.File, o parse.DecodeOptions) (*parse.TypedFile, error) {
 	head := make([]byte, 8)
-	_, _ = file.ReadAt(head, 0) // it was read before
+	_, _ = file.ReadAt(head, 0) // these bytes have already been read successfully
 	if xlsx.Is(head) {
 		return openWorkbook(file, o)
 	}

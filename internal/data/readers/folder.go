@@ -19,16 +19,16 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Open opens a file of rows for Format.Read with c, and marks it as Own. If the schema has an
-// ImageInput, Open changes c so that the file can name PNG and JPEG files by paths, which may not
-// leave its folder.
+// Open opens a data file to be read by Format.Read with the options c, and sets c.Own. If the
+// schema has an ImageInput, Open also configures c so that rows can refer to PNG and JPEG files by
+// path. These paths must stay within the data file's directory.
 //
-// name may also be a folder of Parquet files, as Spark and pandas write it. Open returns them as
-// one file, in which subfolders such as shop=a give columns.
+// name may also be a directory of Parquet files, as written by Spark or pandas. Open presents them
+// as a single file, in which partition directories such as shop=a become columns.
 //
-// For a schema of images, name may be a folder with a subfolder of images for each value of the
-// label, like torchvision's ImageFolder. Open then returns CSV that lists them. A column that is
-// only a key gets each image's path.
+// For an image schema, name may be a directory with one subdirectory of images per label value,
+// like torchvision's ImageFolder. Open then returns a CSV listing of the images, in which any
+// column of kind key holds the image's path.
 func (c *CSV) Open(name string, s *schemas.Schema) (io.ReadSeekCloser, error) {
 	c.Own = true
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
@@ -64,16 +64,16 @@ func (c *CSV) openFolder(name string, s *schemas.Schema) (io.ReadSeekCloser, err
 	case !errors.Is(err, parquet.ErrNoParts):
 		return parts, err
 	case wantsImages:
-		return nil, errors.New("there are no PNG or JPEG files in its subfolders")
+		return nil, errors.New("the directory has no PNG or JPEG files in its subdirectories")
 	case imagefile.AnyIn(dir):
-		return nil, errors.New("it is a folder of images, and the schema needs their size, " +
-			"such as image: [224, 224, 3]")
+		return nil, errors.New("the directory contains images, but the schema has no image size; add " +
+			"one, such as image: [224, 224, 3]")
 	}
-	return nil, errors.New("the folder has neither Parquet files nor images; " +
-		"give other files one by one")
+	return nil, errors.New("the directory contains neither Parquet files nor images; pass files of " +
+		"other formats one at a time")
 }
 
-// headerOnlyCSV returns CSV without rows.
+// headerOnlyCSV returns a CSV file that has the schema's header and no rows.
 func headerOnlyCSV(s *schemas.Schema) (io.ReadSeekCloser, error) {
 	var header []string
 	for _, k := range schemas.AbsentColumns(s, make([]bool, len(s.Columns))) {
@@ -88,7 +88,8 @@ type nopCloser struct{ io.ReadSeeker }
 
 func (nopCloser) Close() error { return nil }
 
-// rootedFS is the files in a folder. No link leads out of it.
+// rootedFS is an fs.FS for a directory. It rejects paths and symbolic links that escape the
+// directory.
 type rootedFS string
 
 func (dir rootedFS) Open(name string) (fs.File, error) { return os.OpenInRoot(string(dir), name) }
@@ -102,7 +103,8 @@ func (dir rootedFS) Stat(name string) (fs.FileInfo, error) {
 	return root.Stat(name)
 }
 
-// listImages returns CSV with a row for each image in the subfolders, in the order of their names.
+// listImages returns a CSV file with one row per image in the subdirectories of dir, sorted by
+// path.
 func listImages(dir fs.FS, s *schemas.Schema, unlabelled bool) ([]byte, error) {
 	header := []string{s.ImageInput(), s.Label}
 	for i := range s.Columns {
@@ -110,7 +112,8 @@ func listImages(dir fs.FS, s *schemas.Schema, unlabelled bool) ([]byte, error) {
 		case c.Kind == schemas.Key:
 			header = append(header, c.Name)
 		case c.Owner && !unlabelled:
-			return nil, fmt.Errorf("a folder has no column %s; list the images in a CSV file", c.Name)
+			return nil, fmt.Errorf("a directory of images cannot provide column %s; list the images in a "+
+				"CSV file", c.Name)
 		}
 	}
 	rows := [][]string{header}
@@ -119,8 +122,8 @@ func listImages(dir fs.FS, s *schemas.Schema, unlabelled bool) ([]byte, error) {
 		if !inside && unlabelled {
 			class = ""
 		} else if !inside {
-			return fmt.Errorf("%s has no label; put each image into a subfolder that is named after its "+
-				"label, or list the images in a CSV file", name)
+			return fmt.Errorf("%s has no label; put each image in a subdirectory named after its label, "+
+				"or list the images in a CSV file", name)
 		}
 		row := slices.Repeat([]string{name}, len(header))
 		row[1], rows = class, append(rows, row)

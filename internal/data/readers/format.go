@@ -1,13 +1,14 @@
-// Package readers reads files of rows: CSV, JSON, labelled texts, Parquet, workbooks, folders of
-// images, and IDX. It detects a file's format, and opens the decoder that the file needs.
+// Package readers reads rows from data files: CSV, JSON, labelled texts, Parquet, Excel workbooks,
+// image directories and IDX. It detects a file's format and opens the matching decoder.
 //
 //	format, how, err := readers.Configure(options)
 //	skipped, err := format.Read(file, "orders.csv", schema, how, each)
 //
-// Package parse turns the records of a file into rows, and package validate checks them. Code that
-// needs only a schema must not import this package, which links the Parquet and xlsx decoders.
+// Package parse converts a file's records to rows, and package validate checks them. Code that only
+// needs a schema must not import this package, because it links the Parquet and xlsx decoders.
 //
-// CSV is public through an alias in package model/data, and so are its methods and fields.
+// Package model/data declares an alias of CSV, so its methods and fields are part of the public
+// API.
 package readers
 
 import (
@@ -20,18 +21,20 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// Format is the format of a file of rows. For images and labels, which are two files, see ReadIDX.
+// Format is the format of a data file. IDX data, which has separate files for images and labels, is
+// read by ReadIDX instead.
 type Format string
 
-// Formats of one file.
+// The supported file formats.
 const (
-	FormatCSV   Format = "csv"   // a table: CSV, Parquet or a workbook, see CSV.Read
-	FormatJSONL Format = "jsonl" // one JSON object in each line, see ReadJSONL
-	FormatText  Format = "text"  // a label, a tab and a text in each line, see ReadText
+	FormatCSV   Format = "csv"   // tabular data in CSV, Parquet or an Excel workbook; see CSV.Read
+	FormatJSONL Format = "jsonl" // one JSON object per line; see ReadJSONL
+	FormatText  Format = "text"  // a label, a tab and a text on each line; see ReadText
 )
 
-// Detect returns the format or, if it is empty, the one that the first character indicates: JSON
-// begins with a bracket, and headers never do. The file must then be read from the returned reader.
+// Detect returns f if it is set. Otherwise it detects the format from the first character: JSON
+// starts with { or [, which a CSV header never does. The caller must read the file from the
+// returned reader instead of r.
 func (f Format) Detect(r io.Reader) (Format, io.Reader) {
 	if f != "" {
 		return f, r
@@ -47,8 +50,8 @@ func (f Format) Detect(r io.Reader) (Format, io.Reader) {
 	return FormatCSV, r
 }
 
-// Read calls each for every row of a file in this format; an empty format is detected. how
-// describes the file, see CSV.
+// Read calls each for every row of a file in format f. If f is empty, the format is detected. how
+// holds the format options; see CSV.
 func (f Format) Read(
 	r io.Reader, name string, s *schemas.Schema, how CSV,
 	each func(line int, row schemas.Row) error,
@@ -56,7 +59,8 @@ func (f Format) Read(
 	return f.read(r, name, s, NewParser(how), each)
 }
 
-// ReadForScoring is Read for rows that a model with this schema is to score.
+// ReadForScoring is like Read for batch prediction: it reads the input rows for a model with the
+// schema s.
 func (f Format) ReadForScoring(
 	r io.Reader, name string, s *schemas.Schema, how CSV, scoring *Scoring,
 	each func(line int, row schemas.Row) error,
@@ -65,7 +69,7 @@ func (f Format) ReadForScoring(
 	return f.parse(r, name, s, p, each)
 }
 
-// read chooses the schema that the file is parsed with.
+// read selects the schema to parse the file with, and then parses the file.
 func (f Format) read(
 	r io.Reader, name string, s *schemas.Schema, p parse.Parser,
 	each func(line int, row schemas.Row) error,
@@ -97,5 +101,6 @@ func (f Format) parse(
 		}
 		return p.ReadText(r, name, s, each)
 	}
-	return validate.Skipped{}, fmt.Errorf("read %s: format %q, want csv, jsonl or text", name, f)
+	return validate.Skipped{}, fmt.Errorf("read %s: unknown format %q; expected csv, jsonl or text",
+		name, f)
 }

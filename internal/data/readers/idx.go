@@ -13,19 +13,24 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// ReadIDX reads images and their labels in MNIST's IDX format (http://yann.lecun.com/exdb/mnist),
-// each plain or gzip, and calls each for every image, numbered from 1. Pixel k, counted row by row
-// from 0, is the value of the numeric column "pk", 0 to 255. The schema must have no other columns
-// except its label. If the label is boolean, positive, 1 to 255, is the file's label that means
-// true; with 0, the file's labels must be 0 or 1. If the label is a category, the file's label is
-// its index, from 0. It is an error if the files do not belong together, are cut, or are longer
-// than their headers say. Each row belongs to each.
+// ReadIDX reads images and their labels in MNIST's IDX format (http://yann.lecun.com/exdb/mnist)
+// and calls each for every image, numbered from 1. The callback may keep the row. Either file may
+// be compressed with gzip.
+//
+// Pixel k, counted from 0 in row-major order, becomes the value (0 to 255) of the numeric column
+// "pk". Apart from the pixels, the schema may only have its label. For a boolean label, positive (1
+// to 255) is the label value that means true; if positive is 0, the file's labels must be 0 or 1.
+// For a category label, the value in the file is the zero-based index of the category.
+//
+// ReadIDX returns an error if the two files do not match, are truncated, or are longer than their
+// headers declare.
 func ReadIDX(
 	images, labels io.Reader, s *schemas.Schema, positive int,
 	each func(n int, row schemas.Row) error,
 ) error {
 	if positive < 0 || positive > 255 {
-		return fmt.Errorf("read IDX: positive label %d, want 1 to 255, or 0 for labels that are 0 and 1",
+		return fmt.Errorf("read IDX: the positive label is %d; expected 1 to 255, or 0 if the labels "+
+			"are 0 and 1",
 			positive)
 	}
 	x, err := OpenIDX("images", images, 0x803, 3)
@@ -72,11 +77,11 @@ func PixelSchema(name string, pixels int, label string) (*schemas.Schema, error)
 	return s, s.Validate()
 }
 
-// pixelColumns finds the column of each pixel.
+// pixelColumns returns the index of each pixel's column in the schema.
 func pixelColumns(s *schemas.Schema, height, width int) ([]int, error) {
 	if height < 1 || width < 1 || height > schemas.MaxPixels || width > schemas.MaxPixels ||
 		height*width > schemas.MaxPixels {
-		return nil, fmt.Errorf("read IDX: images of %d × %d pixels, want 1 to %d in all",
+		return nil, fmt.Errorf("read IDX: the images have %d × %d pixels; expected 1 to %d in total",
 			height, width, schemas.MaxPixels)
 	}
 	columns := make([]int, height*width)
@@ -89,7 +94,8 @@ func pixelColumns(s *schemas.Schema, height, width int) ([]int, error) {
 		}
 	}
 	if len(s.Columns) != len(columns)+1 {
-		return nil, fmt.Errorf("read IDX: schema %s has %d columns, want %d for the pixels and the label",
+		return nil, fmt.Errorf("read IDX: schema %s has %d columns; expected %d pixel columns plus "+
+			"the label",
 			s.Name, len(s.Columns), len(columns))
 	}
 	return columns, nil
@@ -105,26 +111,28 @@ func imageRow(
 	}
 	switch at, c := schemas.LabelIndex(s), s.LabelColumn(); {
 	case c.Kind != schemas.Boolean && positive > 0:
-		return nil, fmt.Errorf("label %s is a %s column; a positive label is for a boolean one",
+		return nil, fmt.Errorf("label %s is a %s column; a positive label can only be set for a "+
+			"boolean column",
 			c.Name, c.Kind)
 	case c.Kind != schemas.Boolean:
 		row[at] = float64(label)
 	case positive > 0 && int(label) == positive, positive == 0 && label == 1:
 		row[at] = 1
 	case positive == 0 && label > 1:
-		return nil, fmt.Errorf("label %d is neither 0 nor 1; say which label counts as true", label)
+		return nil, fmt.Errorf("label %d is neither 0 nor 1; specify which label value means true", label)
 	}
 	return row, schemas.CheckRow(s, row)
 }
 
-// IDXFile is an IDX file after its header.
+// IDXFile is an open IDX file whose header has been read.
 type IDXFile struct {
 	name string
 	r    io.Reader
-	Size []int // of each dimension
+	Size []int // the size of each dimension
 }
 
-// OpenIDX reads the header of a plain or gzip IDX file. name says what it holds, for errors.
+// OpenIDX reads the header of an IDX file, which may be compressed with gzip. name describes the
+// contents, such as "images", for use in error messages.
 func OpenIDX(name string, r io.Reader, magic uint32, dimensions int) (*IDXFile, error) {
 	plain, err := parse.WithoutGzip(r, true)
 	if err != nil {
@@ -133,38 +141,40 @@ func OpenIDX(name string, r io.Reader, magic uint32, dimensions int) (*IDXFile, 
 	f := &IDXFile{name: name, r: bufio.NewReaderSize(plain, parse.BufferSize)}
 	head := make([]byte, 4)
 	if _, err := io.ReadFull(f.r, head); err != nil {
-		return nil, fmt.Errorf("read IDX %s: the header is cut: %w", name, err)
+		return nil, fmt.Errorf("read IDX %s: the header is truncated: %w", name, err)
 	}
 	if got := binary.BigEndian.Uint32(head); got != magic {
-		// checked first, because a file of the other kind may be shorter
-		return nil, fmt.Errorf("read IDX %s: the file begins with %08x, want %08x; is it of another kind?", name, got, magic)
+		// Check the magic number first, because a labels file has a shorter header than an images
+		// file.
+		return nil, fmt.Errorf("read IDX %s: the file starts with %08x; expected %08x; check that it "+
+			"is the right kind of file", name, got, magic)
 	}
 	for i := range dimensions {
 		if _, err := io.ReadFull(f.r, head); err != nil {
-			return nil, fmt.Errorf("read IDX %s: the header is cut: %w", name, err)
+			return nil, fmt.Errorf("read IDX %s: the header is truncated: %w", name, err)
 		}
 		n := binary.BigEndian.Uint32(head)
 		if n > 1<<30 {
-			return nil, fmt.Errorf("read IDX %s: dimension %d is %d", name, i+1, n)
+			return nil, fmt.Errorf("read IDX %s: dimension %d is %d, which is too large", name, i+1, n)
 		}
 		f.Size = append(f.Size, int(n))
 	}
 	return f, nil
 }
 
-// read fills b with the content for image n.
+// read fills b with the pixels or the label of image n.
 func (f *IDXFile) read(b []byte, n int) error {
 	if _, err := io.ReadFull(f.r, b); err != nil {
-		return fmt.Errorf("read IDX %s: the file ends within %s %d of %d: %w", f.name,
+		return fmt.Errorf("read IDX %s: the file is truncated at %s %d of %d: %w", f.name,
 			strings.TrimSuffix(f.name, "s"), n, f.Size[0], err)
 	}
 	return nil
 }
 
-// end returns an error if more content follows.
+// end returns an error if the file has trailing data.
 func (f *IDXFile) end() error {
 	if n, err := io.ReadFull(f.r, make([]byte, 1)); n > 0 {
-		return fmt.Errorf("read IDX %s: the file goes on after its %d %s", f.name,
+		return fmt.Errorf("read IDX %s: the file has extra data after its %d %s", f.name,
 			f.Size[0], f.name)
 	} else if !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read IDX %s: %w", f.name, err)
@@ -172,11 +182,12 @@ func (f *IDXFile) end() error {
 	return nil
 }
 
-// maxReserved is the number of values that are reserved because a header says so: enough for MNIST,
-// and the most that a false header can cost.
+// maxReserved limits the number of values that are preallocated based on a header. It is enough for
+// MNIST, and bounds the memory that a forged header can waste.
 const maxReserved = 1 << 26
 
-// Scaled reads all elements, each of the given number of bytes, and multiplies them by a factor.
+// Scaled reads all elements of the file, each of the given size in bytes, and returns every byte
+// multiplied by factor.
 func (f *IDXFile) Scaled(bytes int, factor float32) ([]float32, error) {
 	out := make([]float32, 0, min(f.Size[0]*bytes, maxReserved))
 	b := make([]byte, bytes)

@@ -11,8 +11,9 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// readForJob reads a file as a table would, and passes on its rows as a job gets them from that
-// table. The job's schema does not grow.
+// readForJob parses a file as an import into a node's table would, and then converts each row as it
+// would be when a job reads it from that table. Values that the job's schema lacks are not added to
+// it.
 func (f Format) readForJob(
 	r io.Reader, name string, job, table *schemas.Schema, p parse.Parser,
 	each func(line int, row schemas.Row) error,
@@ -24,7 +25,7 @@ func (f Format) readForJob(
 	terms, left := schemas.Confining(job), 0
 	skipped, err := f.read(r, name, table, p, func(line int, row schemas.Row) error {
 		confined := make(schemas.Row, len(row))
-		if !terms.Into(confined, row) && !p.Unlabelled { // a prediction answers all rows
+		if !terms.Into(confined, row) && !p.Unlabelled { // prediction needs an output for every row
 			left++
 			return nil
 		}
@@ -36,7 +37,8 @@ func (f Format) readForJob(
 	return skipped, err
 }
 
-// unknownValuesWarning says what has become of the values that a job's schema lacks; empty if none.
+// unknownValuesWarning returns a warning that explains how values missing from a job's schema were
+// handled, or "" if there were none. left is the number of skipped rows.
 func unknownValuesWarning(grown growth.Grown, left int) (text string) {
 	var columns []string
 	for _, c := range grown {
@@ -47,13 +49,14 @@ func unknownValuesWarning(grown growth.Grown, left int) (text string) {
 	if columns == nil {
 		return ""
 	}
-	text = fmt.Sprintf("the schema lacks values of %.200s; new words count as missing, and numbers "+
-		"as the end of their range", strings.Join(columns, ", "))
+	text = fmt.Sprintf("some values of %.200s are not in the schema; unknown categories and tokens "+
+		"are treated as missing, and numbers are clipped to their range", strings.Join(columns, ", "))
 	switch left {
 	case 0:
 		return text
 	case 1:
-		return text + "; 1 row is left out for its label or a required value"
+		return text + "; 1 row was skipped because its label or a required value is not in the schema"
 	}
-	return fmt.Sprintf("%s; %d rows are left out for their label or a required value", text, left)
+	return fmt.Sprintf("%s; %d rows were skipped because their label or a required value is not in "+
+		"the schema", text, left)
 }

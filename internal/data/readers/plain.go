@@ -14,13 +14,13 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// Plain converts a file of rows to CSV that every version of choir reads without settings, to pass
-// it on to others. It includes the schema's columns that occur in files, and leaves out the same
-// bad rows as Read.
+// Plain converts a data file to canonical CSV, which every version of choir reads without format
+// options, so that it can be sent elsewhere. The output has the schema's columns except derived
+// ones, and omits the same invalid rows as Read.
 //
-// With how.Growth, which itself stays as it is, the rows are meant for an import: values that would
-// grow the schema pass. If the schema has Grow, the result is then JSON lines, in which a row can
-// lack a column.
+// If how.Growth is set, the output is meant for an import, so values that would extend the schema
+// are accepted; how.Growth itself is not modified. If the schema also sets Grow, the output is JSON
+// Lines, in which a row can omit a column.
 func (f Format) Plain(
 	r io.Reader, name string, s *schemas.Schema, how CSV, w io.Writer,
 ) (rows int, _ validate.Skipped, err error) {
@@ -43,8 +43,9 @@ func (f Format) Plain(
 	return rows, skipped, cmp.Or(err, out.Error())
 }
 
-// Texts calls each with the fields of every row that Plain would write. With how.Growth, absent has
-// the indexes of the columns that the row lacks. Both slices are valid only during the call.
+// Texts calls each with the fields of every row that Plain would write. If how.Growth is set,
+// absent holds the indexes of the columns that the row lacks. Both slices are valid only during the
+// call.
 func (f Format) Texts(
 	r io.Reader, name string, s *schemas.Schema, how CSV,
 	each func(texts []string, absent []int) error,
@@ -60,7 +61,7 @@ func (f Format) Texts(
 	return f.read(r, name, inFile, p, func(_ int, row schemas.Row) error {
 		for i := range inFile.Columns {
 			if how.Growth != nil && growth.Lists(how.Growth, i) && schemas.IsMissingWord(texts[i]) {
-				continue // the import reports it
+				continue // keep the text, so that the import can warn about it
 			}
 			c, date := &inFile.Columns[i], ""
 			if c.Kind == schemas.Time {
@@ -79,9 +80,10 @@ func (f Format) Texts(
 	})
 }
 
-// plainDate returns a time as a date if seconds since 1970 would lose something, and else "".
-// Seconds have no offset, which gives the hour under a schema without a zone. An import also needs
-// to know whether a time is local, because the table has its own zone.
+// plainDate formats a time as an ISO 8601 date if a Unix timestamp would lose information, and
+// returns "" otherwise. A timestamp has no UTC offset, which determines the local hour if the
+// schema has no time zone. An import also needs to distinguish local times, because the table
+// applies its own time zone to them.
 func plainDate(text string, s *schemas.Schema, forImport bool) string {
 	t, err := schemas.ReadTime(text, time.UTC)
 	_, offset := t.Zone()
@@ -110,7 +112,8 @@ func objectWriter(w io.Writer, names []string) func(texts []string, absent []int
 	}
 }
 
-// Check reads a file of rows as an import would, but keeps none, and grows no schema.
+// Check validates a data file as an import would, but discards the rows and does not modify the
+// schema.
 func (f Format) Check(
 	r io.Reader, name string, s *schemas.Schema, how CSV,
 ) (validate.Skipped, error) {
@@ -119,8 +122,8 @@ func (f Format) Check(
 	return f.Read(r, name, s, how, func(int, schemas.Row) error { return nil })
 }
 
-// fileSchema returns the schema without columns that are derived from others, which could require
-// all rows in memory.
+// fileSchema returns a copy of the schema without derived columns. Deriving them could require
+// holding all rows in memory.
 func fileSchema(s *schemas.Schema) *schemas.Schema {
 	in := *s
 	in.Columns = slices.DeleteFunc(slices.Clone(s.Columns),

@@ -8,15 +8,17 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// WriteCSV writes rows in the form that ReadCSV reads: a header and one line for each row. A
-// missing value is an empty field. If a row does not fit the schema, it returns an error with the
-// row's number, from 1, and writes nothing. The same happens for schemas whose rows do not contain
-// the original values of a file, because of a text or a gathered sequence.
+// WriteCSV writes rows in the format that ReadCSV reads: a header and one line per row, with an
+// empty field for a missing value. If a row does not match the schema, it writes nothing and
+// returns an error with the row's number, counted from 1. It also fails if the original values
+// cannot be recovered from the rows, which is the case for text, key and hashed columns and for
+// derived sequences.
 func WriteCSV(w io.Writer, s *schemas.Schema, rows []schemas.Row) error {
 	for i := range s.Columns {
 		if c := &s.Columns[i]; c.Kind == schemas.Text || c.Kind == schemas.Key || c.Hashed ||
 			schemas.Gathered(c) {
-			return fmt.Errorf("write CSV: column %s: its rows hold ids and not what they come from", c.Name)
+			return fmt.Errorf("write CSV: column %s: rows store only ids, so the original values cannot "+
+				"be written", c.Name)
 		}
 	}
 	for i, row := range rows {

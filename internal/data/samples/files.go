@@ -13,8 +13,8 @@ import (
 	"choir.example/internal/data/readers/parse"
 )
 
-// readMaybeGzip reads a file in a directory, or the one with .gz after its name, and decompresses
-// gzip.
+// readMaybeGzip opens the file name in dir, falling back to name.gz, and passes its decompressed
+// content to read.
 func readMaybeGzip(dir, name string, read func(path string, r io.Reader) error) error {
 	path := filepath.Join(dir, name)
 	f, err := os.Open(path)

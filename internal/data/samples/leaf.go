@@ -13,15 +13,15 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// maxLEAF is the largest size of a decompressed LEAF file: 1 GiB.
+// maxLEAF is the maximum size of a decompressed LEAF file: 1 GiB.
 const maxLEAF = 1 << 30
 
-// leafFile contains both parts of a data set.
+// leafFile holds the training and test splits of a LEAF data set.
 type leafFile struct {
 	Train, Test *leafPart
 }
 
-// leafPart is one part in LEAF's layout.
+// leafPart is one split in LEAF's JSON layout.
 type leafPart struct {
 	Users       []string            `json:"users"`
 	Hierarchies []string            `json:"hierarchies"`
@@ -34,10 +34,12 @@ type leafUser struct {
 	Y []float32   `json:"y"`
 }
 
-// LEAF reads a data set that is divided among users, in LEAF's JSON layout (Caldas et al. 2018):
-// one object with train and test. Each has users, num_samples, and user_data with x, lists of
-// numbers of equal length, and y, classes from 0. The file may be gzip. Examples are in the order
-// of train's users. owners holds, for each training example, the index of its user in users.
+// LEAF reads a data set that is partitioned by user, in LEAF's JSON layout (Caldas et al. 2018).
+// The file, which may be compressed with gzip, holds one object with the keys train and test. Each
+// split has users, num_samples and user_data. A user's data consists of x, a list of equal-length
+// feature vectors, and y, a list of classes numbered from 0. Examples are returned in the order in
+// which the users are listed. For each training example, owners holds the index of its user in
+// users.
 func LEAF(path string) (train, test datasets.Set, owners []int32, users []string, err error) {
 	f, err := readLEAF(path)
 	if err != nil {
@@ -51,7 +53,7 @@ func LEAF(path string) (train, test datasets.Set, owners []int32, users []string
 	}
 	if train.Input[0] != test.Input[0] {
 		return datasets.Set{}, datasets.Set{}, nil, nil,
-			fmt.Errorf("%s: examples of train have %d values, those of test %d",
+			fmt.Errorf("%s: training examples have %d values, but test examples have %d",
 				path, train.Input[0], test.Input[0])
 	}
 	classes := max(train.Classes, test.Classes, 2)
@@ -74,28 +76,29 @@ func readLEAF(path string) (*leafFile, error) {
 		return nil, err
 	}
 	if len(text) > maxLEAF {
-		return nil, fmt.Errorf("the file holds more than %d bytes", maxLEAF)
+		return nil, fmt.Errorf("the file is larger than %d bytes", maxLEAF)
 	}
 	d, f := json.NewDecoder(bytes.NewReader(text)), &leafFile{}
 	d.DisallowUnknownFields()
 	if err := d.Decode(f); err != nil {
-		return nil, fmt.Errorf("at byte %d: %w; want an object of train and test in LEAF's layout",
+		return nil, fmt.Errorf("at byte %d: %w; expected an object with the keys train and test in "+
+			"LEAF's layout",
 			d.InputOffset()+1, err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("text after the object, at byte %d", d.InputOffset()+1)
+		return nil, fmt.Errorf("unexpected text after the object, at byte %d", d.InputOffset()+1)
 	}
 	if f.Train == nil || f.Test == nil {
-		return nil, errors.New("train or test is missing, want both in one object")
+		return nil, errors.New("the key train or test is missing; expected both in one object")
 	}
 	return f, nil
 }
 
-// set joins the examples of all users.
+// set concatenates the examples of all users, and returns each example's user index in owners.
 func (p *leafPart) set() (s datasets.Set, owners []int32, err error) {
 	s = datasets.Set{Targets: 1}
 	if len(p.Users) != len(p.Data) {
-		return s, nil, fmt.Errorf("%d users, and user_data of %d", len(p.Users), len(p.Data))
+		return s, nil, fmt.Errorf("users has %d entries, but user_data has %d", len(p.Users), len(p.Data))
 	}
 	for i, name := range p.Users {
 		u, ok := p.Data[name]
@@ -103,7 +106,8 @@ func (p *leafPart) set() (s datasets.Set, owners []int32, err error) {
 			return s, nil, fmt.Errorf("user %s has no user_data", schemas.Quoted(name))
 		}
 		if len(u.X) != len(u.Y) || len(p.Samples) > i && p.Samples[i] != len(u.Y) {
-			return s, nil, fmt.Errorf("user %s: %d x and %d y, and num_samples %v",
+			return s, nil, fmt.Errorf("user %s: the lengths do not match: x has %d entries, y has %d, and "+
+				"num_samples is %v",
 				schemas.Quoted(name), len(u.X), len(u.Y), p.Samples[i:min(i+1, len(p.Samples))])
 		}
 		for k, x := range u.X {
@@ -119,22 +123,22 @@ func (p *leafPart) set() (s datasets.Set, owners []int32, err error) {
 	return s, owners, nil
 }
 
-// addExample appends an example. Its class may be the largest so far.
+// addExample appends an example to s, and raises s.Classes if necessary.
 func addExample(s *datasets.Set, x []float32, y float32) error {
 	if s.Input == nil {
 		s.Input = []int{len(x)}
 	}
 	switch {
 	case len(x) != s.Input[0] || len(x) == 0:
-		return fmt.Errorf("%d values, want %d", len(x), s.Input[0])
+		return fmt.Errorf("x has %d values; expected %d", len(x), s.Input[0])
 	case !schemas.IsID(float64(y), 0):
-		return fmt.Errorf("y is %v, want a class: a whole number from 0", y)
+		return fmt.Errorf("y is %v; expected a class number, which is a non-negative integer", y)
 	case y >= maxClasses:
-		return fmt.Errorf("y is %v, want fewer than %d classes", y, maxClasses)
+		return fmt.Errorf("y is %v; expected a class number below %d", y, maxClasses)
 	}
 	s.X, s.Y, s.Classes = append(s.X, x...), append(s.Y, y), max(s.Classes, int(y)+1)
 	return nil
 }
 
-// maxClasses is the largest number of classes in a file that numbers them.
+// maxClasses is the maximum number of classes in a data set with numbered classes.
 const maxClasses = 1 << 16

@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// FashionMNIST reads Fashion-MNIST (Xiao et al. 2017), or another data set in the same four files
-// of a directory, with or without .gz: images of height × width × 1 with values pixel/255, in
-// classes 0 to 9.
+// FashionMNIST reads Fashion-MNIST (Xiao et al. 2017) from its four IDX files in dir, or any data
+// set with the same file names. The files may have a .gz suffix. Images have the shape height ×
+// width × 1 with values pixel/255, and classes are 0 to 9.
 func FashionMNIST(dir string) (train, test datasets.Set, err error) {
 	if train, err = imageSet(dir, "train", 10); err != nil {
 		return datasets.Set{}, datasets.Set{}, err
@@ -20,15 +20,15 @@ func FashionMNIST(dir string) (train, test datasets.Set, err error) {
 		return datasets.Set{}, datasets.Set{}, err
 	}
 	if train.Input[0] != test.Input[0] || train.Input[1] != test.Input[1] {
-		return datasets.Set{}, datasets.Set{}, fmt.Errorf("%s: images to learn from are %v, "+
-			"those to test with %v", dir, train.Input, test.Input)
+		return datasets.Set{}, datasets.Set{}, fmt.Errorf("%s: training images have the shape %v, but "+
+			"test images have the shape %v", dir, train.Input, test.Input)
 	}
 	return train, test, nil
 }
 
-// WhichMNIST distinguishes mnist and fashion-mnist by their training examples, as the files have
-// the same names and shapes: Fashion-MNIST has exactly 6,000 images of each class, and MNIST does
-// not. It returns "" if there are fewer examples.
+// WhichMNIST returns "mnist" or "fashion-mnist" for a training set. The two have the same file
+// names and shapes, but only Fashion-MNIST has exactly 6,000 images per class. It returns "" if the
+// set does not have 60,000 examples.
 func WhichMNIST(train *datasets.Set) string {
 	var of [10]int
 	for _, y := range train.Y {
@@ -43,10 +43,10 @@ func WhichMNIST(train *datasets.Set) string {
 	return ""
 }
 
-// maxImageValues is the largest number of pixels in all images of a file: 2 GiB as float32.
+// maxImageValues is the maximum total number of pixels in a file, which is 2 GiB as float32.
 const maxImageValues = 1 << 29
 
-// imageSet reads the images and labels of one part.
+// imageSet reads the images and labels of one split. part is the prefix of its file names.
 func imageSet(dir, part string, classes int) (datasets.Set, error) {
 	s := datasets.Set{Targets: 1, Classes: classes}
 	err := readMaybeGzip(dir, part+"-images-idx3-ubyte", func(_ string, r io.Reader) (err error) {
@@ -57,7 +57,8 @@ func imageSet(dir, part string, classes int) (datasets.Set, error) {
 		s.Input = []int{x.Size[1], x.Size[2], 1}
 		if x.Size[0] < 1 || x.Size[1] < 1 || x.Size[2] < 1 || x.Size[1] > schemas.MaxPixels ||
 			x.Size[2] > schemas.MaxPixels || x.Size[0] > maxImageValues/(x.Size[1]*x.Size[2]) {
-			return fmt.Errorf("%d images of %d × %d pixels", x.Size[0], x.Size[1], x.Size[2])
+			return fmt.Errorf("unsupported size: %d images of %d × %d pixels",
+				x.Size[0], x.Size[1], x.Size[2])
 		}
 		s.X, err = x.Scaled(x.Size[1]*x.Size[2], 1./255)
 		return err
@@ -72,14 +73,14 @@ func imageSet(dir, part string, classes int) (datasets.Set, error) {
 			return err
 		}
 		if y.Size[0] != images {
-			return fmt.Errorf("%d labels for %d images", y.Size[0], images)
+			return fmt.Errorf("the file has %d labels, but there are %d images", y.Size[0], images)
 		}
 		if s.Y, err = y.Scaled(1, 1); err != nil {
 			return err
 		}
 		for i, v := range s.Y {
 			if int(v) >= classes {
-				return fmt.Errorf("label %d is %v, want 0 to %d", i+1, v, classes-1)
+				return fmt.Errorf("label %d is %v; expected 0 to %d", i+1, v, classes-1)
 			}
 		}
 		return nil

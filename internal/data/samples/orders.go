@@ -11,31 +11,32 @@ import (
 	"time"
 )
 
-// OrderExport is one file of GenerateOrders.
+// OrderExport is one CSV file produced by GenerateOrders.
 type OrderExport struct {
-	Path string // with slashes
+	Path string // relative path with forward slashes
 	Text []byte
 }
 
 const (
-	days        = 100 // of the first exports
-	dailyOrders = 50  // of each shop
-	overlapDays = 6   // that the second day's exports repeat
+	days        = 100 // days covered by each shop's first export
+	dailyOrders = 50  // orders per shop per day
+	overlapDays = 6   // days of the first export that the day2 export repeats
 )
 
-// till says how a till writes its exports.
+// till describes the CSV dialect of one shop's exports.
 type till struct {
 	name       string
 	comma      rune
-	point      string // between euros and cents
+	point      string // decimal separator
 	timeLayout string
 }
 
-// GenerateOrders returns the exports of each shop, the orders whose outcome is still open, and the
-// exports of the second day. A seed gives the same files each time.
+// GenerateOrders generates synthetic order exports: a first export for each shop, a file of open
+// orders without a label, and each shop's export for the following day. The same seed always gives
+// the same files.
 //
-// All shops follow one rule for returns. It has a term for each brand, so one shop alone sees too
-// few orders of most brands to learn it.
+// Product returns follow the same model in all shops. The model has a term for each brand, and a
+// single shop has too few orders of most brands to learn these terms by itself.
 func GenerateOrders(seed uint64) (files []OrderExport) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	rule := newReturnRule(rng)
@@ -90,7 +91,7 @@ func newReturnRule(rng *rand.Rand) returnRule {
 	return r
 }
 
-// draw makes a shop's nth order. base is what the shop adds to the log odds.
+// draw generates a shop's nth order. base is the shop's offset to the log odds of a return.
 func (r returnRule) draw(rng *rand.Rand, n int, base float64) order {
 	pick := func(of []term) term { return of[rng.IntN(len(of))] }
 	category, payment, brand := pick(r.categories), pick(r.payments), pick(r.brands)
@@ -101,14 +102,15 @@ func (r returnRule) draw(rng *rand.Rand, n int, base float64) order {
 		discount: 10 * max(0, rng.IntN(8)-3)}
 	odds := base - 2 + category.odds + payment.odds + brand.odds + .6*math.Log(o.price/45) -
 		.02*float64(o.discount)
-	if category.odds > .5 && o.items > 1 { // several sizes to choose from
+	if category.odds > .5 && o.items > 1 { // clothes ordered in several sizes are returned more often
 		odds += 1.2
 	}
 	o.returned = rng.Float64() < 1/(1+math.Exp(-odds))
 	return o
 }
 
-// export writes orders in the shop's spelling, with or without their outcome.
+// export formats orders in the shop's CSV dialect. It includes the label column only if outcomes is
+// true.
 func (s till) export(orders []order, outcomes bool) []byte {
 	rows := [][]string{{"order_id", "ordered_at", "category", "brand", "price", "items", "discount",
 		"payment", "returned"}}
@@ -128,7 +130,7 @@ func (s till) export(orders []order, outcomes bool) []byte {
 		if !outcomes {
 			row = row[:len(row)-1]
 		}
-		_ = w.Write(row) // a buffer takes everything
+		_ = w.Write(row) // writing to a buffer cannot fail
 	}
 	w.Flush()
 	return text.Bytes()

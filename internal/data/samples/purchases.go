@@ -11,21 +11,21 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Purchases are the built-in purchases of a web shop (Chen, Sain and Guo 2012). Each customer has
-// an item once, from the visit in which it was first bought.
+// Purchases is the built-in data set of purchases from a web shop (Chen, Sain and Guo 2012). Each
+// item appears once per customer, in the visit in which the customer first bought it.
 type Purchases struct {
-	Items     []string // what the items 1, 2, … are
+	Items     []string // item descriptions; Items[0] describes item 1
 	customers []customer
 }
 
 type customer struct {
 	id     int32
-	items  []int32 // the oldest first
-	visits []int   // where each visit begins in items
+	items  []int32 // oldest first
+	visits []int   // index in items at which each visit starts
 }
 
-// ReadPurchases returns the built-in purchases. Their file has a line for each customer: the id,
-// and after each comma the items of a visit.
+// ReadPurchases returns the built-in purchases. The embedded file has one line per customer, with
+// comma-separated fields: the customer's id, and then the items of each visit.
 func ReadPurchases() (*Purchases, error) {
 	names, err := unpackTable("purchases/items.txt.gz")
 	if err != nil {
@@ -54,7 +54,8 @@ func ReadPurchases() (*Purchases, error) {
 	return p, nil
 }
 
-// NextItem tests with each customer's last item, and validates with the one before.
+// NextItem returns histories in which each customer's last item is the test item and the one before
+// it is the validation item.
 func (p *Purchases) NextItem() *datasets.Histories {
 	h := &datasets.Histories{MaxItem: len(p.Items)}
 	for _, c := range p.customers {
@@ -63,8 +64,9 @@ func (p *Purchases) NextItem() *datasets.Histories {
 	return h
 }
 
-// NextVisit tests with the first item of each customer's last visit, and validates with that of the
-// visit before. It leaves out customers with fewer than three visits.
+// NextVisit returns histories in which the test item is the first item of a customer's last visit,
+// and the validation item is the first item of the visit before. Customers with fewer than three
+// visits are omitted.
 func (p *Purchases) NextVisit() *datasets.Histories {
 	h := &datasets.Histories{MaxItem: len(p.Items)}
 	for _, c := range p.customers {
@@ -75,14 +77,15 @@ func (p *Purchases) NextVisit() *datasets.Histories {
 	return h
 }
 
-// addSplit adds a customer whose items before the validation item are for training.
+// addSplit adds a customer to h. validation and test are indexes in c.items, and the items before
+// validation are used for training.
 func addSplit(h *datasets.Histories, c customer, validation, test int) {
 	h.MaxUser, h.User = max(h.MaxUser, int(c.id)), append(h.User, c.id)
 	h.Train = append(h.Train, slices.Clip(c.items[:validation]))
 	h.Validation, h.Test = append(h.Validation, c.items[validation]), append(h.Test, c.items[test])
 }
 
-// Schema describes a purchase with a history of the given length.
+// Schema returns the schema of a purchase row with a history of the given length.
 func (p *Purchases) Schema(length int) *schemas.Schema {
 	items := float64(len(p.Items))
 	return &schemas.Schema{Name: "purchases", Unit: "purchase", Label: "item",
@@ -96,7 +99,8 @@ func (p *Purchases) Schema(length int) *schemas.Schema {
 		}}
 }
 
-// Rows returns the purchases of every n-th customer as rows of Schema, and each row's customer.
+// Rows returns the purchases as rows of s, which must come from Schema, and the customer id of each
+// row. It uses only every n-th customer, where n is every.
 func (p *Purchases) Rows(s *schemas.Schema, every int) (rows []schemas.Row, customers []int) {
 	for some := range slices.Chunk(p.customers, every) {
 		for order, item := range some[0].items {
@@ -109,7 +113,7 @@ func (p *Purchases) Rows(s *schemas.Schema, every int) (rows []schemas.Row, cust
 	return rows, customers
 }
 
-// WriteCSV writes some of Rows as a shop exports them, without histories.
+// WriteCSV writes rows from Rows as a shop would export them, without the history column.
 func (p *Purchases) WriteCSV(w io.Writer, rows []schemas.Row) error {
 	b := []byte("customer,order,item\n")
 	for _, row := range rows {

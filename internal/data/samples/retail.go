@@ -12,15 +12,15 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// OnlineRetail reads the purchases of a web shop (Chen, Sain and Guo 2012) from purchases.csv in a
-// directory, with or without .gz. The columns customer, minute and item hold whole numbers from 0;
-// customers and items are then numbered from 1. An optional column country keeps its numbers. Other
-// columns are ignored. Purchases in the same minute keep the order of the file. Users with fewer
-// than minItems items, at least 3, are left out.
+// OnlineRetail reads the purchases of a web shop (Chen, Sain and Guo 2012) from purchases.csv or
+// purchases.csv.gz in dir. The columns customer, minute and item must hold non-negative integers.
+// Customer and item ids are incremented so that they start at 1. The values of an optional country
+// column are kept unchanged, and other columns are ignored. Purchases in the same minute stay in
+// file order. Users with fewer than minItems items are omitted; minItems must be at least 3.
 func OnlineRetail(dir string, minItems int) (*datasets.Histories, error) {
 	if minItems < 3 {
-		return nil, fmt.Errorf("histories of at least %d items, want at least 3: one to learn "+
-			"from, to validate and to test with", minItems)
+		return nil, fmt.Errorf("the minimum history length is %d; expected at least 3, one item each "+
+			"for training, validation and testing", minItems)
 	}
 	var h *datasets.Histories
 	err := readMaybeGzip(dir, "purchases.csv", func(_ string, r io.Reader) error {
@@ -41,7 +41,7 @@ type purchase struct {
 	minute              float64
 }
 
-// readPurchases reads all lines, and reports whether they have a country.
+// readPurchases reads all purchases, and reports whether the file has a country column.
 func readPurchases(r io.Reader) (all []purchase, countries bool, err error) {
 	cr := csv.NewReader(r)
 	cr.ReuseRecord = true
@@ -56,7 +56,8 @@ func readPurchases(r io.Reader) (all []purchase, countries bool, err error) {
 	at := make([]int, len(columns))
 	for i, name := range columns {
 		if at[i] = slices.Index(header, name); at[i] < 0 {
-			return nil, false, fmt.Errorf("line 1: columns %q, want %q among them", header, columns)
+			return nil, false, fmt.Errorf("line 1: the columns are %q; expected them to include %q",
+				header, columns)
 		}
 	}
 	for {
@@ -72,7 +73,7 @@ func readPurchases(r io.Reader) (all []purchase, countries bool, err error) {
 			err := schemas.ParseNumber(fields[at[i]], &v[i])
 			if err != nil || !schemas.IsID(v[i], 0) || v[i] == schemas.MaxID {
 				line, _ := cr.FieldPos(at[i])
-				return nil, false, fmt.Errorf("line %d: column %s: %s is not a whole number from 0 to %d", line,
+				return nil, false, fmt.Errorf("line %d: column %s: %s is not an integer from 0 to %d", line,
 					name, schemas.Quoted(fields[at[i]]), schemas.MaxID-1)
 			}
 		}
@@ -94,7 +95,7 @@ func histories(all []purchase, minItems int) (*datasets.Histories, error) {
 		all = all[n:]
 	}
 	if len(h.User) == 0 {
-		return nil, fmt.Errorf("no user has %d items", minItems)
+		return nil, fmt.Errorf("no user has at least %d items", minItems)
 	}
 	return h, nil
 }

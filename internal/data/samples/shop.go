@@ -19,28 +19,33 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Shop is a generated web shop: users, items, sessions in which a user looks at an item, and the
-// purchases that some sessions end in. It is for trying things out: it contains nobody's data, has
-// any size, and can be learnt by construction.
+// Shop is a synthetic web shop with users, items, sessions in which a user views an item, and the
+// purchases that end some sessions. It is meant for trying out choir: it contains no real data, can
+// have any size, and has a pattern that models can learn.
 //
-// A user has a favourite of six categories, a usual spend of exp(N(3.6, 0.5)) and 0 to 20 earlier
-// visits, ⌊21·u²⌋ for a uniform u. An item has a category, a price of exp(N(3.4, 0.7)) in [1, 500]
-// and a rating of N(3.8, 0.7) in [1, 5]. A session has an hour, a device (desktop .4, mobile .5,
-// tablet .1), a source (direct .3, search .4, advert .2, mail .1), a discount of 30 % with
-// probability .25, pages 1 + ⌊Exp(1)·4⌋ up to 200 and seconds pages·exp(N(3.2, 0.6)); its item is
-// of the user's favourite category with probability one half, else any. It ends in a purchase with
-// probability 1/(1+exp(−z)):
+// The data is generated as follows:
+//
+//   - A user has a favourite among six categories, a usual spend of exp(N(3.6, 0.5)), and 0 to 20
+//     earlier visits, drawn as ⌊21·u²⌋ for a uniform u.
+//   - An item has a category, a price of exp(N(3.4, 0.7)) clipped to [1, 500], and a rating of
+//     N(3.8, 0.7) clipped to [1, 5].
+//   - A session has an hour, a device (desktop 0.4, mobile 0.5, tablet 0.1), a source (direct 0.3,
+//     search 0.4, advert 0.2, mail 0.1), and a 30 % discount with probability 0.25. It has 1 +
+//     ⌊Exp(1)·4⌋ pages, up to 200, and lasts pages·exp(N(3.2, 0.6)) seconds. Its item is drawn from
+//     the user's favourite category with probability 0.5, and otherwise from all items.
+//
+// A session ends in a purchase with probability 1/(1+exp(−z)):
 //
 //	z = −4 + 2.4·favourite − 2·max(0, ln(paid/usual spend)) + 1.2·(rating − 3.8) + 1.1·ln(pages)
 //	    + 2.5·[mail and visits ≥ 5] + 2·[hour ≥ 18]·(+1 on a desktop, −1 on a mobile, 0 on a tablet)
 //
-// where paid is the price after the discount. The last two terms are interactions, which no linear
+// Here, paid is the price after the discount. The last two terms are interactions, which no linear
 // model can learn.
 type Shop struct {
 	seed     uint64
 	users    []shopUser
 	items    []shopItem
-	shelves  [][]int // items by category
+	shelves  [][]int // item indexes by category
 	sessions int
 }
 
@@ -66,15 +71,17 @@ var (
 	shopSources    = []string{"direct", "search", "advert", "mail"}
 )
 
-// maxShop is the largest value for each argument of GenerateShop.
+// maxShop is the maximum number of users, items and sessions for GenerateShop.
 const maxShop = 100_000_000
 
-// GenerateShop generates a shop. The same arguments give the same shop. Another seed gives another
-// shop with the same rules, so several seeds can stand for several nodes.
+// GenerateShop generates a synthetic shop. The same arguments always give the same shop. A
+// different seed gives a different shop that follows the same rules, so each node can use its own
+// seed.
 func GenerateShop(seed uint64, users, items, sessions int) (*Shop, error) {
 	for _, n := range []int{users, items, sessions} {
 		if n < 1 || n > maxShop {
-			return nil, fmt.Errorf("generate shop: %d users, %d items, %d sessions, want 1 to %d each",
+			return nil, fmt.Errorf("generate shop: got %d users, %d items and %d sessions; expected 1 to "+
+				"%d of each",
 				users, items, sessions, maxShop)
 		}
 	}
@@ -130,7 +137,8 @@ func (s *Shop) draw(rng *rand.Rand) session {
 	return v
 }
 
-// pick draws an index with the given probabilities; the rest belongs to a last index.
+// pick draws a random index with the given probabilities. The remaining probability goes to the
+// index len(shares).
 func pick(rng *rand.Rand, shares ...float64) int {
 	x := rng.Float64()
 	for i, share := range shares {
@@ -141,7 +149,7 @@ func pick(rng *rand.Rand, shares ...float64) int {
 	return len(shares)
 }
 
-// probability is the probability of a purchase.
+// probability returns the probability that a session ends in a purchase.
 func (s *Shop) probability(v session) float64 {
 	u, it := &s.users[v.user], &s.items[v.item]
 	z := -4 - 2*max(0, math.Log(v.paid/u.spend)) + 1.2*(it.rating-3.8) + 1.1*math.Log(float64(v.pages))
@@ -157,9 +165,9 @@ func (s *Shop) probability(v session) float64 {
 	return 1 / (1 + math.Exp(-z))
 }
 
-// Sessions writes the sessions as CSV, with the columns of ShopSchema and those that it ignores,
-// and the purchases among them. Every call writes the same. progress, which may be nil, receives
-// the number of sessions written.
+// Sessions writes all sessions as CSV to sessions, including the columns that ShopSchema ignores,
+// and writes the resulting purchases to purchases. Every call produces the same output. If progress
+// is not nil, it is called periodically with the number of sessions written.
 func (s *Shop) Sessions(sessions, purchases io.Writer, progress func(done, all int64)) error {
 	out, bought := csv.NewWriter(sessions), csv.NewWriter(purchases)
 	err := errors.Join(
@@ -191,7 +199,7 @@ func (s *Shop) Sessions(sessions, purchases io.Writer, progress func(done, all i
 	return errors.Join(err, out.Error(), bought.Error())
 }
 
-// Rows returns the sessions as rows of ShopSchema, and the user of each, from 0.
+// Rows returns the sessions as rows of ShopSchema, and the zero-based user index of each row.
 func (s *Shop) Rows() (schema *schemas.Schema, rows []schemas.Row, users []int32, err error) {
 	if schema, err = ShopSchema(); err != nil {
 		return nil, nil, nil, err
@@ -245,9 +253,9 @@ func (s *Shop) writeItems(w io.Writer) error {
 	return errors.Join(err, out.Error())
 }
 
-// Write writes the shop's files to a directory, which it creates if necessary: sessions.csv,
-// purchases.csv, users.csv, items.csv, and the schema of the sessions as shop.yaml and shop.json.
-// It never overwrites a file. It returns their paths; after an error it removes the files it made.
+// Write writes the shop's files to dir, creating it if necessary: sessions.csv, purchases.csv,
+// users.csv, items.csv, and the sessions' schema as shop.yaml and shop.json. It returns their
+// paths. It never overwrites a file, and on error it removes the files that it created.
 func (s *Shop) Write(dir string, progress func(done, all int64)) (paths []string, err error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("write shop: %w", err)

@@ -31,7 +31,7 @@ func ShoppersSchema() (*schemas.Schema, error) { return schemas.ParseSchema(shop
 // ShoppersNotice).
 func ShoppersCSV() ([]byte, error) { return unpack(shoppersCSV) }
 
-// Shoppers returns the built-in data set as rows, and the region, 1 to 9, of each row.
+// Shoppers returns the built-in data set as rows, and each row's region, from 1 to 9.
 func Shoppers() (s *schemas.Schema, rows []schemas.Row, regions []int, err error) {
 	if s, err = ShoppersSchema(); err != nil {
 		return nil, nil, nil, err
@@ -52,8 +52,8 @@ func Shoppers() (s *schemas.Schema, rows []schemas.Row, regions []int, err error
 	return s, rows, regions, err
 }
 
-// shoppersRegions reads the column Region, which the schema ignores: it determines which node holds
-// a row, and is not a feature.
+// shoppersRegions reads the Region column. The schema ignores this column, because it assigns rows
+// to nodes and is not a feature.
 func shoppersRegions(text []byte) ([]int, error) {
 	all, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
 	if err != nil {
@@ -66,13 +66,13 @@ func shoppersRegions(text []byte) ([]int, error) {
 		}
 	}
 	if column < 0 {
-		return nil, fmt.Errorf("read built-in data: no column Region")
+		return nil, fmt.Errorf("read built-in data: the column Region is missing")
 	}
 	var regions []int
 	for _, fields := range all[1:] {
 		r, err := strconv.Atoi(fields[column])
 		if err != nil {
-			return nil, fmt.Errorf("read built-in data: region %q", fields[column])
+			return nil, fmt.Errorf("read built-in data: invalid region %q", fields[column])
 		}
 		regions = append(regions, r)
 	}

@@ -9,21 +9,22 @@ import (
 )
 
 // FedProxSynthetic generates the data set Synthetic(alpha, beta) of Li et al. 2020, "Federated
-// Optimization in Heterogeneous Networks", §5.1, in the form of the paper's repository. There are
-// 30 devices with lognormal(4, 2) + 50 examples each. An example has 60 values with variance j^-1.2
-// around the device's own mean, and one of 10 classes according to the device's own linear model.
-// alpha is the deviation between the devices' models, and beta that between their means. With iid
-// all devices share one model and mean 0. The last tenth of each device's examples, rounded up, is
-// for testing. owners holds the device of each training example.
+// Optimization in Heterogeneous Networks", §5.1, as implemented in the paper's repository. There
+// are 30 devices with lognormal(4, 2) + 50 examples each. An example has 60 features, where feature
+// j has variance j^-1.2 around the device's mean. Its class, one of 10, is assigned by the device's
+// linear model. alpha is the standard deviation between the devices' models, and beta is the
+// standard deviation between their means. If iid is true, all devices share one model and have mean
+// 0. The last tenth of each device's examples, rounded up, is used for testing. owners holds the
+// device of each training example.
 //
-// The recipe is the paper's, but the random numbers depend on the seed and differ from those of
-// other programs.
+// The procedure follows the paper, but the random numbers depend on seed and differ from those of
+// other implementations.
 func FedProxSynthetic(
 	alpha, beta float64, iid bool, seed uint64,
 ) (train, test datasets.Set, owners []int32, err error) {
 	if !(alpha >= 0 && alpha <= 1000) || !(beta >= 0 && beta <= 1000) {
 		return datasets.Set{}, datasets.Set{}, nil,
-			fmt.Errorf("synthetic(%v, %v), want 0 to 1000 each", alpha, beta)
+			fmt.Errorf("synthetic(%v, %v): alpha and beta must each be between 0 and 1000", alpha, beta)
 	}
 	rng := rand.New(rand.NewPCG(seed, 0x73796e7468657469))
 	train = datasets.Set{Input: []int{syntheticWidth}, Targets: 1, Classes: syntheticClasses}
@@ -54,7 +55,7 @@ func FedProxSynthetic(
 
 const syntheticDevices, syntheticWidth, syntheticClasses = 30, 60, 10
 
-// linearModel labels a device's examples.
+// linearModel is the linear classifier that assigns classes to a device's examples.
 type linearModel struct {
 	weights [syntheticClasses][syntheticWidth]float64
 	biases  [syntheticClasses]float64
@@ -90,14 +91,15 @@ func (m *linearModel) example(mean []float64, rng *rand.Rand) (x []float32, clas
 	return x, class
 }
 
-// Blobs generates examples for tests and trials. Each class is a normal cloud of deviation 1 around
-// its own center, whose coordinates are drawn with deviation apart. Classes alternate. All sizes
-// must be at least 1, and there must be at least two classes.
+// Blobs generates examples for tests and quick experiments. Each class is a Gaussian cluster with
+// standard deviation 1. The coordinates of its centre are drawn with standard deviation apart.
+// Examples cycle through the classes. All sizes must be at least 1, and there must be at least two
+// classes.
 func Blobs(examples, features, classes int, apart float64, seed uint64) (datasets.Set, error) {
 	if examples < 1 || features < 1 || classes < 2 || classes > maxClasses ||
 		examples > 1<<30/features || !(apart >= 0 && apart <= 1e6) {
-		return datasets.Set{}, fmt.Errorf("blobs: %d examples of %d features in %d classes, "+
-			"%v apart", examples, features, classes, apart)
+		return datasets.Set{}, fmt.Errorf("blobs: invalid parameters: %d examples, %d features, %d "+
+			"classes, separation %v", examples, features, classes, apart)
 	}
 	rng := rand.New(rand.NewPCG(seed, 0x626c6f6273))
 	centers := make([]float64, classes*features)

@@ -1,7 +1,9 @@
-// Package samples has the built-in data sets, generators of synthetic ones, and loaders for public
-// benchmarks such as Fashion-MNIST and LEAF.
+// Package samples provides data sets for tutorials, tests and experiments: built-in data sets
+// (Shoppers, ReadTable, ReadPurchases), generators of synthetic data (GenerateShop,
+// GenerateOrders), and loaders for public benchmarks (FashionMNIST, LEAF and others).
 //
-// Package model/data has aliases of Table, Purchases and Shop, so their methods are public.
+// Package model/data declares aliases of Table, Purchases and Shop, so their methods are part of
+// the public API.
 package samples
 
 import (
@@ -18,34 +20,35 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// tables has a folder with schema.json, train.csv.gz and test.csv.gz for each built-in table.
+// tables has one directory per built-in table, with schema.json, train.csv.gz and test.csv.gz.
 //
 //go:embed tables
 var tables embed.FS
 
-// Table is a built-in public table whose rows belong to somebody.
+// Table is a built-in public data set with a natural partition: each row belongs to an owner, such
+// as a help desk or a state.
 type Table struct {
 	Schema      *schemas.Schema
 	Train, Test []schemas.Row
-	// the owner of each row, as an index of Owners
+	// TrainOwners and TestOwners hold each row's owner as an index into Owners.
 	TrainOwners, TestOwners []int
-	Owners                  []string // names, in order
-	By                      string   // the column that names the owners
+	Owners                  []string // the owners' names, sorted
+	By                      string   // the column that holds each row's owner
 
 	header  []string
-	records map[*float64][]string // the fields of each row, by its first value's address
+	records map[*float64][]string // each row's original CSV fields, keyed by &row[0]
 }
 
 // TablesNotice returns the sources and licences of the built-in tables.
 func TablesNotice() string {
 	b, err := tables.ReadFile("tables/NOTICE")
 	if err != nil {
-		panic(err) // it is part of the program
+		panic(err) // cannot happen, because the file is embedded
 	}
 	return string(b)
 }
 
-// tableOwners has the column that names the owners of each table.
+// tableOwners maps each built-in table to the column that holds a row's owner.
 var tableOwners = map[string]string{"questions": "desk", "loans": "state", "trips": "pickup"}
 
 // ReadTable returns a built-in table: questions, loans or trips.
@@ -70,7 +73,7 @@ func ReadTable(name string) (*Table, error) {
 	return t, nil
 }
 
-// byLength sorts numbers that are written without leading zeros by value.
+// byLength orders integers without leading zeros numerically, and other strings lexically.
 func byLength(a, b string) int {
 	if a[0] <= '9' && len(a) != len(b) {
 		return len(a) - len(b)
@@ -78,7 +81,7 @@ func byLength(a, b string) int {
 	return strings.Compare(a, b)
 }
 
-// part reads the rows of a file with the names of their owners.
+// part reads the rows of one split's file, and the name of each row's owner.
 func (t *Table) part(path string) (rows []schemas.Row, owners []string, err error) {
 	text, err := unpackTable(path)
 	if err != nil {
@@ -109,7 +112,8 @@ func unpackTable(path string) ([]byte, error) {
 	return unpack(packed)
 }
 
-// WriteCSV writes rows of the table as published, with the texts that a Row has only as hashes.
+// WriteCSV writes rows of the table in their published form, including the texts that a Row stores
+// only as hashes.
 func (t *Table) WriteCSV(w io.Writer, rows []schemas.Row) error {
 	cw := csv.NewWriter(w)
 	if err := cw.Write(t.header); err != nil {
@@ -118,7 +122,7 @@ func (t *Table) WriteCSV(w io.Writer, rows []schemas.Row) error {
 	for _, row := range rows {
 		record, known := t.records[&row[0]]
 		if !known {
-			return errors.New("a row is not from this table")
+			return errors.New("a row does not belong to this table")
 		}
 		if err := cw.Write(record); err != nil {
 			return err

@@ -14,9 +14,9 @@ import (
 )
 
 // BANKING77 reads questions and their intents (Casanueva et al. 2020) from train.csv and test.csv
-// in a directory, with the columns text and category. The input is the first length ids of each
-// text according to the tokeniser, padded with 0 at the end. The class is the position of the
-// category in the sorted categories of train.csv.
+// in dir, which have the columns text and category. An example's input is the first length token
+// ids of its text, padded with 0 at the end. Its class is the index of its category among the
+// sorted categories of train.csv.
 func BANKING77(
 	dir string, tok schemas.Tokeniser, length int,
 ) (train, test datasets.Set, categories []string, err error) {
@@ -25,7 +25,7 @@ func BANKING77(
 	}
 	if length < 1 || length > schemas.MaxLength {
 		return datasets.Set{}, datasets.Set{}, nil,
-			fmt.Errorf("tokenise texts: length %d, want 1 to %d", length, schemas.MaxLength)
+			fmt.Errorf("tokenise texts: the length is %d; expected 1 to %d", length, schemas.MaxLength)
 	}
 	err = readMaybeGzip(dir, "train.csv", func(_ string, r io.Reader) error {
 		texts, err := readTexts(r)
@@ -67,7 +67,8 @@ func readTexts(r io.Reader) ([]labelledText, error) {
 	}
 	text, category := slices.Index(header, "text"), slices.Index(header, "category")
 	if text < 0 || category < 0 {
-		return nil, fmt.Errorf("line 1: columns %q, want text and category among them", header)
+		return nil, fmt.Errorf("line 1: the columns are %q; expected them to include text and category",
+			header)
 	}
 	var out []labelledText
 	for {
@@ -86,7 +87,7 @@ func readTexts(r io.Reader) ([]labelledText, error) {
 		out = append(out, t)
 	}
 	if len(out) == 0 {
-		return nil, errors.New("no texts")
+		return nil, errors.New("the file contains no texts")
 	}
 	return out, nil
 }
@@ -97,13 +98,14 @@ func textSet(
 	s := datasets.Set{X: make([]float32, len(texts)*length), Input: []int{length}, Targets: 1,
 		Classes: len(categories)}
 	if s.Classes < 2 {
-		return datasets.Set{}, fmt.Errorf("%d categories, want at least 2", s.Classes)
+		return datasets.Set{}, fmt.Errorf("the number of categories is %d; expected at least 2",
+			s.Classes)
 	}
 	for i, t := range texts {
 		c, found := slices.BinarySearch(categories, t.category)
 		if !found {
-			return datasets.Set{}, fmt.Errorf("line %d: category %s is not among those that "+
-				"are learnt", t.line, schemas.Quoted(t.category))
+			return datasets.Set{}, fmt.Errorf("line %d: category %s does not occur in the training data",
+				t.line, schemas.Quoted(t.category))
 		}
 		tok.IDs(t.text, s.X[i*length:(i+1)*length])
 		s.Y = append(s.Y, float32(c))
@@ -111,24 +113,25 @@ func textSet(
 	return s, nil
 }
 
-// TinyShakespeare reads input.txt in a directory for a language model of characters. An example is
-// a window of characters, without overlap, and its targets are the characters that follow each of
-// them. Characters are numbered from 0 by code point. Windows in the first nine tenths of the text
-// are for training, those in the last tenth for validation. Characters that fill no window at the
-// end of a part are left out.
+// TinyShakespeare reads input.txt in dir for a character-level language model. Each example is a
+// non-overlapping window of characters, and the target at each position is the next character.
+// Characters are numbered from 0 in code point order. The first 90 % of the text is for training
+// and the rest for validation. Characters at the end of a split that do not fill a window are
+// dropped.
 func TinyShakespeare(
 	dir string, window int,
 ) (train, validation datasets.Set, alphabet []rune, err error) {
 	if window < 1 || window > schemas.MaxLength {
 		return datasets.Set{}, datasets.Set{}, nil,
-			fmt.Errorf("windows of %d characters, want 1 to %d", window, schemas.MaxLength)
+			fmt.Errorf("the window length is %d characters; expected 1 to %d", window, schemas.MaxLength)
 	}
 	err = readText(dir, func(runes []rune) error {
 		alphabet = slices.Compact(slices.Sorted(slices.Values(runes)))
 		cut := len(runes) * 9 / 10
 		train, validation = windows(runes[:cut], alphabet, window), windows(runes[cut:], alphabet, window)
 		if validation.Len() == 0 {
-			return fmt.Errorf("%d characters are too few for windows of %d", len(runes), window)
+			return fmt.Errorf("the text has only %d characters, too few for windows of length %d",
+				len(runes), window)
 		}
 		return nil
 	})
@@ -151,18 +154,18 @@ func readText(dir string, take func(runes []rune) error) error {
 	})
 }
 
-// ShakespeareRoles reads the same file, divided by speaking roles as in LEAF (Caldas et al. 2018).
-// All speeches of a role are joined by line ends, with roles in order of first appearance. The
-// first nine tenths of the characters are for training and the rest for testing, in windows like
-// TinyShakespeare's. A speech begins with a line that ends with a colon, at the start of the file
-// or after an empty line. roles names the roles with at least one training window, and owners holds
-// the index in roles for each training example.
+// ShakespeareRoles reads the same file as TinyShakespeare, partitioned by speaking role as in LEAF
+// (Caldas et al. 2018). A speech starts with a line that ends with a colon, at the start of the
+// file or after an empty line. Each role's speeches are joined with newlines, and roles are ordered
+// by first appearance. The first 90 % of a role's characters are for training and the rest for
+// testing, in windows as in TinyShakespeare. roles lists the roles that have at least one training
+// window, and owners holds each training example's index in roles.
 func ShakespeareRoles(
 	dir string, window int,
 ) (train, test datasets.Set, owners []int32, roles []string, err error) {
 	if window < 1 || window > schemas.MaxLength {
 		return datasets.Set{}, datasets.Set{}, nil, nil,
-			fmt.Errorf("windows of %d characters, want 1 to %d",
+			fmt.Errorf("the window length is %d characters; expected 1 to %d",
 				window, schemas.MaxLength)
 	}
 	err = readText(dir, func(runes []rune) error {
@@ -211,7 +214,7 @@ func byRole(text string) (names []string, speeches map[string]string) {
 	return names, speeches
 }
 
-// maxText is the largest size of a text in bytes.
+// maxText is the maximum size of a text file in bytes.
 const maxText = 64 << 20
 
 func windows(text, alphabet []rune, window int) datasets.Set {

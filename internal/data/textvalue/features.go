@@ -1,13 +1,15 @@
 package textvalue
 
-// Inputs names the view of a schema in which a kept text is among the features, for a trainer.
+// Inputs is the name of the schema input mode in which stored texts are passed to an external
+// trainer as features.
 const Inputs = "texts"
 
-// Features is the number of features that carry a text: its length in bytes, and then three bytes
-// in each, as a whole number with the first byte lowest. A float32 holds such a number exactly.
+// Features is the number of features that encode one text. The first is the length in bytes. Each
+// of the others packs three bytes into a little-endian integer, which a float32 represents exactly.
 const Features = 1 + MaxBytes/3
 
-// FeaturesOf writes the text in values of that form to so many features.
+// FeaturesOf encodes a stored text as features. The values must have the form Text, and into must
+// have at least Features elements.
 func FeaturesOf(values []float64, into []float32) {
 	into[0] = float32(-values[0])
 	for i, x := range values[1:Values] {

@@ -1,9 +1,13 @@
-// Package textvalue lays a kept text, or its vector, into the float64s that a row has for its
-// column. So code that copies, hashes or compares rows needs to know nothing of texts.
+// Package textvalue packs a stored text, or its embedding vector, into the float64 values that a
+// row has for a text column. Code that copies, hashes or compares rows therefore needs no special
+// handling for texts.
 //
-// The first value tells the form. It is 0 for a missing text, and an id for hashed n-grams, which a
-// column has from the time before it kept texts. A text of n bytes has -n, and then six bytes in
-// each value. A vector has -0.5, its scale, and then its numbers as int8, six in each value.
+// The first value identifies the form:
+//
+//   - 0 means that the text is missing.
+//   - A positive id starts a list of hashed n-grams, in rows from before the column stored texts.
+//   - -n means a text of n bytes, packed six bytes per value.
+//   - -0.5 means a vector. Its scale follows, and then its components as int8, six per value.
 package textvalue
 
 import (
@@ -13,26 +17,26 @@ import (
 )
 
 const (
-	// MaxBytes is the length of the longest text that is kept whole.
+	// MaxBytes is the maximum length of a stored text. Longer texts are truncated.
 	MaxBytes = 3072
-	// Values is the least number of values in a column that keeps texts.
+	// Values is the minimum number of values in a column that stores texts.
 	Values = 1 + MaxBytes/packed
-	// MaxDim is the length of the longest vector.
+	// MaxDim is the maximum dimension of a vector.
 	MaxDim = 1024
 
-	packed    = 6 // bytes in a value
+	packed    = 6 // bytes per float64 value
 	vectorTag = -.5
 )
 
-// Form says what a column's values hold.
+// Form identifies what a text column's values contain.
 type Form int
 
-// The forms of values.
+// The forms that a text column's values can have; see the package comment.
 const (
 	Missing Form = iota
 	Hashes
 	Text
-	Vector // only in memory: a table stores no such row
+	Vector // used only in memory; tables never store rows in this form
 )
 
 // FormOf returns the form of a column's values.
@@ -48,7 +52,8 @@ func FormOf(values []float64) Form {
 	return Missing
 }
 
-// PutText replaces the values by a text in UTF-8. A long text loses its end.
+// PutText overwrites values with a UTF-8 text. A text longer than MaxBytes is truncated at a
+// character boundary.
 func PutText(values []float64, text string) {
 	if n := MaxBytes; len(text) > n {
 		for n > 0 && !utf8.RuneStart(text[n]) {
@@ -61,10 +66,11 @@ func PutText(values []float64, text string) {
 	pack(values[1:], []byte(text))
 }
 
-// IsFull reports whether a kept text is so long that it may have lost its end.
+// IsFull reports whether a stored text is long enough that it may have been truncated.
 func IsFull(text string) bool { return len(text) > MaxBytes-utf8.UTFMax }
 
-// TextOf returns the text in valid values, or "" if they have another form.
+// TextOf returns the text packed in values, or "" if their form is not Text. The values must be
+// valid; see IsValid.
 func TextOf(values []float64) string {
 	if FormOf(values) != Text {
 		return ""
@@ -72,15 +78,16 @@ func TextOf(values []float64) string {
 	return string(unpack(values[1:], int(-values[0])))
 }
 
-// Rounded is a vector of unit length: its scale as a float32, little-endian, and an int8 for each
-// number. Models read every vector in this form, so a stored one equals a fresh one.
+// Rounded is a unit vector quantised to int8: a little-endian float32 scale followed by one int8
+// per component. Models always read vectors in this form, so a cached vector gives the same result
+// as a newly computed one.
 type Rounded []byte
 
-// RoundedLen is the length of a Rounded with dim numbers.
+// RoundedLen returns the size in bytes of a Rounded with dim components.
 func RoundedLen(dim int) int { return 4 + dim }
 
-// Round returns the direction of a vector. Its length is at most 1. A vector that has no direction
-// becomes zeros.
+// Round normalises a vector and quantises it. The result has a norm of at most 1. A zero or
+// non-finite vector becomes all zeros.
 func Round(vector []float32) Rounded {
 	r, top, squares := make(Rounded, RoundedLen(len(vector))), 0., 0.
 	for _, x := range vector {
@@ -93,12 +100,13 @@ func Round(vector []float32) Rounded {
 		q := math.RoundToEven(float64(x) / top * 127)
 		r[4+i], squares = byte(int8(q)), squares+q*q
 	}
-	scale := math.Float32bits(float32(1/math.Sqrt(squares))) - 1 // rounded down
+	// round down, so that the norm is at most 1
+	scale := math.Float32bits(float32(1/math.Sqrt(squares))) - 1
 	r[0], r[1], r[2], r[3] = byte(scale), byte(scale>>8), byte(scale>>16), byte(scale>>24)
 	return r
 }
 
-// PutVector replaces the values by a vector.
+// PutVector overwrites values with a vector.
 func PutVector(values []float64, r Rounded) {
 	clear(values)
 	scale := uint32(r[0]) | uint32(r[1])<<8 | uint32(r[2])<<16 | uint32(r[3])<<24
@@ -106,7 +114,8 @@ func PutVector(values []float64, r Rounded) {
 	pack(values[2:], r[4:])
 }
 
-// VectorOf writes the vector in values of that form to into, times a gain.
+// VectorOf unpacks the vector in values, which must have the form Vector, and writes it to into,
+// multiplied by gain.
 func VectorOf(values []float64, into []float32, gain float32) {
 	scale := float32(values[1]) * gain
 	for i := 0; i < len(into); i += packed {
@@ -117,8 +126,8 @@ func VectorOf(values []float64, into []float32, gain float32) {
 	}
 }
 
-// IsValid reports whether values of the form Text or Vector are as this package writes them. dim is
-// the length of the column's vectors, or 0 if it has none.
+// IsValid reports whether values of the form Text or Vector are well-formed. dim is the dimension
+// of the column's vectors, or 0 if the column has none.
 func IsValid(values []float64, dim int) bool {
 	if FormOf(values) == Vector {
 		return dim > 0 && values[1] >= 0 && values[1] <= 1 && holds(values[2:], dim)
@@ -128,7 +137,7 @@ func IsValid(values []float64, dim int) bool {
 		utf8.Valid(unpack(values[1:], int(n)))
 }
 
-// holds reports whether the values are n packed bytes, and then zeros.
+// holds reports whether values consists of n packed bytes followed by zeros.
 func holds(values []float64, n int) bool {
 	return !slices.ContainsFunc(values, func(x float64) bool {
 		limit := float64(uint64(1) << (8 * min(max(n, 0), packed)))

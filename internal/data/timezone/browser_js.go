@@ -6,10 +6,12 @@ import (
 	"time"
 )
 
-// formats caches the browser's formatters by zone. A page has one thread.
+// formats caches the browser's date formatters by zone name. It needs no lock, because a web page
+// is single-threaded.
 var formats = map[string]js.Value{}
 
-// Around returns the offset that a zone has at the time t.
+// Around returns a fixed zone with the UTC offset that the named zone has at time t. It uses the
+// browser's time zone data.
 func Around(name string, t time.Time) (zone *time.Location, err error) {
 	if zone = fixed(name); zone != nil {
 		return zone, nil
@@ -29,7 +31,7 @@ func Around(name string, t time.Time) (zone *time.Location, err error) {
 	if offset == "" {
 		return time.UTC, nil
 	}
-	if zone = fixed(offset[:len("+08:00")]); zone == nil { // old offsets have seconds
+	if zone = fixed(offset[:len("+08:00")]); zone == nil { // drop the seconds of historical offsets
 		return nil, ErrUnknown
 	}
 	return zone, nil

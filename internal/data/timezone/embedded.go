@@ -7,5 +7,6 @@ import (
 	_ "time/tzdata" // for machines without zone files
 )
 
-// Around is Load for code that also runs in a web page. The result is right at least at the time t.
+// Around is like Load, for code that also runs in a browser. The result is guaranteed to be correct
+// only at time t.
 func Around(name string, t time.Time) (*time.Location, error) { return Load(name) }

@@ -1,6 +1,6 @@
-// Package timezone finds time zones by their names or offsets. A program that imports it has all
-// zones, also in a container, on Windows or on a phone. In a web page it asks the browser instead,
-// which saves a twentieth of the download.
+// Package timezone loads time zones by name or UTC offset. It embeds the time zone database, so all
+// zones are available even in a container, on Windows or on a phone. In a browser it uses the
+// browser's time zone data instead, which makes the download about 5 % smaller.
 package timezone
 
 import (
@@ -10,21 +10,21 @@ import (
 	"time"
 )
 
-// ErrUnknown says what a zone looks like.
-var ErrUnknown = errors.New("want a name such as Asia/Shanghai, or an offset such as +08:00")
+// ErrUnknown is returned for an unrecognised time zone. Its message describes the accepted formats.
+var ErrUnknown = errors.New("expected a name such as Asia/Shanghai, or an offset such as +08:00")
 
 // loaded caches zones by name, because loading one reads a file.
 var loaded sync.Map
 
-// Load returns the zone with a name such as Europe/Berlin, or with an offset such as +08:00. It
-// refuses names that mean something else on each machine, such as Local.
+// Load returns the time zone for a name such as Europe/Berlin or an offset such as +08:00. It
+// rejects machine-dependent names, such as Local.
 func Load(name string) (*time.Location, error) {
 	if zone, ok := loaded.Load(name); ok {
 		return zone.(*time.Location), nil
 	}
 	zone := fixed(name)
 	if zone == nil && portable(name) {
-		zone, _ = time.LoadLocation(name) // nil if it is unknown
+		zone, _ = time.LoadLocation(name) // returns nil for an unknown name
 	}
 	if zone == nil {
 		return nil, ErrUnknown
@@ -33,7 +33,7 @@ func Load(name string) (*time.Location, error) {
 	return zone, nil
 }
 
-// fixed returns the zone of an offset, and nil for any other text.
+// fixed returns a fixed zone if name is a UTC offset, and nil otherwise.
 func fixed(name string) *time.Location {
 	t, err := time.Parse("Z07:00", name)
 	if err != nil {
@@ -43,8 +43,8 @@ func fixed(name string) *time.Location {
 	return time.FixedZone(name, offset)
 }
 
-// portable reports whether a name has the form of those in the IANA database. A machine's zone
-// files have more, such as localtime and posix/Europe/Berlin.
+// portable reports whether name looks like an IANA time zone name. This excludes extra names found
+// among a machine's zone files, such as localtime and posix/Europe/Berlin.
 func portable(name string) bool {
 	for part := range strings.SplitSeq(name, "/") {
 		if part == "" || part[0] < 'A' || part[0] > 'Z' {
@@ -54,8 +54,8 @@ func portable(name string) bool {
 	return name != "Local"
 }
 
-// IsUTC reports whether a name is one of UTC. Such a zone says how times are written, and not where
-// anybody is.
+// IsUTC reports whether name is one of the names for UTC. UTC only indicates how times were
+// recorded, not the local time zone of the events.
 func IsUTC(name string) bool {
 	switch strings.TrimPrefix(name, "Etc/") {
 	case "UTC", "GMT", "Z", "+00:00", "-00:00":

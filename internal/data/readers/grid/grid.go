@@ -1,5 +1,6 @@
-// Package grid has what the readers of Parquet files and workbooks share: cells, limits on what a
-// file may unpack to, and a spool that gives random access to a stream.
+// Package grid holds the code shared by the Parquet and Excel readers: the Cell and Column types,
+// limits that protect against decompression bombs, and Spool, which provides random access to a
+// stream.
 package grid
 
 import (
@@ -8,52 +9,56 @@ import (
 	"strconv"
 )
 
-// Cell is a value as a CSV file would have it. An empty text is a missing value.
+// Cell is a value in the text form that it would have in a CSV file. Empty text means a missing
+// value.
 type Cell struct {
 	Text   string
-	Number bool // a point in the text is a decimal point, whatever the file's texts use
-	// A long number has lost its last digits if its writer had at most the precision LostAt. It
-	// shows that the writer had at least the precision Shows.
+	Number bool // true for a typed number, whose Text always uses a decimal point
+	// LostAt and Shows help to detect long numbers that were rounded. The number has lost its last
+	// digits if the program that wrote the file has a precision of at most LostAt. The number
+	// proves that this program has a precision of at least Shows.
 	LostAt, Shows Precision
 	Formula       Formula
 }
 
-// Precision is how many digits of a number a program keeps. 0 says nothing.
+// Precision is the number of significant digits that a program preserves. 0 means unknown.
 type Precision uint8
 
-// Precisions, in rising order.
+// Precisions, in increasing order.
 const (
-	Fifteen Precision = iota + 1 // digits, as Excel and LibreOffice keep
-	Double                       // those of a float64, as Python's writers keep
+	Fifteen Precision = iota + 1 // 15 digits, as in Excel and LibreOffice
+	Double                       // the precision of a float64, as in Python libraries
 	All
 )
 
-// Formula says what a workbook has saved of a formula's result. It is 0 for other cells.
+// Formula describes the cached result of a formula cell in a workbook. It is 0 for cells without a
+// formula.
 type Formula uint8
 
 // Kinds of Formula.
 const (
 	Calculated  Formula = iota + 1
-	NoResult            // the cell is empty
-	Placeholder         // it is 0, in a workbook that asks to be calculated when it is opened
+	NoResult            // no result was saved, so the cell is empty
+	Placeholder         // the result is 0, and the workbook requests recalculation on opening
 )
 
-// Column describes a column of a Parquet file. Callers may change Skip before the first row.
+// Column describes a column of a Parquet file. Callers may set Skip before reading the first row.
 type Column struct {
 	Name       string
 	List       bool
-	Unreadable string // what it holds, if that is not read; its cells are then empty
-	Zone       string // of its instants, if the file notes another one than UTC
-	Skip       bool   // leave its cells empty, which saves its memory and time
+	Unreadable string // if set, describes the column's unsupported type; its cells are empty
+	Zone       string // time zone of the column's timestamps, if the file records one other than UTC
+	Skip       bool   // if true, cells are left empty instead of decoded, to save memory and time
 }
 
-// MaxRow is the largest number of bytes in a row.
+// MaxRow is the maximum size of a row in bytes.
 const MaxRow = 1 << 20
 
 // ErrLongRow is the error for a row of more than MaxRow bytes.
-var ErrLongRow = fmt.Errorf("a row has more than %d bytes", MaxRow)
+var ErrLongRow = fmt.Errorf("a row is longer than %d bytes", MaxRow)
 
-// Float returns a number of so many bits in the fewest digits that identify it. NaN is missing.
+// Float returns the cell for a floating-point number of the given bit size, using the shortest text
+// that round-trips. NaN becomes a missing value.
 func Float(x float64, bits int) Cell {
 	exact := float64(1 << 53)
 	switch bits {
@@ -76,7 +81,8 @@ func Float(x float64, bits int) Cell {
 	return cell
 }
 
-// Contain turns a library's panic about a damaged file into an error. It must be deferred.
+// Contain recovers from a panic that a decoding library raises on a corrupt file, and stores it in
+// *err. It must be called with defer.
 func Contain(err *error) {
 	if p := recover(); p != nil {
 		*err = fmt.Errorf("%w: %w: %v", ErrDamaged, ErrPanic, p)

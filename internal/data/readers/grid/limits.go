@@ -10,33 +10,36 @@ import (
 	"math"
 )
 
-// A file from somebody else may unpack to minAllowance bytes, or to maxRatio times its size. Most
-// tables grow 3 to 30 times, sorted ones far more, and gzip's best is 1,030.
+// An untrusted file may decompress to minAllowance bytes or to maxRatio times its size, whichever
+// is larger. Most tables expand by a factor of 3 to 30 and sorted tables by far more; gzip's
+// maximum ratio is 1,030.
 const (
 	minAllowance = 16 << 20
 	maxRatio     = 200
 )
 
 var (
-	// ErrUnpacks is the error for a file beyond the limit.
-	ErrUnpacks = fmt.Errorf("the file unpacks to more than %d MiB and more than %d times its size; "+
-		"if it is genuine, give its rows as CSV without compression", minAllowance>>20, maxRatio)
-	// ErrDamaged is wrapped by errors about a file that breaks the rules of its format.
+	// ErrUnpacks is returned for a file that exceeds the decompression limit.
+	ErrUnpacks = fmt.Errorf("the file decompresses to more than %d MiB and more than %d times its "+
+		"size; if you trust it, provide its rows as uncompressed CSV", minAllowance>>20, maxRatio)
+	// ErrDamaged is wrapped by errors about a file that is corrupt or violates its format's
+	// specification.
 	ErrDamaged = errors.New("the file is damaged or incomplete; copy or export it again")
-	// ErrPanic is also wrapped if only Contain noticed the damage.
-	ErrPanic = errors.New("a decoder stopped")
+	// ErrPanic is wrapped in addition to ErrDamaged if a decoder panicked and Contain recovered.
+	ErrPanic = errors.New("the decoder failed")
 )
 
-// Allowance is the number of bytes that a file may still unpack to.
+// Allowance is the number of bytes that may still be decompressed from a file.
 type Allowance int64
 
-// Unlimited is the allowance of a file that its owner gives. Memory and disk still bound it.
+// Unlimited is the allowance for a trusted file, one that users supply themselves. Memory and disk
+// limits still apply.
 const Unlimited Allowance = math.MaxInt64
 
-// Allow returns the allowance of a file of so many bytes.
+// Allow returns the allowance for an untrusted file of size bytes.
 func Allow(size int64) Allowance { return Allowance(max(minAllowance, maxRatio*size)) }
 
-// Spend counts unpacked bytes.
+// Spend deducts decompressed bytes from the allowance. It returns ErrUnpacks if they exceed it.
 func (a *Allowance) Spend(bytes int64) error {
 	if bytes < 0 || bytes > int64(*a) {
 		return ErrUnpacks
@@ -45,7 +48,8 @@ func (a *Allowance) Spend(bytes int64) error {
 	return nil
 }
 
-// Gzip unpacks a stream, and fails as soon as the part that it has read is beyond the limit.
+// Gzip decompresses a gzip stream. It fails as soon as the output exceeds the allowance for the
+// compressed bytes read so far.
 type Gzip struct {
 	plain    *gzip.Reader
 	packed   counter
@@ -53,13 +57,14 @@ type Gzip struct {
 	own      bool
 }
 
-// NewGzip first tries what r has buffered, so that a bomb is refused before any row of it is read.
-// An owner's own file has no limit.
+// NewGzip returns a reader that decompresses r. It first test-decompresses the bytes that r has
+// buffered, so that a decompression bomb is rejected before any row is read. If own is true, the
+// file is trusted and no limit applies.
 func NewGzip(r *bufio.Reader, own bool) (*Gzip, error) {
 	if own {
 		return newGzip(r, true)
 	}
-	head, _ := r.Peek(r.Size()) // an error recurs when the stream is read
+	head, _ := r.Peek(r.Size()) // any error is returned again when the stream is read
 	if trial, err := newGzip(bytes.NewReader(head), false); err == nil {
 		if _, err := io.Copy(io.Discard, trial); errors.Is(err, ErrUnpacks) {
 			return nil, err
@@ -74,7 +79,7 @@ func newGzip(r io.Reader, own bool) (z *Gzip, err error) {
 	return z, err
 }
 
-// Packed returns the number of compressed bytes that were read.
+// Packed returns the number of compressed bytes read so far.
 func (z *Gzip) Packed() int64 { return z.packed.bytes }
 
 func (z *Gzip) Read(b []byte) (int, error) {

@@ -15,16 +15,17 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// Room says where Parquet files and workbooks may put what they must hold while they are read.
+// Room limits the memory and temporary disk space used while reading Parquet files and workbooks.
 // The zero value is valid.
 type Room struct {
-	// Dir is the directory for temporary files; empty for the system's. The files are encrypted,
-	// have no name, and end with the process.
+	// Dir is the directory for temporary files. If it is empty, the system's default is used. The
+	// files are encrypted, have no name, and disappear when the process exits.
 	Dir string
-	// Reserve is asked before so many more bytes go to the disk, and may refuse. May be nil.
+	// Reserve, if not nil, is called before the given number of additional bytes is written to
+	// disk. It can return an error to prevent the write.
 	Reserve func(bytes int) error
-	// Memory is the most bytes to hold. 0 means a third of the Go runtime's memory limit, and at
-	// most 1 GiB, or 256 MiB on a 32-bit processor.
+	// Memory is the maximum number of bytes to hold in memory. 0 means a third of the Go runtime's
+	// memory limit, capped at 1 GiB (256 MiB on a 32-bit processor).
 	Memory int64
 }
 
@@ -40,19 +41,20 @@ func (r Room) Bytes() int64 {
 	return min(debug.SetMemoryLimit(-1)/3, limit)
 }
 
-// File is a whole file that can be read at any place.
+// File provides random access to a whole file, together with the limits for reading it.
 type File struct {
 	*io.SectionReader
 	Allowance Allowance
 	Room      Room
 }
 
-// Spool holds bytes to be read at any place. The first stay in memory. The others go to a file,
-// under a key that only the spool knows, because they are private rows.
+// Spool buffers a stream to provide random access to it. The first bytes stay in memory, and the
+// rest is written to a temporary file. Because the data consists of private rows, the file is
+// encrypted with a key that exists only in the Spool.
 type Spool struct {
 	room   Room
-	keep   int      // number of blocks that stay in memory
-	blocks [][]byte // those blocks
+	keep   int      // maximum number of blocks to keep in memory
+	blocks [][]byte // the blocks kept in memory
 	stored int64    // number of blocks in the file
 	tail   []byte   // the last block, which is not full
 	file   *os.File
@@ -61,17 +63,18 @@ type Spool struct {
 
 const spoolBlock = 1 << 16
 
-// NewSpool returns an empty spool that keeps up to so many bytes in memory. It must be closed.
+// NewSpool returns an empty Spool that keeps up to memory bytes in memory. The caller must close
+// it.
 func NewSpool(room Room, memory int64) *Spool {
 	return &Spool{room: room, keep: int(memory / spoolBlock)}
 }
 
-// Size returns the number of bytes that were written.
+// Size returns the number of bytes written so far.
 func (s *Spool) Size() int64 {
 	return (int64(len(s.blocks))+s.stored)*spoolBlock + int64(len(s.tail))
 }
 
-// Write appends bytes. After an error the spool can only be closed.
+// Write appends b. After an error, the only valid operation is Close.
 func (s *Spool) Write(b []byte) (int, error) {
 	for rest := b; len(rest) > 0; {
 		n := min(len(rest), spoolBlock-len(s.tail))
@@ -87,9 +90,9 @@ func (s *Spool) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// store moves the tail to the file.
+// store encrypts the last block and appends it to the temporary file.
 func (s *Spool) store() error {
-	const step = 16 // blocks
+	const step = 16 // number of blocks of disk space to reserve at a time
 	if s.room.Reserve != nil && s.stored%step == 0 {
 		if err := s.room.Reserve(step * spoolBlock); err != nil {
 			return err
@@ -116,7 +119,8 @@ func (s *Spool) create() (err error) {
 	return err
 }
 
-// crypt encrypts or decrypts the bytes at a place in the file. Each place is written only once.
+// crypt encrypts or decrypts b in place for the given file offset. CTR mode is safe here because
+// each offset is written only once.
 func (s *Spool) crypt(b []byte, at int64) {
 	var counter, skipped [aes.BlockSize]byte
 	binary.BigEndian.PutUint64(counter[8:], uint64(at/aes.BlockSize))
@@ -128,7 +132,7 @@ func (s *Spool) crypt(b []byte, at int64) {
 // ReadAt implements io.ReaderAt.
 func (s *Spool) ReadAt(b []byte, at int64) (n int, err error) {
 	if at < 0 {
-		return 0, errors.New("read before the start of a spool")
+		return 0, errors.New("read temporary data: negative offset")
 	}
 	kept := int64(len(s.blocks)) * spoolBlock
 	for tail := kept + s.stored*spoolBlock; n < len(b); {
@@ -151,9 +155,9 @@ func (s *Spool) ReadAt(b []byte, at int64) (n int, err error) {
 	return n, nil
 }
 
-// Close frees the disk.
+// Close releases the temporary file, if there is one.
 func (s *Spool) Close() {
 	if s.file != nil {
-		_ = s.file.Close() // nothing in it is needed any more
+		_ = s.file.Close() // the contents are no longer needed
 	}
 }

@@ -17,13 +17,14 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// value is a value as it is stored.
+// value is a raw value in its physical Parquet type.
 type value struct {
-	n int64  // a whole number, a boolean, or the bits of a float
-	b []byte // anything else
+	n int64  // an integer, a boolean, or the bits of a float
+	b []byte // the bytes of any other type
 }
 
-// cellsOf returns how an element's values become cells; nil if they are no numbers, times or texts.
+// cellsOf returns the function that converts an element's values to cells. It returns nil if the
+// values are not numbers, times or strings.
 func cellsOf(e *format.SchemaElement, zone *time.Location) func(value) grid.Cell {
 	whole := e.Type.V == format.Int32 || e.Type.V == format.Int64
 	switch l := logical(e).(type) {
@@ -50,7 +51,8 @@ func cellsOf(e *format.SchemaElement, zone *time.Location) func(value) grid.Cell
 	return nil
 }
 
-// logical returns the element's logical type, also from the converted type of older programs.
+// logical returns the element's logical type. For files from older writers, it derives the type
+// from the deprecated converted type.
 func logical(e *format.SchemaElement) format.LogicalTypeValue {
 	if e.LogicalType.Value != nil || !e.ConvertedType.Valid {
 		return e.LogicalType.Value
@@ -78,7 +80,7 @@ func logical(e *format.SchemaElement) format.LogicalTypeValue {
 	return nil
 }
 
-// counts is cellsOf for types that are stored as whole numbers.
+// counts is like cellsOf for logical types that are stored as integers.
 func counts(l format.LogicalTypeValue, t format.Type, zone *time.Location) func(value) grid.Cell {
 	switch l := l.(type) {
 	case *format.IntType:
@@ -100,7 +102,7 @@ func counts(l format.LogicalTypeValue, t format.Type, zone *time.Location) func(
 		if l.IsAdjustedToUTC {
 			return times(l.Unit, time.RFC3339Nano, zone)
 		}
-		return times(l.Unit, withoutZone, time.UTC) // the caller's zone applies
+		return times(l.Unit, withoutZone, time.UTC) // a local time; the caller applies the time zone
 	}
 	return nil
 }
@@ -117,7 +119,7 @@ func times(unit format.TimeUnit, form string, zone *time.Location) func(value) g
 	}
 }
 
-// stored is cellsOf for values without a logical type.
+// stored is like cellsOf for values without a logical type.
 func stored(t format.Type, zone *time.Location) func(value) grid.Cell {
 	switch t {
 	case format.Boolean:
@@ -134,12 +136,12 @@ func stored(t format.Type, zone *time.Location) func(value) grid.Cell {
 		return func(v value) grid.Cell { return text(string(v.b)) }
 	case format.FixedLenByteArray:
 		return func(v value) grid.Cell { return text(hex.EncodeToString(v.b)) }
-	case format.Int96: // Spark's and Impala's time: nanoseconds of a day, and the Julian day
+	case format.Int96: // Spark and Impala timestamps: nanoseconds within the day, then the Julian day
 		return func(v value) grid.Cell {
 			const julian1970 = 2440588
 			day := int64(binary.LittleEndian.Uint32(v.b[8:])) - julian1970
 			at := time.Unix(day*secondsADay, int64(binary.LittleEndian.Uint64(v.b)))
-			if zone == time.UTC { // it names no zone, and some programs write local times
+			if zone == time.UTC { // INT96 has no time zone, and some programs store local time
 				return text(at.UTC().Format(withoutZone))
 			}
 			return text(at.In(zone).Format(time.RFC3339Nano))
@@ -160,14 +162,14 @@ func uuid(v value) grid.Cell {
 	return text(fmt.Sprintf("%x-%x-%x-%x-%x", v.b[:4], v.b[4:6], v.b[6:8], v.b[8:10], v.b[10:]))
 }
 
-// decimal puts the point before the last digits. It drops zeros at the end, since databases export
-// ids as 77.000000000.
+// decimal formats a DECIMAL value with scale digits after the decimal point. It trims trailing
+// zeros, because databases export ids as 77.000000000.
 func decimal(v value, whole bool, scale int) grid.Cell {
 	x := big.NewInt(v.n)
 	if len(v.b) > 64 {
-		return text("a decimal of more than 64 bytes") // no column reads this as a number
+		return text("a decimal of more than 64 bytes") // deliberately not parseable as a number
 	}
-	if !whole { // two's complement, the highest byte first
+	if !whole { // big-endian two's complement
 		x.SetBytes(v.b)
 		if len(v.b) > 0 && v.b[0] >= 0x80 {
 			x.Sub(x, new(big.Int).Lsh(big.NewInt(1), uint(8*len(v.b))))

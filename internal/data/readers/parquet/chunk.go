@@ -14,28 +14,29 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// chunk is a column of a row group. An entry is a value or the lack of one.
+// chunk reads one column of a row group. It counts entries, where an entry is either a value or a
+// null.
 type chunk struct {
 	r     *reader
 	field *field
 	codec format.CompressionCodec
-	at    int64 // place of the next page
-	left  int64 // entries in the next pages
+	at    int64 // file offset of the next page
+	left  int64 // number of entries in the pages not yet read
 
 	page    []byte
-	entries int  // that are left in the page
-	lists   runs // repetition levels: 0 begins a row
+	entries int  // number of entries left in the current page
+	lists   runs // repetition levels; 0 starts a new row
 	defined runs // definition levels
 	values  values
 
-	dictionary []byte   // its page
-	words      int      // its number of values
-	starts     []uint32 // their places, if their lengths vary
+	dictionary []byte   // the decompressed dictionary page
+	words      int      // number of values in the dictionary
+	starts     []uint32 // offsets of the dictionary values, if they vary in length
 }
 
 func (c *chunk) open(r *reader, f *field, in *columnChunk) error {
 	if in.Path != "" {
-		return errors.New("the file only lists other files; give those, one by one")
+		return errors.New("the file only refers to other Parquet files; pass those files one at a time")
 	}
 	*c = chunk{r: r, field: f, codec: in.Meta.Codec, at: in.Meta.Data, left: in.Meta.Values}
 	if d := in.Meta.Dictionary; d > 0 && d < c.at {
@@ -55,7 +56,7 @@ func (c *chunk) cell() (grid.Cell, error) {
 	return c.entry()
 }
 
-// list returns the entries of a row with blanks between them.
+// list returns the elements of the next row's list, separated by spaces.
 func (c *chunk) list() (grid.Cell, error) {
 	var all strings.Builder
 	for first := true; first || c.entries > 0 || c.left > 0; first = false {
@@ -102,12 +103,13 @@ func (c *chunk) entry() (grid.Cell, error) {
 	}
 	cell := c.field.cell(v)
 	if !utf8.ValidString(cell.Text) {
-		return cell, errors.New("it holds bytes that are no UTF-8 text; export the file without it")
+		return cell, errors.New("the column contains bytes that are not valid UTF-8; export the file " +
+			"without this column")
 	}
 	return cell, nil
 }
 
-// fill reads pages until one has entries.
+// fill reads pages until the current page has entries left.
 func (c *chunk) fill() error {
 	for c.entries == 0 {
 		if c.left == 0 || c.at < 4 || c.at >= c.r.file.Size() {
@@ -144,7 +146,7 @@ func (c *chunk) fill() error {
 	return nil
 }
 
-// take unpacks a page.
+// take decompresses a page and prepares it for reading.
 func (c *chunk) take(h *format.PageHeader, packed []byte) error {
 	size := int(h.UncompressedPageSize)
 	if h.Type == format.DictionaryPage {
@@ -159,7 +161,7 @@ func (c *chunk) take(h *format.PageHeader, packed []byte) error {
 	case h.Type == format.DataPageV2 && h.DataPageHeaderV2.Valid:
 		return c.takeV2(&h.DataPageHeaderV2.V, packed)
 	}
-	return nil // other pages hold no values
+	return nil // other page types contain no values
 }
 
 func (c *chunk) takeV1(h *format.DataPageHeader, packed []byte) (err error) {
@@ -176,7 +178,8 @@ func (c *chunk) takeV1(h *format.DataPageHeader, packed []byte) (err error) {
 	return c.begin(h.NumValues, h.Encoding, rest)
 }
 
-// levels cuts levels up to limit, with their length before them, from a page of version 1.
+// levels splits the length-prefixed repetition or definition levels off the start of a version 1
+// data page. limit is the maximum level.
 func levels(page []byte, limit int, encoding format.Encoding) (runs, []byte, error) {
 	if limit == 0 {
 		return runs{}, page, nil
@@ -188,7 +191,7 @@ func levels(page []byte, limit int, encoding format.Encoding) (runs, []byte, err
 	return runs{src: src, width: bits.Len(uint(limit))}, rest, err
 }
 
-// takeV2 unpacks a page whose levels are not compressed.
+// takeV2 decompresses a version 2 data page, in which the levels are stored uncompressed.
 func (c *chunk) takeV2(h *format.DataPageHeaderV2, packed []byte) error {
 	lists, defined := int64(h.RepetitionLevelsByteLength), int64(h.DefinitionLevelsByteLength)
 	end := lists + defined
@@ -208,7 +211,7 @@ func (c *chunk) takeV2(h *format.DataPageHeaderV2, packed []byte) error {
 	return c.begin(h.NumValues, h.Encoding, c.page[end:])
 }
 
-// begin starts on the values of a page.
+// begin sets up the decoder for the values of a page.
 func (c *chunk) begin(entries int32, encoding format.Encoding, page []byte) (err error) {
 	if entries < 0 || int64(entries) > c.left {
 		return grid.ErrDamaged
@@ -260,7 +263,7 @@ func (c *chunk) dropDictionary() {
 	c.dictionary, c.starts, c.words = nil, nil, 0
 }
 
-// lookUp returns the values of a page that holds indexes into the dictionary.
+// lookUp returns an iterator over a dictionary-encoded page.
 func (c *chunk) lookUp(page []byte) values {
 	var indexes runs
 	if len(page) > 0 {
@@ -279,7 +282,7 @@ func (c *chunk) lookUp(page []byte) values {
 	}
 }
 
-// cutSized cuts bytes that have their length before them.
+// cutSized splits a byte string with a 4-byte length prefix off the start of b.
 func cutSized(b []byte) (first, rest []byte, err error) {
 	if len(b) < 4 {
 		return nil, nil, grid.ErrDamaged
@@ -295,5 +298,6 @@ func cut(b []byte, n int64) (first, rest []byte, err error) {
 }
 
 func unknownEncoding(e format.Encoding) error {
-	return fmt.Errorf("its encoding %s is not read; write the file again with pandas or DuckDB", e)
+	return fmt.Errorf("the encoding %s is not supported; write the file again with pandas or DuckDB",
+		e)
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// decompress fills page. It unpacks no more than that, whatever the packed bytes claim.
+// decompress decompresses packed into page. It never produces more than len(page) bytes, whatever
+// size the compressed data declares.
 func (r *reader) decompress(codec format.CompressionCodec, packed, page []byte) (err error) {
 	if len(page) == 0 {
 		return nil
@@ -39,7 +40,8 @@ func (r *reader) decompress(codec format.CompressionCodec, packed, page []byte) 
 	case format.Zstd:
 		n, err = r.unzstd(packed, page)
 	default:
-		return fmt.Errorf("it is compressed with %s; write the file with snappy, zstd or gzip", codec)
+		return fmt.Errorf("%s compression is not supported; write the file with snappy, zstd or gzip",
+			codec)
 	}
 	if err != nil || n != len(page) {
 		return grid.ErrDamaged
@@ -47,8 +49,9 @@ func (r *reader) decompress(codec format.CompressionCodec, packed, page []byte) 
 	return nil
 }
 
-// oldLZ4 reads the codec that LZ4_RAW has replaced. Hadoop puts lengths before its blocks, and
-// fastparquet writes one bare block. Only a trial tells them apart, as in Arrow's reader.
+// oldLZ4 decodes the deprecated LZ4 codec, which LZ4_RAW replaced. Hadoop writes length-prefixed
+// blocks, whereas fastparquet writes a single raw block. The two can only be distinguished by
+// trying both, as Arrow's reader does.
 func oldLZ4(packed, page []byte) (int, error) {
 	if hadoopLZ4(packed, page) {
 		return len(page), nil
@@ -56,8 +59,9 @@ func oldLZ4(packed, page []byte) (int, error) {
 	return lz4.UncompressBlock(packed, page)
 }
 
-// hadoopLZ4 reports whether it could fill page. Each stretch has its unpacked length, and then
-// blocks with their packed lengths.
+// hadoopLZ4 decodes Hadoop's LZ4 framing and reports whether it filled page exactly. Each frame
+// consists of its uncompressed length and one or more blocks, each prefixed with its compressed
+// length.
 func hadoopLZ4(packed, page []byte) bool {
 	for len(packed) >= 4 {
 		stretch, rest, err := cut(page, int64(binary.BigEndian.Uint32(packed)))
@@ -83,14 +87,15 @@ func gunzip(packed, page []byte) (int, error) {
 		return 0, err
 	}
 	n, err := io.ReadFull(z, page)
-	if more, end := z.Read(make([]byte, 1)); more > 0 || !errors.Is(end, io.EOF) { // checks the sum
+	// reading to EOF verifies the checksum
+	if more, end := z.Read(make([]byte, 1)); more > 0 || !errors.Is(end, io.EOF) {
 		return 0, grid.ErrDamaged
 	}
 	return n, err
 }
 
 func (r *reader) unzstd(packed, page []byte) (n int, err error) {
-	if r.zstd == nil { // without a stream it starts no goroutine, and needs no Close
+	if r.zstd == nil { // a decoder without a stream starts no goroutine and needs no Close
 		r.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1),
 			zstd.WithDecodeAllCapLimit(true))
 		if err != nil {
@@ -98,6 +103,6 @@ func (r *reader) unzstd(packed, page []byte) (n int, err error) {
 		}
 	}
 	out, err := r.zstd.DecodeAll(packed, page[:0:len(page)])
-	copy(page, out) // the decoder may have moved it
+	copy(page, out) // the decoder may have reallocated the buffer
 	return len(out), err
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// values returns the next value of a page, which is valid until the next call. No encoding is
-// expanded ahead, so runs need no memory. See Encodings.md in apache/parquet-format.
+// values is an iterator that returns the next value of a page. The value is valid until the next
+// call. Decoding is lazy, so long runs need no memory. See Encodings.md in apache/parquet-format.
 type values func() (value, error)
 
-// values returns those of a page without a dictionary.
+// values returns an iterator over a page that is not dictionary-encoded.
 func (f *field) values(encoding format.Encoding, page []byte, entries int) (values, error) {
 	switch t := f.element.Type.V; {
 	case encoding == format.Plain && t == format.Boolean:
@@ -25,7 +25,7 @@ func (f *field) values(encoding format.Encoding, page []byte, entries int) (valu
 	case encoding == format.Plain:
 		return f.plain(page), nil
 	case encoding == format.RLE && t == format.Boolean:
-		all, _, _ := levels(page, 1, encoding) // an error recurs with the first value
+		all, _, _ := levels(page, 1, encoding) // any error resurfaces when the first value is read
 		return func() (value, error) {
 			bit, err := all.next()
 			return value{n: int64(bit)}, err
@@ -63,7 +63,7 @@ func (f *field) plain(page []byte) values {
 	}
 }
 
-// fixed reads a value of the field's width.
+// fixed decodes one value of a fixed-width field.
 func (f *field) fixed(b []byte) value {
 	switch f.element.Type.V {
 	case format.Int32, format.Float:
@@ -74,7 +74,8 @@ func (f *field) fixed(b []byte) value {
 	return value{b: b}
 }
 
-// split reads a page with the first bytes of all values, then the second ones, and so on.
+// split decodes BYTE_STREAM_SPLIT, which stores the first byte of every value, then the second byte
+// of every value, and so on.
 func (f *field) split(page []byte) values {
 	n, i := len(page)/f.width, 0
 	var b []byte
@@ -91,7 +92,8 @@ func (f *field) split(page []byte) values {
 	}
 }
 
-// lengthsFirst reads a page with the lengths of all texts, and then the texts.
+// lengthsFirst decodes DELTA_LENGTH_BYTE_ARRAY, which stores the lengths of all strings followed by
+// the strings.
 func lengthsFirst(page []byte, entries int) values {
 	lengths := newDeltas(page, entries)
 	texts := lengths.after()
@@ -104,7 +106,8 @@ func lengthsFirst(page []byte, entries int) values {
 	}
 }
 
-// prefixed reads texts that begin with a part of the one before. Their width may be fixed.
+// prefixed decodes DELTA_BYTE_ARRAY, in which each string shares a prefix with the previous one. If
+// width is positive, every string must have that length.
 func prefixed(page []byte, entries, width int) values {
 	shared := newDeltas(page, entries)
 	suffixes := lengthsFirst(shared.after(), entries)
@@ -123,11 +126,11 @@ func prefixed(page []byte, entries, width int) values {
 	}
 }
 
-// packed reads numbers of up to 64 bits, the lowest bit first.
+// packed reads bit-packed integers of up to 64 bits, least significant bit first.
 type packed struct {
 	src   []byte
 	width int
-	bit   int // in the first byte
+	bit   int // bit offset within src[0]
 }
 
 func (p *packed) next() (n uint64, err error) {
@@ -144,13 +147,13 @@ func (p *packed) next() (n uint64, err error) {
 	return n, nil
 }
 
-// runs reads small numbers that are repeated or packed: the format's RLE.
+// runs decodes Parquet's RLE/bit-packing hybrid encoding of small integers.
 type runs struct {
 	src    []byte
-	width  int    // bits of a number
-	left   int64  // numbers in the present run
-	same   uint32 // its number, if it repeats one
-	packed packed // otherwise its numbers
+	width  int    // bits per value
+	left   int64  // number of values left in the current run
+	same   uint32 // the repeated value, in an RLE run
+	packed packed // the values, in a bit-packed run
 }
 
 func (r *runs) next() (uint32, error) {
@@ -170,7 +173,7 @@ func (r *runs) nextRun() error {
 		return grid.ErrDamaged
 	}
 	rest, count := r.src[n:], int64(head>>1)
-	if head&1 == 1 { // groups of eight; some programs cut the last one
+	if head&1 == 1 { // bit-packed groups of eight; some writers truncate the last group
 		end := min(count*int64(r.width), int64(len(rest)))
 		r.left, r.same = 8*count, 0
 		r.packed, r.src = packed{src: rest[:end], width: r.width}, rest[end:]
@@ -182,22 +185,24 @@ func (r *runs) nextRun() error {
 	return err
 }
 
-// deltas reads numbers that are stored as differences, in blocks of miniblocks.
+// deltas decodes DELTA_BINARY_PACKED, which stores the differences between integers in blocks of
+// miniblocks.
 type deltas struct {
 	src         []byte
-	left        int64 // numbers; 0 after an error
-	minis, each int64 // miniblocks in a block, and numbers in a miniblock
+	left        int64 // number of values left; 0 after an error
+	minis, each int64 // miniblocks per block, and values per miniblock
 	last        int64
 	begun       bool
 	minDelta    int64  // smallest difference in the block
-	widths      []byte // of its next miniblocks
+	widths      []byte // bit widths of the block's remaining miniblocks
 	mini        packed
-	inMini      int64 // numbers that are left in it
+	inMini      int64 // number of values left in the current miniblock
 }
 
-// newDeltas reads the header of at most limit numbers.
+// newDeltas parses the header of a delta-encoded sequence, which may declare at most limit values.
+// If the header is invalid, the first call of next fails.
 func newDeltas(page []byte, limit int) deltas {
-	var head [3]int64 // numbers in a block, its miniblocks, all numbers
+	var head [3]int64 // values per block, miniblocks per block, total values
 	for i := range head {
 		x, n := binary.Uvarint(page)
 		if n <= 0 || x > math.MaxInt32 {
@@ -243,7 +248,7 @@ func (d *deltas) nextMini() (ok bool) {
 	return width <= 64
 }
 
-// after returns what follows the numbers, without using them up.
+// after returns the bytes that follow the encoded values, without advancing d.
 func (d *deltas) after() []byte {
 	rest := *d
 	for rest.left--; rest.left > 0; rest.left -= rest.each {

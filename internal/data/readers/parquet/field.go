@@ -12,26 +12,28 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// field is a column of the table. The file has a chunk for each of its leaves.
+// field is a top-level column of the table. Each row group has one column chunk for each of the
+// field's leaves.
 type field struct {
 	name    string
-	leaf    int  // index of its first leaf
-	leaves  int  // their number
-	nested  bool // whether it is a group, and no list
-	depth   int  // elements from the field to its last leaf
-	lists   int  // repeated elements on that path
-	defined int  // definition level of a value that is present
+	leaf    int  // index of the field's first leaf
+	leaves  int  // number of leaves
+	nested  bool // true for a group that is not a list
+	depth   int  // number of schema elements on the path from the field to its last leaf
+	lists   int  // number of repeated elements on the path to the last leaf
+	defined int  // definition level of a non-null value
 	element *format.SchemaElement
-	width   int // bytes of a value; 0 for booleans and texts
+	width   int // bytes per value; 0 for booleans and strings
 	cell    func(value) grid.Cell
 }
 
 func (f *field) end() int { return f.leaf + f.leaves }
 
-// maxFields is Excel's limit too, and more than a schema has.
+// maxFields is the maximum number of columns. It equals Excel's limit and exceeds the number that a
+// schema can have.
 const maxFields = 1 << 14
 
-// fieldsOf returns the fields below the schema's root, at least one.
+// fieldsOf returns the top-level fields of a Parquet schema. On success there is at least one.
 func fieldsOf(schema []format.SchemaElement) (all []field, err error) {
 	if len(schema) == 0 || schema[0].NumChildren.V < 1 {
 		return nil, grid.ErrDamaged
@@ -59,7 +61,7 @@ func isList(e *format.SchemaElement) bool {
 	return list || e.ConvertedType.Valid && e.ConvertedType.V == deprecated.List
 }
 
-// walk passes over an element and all that is in it.
+// walk records a schema element and its descendants in f, and returns the remaining elements.
 func (f *field) walk(
 	schema []format.SchemaElement, depth, lists, defined int,
 ) (rest []format.SchemaElement, err error) {
@@ -85,7 +87,8 @@ func (f *field) walk(
 	return rest, nil
 }
 
-// choose sets how values become cells. If they cannot, it returns what the field holds.
+// choose selects the function that converts the field's values to cells. If the field's type is
+// unsupported, it returns a description of the type for use in messages.
 func (f *field) choose(zone *time.Location, noted string) (unreadable string) {
 	e := f.element
 	if f.leaves != 1 || f.lists > 1 || f.nested || f.depth > 3 {
@@ -104,14 +107,14 @@ func (f *field) choose(zone *time.Location, noted string) (unreadable string) {
 	if zone == nil {
 		var err error
 		if zone, err = timezone.Load(cmp.Or(noted, "UTC")); err != nil {
-			return fmt.Sprintf("times in the unknown zone %.40q; --zone reads them", noted)
+			return fmt.Sprintf("times in the unknown time zone %.40q; set --zone to read them", noted)
 		}
 	}
 	switch f.cell = cellsOf(e, zone); {
 	case f.cell == nil, e.Type.V == format.FixedLenByteArray && f.width < 1:
-		return "values that are no numbers, times or texts"
+		return "values that are not numbers, times or text"
 	case f.lists > 0 && f.width == 0:
-		return "lists of other things than ids"
+		return "lists whose elements are not ids"
 	}
 	return ""
 }

@@ -16,43 +16,45 @@ import (
 	"strings"
 )
 
-// A folder is read as one file, so that it can be hashed, and sent to a running node, like any
-// other. That file has folderHead, the parts in the order of their names, their list as JSON, the
-// list's length in four bytes, and folderEnd. It begins as Parquet does, so whoever refuses Parquet
-// refuses it too. It ends otherwise, so no reader takes it for its last part.
+// A directory of Parquet files (its parts) is presented as one virtual file, so that it can be
+// hashed and sent to a running node like any other file. The virtual file consists of folderHead,
+// the parts sorted by name, a JSON list of the parts, the list's length in four bytes, and
+// folderEnd. It starts with Parquet's magic number, so code that rejects Parquet also rejects this
+// file. It ends with a different magic number, so no Parquet reader mistakes it for its last part.
 const folderHead, folderEnd = "PAR1\x00DIR", "DIR1"
 
-// entry is a part in the list.
+// entry describes one part in the JSON list of parts.
 type entry struct {
-	Name string `json:"name"` // below the folder, with slashes
+	Name string `json:"name"` // slash-separated path relative to the directory
 	Size int64  `json:"size"`
 }
 
-// ErrNoParts is the error for a folder without any Parquet file.
-var ErrNoParts = errors.New("the folder has no Parquet files")
+// ErrNoParts is returned for a directory that contains no Parquet files.
+var ErrNoParts = errors.New("the directory has no Parquet files")
 
-// ErrNoRows is the error for a folder whose writer has finished, and has written nothing.
-var ErrNoRows = errors.New("the folder has no rows")
+// ErrNoRows is returned for a directory that has a _SUCCESS marker but no data files, which means
+// that the export was empty.
+var ErrNoRows = errors.New("the directory has no rows")
 
-// Folder is a folder of Parquet parts as one file for OpenTable. It is for one goroutine, and must
-// be closed.
+// Folder presents a directory of Parquet files (its parts) as a single file for OpenTable. It is
+// not safe for concurrent use and must be closed.
 type Folder struct {
 	*io.SectionReader
 	dir       string
 	entries   []entry
-	seen      []fs.FileInfo // of each part, when it was listed
-	ends      []int64       // the place after each part
+	seen      []fs.FileInfo // each part's file info at the time of listing
+	ends      []int64       // the end offset of each part in the virtual file
 	tail      []byte
-	otherFile string // the first file that is no part, and may hold rows
-	done      bool   // whether the writer has left its mark of success
-	empty     string // the first part without a byte
+	otherFile string // the first non-Parquet file, which might contain rows
+	done      bool   // true if a _SUCCESS marker was found
+	empty     string // name of the first zero-length part
 
-	file *os.File // the part that was read last
-	open int      // its index
+	file *os.File // the most recently read part
+	open int      // index of the part that file refers to
 }
 
-// OpenFolder lists the parts in a folder and below it. Like Spark and pyarrow, it passes over names
-// that begin with a point or an underscore.
+// OpenFolder lists the Parquet files in dir and its subdirectories. Like Spark and pyarrow, it
+// skips names that start with a dot or an underscore.
 func OpenFolder(dir string) (*Folder, error) {
 	f := &Folder{dir: dir}
 	if err := checkAbove(dir); err != nil {
@@ -66,10 +68,10 @@ func OpenFolder(dir string) (*Folder, error) {
 	case len(f.entries) == 0:
 		return nil, ErrNoParts
 	case f.otherFile != "":
-		return nil, fmt.Errorf("%q is not Parquet, as the other files are; "+
-			"move it out of the folder, or begin its name with _", f.otherFile)
+		return nil, fmt.Errorf("%q is not a Parquet file, unlike the other files; move it out of the "+
+			"directory, or prefix its name with _", f.otherFile)
 	case f.empty != "" && !f.done:
-		return nil, fmt.Errorf("%q has no bytes; wait until it is written, or delete it", f.empty)
+		return nil, fmt.Errorf("%q is empty; wait until it has been written, or delete it", f.empty)
 	}
 	list, err := json.Marshal(f.entries)
 	if err != nil {
@@ -85,11 +87,11 @@ func OpenFolder(dir string) (*Folder, error) {
 	return f, nil
 }
 
-// list adds the parts below a subfolder. It follows links.
+// list recursively adds the parts in a subdirectory. It follows symbolic links.
 func (f *Folder) list(folder string) error {
 	const deepest = 16
 	if strings.Count(folder, "/") > deepest {
-		return fmt.Errorf("%s lies too deep; does a link lead in a circle?", folder)
+		return fmt.Errorf("%s is nested too deeply; check for a symbolic link loop", folder)
 	}
 	if err := checkLog(filepath.Join(f.dir, folder)); err != nil {
 		return err
@@ -100,8 +102,8 @@ func (f *Folder) list(folder string) error {
 		case name == "_SUCCESS":
 			f.done = true
 		case name == "_temporary" && !exists(filepath.Join(f.dir, folder, "_SUCCESS")):
-			err = errors.New("it has _temporary and no _SUCCESS, so its writer has not finished; " +
-				"wait for it, or write the folder again")
+			err = errors.New("the directory contains _temporary but no _SUCCESS, so the export has not " +
+				"finished; wait for it to finish, or export again")
 		case name[0] == '.', name[0] == '_' && !strings.Contains(name, "="), path.Ext(name) == ".crc":
 		default:
 			err = f.add(path.Join(folder, name))
@@ -130,11 +132,12 @@ func (f *Folder) add(name string) error {
 	return nil
 }
 
-// begins reports whether a file begins as Parquet does. Hive's parts have no ending.
+// begins reports whether a file starts with Parquet's magic number. This identifies Hive's parts,
+// which have no file extension.
 func begins(name string) bool {
 	file, err := os.Open(name)
 	if err != nil {
-		return true // reading it reports the error
+		return true // the error is reported later, when the file is read
 	}
 	defer file.Close()
 	head := make([]byte, 8)
@@ -147,8 +150,9 @@ func exists(name string) bool {
 	return err == nil
 }
 
-// checkLog refuses a table whose log says which of its files count. The others hold rows that were
-// deleted, replaced or never committed.
+// checkLog rejects a directory in a table format, such as Delta or Iceberg, whose transaction log
+// determines which files are current. The other files hold rows that were deleted, replaced or
+// never committed.
 func checkLog(dir string) error {
 	metadata, _ := fs.Glob(os.DirFS(dir), "metadata/*.metadata.json*")
 	var kind string
@@ -164,11 +168,12 @@ func checkLog(dir string) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("%s is %s, whose files may hold deleted and replaced rows; "+
-		"read it with its own library, and write its rows as plain Parquet", filepath.Base(dir), kind)
+	return fmt.Errorf("%s is %s, whose files may contain deleted or replaced rows; read it with a "+
+		"library for that format, and export the rows as plain Parquet", filepath.Base(dir), kind)
 }
 
-// checkAbove is checkLog for the table of which a folder is a partition, or Iceberg's folder data.
+// checkAbove applies checkLog to the parent directories of dir, if dir is a partition (name=value)
+// or Iceberg's "data" directory.
 func checkAbove(dir string) error {
 	dir, err := filepath.Abs(dir)
 	for err == nil && (strings.Contains(filepath.Base(dir), "=") || filepath.Base(dir) == "data") {
@@ -178,7 +183,7 @@ func checkAbove(dir string) error {
 	return err
 }
 
-// Close closes the part that is open.
+// Close closes the currently open part, if any.
 func (f *Folder) Close() (err error) {
 	if f.file != nil {
 		err, f.file = f.file.Close(), nil
@@ -186,7 +191,7 @@ func (f *Folder) Close() (err error) {
 	return err
 }
 
-// joined reads the head, the parts and the tail of a folder.
+// joined implements io.ReaderAt over the concatenation of a Folder's header, parts and trailer.
 type joined struct{ *Folder }
 
 func (f joined) ReadAt(b []byte, at int64) (n int, err error) {
@@ -210,7 +215,7 @@ func (f joined) ReadAt(b []byte, at int64) (n int, err error) {
 func (f *Folder) readPart(i int, b []byte, at int64) (n int, err error) {
 	name := f.entries[i].Name
 	if f.file == nil || f.open != i {
-		_ = f.Close() // it was only read
+		_ = f.Close() // the file was opened read-only
 		if f.file, err = os.Open(filepath.Join(f.dir, name)); err != nil {
 			return 0, err
 		}
@@ -220,10 +225,12 @@ func (f *Folder) readPart(i int, b []byte, at int64) (n int, err error) {
 	if err == nil && at+int64(n) < f.entries[i].Size {
 		return n, nil
 	}
-	now, gone := f.file.Stat() // a part's end is read first, or last
+	// check for changes at the end of a part, which is read either first or last
+	now, gone := f.file.Stat()
 	if gone != nil || now.Size() != f.seen[i].Size() || !now.ModTime().Equal(f.seen[i].ModTime()) ||
 		errors.Is(err, io.EOF) {
-		return 0, fmt.Errorf("%q changed while it was read; wait until the folder is written", name)
+		return 0, fmt.Errorf("%q changed while it was being read; wait until the export has finished",
+			name)
 	}
 	return n, err
 }

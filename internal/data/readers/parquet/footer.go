@@ -11,7 +11,8 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// footer is the part of format.FileMetaData that is needed. The whole takes ten times the memory.
+// footer is the subset of format.FileMetaData that the reader needs. The full struct would use ten
+// times as much memory.
 type footer struct {
 	Schema []format.SchemaElement `thrift:"2,required"`
 	Rows   int64                  `thrift:"3,required"`
@@ -40,9 +41,9 @@ type columnChunk struct {
 	} `thrift:"3,optional"`
 }
 
-// readFooter reads the description at the end of the file.
+// readFooter reads the metadata at the end of the file.
 func (r *reader) readFooter() error {
-	var end [8]byte // length and mark
+	var end [8]byte // footer length and magic number
 	if err := readAt(r.file, end[:], r.file.Size()-8); err != nil {
 		return err
 	}
@@ -57,13 +58,14 @@ func (r *reader) readFooter() error {
 	return err
 }
 
-// decode reads a description at a place, and returns its length. It takes its memory.
+// decode decodes the Thrift structure at the given offset and returns its encoded length. Its
+// allocations are deducted from r.memory.
 func (r *reader) decode(at int64, into any) (length int64, err error) {
 	rest := io.NewSectionReader(r.file, at, r.file.Size()-at)
 	r.headers.Reset(rest)
 	in := &bounded{new(thrift.CompactProtocol).NewReader(r.headers), r, rest.Size(), []int32{1}}
 	if err := thrift.NewDecoder(in).Decode(into); errors.Is(err, errMemory) {
-		return 0, r.take(r.memory + 1) // without the decoder's path
+		return 0, r.take(r.memory + 1) // recreate the error without the field path that the decoder adds
 	} else if err != nil {
 		return 0, grid.ErrDamaged
 	}
@@ -71,18 +73,20 @@ func (r *reader) decode(at int64, into any) (length int64, err error) {
 	return read - int64(r.headers.Buffered()), err
 }
 
-// maxDepth is deeper than any program nests descriptions or columns.
+// maxDepth limits the nesting of Thrift structures and columns. No real writer nests this deeply.
 const maxDepth = 64
 
-// bounded refuses lengths and depths for which there is no room. The decoder would allocate them.
+// bounded is a Thrift reader that rejects lengths and nesting depths beyond the file size or memory
+// limit. Without it, the decoder would allocate whatever the file declares.
 type bounded struct {
 	thriftReader
 	r       *reader
-	bytes   int64   // up to the end of the file
-	structs []int32 // for each open level, how many structs have not ended
+	bytes   int64   // number of bytes from the start of the structure to the end of the file
+	structs []int32 // number of unfinished structs at each open nesting level
 }
 
-type thriftReader = thrift.Reader // which has a method of its own name
+// renamed for embedding, because the interface has a method named Reader
+type thriftReader = thrift.Reader
 
 func (b *bounded) ReadField() (thrift.Field, error) {
 	f, err := b.thriftReader.ReadField()
@@ -101,7 +105,7 @@ func (b *bounded) ReadField() (thrift.Field, error) {
 }
 
 func (b *bounded) ReadList() (thrift.List, error) {
-	const element = 128 // bytes of the largest struct in a list
+	const element = 128 // size in bytes of the largest struct that occurs in a list
 	l, err := b.thriftReader.ReadList()
 	switch {
 	case err != nil, l.Size == 0:

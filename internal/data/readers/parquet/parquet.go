@@ -1,10 +1,11 @@
-// Package parquet reads the rows of a Parquet file, or of a folder of them, as texts such as
-// 1249.5, true and 2026-03-04. It holds one page and the dictionary of each column. Lists of
-// numbers have blanks between them; other nested columns cannot be read.
+// Package parquet reads the rows of a Parquet file, or of a directory of Parquet files, as text
+// cells such as 1249.5, true and 2026-03-04. OpenTable is the entry point. Only one page and the
+// dictionary of each column are held in memory. Lists of numbers are joined with spaces; other
+// nested columns are not supported.
 //
-// The file's description is decoded by parquet-go, and pages are decompressed by the usual
-// libraries. Pages are walked here, because parquet-go's reader allocates whatever a page claims
-// and expands runs in full, so that a small file can end the process.
+// Metadata is decoded by parquet-go, and pages are decompressed by the usual libraries. Page
+// decoding is implemented here, because parquet-go's reader allocates whatever size a page declares
+// and expands runs in full, which lets a small file exhaust the process's memory.
 package parquet
 
 import (
@@ -20,7 +21,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Is reports whether a file that begins with these bytes is Parquet, and not a text.
+// Is reports whether a file that starts with head is a Parquet file, rather than a text file that
+// happens to start with the same letters.
 func Is(head []byte) bool {
 	return len(head) > 4 && (string(head[:4]) == "PAR1" || string(head[:4]) == "PARE") &&
 		head[4] != '\t' && head[4] != '\n' && head[4] != '\r' && (head[4] < ' ' || head[4] > '~')
@@ -31,26 +33,26 @@ type reader struct {
 	Columns []grid.Column
 
 	file    grid.File
-	memory  int64 // bytes that may still be held
+	memory  int64 // remaining memory budget in bytes
 	footer  footer
 	fields  []field
-	chunks  []chunk // of the present row group, by field
-	group   int     // the next row group
-	left    int64   // rows of the present one
-	row     int64   // number of rows that were read
+	chunks  []chunk // the column chunks of the current row group, indexed by field
+	group   int     // index of the next row group
+	left    int64   // number of rows left in the current row group
+	row     int64   // number of rows read so far
 	cells   []grid.Cell
 	headers *bufio.Reader
-	packed  []byte // the compressed page
+	packed  []byte // buffer for the current compressed page
 	zstd    *zstd.Decoder
 }
 
-// open reads a file's description.
+// open reads a file's metadata and returns a reader for its rows.
 func open(file grid.File, show Zones) (_ *reader, err error) {
 	r := &reader{file: file, memory: file.Room.Bytes(), headers: bufio.NewReader(nil)}
 	if err := r.readFooter(); err != nil {
 		return nil, err
 	}
-	if r.footer.Rows == 0 && len(r.footer.Schema) == 1 { // no columns either
+	if r.footer.Rows == 0 && len(r.footer.Schema) == 1 { // the file has neither rows nor columns
 		return r, nil
 	}
 	if r.fields, err = fieldsOf(r.footer.Schema); err != nil {
@@ -74,8 +76,8 @@ func open(file grid.File, show Zones) (_ *reader, err error) {
 	return r, r.checkClaims()
 }
 
-// checkClaims refuses a file that says by itself that it unpacks beyond the limit. A value counts
-// as two bytes, its least in CSV.
+// checkClaims rejects a file whose own metadata shows that it would exceed the decompression limit.
+// Each value counts as two bytes, its minimum size in CSV.
 func (r *reader) checkClaims() error {
 	pages, values, cells, rows := r.file.Allowance, r.file.Allowance/2, r.file.Allowance/2, int64(0)
 	for _, g := range r.footer.Groups {
@@ -99,8 +101,8 @@ func (r *reader) checkClaims() error {
 	return nil
 }
 
-// next returns the next row, or io.EOF. The first has line 2, as in a CSV file. The cells are valid
-// until the next call. Errors are final.
+// next returns the next row, or io.EOF. The first row has line number 2, as in a CSV file. The
+// cells are valid until the next call. Reading cannot continue after an error.
 func (r *reader) next() (line int, cells []grid.Cell, err error) {
 	for r.left == 0 {
 		if err := r.nextGroup(); err != nil {
@@ -150,19 +152,20 @@ func (r *reader) nextGroup() error {
 	return nil
 }
 
-var errMemory = errors.New("its pages need more memory than the reader may use")
+var errMemory = errors.New("the file's pages need more memory than the reader's limit")
 
-// take reserves memory.
+// take deducts bytes from the memory budget, or returns an error if the budget is too small.
 func (r *reader) take(bytes int64) error {
 	if bytes > r.memory {
-		return fmt.Errorf("%w, %d MiB; write the file with smaller row groups, such as "+
+		return fmt.Errorf("%w of %d MiB; write the file with smaller row groups, such as "+
 			"row_group_size=10000, or as CSV", errMemory, r.file.Room.Bytes()>>20)
 	}
 	r.memory -= bytes
 	return nil
 }
 
-// resize gives a buffer a new length, and does not keep its contents.
+// resize sets the length of a buffer and charges any growth to the memory budget. It does not
+// preserve the contents.
 func (r *reader) resize(b *[]byte, size int) error {
 	if size <= cap(*b) {
 		*b = (*b)[:size]
@@ -171,18 +174,18 @@ func (r *reader) resize(b *[]byte, size int) error {
 	if err := r.take(int64(size - cap(*b))); err != nil {
 		return err
 	}
-	*b = nil // may be collected during the allocation
+	*b = nil // lets the old buffer be garbage-collected during the allocation
 	*b = make([]byte, size)
 	return nil
 }
 
-// readAt reads bytes that the file must have.
+// readAt fills b from the given offset. A short read means that the file is damaged.
 func readAt(file grid.File, b []byte, at int64) error {
 	if at < 0 || at > file.Size()-int64(len(b)) {
 		return grid.ErrDamaged
 	}
 	if n, err := file.ReadAt(b, at); n < len(b) {
-		return fmt.Errorf("%w: %v", grid.ErrDamaged, err) // must not match io.EOF
+		return fmt.Errorf("%w: %v", grid.ErrDamaged, err) // %v, so that the error does not match io.EOF
 	}
 	return nil
 }

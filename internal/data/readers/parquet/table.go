@@ -17,34 +17,36 @@ import (
 	"choir.example/internal/data/readers/grid"
 )
 
-// Table reads the rows of a file, or of all parts of a Folder. It holds one part at a time.
+// Table reads the rows of a single Parquet file, or of all the files (parts) in a Folder. Only one
+// part is open at a time.
 type Table struct {
-	// Columns are those of all parts, with those that only their paths name, as in shop=a/.
-	// Where a part lacks one, its cells are empty.
+	// Columns is the union of the columns of all parts, including partition columns that appear
+	// only in paths such as shop=a/. If a part lacks a column, the cells are empty in that part's
+	// rows.
 	Columns []grid.Column
-	Folder  bool // whether it is one
+	Folder  bool // true if the input is a directory of parts
 
 	file   grid.File
 	zones  Zones
 	same   func(name string) string
 	parts  []part
-	exact  map[string]int // columns by name
-	folded map[string]int // and by what same makes of it
+	exact  map[string]int // column indexes by exact name
+	folded map[string]int // column indexes by normalised name, as returned by same
 
-	next   int // part
+	next   int // index of the next part
 	reader *reader
 	cells  []grid.Cell
 }
 
 type part struct {
 	entry
-	at      int64 // its place in the file
-	before  int   // rows of the parts before it
-	columns []int // for each of its columns, the table's
+	at      int64 // offset of the part in the virtual file
+	before  int   // total number of rows in the preceding parts
+	columns []int // maps each of the part's columns to an index in Table.Columns
 }
 
-// OpenTable reads the descriptions of all parts. Columns of different parts are one if same gives
-// their names one text.
+// OpenTable reads the metadata of all parts. The function same normalises column names: columns of
+// different parts are merged if it returns the same string for them.
 func OpenTable(file grid.File, zones Zones, same func(name string) string) (_ *Table, err error) {
 	defer grid.Contain(&err)
 	t := &Table{file: file, zones: zones, same: same,
@@ -59,7 +61,7 @@ func OpenTable(file grid.File, zones Zones, same func(name string) string) (_ *T
 	return t, nil
 }
 
-// readList finds the parts. A single file is one part without a name.
+// readList reads the list of parts. A plain Parquet file is treated as a single unnamed part.
 func (t *Table) readList() error {
 	var head, end [8]byte
 	size := t.file.Size()
@@ -76,11 +78,11 @@ func (t *Table) readList() error {
 		return grid.ErrDamaged
 	}
 	if length > t.file.Room.Bytes()/8 {
-		return errors.New("the list of its parts needs more memory than the reader may use; " +
-			"write fewer and larger parts")
+		return errors.New("the list of Parquet files needs more memory than the reader's limit; export " +
+			"fewer, larger files")
 	}
 	list, at := json.NewDecoder(io.NewSectionReader(t.file, size-8-length, length)), int64(len(head))
-	_, err := list.Token() // [
+	_, err := list.Token() // consume the opening bracket
 	for err == nil && list.More() {
 		p := part{at: at}
 		err = list.Decode(&p.entry)
@@ -95,8 +97,8 @@ func (t *Table) readList() error {
 	return nil
 }
 
-// describe finds the columns. Parts without rows count only if no part has any: writers give them
-// other types, or no columns.
+// describe determines the table's columns. Parts without rows are ignored unless all parts are
+// empty, because writers give empty parts different column types or no columns at all.
 func (t *Table) describe() error {
 	var filled []part
 	var rows int64
@@ -109,13 +111,14 @@ func (t *Table) describe() error {
 			continue
 		}
 		if p.before, rows = int(rows), rows+r.footer.Rows; r.footer.Rows > maxRows || rows > maxRows {
-			return fmt.Errorf("it has more than %d rows; give them in several files", maxRows)
+			return fmt.Errorf("the Parquet data has more than %d rows; split it and pass the files one "+
+				"at a time", maxRows)
 		}
 		if p.columns, err = t.take(r, p); err != nil {
 			return err
 		}
 		if n := len(filled); n > 0 && slices.Equal(p.columns, filled[n-1].columns) {
-			p.columns = filled[n-1].columns // saves their memory
+			p.columns = filled[n-1].columns // share the slice to save memory
 		}
 		filled = append(filled, p)
 	}
@@ -130,12 +133,12 @@ func (t *Table) describe() error {
 	}
 	t.parts = filled
 	if len(t.Columns) == 0 {
-		return errors.New("it has no columns")
+		return errors.New("the Parquet data has no columns")
 	}
 	return nil
 }
 
-// maxRows keeps lines within 32 bits.
+// maxRows ensures that line numbers fit in 32 bits.
 const maxRows = 1<<31 - 2
 
 func (t *Table) open(p part) (*reader, error) {
@@ -152,12 +155,13 @@ func (p part) wrapError(err error) error {
 	return fmt.Errorf("part %.200q: %w", p.Name, err)
 }
 
-// take adds the columns of a part, and returns their places in the table.
+// take merges the columns of a part into the table and returns their indexes in t.Columns.
 func (t *Table) take(r *reader, p part) ([]int, error) {
 	own, _ := p.withPartitions(r.Columns)
 	places := t.match(own)
 	if len(t.Columns) > maxFields {
-		return nil, fmt.Errorf("its parts have more than %d columns; export fewer", maxFields)
+		return nil, fmt.Errorf("the Parquet files have more than %d columns in total; export "+
+			"fewer columns", maxFields)
 	}
 	for i, k := range places {
 		c := &t.Columns[k]
@@ -167,7 +171,8 @@ func (t *Table) take(r *reader, p part) ([]int, error) {
 	return places, nil
 }
 
-// match returns the table's column for each of a part's, and adds those that are new.
+// match returns the index in t.Columns of each of a part's columns, and appends the columns that
+// are new.
 func (t *Table) match(own []grid.Column) []int {
 	places, taken := make([]int, len(own)), map[int]bool{}
 	for i, c := range own {
@@ -191,8 +196,9 @@ func (t *Table) match(own []grid.Column) []int {
 	return places
 }
 
-// withPartitions adds the columns that Hive's folders name to those of the part, and returns their
-// cells. Polars writes such a column into the part as well; then the part's values count.
+// withPartitions appends the Hive partition columns (name=value directories) in the part's path to
+// the part's own columns, and returns their cells. Polars also writes partition columns into the
+// file; in that case the file's values take precedence.
 func (p part) withPartitions(own []grid.Column) (all []grid.Column, cells []grid.Cell) {
 	all = slices.Clip(own)
 	for folder := range strings.SplitSeq(path.Dir(p.Name), "/") {
@@ -212,7 +218,8 @@ func (p part) withPartitions(own []grid.Column) (all []grid.Column, cells []grid
 	return all, cells
 }
 
-// unescape reads %2F and the like. fastparquet escapes nothing, and writes 5% as it is.
+// unescape decodes percent-escapes such as %2F. Invalid escapes are kept, because fastparquet does
+// not escape and writes 5% literally.
 func unescape(text string) string {
 	if plain, err := url.PathUnescape(text); err == nil {
 		return plain
@@ -220,8 +227,9 @@ func unescape(text string) string {
 	return text
 }
 
-// Next returns the next row, or io.EOF. The first has line 2, as in a CSV file, and lines count on
-// through all parts. The cells are valid until the next call. Errors are final.
+// Next returns the next row, or io.EOF. The first row has line number 2, as in a CSV file, and
+// numbering continues across parts. The cells are valid until the next call. Reading cannot
+// continue after an error.
 func (t *Table) Next() (line int, cells []grid.Cell, err error) {
 	defer grid.Contain(&err)
 	for {
@@ -257,7 +265,7 @@ func (t *Table) nextPart() (err error) {
 	}
 	own, fixed := p.withPartitions(r.Columns)
 	if len(own) != len(p.columns) {
-		return p.wrapError(grid.ErrDamaged) // it has changed since it was described
+		return p.wrapError(grid.ErrDamaged) // the part has changed since OpenTable read its metadata
 	}
 	clear(t.cells)
 	for i, k := range p.columns {
@@ -271,18 +279,18 @@ func (t *Table) nextPart() (err error) {
 	return nil
 }
 
-// Place returns the part that holds a line, and the line in it. The name is empty for a single
-// file, and for the header.
+// Place returns the name of the part that contains a line, and the line number within that part.
+// The name is empty for a single file and for the header line.
 func (t *Table) Place(line int) (name string, own int) {
 	p := t.partOf(line)
 	return p.Name, line - p.before
 }
 
-// ColumnsAt returns the indexes of the Columns that the part with a line has. They must not be
-// changed.
+// ColumnsAt returns the indexes in Columns of the columns that are present in the part containing
+// line. The caller must not modify the slice.
 func (t *Table) ColumnsAt(line int) []int { return t.partOf(line).columns }
 
-// FirstLines returns the line on which each part with rows begins.
+// FirstLines returns the first line number of each non-empty part.
 func (t *Table) FirstLines() (lines []int) {
 	for _, p := range t.parts {
 		lines = append(lines, p.before+2)

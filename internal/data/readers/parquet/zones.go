@@ -12,16 +12,16 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// Zones says in which zone instants are shown: In; or else the one that pandas has noted; or else,
-// with Arrow, the one in Arrow's schema; or else UTC.
+// Zones selects the time zone in which timestamps are formatted. The first that applies is used:
+// In; the zone in the pandas metadata; the zone in the Arrow schema, if Arrow is true; UTC.
 type Zones struct {
 	In    *time.Location
 	Arrow bool
 }
 
-// zones returns the time zones that the file's writer has noted, by the names of the fields.
-// Parquet itself has only UTC. A note that cannot be read is passed over: the instants are right
-// without it.
+// zones returns the time zones that the writer recorded in the file's pandas and Arrow metadata, by
+// field name. Parquet itself only stores UTC. Unreadable metadata is ignored, because the
+// timestamps are correct without it.
 func (f *footer) zones(fields []field) (pandas, arrow map[string]string) {
 	pandas, arrow = map[string]string{}, map[string]string{}
 	for _, n := range f.Notes {
@@ -35,7 +35,7 @@ func (f *footer) zones(fields []field) (pandas, arrow map[string]string) {
 	return pandas, arrow
 }
 
-// zoneName rewrites Arrow's other spellings of UTC and of offsets, such as utc and +0100.
+// zoneName normalises Arrow's alternative names for UTC and for offsets, such as utc and +0100.
 func zoneName(noted string) string {
 	if upper := strings.ToUpper(noted); upper == "UTC" {
 		return upper
@@ -63,8 +63,9 @@ func pandasZones(note string, zones map[string]string) {
 	}
 }
 
-// arrowZones reads the schema that pyarrow and Polars note: a message of Arrow's IPC format, in
-// base64. The numbers are those of Message.fbs and Schema.fbs in apache/arrow.
+// arrowZones reads time zones from the Arrow schema that pyarrow and Polars store in the metadata
+// as a base64-encoded Arrow IPC message. The constants come from Message.fbs and Schema.fbs in
+// apache/arrow.
 func arrowZones(note string, fields []field, zones map[string]string) {
 	const (
 		messageHeader                   = 2
@@ -74,8 +75,9 @@ func arrowZones(note string, fields []field, zones map[string]string) {
 		longestZone                     = 64
 	)
 	decoded, _ := base64.StdEncoding.DecodeString(note)
-	b, root := flatBuffer(decoded), int64(4) // after the length
-	if b.number(0, 4) == 1<<32-1 {           // and, since Arrow 0.15, a mark
+	b, root := flatBuffer(decoded), int64(4) // the root offset follows the 4-byte length
+	// since Arrow 0.15, a continuation marker precedes the length
+	if b.number(0, 4) == 1<<32-1 {
 		root = 8
 	}
 	list := b.child(b.follow(root), messageHeader, schemaFields)
@@ -93,13 +95,13 @@ func arrowZones(note string, fields []field, zones map[string]string) {
 	}
 }
 
-// flatBuffer reads FlatBuffers by places in it. Whatever is absent or lies outside has the place
-// nowhere, and is zero or empty.
+// flatBuffer reads a FlatBuffers message by offset. Absent fields have the offset nowhere, and
+// reads outside the buffer return zero or empty values.
 type flatBuffer []byte
 
 const nowhere = -1 << 40
 
-// number returns the unsigned number of so many bytes at a place.
+// number returns the unsigned integer of the given size in bytes at offset at.
 func (b flatBuffer) number(at, bytes int64) int64 {
 	var n [8]byte
 	if at >= 0 && at+bytes <= int64(len(b)) {
@@ -108,10 +110,10 @@ func (b flatBuffer) number(at, bytes int64) int64 {
 	return int64(binary.LittleEndian.Uint64(n[:]))
 }
 
-// follow returns the place to which an offset points.
+// follow dereferences the relative offset stored at the given position.
 func (b flatBuffer) follow(at int64) int64 { return at + b.number(at, 4) }
 
-// slot returns the place of a table's field.
+// slot returns the offset of a table's field, or nowhere if the field is absent.
 func (b flatBuffer) slot(table, field int64) int64 {
 	slots := table - int64(int32(b.number(table, 4)))
 	offset := b.number(slots+4+2*field, 2)
@@ -121,7 +123,7 @@ func (b flatBuffer) slot(table, field int64) int64 {
 	return table + offset
 }
 
-// child follows a field of a table, then a field of that table, and so on.
+// child follows a path of fields through nested tables and returns the final offset.
 func (b flatBuffer) child(table int64, fields ...int64) int64 {
 	for _, field := range fields {
 		table = b.follow(b.slot(table, field))

@@ -34,7 +34,7 @@ func (p Parser) ReadTableColumn(
 			return nil
 		}
 		if bad := (*validate.BadRow)(nil); errors.As(err, &bad) && p.SkipBad > 0 {
-			continue // counted by the reader of the rows
+			continue // the pass that reads the full rows counts this one
 		}
 		if err != nil {
 			return err
@@ -53,13 +53,14 @@ func (f *tableReader) fieldOf(column string) (int, error) {
 		at = slices.IndexFunc(header, func(h string) bool { return strings.EqualFold(h, column) })
 	}
 	if at < 0 {
-		return 0, usererr.WithKind(fmt.Errorf("%s:%d: there is no column %s among %s", f.name,
+		return 0, usererr.WithKind(fmt.Errorf("%s:%d: there is no column %s; the file has %s", f.name,
 			f.table.Line, schemas.Quoted(column), strings.Join(header, ", ")), ErrNoColumn)
 	}
 	return at, nil
 }
 
-// memberText returns the value that an object has under one of a column's names.
+// memberText returns the text of a column in a JSON object. names holds the column's name and
+// aliases.
 func memberText(object map[string]any, names []string) (text string) {
 	for _, key := range names {
 		if v := object[key]; v != nil {
@@ -69,7 +70,7 @@ func memberText(object map[string]any, names []string) (text string) {
 	return text
 }
 
-// ReadJSONColumn is ReadTableColumn for JSON.
+// ReadJSONColumn is like ReadTableColumn for JSON files.
 func (p Parser) ReadJSONColumn(
 	r io.Reader, name string, s *schemas.Schema, column string,
 	each func(line int, text string) error,

@@ -13,69 +13,85 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// Config says how a file of rows is written, where the file itself does not show it, and what to do
-// about bad rows. The zero value detects what it can, returns an error for values with two possible
-// readings, and accepts no bad row. Separator is only for CSV files; the other fields apply to
+// Config holds the format options that cannot be detected from a data file, and the policy for
+// invalid rows. The zero value detects as much as possible, returns an error for ambiguous values,
+// and tolerates no invalid rows. Separator applies only to CSV files; the other fields apply to
 // every format.
 type Config struct {
-	// ',', ';', '|' or '\t'; 0 for the one that finds most columns of the schema in the header
+	// Separator is ',', ';', '|' or '\t'. If it is 0, the parser uses the separator that finds the
+	// most schema columns in the header.
 	Separator rune
-	// numbers are written as 1,5: the same as Numbers "1249,5", but with only a warning where that is
-	// unlikely
+	// DecimalComma means that numbers are written as 1,5. It is equivalent to setting Numbers to
+	// "1249,5", except that a file that seems to use another format only causes a warning.
 	DecimalComma bool
-	// number of bad rows that may be left out; with one more the whole file is rejected
+	// SkipBad is the maximum number of invalid rows to skip. If there are more, the whole file is
+	// rejected.
 	SkipBad int
 
-	// how 1249.5 is written, such as "1.249,5"; empty for a decimal point, or any unambiguous form
+	// Numbers is the number format, given as the way the file would write 1249.5, such as
+	// "1.249,5". If it is empty, numbers must use a decimal point or be otherwise unambiguous.
 	Numbers string `json:",omitempty"`
-	// the order in dates such as 03/04/2026: "day-first" or "month-first"; if empty, a date such as
-	// 21/04/2026 must show it, earlier in the file or in its first 64 KiB
+	// Dates is the field order in dates such as 03/04/2026: "day-first" or "month-first". If it is
+	// empty, the order is inferred from an unambiguous date such as 21/04/2026, which must occur
+	// earlier in the file or in its first 64 KiB.
 	Dates string `json:",omitempty"`
-	// the time zone of dates that name none, such as "Asia/Shanghai" or "+08:00"; empty for that
-	// of the schema's time column, or else UTC
+	// Zone is the time zone for times that do not specify one, such as "Asia/Shanghai" or "+08:00".
+	// It defaults to the zone of the schema's time column, or else UTC.
 	Zone string `json:",omitempty"`
-	// words for a missing value, separated by commas, such as "NA,NULL"
+	// Missing is a comma-separated list of strings that denote a missing value, such as "NA,NULL".
 	Missing string `json:",omitempty"`
-	// the word for true in a boolean label that uses other words than those choir knows
+	// Positive is the value that means true in a boolean label. It is needed if the file uses
+	// values that choir does not recognise as booleans.
 	Positive string `json:",omitempty"`
-	// "utf-8", "utf-16", "windows-1252" or "gbk"; empty to detect it
+	// Encoding is "utf-8", "utf-16", "windows-1252" or "gbk". If it is empty, the encoding is
+	// detected.
 	Encoding string `json:",omitempty"`
-	// the name of a workbook's sheet; empty if only one visible sheet has values
+	// Sheet is the name of the workbook sheet to read. It may be empty if only one visible sheet
+	// contains data.
 	Sheet string `json:",omitempty"`
-	// the file is right, whatever speaks against it
+	// AsIs accepts the file despite validation warnings.
 	AsIs bool `json:",omitempty"`
-	// is for the choir command, which divides a file among nodes by it; nil selects all rows
+	// Filter selects the rows to read; nil selects all rows. The choir command uses it to partition
+	// a file among nodes.
 	Filter *Filter `json:",omitempty"`
-	// The file is its reader's own, and may unpack to any size that memory and disk allow. Others
-	// may unpack to 16 MiB, or to 200 times their size.
+	// Own marks the file as trusted because users supplied it themselves. A trusted file may
+	// decompress to any size that memory and disk allow. Other files are limited to 16 MiB or 200
+	// times their size, whichever is larger.
 	Own bool `json:"-"`
-	// is for a node's tables, which compare the file with their earlier rows; may be nil
+	// Review, if not nil, validates the file against the existing rows of a node's table.
 	Review *validate.Review `json:"-"`
-	// rows may lack their label, which is then NaN, and the file its column
+	// Unlabelled allows rows without a label, and files without the label column. A missing label
+	// is NaN.
 	Unlabelled bool `json:"-"`
-	// the rows are a few events and no export, so all its JSON objects may lack the owner
+	// Batch means that the input is a small batch of events rather than a full export, so the owner
+	// column may be absent from all of its JSON objects.
 	Batch bool `json:"-"`
-	// limits the memory and temporary files of Parquet files, workbooks and images; may be nil
+	// Room, if not nil, limits the memory and temporary disk space used to read Parquet files,
+	// workbooks and images.
 	Room *grid.Room `json:"-"`
-	// is set before each row is passed on: whether its time is Zoneless, in no sure zone; may be nil
+	// Zoneless, if not nil, is set before each row is delivered. It is true if the time zone of the
+	// row's time is not known for certain.
 	Zoneless *bool `json:"-"`
-	// is set for a folder of Parquet parts, whose lines count on through all of them: it returns the
-	// part that holds a line, and the line in it; may be nil
+	// Place, if not nil, is set when the input is a directory of Parquet files, whose lines are
+	// numbered consecutively across files. The function maps such a line number to the file's name
+	// and the line within that file.
 	Place *func(line int) (part string, own int) `json:"-"`
-	// how a table's earlier files were written; nil if nothing is remembered
+	// Earlier holds the format options saved from earlier imports into the same table, or nil if
+	// format options are not saved.
 	Earlier *dialects.Dialect `json:"-"`
-	// whether the file's zone, from Zone or from the file itself, replaces the schema's; UTC never
-	// replaces a zone. See Skipped.Zone.
+	// SetsZone allows the file's time zone, from Zone or from the file's metadata, to replace the
+	// schema's time zone. UTC never replaces another zone. See Skipped.Zone.
 	SetsZone bool `json:"-"`
 
-	// Bad receives every bad row, with all that is wrong in it. The file is then read to the end
-	// before it is rejected for its bad rows. May be nil.
+	// Bad, if not nil, receives every invalid row with all of its errors. The file is then read to
+	// the end before it is rejected for having too many invalid rows.
 	Bad validate.BadRows `json:"-"`
-	// Growth takes the values that the schema lacks, if that has Grow. It must have begun with that
-	// schema, and the rows fit its own. If it is nil, such values make bad rows.
+	// Growth collects the values that the schema lacks, if the schema sets Grow. It must have been
+	// created from that schema, and rows then conform to the Growth's extended schema. If Growth is
+	// nil, rows with such values are invalid.
 	Growth *growth.Growth `json:"-"`
 
-	images fs.FS // has the images that rows name by their paths; may be nil
+	images fs.FS // contains the image files that rows refer to by path; may be nil
 }
 
 // Check returns an error that names the first invalid setting.
@@ -90,22 +106,23 @@ func (c Config) Check() error {
 			dialects.EncodingWindows, dialects.EncodingGBK}},
 	} {
 		if f.value != "" && !slices.Contains(f.words, f.value) {
-			return setting.Errorf(f.key, " is %s, want %s", schemas.Quoted(f.value),
+			return setting.Errorf(f.key, " is %s; expected one of %s", schemas.Quoted(f.value),
 				strings.Join(f.words, ", "))
 		}
 	}
 	switch {
 	case c.Separator != 0 && !slices.Contains(separators, c.Separator):
-		return setting.Errorf("separator", " is %q, want one of %q", c.Separator, separators)
+		return setting.Errorf("separator", " is %q; expected one of %q", c.Separator, separators)
 	case c.DecimalComma && c.Numbers != "" && c.Numbers != dialects.NumbersComma:
-		return setting.Errorf("numbers", " is %s, beside a decimal comma", c.Numbers)
+		return setting.Errorf("numbers", " is %s, which conflicts with the decimal comma setting",
+			c.Numbers)
 	}
 	_, err := LoadZone(c.Zone)
 	return err
 }
 
-// separators that a header may use, the most likely first
+// separators lists the supported field separators, most common first.
 var separators = []rune{',', ';', '\t', '|'}
 
-// SetImageDir lets the rows of a file name images by their paths in dir.
+// SetImageDir allows rows to refer to image files by their paths in dir.
 func (c *Config) SetImageDir(dir fs.FS) { c.images = dir }

@@ -32,14 +32,15 @@ func (p Parser) ReadTable(
 	return f.readAll(f.readRow, each)
 }
 
-// tableReader is a CSV file after its header.
+// tableReader reads the rows of a CSV file, Parquet file or workbook whose header has been matched
+// to a schema.
 type tableReader struct {
 	rowReader
-	image   int   // the field with the row's image; -1 if there is none
-	missing []int // the optional columns of the schema that it does not have
+	image   int   // index of the field with the row's image; -1 if there is none
+	missing []int // indexes of the schema's optional columns that the file lacks
 	part    partRead
 
-	filterField int // the field that Config.Filter looks at
+	filterField int // index of the field that Config.Filter tests
 }
 
 func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*tableReader, error) {
@@ -49,7 +50,8 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 	}
 	f := &tableReader{rowReader: newRowReader(name, s, p)}
 	f.table, f.locator = t, t.Locator()
-	// spreadsheets use ; if numbers have a decimal comma, and may then put points between thousands
+	// Spreadsheets use ; as the separator in locales with a decimal comma, where a point may be a
+	// thousands separator.
 	f.fields.pointsMayGroup = t.Separator == ';'
 	normalizeCase(t.Header, s)
 	err = f.matchHeader(t.Header)
@@ -78,7 +80,8 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 	return f, nil
 }
 
-// readRow reads one row. After a BadRow the file can be read further; any other error is final.
+// readRow reads one row. Reading can continue after a validate.BadRow error, but not after any
+// other error.
 func (f *tableReader) readRow() (line int, row schemas.Row, err error) {
 	line, texts, err := f.nextSelected()
 	if err != nil {
@@ -91,7 +94,7 @@ func (f *tableReader) readRow() (line int, row schemas.Row, err error) {
 	for _, k := range f.absent {
 		if f.schema.Columns[k].Of == "" {
 			f.checker.Absent(k)
-			_ = f.setText(row, k, "") // the column is optional
+			_ = f.setText(row, k, "") // cannot fail, because the column is optional
 		}
 	}
 	for i, text := range texts {

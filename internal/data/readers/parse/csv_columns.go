@@ -10,9 +10,10 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// The columns of a file are matched with those of a schema by their names and aliases.
+// This file matches the columns of a data file to those of a schema by name and alias.
 
-// normalizeCase corrects the names in a header that differ from the schema's only in case.
+// normalizeCase replaces header names that differ from the schema's only in letter case with the
+// schema's names.
 func normalizeCase(header []string, s *schemas.Schema) {
 	for i, name := range header {
 		if schemas.FieldIndex(s, name) >= 0 || slices.Contains(s.Ignore, name) {
@@ -24,7 +25,8 @@ func normalizeCase(header []string, s *schemas.Schema) {
 	}
 }
 
-// schemaName returns the name that the schema has in another case; empty if there is none.
+// schemaName returns the column name, ignored name or alias in the schema that equals name
+// case-insensitively, or "" if there is none.
 func schemaName(name string, s *schemas.Schema) string {
 	same := func(own string) bool { return strings.EqualFold(own, name) }
 	for i := range s.Columns {
@@ -43,8 +45,9 @@ func schemaName(name string, s *schemas.Schema) string {
 	return ""
 }
 
-// matchHeader maps the fields of a header to columns: -1 for ignored ones, for the field with the
-// whole image, and for fields without a name, which must be empty.
+// matchHeader fills f.columns with the schema column index of each header field. The index is -1
+// for ignored fields, for the field that holds the whole image, and for unnamed fields, whose cells
+// must be empty.
 func (f *tableReader) matchHeader(header []string) (err error) {
 	s := f.schema
 	f.columns = make([]int, len(header))
@@ -67,7 +70,7 @@ func (f *tableReader) matchHeader(header []string) (err error) {
 			return duplicateError(header[slices.Index(f.columns, k)], name)
 		case k >= 0 && s.Columns[k].Of != "" &&
 			!f.fields.config.scoring.acceptsDerived(&s.Columns[k]):
-			return fmt.Errorf("column %q is gathered from column %q; the file must not have it",
+			return fmt.Errorf("column %q is derived from column %q, so the file must not contain it",
 				name, s.Columns[k].Of)
 		case k >= 0:
 			has[k] = true
@@ -84,12 +87,13 @@ func duplicateError(first, second string) error {
 	if first == second {
 		return fmt.Errorf("column %s appears twice", schemas.Quoted(first))
 	}
-	return fmt.Errorf("columns %s and %s are two names of one column; export only one of them",
+	return fmt.Errorf("columns %s and %s are aliases of the same column; export only one of them",
 		schemas.Quoted(first), schemas.Quoted(second))
 }
 
-// checkColumns returns an error unless a file that has some of the schema's columns, and unknown
-// ones, can be read. It returns the columns whose values the file's rows then lack. header may be nil.
+// checkColumns checks whether a file's set of columns is acceptable for the schema. has marks the
+// schema columns that the file contains, and unknown lists the file's other columns. It returns the
+// indexes of the schema columns that the file's rows lack. header may be nil.
 func (f *rowReader) checkColumns(has []bool, unknown, header []string) (lacks []int, err error) {
 	s, config := f.schema, &f.fields.config
 	if config.scoring != nil {
@@ -102,9 +106,11 @@ func (f *rowReader) checkColumns(has []bool, unknown, header []string) (lacks []
 		func(k int) bool { return !schemas.IsOptional(s, &s.Columns[k]) })
 	switch {
 	case len(unknown) > 0 && !found:
-		return nil, fmt.Errorf("%w; no line names any column of the schema: is there a header?",
+		return nil, fmt.Errorf("%w; no line contains any of the schema's column names; check that the "+
+			"file has a header",
 			validate.UnknownColumnsError(s, unknown))
-	case len(unknown) > 0 && len(absent) > 0: // ignoring it would lose a column without a word
+	// possibly a renamed column, which must not be dropped silently
+	case len(unknown) > 0 && len(absent) > 0:
 		return nil, validate.RenamedColumnsError(s, absent, unknown, header)
 	case needed >= 0:
 		return nil, validate.MissingColumnError(s, absent[needed])
@@ -123,8 +129,8 @@ func (f *rowReader) checkColumns(has []bool, unknown, header []string) (lacks []
 	return lacks, nil
 }
 
-// noteExtraColumn notes a column that the schema does not know. Objects of JSON may each have other
-// keys, so only the first are noted.
+// noteExtraColumn records a column that is not in the schema. Only the first 100 are recorded,
+// because every JSON object can have different keys.
 func (f *rowReader) noteExtraColumn(name string) {
 	const limit = 100
 	if len(f.skipped.Further) >= limit {

@@ -9,7 +9,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// WithEarlier returns the parser with the settings of earlier files that no file can contradict.
+// WithEarlier returns a copy of p whose Zone and Missing default to the values saved from earlier
+// imports. These two options can be applied up front, because a file's content cannot contradict
+// them.
 func (p Parser) WithEarlier() Parser {
 	if p.Earlier != nil {
 		p.zoneFromDialect = p.Zone == ""
@@ -18,7 +20,8 @@ func (p Parser) WithEarlier() Parser {
 	return p
 }
 
-// applyDialect lets the memory decide what the settings leave open. form is their form of numbers.
+// applyDialect uses the format saved from earlier imports for the options that the user did not
+// set. form is the number format that the user set, if any.
 func (f *fieldParser) applyDialect(form string) {
 	d := f.config.earlier()
 	f.times.earlierOrder, f.decimals = d.Dates, numberStyle{form: form, given: form != ""}
@@ -31,7 +34,8 @@ func (f *fieldParser) applyDialect(form string) {
 	f.chooseNumberForm("", numberSample{})
 }
 
-// earlier is zero without a memory.
+// earlier returns the format options saved from earlier imports, or the zero value if there are
+// none.
 func (p Parser) earlier() dialects.Dialect { return *cmp.Or(p.Earlier, &dialects.Dialect{}) }
 
 func separatorName(separator rune) string {
@@ -44,7 +48,7 @@ func separatorName(separator rune) string {
 	return string(separator)
 }
 
-// sniff lets the first rows of a table say how it is written, before any is read.
+// sniff infers the date, number and label formats from the first rows, before any row is parsed.
 func (f *tableReader) sniff() {
 	fields, t := &f.fields, f.table
 	var first numberSample
@@ -65,7 +69,7 @@ func (f *tableReader) sniff() {
 		}
 	})
 	fields.chooseNumberForm(separatorName(t.Separator), first)
-	if t.typed != nil { // its true numbers have been given the remembered form
+	if t.typed != nil { // typed numbers have already been converted to the saved number format
 		fields.decimals.unconfirmed = false
 		f.applyFormToTexts(t.typed)
 	}
@@ -76,19 +80,22 @@ func (f *tableReader) sniff() {
 	}
 }
 
-// checkConflict returns an error if the file contradicts the memory after rows were read by it.
+// checkConflict returns an error if some rows were parsed with the format saved from earlier
+// imports, and a later value contradicted that format.
 func (f *rowReader) checkConflict() error {
 	fields := &f.fields
 	if err := cmp.Or(fields.times.conflict, fields.decimals.conflict,
 		fields.labels.conflict); err != nil {
-		return fmt.Errorf("%s: its first rows were read like the table's earlier files, but %w",
+		return fmt.Errorf("%s: the first rows were read using the format of the table's earlier "+
+			"files, but %w",
 			f.name, err)
 	}
 	return nil
 }
 
-// finishDialect runs after the last row. It returns a contradiction, or else says what a table
-// should remember.
+// finishDialect runs after the last row. It returns an error if the file contradicts the saved
+// format or is ambiguous. Otherwise it stores the format options that the table should save in
+// f.skipped.Dialect.
 func (f *rowReader) finishDialect() error {
 	fields, config := &f.fields, f.fields.config
 	if err := f.checkConflict(); err != nil {

@@ -8,12 +8,13 @@ import (
 	"unicode/utf8"
 )
 
-// lazyDecoder reads a file whose predecessors were in windows-1252 or GBK. It passes ASCII on,
-// which is the same in all of them and in UTF-8, and chooses one encoding at the first other line.
+// lazyDecoder decodes a file for a table whose earlier files were in windows-1252 or GBK. It passes
+// ASCII through unchanged, since ASCII is the same in these encodings and in UTF-8, and chooses the
+// encoding when it reaches the first non-ASCII line.
 type lazyDecoder struct {
 	in     *bufio.Reader
 	usual  string
-	sample *EncodingSample // reads from in
+	sample *EncodingSample // wraps the reader in
 	rest   io.Reader       // nil until the encoding is chosen
 }
 
@@ -42,13 +43,13 @@ func (t *lazyDecoder) Read(b []byte) (int, error) {
 	return t.rest.Read(b)
 }
 
-// nextLines returns the next lines outside ASCII, without using them up.
+// nextLines returns the upcoming lines that contain non-ASCII bytes, without consuming them.
 func (t *lazyDecoder) nextLines() []byte {
-	head, _ := t.in.Peek(BufferSize) // an error recurs when the text is read
+	head, _ := t.in.Peek(BufferSize) // any error is returned again when the text is read
 	if len(head) == BufferSize {
 		if end := bytes.LastIndexAny(head, "\r\n"); end > 0 {
 			head = head[:end]
-		} else { // a long line may be cut within a character
+		} else { // the buffer may end in the middle of a multibyte character
 			head = bytes.TrimRightFunc(head, func(r rune) bool { return r >= utf8.RuneSelf })
 		}
 	}
@@ -57,9 +58,11 @@ func (t *lazyDecoder) nextLines() []byte {
 	return next.lines
 }
 
-// likelyEncoding returns the usual encoding, unless lines outside ASCII clearly have another.
+// likelyEncoding returns usual, the encoding of earlier files, unless the non-ASCII lines clearly
+// use a different encoding.
 func likelyEncoding(lines []byte, usual string) string {
-	// Some short words of GBK, such as 女装, are UTF-8 by chance, but of letters that are rare.
+	// Some short GBK words, such as 女装, happen to be valid UTF-8, but they decode to rare
+	// characters.
 	common := func(r rune) bool { return r >= utf8.RuneSelf && r < 0x100 || r >= 0x800 }
 	if len(lines) == 0 || contradicts(lines, usual) ||
 		utf8.Valid(lines) && bytes.ContainsFunc(lines, common) {

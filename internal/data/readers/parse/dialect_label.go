@@ -10,18 +10,21 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// labelWords reads a boolean label by the two words of earlier files, until the file shows that it
-// has ordinary words. Both are needed: on a day without the one, any word could pass as the other.
+// labelWords parses a boolean label using the two values (for true and false) saved from earlier
+// imports, until the file turns out to use standard boolean values. Both values must be known.
+// Otherwise, in a file that lacks the one known value, any text would be accepted as its opposite.
 type labelWords struct {
-	yes, no  string // empty if they do not apply
-	usedYes  bool
-	usedNo   bool
-	standard int // first rows with other words that need no setting, less those with only these
+	yes, no string // the saved values for true and false; empty if they do not apply
+	usedYes bool
+	usedNo  bool
+	// sampled rows that suggest standard boolean values, minus those that suggest the saved values
+	standard int
 	conflict error
 }
 
-// matchCase returns the remembered word that a label equals but for case, if both remembered words
-// are ordinary ones. Otherwise Nein would be false in a table where nein counts as true.
+// matchCase returns the saved value that equals text case-insensitively, provided that both saved
+// values are standard booleans. Otherwise it returns text. Without this, "Nein" would be read as
+// false in a table where "nein" means true.
 func (w *labelWords) matchCase(text string) string {
 	for _, own := range []string{w.yes, w.no} {
 		if text != own && strings.EqualFold(text, own) && schemas.IsBoolean(w.yes) &&
@@ -32,8 +35,8 @@ func (w *labelWords) matchCase(text string) string {
 	return text
 }
 
-// means reports whether the remembered words for true and false are ordinary words for these
-// values.
+// means reports whether the saved values for true and false, when read as standard booleans,
+// evaluate to yes and no respectively.
 func (w *labelWords) means(yes, no bool) bool {
 	ordinary := dialects.OddForms{Positive: dialects.StandardLabels}
 	first, known := readLabel(ordinary, w.yes)
@@ -41,7 +44,7 @@ func (w *labelWords) means(yes, no bool) bool {
 	return known && alsoKnown && first == yes && second == no
 }
 
-// peek looks at the label of one of the first rows.
+// peek updates w.standard with the label of a row sampled from the start of the file.
 func (w *labelWords) peek(text string) {
 	if w.yes == "" {
 		return
@@ -55,7 +58,7 @@ func (w *labelWords) peek(text string) {
 	}
 }
 
-// read returns a label in words that need no setting.
+// read translates a label to a standard boolean value, such as "true" or "false".
 func (w *labelWords) read(text string) (string, error) {
 	text = w.matchCase(text)
 	own := text == w.yes || text == w.no
@@ -70,9 +73,10 @@ func (w *labelWords) read(text string) (string, error) {
 	case schemas.IsBoolean(text) && w.means(true, false):
 		return text, nil
 	}
-	err := usererr.WithKind(fmt.Errorf("%s is neither %s, which counts as true, nor %s",
+	err := usererr.WithKind(fmt.Errorf("%s is neither %s (true) nor %s (false)",
 		schemas.Quoted(text), schemas.Quoted(w.yes), schemas.Quoted(w.no)), validate.ErrLabelWords)
-	// such as 0 after 1 and 2
+	// The file probably uses a different label coding, for example 0 where the saved values are 1
+	// and 2.
 	if schemas.IsBoolean(text) && (schemas.IsBoolean(w.yes) || schemas.IsBoolean(w.no)) {
 		w.conflict = err
 	}

@@ -11,10 +11,10 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// numberSample counts what the first numbers of a file show.
+// numberSample collects evidence about the number format from the first numbers in a file.
 type numberSample struct {
 	NumberCounts
-	lone int // numbers such as 1,5, which are refused without a setting
+	lone int // count of numbers such as 1,5, which are rejected unless a number format is set
 }
 
 func (v *numberSample) addNumber(text string) {
@@ -33,28 +33,31 @@ func (v *numberSample) addNumber(text string) {
 	}
 }
 
-// form returns the form of numbers that all values agree with; empty if they show none.
+// form returns the number format that is consistent with all sampled values, or "" if they do not
+// indicate one.
 func (v *numberSample) form() string {
 	if v.decimalComma > 0 && v.commas == 0 {
-		return "" // 1.249.000 needs no setting, and says little about other numbers
+		return "" // 1.249.000 is unambiguous, but is weak evidence for the format of other numbers
 	}
 	return v.Form(0)
 }
 
-// numberStyle follows how a file writes its numbers.
+// numberStyle tracks a file's number format while the file is read.
 type numberStyle struct {
-	separator   string // of the file; empty if it is no CSV
-	form        string // to be remembered
-	given       bool   // by a setting
-	unconfirmed bool   // the form is from memory, and no number has confirmed it yet
-	guessed     bool   // a number with two readings was read meanwhile
-	ambiguous   bool   // or one that has two if the decimal sign is another
-	disputed    bool   // unsure, and one file since had the other decimal sign
-	conflict    error
+	separator   string // the file's field separator; empty if the file is not CSV
+	form        string // the number format to save for later imports
+	given       bool   // the user set the format explicitly
+	unconfirmed bool   // the format comes from earlier imports, and no number has confirmed it yet
+	guessed     bool   // an ambiguous number was parsed while the format was unconfirmed
+	ambiguous   bool   // a number was parsed whose value depends on the decimal separator
+	// the format is unconfirmed, and an earlier file used the other decimal separator
+	disputed bool
+	conflict error
 }
 
-// earlierNumbers returns the form of earlier files with this separator. Another separator means
-// another program or locale, whose 1.249 may be another number.
+// earlierNumbers returns the number format saved from earlier files that used this field separator.
+// A different separator suggests a different program or locale, in which 1.249 may have a different
+// value.
 func (p Parser) earlierNumbers(separator string) string {
 	switch d := p.earlier(); separator {
 	case d.Separator:
@@ -65,8 +68,9 @@ func (p Parser) earlierNumbers(separator string) string {
 	return ""
 }
 
-// chooseNumberForm chooses the form of numbers: the setting's, that of the first values, or that of
-// earlier files. A table's first file needs the settings that it would need without a table.
+// chooseNumberForm selects the number format from, in order of precedence, the user's setting, the
+// file's first values, and earlier imports. The first file imported into a table requires the same
+// explicit options as a file that is read without a table.
 func (f *fieldParser) chooseNumberForm(separator string, first numberSample) {
 	s := &f.decimals
 	s.separator, s.unconfirmed = separator, false
@@ -84,7 +88,7 @@ func (f *fieldParser) chooseNumberForm(separator string, first numberSample) {
 		}
 	case usual == dialects.NumbersGroupedByComma && first.decimalComma == 0:
 		read, shown = usual, usual
-	case isFirst && first.lone > 0: // such rows are bad
+	case isFirst && first.lone > 0: // rows with numbers such as 1,5 must be rejected
 		read, shown = "", ""
 	case isFirst && shown == dialects.NumbersGroupedByComma,
 		shown == dialects.NumbersPoint && usual != dialects.NumbersPoint:
@@ -98,8 +102,9 @@ func (f *fieldParser) chooseNumberForm(separator string, first numberSample) {
 	f.setNumberForm(read)
 }
 
-// applyFormToTexts reads the texts in a workbook or a Parquet file like the numbers of earlier CSV
-// files, unless the first ones show a decimal point where those had a comma.
+// applyFormToTexts applies the number format of earlier CSV imports to the text cells of a workbook
+// or Parquet file. It does nothing if those imports used a decimal comma but the first text cells
+// use a decimal point.
 func (f *tableReader) applyFormToTexts(rows *typedRows) {
 	d := f.fields.config.earlier()
 	if f.fields.decimals.given || d.Separator == "" || d.Numbers == "" {
@@ -133,7 +138,7 @@ func (f *tableReader) applyFormToTexts(rows *typedRows) {
 }
 
 func (f *fieldParser) setNumberForm(form string) {
-	if form == dialects.NumbersPoint { // without a form, $1,249 is read too
+	if form == dialects.NumbersPoint { // an empty format also accepts values such as $1,249
 		form = ""
 	}
 	f.config.Numbers = form
@@ -142,7 +147,8 @@ func (f *fieldParser) setNumberForm(form string) {
 	}
 }
 
-// confirmNumbers tests the remembered form against a number that is about to be read.
+// confirmNumbers checks the unconfirmed saved number format against a number that is about to be
+// parsed.
 func (f *fieldParser) confirmNumbers(text string) {
 	var one numberSample
 	one.addNumber(text)
@@ -155,7 +161,8 @@ func (f *fieldParser) confirmNumbers(text string) {
 		return
 	case comma == dialects.HasDecimalComma(s.form):
 	case s.guessed && s.form != dialects.NumbersPoint:
-		s.conflict = usererr.WithKind(fmt.Errorf("%s is not written as %s", schemas.Quoted(text),
+		s.conflict = usererr.WithKind(fmt.Errorf("%s does not match the number format %s",
+			schemas.Quoted(text),
 			s.form), validate.ErrThousands)
 	case !comma:
 		s.form = dialects.NumbersPoint

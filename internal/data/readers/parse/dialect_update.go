@@ -10,11 +10,14 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// A file that contradicts a table's memory is either an exception or the first of a changed export,
-// and only the next file can tell. So the table keeps both forms. The next file that shows a form,
-// or is given one by a setting, decides. One that could be read both ways is refused.
+// This file updates the format options that a table saves between imports. A file that contradicts
+// the saved format is either a one-off or the first file of a changed export, and only the next
+// file can show which. The table therefore keeps both the usual format and the deviating ("odd")
+// one. The next file whose format is evident, or is set explicitly, settles the question. A file
+// that could be read either way is rejected.
 
-// updateForm returns the usual and the odd form after a file has shown one, or none.
+// updateForm returns the new usual and deviating (odd) formats after importing a file whose format
+// is shown. shown is empty if the file did not reveal its format.
 func updateForm(usual, odd, shown string) (_, _ string) {
 	switch {
 	case shown == "":
@@ -25,15 +28,16 @@ func updateForm(usual, odd, shown string) (_, _ string) {
 	return usual, shown
 }
 
-// updateNumbers is updateForm for numbers. Forms agree if they have the same decimal sign, and
-// files the same separator.
+// updateNumbers is like updateForm for the number format. Two files agree if they have the same
+// decimal separator and the same field separator.
 func updateNumbers(d *dialects.Dialect, s numberStyle) {
 	agrees := func(separator, form string) bool {
 		return form != "" && separator == s.separator &&
 			dialects.HasDecimalComma(form) == dialects.HasDecimalComma(s.form)
 	}
 	switch {
-	case s.separator == "" && !s.given && d.Separator != "": // it is no CSV
+	// a non-CSV file does not change the saved CSV format
+	case s.separator == "" && !s.given && d.Separator != "":
 	case d.Numbers == "":
 		d.Separator, d.Numbers = s.separator, s.form
 	case s.form == "" || s.unconfirmed:
@@ -44,7 +48,8 @@ func updateNumbers(d *dialects.Dialect, s numberStyle) {
 	}
 }
 
-// updateEncoding is updateForm for the encodings that a file does not show for sure.
+// updateEncoding is like updateForm for the text encoding. Only encodings that cannot be detected
+// reliably are saved.
 func updateEncoding(d *dialects.Dialect, shown string) {
 	switch shown {
 	case dialects.EncodingUTF8:
@@ -59,7 +64,7 @@ func updateEncoding(d *dialects.Dialect, shown string) {
 	}
 }
 
-// updateLabels is updateForm for the words of a label.
+// updateLabels is like updateForm for the values that mean true and false in a boolean label.
 func updateLabels(d *dialects.Dialect, f *fieldParser) {
 	yes, no := f.yes, f.no
 	switch w := &f.labels; {
@@ -82,13 +87,13 @@ func updateLabels(d *dialects.Dialect, f *fieldParser) {
 			return
 		}
 	}
-	if no == "" { // see labelWords
+	if no == "" { // save both values or neither; see labelWords
 		yes = ""
 	}
 	d.Positive, d.Negative, d.Odd.Positive, d.Odd.Negative = yes, no, "", ""
 }
 
-// readLabel reads a word as the odd file would.
+// readLabel parses a label using the values of the deviating format o.
 func readLabel(o dialects.OddForms, word string) (value, ok bool) {
 	if o.Positive != dialects.StandardLabels {
 		return word == o.Positive, word == o.Positive || word == o.Negative
@@ -98,28 +103,30 @@ func readLabel(o dialects.OddForms, word string) (value, ok bool) {
 	return x[0] == 1, err == nil
 }
 
-// rulesOut reports whether the file has a remembered word that the odd file could not have.
+// rulesOut reports whether the file used a saved label value that is invalid in the deviating
+// format odd.
 func (w *labelWords) rulesOut(odd dialects.OddForms) bool {
 	_, yes := readLabel(odd, w.yes)
 	_, no := readLabel(odd, w.no)
 	return w.usedYes && !yes || w.usedNo && !no
 }
 
-// isAmbiguous reports whether the file's labels would be others in the words of the odd file.
+// isAmbiguous reports whether the file's labels are also valid in the deviating format odd, but
+// would have different meanings in it.
 func (w *labelWords) isAmbiguous(odd dialects.OddForms) bool {
 	yes, _ := readLabel(odd, w.yes)
 	no, _ := readLabel(odd, w.no)
 	return !w.rulesOut(odd) && (w.usedYes && !yes || w.usedNo && no)
 }
 
-// checkAmbiguous returns an error if the file was read by a remembered form, but could as well have
-// the odd one.
+// checkAmbiguous returns an error if the file was parsed with the table's usual format but could
+// equally be in the deviating format of an earlier file.
 func (f *fieldParser) checkAmbiguous() error {
 	d, s := f.config.earlier(), f.decimals
 	either := func(kind error, what, flag, usual, odd string) error {
-		return usererr.WithKind(fmt.Errorf("its %s can be read in two ways, and the table's "+
-			"files disagree: earlier ones had %s, and then one had %s; say with --%s how this "+
-			"one is written", what, usual, odd, flag), kind)
+		return usererr.WithKind(fmt.Errorf("the file's %s can be read in two ways, and the table's "+
+			"earlier files disagree: they used %s, but a later one used %s; specify this file's format "+
+			"with --%s", what, usual, odd, flag), kind)
 	}
 	switch {
 	case d.Odd.Dates != "" && f.times.guessed && f.times.order == "":
@@ -128,11 +135,11 @@ func (f *fieldParser) checkAmbiguous() error {
 		return either(validate.ErrThousands, "numbers", "numbers", d.Numbers, d.Odd.Numbers)
 	case d.Odd.Encoding != "" && f.config.Encoding == "" && f.config.Sample.given != "" &&
 		guessEncoding(f.config.Sample.lines) != f.config.Sample.given:
-		return either(validate.ErrEncoding, "letters", "encoding", d.Encoding, d.Odd.Encoding)
+		return either(validate.ErrEncoding, "characters", "encoding", d.Encoding, d.Odd.Encoding)
 	case d.Odd.Positive != "" && f.labels.isAmbiguous(d.Odd):
 		other := dialects.FlagText("positive", d.Odd.Positive)
 		if d.Odd.Positive == dialects.StandardLabels {
-			other = "ordinary labels"
+			other = "standard boolean labels"
 		}
 		return either(validate.ErrLabelWords, "labels", "positive", d.Positive+" for true", other)
 	}

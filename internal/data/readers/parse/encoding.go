@@ -20,10 +20,10 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Stream is a file without its gzip.
+// Stream reads a file's content, decompressing it if it is gzip.
 type Stream struct {
 	*bufio.Reader
-	gzip *grid.Gzip // nil if it had none
+	gzip *grid.Gzip // nil if the file is not compressed
 }
 
 func WithoutGzip(r io.Reader, own bool) (*Stream, error) {
@@ -42,13 +42,14 @@ func WithoutGzip(r io.Reader, own bool) (*Stream, error) {
 	return in, nil
 }
 
-// unpack checks the settings, and returns a file that is not empty with its first bytes.
+// unpack validates the options and returns the decompressed file and its first bytes. It returns an
+// error if the file is empty.
 func (p Parser) unpack(r io.Reader, name string) (in *Stream, head []byte, err error) {
 	if err = p.Check(); err == nil {
 		in, err = WithoutGzip(r, p.Own)
 	}
 	if err == nil {
-		head, err = in.Peek(BufferSize) // an error recurs when the text is read
+		head, err = in.Peek(BufferSize) // any error is returned again when the text is read
 	}
 	switch {
 	case len(head) > 0:
@@ -59,8 +60,8 @@ func (p Parser) unpack(r io.Reader, name string) (in *Stream, head []byte, err e
 	return nil, nil, fmt.Errorf("read %s: %w", name, err)
 }
 
-// OpenText returns a file's text as UTF-8, without gzip and byte-order mark, and with line feeds at
-// the ends of lines.
+// OpenText returns a file's text as UTF-8. It decompresses gzip, strips any byte-order mark, and
+// converts carriage-return-only line endings to line feeds.
 func (p Parser) OpenText(r io.Reader, name string) (*bufio.Reader, error) {
 	in, head, err := p.unpack(r, name)
 	if err != nil {
@@ -69,7 +70,7 @@ func (p Parser) OpenText(r io.Reader, name string) (*bufio.Reader, error) {
 	return p.decodeText(in, head, name)
 }
 
-// decodeText is plain for an unpacked file that begins with head.
+// decodeText is like OpenText for an already decompressed file that starts with head.
 func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reader, error) {
 	if err := checkIsText(head); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -81,8 +82,9 @@ func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reade
 	*seen = EncodingSample{r: in}
 	switch from := p.encodingOf(head); from {
 	case dialects.EncodingUTF16:
-		if !hasUTF16BOM(head) && bytes.IndexByte(head, 0) < 0 { // each line's end has a zero
-			return nil, usererr.WithKind(fmt.Errorf("%s: the text is not utf-16", name),
+		// every UTF-16 line ending contains a zero byte
+		if !hasUTF16BOM(head) && bytes.IndexByte(head, 0) < 0 {
+			return nil, usererr.WithKind(fmt.Errorf("%s: the file is not encoded in utf-16", name),
 				validate.ErrEncoding)
 		}
 		if p.scoring != nil {
@@ -104,7 +106,7 @@ func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reade
 		return nil, fmt.Errorf("%s: %w", name, seen.err)
 	}
 	if bytes.HasPrefix(head, utf8BOM) {
-		_, _ = text.Discard(len(utf8BOM)) // just seen
+		_, _ = text.Discard(len(utf8BOM)) // cannot fail, because these bytes are buffered
 	}
 	if bytes.ContainsRune(head, '\r') && !bytes.ContainsRune(head, '\n') {
 		return bufio.NewReaderSize(lineFeeds{text}, BufferSize), nil
@@ -112,7 +114,7 @@ func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reade
 	return text, nil
 }
 
-// decoded returns the text that the sample reads, as UTF-8.
+// decoded returns a reader that converts the text read through c from the given encoding to UTF-8.
 func (c *EncodingSample) decoded(from string) io.Reader {
 	switch from {
 	case dialects.EncodingWindows:
@@ -125,8 +127,8 @@ func (c *EncodingSample) decoded(from string) io.Reader {
 	return c
 }
 
-// decodeStrictly decodes a text. Bytes that the encoding lacks stay invalid, so their row is
-// refused.
+// decodeStrictly decodes r to UTF-8. Bytes that are invalid in the encoding become invalid UTF-8
+// rather than U+FFFD, so that their row is rejected.
 func decodeStrictly(e encoding.Encoding, r io.Reader) io.Reader {
 	return transform.NewReader(r, strictDecoder{e.NewDecoder()})
 }
@@ -150,7 +152,7 @@ func Peek(r io.Reader) (string, io.Reader) {
 	head, _ := whole.Peek(BufferSize)
 	text, err := Parser{Config: Config{Own: true}}.OpenText(bytes.NewReader(head), "")
 	if err != nil {
-		return "", whole // the error recurs when the file is read
+		return "", whole // the error is returned again when the file is read
 	}
 	start, _ := text.Peek(100)
 	return string(start), whole
@@ -158,16 +160,18 @@ func Peek(r io.Reader) (string, io.Reader) {
 
 var utf8BOM = []byte("\ufeff")
 
-// checkIsText returns an error for file types that are not text, detected by their first bytes. It
-// says what to do.
+// checkIsText returns an error if head starts with the magic number of a known binary format. The
+// error explains how to convert the file.
 func checkIsText(head []byte) error {
 	for start, is := range map[string]string{
-		"PK\x03\x04": "an Excel workbook or another zip file; leave its format to be detected",
-		"\xd0\xcf\x11\xe0": "an old Excel workbook (.xls), or has a password; " +
-			"save it as .xlsx without one, or as CSV UTF-8",
-		"%PDF":             "a PDF; export the table as CSV from the program that made it",
-		"SQLite format 3":  "an SQLite database; export the table, as with sqlite3 -csv -header FILE 'select * from TABLE'",
-		"PAR1\x15":         "a Parquet file; leave its format to be detected",
+		"PK\x03\x04": "an Excel workbook or another zip file; omit the format option so that it is " +
+			"detected automatically",
+		"\xd0\xcf\x11\xe0": "an old Excel workbook (.xls) or a password-protected one; save it as " +
+			".xlsx without a password, or as CSV UTF-8",
+		"%PDF": "a PDF; export the table as CSV from the program that created it",
+		"SQLite format 3": "an SQLite database; export the table, for example with sqlite3 -csv " +
+			"-header FILE 'select * from TABLE'",
+		"PAR1\x15":         "a Parquet file; omit the format option so that it is detected automatically",
 		"BZh":              "compressed with bzip2; decompress it first, or compress it with gzip",
 		"\x28\xb5\x2f\xfd": "compressed with zstd; decompress it first, or compress it with gzip",
 		"\xfd7zXZ":         "compressed with xz; decompress it first, or compress it with gzip",
@@ -179,8 +183,8 @@ func checkIsText(head []byte) error {
 	return nil
 }
 
-// encodingOf returns the text's encoding. A byte-order mark decides first, then the setting, then
-// the first bytes if they are unambiguous.
+// encodingOf returns the text's encoding. It uses, in order of precedence, a byte-order mark, the
+// Encoding option, and the first bytes if they are unambiguous.
 func (p Parser) encodingOf(head []byte) string {
 	zero := func(at int) bool { return len(head) > at+2 && head[at] == 0 && head[at+2] == 0 }
 	switch {
@@ -201,8 +205,8 @@ func hasUTF16BOM(head []byte) bool {
 	return bytes.HasPrefix(head, []byte{0xff, 0xfe}) || bytes.HasPrefix(head, []byte{0xfe, 0xff})
 }
 
-// DetectEncoding reads on to a file's first lines outside ASCII, and returns the encoding that they
-// suggest; empty if that is UTF-8 or unknown.
+// DetectEncoding reads a file until it has a sample of non-ASCII lines, and returns their likely
+// encoding. It returns "" if the encoding is UTF-8 or unknown.
 func DetectEncoding(r io.Reader) string {
 	seen := &EncodingSample{}
 	text, err := Parser{Config: Config{Encoding: dialects.EncodingUTF8, Own: true},
@@ -216,7 +220,8 @@ func DetectEncoding(r io.Reader) string {
 	return ""
 }
 
-// byteOrder detects the order of UTF-16 by the zero bytes of digits, separators and line ends.
+// byteOrder detects the byte order of UTF-16 text from the positions of the zero bytes in digits,
+// separators and line endings.
 func byteOrder(head []byte) unicode.Endianness {
 	var zeros [2]int
 	for i, b := range head {
@@ -230,7 +235,8 @@ func byteOrder(head []byte) unicode.Endianness {
 	return unicode.LittleEndian
 }
 
-// lineFeeds reads a file whose lines end with only a carriage return.
+// lineFeeds replaces carriage returns with line feeds, for files whose lines end with a carriage
+// return only.
 type lineFeeds struct{ r io.Reader }
 
 func (l lineFeeds) Read(b []byte) (int, error) {

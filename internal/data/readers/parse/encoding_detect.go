@@ -14,17 +14,18 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// EncodingSample collects the first lines of a file that are not ASCII, which show its encoding. It
-// stops the reading if they contradict the encoding that was given.
+// EncodingSample is a reader that collects a file's first non-ASCII lines as evidence of its
+// encoding. Read fails if these lines contradict the encoding that is being used to decode the
+// file.
 type EncodingSample struct {
 	r     io.Reader
 	given string
-	lines []byte // each with its end
-	part  []byte // the end of the last read, which is no whole line yet
+	lines []byte // the collected lines, including their line endings
+	part  []byte // the incomplete last line of the previous read
 	err   error
 }
 
-const sampleBytes = 1 << 14 // bytes
+const sampleBytes = 1 << 14 // maximum size of the sample
 
 func (c *EncodingSample) Read(b []byte) (int, error) {
 	if c.err != nil {
@@ -48,14 +49,14 @@ func (c *EncodingSample) Read(b []byte) (int, error) {
 		c.part = nil
 	}
 	if len(c.lines) > before && contradicts(c.lines, c.given) {
-		c.err = c.Explain(usererr.WithKind(fmt.Errorf("the text is not %s", c.given),
+		c.err = c.Explain(usererr.WithKind(fmt.Errorf("the text is not encoded in %s", c.given),
 			validate.ErrEncoding))
 		return 0, c.err
 	}
 	return n, err
 }
 
-// observe takes whole lines.
+// observe adds the non-ASCII lines of text to the sample. text must consist of complete lines.
 func (c *EncodingSample) observe(text []byte) {
 	if isASCII(text) {
 		return
@@ -78,7 +79,8 @@ func isASCII(text []byte) bool {
 	return all&0x8080808080808080 == 0
 }
 
-// Explain adds to an error about the encoding what the text looks like.
+// Explain adds the likely encoding, and how to select it, to an encoding error. It returns other
+// errors unchanged.
 func (c *EncodingSample) Explain(err error) error {
 	if !errors.Is(err, validate.ErrEncoding) || c.err != nil {
 		return err
@@ -86,17 +88,17 @@ func (c *EncodingSample) Explain(err error) error {
 	switch guess := guessEncoding(c.lines); guess {
 	case c.given:
 	case dialects.EncodingWindows, dialects.EncodingGBK:
-		return fmt.Errorf("%w; it looks like %s, which --encoding %[2]s reads", err, guess)
+		return fmt.Errorf("%w; the text looks like %s, so use --encoding %[2]s", err, guess)
 	case dialects.EncodingUTF8:
 		if c.given != "" {
-			return fmt.Errorf("%w; it looks like UTF-8, which needs no --encoding", err)
+			return fmt.Errorf("%w; the text looks like UTF-8, which needs no --encoding", err)
 		}
 	}
 	return err
 }
 
-// guessEncoding returns the encoding of lines outside ASCII; empty if it is none that choir knows,
-// or only some of them are UTF-8.
+// guessEncoding returns the likely encoding of non-ASCII lines. It returns "" if they match no
+// supported encoding, or if only some of them are UTF-8.
 func guessEncoding(lines []byte) string {
 	if len(lines) == 0 {
 		return ""
@@ -118,7 +120,7 @@ func guessEncoding(lines []byte) string {
 	return ""
 }
 
-// contradicts reports whether lines outside ASCII are clearly not in an encoding.
+// contradicts reports whether non-ASCII lines are clearly not in the given encoding.
 func contradicts(lines []byte, encoding string) bool {
 	switch encoding {
 	case dialects.EncodingWindows:
@@ -126,7 +128,7 @@ func contradicts(lines []byte, encoding string) bool {
 		return utf8.Valid(lines) || unlikely >= 4 && 2*unlikely >= high || looksLikeGBK(lines)
 	case dialects.EncodingGBK:
 		p := countGBK(lines)
-		if utf8.Valid(lines) { // a few Chinese characters can be so by chance
+		if utf8.Valid(lines) { // a short GBK text can happen to be valid UTF-8
 			return p.all >= 8 || p.broken > 0 || p.inWords > 0
 		}
 		return p.all >= 4 && (2*p.japanese > p.all || 3*p.foreign > p.all) || p.isKorean() ||
@@ -135,8 +137,8 @@ func contradicts(lines []byte, encoding string) bool {
 	return false
 }
 
-// countNonWestern counts a text's bytes outside ASCII, and those that would not stand where they do
-// in Western European text.
+// countNonWestern returns the number of non-ASCII bytes in text, and how many of them are
+// implausible at their position in Western European text.
 func countNonWestern(text []byte) (high, unlikely int) {
 	for start := 0; start < len(text); start++ {
 		end := start
@@ -159,13 +161,14 @@ func countNonWestern(text []byte) (high, unlikely int) {
 	return high, unlikely
 }
 
-// isWestern reports whether bytes of windows-1252 make sense between two ASCII characters.
+// isWestern reports whether a run of non-ASCII bytes, read as windows-1252, is plausible between
+// the ASCII characters before and after.
 func isWestern(before byte, run []byte, after byte) bool {
 	const (
-		letters = "\x8a\x8c\x8e\x9a\x9c\x9e\x9f" // beside those from 0xC0
-		// „ … ‘ “ • – — no-break space ¡ « ° ´ µ · ¿ stand before words
+		letters = "\x8a\x8c\x8e\x9a\x9c\x9e\x9f" // letters below 0xC0
+		// Symbols that can precede a word: „ … ‘ “ • – — no-break space ¡ « ° ´ µ · ¿
 		opening = "\x84\x85\x91\x93\x95\x96\x97\xa0\xa1\xab\xb0\xb4\xb5\xb7\xbf"
-		// € ’ ” ™ ¢ £ ¥ § © ª soft hyphen ® ± ² ³ º » ¼ ½ ¾
+		// Other symbols: € ’ ” ™ ¢ £ ¥ § © ª soft hyphen ® ± ² ³ º » ¼ ½ ¾
 		others = "\x80\x92\x94\x99\xa2\xa3\xa5\xa7\xa9\xaa\xad\xae\xb1\xb2\xb3\xba\xbb\xbc\xbd\xbe"
 	)
 	in := func(set string, b byte) bool { return strings.IndexByte(set, b) >= 0 }
@@ -181,8 +184,9 @@ func isWestern(before byte, run []byte, after byte) bool {
 	switch inWord := isLetter(before) || isLetter(after); {
 	case len(run) > 3, len(run) > 1 && accents > 0 && !inWord:
 		return false
-	case in(others, last) && after >= '@': // the second byte of Big5 and Shift JIS
-		return last == 0x92 && (isLetter(before) || accents > 0) // an apostrophe
+	// after could be the second byte of a Big5 or Shift JIS character
+	case in(others, last) && after >= '@':
+		return last == 0x92 && (isLetter(before) || accents > 0) // 0x92 is an apostrophe
 	case len(run) == 1 && accents == 1 && after >= '@' && !isLetter(after):
 		return after == '_' || after == '|' || after == '@'
 	}
@@ -191,19 +195,19 @@ func isWestern(before byte, run []byte, after byte) bool {
 
 func isLetter(b byte) bool { return b|0x20 >= 'a' && b|0x20 <= 'z' }
 
-// gbkStats counts the characters that a text would have in GBK.
+// gbkStats counts the kinds of characters that a text contains when it is read as GBK.
 type gbkStats struct {
 	all, broken int
-	common      int // those of GB 2312
-	late        int // frequent ones with a first byte above 0xC8, which Korean lacks
-	neighbours  int // those that follow another, or are a word of their own
-	inWords     int // those between Latin letters
-	japanese    int // those with the first bytes of Shift JIS, which are rare in GBK
-	foreign     int // kana, Greek, Cyrillic and unused codes: the frequent ones of Big5 and EUC-JP
+	common      int // characters in GB 2312
+	late        int // frequent characters with a lead byte above 0xC8, which Korean does not use
+	neighbours  int // characters that follow another one, or that form a word by themselves
+	inWords     int // characters between Latin letters
+	japanese    int // characters with a Shift JIS lead byte, which is rare in GBK
+	foreign     int // kana, Greek, Cyrillic and unused codes, which suggest Big5 or EUC-JP
 	hangul      map[[2]byte]bool
 }
 
-// countGBK counts in whole lines.
+// countGBK computes the gbkStats of the complete lines in text.
 func countGBK(text []byte) gbkStats {
 	const words = "\xca\xc7\xb7\xf1\xc4\xd0\xc5\xae\xd3\xd0\xce\xde" // 是否男女有无
 	count := func(n *int, yes bool) {
@@ -218,13 +222,13 @@ func countGBK(text []byte) gbkStats {
 		if first < utf8.RuneSelf {
 			continue
 		}
-		second := text[i+1] // the text ends in a line's end
+		second := text[i+1] // in range, because text ends with a line ending
 		if second < '0' || first == 0x80 {
-			count(&p.broken, first != 0x80) // € of Windows
+			count(&p.broken, first != 0x80) // 0x80 is the euro sign in Windows' GBK
 			continue
 		}
 		if IsDigit(second) && len(text) > i+4 && text[i+2] > 0x80 && IsDigit(text[i+3]) {
-			i, end = i+3, i+4 // one of the four-byte characters of GB 18030
+			i, end = i+3, i+4 // a four-byte GB 18030 character
 			continue
 		}
 		p.all++
@@ -242,14 +246,16 @@ func countGBK(text []byte) gbkStats {
 	return p
 }
 
-// isKorean reports whether many different characters all lie where EUC-KR has its syllables.
+// isKorean reports whether the text looks like EUC-KR: it has many distinct characters in the
+// Hangul syllable range, and no frequent Chinese characters beyond that range.
 func (p gbkStats) isKorean() bool { return len(p.hangul) >= 12 && p.late == 0 }
 
-// looksLikeGBK reports whether a text is not UTF-8, and nearly all of its bytes outside ASCII pair
-// up to common Chinese characters that stand in words. Those of European code pages do not pair up,
-// and Big5, Japanese and Korean use other ranges.
+// looksLikeGBK reports whether text is invalid UTF-8 and nearly all of its non-ASCII bytes pair up
+// into common Chinese characters that form words. Bytes from European code pages do not pair up,
+// and Big5, Japanese and Korean use different ranges.
 func looksLikeGBK(text []byte) bool {
-	if utf8.Valid(text[:bytes.LastIndexAny(text, "\r\n")+1]) { // the last character may be cut
+	// ignore the last line, which may be truncated
+	if utf8.Valid(text[:bytes.LastIndexAny(text, "\r\n")+1]) {
 		return false
 	}
 	p := countGBK(text)

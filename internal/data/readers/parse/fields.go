@@ -16,21 +16,25 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// fieldParser reads the fields of a file into rows, according to its Config.
+// fieldParser parses the text fields of a file into row values, according to the format options.
 type fieldParser struct {
 	config         Parser
-	pointsMayGroup bool // whether points may separate thousands
+	pointsMayGroup bool // true if a point may be a thousands separator
 	missing        []string
-	numbers        []numberParser       // by column
-	ids            []map[string]float64 // by column: numbers of the ids that the schema lists
-	floatIDs       []string             // by column: a hashed id that is written as a float
-	openCounts     [][2]int             // by column: values of an open category, and unlisted ones
-	times          timeParser
-	// config.Growth, or a private one for case folding if the schema has Grow
+	numbers        []numberParser       // one parser per column
+	ids            []map[string]float64 // per column, maps each id that the schema lists to its number
+	// per column, the first hashed id that was formatted as a float, such as 77.0
+	floatIDs []string
+	// per open category column, the counts of all values and of unlisted values
+	openCounts [][2]int
+	times      timeParser
+	// growth is config.Growth. If that is nil and the schema sets Grow, it is a private Growth that
+	// is used only for case-insensitive matching.
 	growth      *growth.Growth
-	lastEmpty   bool // whether the last field had no value
-	sawPositive bool // whether a label had the word yes
-	// the words of a label with its own words: the one for true, and the other one once it occurred
+	lastEmpty   bool // true if the most recently parsed field was empty
+	sawPositive bool // true if any row's label equalled Config.Positive
+	// yes and no are the custom values of a boolean label. yes is Config.Positive, and no is the
+	// first other value in the file.
 	yes, no  string
 	labels   labelWords
 	decimals numberStyle
@@ -62,7 +66,7 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 	return f
 }
 
-// parse reads a field into a column's values in a row.
+// parse parses the text of a field as column k, and writes the column's values to into.
 func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float64) error {
 	c := &s.Columns[k]
 	text = strings.TrimSpace(text)
@@ -89,7 +93,8 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	if text, err = f.normalize(s, k, text); err != nil {
 		return f.addNumberHint(c, written, err)
 	}
-	// Stored rows hold the hash of 77.0, so reading it as 77 would cut them off from their owner.
+	// Only warn about an id such as 77.0. Stored rows contain the hash of "77.0", so normalising it
+	// to 77 would disconnect them from their row owner.
 	if c.Hashed && f.floatIDs[k] == "" && schemas.WrittenAsFloat(text) {
 		f.floatIDs[k] = strings.Clone(text)
 	}
@@ -123,7 +128,8 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	return nil
 }
 
-// parseValue reads a text or a JSON value, for which the schema grows if it may.
+// parseValue parses a string or a JSON value as column k, and extends the schema with new values if
+// that is allowed.
 func (f *fieldParser) parseValue(s *schemas.Schema, k int, v any, into []float64) error {
 	if sc := f.config.scoring; sc != nil {
 		return sc.value(s, k, v, into)
@@ -134,8 +140,8 @@ func (f *fieldParser) parseValue(s *schemas.Schema, k int, v any, into []float64
 	return f.rejectGrowth(s, k, v, into, growth.ReadValue(f.growth, k, v, into))
 }
 
-// rejectGrowth refuses a value after all if the schema has grown for it, but the caller has no
-// Growth.
+// rejectGrowth handles a value that extended the private Growth although the caller supplied none.
+// It rolls back the change and parses the value against the original schema, which rejects it.
 func (f *fieldParser) rejectGrowth(
 	s *schemas.Schema, k int, v any, into []float64, err error,
 ) error {
@@ -146,7 +152,8 @@ func (f *fieldParser) rejectGrowth(
 	return schemas.FromJSON(&s.Columns[k], v, into)
 }
 
-// addNumberHint adds the setting that would read a refused number, if its error names none.
+// addNumberHint extends the error for a rejected number with the flag that would make the number
+// valid, unless the error already suggests one.
 func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) error {
 	if c.Kind != schemas.Numeric && (c.Kind != schemas.ID || schemas.Named(c)) ||
 		text == "" || errors.Is(err, validate.ErrThousands) ||
@@ -157,25 +164,27 @@ func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) e
 		number, err := (&numberParser{form: form}).amount(text)
 		return err == nil && schemas.ParseNumber(number, new(float64)) == nil
 	}
-	if reads(f.numbers[0].form) { // it is out of range, or in another unit
+	// the format is right; the value is out of range or has the wrong unit
+	if reads(f.numbers[0].form) {
 		return err
 	}
 	forms := slices.DeleteFunc(slices.Clone(dialects.NumberForms),
 		func(form string) bool { return !reads(form) })
 	switch {
 	case len(forms) > 0:
-		return fmt.Errorf("%v; --numbers %s reads it", err, strings.Join(forms, " or "))
+		return fmt.Errorf("%v; to read it, use --numbers %s", err, strings.Join(forms, " or "))
 	case c.Kind == schemas.Numeric && !c.Required && !strings.Contains(text, ",") &&
 		!strings.ContainsFunc(text, unicode.IsDigit):
-		// the flag replaces remembered ones
+		// Include the current values, because the flag replaces those saved from earlier imports.
 		words := strings.TrimPrefix(f.config.Missing+","+text, ",")
-		return fmt.Errorf("%w; --missing=%s reads it as a missing value", err,
+		return fmt.Errorf("%w; to read it as a missing value, use --missing=%s", err,
 			schemas.Quoted(words))
 	}
 	return err
 }
 
-// normalize returns a field as its column reads it, whatever the file's settings.
+// normalize rewrites a field from the file's format (numbers, dates, label values) to the canonical
+// text that column k expects.
 func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, error) {
 	switch c := &s.Columns[k]; {
 	case text == "", c.Kind != schemas.Text && c.Kind != schemas.Category && !schemas.Named(c) &&
@@ -199,7 +208,8 @@ func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, 
 	return text, nil
 }
 
-// lookUpID looks up an id that the schema lists, in a map because there may be many.
+// lookUpID returns the number of an id that the schema lists. It builds a map, because the list can
+// be long.
 func (f *fieldParser) lookUpID(s *schemas.Schema, k int, text string) (id float64, known bool) {
 	c := &s.Columns[k]
 	grows := s.Grow && f.config.scoring == nil // a Growth has its own map
@@ -216,8 +226,9 @@ func (f *fieldParser) lookUpID(s *schemas.Schema, k int, text string) (id float6
 	return id, known
 }
 
-// parseLabel reads a label with its own words: "true" for the given word and "false" for the other
-// one. A third word is an error, so that a typing error does not become a label.
+// parseLabel translates a boolean label with custom values. It returns "true" for Config.Positive
+// and "false" for the one other value. A third value is an error, so that a typo does not become a
+// label.
 func (f *fieldParser) parseLabel(text string) (string, error) {
 	switch {
 	case text == f.yes:
@@ -226,7 +237,7 @@ func (f *fieldParser) parseLabel(text string) (string, error) {
 	case f.no == "":
 		f.no = text
 	case text != f.no:
-		return "", fmt.Errorf("%s is neither %s, which counts as true, nor %s",
+		return "", fmt.Errorf("%s is neither %s (true) nor %s (false)",
 			schemas.Quoted(text), schemas.Quoted(f.yes), schemas.Quoted(f.no))
 	}
 	return "false", nil
@@ -234,8 +245,8 @@ func (f *fieldParser) parseLabel(text string) (string, error) {
 
 func IsDigit(b byte) bool { return '0' <= b && b <= '9' }
 
-// thousandsWarnings returns, after the last row, a warning for each column whose numbers may mean a
-// thousand times as much.
+// thousandsWarnings returns a warning for each column whose decimal separator may really be a
+// thousands separator. Call it after the last row.
 func (f *fieldParser) thousandsWarnings(s *schemas.Schema) (all []string) {
 	for i := range f.numbers {
 		if warning := f.numbers[i].thousandsWarning(); warning != "" {
@@ -245,18 +256,20 @@ func (f *fieldParser) thousandsWarnings(s *schemas.Schema) (all []string) {
 	return all
 }
 
-// warnings returns, after the last row, which values may not mean what they were read as.
+// warnings returns warnings about values that may have been misinterpreted. Call it after the last
+// row.
 func (f *fieldParser) warnings(s *schemas.Schema) (all []string) {
 	for i, id := range f.floatIDs {
 		if id != "" {
-			all = append(all, fmt.Sprintf("column %s: %s is another id than the same number without a "+
-				"point; export ids as integers or texts", s.Columns[i].Name, schemas.Quoted(id)))
+			all = append(all, fmt.Sprintf("column %s: %s and the same number without a decimal point are "+
+				"different ids; export ids as integers or text", s.Columns[i].Name, schemas.Quoted(id)))
 		}
 	}
 	for i, n := range f.openCounts {
 		if values, unlisted := n[0], n[1]; 3*unlisted > values {
-			all = append(all, fmt.Sprintf("column %s: %d of its %d values are not among its categories, "+
-				"and count as missing; list the frequent ones", s.Columns[i].Name, unlisted, values))
+			all = append(all, fmt.Sprintf("column %s: %d of %d values are not among the column's "+
+				"categories and are treated as missing; add the frequent values to the schema",
+				s.Columns[i].Name, unlisted, values))
 		}
 	}
 	return append(all, f.times.warnings(time.Now())...)

@@ -11,19 +11,21 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// ErrNoColumn is wrapped by errors about a file that lacks the column.
-var ErrNoColumn = errors.New("the file lacks the column that selects rows")
+// ErrNoColumn is wrapped by the error returned when a file lacks a requested column, such as a
+// Filter's.
+var ErrNoColumn = errors.New("the file lacks the column used to select rows")
 
-// Filter selects the rows in which a column has one of some values, so that several nodes can each
-// import their part of one file. The column need not be in the schema. Values are compared as
-// texts, and a missing value is the empty text.
+// Filter selects the rows whose value in Column is one of Values, so that several nodes can each
+// import their share of one file. The column need not be in the schema. Values are compared as
+// strings, and a missing value is the empty string.
 type Filter struct {
 	Column string   `json:"column" yaml:"column"`
 	Values []string `json:"values" yaml:"values"`
 }
 
-// Digest identifies the selected rows of the file that has a digest. Both digests are in hex. A nil
-// filter selects all rows, and returns the file's digest.
+// Digest combines a file's digest with the filter, and returns a digest that identifies the
+// selected rows. Both digests are in hex. A nil filter selects all rows, so it returns the file's
+// digest unchanged.
 func (f *Filter) Digest(file string) string {
 	if f == nil {
 		return file
@@ -32,9 +34,9 @@ func (f *Filter) Digest(file string) string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s %q %q", file, f.Column, values)))
 }
 
-// Rows that Config.Filter does not select are skipped before their values are read. So they cannot
-// be bad rows, and the schema does not grow by them. A row that cannot be split into fields has no
-// value to select it by, and is a bad row under every filter.
+// Rows that Config.Filter does not select are skipped before their values are parsed, so they are
+// never invalid and never extend the schema. A row that cannot be split into fields has no value to
+// filter on, and is invalid under every filter.
 
 // nextSelected returns the fields of the next row that the filter selects.
 func (f *tableReader) nextSelected() (line int, texts []string, err error) {
@@ -69,8 +71,8 @@ func (f *LineReader) nextSelected() ([]byte, error) {
 	}
 }
 
-// noteSkippedLabel lets a skipped row confirm Config.Positive, because the selected rows may all be
-// negative.
+// noteSkippedLabel records whether a filtered-out row has the label Config.Positive. That value
+// must occur somewhere in the file, but the selected rows may all be negative.
 func (f *rowReader) noteSkippedLabel(text string) {
 	f.fields.sawPositive = f.fields.sawPositive || fieldText(text) == f.fields.yes
 }

@@ -12,10 +12,11 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// maxImageRow is the largest number of bytes in a row that may hold an image as base64.
+// maxImageRow is the maximum size in bytes of a row that may contain a base64-encoded image.
 const maxImageRow = 8 << 20
 
-// rowLimit returns the largest number of bytes in a line of a file. The schema may be nil.
+// rowLimit returns the maximum size in bytes of a line in a file with the schema s, which may be
+// nil.
 func rowLimit(s *schemas.Schema) int {
 	if s != nil && s.Image != nil {
 		return maxImageRow
@@ -23,7 +24,8 @@ func rowLimit(s *schemas.Schema) int {
 	return maxRow
 }
 
-// setImage reads a row's image from a field: a file's base64, or its path.
+// setImage loads a row's image from a field, which holds either a base64-encoded image file or the
+// file's path.
 func (f *rowReader) setImage(row schemas.Row, text string) error {
 	config := &f.fields.config
 	file, err := imagefile.OpenText(text)
@@ -33,7 +35,7 @@ func (f *rowReader) setImage(row schemas.Row, text string) error {
 	case named && config.images != nil:
 		file, err = openImage(config.images, strings.TrimSpace(text))
 	case named:
-		err = fmt.Errorf("%w; only a file on the disk can name images by their paths", err)
+		err = fmt.Errorf("%w; image paths can only be used in a data file that is read from disk", err)
 	}
 	if err == nil {
 		err = file.Fits(imagefile.SizeOf(f.schema.Image), config.room().Bytes())
@@ -47,17 +49,17 @@ func (f *rowReader) setImage(row schemas.Row, text string) error {
 	return f.columnError(f.schema.ImageInput(), err)
 }
 
-// openImage opens the file at a path, which may have been written on Windows.
+// openImage opens the image file at a relative path, which may use Windows backslashes.
 func openImage(dir fs.FS, name string) (*imagefile.File, error) {
 	if name = path.Clean(strings.ReplaceAll(name, `\`, "/")); !fs.ValidPath(name) {
-		return nil, errors.New("want a relative path that stays within the folder of this file")
+		return nil, errors.New("expected a relative path within the data file's directory")
 	}
 	info, err := fs.Stat(dir, name)
 	if err != nil {
 		return nil, withoutPath(err)
 	}
 	if !info.Mode().IsRegular() { // opening a named pipe would block
-		return nil, errors.New("it is not a file")
+		return nil, errors.New("not a regular file")
 	}
 	file, err := dir.Open(name)
 	if err != nil {
@@ -78,12 +80,13 @@ func withoutPath(err error) error {
 	return err
 }
 
-// imageMember reads the key of a JSON object that holds the whole image.
+// imageMember parses the JSON value that holds a row's whole image.
 func (f *LineReader) imageMember(v any, row schemas.Row, given []bool) error {
 	for k := range given {
 		if schemas.FillsPixel(f.schema, k) {
 			if given[k] {
-				return fmt.Errorf("key %q is given twice, or beside single pixels", f.schema.ImageInput())
+				return fmt.Errorf("key %q appears twice, or together with keys for individual pixels",
+					f.schema.ImageInput())
 			}
 			given[k] = true
 		}

@@ -18,7 +18,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// ReadJSON calls each for every object of a file of JSON lines, or of one JSON array.
+// ReadJSON calls each for every object in a JSON Lines file, or in a file that consists of one JSON
+// array.
 func (p Parser) ReadJSON(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
@@ -39,7 +40,7 @@ func (p Parser) ReadJSON(
 	}, each)
 }
 
-// parseObject reads a line of JSON.
+// parseObject parses one JSON object into row.
 func (f *LineReader) parseObject(line []byte, row schemas.Row) error {
 	given := make([]bool, len(f.schema.Columns))
 	f.absent, f.given = nil, given
@@ -63,7 +64,8 @@ func (f *LineReader) parseObject(line []byte, row schemas.Row) error {
 	return nil
 }
 
-// addAliasHint adds to the error about an absent key that another one may stand for it.
+// addAliasHint extends the error about a missing key with a hint that one of the unknown keys may
+// be its new name.
 func (f *LineReader) addAliasHint(err error, k int) error {
 	if f.everSeen[k] || len(f.skipped.Further) == 0 {
 		return err
@@ -72,8 +74,9 @@ func (f *LineReader) addAliasHint(err error, k int) error {
 	return usererr.WithKind(fmt.Errorf("%w; %s", err, hint), validate.ErrUnknownColumn)
 }
 
-// checkKeys checks the keys of all objects together, as if they were a header. An export may leave
-// out a label that no row has yet, and a batch the owner of a guest's order.
+// checkKeys validates the union of all objects' keys as if it were a CSV header. The label may be
+// absent, because no row may have one yet. In a batch of events the owner may be absent too, as in
+// guest orders.
 func (f *LineReader) checkKeys() error {
 	if f.objects == 0 {
 		return nil
@@ -91,7 +94,7 @@ func (f *LineReader) checkKeys() error {
 	return nil
 }
 
-// members reads all keys and values of a line.
+// members parses all keys and values of a JSON object into row.
 func (f *LineReader) members(line []byte, row schemas.Row, given []bool) error {
 	var flat bool
 	if f.flat, flat = flatMembers(f.flat[:0], line); flat {
@@ -116,7 +119,7 @@ func (f *LineReader) members(line []byte, row schemas.Row, given []bool) error {
 		return jsonError(d, err, "the object is not closed")
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("text after the object, at byte %d", d.InputOffset()+1)
+		return fmt.Errorf("unexpected text after the object, at byte %d", d.InputOffset()+1)
 	}
 	return nil
 }
@@ -151,10 +154,10 @@ func (f *LineReader) setMember(name string, v any, row schemas.Row, given []bool
 	case k < 0:
 		return f.unknownKey(name)
 	case given[k]:
-		return fmt.Errorf("key %s is given twice", schemas.Quoted(name))
+		return fmt.Errorf("key %s appears twice", schemas.Quoted(name))
 	case f.schema.Columns[k].Of != "" &&
 		!f.fields.config.scoring.acceptsDerived(&f.schema.Columns[k]):
-		return fmt.Errorf("key %s is gathered from column %q; the file must not have it",
+		return fmt.Errorf("key %s is derived from column %q, so the file must not contain it",
 			schemas.Quoted(name), f.schema.Columns[k].Of)
 	}
 	given[k] = true
@@ -173,8 +176,8 @@ func (f *LineReader) setMember(name string, v any, row schemas.Row, given []bool
 	})
 }
 
-// column returns the index of the column that a key names, or -1. It searches only once for each
-// other spelling, since a row may have thousands of keys.
+// column returns the index of the column for a JSON key, or -1. It caches aliases and other
+// variants of a name, because a row may have thousands of keys.
 func (f *LineReader) column(key string) int {
 	k, known := f.columnOf[key]
 	if !known {
@@ -185,9 +188,11 @@ func (f *LineReader) column(key string) int {
 	return k
 }
 
-// unknownKey returns the error about a key in a schema without Grow.
+// unknownKey returns the error for a key that is not in the schema. It is used only if the schema
+// does not set Grow.
 func (f *LineReader) unknownKey(name string) error {
-	err := usererr.WithKind(fmt.Errorf("key %s is not in schema %s, nor in its ignore",
+	err := usererr.WithKind(fmt.Errorf("key %s is neither a column of schema %s nor in its "+
+		"ignore list",
 		schemas.Quoted(name), f.schema.Name), validate.ErrUnknownColumn)
 	if len(f.flat) == 0 {
 		return err
@@ -204,8 +209,8 @@ func (f *LineReader) unknownKey(name string) error {
 	return growth.MarkStrict(f.fields.config.Growth, err)
 }
 
-// asText reports whether a number is read like a text in CSV: for times and open categories,
-// and if the settings for labels or missing values apply to it.
+// asText reports whether a JSON number must be parsed as text, as in CSV. This applies to times,
+// open categories, boolean labels, and numbers that are configured to mean a missing value.
 func (f *LineReader) asText(k int, x float64) bool {
 	c := &f.schema.Columns[k]
 	return c.Kind == schemas.Time || c.Open || k == f.label && c.Kind == schemas.Boolean ||
@@ -213,22 +218,24 @@ func (f *LineReader) asText(k int, x float64) bool {
 			slices.Contains(f.fields.missing, strconv.FormatFloat(x, 'f', -1, 64))
 }
 
-// jsonError explains where a line stops being JSON.
+// jsonError converts a JSON decoding error to a message for the user. If err is nil, the message is
+// otherwise.
 func jsonError(d *json.Decoder, err error, otherwise string) error {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("the JSON is cut, or the line is empty")
-	case errors.As(err, new(*json.UnmarshalTypeError)): // JSON has larger numbers than a float64
+		return errors.New("the JSON is truncated, or the line is empty")
+	case errors.As(err, new(*json.UnmarshalTypeError)): // a JSON number can overflow a float64
 		return errors.New("the number is too large")
 	case err != nil:
-		return fmt.Errorf("not JSON at byte %d: %w", d.InputOffset()+1, err)
+		return fmt.Errorf("invalid JSON at byte %d: %w", d.InputOffset()+1, err)
 	}
 	return errors.New(otherwise)
 }
 
-// Members decodes a whole JSON object. names has its keys in their order.
+// Members decodes a JSON object. It returns the keys in their original order, and the values by
+// key.
 func Members(text []byte) (names []string, values map[string]any, err error) {
-	if !utf8.Valid(text) { // the decoder would replace such bytes
+	if !utf8.Valid(text) { // the decoder would silently replace invalid bytes
 		return nil, nil, errNotUTF8
 	}
 	j := json.NewDecoder(bytes.NewReader(text))
@@ -244,7 +251,7 @@ func Members(text []byte) (names []string, values map[string]any, err error) {
 		}
 		name = schemas.Composed(name)
 		if _, twice := values[name]; twice {
-			return nil, nil, fmt.Errorf("key %s is given twice", schemas.Quoted(name))
+			return nil, nil, fmt.Errorf("key %s appears twice", schemas.Quoted(name))
 		}
 		v, err := jsonvalue.Next(j, text)
 		if err != nil {
@@ -256,7 +263,7 @@ func Members(text []byte) (names []string, values map[string]any, err error) {
 		return nil, nil, jsonError(j, err, "the object is not closed")
 	}
 	if _, err := j.Token(); !errors.Is(err, io.EOF) {
-		return nil, nil, fmt.Errorf("text after the object, at byte %d", j.InputOffset()+1)
+		return nil, nil, fmt.Errorf("unexpected text after the object, at byte %d", j.InputOffset()+1)
 	}
 	return names, values, nil
 }

@@ -9,8 +9,8 @@ import (
 	"io"
 )
 
-// jsonArray reads a file that is one array of objects, object by object. It also reads a file that
-// is one object over several lines.
+// jsonArray streams the objects of a file that consists of one JSON array. It also handles a file
+// that consists of a single multi-line object.
 type jsonArray struct {
 	d      *json.Decoder
 	lines  *lineCounter
@@ -18,7 +18,8 @@ type jsonArray struct {
 	single bool
 }
 
-// openArray returns nil if the text is neither.
+// openArray returns a jsonArray for text, or nil if text is neither an array nor a single
+// multi-line object.
 func openArray(text *bufio.Reader) *jsonArray {
 	head, _ := text.Peek(BufferSize)
 	for _, b := range head {
@@ -29,7 +30,8 @@ func openArray(text *bufio.Reader) *jsonArray {
 			lines := &lineCounter{r: text}
 			return &jsonArray{d: json.NewDecoder(lines), lines: lines}
 		case '{':
-			// In JSON lines, a first line that is cut is only a bad row.
+			// Require the whole file to be one valid object. Otherwise it is JSON Lines, in which a
+			// truncated first line is just an invalid row.
 			whole := bytes.TrimSpace(head)
 			if len(head) < BufferSize && bytes.ContainsRune(whole, '\n') && json.Valid(whole) {
 				lines := &lineCounter{r: text}
@@ -61,13 +63,14 @@ func (a *jsonArray) next(name string) (line int, object []byte, err error) {
 	}
 	line = a.lines.at(a.d.InputOffset())
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return line, nil, fmt.Errorf("%s:%d: the array is cut: it has no end", name, line)
+		return line, nil, fmt.Errorf("%s:%d: the JSON array is truncated; its closing bracket is missing",
+			name, line)
 	}
 	if err != nil {
-		return line, nil, fmt.Errorf("%s:%d: not JSON: %w", name, line, err)
+		return line, nil, fmt.Errorf("%s:%d: invalid JSON: %w", name, line, err)
 	}
 	if len(text) > maxRow {
-		return line, nil, fmt.Errorf("%s:%d: an object of more than %d bytes", name, line, maxRow)
+		return line, nil, fmt.Errorf("%s:%d: the object is longer than %d bytes", name, line, maxRow)
 	}
 	return line, text, nil
 }
@@ -78,15 +81,16 @@ func (a *jsonArray) end(name string) (line int, object []byte, err error) {
 		return 0, nil, io.EOF
 	}
 	line = a.lines.at(a.d.InputOffset())
-	return line, nil, fmt.Errorf("%s:%d: there is text after the end of the array", name, line)
+	return line, nil, fmt.Errorf("%s:%d: unexpected text after the end of the array", name, line)
 }
 
-// lineCounter remembers the line ends in text that was read ahead.
+// lineCounter is a reader that records the offsets of line endings, so that a byte offset can be
+// converted to a line number although the decoder reads ahead.
 type lineCounter struct {
 	r     io.Reader
 	read  int64
-	ends  []int64 // offsets of line ends after the last call of at
-	lines int     // number of lines before that
+	ends  []int64 // offsets of the line endings beyond the offset last passed to at
+	lines int     // number of line endings before the offset last passed to at
 }
 
 func (l *lineCounter) Read(b []byte) (int, error) {
@@ -100,7 +104,7 @@ func (l *lineCounter) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// at returns the line of an offset. Offsets must not decrease.
+// at returns the line number of a byte offset. Offsets must not decrease between calls.
 func (l *lineCounter) at(offset int64) int {
 	passed := 0
 	for passed < len(l.ends) && l.ends[passed] < offset {

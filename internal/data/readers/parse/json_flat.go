@@ -14,8 +14,9 @@ type jsonMember struct {
 	value any
 }
 
-// flatMembers appends the members of a JSON object without escapes and nested values, as most rows
-// are. For any other text ok is false. It is several times as fast as a json.Decoder.
+// flatMembers is a fast path that appends the members of a JSON object without escapes or nested
+// values, which covers most rows. For any other input, ok is false. It is several times as fast as
+// a json.Decoder.
 func flatMembers(members []jsonMember, line []byte) (_ []jsonMember, ok bool) {
 	if bytes.IndexByte(line, '\\') >= 0 || !json.Valid(line) {
 		return members, false
@@ -35,7 +36,8 @@ func flatMembers(members []jsonMember, line []byte) (_ []jsonMember, ok bool) {
 	return members, true
 }
 
-// The functions below read a valid object without escapes, so its end stops every loop.
+// The functions below assume a valid JSON object without escapes. Its closing brace ends every
+// loop, so they need no length checks.
 
 func skipSeparators(text string) string {
 	for text[0] <= ' ' || text[0] == ',' || text[0] == ':' {

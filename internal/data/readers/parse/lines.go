@@ -13,21 +13,21 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// LineReader is a file of lines.
+// LineReader reads rows from a line-oriented file: JSON or labelled texts.
 type LineReader struct {
 	rowReader
 	r        *bufio.Reader
 	Line     int
-	limit    int          // bytes of a line
-	long     []byte       // a line that is longer than the reader's buffer
-	array    *jsonArray   // if the file is an array instead of lines
-	flat     []jsonMember // of the present line
-	everSeen []bool       // by column: whether any object had its key
-	given    []bool       // likewise for the present object
-	objects  int          // number of those that were read
+	limit    int          // maximum line length in bytes
+	long     []byte       // holds a line that is longer than the buffer of r
+	array    *jsonArray   // non-nil if the file is a JSON array rather than JSON Lines
+	flat     []jsonMember // the members of the current object
+	everSeen []bool       // per column, whether any object so far had its key
+	given    []bool       // per column, whether the current object has its key
+	objects  int          // number of objects read so far
 
 	image    string         // the schema's ImageInput
-	columnOf map[string]int // by name, and by the other keys that have named a column
+	columnOf map[string]int // column indexes by name, and by the aliases seen so far
 }
 
 func (p Parser) OpenLines(r io.Reader, name string, s *schemas.Schema) (*LineReader, error) {
@@ -44,10 +44,10 @@ func (p Parser) OpenLines(r io.Reader, name string, s *schemas.Schema) (*LineRea
 	return f, nil
 }
 
-var errNotUTF8 = usererr.WithKind(errors.New("the line is not UTF-8"), validate.ErrEncoding)
+var errNotUTF8 = usererr.WithKind(errors.New("the line is not valid UTF-8"), validate.ErrEncoding)
 
-// readRow parses the next line. After a BadRow the file can be read further; any other error is
-// final.
+// readRow parses the next line. Reading can continue after a validate.BadRow error, but not after
+// any other error.
 func (f *LineReader) readRow(
 	parse func(line []byte, row schemas.Row) error,
 ) (int, schemas.Row, error) {
@@ -80,14 +80,14 @@ func (f *LineReader) NextRecord() (text []byte, err error) {
 	}
 }
 
-// readLine returns the next line without its end. It is valid until the next call.
+// readLine returns the next line without its line ending. The result is valid until the next call.
 func (f *LineReader) readLine() ([]byte, error) {
 	f.Line++
 	f.long = f.long[:0]
 	for {
 		part, err := f.r.ReadSlice('\n')
 		if len(f.long)+len(part) > f.limit {
-			return nil, fmt.Errorf("%s:%d: a line of more than %d bytes", f.name, f.Line, f.limit)
+			return nil, fmt.Errorf("%s:%d: the line is longer than %d bytes", f.name, f.Line, f.limit)
 		}
 		switch {
 		case errors.Is(err, bufio.ErrBufferFull):

@@ -7,13 +7,13 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// NumberCounts counts the values that show how a file writes numbers.
+// NumberCounts collects evidence about a file's number format from its values.
 type NumberCounts struct {
-	decimalComma, decimalPoint int // numbers that can have no other decimal sign
-	commas, points             int // numbers with that sign anywhere
+	decimalComma, decimalPoint int // counts of numbers that unambiguously use each decimal separator
+	commas, points             int // counts of numbers that contain each character anywhere
 }
 
-// Add counts the text of a number.
+// Add updates the counts with the text of one number.
 func (s *NumberCounts) Add(text string) {
 	if !strings.ContainsAny(text, ".,") {
 		return
@@ -38,7 +38,8 @@ func (s *NumberCounts) Merge(other NumberCounts) {
 	s.points += other.points
 }
 
-// Form returns the form of numbers in a file with this separator; empty if it does not show.
+// Form returns the number format that the counts indicate for a file with the given field
+// separator, or "" if they are inconclusive.
 func (s *NumberCounts) Form(separator rune) string {
 	const minCommas = 20
 	switch {
@@ -51,7 +52,8 @@ func (s *NumberCounts) Form(separator rune) string {
 	case s.decimalPoint > 0 && s.commas == 0:
 		return dialects.NumbersPoint
 	case s.decimalPoint > 0, separator == ',' && s.commas >= minCommas:
-		// Where decimals have a comma, files are separated by semicolons.
+		// Locales with a decimal comma separate fields with semicolons, so these commas are
+		// thousands separators.
 		return dialects.NumbersGroupedByComma
 	}
 	return ""

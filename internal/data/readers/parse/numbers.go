@@ -12,20 +12,21 @@ import (
 
 // numberParser reads the numbers of one column of a file.
 type numberParser struct {
-	form        string // see Config.Numbers
-	seen        int    // numbers with a decimal sign
-	threeDigits int    // those with three digits after it, like a thousands separator
-	example     string // the first of those
-	unit        string // currency or per cent sign of the first amount
+	form string // see Config.Numbers
+	seen int    // count of numbers with a decimal separator
+	// count of numbers whose decimal separator could be a thousands separator, as in 1.249
+	threeDigits int
+	example     string // the first number counted in threeDigits
+	unit        string // the first currency or per cent sign in the column
 }
 
 // tens lists the powers of ten that a float64 represents exactly.
 var tens = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13,
 	1e14, 1e15}
 
-// parseShortNumber reads up to 15 digits with at most one point. Both operands of its division are
-// exact, so the result equals that of strconv.ParseFloat. Most numbers in files have this form, and
-// this is many times as fast.
+// parseShortNumber is a fast path for numbers of up to 15 digits with at most one point. Both
+// operands of its division are exact, so the result equals that of strconv.ParseFloat. It covers
+// most numbers in data files and is many times as fast.
 func parseShortNumber(text string) (x float64, ok bool) {
 	if len(text) > len(tens) {
 		return 0, false
@@ -64,21 +65,22 @@ func IsPlainNumber(text string) bool {
 	return points <= 1
 }
 
-// amount is plain for a number that may have a currency or a per cent sign, which it drops.
+// amount is like plain, but first removes a currency or per cent sign.
 func (n *numberParser) amount(text string) (string, error) {
 	number, unit := schemas.CutUnit(text)
 	if unit == "" {
 		return n.plain(text)
 	}
 	n.unit = cmp.Or(n.unit, unit)
-	// these currencies have no three decimals, and their countries no decimal comma
+	// These currencies do not have three decimal places, and their countries do not use a decimal
+	// comma, so the comma is a thousands separator.
 	if n.form == "" && strings.Contains("$£¥₹元円", unit) && inGroups(number, ',') {
 		return n.grouped(number)
 	}
 	return n.plain(number)
 }
 
-// plain rewrites a number in Go's form. A number with two possible readings is an error.
+// plain rewrites a number in Go syntax. It returns an error if the number is ambiguous.
 func (n *numberParser) plain(text string) (string, error) {
 	text = joinGroups(text)
 	point, comma := strings.Count(text, "."), strings.Count(text, ",")
@@ -86,17 +88,17 @@ func (n *numberParser) plain(text string) (string, error) {
 	case point == 0 && comma == 0:
 		return text, nil
 	case point > 0 && comma > 0, point > 1, comma > 1:
-		// thousands are separated, so the reading is clear
+		// With two or more separators, the number is unambiguous.
 		return n.grouped(text)
 	case n.form == dialects.NumbersGroupedByComma && comma == 1,
 		n.form == dialects.NumbersGroupedByPoint && point == 1:
 		return n.grouped(text)
 	case point == 1 && (n.form == dialects.NumbersComma):
-		return "", fmt.Errorf("%s has a point, but numbers are said to have a decimal comma",
+		return "", fmt.Errorf("%s contains a point, but the number format has a decimal comma",
 			schemas.Quoted(text))
 	case comma == 1 && (n.form == "" || n.form == dialects.NumbersPoint):
 		if n.form == "" && inGroups(text, ',') {
-			return "", fmt.Errorf("%s: is it %s or %s? %w", schemas.Quoted(text),
+			return "", fmt.Errorf("%s could be %s or %s; %w", schemas.Quoted(text),
 				strings.Replace(text, ",", "", 1), strings.Replace(text, ",", ".", 1),
 				validate.ErrThousands)
 		}
@@ -116,7 +118,7 @@ func (n *numberParser) plain(text string) (string, error) {
 	return strings.Replace(text, ",", ".", 1), nil
 }
 
-// grouped reads a number with separators between thousands.
+// grouped rewrites a number that has thousands separators in Go syntax.
 func (n *numberParser) grouped(text string) (string, error) {
 	between := ","
 	if strings.LastIndex(text, ".") < strings.LastIndex(text, ",") && strings.Contains(text, ".") ||
@@ -126,7 +128,7 @@ func (n *numberParser) grouped(text string) (string, error) {
 	}
 	if form := n.form; form != "" && (form == dialects.NumbersGroupedByPoint ||
 		form == dialects.NumbersComma) != (between == ".") {
-		return "", fmt.Errorf("%s is not written as %s, as numbers are said to be",
+		return "", fmt.Errorf("%s does not match the number format %s",
 			schemas.Quoted(text), form)
 	}
 	decimal := map[string]string{",": ".", ".": ","}[between]
@@ -142,8 +144,8 @@ func (n *numberParser) grouped(text string) (string, error) {
 	return whole + "." + part, nil
 }
 
-// inGroups reports whether a number consists of one to three digits, not starting with 0, and then
-// groups of exactly three.
+// inGroups reports whether text looks like an integer with the thousands separator between: one to
+// three digits that do not start with 0, followed by groups of exactly three digits.
 func inGroups(text string, between rune) bool {
 	groups := strings.Split(strings.TrimLeft(text, "+-"), string(between))
 	for i, g := range groups {
@@ -155,7 +157,7 @@ func inGroups(text string, between rune) bool {
 	return len(groups) > 1
 }
 
-// joinGroups removes signs that can only separate thousands: blanks of any width, and apostrophes.
+// joinGroups removes unambiguous thousands separators: spaces of any width, and apostrophes.
 func joinGroups(text string) string {
 	if !strings.ContainsAny(text, " '’\u00a0\u202f\u2009") {
 		return text
@@ -172,12 +174,12 @@ func joinGroups(text string) string {
 	return text
 }
 
-// thousandsWarning returns a warning, after the last row, if all points or commas in the column may
-// be thousands separators.
+// thousandsWarning returns a warning if every decimal separator in the column could be a thousands
+// separator, or "" otherwise. Call it after the last row.
 func (n *numberParser) thousandsWarning() string {
 	if n.threeDigits == 0 || n.threeDigits < n.seen {
 		return ""
 	}
-	return fmt.Sprintf("all of its %d numbers with a decimal sign have three digits after it, "+
+	return fmt.Sprintf("all %d numbers with a decimal separator have exactly three digits after it, "+
 		"as in %s", n.seen, schemas.Quoted(n.example))
 }

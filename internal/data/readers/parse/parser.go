@@ -1,17 +1,18 @@
-// Package parse turns the text or the cells of a file into rows of a schema.
+// Package parse converts the text or cells of a data file into rows of a schema.
 //
 // A file passes through these steps:
 //
-//   - encoding.go removes gzip, and decodes the text to UTF-8.
-//   - table.go splits CSV into a header and records. typed.go does the same for the cells
-//     that a Decoder returns, and json.go reads objects.
-//   - csv_columns.go matches the header with the schema.
-//   - csv.go makes a row of each record, and fields.go parses each value.
-//   - rows.go passes on the good rows, and counts the bad ones.
-//   - validation.go lets package validate decide about the whole file.
+//   - encoding.go decompresses gzip and decodes the text to UTF-8.
+//   - table.go splits CSV into a header and records. typed.go does the same for the cells that a
+//     Decoder returns, and json.go reads JSON objects.
+//   - csv_columns.go matches the header to the schema.
+//   - csv.go converts each record to a row, and fields.go parses each value.
+//   - rows.go delivers the valid rows and counts the invalid ones.
+//   - validation.go calls package validate to accept or reject the file as a whole.
 //
-// The files named dialect apply what a table remembers of its earlier files. Most callers want
-// package readers, which detects the format and supplies the Decoder.
+// The dialect*.go files apply the format options that a node's table has saved from earlier
+// imports. Most callers should use package readers, which detects the format and supplies the
+// Decoder.
 package parse
 
 import (
@@ -20,23 +21,24 @@ import (
 	"choir.example/internal/data/readers/grid"
 )
 
-// Parser reads files by a Config. With only that it reads text formats.
+// Parser reads data files according to a Config. Without a Decoder it supports only text formats.
 type Parser struct {
 	Config
-	Decoder Decoder // opens Parquet files and workbooks; if it is nil, they are refused
+	Decoder Decoder // opens Parquet files and workbooks; if nil, they are rejected
 
-	Texts  *[]string       // receives the texts of the current row, by column; may be nil
-	Sample *EncodingSample // receives the evidence of the file's encoding; may be nil
+	Texts  *[]string       // if not nil, receives the current row's text for each column
+	Sample *EncodingSample // if not nil, collects evidence of the file's encoding
 
-	extraColumn     string        // an ignored column whose texts are needed
+	extraColumn     string        // name of an ignored column that must still be read
 	scoring         *scoringState // see ForScoring
-	zoneFromDialect bool          // whether Zone is from Earlier
+	zoneFromDialect bool          // true if Zone was copied from Earlier
 }
 
-// Decoder opens files whose cells have types. It is an interface so that programs which read only
-// text do not link the decoders.
+// Decoder opens files with typed cells, such as Parquet files and workbooks. It is an interface so
+// that programs that only read text formats do not link the decoders.
 type Decoder interface {
-	// Detects reports whether it opens a file that begins with these bytes; eight are enough.
+	// Detects reports whether the decoder supports a file that starts with head. Eight bytes are
+	// enough.
 	Detects(head []byte) bool
 	Open(file grid.File, o DecodeOptions) (*TypedFile, error)
 }
@@ -44,31 +46,34 @@ type Decoder interface {
 // DecodeOptions are the settings that a Decoder needs.
 type DecodeOptions struct {
 	Sheet      string         // see Config.Sheet
-	Zone       *time.Location // in which Parquet's instants are written; may be nil
-	ArrowZones bool           // whether the zones in Arrow's schema apply
-	// ColumnKey returns the same text for all names that one column has in the parts of a folder.
+	Zone       *time.Location // time zone in which to format Parquet timestamps; may be nil
+	ArrowZones bool           // whether to use the time zones in the file's Arrow schema
+	// ColumnKey normalises a column name, so that a column is recognised under different names in
+	// the files of a Parquet directory.
 	ColumnKey func(name string) string
 }
 
-// TypedFile is an open Parquet file, folder of Parquet parts, or sheet of a workbook.
+// TypedFile is an open Parquet file, directory of Parquet files, or workbook sheet.
 type TypedFile struct {
-	Next  func() (line int, cells []grid.Cell, err error) // io.EOF after the last row
+	Next  func() (line int, cells []grid.Cell, err error) // returns io.EOF after the last row
 	Close func()
 
 	Workbook  bool
 	Sheet     string // the name of the workbook's sheet
-	OnlySheet bool   // whether no other sheet has values
+	OnlySheet bool   // true if no other sheet contains data
 
 	Columns []grid.Column // nil for a workbook, whose header is one of its rows
 	Folder  Folder        // nil for a single file
 }
 
-// Folder is a folder of Parquet parts. Its lines count on through all parts.
+// Folder is a directory of Parquet files (its parts). Lines are numbered consecutively across all
+// parts.
 type Folder interface {
-	// Place returns the part that holds a line, and the line within it.
+	// Place returns the name of the part that contains a line, and the line number within that
+	// part.
 	Place(line int) (part string, own int)
-	// ColumnsAt returns the indexes of the columns in the part that holds a line.
+	// ColumnsAt returns the indexes of the columns that are present in the part containing line.
 	ColumnsAt(line int) []int
-	// FirstLines returns the line on which each part with rows begins.
+	// FirstLines returns the first line number of each non-empty part.
 	FirstLines() []int
 }

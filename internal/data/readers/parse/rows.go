@@ -14,28 +14,28 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// minOneLabelRows is the number of rows from which a label that never changes is worth a warning.
+// minOneLabelRows is the minimum number of rows at which a constant label causes a warning.
 const minOneLabelRows = 50
 
-// rowReader is the common part of files in every format: rows of a schema, some of which may be
-// bad.
+// rowReader holds the state that the readers of all formats share. It builds rows for a schema and
+// keeps track of invalid ones.
 type rowReader struct {
 	name        string
 	schema      *schemas.Schema
 	places      []int
-	table       *Table // nil for a file of lines
-	columns     []int  // for each field of the table its column in the schema; -1 if ignored
+	table       *Table // nil for JSON and labelled texts
+	columns     []int  // schema column index of each field in the table; -1 if ignored
 	locator     Locator
 	label       int // index of the label's column
 	badRows     validate.BadRowLimit
 	fields      fieldParser
 	checker     validate.Checker
-	faults      []validate.Fault // in the present row, if Config.Bad receives all faults
-	labelCounts [2]int           // how often a boolean label was false, and true
-	labelErr    error            // about its first word that is neither
+	faults      []validate.Fault // errors in the current row, collected if Config.Bad is set
+	labelCounts [2]int           // counts of false and true values of a boolean label
+	labelErr    error            // error for the first label that is neither false nor true
 	skipped     validate.Skipped
-	absent      []int // columns that the present row does not have, in a schema with Grow
-	lacksOwner  bool  // whether it lacks a required owner, in such a schema
+	absent      []int // columns absent from the current row, if the schema sets Grow
+	lacksOwner  bool  // true if the current row lacks a required owner and the schema sets Grow
 }
 
 func newRowReader(name string, s *schemas.Schema, config Parser) rowReader {
@@ -45,12 +45,13 @@ func newRowReader(name string, s *schemas.Schema, config Parser) rowReader {
 		checker: validate.NewChecker(s, config.Review, config.AsIs)}
 }
 
-// readAll calls each for every row that next returns until io.EOF. If the schema gathers sequences,
-// it does so after the last row. Rows with a BadRow error are left out if allowed.
+// readAll calls each for every row that next returns, until io.EOF. If the schema derives sequences
+// from earlier rows, the calls are deferred until all rows have been read. Rows with a
+// validate.BadRow error are skipped, up to the configured limit.
 func (f *rowReader) readAll(
 	next func() (line int, row schemas.Row, err error), each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
-	held := map[*float64]rowInfo{} // of gathered rows that have any
+	held := map[*float64]rowInfo{} // rowInfo of buffered rows, stored only if it is not zero
 	emit := func(line int, row schemas.Row) error {
 		if err := each(line, row); err != nil {
 			name, line := f.locator.Place(f.name, line)
@@ -103,8 +104,9 @@ func (f *rowReader) readAll(
 	})
 }
 
-// commitRow reports whether a row that was read with an error, or nil, is passed on. Only then does
-// the schema keep what it has grown for the row.
+// commitRow reports whether a row should be delivered to the caller. err is the error from parsing
+// the row, if any. Schema extensions made for the row are committed if it is delivered, and rolled
+// back otherwise.
 func (f *rowReader) commitRow(row schemas.Row, err error) bool {
 	counts, g := err == nil, f.fields.config.Growth
 	if counts && f.schema.Grow && !f.fields.config.Unlabelled &&
@@ -127,7 +129,7 @@ func (f *rowReader) commitRow(row schemas.Row, err error) bool {
 	return counts
 }
 
-// rowInfo are what the caller learns about a row, beside its values.
+// rowInfo is the metadata that the caller receives with a row.
 type rowInfo struct {
 	zoneless bool  // see Config.Zoneless
 	absent   []int // see Growth.Absent
@@ -164,7 +166,8 @@ func (f *rowReader) newRow() schemas.Row {
 	return row
 }
 
-// set reads one column of a row. Its errors name the column.
+// set calls read to fill column k of a row, and validates the result. Errors include the column's
+// name.
 func (f *rowReader) set(
 	row schemas.Row, k int, read func(c *schemas.Column, into []float64) error,
 ) error {
@@ -199,7 +202,8 @@ func (f *rowReader) set(
 
 var errNoLabel = errors.New("the label is missing")
 
-// columnError adds its column to an error, or keeps the error for Config.Bad.
+// columnError prefixes an error with the column's name. If Config.Bad is set, it records the error
+// and returns nil instead, so that the rest of the row is checked too.
 func (f *rowReader) columnError(column string, err error) error {
 	if err == nil {
 		return nil
@@ -211,7 +215,8 @@ func (f *rowReader) columnError(column string, err error) error {
 	return fmt.Errorf("column %s: %w", column, err)
 }
 
-// countLabel notes the value of a boolean label.
+// countLabel counts the value of a boolean label, and records the first value that is not a
+// boolean.
 func (f *rowReader) countLabel(value float64, err error) error {
 	if err == nil {
 		f.labelCounts[int(value)]++
@@ -257,13 +262,13 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 	return schemas.SetParts(f.schema, row, f.places, text, f.fields.times.zones)
 }
 
-// checkLabelsAndNumbers checks the whole file after the last row. It returns an error if a column's
-// numbers may all mean a thousand times as much, or a warning in skipped if how says that they are
-// written this way.
+// checkLabelsAndNumbers runs the checks on labels and numbers that need the whole file. If a
+// column's decimal separators could all be thousands separators, it returns an error, or only adds
+// a warning to f.skipped if Config.DecimalComma is set.
 func (f *rowReader) checkLabelsAndNumbers() error {
 	config := f.fields.config
 	if config.Positive != "" && !f.fields.sawPositive {
-		return fmt.Errorf("%s: no row has the label %s, which was to count as true",
+		return fmt.Errorf("%s: no row has the label %s, which was specified as the positive label",
 			f.name, schemas.Quoted(config.Positive))
 	}
 	no, yes := f.labelCounts[0], f.labelCounts[1]
@@ -272,8 +277,8 @@ func (f *rowReader) checkLabelsAndNumbers() error {
 		f.skipped.OneLabel = fmt.Sprintf("%s: label %s is %v in all %d rows", f.name, f.schema.Label,
 			yes > 0, no+yes)
 	}
-	if f.labelErr != nil && oneLabel { // otherwise a whole class would be left out
-		return fmt.Errorf("%s: column %s: %w; without such rows all have the same label",
+	if f.labelErr != nil && oneLabel { // skipping the invalid rows would drop a whole class
+		return fmt.Errorf("%s: column %s: %w; without these rows, all rows would have the same label",
 			f.name, f.schema.Label, f.labelErr)
 	}
 	if config.Numbers != "" || !f.fields.pointsMayGroup && !config.DecimalComma {
@@ -290,7 +295,8 @@ func (f *rowReader) checkLabelsAndNumbers() error {
 	return nil
 }
 
-// badRow returns a BadRow with err and the faults that set found, or nil if there are none.
+// badRow returns a validate.BadRow that combines err with the errors recorded by set, or nil if
+// there are no errors.
 func (f *rowReader) badRow(line int, err error) error {
 	faults := f.faults
 	f.faults = nil

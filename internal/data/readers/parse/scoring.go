@@ -16,36 +16,39 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Scoring is shared by the parser and a caller that scores a file's rows with a model. The rows are
-// read like the inputs of a request: the label and other columns that the model does not need are
-// not read, no history is gathered, and the schema does not grow. With Grow, only the case and
-// blanks of its categories do not matter. Any number of rows may be bad.
+// Scoring is the state shared by the parser and a caller that runs batch prediction on a file. Rows
+// are parsed like the inputs of a prediction request: the label and other columns that the model
+// does not need are skipped, no history is derived from earlier rows, and the schema is not
+// extended. If the schema sets Grow, the only effect is that categories match regardless of case
+// and spaces. Any number of rows may be invalid.
 //
-// The parser sets Layout and Cells before it passes on a row, whether good or bad. It sets Layout
-// also for a file without rows.
+// The parser sets Layout and Cells before it delivers a row, whether valid or invalid. It also sets
+// Layout for a file without rows.
 type Scoring struct {
-	// Unknown is called for each value in the current row that its column does not know, with what
-	// was used instead. If it is nil, such a value makes a bad row.
+	// Unknown is called for each value in the current row that the schema does not cover, with the
+	// reason and the value used instead. If Unknown is nil, such a value makes the row invalid.
 	Unknown func(column, why, taken string)
 
 	dialects.Layout
-	// Cells are the current row: maybe more or fewer than Header has, or one line of JSON. The next
-	// row reuses the slice.
+	// Cells holds the raw cells of the current row, or a single line of JSON. It may be longer or
+	// shorter than Header. The slice is reused for the next row.
 	Cells []string
 }
 
-// scoringState is the parser's state for a file that is scored.
+// scoringState is the parser's state during batch prediction.
 type scoringState struct {
 	*Scoring
-	unread  []bool // by column: the model does not need it
-	history int    // the column that a node fills in for a row's owner; -1 if none
-	// by column: its categories, by their own and their folded forms
+	unread  []bool // per column, true if the model does not need it
+	history int    // index of the history column that a node fills in for the row owner; -1 if none
+	// words maps, for each column, the exact and case-folded forms of its categories to the
+	// categories.
 	words       []map[string]string
-	percent     []bool // by column: whether an earlier value was in per cent
-	keysChecked bool   // whether the keys of a file of JSON have been checked
+	percent     []bool // per column, true if an earlier value had a per cent sign
+	keysChecked bool   // true once the keys of a JSON file have been checked
 }
 
-// ForScoring returns the parser and the schema with which a file is read for a release's model.
+// ForScoring returns the parser and schema to use for batch prediction with a model whose schema is
+// release.
 func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *schemas.Schema) {
 	s := *release
 	s.Columns = slices.Clone(s.Columns)
@@ -65,12 +68,13 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 			sc.words[k] = foldedIndex(col.Categories)
 		}
 	}
-	s.Grow = true // for further and absent columns
+	s.Grow = true // tolerate extra and absent columns
 	p.scoring, p.Unlabelled, p.Positive, p.Growth = sc, true, "", nil
 	return p, &s
 }
 
-// foldedIndex maps words, and their folded forms, to the words. The first of two spellings wins.
+// foldedIndex maps each word and its case-folded form to the word. If two words fold to the same
+// form, the first one wins.
 func foldedIndex(words []string) map[string]string {
 	all := map[string]string{}
 	for _, word := range slices.Backward(words) {
@@ -82,15 +86,16 @@ func foldedIndex(words []string) map[string]string {
 	return all
 }
 
-// skips reports whether column k is not read. a may be nil.
+// skips reports whether column k is skipped because the model does not need it. sc may be nil.
 func (sc *scoringState) skips(k int) bool { return sc != nil && sc.unread[k] }
 
-// acceptsDerived reports whether a file may have a column that an import derives. a may be nil.
+// acceptsDerived reports whether the file may contain column c although an import would derive it.
+// sc may be nil.
 func (sc *scoringState) acceptsDerived(c *schemas.Column) bool {
 	return sc != nil && schemas.Gathered(c)
 }
 
-// clear makes the unread values of a row missing.
+// clear marks the values of a row's skipped columns as missing.
 func (sc *scoringState) clear(row schemas.Row, places []int) {
 	for k, unread := range sc.unread {
 		for at := places[k]; unread && at < places[k+1]; at++ {
@@ -99,7 +104,7 @@ func (sc *scoringState) clear(row schemas.Row, places []int) {
 	}
 }
 
-// text reads a field that is spelt as a request would spell it.
+// text parses a normalised field as the input of a prediction request.
 func (sc *scoringState) text(s *schemas.Schema, k int, text string, into []float64) error {
 	if words := sc.words[k]; words != nil && text != "" {
 		word, listed := words[text]
@@ -113,13 +118,14 @@ func (sc *scoringState) text(s *schemas.Schema, k int, text string, into []float
 		return sc.value(s, k, text, into)
 	}
 	err := schemas.FromText(c, text, into)
-	if err != nil && utf8.ValidString(text) { // in another encoding, it may be a known word
+	// invalid UTF-8 may be a known value in another encoding, so keep its error
+	if err != nil && utf8.ValidString(text) {
 		return sc.value(s, k, text, into)
 	}
 	return err
 }
 
-// value reads a text or a JSON value as a request's input.
+// value parses a string or a JSON value as the input of a prediction request.
 func (sc *scoringState) value(s *schemas.Schema, k int, v any, into []float64) error {
 	var unseen schemas.Unseen
 	if sc.Unknown != nil {
@@ -128,29 +134,32 @@ func (sc *scoringState) value(s *schemas.Schema, k int, v any, into []float64) e
 	return schemas.FromInput(s, k, v, into, unseen)
 }
 
-// maxFraction is the end of the widest range that a draft gives to fractions of 1.
+// maxFraction is the highest maximum that schema inference gives to a column of fractions between 0
+// and 1.
 const maxFraction = 2
 
-// checkPercent refuses a value in per cent among fractions, and the reverse. An import rejects the
-// whole file for that, but the other rows can have their answers. text was read as x. a may be nil.
+// checkPercent rejects a percentage in a column of fractions, and vice versa. An import rejects the
+// whole file in this case, but batch prediction rejects only the row. x is the parsed value of
+// text. sc may be nil.
 func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x float64) error {
 	if sc == nil || c.Kind != schemas.Numeric || text == "" {
 		return nil
 	}
 	switch marked := strings.HasSuffix(strings.TrimSpace(text), "%"); {
 	case marked && !sc.percent[k] && c.Max <= maxFraction && x >= c.Max:
-		return fmt.Errorf("%s is in %%, but the model knows values up to %v; write 10%% as 0.1",
+		return fmt.Errorf("%s is in %%, but the model expects values up to %v; write 10%% as 0.1",
 			schemas.Quoted(text), c.Max)
 	case marked:
 		sc.percent[k] = true
 	case sc.percent[k] && x > 0 && x <= 1:
-		return fmt.Errorf("%s has no %%, unlike earlier values; write 0.1 as 10%%",
+		return fmt.Errorf("%s has no %% sign, unlike earlier values; write 0.1 as 10%%",
 			schemas.Quoted(text))
 	}
 	return nil
 }
 
-// inputs returns the columns that a file should have, and those of them that it lacks.
+// inputs returns the number of input columns that a file should have, and the indexes of those that
+// it lacks.
 func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent []int) {
 	for k := range s.Columns {
 		c, found := &s.Columns[k], has[k]
@@ -169,7 +178,7 @@ func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent [
 	return all, absent
 }
 
-// checkInputs is checkColumns for a file that is scored.
+// checkInputs is like checkColumns for batch prediction.
 func (f *rowReader) checkInputs(has []bool, unknown, header []string) (lacks []int, err error) {
 	s, sc := f.schema, f.fields.config.scoring
 	all, absent := sc.inputs(s, has)
@@ -197,7 +206,7 @@ func (f *rowReader) checkInputs(has []bool, unknown, header []string) (lacks []i
 	return lacks, nil
 }
 
-// skipUnread takes the columns that the model does not need out of a table's fields.
+// skipUnread marks the fields that the model does not need as ignored.
 func (f *tableReader) skipUnread() {
 	for i, k := range f.columns {
 		if k >= 0 && f.fields.config.scoring.skips(k) {
@@ -206,7 +215,7 @@ func (f *tableReader) skipUnread() {
 	}
 }
 
-// setLayout tells a scoring caller how a table is written, after sniff.
+// setLayout reports the file's CSV dialect to a batch prediction caller. Call it after sniff.
 func (f *tableReader) setLayout() {
 	sc, t := f.fields.config.scoring, f.table
 	if sc == nil {
@@ -233,7 +242,8 @@ func (f *tableReader) setLayout() {
 	sc.DecimalComma = t.Separator == ';' && numbers.decimalComma >= numbers.decimalPoint
 }
 
-// setTypedLayout chooses the CSV for a workbook, as the shop writes it, or for Parquet.
+// setTypedLayout chooses the CSV dialect for the output when the input is a workbook or a Parquet
+// file. For a workbook, it follows the dialect of the user's other files.
 func (f *tableReader) setTypedLayout() {
 	config, rows := &f.fields.config, f.table.typed
 	sc, sheet := config.scoring, rows.Workbook
@@ -246,12 +256,12 @@ func (f *tableReader) setTypedLayout() {
 	for _, c := range rows.Columns {
 		if c.Unreadable != "" {
 			f.skipped.Warnings = append(f.skipped.Warnings, fmt.Sprintf(
-				"column %s holds %s, and is left empty", schemas.Quoted(c.Name), c.Unreadable))
+				"column %s is left empty because it contains %s", schemas.Quoted(c.Name), c.Unreadable))
 		}
 	}
 }
 
-// reportCells gives a scoring caller the cells of the present row.
+// reportCells passes the cells of the current row to a batch prediction caller.
 func (t *Table) reportCells(fields []string) {
 	if t.scoring == nil {
 		return
@@ -268,8 +278,9 @@ func (t *Table) reportCells(fields []string) {
 	}
 }
 
-// afterRow completes what a scoring caller learns of the row that was just read, or of the file's
-// end. It returns an error as soon as earlier rows prove to have been misread. a may be nil.
+// afterRow updates the encoding that is reported to a batch prediction caller, after each row and
+// at the end of the file. It returns an error as soon as earlier rows turn out to have been parsed
+// with the wrong format. sc may be nil.
 func (sc *scoringState) afterRow(f *rowReader) error {
 	if sc == nil {
 		return nil
@@ -280,10 +291,10 @@ func (sc *scoringState) afterRow(f *rowReader) error {
 	return f.checkConflict()
 }
 
-// keySample is the number of objects whose keys stand for a header.
+// keySample is the number of JSON objects whose combined keys are checked like a CSV header.
 const keySample = 200
 
-// parseInputs reads a line of JSON for a scoring caller.
+// parseInputs parses a JSON object for batch prediction.
 func (f *LineReader) parseInputs(line []byte, row schemas.Row) error {
 	sc := f.fields.config.scoring
 	err := f.parseObject(line, row)
@@ -293,7 +304,7 @@ func (f *LineReader) parseInputs(line []byte, row schemas.Row) error {
 	return err
 }
 
-// readInputs reads a file of JSON for a scoring caller.
+// readInputs reads a JSON file for batch prediction.
 func (f *LineReader) readInputs(
 	each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
@@ -312,8 +323,8 @@ func (f *LineReader) readInputs(
 	}, each)
 }
 
-// readTextInputs reads a file of texts for a scoring caller. A line may lack its label, and the
-// tab.
+// readTextInputs reads a file of texts for batch prediction. The label and the tab that follows it
+// are optional.
 func (f *LineReader) readTextInputs(
 	column int, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {

@@ -8,15 +8,16 @@ import (
 	"strings"
 )
 
-// rewinder keeps the text of CSV from the present row on. So a row with a wrong quote can be shown
-// as it is written, and the lines that its quote has swallowed can be read again.
+// rewinder is a reader that retains the CSV text from the start of the current row. This allows a
+// row with a quoting error to be reported verbatim, and the lines that its open quote consumed to
+// be read again.
 type rewinder struct {
 	r      io.Reader
 	text   []byte
-	row    int   // where the present row begins in text
-	next   int   // the first byte of text that Read has not returned
-	offset int64 // of the present row, as the CSV reader counts
-	lines  int   // before the present row, likewise
+	row    int   // index in text at which the current row starts
+	next   int   // index of the first byte in text that Read has not yet returned
+	offset int64 // offset of the current row in the CSV reader's input
+	lines  int   // number of lines before the current row in the CSV reader's input
 }
 
 func (p *rewinder) Read(b []byte) (n int, err error) {
@@ -31,14 +32,15 @@ func (p *rewinder) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-// advance moves on to the row at an offset.
+// advance makes the row at the given input offset the current row.
 func (p *rewinder) advance(offset int64) {
 	end := p.row + int(offset-p.offset)
 	p.lines += bytes.Count(p.text[p.row:end], []byte("\n"))
 	p.row, p.offset = end, offset
 }
 
-// cutLine returns the first line of the present row, and its number. Read starts again after it.
+// cutLine returns the first line of the current row and its line number, and rewinds so that Read
+// resumes after that line.
 func (p *rewinder) cutLine() (line string, number int) {
 	for number = p.lines; line == "" && p.row < len(p.text); number++ {
 		text, _, _ := bytes.Cut(p.text[p.row:], []byte("\n"))
@@ -49,10 +51,10 @@ func (p *rewinder) cutLine() (line string, number int) {
 	return line, number
 }
 
-var errQuote = errors.New("a quote is not closed, or text follows the closing one")
+var errQuote = errors.New("a quote is not closed, or text follows a closing quote")
 
-// recoverFromQuote makes a bad row of the line on which a record with a wrong quote begins, and
-// goes on with the next line. It returns nil for other errors, and if the table has no replay.
+// recoverFromQuote handles a quoting error by reporting the record's first line as an invalid row
+// and resuming at the next line. It returns nil for other errors, and if the table has no rewinder.
 func (t *Table) recoverFromQuote(err error) error {
 	if t.rewinder == nil || !errors.As(err, new(*csv.ParseError)) && !errors.Is(err, errLongRow) ||
 		errors.Is(err, errLongRow) && !bytes.Contains(t.rewinder.text[t.rewinder.row:],

@@ -17,40 +17,43 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// Table is a file as text: its header, and then its rows. It must be closed.
+// Table reads a tabular file (CSV, Parquet or a workbook) as a header followed by rows of text
+// fields. It must be closed.
 type Table struct {
 	name      string
 	Separator rune
 	Header    []string
-	before    int // lines above the header
-	Line      int // line on which the last row begins
+	before    int // number of lines above the header
+	Line      int // line on which the most recently read row starts
 	limit     *limitedReader
 	quotes    *bareQuotes
 	csv       *csv.Reader
-	head      []byte // the first whole lines, from the header on
-	// for columns without a name, the row number expected next; 0 before the first row
+	head      []byte // the first complete lines, starting with the header
+	// numbers holds the next expected row number for each unnamed column. It is 0 before the first
+	// row.
 	numbers []int
-	indexes []int      // columns whose names say that they hold row numbers
+	indexes []int      // columns whose names identify them as row numbers
 	typed   *typedRows // nil for CSV
 
-	whole    bool             // whether head is all of the file
-	asIs     bool             // whether the file is said to be right
-	totals   *validate.Totals // nil if they count as rows
-	first    int              // line of the first row
-	sample   [][]string       // the first rows, to compare the header with
+	whole    bool             // true if head contains the whole file
+	asIs     bool             // see Config.AsIs
+	totals   *validate.Totals // detects totals rows; nil if they are read as ordinary rows
+	first    int              // line number of the first data row
+	sample   [][]string       // the first rows, used to validate the header
 	warnings []FieldWarning
 	notes    sideNotes
 
-	twoHeaders bool // whether the first row goes on with the header, and is to be left out
+	twoHeaders bool // true if the first row is a second header line and must be skipped
 
-	rawHeader []string  // the header as it is written
-	sepLine   bool      // whether a first line names the separator
-	scoring   *Scoring  // of a scoring caller; may be nil
-	rewinder  *rewinder // for a scoring caller's CSV; otherwise nil
+	rawHeader []string  // the header before trimming and normalisation
+	sepLine   bool      // true if the file starts with a "sep=" line
+	scoring   *Scoring  // non-nil during batch prediction
+	rewinder  *rewinder // non-nil during batch prediction on CSV
 }
 
-// OpenTable reads up to the header: the line that names most columns of the schema or, without a
-// schema, has most fields. The file's content says whether it is CSV.
+// OpenTable opens a tabular file and reads it up to and including the header. The header is the
+// line that names the most schema columns or, if s is nil, the line with the most fields. The
+// format (CSV, Parquet or workbook) is detected from the content.
 func (p Parser) OpenTable(r io.Reader, name string, s *schemas.Schema) (t *Table, err error) {
 	defer func() {
 		if err == nil {
@@ -79,12 +82,12 @@ func (p Parser) OpenTable(r io.Reader, name string, s *schemas.Schema) (t *Table
 	return p.openCSV(text, name, s)
 }
 
-// openCSV is OpenTable for CSV. Without a schema, the separator is the one that most lines agree
-// with.
+// openCSV implements OpenTable for CSV. If s is nil, it chooses the separator that splits the most
+// lines consistently.
 func (p Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Table, error) {
 	t := &Table{name: name, Separator: p.Separator}
 	t.separatorLine(text)
-	head, _ := text.Peek(BufferSize) // an error recurs when the header is read
+	head, _ := text.Peek(BufferSize) // any error is returned again when the header is read
 	above := t.findHeader(head, s)
 	for range above {
 		skipLine(text)
@@ -116,7 +119,8 @@ func (p Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Ta
 	return t, nil
 }
 
-// startRecords reads CSV from the start of a row on. limit is the maximum size of a row.
+// startRecords starts a new CSV reader on r, which must be positioned at the start of a row. limit
+// is the maximum size of a row in bytes.
 func (t *Table) startRecords(r io.Reader, limit int) {
 	t.limit = newLimit(r, limit)
 	t.quotes = newBareQuotes(t.limit, t.Separator)
@@ -137,7 +141,7 @@ func newRecords(r io.Reader, comma rune) *csv.Reader {
 	return records
 }
 
-// records returns the well-formed records of a text.
+// records iterates over the CSV records in text, skipping malformed ones.
 func records(text []byte, comma rune) iter.Seq[[]string] {
 	return func(yield func([]string) bool) {
 		r := newRecords(newBareQuotes(bytes.NewReader(text), comma), comma)
@@ -150,7 +154,7 @@ func records(text []byte, comma rune) iter.Seq[[]string] {
 	}
 }
 
-// LookAhead calls see for the first rows, and perhaps the header, without using them up.
+// LookAhead calls see for the first rows, possibly including the header, without consuming them.
 func (t *Table) LookAhead(see func(row []string)) {
 	if t.typed != nil {
 		var padded typedRow
@@ -168,9 +172,9 @@ func (t *Table) LookAhead(see func(row []string)) {
 	}
 }
 
-// Next reads one row, with as many fields as the header. Rows without any value are skipped, as
-// spreadsheets leave them below a table. After a BadRow the file can be read further; any other
-// error is final.
+// Next returns the next row, which has as many fields as the header. Blank rows are skipped,
+// because spreadsheets often leave them below a table. Reading can continue after a validate.BadRow
+// error, but not after any other error.
 func (t *Table) Next() (line int, fields []string, err error) {
 	for {
 		if fields, err = t.record(); err != nil {
@@ -178,7 +182,7 @@ func (t *Table) Next() (line int, fields []string, err error) {
 		}
 		t.reportCells(fields)
 		t.dropNotes(fields)
-		// Parquet has no spare rows
+		// In Parquet, even a blank row is a real row.
 		if !isBlank(fields) || t.typed != nil && t.typed.Columns != nil {
 			break
 		}
@@ -195,7 +199,7 @@ func (t *Table) Next() (line int, fields []string, err error) {
 	if more := fields[min(len(fields), len(t.Header)):]; len(fields) < len(t.Header) ||
 		!isBlank(more) {
 		return t.Line, nil,
-			t.badRow(fmt.Errorf("wrong number of fields: %d, want %d", len(fields), len(t.Header)))
+			t.badRow(fmt.Errorf("wrong number of fields: got %d, expected %d", len(fields), len(t.Header)))
 	}
 	fields = fields[:len(t.Header)]
 	for i, name := range t.Header {
@@ -212,8 +216,9 @@ func (t *Table) Next() (line int, fields []string, err error) {
 	return t.Line, fields, nil
 }
 
-// end returns the error with which the rows have ended, unless the first has proved to be a total.
-// That row was passed on, so it cannot be left out any more.
+// end returns err, the error that ended the rows, unless the first row turns out to be a totals
+// row. That row has already been delivered and can no longer be skipped, so end returns an error
+// for the whole file.
 func (t *Table) end(err error) error {
 	if t.totals == nil || !errors.Is(err, io.EOF) {
 		return err
@@ -246,8 +251,9 @@ func (t *Table) record() (fields []string, err error) {
 	return fields, nil
 }
 
-// checkUnnamed checks a value in a column without a name, which must be empty or, as pandas and R
-// write it, the row's number. In the first column the numbers may have gaps, as after a filter.
+// checkUnnamed checks a value in an unnamed column. The value must be empty or a row number, as
+// written by pandas and R. In the first column, row numbers may have gaps, as they do after
+// filtering.
 func (t *Table) checkUnnamed(i int, text string) error {
 	if text == "" {
 		return nil
@@ -255,8 +261,8 @@ func (t *Table) checkUnnamed(i int, text string) error {
 	n, err := strconv.Atoi(text)
 	uncounted := t.notes.uncounted > 0 && i >= t.notes.uncounted
 	if err != nil || uncounted || i > 0 && t.numbers[i] > 0 && n != t.numbers[i] {
-		return fmt.Errorf("column %d has the value %s, and no name in the header; "+
-			"name it there, or export the file without it", i+1, schemas.Quoted(text))
+		return fmt.Errorf("column %d has the value %s but no name in the header; add a name to the "+
+			"header, or export the file without this column", i+1, schemas.Quoted(text))
 	}
 	t.numbers[i] = n + 1
 	return nil
@@ -271,7 +277,7 @@ func isBlank(fields []string) bool {
 	return true
 }
 
-// recordLine returns the line on which the last row begins.
+// recordLine returns the line on which the most recently read row starts.
 func (t *Table) recordLine() int {
 	line, _ := t.csv.FieldPos(0)
 	return t.before + line
@@ -287,14 +293,15 @@ func (t *Table) wrapError(err error) error {
 	var p *csv.ParseError
 	switch {
 	case errors.Is(err, errLongRow) && t.Line == 0:
-		return fmt.Errorf("%s:1: %w Or the header has too many columns: a schema has at most %d",
+		return fmt.Errorf("%s:1: %w, or for too many columns in the header: a schema has at most %d",
 			t.name, err, schemas.MaxColumns)
 	case errors.Is(err, errLongRow):
 		return fmt.Errorf("%s:%d: %w", t.name, t.Line+1, err)
 	case !errors.As(err, &p):
 		return fmt.Errorf("read %s: %w", t.name, err)
-	case p.StartLine != p.Line: // leaving it out would also drop uncounted rows
-		return fmt.Errorf("%s:%d: %w, in a field that goes on to line %d",
+	// not skippable, because the field may have consumed an unknown number of rows
+	case p.StartLine != p.Line:
+		return fmt.Errorf("%s:%d: %w, in a field that continues to line %d",
 			t.name, t.before+p.StartLine, p.Err, t.before+p.Line)
 	}
 	return validate.NewBadRow(t.name, t.before+p.Line,

@@ -15,10 +15,12 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// maxAbove is the largest number of lines above a header, such as a title, a date or an empty line.
+// maxAbove is the maximum number of lines, such as titles, dates or empty lines, that may precede a
+// header.
 const maxAbove = 20
 
-// separatorLine skips the first line sep=; with which Excel declares the separator.
+// separatorLine consumes a first line such as "sep=;", which Excel uses to declare the separator,
+// and adopts that separator unless one is already set.
 func (t *Table) separatorLine(text *bufio.Reader) {
 	start, _ := text.Peek(5)
 	if len(start) < 5 || !strings.EqualFold(string(start[:4]), "sep=") {
@@ -40,8 +42,8 @@ func skipLine(text *bufio.Reader) {
 	}
 }
 
-// findHeader tries all separators, unless one is given, on the first lines, and returns the number
-// of lines above the header.
+// findHeader locates the header among the first lines, and returns the number of lines above it. It
+// also sets t.Separator, trying all separators unless one is configured.
 func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
 	try := separators
 	if t.Separator != 0 {
@@ -53,7 +55,7 @@ func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
 	}
 	t.Separator = try[0]
 	start, bestScore := head, 0
-	var lines [][]string // if the separator is known
+	var lines [][]string // used only if there is a single candidate separator
 	var scores []int
 	looked := maxAbove + 1
 	if s == nil && len(try) == 1 {
@@ -81,7 +83,7 @@ func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
 		}
 		head = head[end+1:]
 	}
-	if s != nil && bestScore == 0 { // there is no header; the rows show the separator
+	if s != nil && bestScore == 0 { // no header was found, so detect the separator from the rows
 		try, _ = detectSeparator(start, try)
 		t.Separator = try[0]
 	}
@@ -91,8 +93,9 @@ func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
 	return above
 }
 
-// detectSeparator returns the separator that gives most of the first lines the same number of
-// fields, and that number. If none divides a line, it returns them all.
+// detectSeparator returns the separator that splits the most lines at the start of the file into
+// the same number of fields, and that number. If no separator splits any line, it returns all
+// candidates.
 func detectSeparator(head []byte, try []rune) (best []rune, width int) {
 	const looked = 5 * maxAbove
 	best, width = try, math.MaxInt
@@ -112,8 +115,9 @@ func detectSeparator(head []byte, try []rune) (best []rune, width int) {
 	return best, width
 }
 
-// headerScore scores a line by the different names of the schema in it, most in the schema's own
-// case. Without a schema it counts the fields that are not empty; pandas and R leave the first out.
+// headerScore rates how likely a line is to be the header. Each distinct name from the schema
+// scores 2, or 1 if it differs in case. If s is nil, each non-empty field scores 1, and so does an
+// empty first field, because pandas and R leave it unnamed.
 func headerScore(fields []string, s *schemas.Schema) (n int) {
 	seen := map[string]bool{}
 	for i, name := range fields {
@@ -132,11 +136,13 @@ func headerScore(fields []string, s *schemas.Schema) (n int) {
 	return n
 }
 
-// ErrTooWide ends the errors about a file with more columns than a schema can have.
+// ErrTooWide is wrapped, at the end of the message, by errors about a file with more columns than a
+// schema can have.
 var ErrTooWide = fmt.Errorf("a schema has at most %d columns; export fewer, or write a schema "+
 	"with grow: true that lists only those you need", schemas.MaxColumns)
 
-// CheckWidth refuses a header with too many names, before a draft spends time and memory on them.
+// CheckWidth rejects a header with too many columns, before schema inference spends time and memory
+// on them.
 func CheckWidth(header []string) error {
 	named := 0
 	for _, name := range header {
@@ -150,7 +156,7 @@ func CheckWidth(header []string) error {
 	return nil
 }
 
-// CheckName returns an error if a schema could not contain the name.
+// CheckName returns an error if name cannot be a column name because it is not valid UTF-8.
 func CheckName(name string) error {
 	if !utf8.ValidString(name) {
 		return fmt.Errorf("column %s: %w", schemas.Quoted(name), validate.ErrEncoding)

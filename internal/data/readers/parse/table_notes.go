@@ -7,19 +7,22 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// sideNotes are the cells to the right of a table that stand under no name, such as remarks that
-// somebody typed beside it. They are left out, and named.
+// sideNotes tracks cells to the right of a table that have no column name, such as remarks typed
+// next to the table. These cells are ignored and reported in a warning.
 type sideNotes struct {
-	from        int             // the first field that may hold one; 0 if none may
-	last        map[string]bool // the shapes in the table's last column, in rows without notes
-	uncounted   int             // the first field that cannot hold row numbers; 0 if all can
+	// index of the first field that may hold a note; 0 if notes are not allowed
+	from int
+	// the shapeOfCell values seen in the table's last column, in rows without notes
+	last map[string]bool
+	// index of the first field that cannot hold row numbers; 0 if any field can
+	uncounted   int
 	cells       int
-	line, field int // of the first
+	line, field int // position of the first note
 }
 
-// expectNotes finds where notes may begin: after the last column that has a name or values in most
-// rows. Such values are no notes, unless an empty column sets them apart: the header lacks a name,
-// and perhaps not its last.
+// expectNotes determines the field at which side notes may start: after the last column that has a
+// name or is filled in most rows. A mostly filled column directly next to the table is data, not
+// notes. It means that the header lacks a name, which is not necessarily the last one.
 func (t *Table) expectNotes(rows [][]string) {
 	from := len(t.Header)
 	for from > 0 && t.Header[from-1] == "" {
@@ -38,7 +41,7 @@ func (t *Table) expectNotes(rows [][]string) {
 		}
 	}
 	t.notes = sideNotes{from: from, last: map[string]bool{}, uncounted: from}
-	if len(rows) < 3 { // values that have moved may count up by chance
+	if len(rows) < 3 { // with so few rows, shifted values could pass for row numbers
 		t.notes.uncounted = named
 	}
 	for _, row := range rows {
@@ -48,8 +51,9 @@ func (t *Table) expectNotes(rows [][]string) {
 	}
 }
 
-// shapeOfCell is the same for cells that could stand in one column: all that have digits, all
-// missing values, and equal words.
+// shapeOfCell returns a key that is equal for cells that could belong to the same column. All cells
+// with digits share one key, all missing values share another, and other cells are keyed by their
+// lower-case text.
 func shapeOfCell(text string) string {
 	switch text = strings.TrimSpace(text); {
 	case strings.ContainsAny(text, "0123456789"):
@@ -60,9 +64,9 @@ func shapeOfCell(text string) string {
 	return strings.ToLower(text)
 }
 
-// mayHaveMoved reports whether a separator without quotes may have moved the values of a line of
-// CSV to the right: it is longer than the header, or the cell beside the table could be the last
-// column's, or the last column's cell could not.
+// mayHaveMoved reports whether an unquoted separator may have shifted the values of a CSV line to
+// the right. This is suspected if the line is longer than the header, if the cell next to the table
+// looks like a value of the last column, or if the cell in the last column does not.
 func (t *Table) mayHaveMoved(fields []string) bool {
 	if len(fields) > len(t.Header) {
 		return true
@@ -73,7 +77,7 @@ func (t *Table) mayHaveMoved(fields []string) bool {
 		(beside == "" || n.last[beside] || last != "" && !n.last[last])
 }
 
-// dropNotes empties the notes in a row, unless they may be values.
+// dropNotes clears the side notes in a row, unless they may be shifted values.
 func (t *Table) dropNotes(fields []string) {
 	n := &t.notes
 	if n.from == 0 || n.from >= len(fields) || t.typed == nil && t.mayHaveMoved(fields) {
@@ -90,16 +94,17 @@ func (t *Table) dropNotes(fields []string) {
 	}
 }
 
-// NoteWarnings names the notes that were left out, after the last row. The table may be nil.
+// NoteWarnings returns a warning if cells to the right of the table were ignored. Call it after the
+// last row. t may be nil.
 func (t *Table) NoteWarnings() []string {
 	if t == nil || t.notes.cells == 0 {
 		return nil
 	}
 	n := t.notes
-	what := fmt.Sprintf("%d cells to the right of the table are ignored, the first in column %d of "+
-		"this line", n.cells, n.field+1)
+	what := fmt.Sprintf("%d cells to the right of the table were ignored, starting with column %d "+
+		"of this line", n.cells, n.field+1)
 	if n.cells == 1 {
-		what = fmt.Sprintf("a cell to the right of the table is ignored, in column %d", n.field+1)
+		what = fmt.Sprintf("a cell to the right of the table was ignored, in column %d", n.field+1)
 	}
 	return []string{fmt.Sprintf("%s:%d: %s; to read a column, name it in the header", t.name, n.line,
 		what)}

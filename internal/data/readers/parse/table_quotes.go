@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// bareQuotes hides quotation marks inside unquoted fields, as in 12" pizza, from encoding/csv,
-// which refuses them. Its option LazyQuotes would also let a quote that is never closed swallow the
-// rest of the file without an error.
+// bareQuotes is a reader that hides quotation marks inside unquoted fields, as in 12" pizza, from
+// encoding/csv, which would reject them. The LazyQuotes option is not used, because it also lets an
+// unclosed quote silently consume the rest of the file.
 type bareQuotes struct {
 	r     io.Reader
 	comma byte
-	last  byte // of the previous read
+	last  byte // the previous byte
 	state quoteState
-	found bool // whether any were hidden
+	found bool // true if any quotation mark has been hidden
 }
 
 type quoteState int
@@ -25,10 +25,10 @@ const (
 	unquoted quoteState = iota
 	quoted
 	closed    // right after a quote in a quoted field
-	malformed // after text behind a closing quote; encoding/csv goes on with the next line
+	malformed // text followed a closing quote; encoding/csv resumes at the next line
 )
 
-// hiddenQuote is a byte that UTF-8 does not use.
+// hiddenQuote is the placeholder for a hidden quotation mark. This byte never occurs in UTF-8.
 const hiddenQuote = "\xff"
 
 func newBareQuotes(r io.Reader, comma rune) *bareQuotes {
@@ -78,10 +78,10 @@ func (q *bareQuotes) restore(fields []string) {
 	}
 }
 
-var errLongRow = errors.New("is there a quote that nothing closes?")
+var errLongRow = errors.New("check for an unclosed quote")
 
-// limitedReader returns an error if a row takes more than so many bytes, so that a quote which is
-// never closed does not read the whole file into memory.
+// limitedReader returns an error if a row exceeds limit bytes, so that an unclosed quote cannot
+// cause the whole file to be read into memory.
 type limitedReader struct {
 	r           io.Reader
 	limit, left int
@@ -95,7 +95,7 @@ func (l *limitedReader) reset() { l.left = l.limit + BufferSize }
 
 func (l *limitedReader) Read(b []byte) (int, error) {
 	if l.left <= 0 {
-		return 0, fmt.Errorf("a row of more than %d bytes; %w", l.limit, errLongRow)
+		return 0, fmt.Errorf("a row is longer than %d bytes; %w", l.limit, errLongRow)
 	}
 	n, err := l.r.Read(b[:min(len(b), l.left)])
 	l.left -= n

@@ -10,11 +10,12 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// indexName matches what pandas and R call row numbers when they save them a second time, and
-// what pandas calls them in Parquet.
+// indexName matches the names that pandas and R give to a row number column when a file is loaded
+// and saved again, and the name that pandas uses for it in Parquet.
 var indexName = regexp.MustCompile(`^(?:Unnamed: 0(?:\.\d+)?|\.\.\.1|__index_level_\d+__)$`)
 
-// findIndexes takes the names from columns of row numbers, unless the schema has them.
+// findIndexes clears the header names of row number columns, so that they are ignored, unless the
+// schema lists them.
 func (t *Table) findIndexes(s *schemas.Schema) {
 	for i, name := range t.Header {
 		if indexName.MatchString(name) &&
@@ -36,9 +37,9 @@ func (t *Table) findIndexes(s *schemas.Schema) {
 	}
 }
 
-// hasRowNames reports whether a text begins with a header that lacks a field for the row numbers,
-// as R's write.table leaves it. They must be quoted or count from 1, because a decimal comma
-// without quotes makes one field more, too.
+// hasRowNames reports whether text has a leading column of row numbers with no field in the header,
+// as written by R's write.table. The numbers must be quoted or count up from 1, because an unquoted
+// decimal comma also produces one extra field.
 func hasRowNames(text []byte, comma rune) bool {
 	const looked = 5 * maxAbove
 	width, rows, counted, filled := 0, -1, true, false

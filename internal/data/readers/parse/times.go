@@ -12,30 +12,32 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// timeParser applies a file's time zone, and notes what is suspicious about its times.
+// timeParser applies a file's date format and time zone, and collects warnings about its times.
 type timeParser struct {
-	zone   *time.Location // of dates that name none; nil for the column's
+	zone   *time.Location // zone for times that specify none; nil means the column's zone
 	latest time.Time
-	unit   schemas.TimeUnit // of the last time
-	mixed  bool             // whether the unit has changed
-	order  string           // of day and month; empty while it is unknown
-	given  bool             // whether a setting names the order
+	unit   schemas.TimeUnit // unit of the most recent time
+	mixed  bool             // true if the file's times use different units
+	order  string           // order of day and month; empty while unknown
+	given  bool             // true if the user set the order explicitly
 
-	earlierOrder string // the order in earlier files, which holds until a date shows one
-	guessed      bool   // whether a date with two readings was read by it
+	earlierOrder string // the order saved from earlier imports, used until a date reveals the order
+	guessed      bool   // true if an ambiguous date was parsed using earlierOrder
 	conflict     error
 	swaps        validate.DateSwap
 
 	zones schemas.Zones
-	parts bool // whether the schema has parts of the time
-	// whether the file has noted the zone of the hours, so its offsets say nothing
-	noted       bool
-	earlierZone string // the zone of earlier files, if it applies and is not that of the hours
-	checked     int    // times that checkZone has got
-	zoneWarning string // its warning
+	parts bool // true if the schema derives features such as the hour from the time
+	// noted is true if the file's metadata declares the zone in zones.Hours. UTC offsets in its
+	// times then cause no warning.
+	noted bool
+	// the zone saved from earlier imports, if it is in use and differs from zones.Hours
+	earlierZone string
+	checked     int    // number of calls to checkZone
+	zoneWarning string // the warning produced by checkZone, if any
 }
 
-// learn takes the order of day and month from the first date that shows it.
+// learn infers the order of day and month from the first unambiguous date.
 func (f *timeParser) learn(text string) {
 	if f.order != "" {
 		return
@@ -49,10 +51,12 @@ func (f *timeParser) learn(text string) {
 	}
 }
 
-// yearFirst rewrites a date with the year last, if the order is known. A date that contradicts the
-// file's earlier ones stays as it is, so that its error asks for the setting.
+// yearFirst rewrites a date that ends with the year so that it starts with the year, if the order
+// of day and month is known. A date that contradicts earlier dates in the file is left unchanged,
+// so that it fails with an error that asks for the date format.
 func (f *timeParser) yearFirst(text string) string {
-	if len(text) < 3 || IsDigit(text[1]) && IsDigit(text[2]) { // most begin with the year
+	// fast path: most dates already start with the year
+	if len(text) < 3 || IsDigit(text[1]) && IsDigit(text[2]) {
 		return text
 	}
 	if f.given {
@@ -71,22 +75,23 @@ func (f *timeParser) yearFirst(text string) string {
 	return turned
 }
 
-// LoadZone reads an offset or the name of a zone. It returns nil for an empty one.
+// LoadZone parses a UTC offset or a time zone name. It returns nil if name is empty.
 func LoadZone(name string) (*time.Location, error) {
 	if name == "" {
 		return nil, nil
 	}
 	zone, err := timezone.Load(name)
 	if err != nil {
-		zone, err = time.LoadLocation(name) // a file may be in a zone of this machine, such as Local
+		// also accept zones that only this machine defines, such as Local
+		zone, err = time.LoadLocation(name)
 	}
 	if err != nil {
-		return nil, setting.Errorf("zone", " is %s, %w", schemas.Quoted(name), timezone.ErrUnknown)
+		return nil, setting.Errorf("zone", " is %s; %w", schemas.Quoted(name), timezone.ErrUnknown)
 	}
 	return zone, nil
 }
 
-// inZone adds the zone to a date that names none.
+// inZone adds the file's UTC offset to a time that has none.
 func (f *timeParser) inZone(text string) string {
 	if f.zone != nil {
 		if t, err := schemas.ReadTime(text, f.zone); err == nil {
@@ -96,10 +101,11 @@ func (f *timeParser) inZone(text string) string {
 	return text
 }
 
-// observe notes the time of a row.
+// observe records a row's time, to detect future times and mixed units.
 func (f *timeParser) observe(x float64) {
 	t, unit := schemas.TimeOf(x)
-	if year := t.Year(); year < 1980 || year >= 2100 { // missing, or a counter
+	// a missing value, or a counter rather than a timestamp
+	if year := t.Year(); year < 1980 || year >= 2100 {
 		return
 	}
 	f.mixed = f.mixed || !f.latest.IsZero() && unit != f.unit
@@ -110,22 +116,22 @@ func (f *timeParser) observe(x float64) {
 }
 
 func (f *timeParser) warnings(now time.Time) (all []string) {
-	const skew = 10 * time.Minute // between the clocks of two machines
+	const skew = 10 * time.Minute // tolerated clock skew between machines
 	if f.latest.After(now.Add(skew)) {
-		all = append(all, "its latest time, "+f.latest.Format(time.RFC3339)+
-			", is in the future; if its dates are in local time, give --zone")
+		all = append(all, "the latest time in the file, "+f.latest.Format(time.RFC3339)+
+			", is in the future; if the file uses local time, set --zone")
 	}
 	if f.zoneWarning != "" {
 		all = append(all, f.zoneWarning)
 	}
 	if f.mixed {
-		all = append(all, "its times have different units, such as seconds and milliseconds, "+
-			"so histories are out of order; write all in one form")
+		all = append(all, "the file's times use different units, such as seconds and milliseconds, so "+
+			"histories will be out of order; use one format for all times")
 	}
 	return all
 }
 
-// swapWarnings returns the warning about the order of day and month, if there is one.
+// swapWarnings returns a warning if day and month appear to be swapped.
 func (f *timeParser) swapWarnings() []validate.Warning {
 	if f.order != "" {
 		return nil

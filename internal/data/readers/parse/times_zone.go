@@ -9,10 +9,10 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// FileZone returns the zone that a file would give its time column: the setting's, or else the
-// one that the file has noted. It is empty if there is none.
+// FileZone returns the time zone that a file implies for its time column: the Zone option if the
+// user set it, or else noted, the zone in the file's metadata. It returns "" if there is none.
 func (p Parser) FileZone(noted string) string {
-	if timezone.IsUTC(noted) { // many programs write it wherever they run
+	if timezone.IsUTC(noted) { // many programs record UTC regardless of the local time zone
 		noted = ""
 	}
 	if p.Zone != "" && !p.zoneFromDialect {
@@ -21,7 +21,7 @@ func (p Parser) FileZone(noted string) string {
 	return KnownZone(noted)
 }
 
-// KnownZone returns a name that a schema may have, and is empty for any other.
+// KnownZone returns name if it is a time zone that is valid in a schema, and "" otherwise.
 func KnownZone(name string) string {
 	if _, err := timezone.Load(name); err != nil {
 		return ""
@@ -29,7 +29,8 @@ func KnownZone(name string) string {
 	return name
 }
 
-// chooseZones chooses the zones of a file whose time column has noted one, or none.
+// chooseZones selects the time zones for parsing times and for deriving hours and days from them.
+// noted is the zone in the metadata of the file's time column, or "".
 func (f *timeParser) chooseZones(config Parser, s *schemas.Schema, noted string) {
 	f.zones = schemas.Zones{Hours: s.Zone(), Written: KnownZone(config.Zone)}
 	own := config.FileZone(noted)
@@ -42,20 +43,22 @@ func (f *timeParser) chooseZones(config Parser, s *schemas.Schema, noted string)
 	if config.zoneFromDialect && f.zones.Hours != "" && config.Zone != f.zones.Hours {
 		f.earlierZone = config.Zone
 	}
-	f.zone, _ = LoadZone(config.Zone) // Check reports the error
-	if config.Zone == s.Zone() {      // the column reads them so
+	f.zone, _ = LoadZone(config.Zone) // Config.Check reports any error
+	if config.Zone == s.Zone() {      // the column already parses times in this zone
 		f.zone = nil
 	}
 	f.parts = schemas.HasParts(s)
 }
 
-// IsMidnight reports whether a time may be only a day in UTC, which has no hour to be wrong about.
+// IsMidnight reports whether t is midnight in UTC. Such a time may be just a date, so its hour does
+// not indicate a wrong time zone.
 func IsMidnight(t time.Time) bool { return t.Unix()%(24*60*60) == 0 }
 
-// zoneSample is the distance between the times that checkZone looks at.
+// zoneSample is the sampling interval of checkZone, which checks one time out of every zoneSample.
 const zoneSample = 61
 
-// checkZone notes a time whose hour is probably not the one at which it happened locally.
+// checkZone records a warning if the hour derived from a time is probably not the local hour of the
+// event.
 func (f *timeParser) checkZone(text string) {
 	if f.checked++; f.checked%zoneSample != 1 || f.zoneWarning != "" {
 		return
@@ -64,39 +67,40 @@ func (f *timeParser) checkZone(text string) {
 	_, offset := t.Zone()
 	switch hours := f.zones.Hours; {
 	case f.earlierZone != "" && schemas.Zoneless(text):
-		f.zoneWarning = fmt.Sprintf("its times name no zone, and are read in %s, as an earlier "+
-			"--zone said, but the table's zone is %s; give --zone with the one that this "+
-			"file is in", f.earlierZone, hours)
+		f.zoneWarning = fmt.Sprintf("the file's times have no time zone and were read in %s, the "+
+			"--zone of an earlier import, but the table's zone is %s; set --zone to the time zone of "+
+			"this file", f.earlierZone, hours)
 	case !f.parts:
 	case hours == "":
 		if named && offset == 0 && !IsMidnight(t) {
-			f.zoneWarning = "its times are in UTC, and so are their hours and days, because no " +
-				"zone is known; name the local one in the schema, or for a table with choir data " +
+			f.zoneWarning = "the file's times are in UTC and no time zone is set, so hours and days are " +
+				"computed in UTC; set the local time zone in the schema or, for a table, with choir data " +
 				"schema --zone"
 		}
 	case !named && (f.zones.Written == "" || timezone.IsUTC(f.zones.Written)):
 	case !named && f.zones.Written != hours:
 		f.zoneWarning = zoneMismatch("in "+f.zones.Written, hours)
 	case named && offset != 0 && !f.noted:
-		zone, _ := timezone.Load(hours) // it was checked
+		zone, _ := timezone.Load(hours) // the zone has already been validated
 		if _, there := t.In(zone).Zone(); there != offset {
-			f.zoneWarning = zoneMismatch("at "+t.Format("-07:00"), hours)
+			f.zoneWarning = zoneMismatch("at offset "+t.Format("-07:00"), hours)
 		}
 	}
 }
 
 func zoneMismatch(written, hours string) string {
-	return fmt.Sprintf("its times are written %s, but hours and days are taken in the schema's zone, "+
-		"%s; if they happened elsewhere, set that zone in the schema, or for a table with "+
-		"choir data schema --zone", written, hours)
+	return fmt.Sprintf("the file's times are %s, but hours and days are computed in the schema's "+
+		"time zone, %s; if the events happened in another zone, set that zone in the schema or, for a "+
+		"table, with choir data schema --zone", written, hours)
 }
 
-// Instant returns a time that is one instant wherever it is read, in the zone that it names.
+// Instant parses an absolute time, which is either a Unix timestamp or a time with a UTC offset,
+// and returns it in its own zone. ok is false for any other text.
 func Instant(text string) (t time.Time, ok bool) {
 	var x float64
 	if schemas.ParseNumber(text, &x) == nil {
 		t, unit := schemas.TimeOf(x)
-		return t, unit.SinceEpoch() && t.Year() >= 1980 // smaller numbers are counters
+		return t, unit.SinceEpoch() && t.Year() >= 1980 // smaller numbers are counters, not timestamps
 	}
 	t, err := schemas.ReadTime(text, time.UTC)
 	return t, err == nil && !schemas.Zoneless(text)

@@ -15,25 +15,26 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// typedRows are the rows of a Parquet file or a workbook, whose cells have types.
+// typedRows reads the typed cells of a Parquet file or a workbook as text fields.
 type typedRows struct {
 	name string
 	*TypedFile
 	allowance grid.Allowance
-	comma     bool  // whether texts have a decimal comma, which numbers then get too
-	commaIn   []int // or only the numbers of these fields
-	ahead     []typedRow
-	whole     bool // whether ahead had all rows
-	last      typedRow
-	spool     *grid.Spool // holds a copy of a stream; nil if the file allows random access
-	flags     []cellFlags // by field, of the rows below the header
+	// true if text cells use a decimal comma, so typed numbers are formatted with one too
+	comma   bool
+	commaIn []int // if comma is false, the fields whose typed numbers still get a decimal comma
+	ahead   []typedRow
+	whole   bool // true if readAhead reached the end of the file
+	last    typedRow
+	spool   *grid.Spool // holds a copy of a stream; nil if the file allows random access
+	flags   []cellFlags // per field, the flags of the rows below the header
 }
 
 type typedRow struct {
 	line    int
 	fields  []string
-	number  []bool        // by cell: whether it is a number, and not a text
-	flagged []flaggedCell // its long numbers and formulas
+	number  []bool        // per cell, true for a typed number and false for text
+	flagged []flaggedCell // the row's long numbers and formulas
 }
 
 // IsTyped reports whether r is a Parquet file or workbook that allows random access.
@@ -65,7 +66,8 @@ func (p Parser) typedFile(r io.Reader) *io.SectionReader {
 	return io.NewSectionReader(file, start, end-start)
 }
 
-// spoolTyped is openTyped for a stream. Both formats have their directory at the end.
+// spoolTyped is like openTyped for a stream. It copies the stream to a Spool first, because Parquet
+// and xlsx both store their index at the end of the file.
 func (p Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, error) {
 	spool := grid.NewSpool(p.room(), min(4<<20, p.room().Bytes()/8))
 	size, err := io.Copy(spool, in)
@@ -88,7 +90,8 @@ func (p Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, 
 
 func (p Parser) room() grid.Room { return *cmp.Or(p.Room, &grid.Room{}) }
 
-// openTyped is OpenTable for a Parquet file or a workbook. packed is its size as it was given.
+// openTyped implements OpenTable for a Parquet file or a workbook. packed is the file's size before
+// any gzip decompression.
 func (p Parser) openTyped(
 	in *io.SectionReader, packed int64, name string, s *schemas.Schema,
 ) (*Table, error) {
@@ -118,7 +121,7 @@ func (p Parser) decodeOptions(s *schemas.Schema) DecodeOptions {
 	if s != nil {
 		name = cmp.Or(name, s.Zone())
 	}
-	zone, _ := LoadZone(name) // Check reports the error
+	zone, _ := LoadZone(name) // Config.Check reports any error
 	return DecodeOptions{Sheet: p.Sheet, Zone: zone, ColumnKey: sameColumn(s),
 		ArrowZones: s == nil || p.SetsZone || p.earlier().ArrowZones}
 }
@@ -134,7 +137,8 @@ func (p Parser) readParquetHeader(t *Table, s *schemas.Schema) error {
 	}
 	t.setHeader(header)
 	if s == nil {
-		if err := CheckWidth(t.Header); err != nil { // a row needs a page of each column
+		// check first, because reading a row loads a page of every column
+		if err := CheckWidth(t.Header); err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
 		return t.typed.readAhead()
@@ -146,9 +150,9 @@ func (p Parser) readParquetHeader(t *Table, s *schemas.Schema) error {
 			column.Skip = column.Unreadable != ""
 		case slices.Contains(s.Ignore, name):
 			column.Skip = !strings.EqualFold(name, schemas.Composed(p.extraColumn))
-		case k < 0 && s.Grow: // a further column
+		case k < 0 && s.Grow: // an extra column, which Grow allows
 		case column.Unreadable != "":
-			return t.typed.wrapError(fmt.Errorf("column %s holds %s; list it under ignore in the "+
+			return t.typed.wrapError(fmt.Errorf("column %s contains %s; list it under ignore in the "+
 				"schema, or export the file without it", schemas.Quoted(name), column.Unreadable))
 		}
 	}
@@ -180,7 +184,8 @@ func (p Parser) readSheetHeader(t *Table, s *schemas.Schema) error {
 	return nil
 }
 
-// readAhead reads the first rows: about as many as are looked at in a CSV file.
+// readAhead buffers the first rows for format detection, about as many as are sampled from a CSV
+// file.
 func (r *typedRows) readAhead() error {
 	const maxRows = 1000
 	for start := r.allowance; len(r.ahead) < maxRows; {
@@ -200,7 +205,8 @@ func (r *typedRows) readAhead() error {
 	return nil
 }
 
-// next returns a row of at least so many fields, which are valid until the next call.
+// next returns the next row, padded to at least width fields. The fields are valid until the next
+// call.
 func (r *typedRows) next(width int) (line int, fields []string, err error) {
 	if len(r.ahead) > 0 {
 		r.last, r.ahead = r.ahead[0], r.ahead[1:]
@@ -253,7 +259,8 @@ func (r *typedRows) wrapError(err error) error {
 	return usererr.WithKind(fmt.Errorf("%s: %w", r.name, err), validate.ErrOtherFile)
 }
 
-// Declared returns what a Parquet file declares about a field; zero for other files.
+// Declared returns a field's column metadata in a Parquet file, or the zero value for other
+// formats.
 func (t *Table) Declared(field int) grid.Column {
 	if t.typed == nil || field >= len(t.typed.Columns) {
 		return grid.Column{}

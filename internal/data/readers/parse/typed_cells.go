@@ -13,17 +13,18 @@ type flaggedCell struct {
 	grid.Cell
 }
 
-// cellFlags are what the long numbers and formulas of a column show together. One cell does not
-// show it: an id may end in 0, and a formula may give 0.
+// cellFlags aggregates the evidence from a column's long numbers and formulas. A single cell is
+// inconclusive, because an id may really end in 0 and a formula may really evaluate to 0.
 type cellFlags struct {
-	shows      grid.Precision          // the highest
-	lostAt     [grid.All + 1]firstLine // with a number that each precision would have rounded
-	calculated bool                    // whether a formula has a true result
-	empty      firstLine               // with a formula without a result
-	zero       firstLine               // with a placeholder
+	shows grid.Precision // the highest precision that any number proves
+	// per precision, the first line with a number that it would have rounded
+	lostAt     [grid.All + 1]firstLine
+	calculated bool      // true if any formula has a calculated result
+	empty      firstLine // first line with a formula that has no saved result
+	zero       firstLine // first line with a formula whose result is a placeholder 0
 }
 
-// firstLine is the first line that has something; 0 if there is none.
+// firstLine is the lowest line number passed to observe, or 0 if there is none.
 type firstLine int
 
 func (f *firstLine) observe(line int) {
@@ -32,7 +33,7 @@ func (f *firstLine) observe(line int) {
 	}
 }
 
-// noteFlags notes the cells of a row below the header.
+// noteFlags adds the long numbers and formulas of a data row to the per-column flags.
 func (r *typedRows) noteFlags(row *typedRow) {
 	for _, cell := range row.flagged {
 		r.flags = append(r.flags, make([]cellFlags, max(0, cell.field+1-len(r.flags)))...)
@@ -52,7 +53,8 @@ func (r *typedRows) noteFlags(row *typedRow) {
 	}
 }
 
-// discardRow forgets the flags of the last row, which is bad.
+// discardRow removes the most recently read row from the per-column flags, because the row is being
+// skipped.
 func (t *Table) discardRow() {
 	if t.typed == nil {
 		return
@@ -74,7 +76,8 @@ func (t *Table) flagsOf(field int) cellFlags {
 	return t.typed.flags[field]
 }
 
-// roundedNumber returns, after the last row, a line whose number has lost its last digits, or 0.
+// roundedNumber returns the first line with a number that has lost its last digits, or 0. Call it
+// after the last row.
 func (m cellFlags) roundedNumber() int {
 	var first firstLine
 	for _, line := range m.lostAt[m.shows:] {
@@ -83,7 +86,8 @@ func (m cellFlags) roundedNumber() int {
 	return int(first)
 }
 
-// uncalculated returns, after the last row, a line whose formula was never calculated, or 0.
+// uncalculated returns a line with a formula that was never calculated, or 0. Call it after the
+// last row.
 func (m cellFlags) uncalculated() int {
 	if m.empty != 0 || m.calculated {
 		return int(m.empty)
@@ -91,40 +95,44 @@ func (m cellFlags) uncalculated() int {
 	return int(m.zero)
 }
 
-// warnOfFormulas adds, after the last row, the warnings about formulas.
+// warnOfFormulas adds a warning for each column with uncalculated formulas. Call it after the last
+// row.
 func (t *Table) warnOfFormulas() {
 	for i := range t.Header {
 		if line := t.flagsOf(i).uncalculated(); line != 0 {
 			t.addWarning(i, validate.Warning{Kind: validate.Formulas, Level: validate.Certain,
-				Line: line, Message: "its formula was never calculated", Hint: recalculateHint})
+				Line: line, Message: "the cell's formula was never calculated", Hint: recalculateHint})
 		}
 	}
 }
 
-// ReportRounded tells a column, after the last row, whether the numbers of a field look rounded.
+// ReportRounded passes the evidence that a field's numbers were rounded to the column validator c.
+// Call it after the last row.
 func (t *Table) ReportRounded(field int, c *validate.Column) {
 	m := t.flagsOf(field)
 	c.Rounded(m.roundedNumber(), m.lostAt[grid.All] != 0)
 }
 
-// Rounded reports, after the last row, whether a number of a field has lost its last digits.
+// Rounded reports whether any number in a field has lost its last digits. Call it after the last
+// row.
 func (t *Table) Rounded(field int) bool { return t.flagsOf(field).roundedNumber() != 0 }
 
-// Unusable says, after the last row, why the cells of a field cannot be used; empty if they can.
+// Unusable returns the reason why a field's cells cannot be used, or "" if they can. Call it after
+// the last row.
 func (t *Table) Unusable(field int) string {
 	line := t.flagsOf(field).uncalculated()
 	if line == 0 || t.asIs {
 		return ""
 	}
-	return fmt.Sprintf("its formulas were never calculated, as in line %d; %s", line,
+	return fmt.Sprintf("the column's formulas were never calculated, for example on line %d; %s", line,
 		recalculateHint)
 }
 
 const recalculateHint = "open the workbook in a spreadsheet program, recalculate it and save it"
 
-// addFormulaHint adds to the error of the last row that one of its formulas was never calculated.
-// That is the likelier cause of a missing label, or of a 0 out of range. columns is below 0 for
-// the fields that are not read.
+// addFormulaHint extends the error for the current row with a hint if one of its formulas was never
+// calculated. That is the likely cause of a missing label or an out-of-range 0. Fields with a
+// negative entry in columns are ignored.
 func (t *Table) addFormulaHint(err error, columns []int) error {
 	if err == nil || t.typed == nil {
 		return err

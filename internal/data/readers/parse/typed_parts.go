@@ -10,8 +10,9 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// Locator tells a person where a line is. In a folder of Parquet parts, lines count on through all
-// parts, so that each names one row. The zero value is for a single file.
+// Locator converts a line number to a file name and line for messages. It is needed for a directory
+// of Parquet files (parts), whose lines are numbered consecutively across all parts so that each
+// number identifies one row. The zero value handles a single file.
 type Locator struct{ folder Folder }
 
 func (t *Table) Locator() Locator {
@@ -21,10 +22,12 @@ func (t *Table) Locator() Locator {
 	return Locator{t.typed.Folder}
 }
 
-// Place returns the file that holds a line of the table, and the line in it.
+// Place returns the name of the file that contains a line of the table, and the line number within
+// that file.
 func (t *Table) Place(line int) (name string, own int) { return t.Locator().Place(t.name, line) }
 
-// Place returns the file that holds a line of the file or folder with a name, and the line in it.
+// Place returns the path of the file that contains a line, and the line number within that file.
+// name is the path of the input file or directory.
 func (p Locator) Place(name string, line int) (file string, own int) {
 	if p.folder == nil {
 		return name, line
@@ -45,8 +48,8 @@ func (p Locator) badRow(name string, line int, faults []validate.Fault) *validat
 	return bad
 }
 
-// sameColumn returns a function that gives all names of one column the same text. Between parts,
-// a name may change its case, as in Spark, or become an alias. The schema may be nil.
+// sameColumn returns a function that maps all names of a column to the same key. Between Parquet
+// files, a name may differ in case, as Spark allows, or be replaced by an alias. s may be nil.
 func sameColumn(s *schemas.Schema) func(name string) string {
 	aliases := map[string]string{}
 	for k := 0; s != nil && k < len(s.Columns); k++ {
@@ -60,8 +63,8 @@ func sameColumn(s *schemas.Schema) func(name string) string {
 	}
 }
 
-// missingAt returns the schema's columns that the row in a line does not have. A part may lack
-// columns of the folder as a file may lack those of a schema that grows.
+// missingAt returns the schema columns that are absent from the row at line. A file in a Parquet
+// directory may lack optional columns that the other files have.
 func (f *tableReader) missingAt(line int) ([]int, error) {
 	if f.locator.folder == nil {
 		return f.missing, nil
@@ -79,7 +82,7 @@ func (f *tableReader) missingAt(line int) ([]int, error) {
 			return nil, fmt.Errorf("%s: %w", file, validate.MissingColumnError(s, k))
 		}
 		f.part.lacks = schemas.AppendWithParts(s, f.part.lacks, k)
-		note := "optional column " + s.Columns[k].Name + " is absent from some parts"
+		note := "optional column " + s.Columns[k].Name + " is absent from some of the Parquet files"
 		if !slices.Contains(f.skipped.Notes, note) {
 			f.skipped.Notes = append(f.skipped.Notes, note)
 		}
@@ -87,8 +90,9 @@ func (f *tableReader) missingAt(line int) ([]int, error) {
 	return f.part.lacks, nil
 }
 
-// partColumns returns the schema's columns that the folder has and a part with these fields lacks,
-// and the part's unknown ones.
+// partColumns compares one Parquet file, which has the given fields, with the whole directory. It
+// returns the schema columns that only other files have, and the file's columns that are not in the
+// schema.
 func (f *tableReader) partColumns(fields []int) (absent []int, unknown []string) {
 	s, has := f.schema, make([]bool, len(f.columns))
 	for _, field := range fields {
@@ -107,8 +111,9 @@ func (f *tableReader) partColumns(fields []int) (absent []int, unknown []string)
 	return absent, unknown
 }
 
-// checkRenamedInParts returns an error if a part has an unknown column, and lacks one that other
-// parts have. That says more than the columns of the whole folder do.
+// checkRenamedInParts returns an error if a Parquet file has an unknown column and lacks a column
+// that other files have. This suggests a renamed column, which the combined columns of the
+// directory would not reveal.
 func (f *tableReader) checkRenamedInParts() error {
 	if f.locator.folder == nil {
 		return nil
@@ -124,8 +129,8 @@ func (f *tableReader) checkRenamedInParts() error {
 	return nil
 }
 
-// partRead is the part of a folder that the last row came from.
+// partRead describes the Parquet file from which the most recent row was read.
 type partRead struct {
 	name  string
-	lacks []int // columns of the schema
+	lacks []int // indexes of the schema columns that the file lacks
 }

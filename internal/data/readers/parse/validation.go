@@ -12,8 +12,8 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// validateFile checks the file after its last row. It returns an error if findings reject the file,
-// and puts the others among the warnings.
+// validateFile runs data validation after the last row. It returns an error if a finding rejects
+// the file, and adds all other findings to f.skipped.Warnings.
 func (f *rowReader) validateFile() (err error) {
 	config, w := &f.fields.config, &f.checker
 	r := w.Review()
@@ -42,14 +42,15 @@ func (f *rowReader) validateFile() (err error) {
 	return err
 }
 
-// FieldWarning is a warning about a field of a table, which only the reader of its format can have.
+// FieldWarning is a format-specific validation warning about one field of a Table, such as an
+// uncalculated formula.
 type FieldWarning struct {
 	validate.Warning
 	Field int
 }
 
-// addWarning notes a warning about a field, unless that has one of its kind. It counts only if the
-// field is read.
+// addWarning records a warning about a field, unless the field already has one of the same kind.
+// The warning is reported only if the field is not ignored.
 func (t *Table) addWarning(field int, d validate.Warning) {
 	if field < len(t.Header) && !slices.ContainsFunc(t.warnings,
 		func(old FieldWarning) bool { return old.Field == field && old.Kind == d.Kind }) {
@@ -57,7 +58,7 @@ func (t *Table) addWarning(field int, d validate.Warning) {
 	}
 }
 
-// Warnings returns what was raised, after the last row. The table may be nil.
+// Warnings returns the warnings about the table's fields. Call it after the last row. t may be nil.
 func (t *Table) Warnings() []FieldWarning {
 	if t == nil {
 		return nil
@@ -66,7 +67,8 @@ func (t *Table) Warnings() []FieldWarning {
 	return t.warnings
 }
 
-// locate names the part for the lines of warnings, if the table is a folder. It may be nil.
+// locate converts the line number of each warning to a file name and a line within that file, which
+// matters for a Parquet directory. t may be nil.
 func (t *Table) locate(all []validate.Warning) []validate.Warning {
 	for i := 0; t != nil && i < len(all); i++ {
 		if d := &all[i]; d.Line > 0 {
@@ -76,21 +78,23 @@ func (t *Table) locate(all []validate.Warning) []validate.Warning {
 	return all
 }
 
-// expectTotals prepares a table that was just opened for rows of totals.
+// expectTotals sets up the detection of totals rows for a newly opened table.
 func (t *Table) expectTotals(config Parser) {
 	ahead, whole := t.firstRows()
 	t.sample = slices.Clone(ahead[:min(len(ahead), 200)])
-	if !config.AsIs || config.SkipBad > 0 { // who leaves out bad rows does not want a total stored
+	// with SkipBad, totals rows are skipped even if AsIs is set
+	if !config.AsIs || config.SkipBad > 0 {
 		comma := config.DecimalComma || dialects.HasDecimalComma(config.Numbers) ||
 			config.Numbers == "" && t.Separator == ';'
 		t.totals = validate.NewTotals(t.Header, comma, ahead, whole, config.SkipBad > 0)
 	}
 }
 
-// CheckHeader checks a header that no schema confirms by its names. With skipBad, a second row
-// of it is a bad row, as it is to an import.
+// CheckHeader checks that the header is plausible, for use when there is no schema to match it
+// against. If skipBad is true, a second header row is treated as an invalid row, as it is in an
+// import.
 func (t *Table) CheckHeader(skipBad bool) error {
-	if t.typed != nil && t.typed.Columns != nil { // Parquet names its columns
+	if t.typed != nil && t.typed.Columns != nil { // Parquet files always have column names
 		return nil
 	}
 	rows := t.sample
@@ -106,8 +110,8 @@ func (t *Table) CheckHeader(skipBad bool) error {
 	return err
 }
 
-// checkHeaderMissing returns an error if a header that does not fit the schema is a row of data. No
-// flag fixes that, since no column could be found.
+// checkHeaderMissing returns an error if a header that does not match the schema is really a data
+// row. No flag overrides this error, because no column can be identified.
 func (t *Table) checkHeaderMissing(s *schemas.Schema) error {
 	if headerScore(t.Header, s) > 0 || t.typed != nil && t.typed.Columns != nil {
 		return nil
@@ -118,7 +122,8 @@ func (t *Table) checkHeaderMissing(s *schemas.Schema) error {
 	return nil
 }
 
-// checkRepeatedHeader returns an error if the present row is a part or a copy of the header.
+// checkRepeatedHeader returns an error if the current row is a second header row or a repetition of
+// the header.
 func (t *Table) checkRepeatedHeader(fields []string) error {
 	if t.twoHeaders && t.Line == t.first {
 		return errors.New("this is the second row of the header")
@@ -131,22 +136,26 @@ func (t *Table) checkRepeatedHeader(fields []string) error {
 			return nil
 		}
 	}
-	if !strings.ContainsFunc(strings.Join(t.Header, ""), unicode.IsLetter) { // 0,1,2 may be a row
+	// a header such as 0,1,2 could equal a real row
+	if !strings.ContainsFunc(strings.Join(t.Header, ""), unicode.IsLetter) {
 		return nil
 	}
-	return errors.New("the header repeats, as if files were joined; import them one by one")
+	return errors.New("the header is repeated, as if several files were concatenated; import the " +
+		"files one at a time")
 }
 
-// addHeaderHint adds to the error of the first row that it goes on with the header.
+// addHeaderHint extends an error in the first row with a hint if that row looks like a second
+// header row.
 func (t *Table) addHeaderHint(err error) error {
 	if err == nil || t.Line != t.first || !validate.HasSecondHeaderRow(t.Header, t.sample) {
 		return err
 	}
-	return fmt.Errorf("%w; the header seems to have two rows, and --skip-bad 1 leaves this "+
-		"second one out", err)
+	return fmt.Errorf("%w; the header seems to have two rows; use --skip-bad 1 to skip the second",
+		err)
 }
 
-// firstRows returns the rows that were read ahead and are not blank, and whether they are all.
+// firstRows returns the non-blank rows that were read ahead, and whether they make up the whole
+// file.
 func (t *Table) firstRows() (rows [][]string, whole bool) {
 	if t.typed != nil {
 		for _, row := range t.typed.ahead {

@@ -10,16 +10,16 @@ import (
 	"choir.example/internal/data/readers/grid"
 )
 
-// numberFormat is what a cell's format says about the meaning of its number.
+// numberFormat describes how a cell's number format affects the meaning of its value.
 type numberFormat struct {
-	time     bool // days since the epoch
-	date     bool // a time that shows its day, month or year
+	time     bool // the value is a date or time, in days since the workbook's epoch
+	date     bool // the time format displays a day, month or year
 	percent  bool
-	digits   uint8 // least number of digits, as in a postcode
-	currency rune  // 0 if none
+	digits   uint8 // minimum number of digits, for zero-padded values such as postcodes
+	currency rune  // currency symbol, or 0 if there is none
 }
 
-// readStyles reads the format of each style.
+// readStyles reads the number format of each cell style.
 func (r *Reader) readStyles(name string) error {
 	if r.parts[name] == nil {
 		return nil
@@ -42,7 +42,8 @@ func (r *Reader) readStyles(name string) error {
 	})
 }
 
-// builtIn returns the formats of ECMA-376 part 1, 18.8.30, with the Asian ones.
+// builtIn returns a built-in number format of ECMA-376 part 1, section 18.8.30, including the Asian
+// formats.
 func builtIn(id int) numberFormat {
 	switch {
 	case id == 9, id == 10, id == 67, id == 68:
@@ -58,22 +59,24 @@ func builtIn(id int) numberFormat {
 }
 
 var (
-	// text that a format only shows, colours, conditions and locales
+	// literals matches the parts of a format code that only affect display: literal text, colours,
+	// conditions and locales.
 	literals = regexp.MustCompile(`"[^"]*"|[\\_*].|\[[^\]]*\]|(?i:general|standard)`)
-	// a duration, which stays a number of days
+	// elapsed matches a duration format. Durations are read as a plain number of days.
 	elapsed = regexp.MustCompile(`(?i)\[(?:h+|m+|s+)\]`)
-	// [$€-407] is a currency, and [$-407] only a locale
+	// currencies matches a currency symbol. [$€-407] has one, whereas [$-407] only sets a locale.
 	currencies = regexp.MustCompile(`\[\$[^\]\p{Sc}]*(\p{Sc})?[^\]]*\]|(\p{Sc})`)
 )
 
-// parseFormat reads a code such as yyyy"年"m"月"d"日", 0.0% or [$€-407] #,##0.00.
+// parseFormat parses a number format code such as yyyy"年"m"月"d"日", 0.0% or [$€-407] #,##0.00.
 func parseFormat(code string) (f numberFormat) {
 	if elapsed.MatchString(code) {
 		return f
 	}
 	signs, _, _ := strings.Cut(strings.ToLower(literals.ReplaceAllString(code, "")), ";")
 	f.time, f.percent = strings.ContainsAny(signs, "ymdhs"), strings.Contains(signs, "%")
-	f.time = f.time && !strings.ContainsAny(strings.TrimRight(signs, ".0"), "0#?") // as in 0.0M
+	// a format such as 0.0M is a number, not a month
+	f.time = f.time && !strings.ContainsAny(strings.TrimRight(signs, ".0"), "0#?")
 	f.date = strings.ContainsAny(signs, "yd") || !strings.ContainsAny(signs, "hs")
 	if strings.Trim(code, "0") == "" {
 		f.digits = uint8(min(len(code), 32))
@@ -84,7 +87,7 @@ func parseFormat(code string) (f numberFormat) {
 	return f
 }
 
-// cell returns the cell of a stored number.
+// cell converts a stored number to a cell according to the format.
 func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
 	x, err := strconv.ParseFloat(stored, 64)
 	if err != nil {
@@ -94,14 +97,15 @@ func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
 	if f.time && x >= 0 && x < year10000 {
 		return grid.Cell{Text: f.timeOf(x, from1904)}
 	}
-	if f.percent { // x*100 would make 7.000000000000001 of 7 %
+	if f.percent { // shift the exponent, because 0.07*100 is 7.000000000000001
 		digits, power, _ := strings.Cut(strconv.FormatFloat(x, 'e', -1, 64), "e")
 		n, _ := strconv.Atoi(power)
 		x, _ = strconv.ParseFloat(digits+"e"+strconv.Itoa(n+2), 64)
 		return grid.Cell{Text: grid.Float(x, 64).Text + "%", Number: true}
 	}
 	cell := grid.Float(x, 64)
-	if strings.Trim(stored, "0123456789") == "" { // some programs write more digits than Excel keeps
+	// keep integers verbatim; some programs write more digits than Excel keeps
+	if strings.Trim(stored, "0123456789") == "" {
 		cell = grid.Cell{Text: strings.Repeat("0", max(0, int(f.digits)-len(stored))) + stored}
 	}
 	if math.Abs(x) >= 1e15 {
@@ -113,7 +117,8 @@ func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
 	return cell
 }
 
-// precisionOf judges a stored number of more than 15 digits, whose nearest float is x.
+// precisionOf returns grid.Cell's LostAt and Shows for a stored number with more than 15 digits. x
+// is the nearest float64.
 func precisionOf(stored string, x float64) (lostAt, shows grid.Precision) {
 	digits := significant(stored)
 	switch small := math.Abs(x) < 1<<53; {
@@ -127,19 +132,21 @@ func precisionOf(stored string, x float64) (lostAt, shows grid.Precision) {
 	return grid.Double, 0
 }
 
-// significant returns the digits of a number without its point, its exponent and outer zeros.
+// significant returns a number's significant digits, without the sign, point, exponent, and leading
+// or trailing zeros.
 func significant(number string) string {
 	number, _, _ = strings.Cut(strings.ToLower(number), "e")
 	return strings.Trim(strings.Replace(number, ".", "", 1), "+-0")
 }
 
-// timeOf returns a number of days as a date, a time of day, or both. It names no zone.
+// timeOf formats an Excel serial date (a number of days) as a date, a time of day, or both, without
+// a time zone.
 func (f numberFormat) timeOf(days float64, from1904 bool) string {
 	epoch := time.Date(1899, 12, 30, 0, 0, 0, 0, time.UTC)
 	switch {
 	case from1904:
 		epoch = time.Date(1904, 1, 1, 0, 0, 0, 0, time.UTC)
-	case days < 60: // Excel counts a 29 February 1900
+	case days < 60: // Excel wrongly treats 1900 as a leap year
 		epoch = epoch.AddDate(0, 0, 1)
 	}
 	const day = 86_400_000

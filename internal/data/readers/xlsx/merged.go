@@ -14,15 +14,16 @@ import (
 	"choir.example/internal/data/readers/grid"
 )
 
-// merged fills merged cells downwards: a customer's cell beside three rows belongs to each of them.
-// It never fills sideways. A title across the table would become a header, and a number across two
-// columns would count twice.
+// merged copies the value of vertically merged cells to each row they span. For example, a customer
+// cell merged across three rows belongs to all three. It never copies horizontally, because a title
+// merged across the table would then look like a header, and a number merged across two columns
+// would be counted twice.
 type merged struct {
-	ahead []span   // by their first row
-	open  []filler // those that reach beyond the last row
+	ahead []span   // ranges not yet reached, sorted by first row
+	open  []filler // ranges that have started and may cover the next row
 }
 
-// span is the first column of merged cells with several rows.
+// span is the leftmost column of a merged range that covers several rows.
 type span struct{ top, bottom, column int32 }
 
 type filler struct {
@@ -33,11 +34,12 @@ type filler struct {
 var mergeCell = regexp.MustCompile(
 	`<(?:[\w.-]+:)?mergeCell\s[^<>]*?ref\s*=\s*["']\$?([A-Z]+)\$?(\d+):\$?[A-Z]+\$?(\d+)["']`)
 
-// readMerged finds the merged cells of a sheet. They follow its rows, so this takes a pass of its
-// own. The pass only searches the bytes, because parsing them would double the time of an import.
+// readMerged finds a sheet's merged ranges. They are stored after the rows, so this needs a
+// separate pass. The pass searches the raw bytes, because parsing the XML again would double the
+// import time.
 func (r *Reader) readMerged(name string) error {
 	const window, spanBytes = 1 << 16, 12
-	in, err := r.parts[name].Open() // open has counted it against the allowance
+	in, err := r.parts[name].Open() // r.open has already charged this part to the allowance
 	if err != nil {
 		return damaged(err)
 	}
@@ -53,10 +55,11 @@ func (r *Reader) readMerged(name string) error {
 			r.merged.add(tags)
 		}
 		if int64(len(r.merged.ahead)) > limit {
-			return fmt.Errorf("its merged cells need more than the %d MiB that the reader may use; "+
-				"write it without them, as with merge_cells=False in pandas", r.file.Room.Bytes()>>20)
+			return fmt.Errorf("the sheet's merged cells need more memory than the reader's limit of %d "+
+				"MiB; export it without merged cells, for example with merge_cells=False in pandas",
+				r.file.Room.Bytes()>>20)
 		}
-		_, _ = text.Discard(len(tags)) // just seen
+		_, _ = text.Discard(len(tags)) // cannot fail, because these bytes are buffered
 	}
 	if !errors.Is(err, io.EOF) {
 		return damaged(err)
@@ -67,7 +70,8 @@ func (r *Reader) readMerged(name string) error {
 
 func (m *merged) add(tags []byte) {
 	for _, ref := range mergeCell.FindAllSubmatch(tags, -1) {
-		top, _ := strconv.ParseInt(string(ref[2]), 10, 32) // too many digits give the largest row
+		// on overflow, ParseInt returns the maximum value
+		top, _ := strconv.ParseInt(string(ref[2]), 10, 32)
 		bottom, _ := strconv.ParseInt(string(ref[3]), 10, 32)
 		if bottom > top {
 			m.ahead = append(m.ahead, span{int32(top), int32(bottom), int32(columnOf(string(ref[1]), 0))})
@@ -75,8 +79,8 @@ func (m *merged) add(tags []byte) {
 	}
 }
 
-// fill completes a row that has values of its own. A row without any is only the lower half of the
-// row above it.
+// fill copies the values of merged ranges into a row. It is called only for rows with values of
+// their own, because an otherwise empty row is just a visual continuation of the row above.
 func (m *merged) fill(line int, cells []grid.Cell) ([]grid.Cell, error) {
 	m.open = slices.DeleteFunc(m.open, func(f filler) bool { return int(f.bottom) < line })
 	held := 0
@@ -95,7 +99,7 @@ func (m *merged) fill(line int, cells []grid.Cell) ([]grid.Cell, error) {
 	switch {
 	case held > grid.MaxRow:
 		return nil, grid.ErrLongRow
-	case len(m.open) > maxColumns: // they overlap
+	case len(m.open) > maxColumns: // only possible if ranges overlap
 		return nil, grid.ErrDamaged
 	}
 	return cells, nil

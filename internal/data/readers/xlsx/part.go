@@ -15,18 +15,19 @@ import (
 	"choir.example/internal/data/readers/grid"
 )
 
-// part reads an XML file of the archive, token by token.
+// part reads one XML file (a part) of the workbook's zip archive, token by token.
 type part struct {
-	limit io.LimitedReader // on the bytes of one token
+	limit io.LimitedReader // limits the size of a single token
 	xml   *xml.Decoder
 	depth int
 
-	start, end string // name of the element that the present token starts or ends
+	start, end string // name of the element that the current token starts or ends
 	attrs      []xml.Attr
 	text       []byte
 }
 
-// open counts a part against the file's allowance. archive/zip unpacks no more than it claims.
+// open opens a part and charges its declared size to the file's decompression allowance.
+// archive/zip never decompresses more than the declared size.
 func (r *Reader) open(name string) (*part, error) {
 	f := r.parts[name]
 	if f == nil {
@@ -35,7 +36,7 @@ func (r *Reader) open(name string) (*part, error) {
 	if err := r.file.Allowance.Spend(int64(min(f.UncompressedSize64, math.MaxInt64))); err != nil {
 		return nil, err
 	}
-	in, err := f.Open() // holds nothing that needs Close
+	in, err := f.Open() // the reader holds no resources, so it need not be closed
 	if err != nil {
 		return nil, damaged(err)
 	}
@@ -46,7 +47,7 @@ func (r *Reader) open(name string) (*part, error) {
 
 func damaged(cause error) error { return fmt.Errorf("%w (%.80v)", grid.ErrDamaged, cause) }
 
-// ended returns nil for the proper end of a part.
+// ended converts io.EOF, the normal end of a part, to nil.
 func ended(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil
@@ -54,7 +55,8 @@ func ended(err error) error {
 	return err
 }
 
-// next reads a token. It returns io.EOF only outside all elements, after the checksum was verified.
+// next reads the next token. It returns io.EOF only after all elements are closed and the checksum
+// has been verified.
 func (p *part) next() error {
 	p.start, p.end, p.attrs, p.text, p.limit.N = "", "", nil, nil, grid.MaxRow
 	token, err := p.xml.RawToken()
@@ -90,12 +92,14 @@ func (p *part) attr(name string) string {
 	return ""
 }
 
-// each calls see for each token of a part that describes the workbook.
+// each calls see for every token of a metadata part, such as the styles or the list of sheets.
 func (r *Reader) each(name string, see func(*part)) error {
-	// What is kept of such a part is smaller than the part.
+	// The data retained from a part is smaller than the part, so checking its size bounds memory
+	// use.
 	if f := r.parts[name]; f != nil && f.UncompressedSize64 > uint64(r.file.Room.Bytes()) {
-		return fmt.Errorf("its part %.80q needs more than the %d MiB that the reader may use; "+
-			"copy the values to a new workbook, or save them as CSV UTF-8", name, r.file.Room.Bytes()>>20)
+		return fmt.Errorf("the workbook's part %.80q needs more memory than the reader's limit of %d "+
+			"MiB; copy the values to a new workbook, or save them as CSV UTF-8",
+			name, r.file.Room.Bytes()>>20)
 	}
 	p, err := r.open(name)
 	for err == nil {
@@ -106,8 +110,9 @@ func (r *Reader) each(name string, see func(*part)) error {
 	return ended(err)
 }
 
-// content reads to the end of the element that has just started. It returns the text of the
-// elements t in it, without phonetic hints, or else that of v; and whether there is a formula.
+// content reads to the end of the element that has just started. It returns the text of its <t>
+// elements, excluding phonetic hints, or the text of <v> if there are none. It also reports whether
+// the element has a formula.
 func (p *part) content() (text string, formula bool, err error) {
 	var all []byte
 	var inText, phonetic, inline bool
@@ -119,7 +124,7 @@ func (p *part) content() (text string, formula bool, err error) {
 		case p.start == "rPh", p.end == "rPh":
 			phonetic = p.start != ""
 		case p.start == "t" && !phonetic:
-			if !inline { // some programs write the text in v as well
+			if !inline { // discard <v>, in which some programs repeat the text
 				all = all[:0]
 			}
 			inText, inline = true, true
@@ -136,7 +141,7 @@ func (p *part) content() (text string, formula bool, err error) {
 
 var escapes = regexp.MustCompile(`(?:_x[0-9A-Fa-f]{4}_)+`)
 
-// unescape reads characters that XML cannot hold, such as _x000D_.
+// unescape decodes escapes such as _x000D_, which represent characters that XML cannot contain.
 func unescape(text string) string {
 	if !strings.Contains(text, "_x") {
 		return text
@@ -144,7 +149,7 @@ func unescape(text string) string {
 	return escapes.ReplaceAllStringFunc(text, func(run string) string {
 		var units []uint16
 		for ; run != ""; run = run[len("_x000D_"):] {
-			unit, _ := strconv.ParseUint(run[2:6], 16, 16) // the pattern has matched
+			unit, _ := strconv.ParseUint(run[2:6], 16, 16) // cannot fail, because the pattern matched
 			units = append(units, uint16(unit))
 		}
 		return string(utf16.Decode(units))

@@ -8,11 +8,12 @@ import (
 	"choir.example/internal/data/readers/grid"
 )
 
-// maxColumns is Excel's limit.
+// maxColumns is the maximum number of columns in an Excel sheet.
 const maxColumns = 1 << 14
 
-// Next returns the next row that has a value or a formula, up to its last one, and the row's number
-// in the sheet; or io.EOF. The cells are valid until the next call. Errors are final.
+// Next returns the next row that has a value or a formula, and its row number in the sheet.
+// Trailing empty cells are omitted. It returns io.EOF after the last row. The cells are valid until
+// the next call. Reading cannot continue after an error.
 func (r *Reader) Next() (line int, cells []grid.Cell, err error) {
 	defer grid.Contain(&err)
 	for r.cells = r.cells[:0]; len(r.cells) == 0; {
@@ -22,7 +23,7 @@ func (r *Reader) Next() (line int, cells []grid.Cell, err error) {
 		if r.sheet.start != "row" {
 			continue
 		}
-		number, _ := strconv.Atoi(r.sheet.attr("r")) // it may be left out
+		number, _ := strconv.Atoi(r.sheet.attr("r")) // the row number is optional
 		r.line = max(number, r.line+1)
 		err := r.readRow()
 		if err == nil && len(r.cells) > 0 {
@@ -61,7 +62,8 @@ func (r *Reader) readRow() error {
 	return nil
 }
 
-// columnOf returns the index of the column in a reference such as AB12, which may be left out.
+// columnOf returns the column index of a cell reference such as AB12. If the reference is absent,
+// it returns otherwise.
 func columnOf(reference string, otherwise int) int {
 	n := 0
 	for _, letter := range reference {
@@ -110,5 +112,5 @@ func (r *Reader) cellOf(text, kind, style string) (_ grid.Cell, err error) {
 		}
 		return format.cell(strings.TrimSpace(text), r.from1904), nil
 	}
-	return grid.Cell{Text: text}, err // also an error such as #N/A, and a date of ISO 8601
+	return grid.Cell{Text: text}, err // includes error values such as #N/A, and ISO 8601 dates
 }

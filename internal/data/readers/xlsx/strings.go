@@ -8,10 +8,10 @@ import (
 	"choir.example/internal/data/readers/grid"
 )
 
-// sharedStrings are the texts to which cells refer by index.
+// sharedStrings is the workbook's shared string table, to which cells refer by index.
 type sharedStrings struct {
 	texts  *grid.Spool
-	starts *grid.Spool // eight bytes for each text, and for the end of the last
+	starts *grid.Spool // the 8-byte start offset of each string, then the end offset of the last
 }
 
 func newSharedStrings(room grid.Room) sharedStrings {
@@ -24,12 +24,12 @@ func (s sharedStrings) close() {
 }
 
 func (r *Reader) readStrings(name string) error {
-	if r.parts[name] == nil { // all texts are in their cells
+	if r.parts[name] == nil { // the workbook uses only inline strings
 		return nil
 	}
 	p, err := r.open(name)
 	if err == nil {
-		err = r.shared.add("") // the first start
+		err = r.shared.add("") // writes the start offset of the first string
 	}
 	for err == nil {
 		err = p.next()

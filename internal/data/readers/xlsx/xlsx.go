@@ -1,8 +1,9 @@
-// Package xlsx reads a sheet of an Excel workbook (ECMA-376) row by row, as texts like those of its
-// CSV export, but with all digits and with dates in one form. Memory does not follow the file.
+// Package xlsx reads one sheet of an Excel workbook (ECMA-376) row by row. Open is the entry point.
+// Cells are returned as text, much as in Excel's CSV export, but with full precision and a single
+// date format. Memory use does not grow with the file size.
 //
-// It builds on archive/zip and encoding/xml. The library excelize holds the whole workbook in
-// memory, or else unpacks it to temporary files in clear.
+// The package builds on archive/zip and encoding/xml. It does not use the excelize library, which
+// either holds the whole workbook in memory or extracts it to unencrypted temporary files.
 package xlsx
 
 import (
@@ -19,19 +20,19 @@ import (
 	"choir.example/internal/data/readers/grid"
 )
 
-// Is reports whether a file that begins with these bytes is a zip archive, as workbooks are.
+// Is reports whether a file that starts with head is a zip archive, and so may be a workbook.
 func Is(head []byte) bool { return bytes.HasPrefix(head, []byte("PK\x03\x04")) }
 
 // Reader reads the rows of one sheet.
 type Reader struct {
 	file     grid.File
-	parts    map[string]*zip.File // by name in lower case
+	parts    map[string]*zip.File // the archive's files, by lower-case name
 	sheets   []sheet
 	from1904 bool
-	formats  []numberFormat // by style
+	formats  []numberFormat // indexed by cell style
 	shared   sharedStrings
 	merged   merged
-	// whether the workbook asks that all its formulas be calculated when it is opened
+	// uncalculated is true if the workbook requests a full recalculation when it is opened.
 	uncalculated bool
 
 	chosen sheet
@@ -45,8 +46,8 @@ type sheet struct {
 	hidden     bool
 }
 
-// Open opens the sheet with a name. Without a name, only one visible sheet may have values. The
-// reader must be closed.
+// Open opens the named sheet of a workbook. If name is empty, it opens the only visible sheet that
+// contains data, and fails if there are several. The caller must close the Reader.
 func Open(file grid.File, name string) (_ *Reader, err error) {
 	r := &Reader{file: file, shared: newSharedStrings(file.Room)}
 	defer func() {
@@ -81,11 +82,12 @@ func Open(file grid.File, name string) (_ *Reader, err error) {
 // Close frees the temporary files.
 func (r *Reader) Close() { r.shared.close() }
 
-// list reads the archive's directory.
+// list reads the zip archive's central directory.
 func (r *Reader) list() error {
-	directory := &meteredReader{r.file, 1 << 20} // thousands of parts
+	directory := &meteredReader{r.file, 1 << 20} // 1 MiB is enough for thousands of entries
 	archive, err := zip.NewReader(directory, r.file.Size())
-	if err != nil && !errors.Is(err, zip.ErrInsecurePath) { // no part becomes a file
+	// paths are harmless, as nothing is extracted to disk
+	if err != nil && !errors.Is(err, zip.ErrInsecurePath) {
 		return grid.ErrDamaged
 	}
 	directory.left = math.MaxInt64
@@ -96,7 +98,7 @@ func (r *Reader) list() error {
 	return nil
 }
 
-// meteredReader reads a limited number of bytes.
+// meteredReader is an io.ReaderAt that fails once a byte budget is used up.
 type meteredReader struct {
 	r    io.ReaderAt
 	left int64
@@ -109,8 +111,8 @@ func (r *meteredReader) ReadAt(b []byte, at int64) (int, error) {
 	return r.r.ReadAt(b, at)
 }
 
-var errNoWorkbook = errors.New("the file is a zip archive, and no .xlsx workbook; " +
-	"unpack it, or save the spreadsheet as .xlsx or CSV UTF-8")
+var errNoWorkbook = errors.New("the file is a zip archive but not an .xlsx workbook; extract it, " +
+	"or save the spreadsheet as .xlsx or CSV UTF-8")
 
 // mainPart returns the name of the part that lists the sheets.
 func (r *Reader) mainPart() (name string, err error) {
@@ -127,7 +129,8 @@ func (r *Reader) mainPart() (name string, err error) {
 	return name, err
 }
 
-// target returns the name of the part to which a link from a folder leads.
+// target returns the name of the part that the current relationship element points to. A relative
+// target is resolved against the given directory.
 func (p *part) target(folder string) string {
 	target := strings.ToLower(strings.ReplaceAll(p.attr("Target"), `\`, "/"))
 	if path.IsAbs(target) {
@@ -136,7 +139,8 @@ func (p *part) target(folder string) string {
 	return path.Join(folder, target)
 }
 
-// readWorkbook finds the sheets, and returns the parts with strings and styles, which may be empty.
+// readWorkbook reads the list of sheets. It returns the names of the shared strings part and the
+// styles part, which are empty if the workbook has no such part.
 func (r *Reader) readWorkbook() (strs, styles string, err error) {
 	book, err := r.mainPart()
 	if err != nil {
@@ -160,7 +164,7 @@ func (r *Reader) readWorkbook() (strs, styles string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	if len(targets) == 0 { // such as a text document
+	if len(targets) == 0 { // another kind of Office file, such as a Word document
 		return "", "", errNoWorkbook
 	}
 	return strs, styles, r.each(book, func(p *part) {
@@ -171,16 +175,17 @@ func (r *Reader) readWorkbook() (strs, styles string, err error) {
 			r.uncalculated = p.attr("fullCalcOnLoad") == "1" || p.attr("fullCalcOnLoad") == "true"
 		}
 		if target := targets[p.attr("id")]; p.start == "sheet" && target != "" {
-			hidden := strings.HasSuffix(p.attr("state"), "idden") // or veryHidden
+			hidden := strings.HasSuffix(p.attr("state"), "idden") // matches "hidden" and "veryHidden"
 			r.sheets = append(r.sheets, sheet{p.attr("name"), target, hidden})
 		}
 	})
 }
 
-// maxTried bounds the number of sheets that are searched for values.
+// maxTried is the maximum number of sheets that are searched for data.
 const maxTried = 1000
 
-// Sheet returns the name of the open sheet, and whether surely no other one has values.
+// Sheet returns the name of the open sheet. only is true if it is certain that no other sheet
+// contains data.
 func (r *Reader) Sheet() (name string, only bool) {
 	mayHaveValues := func(s sheet) bool {
 		if s == r.chosen {
@@ -192,7 +197,7 @@ func (r *Reader) Sheet() (name string, only bool) {
 	return r.chosen.name, len(r.sheets) <= maxTried && !slices.ContainsFunc(r.sheets, mayHaveValues)
 }
 
-// choose returns the sheet with a name, or the only one with values.
+// choose returns the named sheet or, if name is empty, the only visible sheet that contains data.
 func (r *Reader) choose(name string) (sheet, error) {
 	if name != "" {
 		for _, s := range r.sheets {
@@ -200,7 +205,7 @@ func (r *Reader) choose(name string) (sheet, error) {
 				return s, nil
 			}
 		}
-		return sheet{}, fmt.Errorf("the workbook has no sheet %.40q; --sheet takes %s", name,
+		return sheet{}, fmt.Errorf("the workbook has no sheet %.40q; set --sheet to one of %s", name,
 			names(r.sheets))
 	}
 	visible := slices.DeleteFunc(slices.Clone(r.sheets), func(s sheet) bool { return s.hidden })
@@ -220,11 +225,11 @@ func (r *Reader) choose(name string) (sheet, error) {
 	}
 	switch len(filled) {
 	case 0:
-		return sheet{}, errors.New("no visible sheet of the workbook has values")
+		return sheet{}, errors.New("none of the workbook's visible sheets contains data")
 	case 1:
 		return filled[0], nil
 	}
-	return sheet{}, fmt.Errorf("the workbook has %d sheets with values; choose with --sheet among %s",
+	return sheet{}, fmt.Errorf("the workbook has %d sheets with data; set --sheet to one of %s",
 		len(filled), names(filled))
 }
 
