@@ -1,7 +1,8 @@
-// Package catalogue has the architectures that have a name, such as cnn or wide-deep, and derives
-// students from architectures. It only writes specs; package nn compiles and runs them.
+// Package catalogue defines the named architectures, such as cnn and wide-deep, and derives smaller
+// student architectures for distillation. [Named] looks up an architecture, and [Half] derives a
+// student. The package only builds specs; package nn compiles and runs them.
 //
-// A function that package model offers under the same name has its comment there.
+// Functions that package model exports under the same name are documented there.
 package catalogue
 
 import (
@@ -14,16 +15,16 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// architecture is a row of the table of named architectures: its usual shapes, and a function that
-// adds its layers.
+// architecture describes a named architecture: its default shapes and a function that adds its
+// layers.
 type architecture struct {
 	input   []int
 	outputs int
-	ids     []int // usual number of ids of each kind
+	ids     []int // default number of ids in each embedding table
 	build   func(b *builder, outputs int)
 }
 
-// architectures is the table of architectures by name.
+// architectures holds the named architectures, keyed by name.
 var architectures = map[string]architecture{
 	"linear":   {[]int{16}, 1, nil, linear},
 	"logistic": {[]int{16}, 1, nil, logisticRegression},
@@ -47,7 +48,8 @@ var architectures = map[string]architecture{
 // Architectures lists the names of all architectures.
 func Architectures() []string { return slices.Sorted(maps.Keys(architectures)) }
 
-// Protocol returns the oldest protocol version that has a named architecture, or these layers.
+// Protocol returns the oldest protocol version that supports the named architecture or the given
+// layers.
 func Protocol(name string, layers []nn.LayerSpec) uint32 {
 	if name == WideDeep || name == Strided {
 		return protocol.ExtendedLayers.Version()
@@ -67,17 +69,18 @@ func Named(name string, input []int, outputs int, ids ...int) (nn.Spec, error) {
 		outputs = a.outputs
 	}
 	if outputs < 1 || outputs > nn.MaxWidth {
-		return nn.Spec{}, fmt.Errorf("%s: %d outputs, want 1 to 2^17", name, outputs)
+		return nn.Spec{}, fmt.Errorf("%s: the number of outputs is %d; expected 1 to 2^17", name, outputs)
 	}
 	if want := len(a.input); want > 1 && len(input) != want {
-		return nn.Spec{}, fmt.Errorf("%s: input of %d axes, want %d, such as %v",
+		return nn.Spec{}, fmt.Errorf("%s: the input has %d axes; expected %d, as in %v",
 			name, len(input), want, a.input)
 	}
 	if ids == nil {
 		ids = a.ids
 	}
 	if len(ids) != len(a.ids) {
-		return nn.Spec{}, fmt.Errorf("%s: %d kinds of ids, want %d", name, len(ids), len(a.ids))
+		return nn.Spec{}, fmt.Errorf("%s: got sizes for %d embedding tables; expected %d",
+			name, len(ids), len(a.ids))
 	}
 	b := &builder{nn.Spec{Input: slices.Clone(input)}, ids}
 	a.build(b, outputs)
@@ -87,7 +90,7 @@ func Named(name string, input []int, outputs int, ids ...int) (nn.Spec, error) {
 	return b.spec, nil
 }
 
-// builder adds layers one after the other.
+// builder builds a spec by appending layers.
 type builder struct {
 	spec nn.Spec
 	ids  []int
@@ -95,7 +98,8 @@ type builder struct {
 
 func (b *builder) add(l nn.LayerSpec) { b.spec.Layers = append(b.spec.Layers, l) }
 
-// nameLast names the last layer, so that others can read it.
+// nameLast names the most recently added layer, so that later layers can refer to it. It returns
+// the name.
 func (b *builder) nameLast(name string) string {
 	b.spec.Layers[len(b.spec.Layers)-1].Name = name
 	return name
@@ -105,14 +109,14 @@ func (b *builder) dense(units int, activation string) {
 	b.add(nn.LayerSpec{Kind: "dense", Units: units, Activation: activation})
 }
 
-// flatten flattens an input with several axes.
+// flatten adds a flatten layer if the input has more than one axis.
 func (b *builder) flatten() {
 	if len(b.spec.Input) > 1 {
 		b.add(nn.LayerSpec{Kind: "flatten"})
 	}
 }
 
-// conv adds a convolution with group norm, which deep networks need, and optionally ReLU.
+// conv adds a convolution, group normalisation (which deep networks need) and optionally a ReLU.
 func (b *builder) conv(filters, kernel, stride, groups, norms int, relu bool) {
 	b.add(nn.LayerSpec{Kind: "conv", Filters: filters, Kernel: kernel, Stride: stride,
 		Padding: kernel / 2, Groups: groups})
@@ -122,7 +126,8 @@ func (b *builder) conv(filters, kernel, stride, groups, norms int, relu bool) {
 	}
 }
 
-// addClassifier adds the last layer, logits, and the cross entropy that fits their number.
+// addClassifier adds the output layer, which produces logits. It sets the loss to logistic for a
+// single output and to softmax otherwise.
 func (b *builder) addClassifier(outputs int) {
 	b.dense(outputs, "")
 	b.spec.Loss = "softmax"
@@ -142,15 +147,16 @@ func logisticRegression(b *builder, outputs int) {
 	b.addClassifier(outputs)
 }
 
-// linearSVM uses the squared hinge, which has no kink at the margin (see hinge). For the plain
-// one, write the same layer with loss hinge in a file.
+// linearSVM builds a linear SVM with the squared hinge loss, which is differentiable at the margin
+// (see hinge in package losses). To use the standard hinge loss, define the same layer with loss
+// hinge in an architecture file.
 func linearSVM(b *builder, outputs int) {
 	b.flatten()
 	b.dense(outputs, "")
 	b.spec.Loss = "squared-hinge"
 }
 
-// mcMahan2NN is the 2NN of McMahan et al. 2017, §3.
+// mcMahan2NN builds the perceptron with two hidden layers ("2NN") from McMahan et al. 2017, §3.
 func mcMahan2NN(b *builder, outputs int) {
 	b.flatten()
 	b.dense(200, "relu")
@@ -158,7 +164,7 @@ func mcMahan2NN(b *builder, outputs int) {
 	b.addClassifier(outputs)
 }
 
-// mcMahanCNN is the CNN of McMahan et al. 2017, §3.
+// mcMahanCNN builds the CNN from McMahan et al. 2017, §3.
 func mcMahanCNN(b *builder, outputs int) {
 	for _, filters := range []int{32, 64} {
 		b.add(nn.LayerSpec{Kind: "conv", Filters: filters, Kernel: 5, Padding: 2, Activation: "relu"})
@@ -169,11 +175,12 @@ func mcMahanCNN(b *builder, outputs int) {
 	b.addClassifier(outputs)
 }
 
-// Strided names the network for images of any size.
+// Strided is the name of the convolutional architecture that accepts images of any size.
 const Strided = "strided"
 
-// stridedCNN shrinks an image by strided convolutions in place of pools (Springenberg et al. 2015,
-// The All Convolutional Net), until its sides are at most 7. Its size hardly follows the image's.
+// stridedCNN downsamples an image with strided convolutions instead of pooling (Springenberg et al.
+// 2015, The All Convolutional Net) until both sides are at most 7 pixels long. The number of
+// parameters therefore depends little on the image size.
 func stridedCNN(b *builder, outputs int) {
 	const norms = 4
 	side, stride := max(b.spec.Input[0], b.spec.Input[1]), 2
@@ -181,7 +188,7 @@ func stridedCNN(b *builder, outputs int) {
 		stride = 4
 	}
 	first := 16
-	if b.spec.Input[0]*b.spec.Input[1] > 1<<19 { // or the layer would be too large
+	if b.spec.Input[0]*b.spec.Input[1] > 1<<19 { // 16 filters would exceed the layer size limit
 		first = 8
 	}
 	b.conv(first, 5, stride, 1, norms, true)
@@ -193,8 +200,8 @@ func stridedCNN(b *builder, outputs int) {
 	b.addClassifier(outputs)
 }
 
-// mobileNet consists of depthwise-separable blocks (Howard et al. 2017, MobileNets, §3.1), narrow
-// enough for small images.
+// mobileNet builds a network of depthwise-separable blocks (Howard et al. 2017, MobileNets, §3.1),
+// with few enough channels to suit small images.
 func mobileNet(b *builder, outputs int) {
 	const norms = 4
 	b.conv(16, 3, 1, 1, norms, true)
@@ -208,7 +215,7 @@ func mobileNet(b *builder, outputs int) {
 	b.addClassifier(outputs)
 }
 
-// shuffleNet consists of grouped 1×1 convolutions with shuffled channels (Zhang et al. 2018,
+// shuffleNet builds a network of grouped 1×1 convolutions and channel shuffles (Zhang et al. 2018,
 // ShuffleNet, §3.2).
 func shuffleNet(b *builder, outputs int) {
 	const groups = 3
@@ -224,8 +231,9 @@ func shuffleNet(b *builder, outputs int) {
 	b.addClassifier(outputs)
 }
 
-// shuffleUnit adds a bottleneck beside the identity, or beside a pool if it halves the image and
-// widens it.
+// shuffleUnit adds a bottleneck block with a shortcut connection. If from equals to, the shortcut
+// is the identity. Otherwise the block halves the image size and adds channels, and the shortcut is
+// an average pool.
 func (b *builder) shuffleUnit(name string, from, to, groups int) {
 	input, stride, made := b.nameLast(name+".in"), 1, to
 	if from != to {

@@ -9,7 +9,8 @@ import (
 func CheckNamed(name string, s *schemas.Schema) error {
 	named, ok := architectures[name]
 	if !ok || name == WideDeep || named.supportsColumns(s) {
-		return nil // Spec reports an unknown name, and CheckColumns of a Network what layers cannot read
+		// Architecture.Spec reports unknown names, and Network.CheckColumns checks the layers.
+		return nil
 	}
 	ids, plain := s.IDColumn()
 	unread := max(ids, 0)
@@ -20,8 +21,9 @@ func CheckNamed(name string, s *schemas.Schema) error {
 		name, s.Columns[unread].Name, s.Columns[unread].Kind, suggestArchitecture(s))
 }
 
-// supportsColumns reports whether the architecture reads all columns: only plain ones, or as many
-// of ids and texts as it has tables.
+// supportsColumns reports whether the architecture can read all of the schema's feature columns. An
+// architecture without embedding tables reads only columns that hold no ids. An architecture with
+// tables needs exactly one id or text column per table, and no other columns.
 func (a architecture) supportsColumns(s *schemas.Schema) bool {
 	ids, plain := s.IDColumn()
 	if len(a.ids) == 0 {
@@ -30,16 +32,16 @@ func (a architecture) supportsColumns(s *schemas.Schema) bool {
 	return plain < 0 && len(a.ids) == len(s.Tables())
 }
 
-// suggestArchitecture says which architecture reads a schema's columns.
+// suggestArchitecture returns a hint that names an architecture that can read the schema's columns.
 func suggestArchitecture(s *schemas.Schema) string {
 	ids, _ := s.IDColumn()
 	for _, name := range []string{"mlp", "next-item", "text", "recommend-mlp"} {
 		if name == "next-item" && s.Columns[max(ids, 0)].Kind != schemas.Sequence {
-			continue // it reads a history
+			continue // next-item needs a sequence column
 		}
 		if architectures[name].supportsColumns(s) {
-			return "want " + name
+			return "use " + name
 		}
 	}
-	return "want " + WideDeep
+	return "use " + WideDeep
 }

@@ -7,11 +7,13 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// Half returns the architecture with all layers but the last half as wide, and none frozen.
+// Half returns a copy of s in which every layer except the last is half as wide and no layer is
+// frozen.
 //
-// Groups and spans follow the narrower layers, and layers that decide the outputs' shape keep their
-// width. Architectures that older versions run get neither, because those versions derive a job's
-// student themselves.
+// It adjusts groups and spans to match the narrower layers, and keeps the width of layers that
+// determine the output shape. Neither adjustment is made for architectures that older versions of
+// choir can run, because those versions derive a job's student themselves and must get the same
+// result.
 func Half(s nn.Spec) nn.Spec {
 	half := s
 	half.Layers = slices.Clone(s.Layers)
@@ -29,17 +31,18 @@ func halve(l *nn.LayerSpec) {
 	l.Units, l.Filters, l.Dim, l.Frozen = (l.Units+1)/2, (l.Filters+1)/2, (l.Dim+1)/2, false
 }
 
-// halver narrows the layers of spec in place. Its maps are by a layer's name, or "input".
+// halver narrows the layers of spec in place. Its maps are keyed by layer name, or by "input" for
+// the network's input.
 type halver struct {
 	spec       nn.Spec
-	layers     []nn.LayerInfo  // before narrowing
+	layers     []nn.LayerInfo  // the layers before narrowing
 	oldWidth   map[string]int  // length of the last axis before narrowing
-	fixedWidth map[string]bool // whether that length must stay
+	fixedWidth map[string]bool // whether the last axis must keep its length
 }
 
 func newHalver(layers []nn.LayerInfo, s nn.Spec) halver {
 	h := halver{s, layers, map[string]int{"input": s.Input[len(s.Input)-1]}, map[string]bool{}}
-	given := map[string]bool{"input": true} // whether the input alone decides the width
+	given := map[string]bool{"input": true} // whether the width depends only on the input
 	for i, l := range layers {
 		h.oldWidth[l.Name] = l.Output[len(l.Output)-1]
 		given[l.Name] = !h.setsWidth(i) &&
@@ -56,7 +59,7 @@ func newHalver(layers []nn.LayerInfo, s nn.Spec) halver {
 	return h
 }
 
-// setsWidth reports whether the width of layer i is independent of what it reads.
+// setsWidth reports whether the output width of layer i is independent of the width of its inputs.
 func (h halver) setsWidth(i int) bool {
 	l := h.spec.Layers[i]
 	return (l.Units+l.Filters+l.Dim > 0 || l.Kind == "factorisation") && !h.depthwise(i)
@@ -67,7 +70,8 @@ func (h halver) depthwise(i int) bool {
 	return l.Kind == "conv" && l.Groups > 1 && l.Groups == h.oldWidth[h.layers[i].From[0]]
 }
 
-// narrow changes layer after layer. It stops at one that does not fit, which Compile then names.
+// narrow narrows the layers in order. It stops at the first layer whose inputs no longer fit;
+// Compile later reports that layer.
 func (h halver) narrow() {
 	shapes := map[string][]int{"input": h.spec.Input}
 	for i, info := range h.layers {
@@ -83,7 +87,7 @@ func (h halver) narrow() {
 	}
 }
 
-// narrowLayer changes layer i, whose first input now has so many channels.
+// narrowLayer narrows layer i. channels is the new number of channels of the layer's first input.
 func (h halver) narrowLayer(i, channels int) {
 	l, info := &h.spec.Layers[i], h.layers[i]
 	l.Frozen = false
@@ -98,7 +102,7 @@ func (h halver) narrowLayer(i, channels int) {
 		l.Groups--
 	}
 	if l.Kind == "shuffle" && l.Groups == 1 {
-		l.Groups = channels // leaves the order as it is
+		l.Groups = channels // a shuffle that keeps the channel order
 	}
 	before := h.oldWidth[info.From[0]]
 	if l.Spans != nil {

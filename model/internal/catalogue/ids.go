@@ -2,12 +2,12 @@ package catalogue
 
 import "choir.example/model/internal/nn"
 
-// charRNN and charLSTM are language models of characters; the LSTM is that of McMahan et al. 2017,
-// §3.
+// charRNN and charLSTM build character-level language models. The LSTM is the one from McMahan et
+// al. 2017, §3.
 func charRNN(b *builder, outputs int)  { b.useSpec(CharLM("rnn", 0, outputs, 256, 1)) }
 func charLSTM(b *builder, outputs int) { b.useSpec(CharLM("lstm", 0, outputs, 256, 2)) }
 
-// useSpec uses the layers and the loss of s, but keeps the input.
+// useSpec copies the layers and the loss from s, and keeps the builder's input shape.
 func (b *builder) useSpec(s nn.Spec) { b.spec.Layers, b.spec.Loss = s.Layers, s.Loss }
 
 func textBag(b *builder, outputs int) { b.useSpec(Text(0, b.ids[0], 64, nil, outputs)) }
@@ -24,7 +24,8 @@ func recommendLSTM(b *builder, outputs int) {
 	b.useSpec(RecommendLSTM(0, b.ids[0], b.ids[1], 64, 128, outputs))
 }
 
-// matrixFactorisation scores one item, or ranks the chosen item above others.
+// matrixFactorisation builds a model that scores a single item (one output) or ranks the chosen
+// item above other items (several outputs).
 func matrixFactorisation(b *builder, outputs int) {
 	loss := "bpr"
 	if outputs == 1 {
@@ -55,7 +56,8 @@ func Text(bag, rows, dim int, hidden []int, classes int) nn.Spec {
 	return s
 }
 
-// DefaultRecency is the recency of histories, see nn.LayerSpec.
+// DefaultRecency is the default nn.LayerSpec.Recency for item histories. It gives newer items more
+// weight than older ones.
 const DefaultRecency = 1.5
 
 func NextItem(history, rows, dim, items int) nn.Spec {
@@ -74,7 +76,7 @@ func RecommendMLP(users, items, dim, hidden, answers int) nn.Spec {
 	}, Loss: "logistic"}
 }
 
-// RecommendLSTM predicts the same from a sequence of users and items.
+// RecommendLSTM is like RecommendMLP, but predicts from a sequence of user and item pairs.
 func RecommendLSTM(steps, users, items, dim, units, answers int) nn.Spec {
 	return nn.Spec{Input: []int{steps, 2}, Layers: []nn.LayerSpec{
 		{Name: "embedding", Kind: "embedding", Rows: []int{users, items}, Dim: dim},

@@ -10,26 +10,29 @@ import (
 )
 
 // WideDeep is the name of the architecture that reads columns of all kinds (Cheng et al. 2016,
-// "Wide & Deep Learning for Recommender Systems"). Embeddings of ids and texts stand beside the
-// plain inputs. Hidden layers read them all, and so does the last layer: that linear path learns
-// from few positives what hidden layers need many for. Unlike in the paper it has no crossed
-// features, and shares the embeddings.
+// "Wide & Deep Learning for Recommender Systems"). It concatenates the embeddings of ids and texts
+// with the other inputs. The result feeds both the hidden layers and the output layer. This direct
+// linear path needs far fewer positive examples than the hidden layers do. Unlike the paper's
+// model, it has no crossed features, and both paths share the embeddings.
 //
-// Stored jobs name it, so the layers for a schema must never change.
+// Stored jobs refer to this architecture by name, so the layers that it generates for a given
+// schema must never change.
 const WideDeep = "wide-deep"
 
 const (
 	wideDeepHidden    = 64
-	maxTablesPerLayer = 256 // tables in one embedding layer
-	// Embeddings get shorter as their tables get longer, to keep models within so many values.
+	maxTablesPerLayer = 256 // maximum number of tables in one embedding layer
+	// Parameter budgets for id and text embeddings. Tables with more rows get a smaller embedding
+	// dimension to stay within the budget.
 	idParamBudget, textParamBudget = 1 << 19, 1 << 21
 )
 
-// wideDeep is the architecture for examples without a schema, which are plain numbers.
+// wideDeep builds the wide-deep architecture for examples without a schema, whose inputs are all
+// numeric.
 func wideDeep(b *builder, outputs int) { b.wideDeep(nil, nil, outputs) }
 
-// WideDeepFor returns the architecture for rows of a schema, which may be nil. hidden is nil for
-// the usual layer.
+// WideDeepFor returns the wide-deep architecture for the schema s, which may be nil. hidden lists
+// the widths of the hidden layers; nil selects the default of one layer.
 func WideDeepFor(s *schemas.Schema, input, hidden []int, outputs int) nn.Spec {
 	b := &builder{spec: nn.Spec{Input: slices.Clone(input)}}
 	b.wideDeep(s, hidden, outputs)
@@ -58,8 +61,9 @@ func (b *builder) wideDeep(s *schemas.Schema, hidden []int, outputs int) {
 			b.add(nn.LayerSpec{Name: name, Kind: "dense", From: from, Units: units, Activation: "relu"})
 			from = []string{name}
 		}
-		// The squared error curves more than cross entropy. SGD would overshoot along a linear path from
-		// many correlated numbers.
+		// For regression, only the embeddings take the linear path. Squared error has more
+		// curvature than cross entropy, so SGD would overshoot on a linear path with many
+		// correlated numeric inputs.
 		if s != nil && s.LabelColumn().Kind == schemas.Numeric {
 			wide = tables
 		}
@@ -71,7 +75,8 @@ func (b *builder) wideDeep(s *schemas.Schema, hidden []int, outputs int) {
 	b.nameLast("out")
 }
 
-// concat returns the one layer that has the outputs of all these.
+// concat adds a layer that concatenates the given layers, unless there is only one. It returns the
+// name of the resulting layer as a one-element list.
 func (b *builder) concat(name string, layers []string) []string {
 	if len(layers) == 1 {
 		return layers
@@ -80,8 +85,9 @@ func (b *builder) concat(name string, layers []string) []string {
 	return []string{name}
 }
 
-// embedColumns adds the layers that read the input, of which columns has the column at each place.
-// It returns their names: those of embeddings, and that of the plain inputs if there are any.
+// embedColumns adds the layers that read the input. columns[i] is the column that input position i
+// belongs to. It returns the names of the embedding layers and, if some inputs are not ids, the
+// name of the layer that selects those inputs.
 func (b *builder) embedColumns(columns []schemas.Column, classes int) (tables, plain []string) {
 	var ids []int
 	var spans [][]int
@@ -108,16 +114,16 @@ func (b *builder) embedColumns(columns []schemas.Column, classes int) (tables, p
 	return tables, plain
 }
 
-// embedBag adds the embeddings of a text or sequence. An n-gram gets a small part of the gradient,
-// and a smaller one among many classes. The gain makes up for that, so that one learning rate suits
-// texts and numbers.
+// embedBag adds an embedding bag for a text or sequence column. Each n-gram receives only a small
+// share of the gradient, and the share shrinks as the number of classes grows. The layer's gain
+// compensates for this, so that one learning rate suits both text and numeric columns.
 func (b *builder) embedBag(c *schemas.Column, at, classes int) string {
 	greatest, _ := nn.MaxID(c)
 	l := nn.LayerSpec{Name: fmt.Sprint(c.Kind, len(b.spec.Layers)+1), Kind: "embedding-bag",
 		From: []string{"input"}, Spans: [][]int{{at, at + c.Length}}, Rows: []int{greatest + 1},
 		Dim: min(max(classes, 8), 48, max(textParamBudget/greatest, 4)), Pool: "sqrt", Zeros: true,
 		Gain: min(math.Round(3*math.Sqrt(float64(classes))), 16)}
-	if c.Of != "" { // a history, and not a set
+	if c.Of != "" { // an ordered history rather than a set
 		l.Recency = DefaultRecency
 	}
 	b.add(l)
@@ -125,8 +131,9 @@ func (b *builder) embedBag(c *schemas.Column, at, classes int) string {
 	return b.nameLast(l.Name + ".kept")
 }
 
-// embedIDs adds the embeddings of the id columns at these places. They start as zeros and have no
-// gain, so an id says only as much as its rows have taught, and a rare one nearly nothing.
+// embedIDs adds embeddings for the id columns at the given input positions. The embeddings start at
+// zero and have no gain, so an id's influence grows with the number of its training examples, and a
+// rare id has almost none.
 func (b *builder) embedIDs(columns []schemas.Column, at []int) string {
 	l := nn.LayerSpec{Name: fmt.Sprint("ids", len(b.spec.Layers)+1), Kind: "embedding",
 		From: []string{"input"}, Columns: at, Zeros: true}

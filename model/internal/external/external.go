@@ -1,6 +1,9 @@
-// Package external keeps the tensors of a model that another program trains, under that program's
-// own names, shapes and types. It sorts them into those that the federation trains, those that stay
-// on each node, and those that nobody trains.
+// Package external holds the tensors of an external model, that is, a model that another program
+// (the trainer) trains. Tensors keep the trainer's names, shapes and types. Each tensor is trained
+// by the federation, personal (it stays on each node), or not trained at all.
+//
+// Package model uses [Import] to read a job's initial file, and [Encode] and [Decode] to write and
+// read model files.
 package external
 
 import (
@@ -18,26 +21,30 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// External says what the parameters of an external model are, and holds its other tensors.
+// External describes the parameters of an external model and holds the model's other tensors.
 type External struct {
-	Job      string            `json:"job,omitempty"`      // under which nodes keep their personal tensors
-	Personal []string          `json:"personal,omitempty"` // tensors that each node trains for itself
-	Frozen   map[string]string `json:"frozen,omitempty"`   // SHA-256 of tensors that only trainers have
-	// type of each tensor that was not float32. Rounds keep float32, so that small changes add up
+	// job name under which nodes store personal tensors
+	Job      string   `json:"job,omitempty"`
+	Personal []string `json:"personal,omitempty"` // tensors that each node trains for itself
+	// SHA-256 of each frozen tensor; only trainers have the data
+	Frozen map[string]string `json:"frozen,omitempty"`
+	// Types holds the original type of each trained tensor that was not float32. Rounds always use
+	// float32, so that small updates are not lost to rounding.
 	Types map[string]string `json:"types,omitempty"`
-	// the model's layers, if the trainer could say them in choir's terms
+	// Layers holds the model's layers, if the trainer could express them as choir layers.
 	Layers []nn.LayerSpec `json:"layers,omitempty"`
-	Graph  []byte         `json:"onnx,omitempty"` // an ONNX file that has the tensors as inputs
+	Graph  []byte         `json:"onnx,omitempty"` // ONNX file that takes the tensors as inputs
 
-	// Predict asks the trainer for outputs. A node sets it for a model that it serves.
+	// Predict requests predictions from the trainer. A node sets it for a model that it serves.
 	Predict func(x, out []float32) error `json:"-"`
 
-	trained []safetensors.Tensor // without bodies: the model's parameters, in order
-	fixed   []safetensors.Tensor // first values of personal tensors, and integers
+	trained []safetensors.Tensor // the model's parameters in order, without their data
+	fixed   []safetensors.Tensor // initial personal tensors, and integer tensors
 }
 
-// partition sorts tensors into frozen, personal and trained ones, and returns the parameters. The
-// tensors in untrained are frozen without a pattern, unless they are personal.
+// partition classifies the tensors as frozen, personal or trained, and returns the values of the
+// trained tensors. Tensors in untrained are frozen even if no frozen pattern matches them, unless
+// they are personal.
 func (e *External) partition(
 	all []safetensors.Tensor, tied tiedTensors, untrained map[string]bool, personal, frozen []string,
 ) (params []float32, err error) {
@@ -50,7 +57,7 @@ func (e *External) partition(
 		widen, float := safetensors.ToFloat32[t.DType]
 		switch own := tied.matches(personal, t.Name); {
 		case own && tied.matches(frozen, t.Name):
-			return nil, setting.Errorf("architecture.personal", " and frozen both name tensor %s", t.Name)
+			return nil, setting.Errorf("architecture.personal", " and frozen both match tensor %s", t.Name)
 		case tied.matches(frozen, t.Name), untrained[t.Name] && !own:
 			e.Frozen[t.Name] = fmt.Sprintf("%x", sha256.Sum256(t.Body))
 		case own:
@@ -66,39 +73,41 @@ func (e *External) partition(
 		}
 	}
 	if len(params) == 0 {
-		return nil, setting.Errorf("architecture.model", " leaves no tensor of floats to train together")
+		return nil, setting.Errorf("architecture.model",
+			" has no floating-point tensor left for federated training")
 	}
 	if err := e.CheckFinite(0, params); err != nil {
 		return nil, setting.Errorf("architecture.model",
-			": %w; name a constant, such as a mask, in architecture.frozen", err)
+			": %w; if the tensor is a constant, such as a mask, list it in architecture.frozen", err)
 	}
 	return params, nil
 }
 
 func matches(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
-		// a star also stands for the slashes in TensorFlow's names
+		// Replace slashes so that * also matches the slashes in TensorFlow's tensor names.
 		ok, _ := path.Match(strings.ReplaceAll(p, "/", "|"), strings.ReplaceAll(name, "/", "|"))
 		return ok
 	})
 }
 
-// checkPatterns refuses a pattern that names nothing: a typing error must not send a private
-// tensor.
+// checkPatterns rejects a pattern that matches no tensor. Otherwise a typo could cause a private
+// tensor to be sent.
 func checkPatterns(
 	key string, patterns []string, all []safetensors.Tensor, tied tiedTensors,
 ) error {
 	for i, p := range patterns {
 		fits := func(t safetensors.Tensor) bool { return tied.matches(patterns[i:i+1], t.Name) }
 		if !slices.ContainsFunc(all, fits) {
-			return setting.Errorf("architecture."+key, " has %.60q, which names no tensor of %s", p,
+			return setting.Errorf("architecture."+key, " contains %.60q, which matches no tensor of %s", p,
 				flat.DescribeTensors(safetensors.ByName(all)))
 		}
 	}
 	return nil
 }
 
-// CheckFinite names the tensor of the first value that is not finite, among parameters from at on.
+// CheckFinite returns an error that names the tensor of the first non-finite value in params, or
+// nil if all values are finite. at is the offset of params within the model's parameters.
 func (e *External) CheckFinite(at int, params []float32) error {
 	i := flat.IndexNonFinite(params)
 	if i < 0 {
@@ -114,7 +123,7 @@ func (e *External) CheckFinite(at int, params []float32) error {
 	return flat.ErrNaN
 }
 
-// tensors returns all tensors of the model with these parameters, whose memory they share.
+// tensors returns all tensors of the model. The trained tensors share memory with params.
 func (e *External) tensors(params []float32) []safetensors.Tensor {
 	all := slices.Concat(e.trained, e.fixed)
 	for i, t := range e.trained {
@@ -123,7 +132,8 @@ func (e *External) tensors(params []float32) []safetensors.Tensor {
 	return all
 }
 
-// InOriginalTypes returns all tensors in the types that they began with.
+// InOriginalTypes returns all tensors, converted back to the types that they had in the job's
+// initial file.
 func InOriginalTypes(e *External, params []float32) []safetensors.Tensor {
 	all := e.tensors(params)
 	for i, t := range all[:len(e.trained)] {

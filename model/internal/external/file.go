@@ -12,10 +12,10 @@ import (
 	"choir.example/internal/encoding/safetensors"
 )
 
-// The file of an external model has the trainer's own names and shapes. The parameters come first,
-// as float32 in the order of names, so that they can be used where they lie.
+// An external model's file uses the trainer's own tensor names and shapes. The parameters come
+// first, as float32 and sorted by name, so that they can be used in place without copying.
 
-// Key is where a file's metadata have an External, beside the model's description.
+// Key is the safetensors metadata key under which a model file stores its External as JSON.
 const Key = "choir.external"
 
 func parseDescription(f *safetensors.File) (*External, error) {
@@ -23,12 +23,14 @@ func parseDescription(f *safetensors.File) (*External, error) {
 	if err := safetensors.StrictJSON([]byte(cmp.Or(f.Metadata[Key], "{}")), e); err != nil {
 		return nil, fmt.Errorf("header: %w", err)
 	}
-	e.Frozen, e.Types = maps.Collect(maps.All(e.Frozen)), maps.Collect(maps.All(e.Types)) // never nil
+	// make both maps non-nil
+	e.Frozen, e.Types = maps.Collect(maps.All(e.Frozen)), maps.Collect(maps.All(e.Types))
 	return e, nil
 }
 
-// Import reads the file that a training starts from, and returns the parameters. personal and
-// frozen are patterns of tensors' names. Errors are about the settings of an architecture.
+// Import reads a job's initial safetensors file and returns the model's description and parameters.
+// personal and frozen are glob patterns for tensor names. Errors refer to the job's architecture
+// settings.
 func Import(file []byte, personal, frozen []string) (e *External, params []float32, err error) {
 	f, err := safetensors.Read(file)
 	if err == nil {
@@ -45,19 +47,19 @@ func Import(file []byte, personal, frozen []string) (e *External, params []float
 	return e, params, err
 }
 
-// untrainedKey is where a first file's metadata list the tensors that its trainer never changes,
-// such as PyTorch's parameters without requires_grad.
+// untrainedKey is the metadata key under which an initial file lists the tensors that its trainer
+// never changes, such as PyTorch parameters without requires_grad.
 const untrainedKey = "choir.frozen"
 
 func parseUntrained(f *safetensors.File) (map[string]bool, error) {
 	var names []string
 	if err := json.Unmarshal([]byte(cmp.Or(f.Metadata[untrainedKey], "[]")), &names); err != nil {
-		return nil, fmt.Errorf("metadata %s: want a JSON list of tensors' names: %w", untrainedKey, err)
+		return nil, fmt.Errorf("metadata %s: expected a JSON list of tensor names: %w", untrainedKey, err)
 	}
 	untrained, tensors := map[string]bool{}, safetensors.ByName(f.Tensors)
 	for _, name := range names {
 		if _, ok := tensors[name]; !ok {
-			return nil, fmt.Errorf("metadata %s has %.60q, which is no tensor of the file",
+			return nil, fmt.Errorf("metadata %s lists %.60q, but the file has no such tensor",
 				untrainedKey, name)
 		}
 		untrained[name] = true
@@ -76,14 +78,15 @@ func Decode(f *safetensors.File) (e *External, params []float32, err error) {
 			size, t.Body = size+len(t.Body), nil
 			e.trained = append(e.trained, t)
 		} else {
-			t.Body = slices.Clone(t.Body) // so that the file can go when the parameters do
+			t.Body = slices.Clone(t.Body) // copy, so that only the parameters keep the file in memory
 			e.fixed = append(e.fixed, t)
 		}
 	}
 	return e, raw.Floats(f.Body[:size]), nil
 }
 
-// Encode returns the file of a model with a description, in parts that share the model's memory.
+// Encode serialises the model and its description as a safetensors file. It returns the file as a
+// list of byte slices that share the model's memory.
 func Encode(e *External, description string, params []float32) ([][]byte, error) {
 	about, err := json.Marshal(e)
 	if err != nil {

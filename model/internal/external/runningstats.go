@@ -6,8 +6,8 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// Running returns the parameters that are running statistics of normalisation layers, in order. It
-// knows them by the names that PyTorch and TensorFlow give them.
+// Running returns, in order, the parameter ranges that hold running statistics of normalisation
+// layers. It recognises them by the tensor names that PyTorch and TensorFlow use.
 func (e *External) Running() (parts []flat.Range) {
 	to := 0
 	for _, t := range e.trained {

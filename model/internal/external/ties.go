@@ -6,12 +6,12 @@ import (
 	"choir.example/internal/encoding/safetensors"
 )
 
-// tiedTensors has all names of each tensor that has several, such as an embedding that is also the
-// head.
+// tiedTensors maps each name of a tied tensor to all names of that tensor. An example is an
+// embedding that shares its weights with the output layer.
 type tiedTensors map[string][]string
 
-// tiesOf reads the ties of a file. choir.py and save_model of safetensors note each in the
-// metadata, as a further name whose value is the name of a tensor in the file.
+// tiesOf returns the tied tensors of a file. Both choir.py and safetensors' save_model record a tie
+// as a metadata entry that maps an alias to the name of a tensor in the file.
 func tiesOf(f *safetensors.File) tiedTensors {
 	further := map[string][]string{}
 	for alias, name := range f.Metadata {

@@ -16,28 +16,30 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Kinds of the layer that names co-occurrence counts: alone, and behind a network.
+// Layer kinds that select co-occurrence counts: on their own (CountsKind), or mixed with the scores
+// of a network (MixedKind).
 const (
 	CountsKind = "counts"
 	MixedKind  = "mix-counts"
 )
 
-// counts is the family that predicts the next item of a history from how often items followed each
-// other. For each item it keeps the most frequent neighbours and their shares. The items of a
-// history vote with these shares, the newest one loudest. The remaining probability goes to a base:
-// the scores of a network, or else the items' popularity. The outputs are logarithms of
-// probabilities.
+// counts is the model family that predicts the next item of a history from how often items followed
+// each other. For each item it stores the most frequent neighbours and their relative frequencies
+// (shares). Each item in a history votes for its neighbours with these shares, and newer items have
+// more weight. The remaining probability is spread according to a base distribution: the scores of
+// a network if there is one, and item popularity otherwise. The outputs are log probabilities.
 //
-// One round counts, see pairTally. If there is a network, the other rounds train it as if there
-// were no counts: it would trust counts too much that contain its own examples.
+// One round collects the counts (see pairTally). If there is a network, the other rounds train it
+// without the counts. The counts include the network's own training examples, so it would learn to
+// rely on them too much.
 type counts struct {
 	name                 string
 	items, maxNeighbours int
-	positionWeights      []float32   // weight of each place of the history
+	positionWeights      []float32   // weight of each position in the history
 	repeats              bool        // whether an item may be its own neighbour
-	base                 *nn.Network // nil: popularity
-	offset               int         // index of the first counted parameter
-	tensors              flat.Layout // of the counted parameters
+	base                 *nn.Network // if nil, item popularity is the base distribution
+	offset               int         // index of the first parameter computed from counts
+	tensors              flat.Layout // layout of the parameters computed from counts
 }
 
 var (
@@ -50,12 +52,14 @@ var (
 )
 
 const (
-	// MaxCountedItems bounds the ids of a model of counts. Nodes send a count for each pair of them.
+	// MaxCountedItems is the maximum number of items in a counts model. The limit exists because
+	// nodes send a count for every pair of items.
 	MaxCountedItems = 5000
-	// Largest share of the probability that the votes get, alone and beside a network.
+	// Maximum share of the probability that the neighbours' votes receive, without and with a
+	// network.
 	standaloneWeight = .99
 	mixedWeight      = .75
-	// minProbability is the least probability of the base, which keeps logarithms finite.
+	// minProbability is a lower bound on probabilities that keeps their logarithms finite.
 	minProbability = 1e-30
 )
 
@@ -73,7 +77,8 @@ func compileCounts(s nn.Spec) (*Compiled, error) {
 		}
 		if !slices.Equal(c.Trained.Output, []int{f.items}) {
 			return nil, s.LayerError(last,
-				fmt.Errorf("scores of shape %v, want one for each of %d ids", c.Trained.Output, f.items))
+				fmt.Errorf("the scores have shape %v; expected one score for each of %d ids",
+					c.Trained.Output, f.items))
 		}
 		c.Net, c.Tensors, c.Layers = c.Trained.Net, c.Trained.Tensors, c.Trained.Layers
 		f.base, f.offset = c.Net, c.Trained.Size
@@ -84,12 +89,13 @@ func compileCounts(s nn.Spec) (*Compiled, error) {
 	c.AddLast(s, []int{f.items}, int64(2*len(f.positionWeights)*f.maxNeighbours+4*f.items),
 		f.tensors...)
 	if size := c.Tensors.Size(); size > nn.MaxParameters {
-		return nil, s.LayerError(last, fmt.Errorf("%d parameters up to here, at most 2^28", size))
+		return nil, s.LayerError(last, fmt.Errorf("the model has %d parameters up to this layer; the "+
+			"maximum is 2^28", size))
 	}
 	return c, nil
 }
 
-// newCounts checks the last layer.
+// newCounts validates the last layer of s and returns the counts family that it describes.
 func newCounts(s nn.Spec) (*counts, error) {
 	last := len(s.Layers) - 1
 	l, placed := s.Layers[last], CheckSingleLayer(s) == nil
@@ -98,13 +104,14 @@ func newCounts(s nn.Spec) (*counts, error) {
 	}
 	switch {
 	case len(s.Input) != 1:
-		return nil, fmt.Errorf("it reads the shape %v, want one history", s.Input)
+		return nil, fmt.Errorf("the input has shape %v; expected a single history", s.Input)
 	case l.Units > MaxCountedItems+1:
-		return nil, fmt.Errorf("%d items, and pairs are counted of at most %d; want recommend: neural",
+		return nil, fmt.Errorf("there are %d items, but co-occurrence counts support at most %d; use "+
+			"recommend: neural",
 			l.Units-1, MaxCountedItems)
 	case !placed || s.Loss != "softmax":
-		return nil, errors.New("counts must read the input, mix-counts also the layer before, " +
-			"and both need the loss softmax")
+		return nil, errors.New("a counts layer must read the input, a mix-counts layer must read the " +
+			"input and the previous layer, and both require the softmax loss")
 	}
 	votes, err := nn.RecencyWeights(s.Input[0], l.Recency)
 	return &counts{name: s.LayerName(last), items: l.Units, maxNeighbours: l.Dim,
@@ -121,7 +128,8 @@ func (c *counts) Init(params []float32, seed uint64) {
 	}
 }
 
-// Tally counts in the first round of each period, or in all if there is no network.
+// Tally returns the pair tally in rounds that collect counts, and nil in other rounds. Counts are
+// collected in the first round of each period, or in every round if there is no network.
 func (c *counts) Tally(round, period uint64) family.Tally {
 	if c.base == nil || family.Recounts(round, period) {
 		return pairTally{c}
@@ -133,7 +141,8 @@ func (c *counts) checkTables(s *schemas.Schema) error {
 	columns := s.FeatureColumns()
 	for _, col := range columns {
 		if col.Of != s.Label || col.Name != columns[0].Name {
-			return fmt.Errorf("counts read one history of label %s, and not column %s", s.Label, col.Name)
+			return fmt.Errorf("a counts model reads only one history of label %s and cannot use column %s",
+				s.Label, col.Name)
 		}
 	}
 	if c.base == nil {
@@ -142,7 +151,7 @@ func (c *counts) checkTables(s *schemas.Schema) error {
 	return c.base.CheckTables(s)
 }
 
-// split divides the counted parameters into their tensors.
+// split slices the parameters computed from counts into their three tensors.
 func (c *counts) split(counted []float32) (shares, neighbours, popularity []float32) {
 	n := c.items * c.maxNeighbours
 	return counted[:n], counted[n : 2*n], counted[2*n:][:c.items]
@@ -172,12 +181,12 @@ func (c *counts) int8Predictor(tensors []flat.Int8Tensor) family.Predictor {
 	return p
 }
 
-// countsPredictor is the predictor of counts.
+// countsPredictor implements family.Predictor for the counts family.
 type countsPredictor struct {
 	*counts
 	counted []float32
 	scores  *nn.Predictor // nil without a network
-	free    sync.Pool     // of *[]float32, for the softmax of one example's scores
+	free    sync.Pool     // *[]float32 buffers for the softmax of one example's scores
 }
 
 func (p *countsPredictor) Predict(x, out []float32) {
@@ -202,7 +211,8 @@ func (p *countsPredictor) Predict(x, out []float32) {
 	}
 }
 
-// vote writes the probability that the items of a history give to each item.
+// vote writes to out the probability that each item receives as a neighbour of the items in
+// history.
 func (p *countsPredictor) vote(out, history []float32) {
 	shares, neighbours, _ := p.split(p.counted)
 	clear(out)

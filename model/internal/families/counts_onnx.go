@@ -2,8 +2,9 @@ package families
 
 import "choir.example/model/internal/onnx"
 
-// onnx spreads the neighbours of each place of the history over all items, and adds up the places
-// by a product with their votes.
+// onnx adds the model to an ONNX graph. For each history position, the graph scatters the
+// neighbours' shares into a vector over all items. A matrix product with the position weights then
+// sums these vectors.
 func (c *counts) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
 	var scores onnx.Value
 	if c.base != nil {

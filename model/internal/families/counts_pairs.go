@@ -10,24 +10,25 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// pairWeights say how much a pair counts if its items are 1, 2, … places apart.
+// pairWeights[i] is the weight of a pair of items that are i+1 positions apart.
 var pairWeights = [...]int32{12, 6, 4, 3, 2}
 
 const (
-	// maxPair is the largest count of one pair in one place. It fits an update.
+	// maxPair is the maximum count that one node reports for a pair. It is small enough to fit in
+	// an update.
 	maxPair = 1<<23 - 1
-	// countSmoothing is added to the sum of an item's counts, about as much as ten purchases add. So a
-	// rare item has a weak vote.
+	// countSmoothing is added to the sum of an item's counts, so that rare items have weak votes.
+	// It corresponds to about ten purchases.
 	countSmoothing = 800
 )
 
-// pairTally is the round of counts. Each node sends how often items followed each other, and the
-// exact sum is the table of all rows in one place.
+// pairTally implements the round that collects counts. Each node sends how often items followed
+// each other. The sum of these tables is exactly the table of the pooled data.
 type pairTally struct{ *counts }
 
 func (p pairTally) Len() int { return p.items * p.items }
 
-// Bounds allows for examples whose history is one item, again and again.
+// Bounds returns the largest possible count, which occurs when every history repeats a single item.
 func (p pairTally) Bounds(examples int64) []family.Span {
 	var each int64
 	for _, weight := range pairWeights {
@@ -36,7 +37,7 @@ func (p pairTally) Bounds(examples int64) []family.Span {
 	return []family.Span{{Len: p.Len(), Stride: 1, Max: min(examples*each, maxPair)}}
 }
 
-// Examples adds up row 0, which counts each example once.
+// Examples returns the number of examples. It sums row 0, in which each example is counted once.
 func (p pairTally) Examples(table []int32) (examples int64) {
 	for _, n := range table[:p.items] {
 		examples += int64(n)
@@ -44,16 +45,17 @@ func (p pairTally) Examples(table []int32) (examples int64) {
 	return examples
 }
 
-// Contribute counts how often each item followed each other one closely, in histories x with the
-// next items y. Row a of the square table says what followed item a, and row 0 how often each item
-// came at all. The tables of several nodes add up exactly.
+// Contribute counts how often each item closely followed each other item, given the histories x and
+// their next items y. Row a of the square table counts the items that followed item a, and row 0
+// counts how often each item was the next item. The tables of several nodes can be summed exactly.
 func (p pairTally) Contribute(_, x, y []float32, _ *family.Cache) ([]int32, error) {
 	width := len(p.positionWeights)
 	if len(y) == 0 {
 		return nil, flat.ErrEmpty
 	}
 	if len(x) != len(y)*width {
-		return nil, fmt.Errorf("%d values and %d targets, want %d and 1 an example", len(x), len(y),
+		return nil, fmt.Errorf("got %d input values and %d targets; expected %d values and 1 target "+
+			"per example", len(x), len(y),
 			width)
 	}
 	table := make([]int32, p.Len())
@@ -80,20 +82,23 @@ func (p pairTally) ContributeFrom(
 	return table, nil
 }
 
-// count adds examples to the table. Errors number them from first on.
+// count adds examples to the table. first is the index of the first example, for use in error
+// messages.
 func (p pairTally) count(table []int32, first int, x, y []float32) error {
 	items, width := p.items, len(p.positionWeights)
 	add := func(at int, weight int32) { table[at] = min(table[at]+weight, maxPair) }
 	for i, target := range y {
 		if nn.ID(target, items) < 0 || target != float32(int(target)) {
-			return fmt.Errorf("example %d: target %v, want a class, 0 to %d: %w", first+i, target,
+			return fmt.Errorf("example %d: the target is %v; expected a class from 0 to %d: %w",
+				first+i, target,
 				items-1, nn.ErrTarget)
 		}
 		add(int(target), 1)
 		for back, weight := range pairWeights[:min(width, len(pairWeights))] {
 			v := x[(i+1)*width-1-back]
 			if item := nn.ID(v, items); item < 0 {
-				return fmt.Errorf("example %d: item %v, want 0 to %d: %w", first+i, v, items-1, nn.ErrID)
+				return fmt.Errorf("example %d: the item is %v; expected 0 to %d: %w",
+					first+i, v, items-1, nn.ErrID)
 			} else if item > 0 {
 				add(item*items+int(target), weight)
 			}
@@ -104,7 +109,8 @@ func (p pairTally) count(table []int32, first int, x, y []float32) error {
 
 func (p pairTally) Advance(params []float32, table []int64) { setCounts(p, params, table) }
 
-// Advance is t.Advance for a sum of either width. It spares the large table of pairs a copy.
+// Advance is like t.Advance, but accepts an int32 or int64 sum. It avoids copying the large table
+// of pair counts.
 func Advance[T int32 | int64](t family.Tally, params []float32, sum []T) {
 	if p, ok := t.(pairTally); ok {
 		setCounts(p, params, sum)
@@ -117,7 +123,8 @@ func Advance[T int32 | int64](t family.Tally, params []float32, sum []T) {
 	t.Advance(params, wide)
 }
 
-// setCounts replaces the counted parameters. Negative counts, which only a liar sends, count as 0.
+// setCounts recomputes the shares, neighbours and popularity in params from the summed table.
+// Negative counts, which only a Byzantine node would send, are treated as 0.
 func setCounts[T int32 | int64](p pairTally, params []float32, table []T) {
 	clear(params[p.offset:])
 	shares, neighbours, popularity := p.split(params[p.offset:])
@@ -134,7 +141,7 @@ func setCounts[T int32 | int64](p pairTally, params []float32, table []T) {
 		row = row[:0]
 		sum := int64(countSmoothing)
 		for b := 1; b < p.items; b++ {
-			// what came before an item counts half as much as what followed it
+			// Items that preceded item a count half as much as items that followed it.
 			if both := 2*count(a, b) + count(b, a); both > 0 && (a != b || p.repeats) {
 				row, sum = append(row, neighbour{b, both}), sum+both
 			}

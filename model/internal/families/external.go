@@ -12,19 +12,19 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// ExternalKind names a model that another program trains and runs.
+// ExternalKind is the layer kind of a model that another program (the trainer) trains and runs.
 const ExternalKind = "external"
 
-// ErrExternal says that only a model's own trainer can run it.
-var ErrExternal = errors.New("only its trainer can run an external model")
+// ErrExternal is returned when choir is asked to run a model that only its trainer can run.
+var ErrExternal = errors.New("an external model can only be run by its trainer")
 
-// external is the family of such models. Every round learns by gradients, which the trainer
-// computes. The architecture says only how many parameters and outputs there are.
+// external is the family of external models. Every round uses gradient-based training, which the
+// trainer performs. The architecture specifies only the numbers of parameters and outputs.
 type external struct{}
 
 var externalPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "an external model",
 	Offers:   capability.Learning | capability.Gradients | capability.Deltas | capability.Trainer | capability.LocalSteps,
-	Protocol: protocol.ExternalModels.Version(), Instead: "use one of choir's own architectures"}
+	Protocol: protocol.ExternalModels.Version(), Instead: "use one of choir's built-in architectures"}
 
 func compileExternal(s nn.Spec) (*Compiled, error) {
 	last := len(s.Layers) - 1
@@ -39,14 +39,17 @@ func compileExternal(s nn.Spec) (*Compiled, error) {
 	return c, nil
 }
 
-func (external) Init([]float32, uint64)               {} // the job's file has the first parameters
+// the job's file supplies the initial parameters
+func (external) Init([]float32, uint64)               {}
 func (external) Tally(_, _ uint64) family.Tally       { return nil }
 func (external) Predictor([]float32) family.Predictor { return RemotePredictor(nil) }
 
-// RemotePredictor is the predictor of an external model: a function that asks its trainer, or nil.
+// RemotePredictor is the predictor of an external model: a function that requests predictions from
+// the trainer. It may be nil.
 type RemotePredictor func(x, out []float32) error
 
-// Predict cannot return an error, so the outputs are NaN unless a trainer answers.
+// Predict calls the trainer. Because Predict cannot return an error, it fills out with NaN if there
+// is no trainer or the call fails.
 func (ask RemotePredictor) Predict(x, out []float32) {
 	if ask == nil || ask(x, out) != nil {
 		for i := range out {

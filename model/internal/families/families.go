@@ -1,9 +1,11 @@
-// Package families has the model families: neural networks, boosted trees, imported forests,
-// co-occurrence counts, and external models that another program trains. Package family says what a
-// family does in a round. Here each one also describes its tensors, and may add int8 predictions
-// and an ONNX graph.
+// Package families implements the model families: neural networks, boosted trees, imported forests,
+// co-occurrence counts, and external models that another program trains. Package model calls
+// [Compile] to turn an architecture into a [Compiled] model of the matching family.
 //
-// A new family is a file with a compile function, and a row in familyDefs.
+// Package family defines what a family does in a round. In addition, each family here describes its
+// tensors and may support int8 prediction and ONNX export.
+//
+// To add a family, write a file with a compile function and add an entry to familyDefs.
 package families
 
 import (
@@ -24,15 +26,16 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// familyDef is a family before any architecture is compiled.
+// familyDef describes a model family and how to compile its architectures.
 type familyDef struct {
-	kind    string // of the last layer, by which architectures name the family
-	fields  string // fields of that layer beside name, kind and from
+	kind    string // kind of the last layer, which selects the family
+	fields  string // fields that the layer accepts besides name, kind and from
 	part    capability.Part
 	compile func(s nn.Spec) (*Compiled, error)
 }
 
-// familyDefs lists the families. An architecture that has none of these kinds is a network.
+// familyDefs lists the families. An architecture that contains none of these layer kinds is a
+// neural network.
 var familyDefs = []familyDef{
 	{CountsKind, "units dim recency", countsPart, compileCounts},
 	{MixedKind, "units dim recency", mixedPart, compileCounts},
@@ -41,15 +44,17 @@ var familyDefs = []familyDef{
 	{ExternalKind, "units dim", externalPart, compileExternal},
 }
 
-// AddForTest adds a row to the table. Call it before any architecture is compiled. A test inside
-// this package could do without it, but Go would then compile most of choir again for that test.
+// AddForTest registers a family for a test. Call it before any architecture is compiled. A test
+// inside this package could edit familyDefs directly, but Go would then recompile most of choir for
+// that test.
 func AddForTest(kind string, part capability.Part, compile func(nn.Spec) (*Compiled, error)) {
 	familyDefs = append(familyDefs, familyDef{kind: kind, part: part, compile: compile})
 }
 
 var networkDef = familyDef{part: networkPart, compile: compileNetwork}
 
-// familyOf returns the family of an architecture, and the layer that names it; -1 for a network.
+// familyOf returns the family of an architecture and the index of the layer that selects it. The
+// index is -1 for a neural network.
 func familyOf(layers []nn.LayerSpec) (r familyDef, layer int) {
 	for i, l := range layers {
 		if k := slices.IndexFunc(familyDefs, func(r familyDef) bool { return r.kind == l.Kind }); k >= 0 {
@@ -59,16 +64,17 @@ func familyOf(layers []nn.LayerSpec) (r familyDef, layer int) {
 	return networkDef, -1
 }
 
-// Part returns what the family of an architecture offers at most.
+// Part returns the capabilities of an architecture's family. Compile may restrict them further,
+// depending on the layers.
 func Part(layers []nn.LayerSpec) capability.Part {
 	r, layer := familyOf(layers)
-	if layer >= 0 && layers[layer].Trees > 0 { // a round makes a tree
+	if layer >= 0 && layers[layer].Trees > 0 { // each round grows one tree
 		r.part.UsualRounds = uint64(layers[layer].Trees)
 	}
 	return r.part
 }
 
-// Kinds returns the fields that each kind of layer takes beside name, kind and from.
+// Kinds returns the fields that each layer kind accepts besides name, kind and from.
 func Kinds() map[string]string {
 	kinds := nn.Kinds()
 	for _, r := range familyDefs {
@@ -77,17 +83,17 @@ func Kinds() map[string]string {
 	return kinds
 }
 
-// Compiled is an architecture of any family. It is immutable, and may be shared.
+// Compiled is a compiled architecture of any family. It is immutable and may be shared.
 type Compiled struct {
 	family.Family
 	Output  []int       // shape of one example's outputs
-	Tensors flat.Layout // of the parameters, in order
+	Tensors flat.Layout // layout of the parameters, in order
 	Layers  []nn.LayerInfo
-	// Trained is the part that learns by gradients, whose parameters come first. It may be this
-	// architecture itself, or nil.
+	// Trained is the part of the model that is trained with gradients; its parameters come first.
+	// It points to this Compiled if the whole model is trained that way, and is nil if no part is.
 	Trained *Compiled
-	Net     *nn.Network // the layers of Trained if choir runs them, or nil
-	runBy   error       // says who runs the model, if choir does not
+	Net     *nn.Network // network of Trained; nil if choir does not run one
+	runBy   error       // non-nil if another program must run the model
 
 	// Compile sets the fields below.
 	Spec nn.Spec
@@ -96,7 +102,7 @@ type Compiled struct {
 	Part capability.Part
 }
 
-// Compile checks an architecture and compiles it. Its errors wrap an nn.SpecError.
+// Compile validates and compiles an architecture. Its errors wrap an nn.SpecError.
 func Compile(s nn.Spec) (*Compiled, error) {
 	if err := s.CheckOutline(); err != nil {
 		return nil, err
@@ -134,7 +140,8 @@ func (r familyDef) build(s nn.Spec) (*Compiled, error) {
 	return c, err
 }
 
-// AddLast describes the layer that names the family, and puts its tensors behind the others.
+// AddLast appends the last layer of s, which selects the family, to c.Layers. It places the layer's
+// tensors after the existing tensors.
 func (c *Compiled) AddLast(s nn.Spec, output []int, flops int64, tensors ...flat.Tensor) {
 	i := len(s.Layers) - 1
 	name, before := s.LayerName(i), c.Tensors.Size()
@@ -151,42 +158,47 @@ func (c *Compiled) AddLast(s nn.Spec, output []int, flops int64, tensors ...flat
 		FLOPs: flops})
 }
 
-// CheckSingleLayer refuses layers before the one that names the family.
+// CheckSingleLayer returns an error unless s consists of a single layer that reads the input.
 func CheckSingleLayer(s nn.Spec) error {
 	if l := s.Layers[len(s.Layers)-1]; len(s.Layers) > 1 ||
 		l.From != nil && !slices.Equal(l.From, []string{"input"}) {
-		return fmt.Errorf("%s reads the input, and has no other layers", l.Kind)
+		return fmt.Errorf("%s must be the only layer and must read the input", l.Kind)
 	}
 	return nil
 }
 
-// What a family may do beside family.Family.
+// Optional interfaces that a family may implement in addition to family.Family.
 type (
-	// columnReader takes only some kinds of columns.
+	// columnReader is implemented by families that accept only some kinds of columns.
 	columnReader interface {
 		checkTables(s *schemas.Schema) error
 	}
-	// paramChecker has parameters that are indices, so that not all finite values are valid.
+	// paramChecker is implemented by families whose parameters include indices, so that some finite
+	// values are invalid.
 	paramChecker interface {
 		checkParams(params []float32) error
 	}
-	// int8Capable predicts with int8 weights. A family that offers capability.Compression must.
+	// int8Capable is implemented by families that can predict with int8 weights. It is required of
+	// any family that offers capability.Compression.
 	int8Capable interface {
 		int8Predictor(tensors []flat.Int8Tensor) family.Predictor
 	}
-	// onnxExporter adds itself to an ONNX graph, with all its tensors in order.
+	// onnxExporter is implemented by families that can be exported to ONNX. The weights argument
+	// holds all of the model's tensors in order.
 	onnxExporter interface {
 		onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value
 	}
 )
 
-// CheckTables returns an error if the model has no place for an id that the schema allows.
+// CheckTables returns an error if the model cannot read the schema's columns, for example because
+// the schema allows an id that is outside the model's tables.
 func (c *Compiled) CheckTables(s *schemas.Schema) error {
 	if c.Spec.Repeats() && s.LabelColumn().Kind != schemas.ID {
-		return fmt.Errorf("the last layer has repeats, and label %s is no id", s.Label)
+		return fmt.Errorf("the last layer sets repeats, but label %s is not an id column", s.Label)
 	}
 	if s.Inputs() == textvalue.Inputs && !c.Part.Has(capability.Trainer) {
-		return fmt.Errorf("only a trainer reads the inputs %s; leave inputs out", s.Inputs())
+		return fmt.Errorf("inputs: %s requires an external trainer; remove the inputs setting",
+			s.Inputs())
 	}
 	if f, ok := c.Family.(columnReader); ok {
 		return f.checkTables(s)
@@ -194,7 +206,8 @@ func (c *Compiled) CheckTables(s *schemas.Schema) error {
 	return nil
 }
 
-// CheckParams returns an error if Size finite parameters are no model of the family.
+// CheckParams returns an error if params is not a valid model of the family. params must hold
+// c.Size finite values.
 func (c *Compiled) CheckParams(params []float32) error {
 	if f, ok := c.Family.(paramChecker); ok {
 		return f.checkParams(params)
@@ -202,15 +215,15 @@ func (c *Compiled) CheckParams(params []float32) error {
 	return nil
 }
 
-// Quantise rounds the finite weights to int8.
+// Quantise quantises the weights to int8. The weights must be finite.
 func (c *Compiled) Quantise(params []float32) ([]flat.Int8Tensor, error) {
 	if _, ok := c.Family.(int8Capable); !ok {
-		return nil, c.unsupported("has no int8 form")
+		return nil, c.unsupported("cannot be quantised to int8")
 	}
 	return c.Tensors.Quantise(params)
 }
 
-// Int8Predictor returns a predictor for what Quantise returned.
+// Int8Predictor returns a predictor for tensors returned by Quantise.
 func (c *Compiled) Int8Predictor(tensors []flat.Int8Tensor) family.Predictor {
 	if f, ok := c.Family.(int8Capable); ok {
 		return f.int8Predictor(tensors)
@@ -218,7 +231,7 @@ func (c *Compiled) Int8Predictor(tensors []flat.Int8Tensor) family.Predictor {
 	return c.Predictor(dequantised(c.Tensors, tensors))
 }
 
-// dequantised returns parameters that have the values of the layout's tensors.
+// dequantised converts int8 tensors with the layout l to a flat float32 parameter vector.
 func dequantised(l flat.Layout, tensors []flat.Int8Tensor) (params []float32) {
 	for i, t := range l {
 		t.Offset, params = len(params), append(params, make([]float32, t.Len())...)
@@ -227,16 +240,16 @@ func dequantised(l flat.Layout, tensors []flat.Int8Tensor) (params []float32) {
 	return params
 }
 
-// Export prepares an ONNX file of the quantised tensors if there are any, or else of params.
+// Export prepares an ONNX export of the quantised tensors, or of params if tensors is nil.
 func (c *Compiled) Export(params []float32, tensors []flat.Int8Tensor) (e onnx.Export, err error) {
 	f, ok := c.Family.(onnxExporter)
 	switch {
 	case !ok:
-		return e, c.unsupported("has no ONNX form")
+		return e, c.unsupported("cannot be exported to ONNX")
 	case tensors != nil:
 		err = c.Tensors.CheckInt8(tensors)
 	case len(params) != c.Size:
-		err = fmt.Errorf("%d parameters, want %d", len(params), c.Size)
+		err = fmt.Errorf("got %d parameters; expected %d", len(params), c.Size)
 	default:
 		err = c.CheckParams(params)
 	}
@@ -248,13 +261,13 @@ func (c *Compiled) Export(params []float32, tensors []flat.Int8Tensor) (e onnx.E
 		}}, err
 }
 
-// unsupported returns the error for something that the family cannot do.
+// unsupported returns the error for an operation that the family does not support.
 func (c *Compiled) unsupported(what string) error {
 	return cmp.Or(c.runBy, fmt.Errorf("%s %s", c.Part.Name, what))
 }
 
-// PredictorBytes estimates what a predictor copies of the parameters, and the buffers of each
-// prediction that runs.
+// PredictorBytes estimates a predictor's memory use in bytes. copies is the size of its copies of
+// the parameters, and workspace is the size of the buffers for each concurrent prediction.
 func (c *Compiled) PredictorBytes(int8 bool) (copies, workspace int64) {
 	rest := int64(c.Size)
 	if c.Net != nil {

@@ -16,14 +16,15 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// ForestKind names the only layer of trees that another program has grown.
+// ForestKind is the layer kind of a tree ensemble that another program trained. It is the only
+// layer of such a model.
 const ForestKind = "forest"
 
 var forestPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "an imported forest",
 	Offers: capability.Native, Protocol: protocol.Trees.Version(), Inputs: schemas.InputsRawNaN,
-	Instead: "grow new trees with architecture: {name: trees}"}
+	Instead: "train new trees with architecture: {name: trees}"}
 
-// importedForest is the family of such trees. No round changes them.
+// importedForest is the family of imported tree ensembles. Rounds never change their parameters.
 type importedForest struct{ forest.Shape }
 
 // ForestSpec returns the architecture of a forest, without a loss.
@@ -43,8 +44,8 @@ func ForestShape(s nn.Spec) forest.Shape {
 func compileForest(s nn.Spec) (*Compiled, error) {
 	last := len(s.Layers) - 1
 	if len(s.Input) != 1 || len(s.Layers[last].Rows) != 2 {
-		return nil, s.LayerError(last, errors.New("a forest comes from choir model push, and reads "+
-			"a table; to grow trees, write architecture: {name: trees}"))
+		return nil, s.LayerError(last, errors.New("a forest must be imported with choir model push and "+
+			"must read tabular data; to train trees, use architecture: {name: trees}"))
 	}
 	if err := CheckSingleLayer(s); err != nil {
 		return nil, s.LayerError(last, err)
@@ -61,7 +62,8 @@ func compileForest(s nn.Spec) (*Compiled, error) {
 func (importedForest) Init(params []float32, _ uint64) { clear(params) }
 func (importedForest) Tally(_, _ uint64) family.Tally  { return nil }
 
-// Predictor answers NaN for parameters that checkParams refuses.
+// Predictor returns a predictor for params. If checkParams would reject params, every prediction is
+// NaN.
 func (f importedForest) Predictor(params []float32) family.Predictor {
 	p, err := forest.NewPredictor(f.View(params))
 	if err != nil {
@@ -80,7 +82,8 @@ func (f importedForest) checkParams(params []float32) error {
 
 func (importedForest) checkTables(s *schemas.Schema) error {
 	if s.LabelColumn().Kind == schemas.ID {
-		return fmt.Errorf("label %s is an id, and a forest does not recommend; make it a category",
+		return fmt.Errorf("label %s is an id column, but a forest cannot recommend items; make the "+
+			"label a category",
 			s.Label)
 	}
 	return nil
@@ -93,7 +96,7 @@ func (f importedForest) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Va
 	for _, w := range weights {
 		params, names = append(params, w.Floats...), append(names, g.AddWeight(w))
 	}
-	depths, _ := f.View(params).Depths() // Export has checked them
-	// At least one level, so that the graph uses every tensor.
+	depths, _ := f.View(params).Depths() // Export has already validated the parameters
+	// Use a depth of at least 1, so that the graph uses every tensor.
 	return f.ONNX(g, names, int(cmp.Or(slices.Max(depths), 1)), input.Name)
 }

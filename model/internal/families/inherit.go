@@ -8,19 +8,21 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// hasItemTable is a family with parameters of its own for each item, behind those that it trains.
+// hasItemTable is implemented by families that store per-item parameters after the parameters that
+// are trained with gradients.
 type hasItemTable interface {
 	itemTable(params []float32) itemTable
 }
 
-// itemTable is a view of these parameters.
+// itemTable is a view of a family's per-item parameters.
 type itemTable struct {
-	maxNeighbours      int // neighbours of each item
+	maxNeighbours      int // number of neighbours stored per item
 	shares, neighbours []float32
 	popularity         []float32
 }
 
-// itemTable returns the family's table, or false if it has none.
+// itemTable returns the per-item parameters within params. The boolean is false if the family has
+// none.
 func (c *Compiled) itemTable(params []float32) (itemTable, bool) {
 	f, ok := c.Family.(hasItemTable)
 	if !ok {
@@ -29,13 +31,13 @@ func (c *Compiled) itemTable(params []float32) (itemTable, bool) {
 	return f.itemTable(params), true
 }
 
-// Inherit returns a recommender's parameters from those of an older one with the same layers and
-// fewer items, or items in another order. ids has the new id for each old one. All tables must be
-// tables of items.
+// Inherit initialises a recommender's parameters from an older model that has the same layers but
+// fewer items, or items in a different order. ids maps each old id to its new id. All embedding
+// tables must be indexed by item.
 //
-// A new item begins as the mean of the old ones. So it takes little probability from them, which
-// random weights would not ensure: Hewitt, "Initializing new word embeddings for pretrained
-// language models", 2021.
+// A new item's weights start as the mean of the old items' weights. This ensures that it takes
+// little probability from the old items, which random weights would not (Hewitt, "Initializing new
+// word embeddings for pretrained language models", 2021).
 func (c *Compiled) Inherit(old *Compiled, oldParams []float32, ids []int) ([]float32, error) {
 	if !reflect.DeepEqual(c.withoutItems(), old.withoutItems()) {
 		return nil, errors.New("the layers differ in more than the number of items")
@@ -47,17 +49,17 @@ func (c *Compiled) Inherit(old *Compiled, oldParams []float32, ids []int) ([]flo
 		}
 	}
 	if was, ok := old.itemTable(oldParams); ok {
-		now, _ := c.itemTable(params) // the layers are the same
+		now, _ := c.itemTable(params) // c has a table too, because its layers match
 		now.inherit(was, ids)
 	}
 	return params, nil
 }
 
-// withoutItems returns the architecture without what depends on the number of items, and without
-// repeats and freezing, which need no parameters.
+// withoutItems returns the architecture with all sizes that depend on the number of items set to
+// zero. It also clears Repeats and Frozen, which do not affect the parameter layout.
 func (c *Compiled) withoutItems() nn.Spec {
 	s := c.Spec.Unfrozen()
-	scores := 0 // the first layer with an output for each item
+	scores := 0 // index of the first layer with one output per item
 	if c.Trained != nil {
 		scores = len(c.Trained.Spec.Layers) - 1
 	}
@@ -75,9 +77,9 @@ func (c *Compiled) inheritTrained(
 	params []float32, old *Compiled, from []float32, ids []int,
 ) error {
 	if c.Net == nil || c.Spec.Layers[len(c.Spec.Layers)-1].Kind != "dense" {
-		return errors.New("the scores of the items do not come from a dense layer")
+		return errors.New("the item scores do not come from a dense layer")
 	}
-	scores := len(c.Tensors) - 2 // its weight and bias
+	scores := len(c.Tensors) - 2 // the last layer's weight and bias
 	for i, t := range c.Tensors {
 		was := old.Tensors[i]
 		into, values := params[t.Offset:][:t.Len()], from[was.Offset:][:was.Len()]
@@ -97,11 +99,11 @@ func (c *Compiled) inheritTrained(
 	return nil
 }
 
-// remapItems moves one value for each old id to the place of its new id, and gives all other places
-// the mean over the old items. Values are stride apart.
+// remapItems copies the value of each old id to the position of its new id, and sets all other
+// positions to the mean over the old items. Consecutive values are stride elements apart.
 func remapItems(into, old []float32, stride int, ids []int) {
 	sum := 0.0
-	for id := 1; id < len(ids); id++ { // 0 is no item
+	for id := 1; id < len(ids); id++ { // id 0 is padding
 		sum += float64(old[id*stride])
 	}
 	for at := 0; at < len(into); at += stride {
@@ -118,7 +120,8 @@ func (c *counts) itemTable(params []float32) itemTable {
 	return t
 }
 
-// inherit gives new items no neighbours and no popularity, until a round counts them.
+// inherit copies the old table's entries to their new ids. New items have no neighbours and zero
+// popularity until a round counts them.
 func (t itemTable) inherit(old itemTable, ids []int) {
 	for id, now := range ids {
 		t.popularity[now] = old.popularity[id]

@@ -2,8 +2,9 @@ package families
 
 import "math"
 
-// logInPlace replaces probabilities by their natural logarithms, of rarest at least. NaN and +Inf
-// stay. In WebAssembly, math.Log and max would take a quarter of a recommender's time.
+// logInPlace replaces each probability with its natural logarithm. Values below minProbability are
+// raised to it first, and NaN and +Inf are left unchanged. It avoids math.Log and max, which would
+// take a quarter of a recommender's prediction time in WebAssembly.
 func logInPlace(row []float32) {
 	const low = 0x3f3504f3 // the bits of √½
 	for k, v := range row {
@@ -12,7 +13,8 @@ func logInPlace(row []float32) {
 		} else if !(v <= math.MaxFloat32) {
 			continue
 		}
-		// v = m·2^e with m in [√½, √2), and log m = 2·atanh s. The series is cut at 1e-12.
+		// Write v = m·2^e with m in [√½, √2). Then log m = 2·atanh(s) for s = (m-1)/(m+1). The
+		// series for atanh is truncated at an error of about 1e-12.
 		bits := int32(math.Float32bits(v))
 		e := (bits - low) >> 23
 		m := float64(math.Float32frombits(uint32(bits - e<<23)))

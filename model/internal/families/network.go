@@ -11,7 +11,7 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// network is the family of neural networks. Every round learns by gradients.
+// network is the family of neural networks. Every round uses gradient-based training.
 type network struct{ net *nn.Network }
 
 var networkPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "a neural network",
@@ -29,13 +29,13 @@ func compileNetwork(s nn.Spec) (*Compiled, error) {
 	return c, nil
 }
 
-// restrictByLayers takes from a family's offers what the layers of a network rule out.
+// restrictByLayers removes from p the capabilities that the network's layers do not support.
 func restrictByLayers(p capability.Part, net *nn.Network) capability.Part {
 	if l := net.Unclippable(); l != nil && p.Has(capability.ExampleGradients) {
 		p.Offers &^= capability.ExampleGradients
 		p.Name = fmt.Sprintf("layer %s of kind %s", l.Name, l.Kind)
-		p.Instead = "freeze it with architecture.frozen, or use dense, conv, scale, embedding, " +
-			"embedding-bag and layers without parameters"
+		p.Instead = "freeze the layer with architecture.frozen, or use only dense, conv, scale, " +
+			"embedding and embedding-bag layers and layers without parameters"
 	}
 	return p
 }

@@ -10,22 +10,22 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// verbatim is a family whose graphs hold each tensor as it is in memory, under its name: as a
-// constant, or kept in the metadata. Zeros at its end may be left out.
+// verbatim marks families whose ONNX graphs store each tensor unchanged under its own name, either
+// as a constant or in the metadata. Trailing zeros may be omitted.
 type verbatim interface{ verbatim() }
 
 func (importedForest) verbatim() {}
 func (boostedTrees) verbatim()   {}
 
-// ParamsIn returns the parameters in a graph that Export has written for this architecture. Those
-// of an int8 graph are dequantised. It does not check the rest of the graph.
+// ParamsIn extracts the parameters from an ONNX graph that Export wrote for this architecture. It
+// dequantises int8 weights. It does not validate the rest of the graph.
 func (c *Compiled) ParamsIn(g *onnxfile.Graph) ([]float32, error) {
 	read := c.readPermuted
 	if _, ok := c.Family.(verbatim); ok {
 		read = c.readVerbatim
 	}
 	if !c.fitsIn(g) {
-		return nil, fmt.Errorf("it has fewer than %d parameters", c.Size)
+		return nil, fmt.Errorf("the graph has fewer than the expected %d parameters", c.Size)
 	}
 	params := make([]float32, c.Size)
 	if err := read(g, params); err != nil {
@@ -37,7 +37,8 @@ func (c *Compiled) ParamsIn(g *onnxfile.Graph) ([]float32, error) {
 	return params, nil
 }
 
-// fitsIn reports whether a graph has room for the tensors, so that small files stay cheap.
+// fitsIn reports whether the graph is large enough to contain the model's tensors. The check
+// prevents a small file from causing a large allocation.
 func (c *Compiled) fitsIn(g *onnxfile.Graph) bool {
 	room := 0
 	for _, t := range g.Constants {
@@ -61,19 +62,20 @@ func (c *Compiled) readVerbatim(g *onnxfile.Graph, params []float32) error {
 			values = constant.Floats
 		}
 		if len(values) == 0 || len(values) > t.Len() {
-			return fmt.Errorf("tensor %s is missing, or has another shape", t.Name)
+			return fmt.Errorf("tensor %s is missing or has the wrong shape", t.Name)
 		}
 		copy(params[t.Offset:], values)
 	}
 	return nil
 }
 
-// firstMarker has the bits of the smallest normal float32.
+// firstMarker is the bit pattern of the smallest normal float32. readPermuted marks parameter i
+// with the bits firstMarker+i.
 const firstMarker = 1 << 23
 
-// readPermuted reads tensors that layers have transposed, reordered or padded. It exports
-// parameters whose bits are their own indices, and sees where they land. So no layer needs an
-// inverse.
+// readPermuted reads tensors that the export transposed, reordered or padded. It exports a model in
+// which each parameter's bits encode its own index, and looks up where each index appears in that
+// graph. This way no layer has to implement the inverse of its export.
 func (c *Compiled) readPermuted(g *onnxfile.Graph, params []float32) error {
 	for i := range params {
 		params[i] = math.Float32frombits(firstMarker + uint32(i))
@@ -82,15 +84,16 @@ func (c *Compiled) readPermuted(g *onnxfile.Graph, params []float32) error {
 	if err != nil {
 		return err
 	}
-	clear(params) // a graph lacks what no answer depends on: the popularity in mix-counts
+	// Graphs omit parameters that no prediction uses, such as the popularity in mix-counts.
+	clear(params)
 	axes := dequantisedAxes(g)
 	for name, marks := range marked.Constants {
-		if strings.Contains(name, "/") { // an inner constant of a layer
+		if strings.Contains(name, "/") { // a layer's internal constant, not a parameter
 			continue
 		}
 		values := valuesOf(g, name, axes[name])
 		if len(values) != len(marks.Floats) {
-			return fmt.Errorf("tensor %s is missing, or has another shape", name)
+			return fmt.Errorf("tensor %s is missing or has the wrong shape", name)
 		}
 		for i, mark := range marks.Floats {
 			if at := math.Float32bits(mark) - firstMarker; at < uint32(len(params)) { // not padding
@@ -113,8 +116,8 @@ func (c *Compiled) graphOf(params []float32) (*onnxfile.Graph, error) {
 	return onnxfile.Read(file, nil)
 }
 
-// dequantisedAxes returns the axis along which each int8 tensor has its scales. For embedding
-// tables, which no node dequantises as a whole, it is 0.
+// dequantisedAxes returns the axis of the scales of each int8 tensor. Embedding tables have no
+// entry, because no ONNX node dequantises them as a whole; their axis is 0.
 func dequantisedAxes(g *onnxfile.Graph) map[string]int64 {
 	axes := map[string]int64{}
 	for _, n := range g.Nodes {
@@ -125,7 +128,8 @@ func dequantisedAxes(g *onnxfile.Graph) map[string]int64 {
 	return axes
 }
 
-// valuesOf returns the values of a constant, or nil if it is missing or its scales do not fit.
+// valuesOf returns the dequantised values of a constant. It returns nil if the constant is missing
+// or its scales do not match its shape.
 func valuesOf(g *onnxfile.Graph, name string, axis int64) []float32 {
 	switch t := g.Constants[name]; {
 	case t == nil:

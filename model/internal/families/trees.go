@@ -18,7 +18,7 @@ import (
 	"choir.example/model/internal/trees"
 )
 
-// TreesKind names gradient-boosted trees, as an architecture and as its only layer.
+// TreesKind is the name of the gradient-boosted trees architecture and the kind of its only layer.
 const TreesKind = "trees"
 
 var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "architecture trees",
@@ -26,18 +26,20 @@ var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Na
 	Inputs: schemas.InputsBins, Sparse: true, FixedGroups: true, UsualRounds: 400, Patience: 20,
 	Instead: "use a neural network"}
 
-// Defaults and limits of trees. Room for trees costs memory, but nothing in files.
+// Defaults and limits for boosted trees. Unused capacity for trees takes memory, but no space in
+// model files.
 const (
 	defaultTrees      = 1000
 	defaultDepth      = 6
 	defaultBins       = 32
 	defaultRate       = .12
 	maxTrees          = 10_000
-	defaultLeafValues = 1 << 22 // values in all leaves, which bounds the usual trees of many classes
+	defaultLeafValues = 1 << 22 // total leaf values; lowers the default tree count for many classes
 	maxLeaves         = 1 << 24
 )
 
-// TreesLayer completes the layer of trees for a schema whose inputs are bins, and returns its loss.
+// TreesLayer fills in the defaults and the schema-dependent fields of a trees layer, and returns
+// the layer and its loss. The schema must use binned inputs.
 func TreesLayer(l nn.LayerSpec, s *schemas.Schema) (_ nn.LayerSpec, loss string) {
 	l.Name, l.Kind, l.Units = TreesKind, TreesKind, s.Classes()
 	l.Depth, l.Bins = cmp.Or(l.Depth, defaultDepth), cmp.Or(l.Bins, defaultBins)
@@ -53,7 +55,7 @@ func TreesLayer(l nn.LayerSpec, s *schemas.Schema) (_ nn.LayerSpec, loss string)
 	return l, "logistic"
 }
 
-// binsOf returns the number of bins of each input, and the inputs that are categories.
+// binsOf returns the number of bins of each input and the indices of the categorical inputs.
 func binsOf(s *schemas.Schema) (counts, categories []int) {
 	for i, b := range s.Bins() {
 		counts = append(counts, b.Count)
@@ -64,10 +66,10 @@ func binsOf(s *schemas.Schema) (counts, categories []int) {
 	return counts, categories
 }
 
-// CheckTrees checks the settings that a job may name. 0 stands for the default.
+// CheckTrees validates the tree settings that a job may specify. A value of 0 means the default.
 func CheckTrees(l nn.LayerSpec) error {
 	if !(l.Rate >= 0 && l.Rate <= 1) {
-		return setting.Errorf("rate", " %v, want above 0 and at most 1", l.Rate)
+		return setting.Errorf("rate", " is %v; expected a value above 0 and at most 1", l.Rate)
 	}
 	return cmp.Or(nn.CheckRange("trees", cmp.Or(l.Trees, defaultTrees), 2, maxTrees),
 		nn.CheckRange("depth", cmp.Or(l.Depth, defaultDepth), 1, trees.MaxDepth),
@@ -75,7 +77,8 @@ func CheckTrees(l nn.LayerSpec) error {
 		nn.CheckRange("bins", cmp.Or(l.Bins, defaultBins), 2, trees.MaxBins))
 }
 
-// boostedTrees is the family of gradient-boosted trees. Every round is a step of package trees.
+// boostedTrees is the family of gradient-boosted trees. Every round runs one training step of
+// package trees.
 type boostedTrees struct {
 	*trees.Ensemble
 	layer  nn.LayerSpec
@@ -108,13 +111,15 @@ func treesShape(s nn.Spec, l nn.LayerSpec) (shape trees.Shape, err error) {
 	}
 	if l.Trees == 0 || l.Depth == 0 || l.Bins == 0 || l.Rate == 0 ||
 		!slices.Equal(s.Input, []int{len(l.Rows)}) {
-		return shape, errors.New("its keys follow from a schema; write architecture: {name: trees}")
+		return shape, errors.New("the settings of this layer are derived from a schema; use " +
+			"architecture: {name: trees}")
 	}
 	if shape.Objective, err = treesObjective(s.Loss, l.Units); err != nil {
 		return shape, err
 	}
 	if limit := maxLeaves >> l.Depth / shape.Objective.Outputs(); l.Trees > limit {
-		return shape, fmt.Errorf("%d trees of depth %d for %d classes, want at most %d or less depth",
+		return shape, fmt.Errorf("%d trees of depth %d are too many for %d classes; use at most %d "+
+			"trees or a lower depth",
 			l.Trees, l.Depth, l.Units, limit)
 	}
 	shape.Inputs, err = treesInputs(l)
@@ -125,7 +130,8 @@ func treesObjective(loss string, outputs int) (trees.Objective, error) {
 	q, window := losses.Quantiles(loss)
 	switch {
 	case outputs > trees.MaxClasses:
-		return nil, fmt.Errorf("%d classes, and trees tell at most %d apart; use a neural network",
+		return nil, fmt.Errorf("the label has %d classes, but trees support at most %d; use a "+
+			"neural network",
 			outputs, trees.MaxClasses)
 	case loss == "softmax" && outputs > 1:
 		return trees.Softmax(outputs), nil
@@ -136,18 +142,20 @@ func treesObjective(loss string, outputs int) (trees.Objective, error) {
 	case window && outputs == 1:
 		return trees.Interval(q[0], q[1]), losses.CheckQuantiles(q)
 	}
-	return nil, fmt.Errorf("loss %.40q with %d outputs; leave loss out, it follows from the label",
+	return nil, fmt.Errorf("trees do not support loss %.40q with %d outputs; omit loss, which is "+
+		"derived from the label",
 		loss, outputs)
 }
 
 func treesInputs(l nn.LayerSpec) (inputs []trees.Input, err error) {
 	switch {
 	case len(l.Rows) > trees.MaxInputs:
-		return nil, fmt.Errorf("%d inputs, want at most %d; list texts in the schema's ignore",
+		return nil, fmt.Errorf("there are %d inputs, but trees support at most %d; add text columns to "+
+			"the schema's ignore list",
 			len(l.Rows), trees.MaxInputs)
 	case slices.Max(l.Rows) < 1:
-		return nil, errors.New("trees read numbers, categories and booleans, and the schema has none; " +
-			"use a neural network")
+		return nil, errors.New("trees need a numeric, category or boolean column, but the schema has " +
+			"none; use a neural network")
 	}
 	for i, bins := range l.Rows {
 		in, limit := trees.Input{Bins: bins, Ordered: true}, trees.MaxBins
@@ -163,17 +171,19 @@ func (b boostedTrees) checkTables(s *schemas.Schema) error {
 	counts, categories := binsOf(s)
 	switch {
 	case s.LabelColumn().Kind == schemas.ID:
-		return fmt.Errorf("label %s is an id, and trees do not recommend; leave architecture out",
+		return fmt.Errorf("label %s is an id column, but trees cannot recommend items; remove the "+
+			"architecture setting",
 			s.Label)
 	case !slices.Equal(counts, b.layer.Rows) || !slices.Equal(categories, b.layer.Columns):
-		return errors.New("the trees are for other columns than the schema's")
+		return errors.New("the trees were built for columns that differ from the schema's")
 	}
 	return nil
 }
 
 var _ family.Growing = boostedTrees{}
 
-// TypicalBytes counts a hundred trees, and two bytes for each sum.
+// TypicalBytes estimates the sizes of a model and of an update. It assumes at most 100 trees in the
+// model and two bytes for each sum in the update.
 func (b boostedTrees) TypicalBytes() (model, update int64) {
 	_, splits, leaves, _ := b.Sizes()
 	return 4 * int64((splits+leaves)/b.Trees*min(b.Trees, 100)), int64(b.Len())
@@ -219,7 +229,7 @@ func (b boostedTrees) Predictor(params []float32) family.Predictor {
 	return treesPredictor{b.Ensemble, params}
 }
 
-// treesPredictor is the predictor of trees.
+// treesPredictor implements family.Predictor for boosted trees.
 type treesPredictor struct {
 	trees  *trees.Ensemble
 	params []float32
@@ -232,7 +242,8 @@ func (b boostedTrees) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Valu
 	for _, w := range weights {
 		params = append(params, w.Floats...)
 	}
-	// The graph has tables in place of the splits, so the metadata keep them for an import.
+	// The graph replaces the splits with lookup tables. Store the original tensors in the metadata
+	// so that the file can be imported again.
 	state, splits, leaves, sets := weights[0], weights[1], weights[2], weights[3]
 	g.StoreInMetadata(state.Name, state.Floats)
 	g.StoreInMetadata(splits.Name, flat.TrimTrailingZeros(splits.Floats))

@@ -6,20 +6,22 @@ import (
 	"choir.example/model/kernel"
 )
 
-// logitAdjusted is softmax with the logarithm of each class's share of the examples added to its
-// logit. The logits themselves then do not learn how frequent a class is, so that nodes with
-// different labels learn the same ones (Menon et al. 2021, "Long-Tail Learning via Logit
-// Adjustment"; for nodes Zhang et al. 2022, "Federated Learning with Label Distribution Skew via
-// Logits Calibration"). A class without examples is left out of the softmax and keeps its logits.
+// logitAdjusted is the softmax loss with the log of each class's frequency added to its logit. The
+// logits therefore do not learn the class frequencies, so nodes with different label distributions
+// learn the same logits (Menon et al. 2021, "Long-Tail Learning via Logit Adjustment"; for
+// federated learning, Zhang et al. 2022, "Federated Learning with Label Distribution Skew via
+// Logits Calibration"). A class without examples is excluded from the softmax, and its logit gets
+// no gradient.
 type logitAdjusted struct {
 	Softmax
-	shift []float32 // of each class
+	shift []float32 // value added to each class's logit
 }
 
 // absentClassShift is the shift of a class without examples. Its probability rounds to 0.
 const absentClassShift = -1e9
 
-// Count adds the targets y to the counts of their classes, which may be nil.
+// Count adds the targets y to the per-class counts and returns the result. If counts is nil, it
+// allocates a new slice.
 func (l Softmax) Count(counts []int, y []float32) []int {
 	if counts == nil {
 		counts = make([]int, l.classes)
@@ -30,7 +32,7 @@ func (l Softmax) Count(counts []int, y []float32) []int {
 	return counts
 }
 
-// Adjust returns the loss for examples of which each class has so many.
+// Adjust returns the logit-adjusted loss for a data set with counts[i] examples of class i.
 func (l Softmax) Adjust(counts []int) Loss {
 	all := 0
 	for _, n := range counts {

@@ -15,7 +15,8 @@ type rankingLoss struct{ positions, scores int }
 func newRanking(shape []int) (rankingLoss, error) {
 	last := len(shape) - 1
 	if shape[last] < 2 {
-		return rankingLoss{}, fmt.Errorf("%d output, want the score of the chosen item and of one or more others", shape[last])
+		return rankingLoss{}, fmt.Errorf("there is %d output; expected at least two: the scores of the "+
+			"chosen item and of one or more other items", shape[last])
 	}
 	return rankingLoss{flat.NumElements(shape[:last]), shape[last]}, nil
 }
@@ -24,8 +25,9 @@ func (rankingLoss) Targets() int         { return 0 }
 func (rankingLoss) Accepts(float32) bool { return false }
 func (rankingLoss) ValidTargets() string { return "none" }
 
-// bpr is Bayesian personalised ranking (Rendle et al. 2009, §4.2): -log σ(chosen - other), here the
-// mean over several others. Its regularisation is the optimiser's weight decay.
+// bpr is the Bayesian personalised ranking loss (Rendle et al. 2009, §4.2): -log σ(chosen - other),
+// averaged over the other items. The optimiser's weight decay provides the paper's regularisation
+// term.
 type bpr struct{ rankingLoss }
 
 func newBPR(shape []int) (Loss, error) {
@@ -49,8 +51,8 @@ func (l bpr) Gradient(n int, out, _, dout []float32) float64 {
 	return sum / float64(pairs)
 }
 
-// logisticLoss returns log(1+e^z) and its derivative, a probability. It cannot overflow, as e =
-// e^-|z| is at most 1.
+// logisticLoss returns cost = log(1+e^z) and its derivative p, which is a probability. It cannot
+// overflow, because it only computes e^-|z|, which is at most 1.
 func logisticLoss(z float64) (p, cost float64) {
 	e := math.Exp(-math.Abs(z))
 	p = 1 / (1 + e)

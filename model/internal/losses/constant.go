@@ -2,11 +2,12 @@ package losses
 
 import "math"
 
-// BestConstant returns the outputs that minimise a loss if they may not depend on the example. It
-// returns nil for zeros, and where it does not know better. shares are those of the label's classes
-// among so many rows; nil for a number, which is standardised and taken to be normal.
+// BestConstant returns the constant outputs that minimise the named loss. It returns nil if the
+// best outputs are zeros or are not known for the loss. shares holds the frequency of each class,
+// measured on the given number of rows. shares is nil for a numeric label, which is standardised
+// and assumed to be normally distributed.
 //
-// Each class gets half a row more, so that a class that nobody has seen is unlikely but can be
+// Each class count is smoothed by half a row, so that an unseen class is unlikely but can still be
 // learnt.
 func BestConstant(name string, outputs int, shares []float64, rows int64) (out []float64) {
 	logShare := func(class int) float64 { return math.Log(shares[class] + .5/float64(rows)) }

@@ -2,11 +2,13 @@ package losses
 
 import "choir.example/model/internal/flat"
 
-// hinge is the loss of a support vector machine: how far each score is from the right side of a
-// margin of 1. A single output is binary, with targets 0 and 1. Several outputs are one class each
-// against the rest, with the class's index as target (Rifkin and Klautau 2004, §2.1). The squared
-// form is the L2-loss of linear support vector machines (Fan et al. 2008, §2.1). It has no kink at
-// the margin, where steps of a fixed size would oscillate.
+// hinge is the loss of a support vector machine: the distance by which each score falls short of a
+// margin of 1. A single output is a binary classifier with targets 0 and 1. Several outputs are
+// one-versus-rest classifiers, and the target is the class index (Rifkin and Klautau 2004, §2.1).
+//
+// The squared form is the L2-loss of linear support vector machines (Fan et al. 2008, §2.1). Unlike
+// the standard form, it is differentiable at the margin, so steps of a fixed size do not oscillate
+// there.
 type hinge struct {
 	classes
 	outputs int
@@ -34,7 +36,7 @@ func (l hinge) Gradient(n int, out, y, dout []float32) float64 {
 			side = 1
 		}
 		dout[i] = 0
-		if short := 1 - side*z; !(short <= 0) { // true for NaN
+		if short := 1 - side*z; !(short <= 0) { // written this way to include NaN
 			cost, slope := short, float32(1)
 			if l.squared {
 				cost, slope = short*short, 2*short

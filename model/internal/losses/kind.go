@@ -1,6 +1,7 @@
 package losses
 
-// NumClasses returns the number of classes if a loss is the cross entropy of one label, or else 0.
+// NumClasses returns the number of classes if l is a cross entropy over a single label, and 0
+// otherwise.
 func NumClasses(l Loss) int {
 	switch l := l.(type) {
 	case logistic:
@@ -15,7 +16,8 @@ func NumClasses(l Loss) int {
 	return 0
 }
 
-// LearnsMean reports whether an example has one target, whose mean the first output learns.
+// LearnsMean reports whether l is a regression loss with one target per example, so that the first
+// output learns the target's mean.
 func LearnsMean(l Loss) bool {
 	switch l.(type) {
 	case squared, intervalLoss:

@@ -6,15 +6,15 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// logistic is the cross entropy of independent binary answers, whose logits are the outputs. A
-// target is a probability: 0 or 1, or a soft one for distillation.
+// logistic is binary cross entropy. Each output is the logit of an independent binary prediction.
+// Each target is a probability: 0 or 1, or a soft label for distillation.
 type logistic struct{ outputs int }
 
 func newLogistic(shape []int) (Loss, error) { return logistic{flat.NumElements(shape)}, nil }
 
 func (l logistic) Targets() int           { return l.outputs }
 func (l logistic) Accepts(y float32) bool { return y >= 0 && y <= 1 }
-func (l logistic) ValidTargets() string   { return "0 to 1" }
+func (l logistic) ValidTargets() string   { return "a value from 0 to 1" }
 
 func (l logistic) Gradient(n int, out, y, dout []float32) float64 {
 	sum, scale := 0.0, 1/float32(len(out))

@@ -1,4 +1,7 @@
-// Package losses has what training minimises. A new loss is a file and a row in the table losses.
+// Package losses implements the loss functions that training minimises. Packages nn and families
+// look them up by name with [New].
+//
+// To add a loss, implement [Loss] in a new file and add an entry to the losses map.
 package losses
 
 import (
@@ -10,11 +13,12 @@ import (
 	"choir.example/internal/config/nearest"
 )
 
-// Loss is what training minimises: the mean over the examples, and over the positions of a
-// sequence.
+// Loss is a loss function. Its value is averaged over the examples and, for sequences, over the
+// positions.
 type Loss interface {
 	Targets() int // number of targets for one example
-	// Accepts reports whether a target is valid; ValidTargets describes the valid ones for errors.
+	// Accepts reports whether y is a valid target. ValidTargets describes the valid targets for use
+	// in error messages.
 	Accepts(y float32) bool
 	ValidTargets() string
 	// Gradient writes to dout the gradient of the mean loss of n examples with respect to out, and
@@ -22,7 +26,7 @@ type Loss interface {
 	Gradient(n int, out, y, dout []float32) float64
 }
 
-// losses is the table of losses by name. Each takes the shape of one example's output.
+// losses maps each loss name to its constructor, which takes the shape of one example's output.
 var losses = map[string]func(shape []int) (Loss, error){
 	"hinge":    newHinge,
 	"logistic": newLogistic,
@@ -37,10 +41,10 @@ var losses = map[string]func(shape []int) (Loss, error){
 	"sampled-softmax": newSampledSoftmax,
 }
 
-// Names lists the losses by name.
+// Names returns the names of the losses in sorted order.
 func Names() []string { return slices.Sorted(maps.Keys(losses)) }
 
-// New returns the loss of that name for outputs of a shape.
+// New returns the named loss for outputs of the given shape.
 func New(name string, shape []int) (Loss, error) {
 	if l, ok := parseIntervalLoss(name); ok {
 		return l, l.check(shape)
@@ -56,11 +60,11 @@ func New(name string, shape []int) (Loss, error) {
 	return l, nil
 }
 
-// classes is a number of classes; its targets are the whole numbers below it.
+// classes is a number of classes. The valid targets are the integers from 0 to classes-1.
 type classes int
 
 func (c classes) Accepts(y float32) bool {
 	return y >= 0 && y < float32(c) && y == float32(math.Trunc(float64(y)))
 }
 
-func (c classes) ValidTargets() string { return fmt.Sprintf("a class, 0 to %d", int(c)-1) }
+func (c classes) ValidTargets() string { return fmt.Sprintf("a class from 0 to %d", int(c)-1) }

@@ -2,9 +2,9 @@ package losses
 
 import "choir.example/model/kernel"
 
-// sampledSoftmax is the cross entropy of the chosen item among the drawn ones (Jean et al. 2015,
-// §3). The paper corrects each score by the logarithm of its sampling probability. Items are drawn
-// uniformly here, so this correction cancels out.
+// sampledSoftmax is the cross entropy of the chosen item among the sampled items (Jean et al. 2015,
+// §3). The paper corrects each score by the logarithm of its sampling probability. Here items are
+// sampled uniformly, so the correction cancels out.
 type sampledSoftmax struct{ rankingLoss }
 
 func newSampledSoftmax(shape []int) (Loss, error) {

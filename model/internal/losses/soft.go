@@ -2,8 +2,9 @@ package losses
 
 import "choir.example/model/kernel"
 
-// softLabels is softmax with a probability for each class as target, instead of one class, at every
-// position. A student learns from a teacher's answers this way (Hinton, Vinyals and Dean 2015, §2).
+// softLabels is softmax cross entropy whose target at each position is a probability for each class
+// rather than a single class. Distillation uses it to train a student on a teacher's predictions
+// (Hinton, Vinyals and Dean 2015, §2).
 type softLabels struct{ Softmax }
 
 func newSoftLabels(shape []int) (Loss, error) {
@@ -16,14 +17,15 @@ func newSoftLabels(shape []int) (Loss, error) {
 
 func (l softLabels) Targets() int         { return l.positions * int(l.classes) }
 func (softLabels) Accepts(y float32) bool { return y >= 0 && y <= 1 }
-func (softLabels) ValidTargets() string   { return "a probability, 0 to 1, for each class" }
+func (softLabels) ValidTargets() string   { return "a probability from 0 to 1 for each class" }
 
 func (l softLabels) Gradient(n int, out, y, dout []float32) float64 {
 	k, rows := int(l.classes), n*l.positions
 	sum, scale := 0.0, 1/float32(rows)
 	for at := 0; at < rows*k; at += k {
 		z, p, d := out[at:at+k], y[at:at+k], dout[at:at+k]
-		logSum := float64(kernel.Softmax(d, z)) // −Σ p·log softmax(z), as the p add up to 1
+		// the loop sums −p·log softmax(z); its gradient assumes Σp = 1
+		logSum := float64(kernel.Softmax(d, z))
 		for i := range d {
 			sum += float64(p[i]) * (logSum - float64(z[i]))
 			d[i] = (d[i] - p[i]) * scale

@@ -7,8 +7,8 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Softmax is the cross entropy of one class among many, at every position. A target is the index of
-// a class.
+// Softmax is the multi-class cross entropy loss, applied at every position of the output. A target
+// is the index of a class.
 type Softmax struct {
 	classes
 	positions int
@@ -17,7 +17,7 @@ type Softmax struct {
 func newSoftmax(shape []int) (Loss, error) {
 	last := len(shape) - 1
 	if shape[last] < 2 {
-		return nil, fmt.Errorf("%d output, want at least two classes", shape[last])
+		return nil, fmt.Errorf("there is %d output; expected at least two, one per class", shape[last])
 	}
 	return Softmax{classes(shape[last]), flat.NumElements(shape[:last])}, nil
 }

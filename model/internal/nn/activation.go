@@ -10,19 +10,20 @@ import (
 	"choir.example/model/kernel"
 )
 
-// activations has the functions that any layer with an activation can apply in place, because
-// their derivatives follow from their results.
+// activations holds the activation functions that can be fused into a layer. They can be applied in
+// place because their derivatives can be computed from their outputs.
 var activations = map[string]kernel.Activation{
 	"": kernel.Identity, "relu": kernel.ReLU, "sigmoid": kernel.Sigmoid, "tanh": kernel.Tanh,
 	"relu6": kernel.ReLU6, "hardsigmoid": kernel.HardSigmoid,
 }
 
-// elementwiseFunc is a function that only a layer of its own applies, because its derivative is
+// elementwiseFunc is an activation function that needs a separate layer, because its derivative is
 // computed from its input.
 type elementwiseFunc struct {
-	apply func(dst, x []float32)        // dst is not x
-	grad  func(grad, x, work []float32) // multiplies grad by the derivative; work is as long
-	onnx  func(g *onnx.Graph, x string) string
+	apply func(dst, x []float32) // dst must not alias x
+	// multiplies grad by the derivative at x; work is scratch space of the same length
+	grad func(grad, x, work []float32)
+	onnx func(g *onnx.Graph, x string) string
 }
 
 var elementwiseFuncs = map[string]elementwiseFunc{
@@ -43,8 +44,8 @@ func elementwiseFuncOf(name string) (c elementwiseFunc, ok bool) {
 	return c, ok
 }
 
-// Fusable reports whether a dense, conv or scale layer takes the activation. Others need a layer of
-// kind activation.
+// Fusable reports whether a dense, conv or scale layer can apply the activation itself. Other
+// activations need a separate layer of kind activation.
 func Fusable(activation string) bool {
 	_, ok := activations[activation]
 	return ok
@@ -52,14 +53,14 @@ func Fusable(activation string) bool {
 
 func errActivation(name string) error {
 	if _, ok := elementwiseFuncOf(name); ok {
-		return setting.Errorf("activation", " %s needs a layer of its own, of kind activation", name)
+		return setting.Errorf("activation", " %s needs a separate layer of kind activation", name)
 	}
-	return setting.Errorf("activation", " %.40q, want relu, relu6, sigmoid, hardsigmoid or tanh; "+
-		"in a layer of its own also %s", name,
+	return setting.Errorf("activation", " is %.40q; expected relu, relu6, sigmoid, hardsigmoid or "+
+		"tanh; a separate layer of kind activation also accepts %s", name,
 		strings.Join(append(sortedNames(elementwiseFuncs), sortedNames(formulaFuncs)...), ", "))
 }
 
-// activation applies a function to each value.
+// activation is a layer that applies an activation function to each value.
 type activation struct {
 	stateless
 	shape []int
@@ -91,14 +92,14 @@ func (a activation) backward(p *pass) {
 	p.giveInput(0, p.dout[:size])
 }
 
-// onnx keeps the value's order of axes.
+// onnx exports the layer, keeping the axis order of its input.
 func (a activation) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	v := in[0]
 	v.Name = g.Activate(v.Name, a.act)
 	return v
 }
 
-// elementwiseLayer applies a curve to each value.
+// elementwiseLayer is a layer that applies an elementwiseFunc to each value.
 type elementwiseLayer struct {
 	activation
 	curve elementwiseFunc
@@ -125,7 +126,8 @@ func (c elementwiseLayer) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	return v
 }
 
-// gatedONNX writes x·gate(x); opset 13 has no operator for these.
+// gatedONNX returns an exporter for x·gate(x). ONNX opset 13 has no single operator for such
+// functions.
 func gatedONNX(gate kernel.Activation) func(g *onnx.Graph, x string) string {
 	return func(g *onnx.Graph, x string) string { return g.Binary("Mul", x, g.Activate(x, gate)) }
 }
@@ -146,7 +148,7 @@ func siluGrad(grad, x, work []float32) {
 // normalCDF is the probability that a standard normal value is below x.
 func normalCDF(x float64) float64 { return (1 + math.Erf(x/math.Sqrt2)) / 2 }
 
-// gelu is the exact one, x·Φ(x), as in PyTorch by default.
+// gelu computes the exact GELU, x·Φ(x), which is also PyTorch's default.
 func gelu(dst, x []float32) {
 	for i, v := range x {
 		dst[i] = v * float32(normalCDF(float64(v)))
@@ -168,7 +170,8 @@ func geluONNX(g *onnx.Graph, x string) string {
 	return g.Binary("Mul", g.Binary("Mul", x, g.Binary("Add", erf, g.Scalar(1))), g.Scalar(.5))
 }
 
-// LeakySlope is the slope of leaky-relu below zero, PyTorch's and ONNX's default.
+// LeakySlope is the slope of leaky-relu for negative inputs. It matches the default in PyTorch and
+// ONNX.
 const LeakySlope = .01
 
 func leakyReLU(dst, x []float32) {
@@ -189,7 +192,7 @@ func leakyReLUONNX(g *onnx.Graph, x string) string {
 	return g.Op("LeakyRelu", []string{x}, onnx.FloatAttribute("alpha", LeakySlope))
 }
 
-// logSigmoid makes logits of classes from those of each class against the rest.
+// logSigmoid computes log(sigmoid(x)). It converts one-versus-rest logits to multi-class logits.
 func logSigmoid(dst, x []float32) {
 	for i, v := range x {
 		dst[i] = min(v, 0) - float32(math.Log1p(math.Exp(-math.Abs(float64(v)))))

@@ -9,7 +9,7 @@ import (
 	"choir.example/model/kernel"
 )
 
-// add is the sum of its inputs: a residual connection (He et al. 2016, §3.2).
+// add is a layer that sums its inputs, as in a residual connection (He et al. 2016, §3.2).
 type add struct {
 	stateless
 	shape  []int
@@ -19,7 +19,8 @@ type add struct {
 func newAdd(_ LayerSpec, in [][]int) (layer, error) {
 	for _, shape := range in[1:] {
 		if !slices.Equal(shape, in[0]) {
-			return nil, fmt.Errorf("its inputs have the shapes %v and %v, want equal ones", in[0], shape)
+			return nil, fmt.Errorf("the inputs have shapes %v and %v; the shapes must be equal",
+				in[0], shape)
 		}
 	}
 	return add{shape: in[0], inputs: len(in)}, nil
@@ -42,7 +43,8 @@ func (a add) backward(p *pass) {
 	}
 }
 
-// giveInput passes the whole gradient of input i on.
+// giveInput writes the complete gradient of input i, or adds it if the input's gradient is being
+// accumulated.
 func (p *pass) giveInput(i int, gradient []float32) {
 	switch din := p.din[i]; {
 	case din == nil:

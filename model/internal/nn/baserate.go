@@ -10,27 +10,28 @@ import (
 	"choir.example/model/kernel"
 )
 
-// CheckBaseRate returns an error unless StartAtBaseRate can set the network's answers.
+// CheckBaseRate returns an error if StartAtBaseRate does not support the network's last layer.
 func (n *Network) CheckBaseRate() error {
 	if last, ok := n.last().layer.(*dense); !ok || last.act != kernel.Identity || last.positions > 1 {
-		return errors.New("needs a dense last layer without activation")
+		return errors.New("requires a final dense layer (with no activation)")
 	}
 	return nil
 }
 
-// StartAtBaseRate changes the last layer so that the network gives every example the best answer
-// that ignores the inputs. Its weights become zero and its biases that answer.
+// StartAtBaseRate initialises the last layer so that the network makes the best constant prediction
+// for every example. It sets the weights to zero and the biases to that prediction.
 //
-// A random last layer answers about 50 %. If a label is rare, the first steps push all answers down
-// through every weight, and the few positives do not undo that (Lin et al. 2017, "Focal Loss for
-// Dense Object Detection", §3.3, set the bias alone). No class is weighted, so probabilities stay
-// calibrated.
+// A randomly initialised last layer predicts about 50%. If a label is rare, the first steps change
+// every weight to lower all predictions, and the few positive examples do not undo this. Lin et al.
+// 2017 ("Focal Loss for Dense Object Detection", §3.3) address the same problem by setting only the
+// bias. Classes are not reweighted, so probabilities stay calibrated.
 func (n *Network) StartAtBaseRate(params []float32, t *schemas.Statistics) {
 	last := n.last()
 	own := last.paramsOf(params)
 	weights, bias := own[:len(own)-last.width], own[len(own)-last.width:]
-	// Embeddings that start as zeros keep their weights, or neither side would get a gradient. They
-	// are scaled from Glorot's bound to a length of about 1 for each embedding and output.
+	// Keep the weights that read zero-initialised embeddings: if both were zero, neither would get
+	// a gradient. Rescale these weights from the Glorot bound to a norm of about 1 for each pair of
+	// embedding and output.
 	for i, dim := range n.zeroTables(last.inputs[0]) {
 		row := weights[i*last.width:][:last.width]
 		if dim == 0 {
@@ -40,12 +41,13 @@ func (n *Network) StartAtBaseRate(params []float32, t *schemas.Statistics) {
 		}
 	}
 	for i, b := range losses.BestConstant(n.spec.Loss, len(bias), t.LabelShares(), t.Rows()) {
-		bias[i] = float32(math.Round(b*1024) / 1024) // logarithms differ in the last bit by processor
+		// Round, because the last bit of a logarithm depends on the processor.
+		bias[i] = float32(math.Round(b*1024) / 1024)
 	}
 }
 
-// zeroTables has a number for each output of node i: the length of the embedding that it is a part
-// of, if that starts as zeros, and otherwise 0.
+// zeroTables returns one number for each output of node i. If the output is part of a
+// zero-initialised embedding, the number is the embedding's dimension; otherwise it is 0.
 func (n *Network) zeroTables(i int) (dims []int) {
 	if i < 0 {
 		return make([]int, n.Inputs())

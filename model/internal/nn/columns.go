@@ -9,11 +9,11 @@ import (
 )
 
 func (n *Network) CheckColumns(s *schemas.Schema) error {
-	if err := n.CheckTables(s); err != nil || s.Image != nil { // pixels are no ids
+	if err := n.CheckTables(s); err != nil || s.Image != nil { // images contain no ids
 		return err
 	}
 	if schemas.IsRaw(s) && protocol.FormulaLayers.In(Protocol(n.spec.Layers)) {
-		// an imported mask compares ids
+		// Imported models may read ids as numbers, to compute a mask by comparing them.
 		return nil
 	}
 	columns := s.FeatureColumns()
@@ -29,7 +29,8 @@ func (n *Network) CheckColumns(s *schemas.Schema) error {
 		}
 		for _, place := range spanIndices(read) {
 			if place < len(columns) && HoldsIDs(&columns[place]) {
-				return fmt.Errorf("layer %s reads column %s as numbers, which are ids; want an embedding",
+				return fmt.Errorf("layer %s reads column %s as numbers, but the column holds ids; use an "+
+					"embedding layer",
 					at.name, columns[place].Name)
 			}
 		}
@@ -52,7 +53,7 @@ func (n *Network) CheckTables(s *schemas.Schema) (err error) {
 		if l == nil {
 			continue
 		}
-		if columns == nil { // only now: they are many for an image
+		if columns == nil { // build the list lazily, because it is long for images
 			columns = s.FeatureColumns()
 		}
 		l.reads(func(column, rows int) {
@@ -60,10 +61,11 @@ func (n *Network) CheckTables(s *schemas.Schema) (err error) {
 			switch greatest, ids := MaxID(&c); {
 			case err != nil:
 			case !ids:
-				err = fmt.Errorf("layer %s reads column %s, which is %s and holds no ids",
+				err = fmt.Errorf("layer %s reads ids from column %s, but the column is of kind %s and "+
+					"holds no ids",
 					n.nodes[i].name, c.Name, c.Kind)
 			case greatest >= rows:
-				err = fmt.Errorf("layer %s has %d rows for column %s, want %d",
+				err = fmt.Errorf("layer %s has %d rows for column %s; expected at least %d",
 					n.nodes[i].name, rows, c.Name, greatest+1)
 			}
 		})
@@ -71,7 +73,8 @@ func (n *Network) CheckTables(s *schemas.Schema) (err error) {
 	return err
 }
 
-// MaxID is the largest id among a column's features; ok is false if these are not ids.
+// MaxID returns the largest id that a column's features can have. ok is false if the features are
+// not ids.
 func MaxID(c *schemas.Column) (greatest int, ok bool) {
 	switch c.Kind {
 	case schemas.ID, schemas.Sequence:

@@ -15,37 +15,39 @@ import (
 	"choir.example/model/internal/losses"
 )
 
-// Network is a compiled architecture: its shapes fit, and every parameter has a place in one flat
-// slice, layer by layer, each layer's tensors in a fixed order. It is immutable and may be shared.
+// Network is a compiled architecture whose shapes have been validated. Its parameters are laid out
+// in one flat slice, layer by layer, with each layer's tensors in a fixed order. A Network is
+// immutable and may be shared.
 type Network struct {
 	spec  Spec
 	nodes []node
 	size  int
-	// trained has the parameters of the layers that are not frozen.
+	// trained lists the parameter ranges of the layers that are not frozen.
 	trained []flat.Range
 	loss    losses.Loss
 }
 
-// node is a layer in its network.
+// node is a layer together with its connections and parameter offset in the network's graph.
 type node struct {
 	layer
 	name        string
 	kind        string
-	inputs      []int // nodes whose outputs it reads; -1 is the input
-	widths      []int // number of values in an example of each input
-	width       int   // number of values in an example of the output
+	inputs      []int // indices of the nodes that it reads; -1 is the network's input
+	widths      []int // number of values per example in each input
+	width       int   // number of values per example in the output
 	paramOffset int   // index of its first parameter
-	// node that owns the output's memory: itself, the node that a view shows, or -1 for the input
+	// root is the index of the node that owns the output's memory: this node, the underlying node
+	// if this one only reshapes it, or -1 for the network's input.
 	root       int
-	table      lookup // the layer if it is a lookup, or nil
-	frozen     bool   // whether training leaves its parameters as they are
-	needsGrad  bool   // whether it or a layer below it is trained, so that it needs a gradient
-	accumulate []bool // for each input: whether another reader has already written its gradient
+	table      lookup // the layer if it implements lookup, otherwise nil
+	frozen     bool   // whether training leaves the parameters unchanged
+	needsGrad  bool   // whether this layer or any layer that feeds it is trained
+	accumulate []bool // per input: add to its gradient, which another node wrote first
 }
 
-// SpecError says what is wrong with an architecture, and in which part.
+// SpecError describes an invalid architecture and identifies the invalid part.
 type SpecError struct {
-	Part string // named like the keys of a file: input, layers, layers[2], loss
+	Part string // key in the architecture file: input, layers, layers[2] or loss
 	err  error
 }
 
@@ -56,7 +58,7 @@ func specError(part, format string, args ...any) error {
 	return &SpecError{part, setting.At(part, fmt.Errorf(format, args...))}
 }
 
-// LayerError returns an error of layer i, or nil for nil.
+// LayerError wraps err in a SpecError for layer i. It returns nil if err is nil.
 func (s Spec) LayerError(i int, err error) error {
 	if err == nil {
 		return nil
@@ -83,27 +85,28 @@ func (s Spec) Compile() (*Network, error) {
 	var err error
 	n := c.network
 	if n.size == 0 {
-		return nil, specError("layers", "no layer has parameters to learn")
+		return nil, specError("layers", "no layer has trainable parameters")
 	}
 	if len(n.trained) == 0 {
-		return nil, specError("layers", "all layers with parameters are frozen: %s; leave one to train",
+		return nil, specError("layers", "all layers with parameters are frozen (%s); unfreeze at "+
+			"least one",
 			n.describeFreezable())
 	}
 	n.loss, err = s.NewLoss(n.OutputShape())
 	return n, err
 }
 
-// compiler lays out one network.
+// compiler holds the state needed to compile one network.
 type compiler struct {
 	network    *Network
-	nodeByName map[string]int // node by name
-	consumed   []bool         // whether another node reads its output
-	values     int            // number of values in an example, summed over the layers
+	nodeByName map[string]int // node index by layer name
+	consumed   []bool         // for each node, whether another node reads its output
+	values     int            // number of output values per example, summed over all layers
 }
 
 var layerName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,39}$`)
 
-// layer adds a node.
+// layer validates l and appends it to the network as a node.
 func (c *compiler) layer(l LayerSpec) error {
 	n := c.network
 	k, ok := kinds[l.Kind]
@@ -129,11 +132,13 @@ func (c *compiler) layer(l LayerSpec) error {
 	}
 	at.table, _ = at.layer.(lookup)
 	if at.table != nil && n.root(at.inputs[0]) >= 0 {
-		return fmt.Errorf("it reads %s, but must read ids from the input", n.nodes[at.inputs[0]].name)
+		return fmt.Errorf("this layer reads %s, but must read ids directly from the input",
+			n.nodes[at.inputs[0]].name)
 	}
 	at.width = flat.NumElements(at.output())
 	if c.values += at.width; c.values > maxValues {
-		return fmt.Errorf("%d values an example up to here, at most 2^26", c.values)
+		return fmt.Errorf("the layers up to this one produce %d values per example; the maximum is 2^26",
+			c.values)
 	}
 	at.needsGrad, at.root = at.needsGrad || at.trainable(), len(n.nodes)
 	if at.trainable() {
@@ -144,14 +149,14 @@ func (c *compiler) layer(l LayerSpec) error {
 		at.root = n.root(at.inputs[0])
 	}
 	if n.size += at.size(); n.size > MaxParameters {
-		return fmt.Errorf("%d parameters up to here, at most 2^28", n.size)
+		return fmt.Errorf("the model has %d parameters up to this layer; the maximum is 2^28", n.size)
 	}
 	c.nodeByName[l.Name] = len(n.nodes)
 	n.nodes, c.consumed = append(n.nodes, at), append(c.consumed, false)
 	return nil
 }
 
-// inputs resolves the names of the layers that a layer reads.
+// inputs resolves the names in l.From, records the inputs in at, and returns their shapes.
 func (c *compiler) inputs(l LayerSpec, at *node) (shapes [][]int, err error) {
 	if l.From == nil {
 		at.inputs = []int{len(c.network.nodes) - 1}
@@ -159,13 +164,13 @@ func (c *compiler) inputs(l LayerSpec, at *node) (shapes [][]int, err error) {
 	for _, name := range l.From {
 		i, ok := c.nodeByName[name]
 		if !ok {
-			return nil, fmt.Errorf("from %.40q, which is not input or a layer before it", name)
+			return nil, fmt.Errorf("from lists %.40q, which is neither input nor an earlier layer", name)
 		}
 		at.inputs = append(at.inputs, i)
 	}
 	if want := kinds[l.Kind].numInputs; want > 0 && len(at.inputs) != want || want == 0 &&
 		(len(at.inputs) < 2 || len(at.inputs) > maxLayers) {
-		return nil, fmt.Errorf("it reads %d layers; want %s", len(at.inputs),
+		return nil, fmt.Errorf("the number of inputs is %d; expected %s", len(at.inputs),
 			[...]string{"two or more", "one", "two", "three"}[want])
 	}
 	for _, i := range at.inputs {
@@ -179,17 +184,18 @@ func (c *compiler) inputs(l LayerSpec, at *node) (shapes [][]int, err error) {
 	return shapes, nil
 }
 
-// checkUsed returns an error if no layer reads the output of a layer before the last.
+// checkUsed returns an error if any layer other than the last has an output that no layer reads.
 func (c *compiler) checkUsed() error {
 	last := len(c.consumed) - 1
 	if i := slices.Index(c.consumed[:last], false); i >= 0 {
-		return c.network.spec.LayerError(i, errors.New("no layer reads it, and it is not the last"))
+		return c.network.spec.LayerError(i, errors.New(
+			"no layer reads this layer's output, and it is not the last layer"))
 	}
 	return nil
 }
 
-// markAccumulation decides, for each value that several nodes read, which node writes its gradient
-// in the backward pass and which ones add to it.
+// markAccumulation handles outputs that several nodes read. In the backward pass, the first of
+// these nodes to run writes the gradient; markAccumulation marks the rest so that they add to it.
 func (c *compiler) markAccumulation() {
 	nodes := c.network.nodes
 	given := make([]bool, len(nodes))
@@ -206,8 +212,9 @@ func (c *compiler) markAccumulation() {
 	}
 }
 
-// Freeze returns the network's layers, of which those are frozen, too, whose names match a pattern.
-// A pattern that names no layer with parameters is an error, and so is freezing all.
+// Freeze returns a copy of the network's layers in which all layers whose names match a pattern are
+// also frozen. It returns an error if a pattern matches no layer with parameters, or if no
+// trainable layer would remain.
 func (n *Network) Freeze(patterns []string) ([]LayerSpec, error) {
 	s := n.spec
 	s.Layers = slices.Clone(s.Layers)
@@ -219,7 +226,8 @@ func (n *Network) Freeze(patterns []string) ([]LayerSpec, error) {
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("has %.60q, which names no layer with parameters; there are %s",
+			return nil, fmt.Errorf("contains %.60q, which matches no layer with parameters; the layers "+
+				"with parameters are %s",
 				pattern, n.describeFreezable())
 		}
 	}
@@ -228,10 +236,12 @@ func (n *Network) Freeze(patterns []string) ([]LayerSpec, error) {
 			return s.Layers, nil
 		}
 	}
-	return nil, fmt.Errorf("leaves nothing to train; leave out one of %s", n.describeFreezable())
+	return nil, fmt.Errorf("leaves no layer to train; unfreeze at least one of %s",
+		n.describeFreezable())
 }
 
-// describeFreezable lists the layers with parameters for an error: of many, the first and the last.
+// describeFreezable lists the layers with parameters for an error message. A long list is shortened
+// to its first and last few names.
 func (n *Network) describeFreezable() string {
 	const each = 8
 	var names []string
@@ -246,7 +256,7 @@ func (n *Network) describeFreezable() string {
 	return strings.Join(names, ", ")
 }
 
-// root is the node that owns the memory of node i's output.
+// root returns the index of the node that owns the memory of node i's output.
 func (n *Network) root(i int) int {
 	if i < 0 {
 		return i
@@ -254,18 +264,18 @@ func (n *Network) root(i int) int {
 	return n.nodes[i].root
 }
 
-// Size is the number of parameters.
+// Size returns the number of parameters.
 func (n *Network) Size() int { return n.size }
 
-// Inputs is the number of values of one example.
+// Inputs returns the number of input values per example.
 func (n *Network) Inputs() int { return flat.NumElements(n.spec.Input) }
 
 func (n *Network) Outputs() int { return n.last().width }
 
-// OutputShape is the shape of these values.
+// OutputShape returns the shape of one example's output.
 func (n *Network) OutputShape() []int { return n.last().output() }
 
-// Targets is the number of targets that one example is trained with.
+// Targets returns the number of training targets per example.
 func (n *Network) Targets() int { return n.loss.Targets() }
 
 func (n *Network) last() *node { return &n.nodes[len(n.nodes)-1] }
@@ -299,20 +309,21 @@ func (n *Network) Init(params []float32, seed uint64) {
 // trainable reports whether the node has parameters that training changes.
 func (n *node) trainable() bool { return n.size() > 0 && !n.frozen }
 
-// paramsOf returns the node's part of the flat parameters, or of a gradient.
+// paramsOf returns the node's slice of a flat parameter or gradient vector.
 func (n *node) paramsOf(params []float32) []float32 {
 	end := n.paramOffset + n.size()
 	return params[n.paramOffset:end:end]
 }
 
-// LayerInfo describes a layer for people.
+// LayerInfo summarises a layer for display.
 type LayerInfo struct {
 	Name       string   `json:"name"`
 	Kind       string   `json:"kind"`
 	From       []string `json:"from"`
 	Output     []int    `json:"output"`
 	Parameters int      `json:"parameters"`
-	// for one example forward; a multiplication with an addition counts as two
+	// FLOPs is the number of floating-point operations in the forward pass of one example. A
+	// multiply-add counts as two.
 	FLOPs  int64 `json:"flops"`
 	Frozen bool  `json:"frozen,omitempty"`
 }
@@ -335,7 +346,7 @@ func (n *Network) Layers() []LayerInfo {
 	return infos
 }
 
-// work is the number of float32s of temporary memory that a batch needs.
+// work returns the number of float32 values of temporary memory that a batch needs.
 func (n *Network) work(batch int) int {
 	limit := 0
 	for i := range n.nodes {
@@ -344,8 +355,8 @@ func (n *Network) work(batch int) int {
 	return limit
 }
 
-// Largest number of values that a batch may hold in one layer, and a Trainer in all layers with
-// gradients: 256 MiB and 4 GiB.
+// Limits on the number of values in a batch: 256 MiB in any one layer, and 4 GiB in all layers of a
+// Trainer, including gradients.
 const (
 	maxActivations   = 1 << 26
 	maxTrainerValues = 1 << 30
@@ -356,17 +367,18 @@ func (n *Network) CheckBatch(rows int) error {
 	if err := CheckRows(rows, n.widest()); err != nil {
 		return err
 	}
-	held := 0 // values in an example
+	held := 0 // values stored per example
 	for i := range n.nodes {
 		held += 2*n.nodes[i].width + n.nodes[i].layer.scratch(1)
 	}
 	if int64(rows)*int64(held) > maxTrainerValues {
-		return fmt.Errorf("batch of %d rows with %d values each in all layers, want at most 2^30 values together", rows, held)
+		return fmt.Errorf("a batch of %d rows with %d values per row across all layers exceeds the "+
+			"limit of 2^30 values; use a smaller batch", rows, held)
 	}
 	return nil
 }
 
-// widest is the number of values of an example that the widest layer holds while training.
+// widest returns the largest number of values per example that any layer stores during training.
 func (n *Network) widest() int {
 	widest := n.widestOutput()
 	for i := range n.nodes {
@@ -375,7 +387,8 @@ func (n *Network) widest() int {
 	return widest
 }
 
-// widestOutput is the number of values of an example in the widest output or input.
+// widestOutput returns the largest number of values per example in the input or in any layer's
+// output.
 func (n *Network) widestOutput() int {
 	widest := n.Inputs()
 	for i := range n.nodes {
@@ -384,13 +397,15 @@ func (n *Network) widestOutput() int {
 	return widest
 }
 
-// CheckRows returns an error for too many rows in a batch, whose widest layer has so many values.
+// CheckRows returns an error if the batch size rows is out of range or needs too much memory.
+// widest is the number of values per example in the widest layer.
 func CheckRows(rows, widest int) error {
 	if rows < 1 || rows > 1<<16 {
-		return fmt.Errorf("batch of %d, want 1 to 2^16", rows)
+		return fmt.Errorf("the batch size is %d; expected 1 to 2^16", rows)
 	}
 	if int64(rows)*int64(widest) > maxActivations {
-		return fmt.Errorf("batch of %d rows of up to %d values, at most 2^26 values", rows, widest)
+		return fmt.Errorf("a batch of %d rows with up to %d values per row exceeds the limit of 2^26 "+
+			"values; use a smaller batch", rows, widest)
 	}
 	return nil
 }

@@ -8,12 +8,12 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// concat joins its inputs along the last axis; the other axes must be equal.
+// concat is a layer that concatenates its inputs along the last axis. All other axes must be equal.
 type concat struct {
 	stateless
 	shape     []int
 	positions int
-	widths    []int // of each input's last axis
+	widths    []int // length of each input's last axis
 }
 
 func newConcat(_ LayerSpec, in [][]int) (layer, error) {
@@ -22,7 +22,8 @@ func newConcat(_ LayerSpec, in [][]int) (layer, error) {
 	c.shape[last] = 0
 	for _, shape := range in {
 		if len(shape) != last+1 || !slices.Equal(shape[:last], in[0][:last]) {
-			return nil, fmt.Errorf("its inputs have the shapes %v and %v, which may differ only in the last axis", in[0], shape)
+			return nil, fmt.Errorf("the inputs have shapes %v and %v, but may differ only in the last axis",
+				in[0], shape)
 		}
 		c.widths = append(c.widths, shape[last])
 		c.shape[last] += shape[last]

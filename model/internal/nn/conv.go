@@ -10,22 +10,22 @@ import (
 	"choir.example/model/kernel"
 )
 
-// conv is a convolution over images with square kernels: out = act(windows·W + b). Its weights have
-// the shape kernel columns × kernel rows × channels of a group × filters. Columns come first
-// because windows are laid out that way in memory. The filters of a group read only the group's
-// channels.
+// conv is a 2D convolution with square kernels: out = act(windows·W + b). Its weights have the
+// shape kernel columns × kernel rows × channels per group × filters. Columns come first because
+// windows are laid out that way in memory. The filters of a group read only that group's channels.
 type conv struct {
-	height, width, channels int // of the input
-	rows, columns, filters  int // of the output
+	height, width, channels int // input shape
+	rows, columns, filters  int // output shape
 	kernel, stride, padding int
 	groups                  int
-	perRow                  int // windows that share a row of a product, see conv_wide.go
+	perRow                  int // windows per row of the matrix product; see conv_wide.go
 	act                     kernel.Activation
 }
 
 func newConv(l LayerSpec, in [][]int) (layer, error) {
 	if len(in[0]) != 3 {
-		return nil, fmt.Errorf("it reads %v, want an image of height, width and channels", in[0])
+		return nil, fmt.Errorf("the input has shape %v; expected an image with height, width and "+
+			"channels", in[0])
 	}
 	c := conv{height: in[0][0], width: in[0][1], channels: in[0][2], filters: l.Filters,
 		kernel: l.Kernel, stride: max(l.Stride, 1), padding: l.Padding, groups: max(l.Groups, 1)}
@@ -41,7 +41,8 @@ func newConv(l LayerSpec, in [][]int) (layer, error) {
 	}
 	if l.Groups < 0 || c.channels%c.groups != 0 || c.filters%c.groups != 0 {
 		return nil, setting.Errorf("groups",
-			" %d do not divide %d channels and %d filters", l.Groups, c.channels, c.filters)
+			" is %d, but must divide both the %d channels and the %d filters",
+			l.Groups, c.channels, c.filters)
 	}
 	if err := c.checkMemory(); err != nil {
 		return nil, err
@@ -61,14 +62,14 @@ func (c *conv) checkMemory() error {
 	taps := int64(c.kernel * c.kernel)
 	if depth := taps * int64(c.channels/c.groups); depth > MaxWidth {
 		return setting.Errorf("kernel",
-			" %d over %d channels: a filter reads %d values, want at most 2^17",
+			" is %d, so with %d channels each filter reads %d values; the maximum is 2^17",
 			c.kernel, c.channels/c.groups, depth)
 	}
 	padded := int64(c.height+2*c.padding) * int64(c.width+2*c.padding)
 	if taps*int64(c.channels/c.groups)*int64(c.filters) > MaxParameters ||
 		taps*padded*int64(max(c.channels, c.filters)) > maxWindows {
 		return setting.Errorf("kernel",
-			" %d over %d×%d pixels of %d channels with %d filters is too large",
+			" is %d, which is too large for %d×%d pixels with %d channels and %d filters",
 			c.kernel, c.height, c.width, c.channels, c.filters)
 	}
 	return nil
@@ -86,19 +87,20 @@ func checkWindow(l LayerSpec, image []int) error {
 		return err
 	}
 	if side := min(image[0], image[1]) + 2*l.Padding; l.Kernel > side {
-		return setting.Errorf("kernel", " %d is larger than the padded image, %d", l.Kernel, side)
+		return setting.Errorf("kernel", " is %d, which exceeds the padded image's shorter side of %d",
+			l.Kernel, side)
 	}
 	return nil
 }
 
-// windowCount is the number of positions of a window along an axis.
+// windowCount returns the number of window positions along an axis.
 func windowCount(axis, kernel, stride, padding int) int {
 	return (axis+2*padding-kernel)/stride + 1
 }
 
 func (c *conv) output() []int { return []int{c.rows, c.columns, c.filters} }
 
-// patchSize is the number of values that a filter reads.
+// patchSize returns the number of values that one filter reads.
 func (c *conv) patchSize() int { return c.kernel * c.kernel * c.channels / c.groups }
 
 func (c *conv) weights() int    { return c.patchSize() * c.filters }
@@ -119,15 +121,16 @@ func (c *conv) init(params []float32, rng *rand.Rand) {
 	clear(params[c.weights():])
 }
 
-// input describes the windows of a group over the input.
+// input returns the geometry of the windows that a group's filters read from the input.
 func (c *conv) input(group int) patchGrid {
 	seen := c.channels / c.groups
 	return patchGrid{c.height, c.width, c.channels, group * seen, seen, c.kernel, c.stride, c.padding,
 		c.perRow}
 }
 
-// productRepeats says how a product is repeated over n images: once for each row of the output, or
-// only once if the windows are single pixels side by side.
+// productRepeats returns how the convolution of n images is split into matrix products. Normally
+// there is one product per output row of each image. A 1×1 kernel with stride 1 needs only one
+// product for the whole batch.
 func (c *conv) productRepeats(n int) (images, lines, positions int) {
 	if c.kernel == 1 && c.stride == 1 {
 		return 1, 1, n * c.rows * c.columns
@@ -135,14 +138,15 @@ func (c *conv) productRepeats(n int) (images, lines, positions int) {
 	return n, c.rows, c.columns
 }
 
-// work holds the transposed weights, the weights for several windows a row, and a turned image or
-// its gradient. The memory of the sparse products comes last.
+// work returns the size of the temporary buffer. The buffer holds the transposed weights, the wide
+// weights (see conv_wide.go), a column-major copy of one image or its gradient, and finally the
+// memory for sparse products.
 func (c *conv) work(int) int { return c.denseWork() + c.sparseWork() }
 
 func (c *conv) denseWork() int { return c.weights() + c.wideSize() + c.input(0).size() }
 
-// sparseWork holds the transposed gradient of the weights and the scratch of the sparse products;
-// 0 if the layer does not use them.
+// sparseWork returns the size of the buffer for sparse products, which holds the transposed weight
+// gradient and scratch space. It returns 0 if the layer does not use sparse products.
 func (c *conv) sparseWork() int {
 	if v := c.input(0); c.groups > 1 || c.perRow > 1 || v.isPointwise() || !kernel.SparseBlock(v.block()) {
 		return 0
@@ -171,14 +175,16 @@ func (c *conv) forward(p *pass) {
 	}
 }
 
-// image returns the input from one example on.
+// image returns the part of the batch x that starts at the given example.
 func (c *conv) image(x []float32, example int) []float32 {
 	return x[example*c.height*c.width*c.channels:]
 }
 
-// backward works image by image, so that values are still in the cache when they are read again.
+// backward processes one image at a time, so that values are still in the cache when they are read
+// again.
 func (c *conv) backward(p *pass) {
-	// from the weights before the step changes them
+	// Transpose the weights now: the input gradient needs their values from before this step's
+	// update.
 	transposed, work := p.work[:c.weights()], p.work[c.weights()+c.wideSize():]
 	if p.din[0] != nil {
 		kernel.Transpose(matrix(transposed, c.patchSize()), matrix(p.params, c.filters), c.patchSize(),
@@ -198,7 +204,7 @@ func (c *conv) backward(p *pass) {
 		clear(wide)
 	}
 	in, out := c.height*c.width*c.channels, c.rows*c.columns*c.filters
-	var sparse []float32 // transposed gradient of the weights from the images with many zeros
+	var sparse []float32 // transposed weight gradient of the images whose gradient is mostly zero
 	for i := range p.n {
 		dout := p.dout[i*out:][:out]
 		kernel.ActivationGrad(dout, p.out[i*out:][:out], c.act)
@@ -222,14 +228,14 @@ func (c *conv) backward(p *pass) {
 		c.addWide(weights, wide)
 	}
 	if sparse != nil {
-		grad := transposed // which nobody reads any more
+		grad := transposed // reuse this buffer, which is no longer needed
 		kernel.Transpose(matrix(grad, c.filters), matrix(sparse, c.patchSize()), c.filters, c.patchSize())
 		kernel.Axpy(weights[:c.weights()], alpha, grad)
 	}
 }
 
-// backwardSparse is the backward pass of an image whose gradient is mostly zero, as behind max
-// pooling. It adds the transposed gradient of the weights to grad.
+// backwardSparse runs the backward pass for an image whose output gradient is mostly zero, as it is
+// when max pooling follows. It adds the transposed weight gradient to grad.
 func (c *conv) backwardSparse(p *pass, image int, grad, transposed, work []float32) {
 	v, scratch := c.input(0), p.work[c.denseWork()+c.weights():]
 	dout := matrix(p.dout[image*c.rows*c.columns*c.filters:], c.filters)
@@ -245,7 +251,7 @@ func (c *conv) backwardSparse(p *pass, image int, grad, transposed, work []float
 		scratch)
 }
 
-// backwardInputs is the backward pass without the gradient of the parameters.
+// backwardInputs runs the backward pass for the inputs only, skipping the parameter gradient.
 func (c *conv) backwardInputs(p *pass, transposed, work []float32) {
 	in, out := c.height*c.width*c.channels, c.rows*c.columns*c.filters
 	for i := range p.n {
@@ -257,9 +263,9 @@ func (c *conv) backwardInputs(p *pass, transposed, work []float32) {
 	}
 }
 
-// backwardInput adds a group's part of an image's gradient. It computes the gradients of one kernel
-// column at a time, for all windows of a line: pixels of one column may also belong to other
-// windows, which add to them later.
+// backwardInput adds one group's contribution to the input gradient of an image. It handles one
+// kernel column at a time, for all windows of an output row. A pixel may belong to several windows,
+// so the contributions are accumulated.
 func (c *conv) backwardInput(din, dout, transposed, work []float32, group int, add bool) {
 	v, filters := c.input(group), c.filters/c.groups
 	_, lines, positions := c.productRepeats(1)
@@ -285,8 +291,8 @@ func (c *conv) backwardInput(din, dout, transposed, work []float32, group int, a
 	}
 }
 
-// backwardWeights adds the products of an image's windows and gradients, one kernel column at a
-// time.
+// backwardWeights adds one image's weight gradient for a group to dst. It multiplies the windows by
+// the output gradient, one kernel column at a time.
 func (c *conv) backwardWeights(dst, image, dout, work []float32, group int, alpha float32) {
 	v, filters, stride := c.input(group), c.wideFilters(), c.filters*c.perRow
 	from := kernel.Matrix{Data: dout[group*filters:], Stride: stride}
@@ -299,15 +305,16 @@ func (c *conv) backwardWeights(dst, image, dout, work []float32, group int, alph
 	}
 }
 
-// onnx rounds the image of an example as a whole, as convInt8 does.
+// onnx exports the layer. In an int8 graph, each input image is quantised with a single scale, as
+// in convInt8.
 func (c *conv) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	v := in[0]
 	v.Name = g.FakeQuantise(v.Name, flat.NumElements(v.Shape))
 	return c.convolve(g, v)
 }
 
-// convolve changes the weights from filters × kernel columns × rows × channels to ONNX's filters ×
-// channels × rows × columns.
+// convolve adds the Conv node to the graph. It transposes the weights from filters × kernel columns
+// × rows × channels to ONNX's filters × channels × rows × columns.
 func (c *conv) convolve(g *onnx.Graph, v onnx.Value) onnx.Value {
 	weights := g.AddWeight(g.LayerWeights[0].Transposed(0, 3, 2, 1))
 	y := g.Op("Conv", []string{g.ToChannelsFirst(v), weights, g.AddWeight(g.LayerWeights[1])},

@@ -5,11 +5,13 @@ import (
 	"choir.example/model/kernel"
 )
 
-// convInt8 is conv with int8 weights. An example's image is quantised as a whole. Its windows are
-// then copied to the rows of a matrix, a band at a time; bytes make that cheap.
+// convInt8 is conv with int8 weights. Each input image is quantised with a single scale. Its
+// windows are then copied into the rows of a matrix (im2col), one band of windows at a time. The
+// copy is cheap because each value is one byte.
 type convInt8 struct {
 	*conv
-	groupWeights []int8Matrix // of kernel rows × columns × channels, as windows lie in images
+	// per group; ordered by kernel row, column and channel to match the image
+	groupWeights []int8Matrix
 	bias         []float32
 }
 
@@ -29,16 +31,16 @@ func (c *conv) int8(ts []flat.Int8Tensor) int8Layer {
 	return q
 }
 
-// imageSize is the number of values in an input.
+// imageSize returns the number of values in one input image.
 func (c *convInt8) imageSize() int { return c.height * c.width * c.channels }
 
-// paddedSize is the size of a group's image with its padding.
+// paddedSize returns the number of values in one group's channels of a padded image.
 func (c *convInt8) paddedSize() int {
 	return (c.height + 2*c.padding) * (c.width + 2*c.padding) * (c.channels / c.groups)
 }
 
-// band is the number of windows in one product. Shallow ones stay in the first-level cache. Deep
-// ones are many enough to be worth a pass over the weights.
+// band returns the number of windows per matrix product. For small windows, a band fits in the L1
+// cache. For large windows, a band has enough of them to amortise a pass over the weights.
 func (c *convInt8) band() int {
 	stride := c.groupWeights[0].stride()
 	return min(c.rows*c.columns, max(1<<14/stride, min(64, 1<<19/stride))&^3)
@@ -65,7 +67,7 @@ func (c *convInt8) forward(p *pass) {
 	}
 }
 
-// convolveGroup computes a group's filters for the image and the scales that p holds.
+// convolveGroup applies one group's filters to the quantised image and scales in p's work buffers.
 func (c *convInt8) convolveGroup(out []float32, group int, p *pass) {
 	m, all, band := &c.groupWeights[group], c.rows*c.columns, c.band()
 	image, spare := p.int8Work[:c.imageSize()], p.int8Work[c.imageSize():]
@@ -85,7 +87,7 @@ func (c *convInt8) convolveGroup(out []float32, group int, p *pass) {
 	}
 }
 
-// pad copies a group's channels of the image, with zeros around them.
+// pad copies one group's channels of the image to dst and surrounds them with zeros.
 func (c *convInt8) pad(dst, image []int8, group int) {
 	seen, width := c.channels/c.groups, c.width+2*c.padding
 	clear(dst)
@@ -102,7 +104,8 @@ func (c *convInt8) pad(dst, image []int8, group int) {
 	}
 }
 
-// windows fills dst with the windows of a padded image from the first on, each as a matrix row.
+// windows fills dst with the windows of a padded image, one per matrix row, starting at window
+// number first.
 func (c *convInt8) windows(dst, padded []int8, first int) {
 	seen, stride := c.channels/c.groups, c.groupWeights[0].stride()
 	run, line := c.kernel*seen, (c.width+2*c.padding)*seen
@@ -111,7 +114,7 @@ func (c *convInt8) windows(dst, padded []int8, first int) {
 		for k := range c.kernel {
 			copy(dst[k*run:][:run], from[k*line:])
 		}
-		clear(dst[c.kernel*run : stride]) // an old negative byte would make the product slower
+		clear(dst[c.kernel*run : stride]) // a leftover negative byte would slow down the product
 		x++
 		if x == c.columns {
 			x, y = 0, y+1

@@ -2,13 +2,14 @@ package nn
 
 import "choir.example/model/kernel"
 
-// A row of a product holds one value for each filter, so fewer filters than vector lanes leave
-// lanes idle. In this case several neighbouring windows share a row. They are treated as one wide
-// window over all their columns, with a copy of the filters for each of them, whose weights are
-// zero in the columns that the window does not cover. The output has the same layout in memory.
+// Each row of the matrix product holds one value per filter, so a layer with fewer filters than
+// SIMD lanes would leave lanes idle. In that case several neighbouring windows share a row. They
+// are treated as one wide window that covers all their columns. The "wide weights" hold one copy of
+// the filters per window, with zeros in the columns that this window does not cover. The memory
+// layout of the output is unchanged.
 
-// windowsPerRow is the number of windows that share a row: as many as fill a vector and divide a
-// row of the output.
+// windowsPerRow returns the number of windows that share a row of the matrix product. It is the
+// largest number that fits in a SIMD vector and divides the output width.
 func windowsPerRow(c *conv) int {
 	if c.groups > 1 || c.kernel <= c.stride {
 		return 1
@@ -20,14 +21,14 @@ func windowsPerRow(c *conv) int {
 	return limit
 }
 
-// span is the number of columns that the windows of a row cover.
+// span returns the number of image columns that one wide window covers.
 func (c *conv) span() int { return c.kernel + (c.perRow-1)*c.stride }
 
-// wideDepth and wideFilters are the shape of the wide weights.
+// wideDepth and wideFilters return the number of rows and columns of the wide weights.
 func (c *conv) wideDepth() int   { return c.span() * c.kernel * c.channels / c.groups }
 func (c *conv) wideFilters() int { return c.filters / c.groups * c.perRow }
 
-// wideSize is the number of wide weights and biases; 0 if each window has its own row.
+// wideSize returns the number of wide weights and biases, or 0 if each window has its own row.
 func (c *conv) wideSize() int {
 	if c.perRow == 1 {
 		return 0
@@ -35,7 +36,7 @@ func (c *conv) wideSize() int {
 	return (c.wideDepth() + 1) * c.wideFilters()
 }
 
-// widen writes the wide weights and biases.
+// widen builds the wide weights and biases from params.
 func (c *conv) widen(wide, params []float32) {
 	clear(wide)
 	depth, biases := c.wideDepth(), params[c.weights():]
@@ -46,7 +47,7 @@ func (c *conv) widen(wide, params []float32) {
 	}
 }
 
-// addWide adds the gradient of wide weights to that of the layer's weights.
+// addWide adds the gradient of the wide weights to grad, the gradient of the layer's own weights.
 func (c *conv) addWide(grad, wide []float32) {
 	for i := range c.perRow {
 		own, at := c.narrowWeights(grad, wide, i)
@@ -54,9 +55,10 @@ func (c *conv) addWide(grad, wide []float32) {
 	}
 }
 
-// narrowWeights returns the layer's weights, and their place among the wide ones for window i.
+// narrowWeights returns views of the layer's own weights and of their copy for window i within the
+// wide weights.
 func (c *conv) narrowWeights(weights, wide []float32, i int) (own, at kernel.Grid) {
-	first := i * c.stride * c.kernel * c.channels // first value that the window covers
+	first := i * c.stride * c.kernel * c.channels // index of the first value that window i covers
 	return kernel.Grid{Data: weights, Row: c.filters},
 		kernel.Grid{Data: wide[first*c.wideFilters()+i*c.filters:], Row: c.wideFilters()}
 }

@@ -9,10 +9,11 @@ import (
 	"choir.example/model/kernel"
 )
 
-// dense is out = act(in·W + b) over the last axis of its input, with W of inputs × outputs. The
-// other axes only add rows.
+// dense is a fully connected layer. It computes out = act(in·W + b) over the last axis of its
+// input, where W has the shape inputs × outputs. Positions along the other axes are treated as
+// additional rows.
 type dense struct {
-	shape           []int // of one example's output
+	shape           []int // shape of one example's output
 	positions       int
 	inputs, outputs int
 	act             kernel.Activation
@@ -52,7 +53,7 @@ func (d *dense) init(params []float32, rng *rand.Rand) {
 
 func (d *dense) work(int) int { return kernel.NTScratch }
 
-// matrix returns a matrix without gaps between rows.
+// matrix wraps data as a contiguous row-major matrix.
 func matrix(data []float32, columns int) kernel.Matrix {
 	return kernel.Matrix{Data: data, Stride: columns}
 }
@@ -71,7 +72,7 @@ func (d *dense) backward(p *pass) {
 	for i, limit := 0, d.backwardChunk(rows); i < d.inputs; i += limit {
 		inputs := min(limit, d.inputs-i)
 		from, to := i*d.outputs, (i+inputs)*d.outputs
-		if p.din[0] != nil { // from the weights before the step changes them
+		if p.din[0] != nil { // The input gradient needs the weights from before this step's update.
 			kernel.NT(matrix(p.din[0][i:], d.inputs), dout, matrix(p.params[from:to], d.outputs), rows,
 				inputs, d.outputs, p.beta(0), p.work)
 		}
@@ -86,8 +87,9 @@ func (d *dense) backward(p *pass) {
 	}
 }
 
-// backwardChunk is the number of inputs that backward handles at a time. With few rows, its two
-// products mostly wait for large weights, and the second should find them in the cache.
+// backwardChunk returns the number of inputs that backward handles at a time. With few rows and a
+// large weight matrix, both of backward's products are limited by memory bandwidth. Small chunks
+// let the second product find the weights in the cache.
 func (d *dense) backwardChunk(rows int) int {
 	const few, large, part = 16, 1 << 18, 48
 	if rows < few && d.weights() > large && d.outputs >= 256 && d.outputs <= 1024 {
@@ -96,9 +98,9 @@ func (d *dense) backwardChunk(rows int) int {
 	return d.inputs
 }
 
-// onnx adds a product and a sum. MatMul accepts any number of axes before the last. An int8 product
-// must read its rows directly from DequantizeLinear; otherwise onnxruntime would round them a
-// second time.
+// onnx exports the layer as MatMul and Add. MatMul accepts any number of leading axes. In an int8
+// graph, MatMul must read its rows directly from DequantizeLinear; otherwise onnxruntime would
+// quantise them a second time.
 func (d *dense) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	x := g.ToChannelsLast(in[0])
 	if g.Quantised {

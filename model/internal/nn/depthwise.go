@@ -6,17 +6,18 @@ import (
 	"choir.example/model/kernel"
 )
 
-// depthwise is a convolution with one filter for each channel, which reads only this channel. Its
-// backward pass works on whole rows of the image: the kernel's values are repeated over the row and
-// multiplied with it element by element.
+// depthwise is a depthwise convolution: each channel has one filter, which reads only that channel.
+// Its backward pass works on whole image rows. Each kernel position (tap) has its weights repeated
+// along a row, and the two rows are multiplied elementwise.
 type depthwise struct{ conv }
 
 func (d *depthwise) taps() int { return d.kernel * d.kernel }
 
-// row is the number of values in a row of the output.
+// row returns the number of values in one output row.
 func (d *depthwise) row() int { return d.columns * d.channels }
 
-// work holds the repeated weights, or sums of gradients of the same size, and one row.
+// work returns the size of the temporary buffer, which holds the repeated weights (or gradient sums
+// of the same size) and one spare row.
 func (d *depthwise) work(int) int { return (2*d.taps() + 2) * d.row() }
 
 // tile fills dst with repetitions of v.
@@ -26,15 +27,15 @@ func tile(dst, v []float32) {
 	}
 }
 
-// tileWeights repeats each of the kernel's values over a row.
+// tileWeights repeats the weights of each kernel position along one row of dst.
 func (d *depthwise) tileWeights(dst, w []float32, rows int) {
 	for i := range rows {
 		tile(dst[i*d.row():][:d.row()], w[i*d.channels:][:d.channels])
 	}
 }
 
-// tapRange says which part of a row a kernel value applies to: columns from to to of the output.
-// The first of them reads column at of the input.
+// tapRange returns the output columns [from, to) for which the kernel position tap lies inside the
+// image. at is the input column that tap reads for output column from.
 func (d *depthwise) tapRange(tap int) (from, to, at int) {
 	shift := tap/d.kernel - d.padding
 	from = max(0, (d.stride-1-shift)/d.stride)
@@ -42,15 +43,16 @@ func (d *depthwise) tapRange(tap int) (from, to, at int) {
 	return from, max(from, to), from*d.stride + shift
 }
 
-// inputRow returns the image row that a kernel value reads for output row y; ok is false outside of
-// the image.
+// inputRow returns the image row that the kernel position tap reads for output row y. ok is false
+// if that row is outside the image.
 func (d *depthwise) inputRow(tap, y int) (row int, ok bool) {
 	row = y*d.stride + tap%d.kernel - d.padding
 	return row, row >= 0 && row < d.height
 }
 
-// eachTap calls f for every row of the output and every kernel value that applies to it. lo and hi
-// are the range in the row, out and in the offsets of the output row and of the input.
+// eachTap calls f for every output row and every kernel position (tap) that contributes to it. out
+// is the offset of the output row, [lo, hi) is the affected range within that row, and in is the
+// offset of the first input value.
 func (d *depthwise) eachTap(n int, f func(tap, out, lo, hi, in int)) {
 	for i := range n * d.rows {
 		for tap := range d.taps() {
@@ -73,8 +75,9 @@ func (d *depthwise) forward(p *pass) {
 	}
 }
 
-// convolveFrom computes row i of the batch's output from column x on, and returns the number of
-// windows done: one at the left or right edge, or all between the edges.
+// convolveFrom computes output row i of the batch, starting at column x, and returns the number of
+// columns computed. It computes either one window at the left or right edge, or all windows between
+// the edges.
 func (d *depthwise) convolveFrom(p *pass, i, x int) int {
 	top, left, n := i%d.rows*d.stride-d.padding, x*d.stride-d.padding, d.channels
 	row, column := max(top, 0), max(left, 0)
@@ -89,7 +92,8 @@ func (d *depthwise) convolveFrom(p *pass, i, x int) int {
 	return t.Windows
 }
 
-// gather returns n values from every stride-th pixel of x.
+// gather returns n values taken from every stride-th pixel of x. It copies them to spare unless the
+// stride is 1.
 func (d *depthwise) gather(spare, x []float32, n int) []float32 {
 	if d.stride == 1 {
 		return x[:n]
@@ -103,7 +107,7 @@ func (d *depthwise) gather(spare, x []float32, n int) []float32 {
 func (d *depthwise) backward(p *pass) {
 	all := p.n * d.rows * d.row()
 	kernel.ActivationGrad(p.dout[:all], p.out[:all], d.act)
-	if p.din[0] != nil { // from the weights before the step changes them
+	if p.din[0] != nil { // The input gradient needs the weights from before this step's update.
 		d.backwardInput(p)
 	}
 	if p.frozen {
@@ -147,8 +151,9 @@ func (d *depthwise) backwardWeights(p *pass) {
 	}
 }
 
-// int8 returns nil: a filter has too few weights to gain from int8 products.
+// int8 returns nil, because a depthwise filter has too few weights to benefit from int8 products.
 func (d *depthwise) int8([]flat.Int8Tensor) int8Layer { return nil }
 
-// onnx rounds nothing, as a depthwise convolution computes in float32 even with int8 weights.
+// onnx exports the layer without quantising its input, because a depthwise convolution computes in
+// float32 even if its weights are int8.
 func (d *depthwise) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value { return d.convolve(g, in[0]) }

@@ -7,24 +7,25 @@ import (
 	"choir.example/model/kernel"
 )
 
-// dot gives the dot product of each vector of its first input with each of the second, as in the
-// interactions of DLRM (Naumov et al. 2019). The shapes [b, m, k] and [b, n, k] give [b, m, n].
+// dot is a layer that computes the dot product of each vector in its first input with each vector
+// in its second, as in DLRM's feature interactions (Naumov et al. 2019). Inputs of shapes [b, m, k]
+// and [b, n, k] give an output of shape [b, m, n].
 type dot struct {
 	stateless
 	b, m, n, k int
 }
 
-// maxProducts bounds the multiplications of a dot layer for one example.
+// maxProducts is the maximum number of multiplications per example in a dot layer.
 const maxProducts = 1 << 28
 
 func newDot(_ LayerSpec, in [][]int) (layer, error) {
 	x, y := in[0], in[1]
 	if len(x) != 3 || len(y) != 3 || x[0] != y[0] || x[2] != y[2] {
-		return nil, fmt.Errorf("its inputs have the shapes %v and %v, want [b, m, k] and [b, n, k]", x, y)
+		return nil, fmt.Errorf("the inputs have shapes %v and %v; expected [b, m, k] and [b, n, k]", x, y)
 	}
 	d := dot{b: x[0], m: x[1], n: y[1], k: x[2]}
 	if d.flops() > 2*maxProducts {
-		return nil, fmt.Errorf("the shapes %v and %v take more than 2^28 multiplications", x, y)
+		return nil, fmt.Errorf("inputs of shapes %v and %v need more than 2^28 multiplications", x, y)
 	}
 	return d, nil
 }
@@ -32,7 +33,7 @@ func newDot(_ LayerSpec, in [][]int) (layer, error) {
 func (d dot) output() []int { return []int{d.b, d.m, d.n} }
 func (d dot) flops() int64  { return 2 * int64(d.b*d.m*d.k) * int64(d.n) }
 
-// pair returns where the two vectors of output i begin.
+// pair returns the offsets of the two input vectors whose dot product is output i.
 func (d dot) pair(i int) (x, y int) { return i / d.n * d.k, (i/(d.m*d.n)*d.n + i%d.n) * d.k }
 
 func (d dot) forward(p *pass) {

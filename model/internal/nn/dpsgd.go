@@ -10,59 +10,68 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Private turns a training into DP-SGD (Abadi et al. 2016, Algorithm 1). A unit is what it hides:
-// an example, or all examples of a user. Each step sums the clipped gradients of a sample of units.
-// Adjust, TrainConfig.Clip and the optimiser see this sum only after Noise.
+// Private configures training with DP-SGD (Abadi et al. 2016, Algorithm 1). The privacy guarantee
+// applies to a unit, which is either one example or all examples of one user. Each step sums the
+// clipped gradients of a sample of units. Adjust, TrainConfig.Clip and the optimiser see this sum
+// only after Noise has been applied.
 //
-// No error depends on the examples, and there may be none. A unit adds nothing if one of its
-// targets or ids is out of range, or if an input, a loss or its squared norm is not finite.
+// Whether training returns an error never depends on the examples, and the data set may be empty. A
+// unit contributes nothing if one of its targets or ids is out of range, or if an input, a loss or
+// its squared gradient norm is not finite.
 //
-// Dropout is off, and Training.Loss stays 0. Epochs, Seed and the trainer's batch size are ignored.
-// A schedule counts each step as an epoch.
+// Dropout is disabled, and Training.Loss stays 0. Epochs, Seed and the trainer's batch size are
+// ignored. A learning rate schedule treats each step as an epoch.
 type Private struct {
 	Steps int
-	Clip  float64 // largest L2 norm of a unit's gradient, which is the sum over its examples
-	// Calibrated keeps clipping from biasing the probability of a class, or the mean of a number.
-	// The bound of a unit's gradient is the same. Other losses ignore it.
+	Clip  float64 // maximum L2 norm of a unit's gradient (the sum over its examples)
+	// Calibrated prevents clipping from biasing predicted class probabilities or the mean of a
+	// regression. It does not change the bound on a unit's gradient. It has no effect on other
+	// kinds of losses.
 	Calibrated bool
 	// Units lists the examples of each user; no example may occur twice. If it is nil, each example
 	// is a unit.
 	Units [][]int32
-	// Sample returns the distinct units of the next step, possibly none. Train only reads them.
+	// Sample returns the indices of the units for the next step. They must be distinct, and there
+	// may be none. Train does not modify the slice.
 	Sample func(units int) []int32
-	// Draw replaces Sample, Units and the examples, if these do not fit into memory. It samples the
-	// units of the next step and passes them to add, some whole units at a time; units is as Units.
-	// An error of Draw ends the training.
+	// Draw replaces Sample, Units and the examples when the data does not fit in memory. It samples
+	// the units for the next step and passes them to add, one or more complete units per call. The
+	// units argument has the same format as Units. If Draw returns an error, training stops.
 	Draw func(add func(x, y []float32, units [][]int32)) error
-	// Noise changes the sum of the clipped gradients, a value for every parameter, in place.
+	// Noise adds noise in place to the sum of the clipped gradients, which has one value per
+	// parameter.
 	Noise   func(sum []float32)
-	Divisor float64 // public; the step's gradient is sum/Divisor
+	Divisor float64 // must be a public value; the step's gradient is sum/Divisor
 }
 
-// validate returns an error if p is out of range, or does not go with the rest of cfg.
+// validate returns an error if a field of p is out of range or incompatible with the rest of cfg.
 func (p *Private) validate(cfg *TrainConfig) error {
-	const lowerLimit, limit = 1e-15, 1e15 // squares stay normal float32s
+	const lowerLimit, limit = 1e-15, 1e15 // their squares are still normal float32 values
 	switch {
 	case p == nil:
 	case p.Steps < 0:
-		return fmt.Errorf("%d private steps, want at least 0", p.Steps)
+		return fmt.Errorf("the number of private steps is %d; expected at least 0", p.Steps)
 	case !(p.Clip >= lowerLimit && p.Clip <= limit):
-		return fmt.Errorf("private clip %v, want %v to %v", p.Clip, lowerLimit, limit)
+		return fmt.Errorf("the private clipping norm is %v; expected %v to %v", p.Clip, lowerLimit, limit)
 	case !(p.Divisor >= lowerLimit && p.Divisor <= limit):
-		return fmt.Errorf("private divisor %v, want %v to %v", p.Divisor, lowerLimit, limit)
+		return fmt.Errorf("the private divisor is %v; expected %v to %v", p.Divisor, lowerLimit, limit)
 	case p.Sample == nil && p.Draw == nil || p.Noise == nil:
 		return errors.New("private training needs Sample and Noise")
 	case cfg.LogitAdjustment:
-		return setting.Errorf("logit_adjustment", " cannot be private: it counts all examples' classes")
+		return setting.Errorf("logit_adjustment", " cannot be used with differential privacy, because "+
+			"it counts the classes of all examples")
 	case cfg.Negatives > 0:
-		return setting.Errorf("negatives", " cannot be private: examples share their classes")
+		return setting.Errorf("negatives", " cannot be used with differential privacy, because the "+
+			"examples in a batch share their sampled classes")
 	case cfg.Redraw != nil:
-		return errors.New("redrawn negative items cannot be private: they depend on other examples")
+		return errors.New("resampled negative items cannot be used with differential privacy, because " +
+			"they depend on other examples")
 	}
 	return nil
 }
 
-// Unclippable returns the first trained layer whose gradients private training cannot clip, or nil.
+// Unclippable returns the first trainable layer for which DP-SGD cannot clip per-example gradients,
+// or nil if there is none.
 func (n *Network) Unclippable() *LayerInfo {
 	for i := range n.nodes {
 		switch at := &n.nodes[i]; at.layer.(type) {
@@ -76,12 +85,12 @@ func (n *Network) Unclippable() *LayerInfo {
 	return nil
 }
 
-// trainPrivately is Train with cfg.Private.
+// trainPrivately implements Train when cfg.Private is set.
 func (t *Trainer) trainPrivately(
 	ctx context.Context, params, x, y []float32, cfg *TrainConfig,
 ) (done Training, err error) {
 	if l := t.network.Unclippable(); l != nil {
-		return done, fmt.Errorf("layer %s: private training does not support %s; freeze the layer",
+		return done, fmt.Errorf("layer %s: private training does not support %s layers; freeze the layer",
 			l.Name, l.Kind)
 	}
 	examples, err := t.checkShapes(params, x, y)
@@ -103,7 +112,8 @@ func (t *Trainer) trainPrivately(
 	t.saveBackup(params, cfg.Start)
 	defer t.dropBackup()
 	if done, err = t.privateSteps(ctx, params, x, y, cfg); err == nil {
-		err = t.diagnose(nil, params, nil, done) // without the examples, which it would quote
+		// Pass no examples, so that the error cannot quote private data.
+		err = t.diagnose(nil, params, nil, done)
 	}
 	if err != nil {
 		t.Reset(params, t.backup)
@@ -133,11 +143,13 @@ func (t *Trainer) privateSteps(
 	return done, nil
 }
 
-// dotError bounds the error of blockDot as a share of |x|·|y|. Kernels keep at least four partial
-// sums, so a term of a block is rounded some 70 times at most, by 2^-24 each.
+// dotError bounds the rounding error of blockDot relative to |x|·|y|. The kernels keep at least
+// four partial sums, so each term in a block is rounded at most about 70 times, each time by a
+// relative error of 2^-24.
 const dotError = 5e-6
 
-// blockDot is Σ x·y over the length of x: in float32 within short blocks, in float64 between them.
+// blockDot returns the dot product of x and y[:len(x)]. It sums short blocks in float32 and adds
+// the blocks' sums in float64.
 func blockDot(x, y []float32) (sum float64) {
 	const block = 256
 	for ; len(x) > block; x, y = x[block:], y[block:] {
@@ -146,13 +158,15 @@ func blockDot(x, y []float32) (sum float64) {
 	return sum + float64(kernel.Dot(x, y[:len(x)]))
 }
 
-// squaredNorm is Σ x², plus the most that underflow can lose. It is infinite if squares overflow.
+// squaredNorm returns Σ x² plus an upper bound on what underflow may have lost. It returns +Inf if
+// the squares overflow.
 func squaredNorm(x []float32) float64 {
 	return blockDot(x, x) + float64(len(x))*math.SmallestNonzeroFloat32
 }
 
-// clipFactor scales a gradient with the given squared norm to at most clip. It is 0 if the norm is
-// not finite, or so large that the factor would lose digits.
+// clipFactor returns the factor that scales a gradient with the given squared norm to a norm of at
+// most clip. It returns 0 if the norm is not finite, or is so large that the factor would lose
+// precision.
 func clipFactor(squares, clip float64) float32 {
 	if factor := min(1, clip/math.Sqrt(squares)); factor >= 0x1p-126 {
 		return float32(factor)

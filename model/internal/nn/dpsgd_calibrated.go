@@ -8,50 +8,56 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Clipping shortens the gradients of surprising labels most. So DP-SGD learns too few of a rare
-// class, and the median of a number. Private.Calibrated avoids both within the same clip norm.
+// Clipping shrinks the gradients of unlikely labels the most. As a result, DP-SGD underestimates
+// the probability of a rare class, and in regression it learns the median instead of the mean.
+// Private.Calibrated removes both biases without changing the clipping norm.
 //
-// Classes. An example's gradient is scaled by the factor that the longest gradient of all labels
-// would need. That factor does not depend on the example's own label, so the expected gradient
-// vanishes where the model gives the true probabilities. The unit is then clipped as ever, so its
-// bound rests on none of this.
+// For classification, an example's gradient is scaled by the factor that would clip the largest
+// gradient among all possible labels. This factor does not depend on the example's actual label, so
+// the expected gradient is zero when the model predicts the true probabilities. The unit is then
+// clipped as usual, so the bound on its gradient does not depend on this scaling.
 //
-// Numbers. Their residual has no bound, and a factor for the far labels would drown the near ones
-// in noise. So only the last layer's bias, the offset, learns from the whole residual. All else
-// learns from clipped gradients of the output without the offset. If it saw the offset, it would
-// pull the answers back to the median, and the two would drift apart.
+// For regression, the residual is unbounded, and a factor small enough for distant labels would
+// drown nearby labels in noise. Therefore only the last layer's bias, called the offset, learns
+// from the full residual. All other parameters learn from clipped gradients of the output without
+// the offset. If their gradients included the offset, they would pull predictions back towards the
+// median, and they and the offset would drift in opposite directions.
 //
-// Each unit splits the clip norm by its own residual: the offset takes what it needs, and the rest
-// is clipped to what is left. A fixed share would have to cut far labels, such as all that count in
-// a label that is mostly 0, or shrink every residual against the same noise.
+// Each unit divides the clipping norm according to its own residual: the offset gets the share that
+// it needs, and the other parameters' gradient is clipped to the remainder. A fixed share would
+// either truncate large residuals, which carry all the information in a label that is mostly 0, or
+// shrink every residual while the noise stays the same.
 
 const (
-	// offsetSlope is the part of the clip norm that the offset takes for a residual of one deviation
-	// of the label.
+	// offsetSlope is the fraction of the clipping norm that the offset uses when the residual is
+	// one standard deviation of the label.
 	offsetSlope = .1
-	// maxOffsetShare is the largest such part. So residuals count in full up to 9.5 deviations, and
-	// the rest keeps at least √(1 − .95²), or 31 %.
+	// maxOffsetShare is the largest fraction of the clipping norm that the offset may use.
+	// Residuals of up to 9.5 standard deviations therefore count in full, and the other parameters
+	// keep at least √(1 − 0.95²), or 31%, of the norm.
 	maxOffsetShare = .95
-	// offsetGain lengthens the offset's steps, which offsetSlope makes short. Without it the offset
-	// would lag behind the rest in the two rounds of a recurring job's first run.
+	// offsetGain scales up the offset's steps, which offsetSlope makes small. Without it, the
+	// offset would lag behind the other parameters during the two rounds of a recurring job's first
+	// run.
 	offsetGain = 2
 )
 
-// biasOffset sums the gradient of the bias that gives a model of a number its mean.
+// biasOffset accumulates the gradient of the offset: the output bias through which a regression
+// model learns the label's mean.
 type biasOffset struct {
-	index int // among the parameters; -1 if there is no offset
+	index int // parameter index of the offset; -1 if there is none
 	value *float32
-	clip  float64 // of a whole unit
+	clip  float64 // clipping norm of a whole unit
 	sum   float64
 
-	// Of the unit that is being clipped:
-	seen     int     // examples that reserve has seen; 0 after the last
-	residual float64 // their sum
-	reserved float64 // part of the clip norm
+	// State of the unit that is being clipped:
+	seen     int     // examples passed to reserve so far; reset to 0 after the last one
+	residual float64 // sum of those examples' residuals
+	reserved float64 // fraction of the clipping norm reserved for the offset
 }
 
-// newBiasOffset returns the offset of a training, and the clip norm of the rest until reserve cuts
-// it.
+// newBiasOffset returns the offset for a training run, and the initial clipping norm for the other
+// parameters. The reserve method later reduces that norm for each unit.
 func newBiasOffset(n *Network, params []float32, p *Private) (o biasOffset, rest float64) {
 	last := n.last()
 	if !p.Calibrated || !losses.LearnsMean(n.loss) || n.CheckBaseRate() != nil || !last.trainable() {
@@ -61,8 +67,9 @@ func newBiasOffset(n *Network, params []float32, p *Private) (o biasOffset, rest
 	return biasOffset{index: at, value: &params[at], clip: p.Clip}, p.Clip
 }
 
-// reserve notes the residual of the next part of a unit's examples. After the last part it has
-// reserved the offset's part of the clip norm, and returns the clip norm of the rest.
+// reserve records the summed residual of the next part examples of a unit, whose total size is
+// examples. Once the whole unit has been recorded, the offset's share of the clipping norm is
+// reserved, and the result is the clipping norm left for the other parameters.
 func (o *biasOffset) reserve(residual float64, part, examples int) (rest float64) {
 	if o.seen == 0 {
 		o.residual = 0
@@ -72,13 +79,14 @@ func (o *biasOffset) reserve(residual float64, part, examples int) (rest float64
 	return o.clip * math.Sqrt(1-o.reserved*o.reserved)
 }
 
-// add adds a unit of so many examples, whose residuals have the given sum. It takes no more of the
-// clip norm than is reserved.
+// add adds a unit's offset gradient, given its summed residual and its number of examples. It never
+// uses more of the clipping norm than reserve set aside.
 func (o *biasOffset) add(residual float64, examples int) {
 	o.sum += o.clip * offsetPart(residual, examples, o.reserved)
 }
 
-// offsetPart returns a unit's gradient of the offset in clip norms, from -limit to limit.
+// offsetPart returns a unit's offset gradient as a fraction of the clipping norm, clamped to
+// [-limit, limit].
 func offsetPart(residual float64, examples int, limit float64) float64 {
 	if math.IsNaN(residual) {
 		return 0
@@ -86,7 +94,8 @@ func offsetPart(residual float64, examples int, limit float64) float64 {
 	return min(max(residual*exampleWeight(examples)*offsetSlope, -limit), limit)
 }
 
-// write ends a step. It replaces what the clipped gradients left at the offset's place in the sum.
+// write finishes a step. It overwrites the offset's entry in sum with the accumulated offset
+// gradient, and resets the accumulator.
 func (o *biasOffset) write(sum []float32) {
 	if o.index >= 0 {
 		sum[o.index] = float32(o.sum)
@@ -94,23 +103,26 @@ func (o *biasOffset) write(sum []float32) {
 	o.sum = 0
 }
 
-// applyGain applies offsetGain to the noised sum.
+// applyGain multiplies the offset's entry in the noised sum by offsetGain.
 func (o *biasOffset) applyGain(noised []float32) {
 	if o.index >= 0 {
 		noised[o.index] *= offsetGain
 	}
 }
 
-// exampleWeight is the weight of each example in a unit. A customer's labels may all agree. With
-// more weight their sum would then be clipped, and more so for the surprising label.
+// exampleWeight returns the weight of each example in a unit with the given number of examples. All
+// of a user's examples may have the same label. With a larger weight, their summed gradient would
+// then be clipped, and more strongly for an unlikely label.
 func exampleWeight(examples int) float64 { return 1 / float64(examples) }
 
-// maxProbes is the most labels that are tried for each example. Each costs a backward pass.
+// maxProbes is the maximum number of labels that are tried for each example. Each label costs one
+// backward pass.
 const maxProbes = 32
 
-// probes returns how many labels are tried for each example: all, only the least likely one, or
-// none. Of two classes, the less likely one has the longer gradient. Of many it has about the
-// longest, which must do where backward passes are expensive.
+// probes returns the number of labels to try for each example: all labels, only the least likely
+// one, or none. With two classes, the less likely label always has the larger gradient. With more
+// classes, the least likely label has approximately the largest gradient, and that approximation is
+// used when backward passes are expensive.
 func (c *clipper) probes(p *Private) int {
 	classes := losses.NumClasses(c.chunk.network.loss)
 	expensive := func(l clippedLayer) bool {
@@ -125,7 +137,8 @@ func (c *clipper) probes(p *Private) int {
 	return classes
 }
 
-// probe finds the longest gradient that a label gives each of n examples, after the forward pass.
+// probe finds, for each of n examples, the largest squared gradient norm among the labels that it
+// tries. It must be called after the forward pass.
 func (c *clipper) probe(n, padded int) {
 	t := c.chunk
 	top, w := &t.passes[len(t.passes)-1], t.network.Outputs()
@@ -141,7 +154,8 @@ func (c *clipper) probe(n, padded int) {
 		}
 		c.backward(n, padded)
 		for i := range c.layers {
-			if l := &c.layers[i]; l.saved != nil { // its backward pass may have overwritten that
+			// The backward pass may have overwritten the layer's saved values.
+			if l := &c.layers[i]; l.saved != nil {
 				l.forwardChunk(n, padded)
 			}
 		}
@@ -153,7 +167,8 @@ func (c *clipper) probe(n, padded int) {
 	}
 }
 
-// argmin returns the class with the lowest logit. A single logit is that of class 1.
+// argmin returns the class with the lowest logit. A single logit is treated as the logit of class 1
+// in a binary classifier.
 func argmin(logits []float32) float32 {
 	if len(logits) == 1 && logits[0] < 0 {
 		return 1
@@ -161,8 +176,9 @@ func argmin(logits []float32) float32 {
 	return float32(max(slices.Index(logits, slices.Min(logits)), 0))
 }
 
-// setUnitWeights prepares the clipping of a unit of so many examples, for those of them that are in
-// the chunk. For a number it splits the clip norm, and for classes it scales the deltas.
+// setUnitWeights prepares rows [from, to) of the chunk for clipping. They belong to a unit with the
+// given total number of examples. For regression it divides the clipping norm between the offset
+// and the other parameters; for classification it scales the deltas.
 func (c *clipper) setUnitWeights(from, to, examples int) {
 	if c.offset.index >= 0 {
 		c.clip = c.offset.reserve(c.residual(from, to), to-from, examples)
@@ -175,7 +191,7 @@ func (c *clipper) setUnitWeights(from, to, examples int) {
 	}
 }
 
-// takeOffset notes the residuals of n examples, and takes the offset out of their outputs.
+// takeOffset records the residuals of n examples and subtracts the offset from their outputs.
 func (c *clipper) takeOffset(n int) {
 	t := c.chunk
 	out, w := t.passes[len(t.passes)-1].out, t.network.Outputs()
@@ -185,7 +201,7 @@ func (c *clipper) takeOffset(n int) {
 	}
 }
 
-// residual returns the sum of the residuals of some examples of the chunk.
+// residual returns the sum of the residuals of examples [from, to) of the chunk.
 func (c *clipper) residual(from, to int) (sum float64) {
 	for _, r := range c.residuals[from:to] {
 		sum += r

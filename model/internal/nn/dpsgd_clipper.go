@@ -8,38 +8,40 @@ import (
 	"choir.example/model/kernel"
 )
 
-// clipper sums clipped gradients. It takes a chunk of examples forward and backward once, and keeps
-// each layer's inputs and deltas: the gradients with respect to its outputs before the activation.
-// Norms and the sum both follow from these.
+// clipper sums clipped gradients for DP-SGD. It runs one forward and one backward pass over a chunk
+// of examples, and keeps each layer's inputs and deltas (the gradients with respect to the layer's
+// outputs before the activation). Both the per-unit norms and the sum are computed from these.
 //
-// Not a bit of an example's deltas depends on its neighbours or its place in the chunk. At the kink
-// of a ReLU, a last bit would decide about the whole gradient.
+// An example's deltas are bit-for-bit independent of the other examples and of its position in the
+// chunk. This matters because, near the kink of a ReLU, a difference in the last bit could change
+// the whole gradient.
 type clipper struct {
-	chunk   *Trainer        // holds the buffers of a chunk
+	chunk   *Trainer        // provides the buffers for one chunk
 	layers  []clippedLayer  // one for each node that owns its output
-	trained []*clippedLayer // those of them whose gradients are summed
+	trained []*clippedLayer // the layers whose gradients are summed
 	clip    float64
-	units   int    // number of units in the training
-	seen    rowSet // for distinct
+	units   int    // number of units in the training data
+	seen    rowSet // scratch set for the distinct method
 
-	rows          []int32   // examples that wait for the next chunk
-	ends          []int     // where each unit ends in rows
-	nonFinite     []bool    // for each example of the chunk: whether its loss is not finite
-	unitGrad      []float32 // gradient of one unit; zero outside of formed
+	rows          []int32   // examples queued for the next chunk
+	ends          []int     // end index of each queued unit in rows
+	nonFinite     []bool    // per example in the chunk: whether its loss is NaN or infinite
+	unitGrad      []float32 // gradient of one unit; zero outside writtenRanges
 	writtenRanges []flat.Range
-	total         []float64 // sum over the units that have left the float32 sum
+	total         []float64 // sum of the units already flushed from the float32 sum
 
-	// For Private.Calibrated:
-	numProbes int        // labels for each example, see probes
-	label     [1]float32 // the one that is being tried
-	// for each example of the chunk: the largest squared norm that they give
+	// State for Private.Calibrated:
+	numProbes int        // number of labels tried per example; see probes
+	label     [1]float32 // the label that is currently being tried
+	// maxSquaredNorms holds, for each example in the chunk, the largest squared gradient norm among
+	// the labels tried.
 	maxSquaredNorms []float64
-	residuals       []float64 // for each example of the chunk: output minus target, if there is an offset
+	residuals       []float64 // per example in the chunk: output minus target, if there is an offset
 	offset          biasOffset
 }
 
-// flushEvery is the number of units after which their sum moves to float64. Rounding errors would
-// otherwise grow faster than the sample.
+// flushEvery is the number of units after which the float32 sum is flushed to a float64 total.
+// Otherwise rounding errors would grow faster than the sample size.
 const flushEvery = 5 * kernel.MaxEvenRows
 
 func newClipper(n *Network) *clipper {
@@ -63,7 +65,7 @@ func newClipper(n *Network) *clipper {
 	return c
 }
 
-// begin prepares a training.
+// begin prepares the clipper for a training run.
 func (c *clipper) begin(params []float32, examples int, p *Private) error {
 	c.units, c.numProbes = examples, c.probes(p)
 	c.offset, c.clip = newBiasOffset(c.chunk.network, params, p)
@@ -71,7 +73,7 @@ func (c *clipper) begin(params []float32, examples int, p *Private) error {
 		c.units = len(p.Units)
 	}
 	if !c.distinct(examples, p.Units...) {
-		return errors.New("an example of a unit occurs twice, or does not exist")
+		return errors.New("the units list an example that is duplicated or does not exist")
 	}
 	for i := range c.layers {
 		c.layers[i].all.params = c.layers[i].paramsOf(params)
@@ -79,7 +81,7 @@ func (c *clipper) begin(params []float32, examples int, p *Private) error {
 	return nil
 }
 
-// distinct reports whether the lists hold only numbers below n, and none twice.
+// distinct reports whether all numbers in the lists are in [0, n) and no number occurs twice.
 func (c *clipper) distinct(n int, lists ...[]int32) bool {
 	if len(c.seen.mark) < n {
 		c.seen.mark = make([]uint32, n)
@@ -95,7 +97,7 @@ func (c *clipper) distinct(n int, lists ...[]int32) bool {
 	return true
 }
 
-// step samples units, and writes the sum of their clipped gradients.
+// step samples units and writes the sum of their clipped gradients to sum.
 func (c *clipper) step(sum, x, y []float32, p *Private) error {
 	defer c.offset.write(sum)
 	if p.Draw != nil {
@@ -103,13 +105,13 @@ func (c *clipper) step(sum, x, y []float32, p *Private) error {
 	}
 	sample := p.Sample(c.units)
 	if !c.distinct(c.units, sample) {
-		return errors.New("a sampled unit occurs twice, or does not exist")
+		return errors.New("a sampled unit is duplicated or does not exist")
 	}
 	c.sum(sum, x, y, sample, p.Units)
 	return nil
 }
 
-// sumDrawn is sum for the units that Private.Draw brings.
+// sumDrawn is like the sum method, but gets the units from Private.Draw.
 func (c *clipper) sumDrawn(sum []float32, p *Private) error {
 	c.reset(sum)
 	clear(c.total)
@@ -126,13 +128,14 @@ func (c *clipper) sumDrawn(sum []float32, p *Private) error {
 		c.flushToTotal(sum, x, y, all, units)
 	})
 	if !valid {
-		return errors.New("a drawn example occurs twice, does not exist, or has no target")
+		return errors.New("a sampled example is duplicated, does not exist or has no target")
 	}
 	c.writeTotal(sum)
 	return err
 }
 
-// sum writes the sum of the sample's clipped gradients. units is Private.Units.
+// sum writes the sum of the sampled units' clipped gradients. units has the format of
+// Private.Units.
 func (c *clipper) sum(sum, x, y []float32, sample []int32, units [][]int32) {
 	c.reset(sum)
 	if len(sample) <= flushEvery {
@@ -144,7 +147,7 @@ func (c *clipper) sum(sum, x, y []float32, sample []int32, units [][]int32) {
 	c.writeTotal(sum)
 }
 
-// reset begins a step.
+// reset prepares the layers for a new step and clears sum.
 func (c *clipper) reset(sum []float32) {
 	for i := range c.layers {
 		c.layers[i].transpose()
@@ -152,7 +155,8 @@ func (c *clipper) reset(sum []float32) {
 	clear(sum)
 }
 
-// flushToTotal adds the sample's clipped gradients to the total. sum is zero before and afterwards.
+// flushToTotal adds the sampled units' clipped gradients to c.total. It uses sum as scratch space,
+// which must be zero on entry and is zero on return.
 func (c *clipper) flushToTotal(sum, x, y []float32, sample []int32, units [][]int32) {
 	total := c.total[:len(sum)]
 	for part := range slices.Chunk(sample, flushEvery) {
@@ -164,14 +168,15 @@ func (c *clipper) flushToTotal(sum, x, y []float32, sample []int32, units [][]in
 	}
 }
 
-// writeTotal writes the total to sum.
+// writeTotal converts c.total to float32 and stores it in sum.
 func (c *clipper) writeTotal(sum []float32) {
 	for i, v := range c.total[:len(sum)] {
 		sum[i] = float32(v)
 	}
 }
 
-// add packs whole units into chunks, and adds their clipped gradients.
+// add packs the sampled units into chunks and adds their clipped gradients to sum. It splits a unit
+// only if the unit is larger than a chunk.
 func (c *clipper) add(sum, x, y []float32, sample []int32, units [][]int32) {
 	for i, u := range sample {
 		rows := sample[i : i+1]
@@ -211,7 +216,7 @@ func (c *clipper) validExamples(x, y []float32, rows []int32) bool {
 	return true
 }
 
-// flushPending adds the units that wait for a chunk.
+// flushPending processes the queued units as one chunk and adds their clipped gradients to sum.
 func (c *clipper) flushPending(sum, x, y []float32) {
 	c.propagate(c.chunk.load(x, y, c.rows))
 	from := 0
@@ -228,7 +233,8 @@ func (c *clipper) flushPending(sum, x, y []float32) {
 	c.rows, c.ends = c.rows[:0], c.ends[:0]
 }
 
-// addUnit adds the unit that has the given examples of the chunk.
+// addUnit clips and adds the gradient of the unit that consists of examples [from, to) of the
+// chunk.
 func (c *clipper) addUnit(sum []float32, from, to int) {
 	factor := c.addMaterialised(sum, c.squaredNorm(from, to), true)
 	for _, l := range c.trained {
@@ -241,8 +247,9 @@ func (c *clipper) addUnit(sum []float32, from, to int) {
 	}
 }
 
-// squaredNorm returns the squared norm of some examples' gradient in the ghost layers, and forms
-// the rest of it in c.unit.
+// squaredNorm returns the squared gradient norm of examples [from, to) in the layers that use ghost
+// clipping, which do not materialise their gradient. For all other layers it adds the gradient to
+// c.unitGrad.
 func (c *clipper) squaredNorm(from, to int) (squares float64) {
 	for _, l := range c.trained {
 		var ghost float64
@@ -254,7 +261,7 @@ func (c *clipper) squaredNorm(from, to int) (squares float64) {
 	return squares
 }
 
-// addLarge adds a unit that needs several chunks.
+// addLarge clips and adds the gradient of a unit that is too large for one chunk.
 func (c *clipper) addLarge(sum, x, y []float32, rows []int32) {
 	ok, residual := true, 0.0
 	for part := range slices.Chunk(rows, c.chunk.batch) {
@@ -272,8 +279,9 @@ func (c *clipper) addLarge(sum, x, y []float32, rows []int32) {
 	}
 }
 
-// addMaterialised clips the gradient in c.unit, adds it if ok, and clears it. squares is the
-// squared norm of the unit's gradient in the ghost layers, which must be scaled by the same factor.
+// addMaterialised clips the gradient in c.unitGrad, adds it to sum if ok is true, and clears
+// c.unitGrad. squares is the unit's squared gradient norm in the ghost clipping layers. The caller
+// must scale those layers by the returned factor.
 func (c *clipper) addMaterialised(sum []float32, squares float64, ok bool) (factor float32) {
 	if factor = clipFactor(c.materialisedSquaredNorm(squares), c.clip); ok && factor > 0 {
 		for _, r := range c.writtenRanges {
@@ -284,8 +292,8 @@ func (c *clipper) addMaterialised(sum []float32, squares float64, ok bool) (fact
 	return factor
 }
 
-// materialisedSquaredNorm adds the squared norm of c.unit to squares, and notes its ranges in
-// c.formed.
+// materialisedSquaredNorm returns squares plus the squared norm of c.unitGrad. It records the
+// written ranges of c.unitGrad in c.writtenRanges.
 func (c *clipper) materialisedSquaredNorm(squares float64) float64 {
 	c.writtenRanges = c.writtenRanges[:0]
 	for _, l := range c.trained {
@@ -297,7 +305,8 @@ func (c *clipper) materialisedSquaredNorm(squares float64) float64 {
 	return squares
 }
 
-// propagate leaves in every layer the deltas of n loaded examples, each for its own loss.
+// propagate runs the forward and backward passes for the n loaded examples. Afterwards every layer
+// holds each example's deltas with respect to that example's own loss.
 func (c *clipper) propagate(n int) {
 	t := c.chunk
 	padded := min(t.batch, (n+kernel.EvenRows-1)/kernel.EvenRows*kernel.EvenRows)
@@ -314,7 +323,7 @@ func (c *clipper) propagate(n int) {
 	c.backward(n, padded)
 }
 
-// backward passes the last layer's deltas down.
+// backward backpropagates the last layer's deltas through the other layers.
 func (c *clipper) backward(n, padded int) {
 	for i := len(c.layers) - 1; i >= 0; i-- {
 		if c.layers[i].needsGrad {

@@ -2,14 +2,15 @@ package nn
 
 import "choir.example/model/kernel"
 
-// tableReads lists the rows of an embedding that one unit reads. Inputs are one-hot, so only the
-// deltas of equal ids meet in the norm (Li et al. 2022, §4): an id that occurs once adds the norm
-// of its delta, and a repeated id the norm of its deltas' sum.
+// tableReads records which rows of an embedding table one unit reads. The inputs are effectively
+// one-hot, so only deltas with the same id interact in the gradient norm (Li et al. 2022, §4). An
+// id that occurs once contributes the norm of its delta, and a repeated id contributes the norm of
+// the sum of its deltas.
 type tableReads struct {
 	layer  embedder
 	deltas []float32
 	reads  []tableRead
-	latest []int32   // for each row of the table, 1 + the index of its last read; 0 if it has none
+	latest []int32   // per table row: 1 + the index of its last read, or 0 if it was not read
 	merged []float32 // sum of the deltas of a repeated id
 }
 
@@ -19,7 +20,7 @@ type embedder interface {
 	appendReads(to []tableRead, in []float32) []tableRead
 }
 
-// tableRead says that a row, times a weight, is part of an output.
+// tableRead records that a table row, multiplied by a weight, contributes to an output.
 type tableRead struct {
 	row, output int
 	weight      float32
@@ -31,7 +32,7 @@ func newTableReads(l embedder) *tableReads {
 	return &tableReads{layer: l, latest: make([]int32, rows), merged: make([]float32, length)}
 }
 
-// norm returns the squared norm of the gradient of the unit whose examples the pass has.
+// norm returns the squared gradient norm of the unit whose examples are in p.
 func (t *tableReads) norm(p *pass) (squares float64) {
 	for _, r := range t.reads {
 		t.latest[r.row] = 0
@@ -47,15 +48,15 @@ func (t *tableReads) norm(p *pass) (squares float64) {
 	return squares
 }
 
-// add adds that gradient, times a factor. It adds the very numbers that norm measured, so deltas
-// that cancel do no harm.
+// add adds the gradient that norm last measured, multiplied by factor, to table. It adds exactly
+// the values that norm measured, so the clipping bound holds even if deltas cancel each other.
 func (t *tableReads) add(table []float32, factor float32) {
 	t.eachRow(func(row int, weight float32, d []float32) {
 		kernel.Axpy(table[row*len(d):][:len(d)], factor*weight, d)
 	})
 }
 
-// eachRow calls f once for each row that was read. Its gradient is weight·d.
+// eachRow calls f once for each row that was read. The row's gradient is weight·d.
 func (t *tableReads) eachRow(f func(row int, weight float32, d []float32)) {
 	n := len(t.merged)
 	for i, r := range t.reads {

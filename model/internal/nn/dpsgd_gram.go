@@ -6,18 +6,21 @@ import (
 	"choir.example/model/kernel"
 )
 
-// A dense layer multiplies rows of inputs a by its weights; the rows of a convolution are its
-// windows. With the rows' deltas d, the squared norm of the gradient is Σ (a_i·a_j + 1)(d_i·d_j),
-// where 1 is the input of the bias (Goodfellow 2015 for one row; Li et al. 2022, §4).
+// Ghost clipping computes the norm of a gradient without materialising the gradient. A dense layer
+// multiplies input rows a by its weights; in a convolution, the rows are the windows. If d holds
+// the rows' deltas, the squared norm of the gradient is Σ (a_i·a_j + 1)(d_i·d_j), where the 1
+// accounts for the bias (Goodfellow 2015 for one row; Li et al. 2022, §4).
 //
-// That costs rows² dot products. A layer with many rows and few weights, such as a convolution over
-// a large image, has a gradient that is smaller than these Gram matrices, and forms it instead
-// (Bu, Mao and Xu 2022, "mixed ghost clipping").
+// This costs rows² dot products. In a layer with many rows and few weights, such as a convolution
+// over a large image, the gradient is smaller than these Gram matrices, so the layer materialises
+// the gradient instead (Bu, Mao and Xu 2022, "mixed ghost clipping").
 
-// gram is the shape of a unit's product in one layer, or in one group of a convolution.
+// gram holds the dimensions of the matrix product that one layer, or one group of a convolution,
+// computes for a unit.
 type gram struct{ rows, inputs, outputs int }
 
-// gramOf returns the shape for a unit with n examples; it is zero in layers without a product.
+// gramOf returns the dimensions for a unit of n examples. It returns the zero value for layers that
+// compute no matrix product.
 func gramOf(l layer, n int) gram {
 	switch v := l.(type) {
 	case *dense:
@@ -28,18 +31,18 @@ func gramOf(l layer, n int) gram {
 	return gram{}
 }
 
-// isCheaper reports whether the Gram matrices cost less than the gradient.
+// isCheaper reports whether computing the Gram matrices costs less than materialising the gradient.
 func (g gram) isCheaper() bool {
 	const (
 		maxRows = 32
-		call    = 128 // cost of two dot products beyond their length
+		call    = 128 // fixed overhead of two dot product calls
 	)
 	return g.rows == 1 || g.rows > 1 && g.rows <= maxRows &&
 		g.rows*g.rows*(g.inputs+g.outputs+call) <= 4*g.inputs*g.outputs
 }
 
-// gramNorm returns the squared norm of the layer's gradient over some examples. ok is false if
-// rounding would matter.
+// gramNorm returns the squared norm of the layer's gradient over examples [from, to). ok is false
+// if rounding errors would be significant.
 func (l *clippedLayer) gramNorm(g gram, from, to int) (squares float64, ok bool) {
 	p := l.examples(from, to)
 	c, isConv := l.layer.(*conv)
@@ -57,7 +60,8 @@ func (l *clippedLayer) gramNorm(g gram, from, to int) (squares float64, ok bool)
 	return squares, true
 }
 
-// appendWindows appends what a group's filters read at each position of the pass's images.
+// appendWindows appends the input window of a group's filters for every output position of every
+// image in p.
 func (c *conv) appendWindows(to []float32, p *pass, group int) []float32 {
 	v := c.input(group)
 	for i := range p.n {
@@ -72,11 +76,12 @@ func (c *conv) appendWindows(to []float32, p *pass, group int) []float32 {
 	return to
 }
 
-// norm returns the squared norm, plus a bound on its rounding error. ok is false if rows cancel too
-// far, or if a row of deltas is so small that its products may lose digits.
+// norm returns the squared gradient norm plus a bound on its rounding error. ok is false if the
+// rows' gradients largely cancel each other, or if a row of deltas is so small that its products
+// may lose precision.
 func (g gram) norm(a []float32, d kernel.Matrix) (squares float64, ok bool) {
-	const cancellation = 64 // rows at right angles reach their number
-	lengths := 0.0          // sum of the rows' norms
+	const cancellation = 64 // limit on lengths²/squares; n orthogonal rows give at most n
+	lengths := 0.0          // sum of the rows' gradient norms
 	for i := range g.rows {
 		ai, di := a[i*g.inputs:][:g.inputs], d.Data[i*d.Stride:][:g.outputs]
 		own := (squaredNorm(ai) + 1) * squaredNorm(di)

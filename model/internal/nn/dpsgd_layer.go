@@ -5,20 +5,21 @@ import (
 	"choir.example/model/kernel"
 )
 
-// clippedLayer is a node as a clipper runs it. Its backward pass has two halves: deltas for the
-// whole chunk, and addGradient for some of the examples.
+// clippedLayer wraps a node with the state that a clipper needs to run it. Its backward pass is
+// split in two: backwardDeltas computes the deltas for the whole chunk, and addGradient computes
+// the parameter gradient for a range of examples.
 type clippedLayer struct {
 	*node
-	all        *pass       // over the whole chunk
-	part       pass        // see examples
-	linear     layer       // the layer without its activation; nil unless it can be clipped
-	dense      *dense      // the layer if it is dense
-	transposed []float32   // its weights as outputs × inputs, if deltas needs them
-	reads      *tableReads // of the present unit, if the layer is an embedding
-	windows    []float32   // of the present unit, if the layer is a convolution
-	saved      []float32   // scratch of each example, if the layer is frozen and cannot be clipped
-	ghost      bool        // whether the present unit's norm was found without its gradient
-	scaled     flat.Range  // examples whose deltas are clipped, and not yet in the sum
+	all        *pass       // pass over the whole chunk
+	part       pass        // pass over a range of examples, reused by the examples method
+	linear     layer       // the layer without its activation; nil if it cannot be clipped
+	dense      *dense      // the layer if it is dense, otherwise nil
+	transposed []float32   // weights as outputs × inputs, if backwardDeltas needs them
+	reads      *tableReads // rows that the current unit reads, for embeddings
+	windows    []float32   // windows of the current unit, for convolutions
+	saved      []float32   // per-example scratch, for frozen layers that cannot be clipped
+	ghost      bool        // whether ghostNorm measured the current unit's norm
+	scaled     flat.Range  // examples whose deltas are clipped but not yet added to the sum
 }
 
 func newClippedLayer(n *node, all *pass) clippedLayer {
@@ -47,7 +48,8 @@ func newClippedLayer(n *node, all *pass) clippedLayer {
 		l.linear, l.reads = v, newTableReads(v)
 		all.rows.clear()
 	default:
-		if l.part.train = n.frozen && n.needsGrad; l.part.train { // its backward pass reads what it saved
+		// The layer's backward pass needs the values that its forward pass saves in training mode.
+		if l.part.train = n.frozen && n.needsGrad; l.part.train {
 			l.saved = make([]float32, len(all.out)/n.width*n.scratch(1))
 		}
 	}
@@ -57,17 +59,17 @@ func newClippedLayer(n *node, all *pass) clippedLayer {
 	return l
 }
 
-// transpose brings the transposed weights up to date.
+// transpose recomputes the transposed weights from the current parameters.
 func (l *clippedLayer) transpose() {
 	if l.transposed != nil {
-		outputs := l.size() - len(l.transposed) // one bias each
+		outputs := l.size() - len(l.transposed) // there is one bias per output
 		inputs := len(l.transposed) / outputs
 		kernel.Transpose(matrix(l.transposed, inputs), matrix(l.all.params, outputs), inputs, outputs)
 	}
 }
 
-// examples returns the pass over a part of the chunk, for a layer with parameters. It is valid
-// until the next call.
+// examples returns a pass over examples [from, to) of the chunk. The layer must have parameters.
+// The pass is valid until the next call.
 func (l *clippedLayer) examples(from, to int) *pass {
 	p, all := &l.part, l.all
 	part := func(of []float32, width int) []float32 {
@@ -87,8 +89,9 @@ func (l *clippedLayer) examples(from, to int) *pass {
 	return p
 }
 
-// each calls f with passes that cover n examples and round all of them alike. A product with a row
-// for each example takes padded rows, see kernel.EvenRows; other products take one example.
+// each calls f with passes that together cover n examples, chosen so that floating-point rounding
+// is the same for every example. A matrix product with one row per example runs once, on the padded
+// number of rows (see kernel.EvenRows). Other matrix products run on one example at a time.
 func (l *clippedLayer) each(n, padded int, f func(*pass)) {
 	switch {
 	case l.size() == 0 || l.table != nil:
@@ -103,10 +106,10 @@ func (l *clippedLayer) each(n, padded int, f func(*pass)) {
 	}
 }
 
-// forwardChunk is the forward pass.
+// forwardChunk runs the forward pass for n examples of the chunk.
 func (l *clippedLayer) forwardChunk(n, padded int) { l.each(n, padded, l.forward) }
 
-// backwardDeltas is the backward pass without the gradient of the parameters.
+// backwardDeltas runs the backward pass for n examples, skipping the parameter gradient.
 func (l *clippedLayer) backwardDeltas(n, padded int) { l.each(n, padded, l.passDeltas) }
 
 func (l *clippedLayer) passDeltas(p *pass) {
@@ -136,8 +139,8 @@ func (l *clippedLayer) passDeltas(p *pass) {
 	}
 }
 
-// addGradient adds the gradient of some examples to dst, which is laid out like all parameters. It
-// does so by a step of SGD with rate -1.
+// addGradient adds the gradient of examples [from, to) to dst, which has the layout of the
+// network's parameters. It does this by applying an SGD step with a learning rate of -1 to dst.
 func (l *clippedLayer) addGradient(dst []float32, from, to int) {
 	if from == to {
 		return
@@ -150,8 +153,8 @@ func (l *clippedLayer) addGradient(dst []float32, from, to int) {
 	}
 }
 
-// takeWrittenRanges appends the ranges that addGradient wrote for the present unit, and forgets
-// them.
+// takeWrittenRanges appends the parameter ranges that addGradient wrote for the current unit, and
+// clears the record of them.
 func (l *clippedLayer) takeWrittenRanges(to []flat.Range) []flat.Range {
 	switch {
 	case l.table != nil:
@@ -167,8 +170,9 @@ func (l *clippedLayer) takeWrittenRanges(to []flat.Range) []flat.Range {
 	return to
 }
 
-// ghostNorm returns the squared norm of the layer's gradient over some examples, from inputs and
-// deltas. If ok is false, the caller must form the gradient.
+// ghostNorm returns the squared norm of the layer's gradient over examples [from, to), computed
+// from the inputs and deltas alone. If ok is false, the caller must materialise the gradient
+// instead.
 func (l *clippedLayer) ghostNorm(from, to int) (squares float64, ok bool) {
 	if l.reads != nil {
 		return l.reads.norm(l.examples(from, to)), true
@@ -179,8 +183,9 @@ func (l *clippedLayer) ghostNorm(from, to int) (squares float64, ok bool) {
 	return 0, false
 }
 
-// scale clips the unit that ghostNorm measured. A table adds it at once; in other layers
-// neighbouring units enter the sum together.
+// scale applies the clipping factor to the unit that ghostNorm measured. An embedding adds the
+// unit's gradient to sum immediately. Other layers collect consecutive units, which addScaled then
+// adds in one operation.
 func (l *clippedLayer) scale(sum []float32, from, to int, factor float32) {
 	if l.reads != nil {
 		l.reads.add(l.paramsOf(sum), factor)

@@ -7,8 +7,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// dropout sets a random share of its values to zero while training, and scales up the others so
-// that the mean stays the same (Srivastava et al. 2014, §10). For predictions it does nothing.
+// dropout is a layer that zeroes a random fraction of its values during training, and scales up the
+// others so that the mean stays the same (Srivastava et al. 2014, §10). At prediction time it
+// passes its input through unchanged.
 type dropout struct {
 	stateless
 	shape []int
@@ -17,7 +18,7 @@ type dropout struct {
 
 func newDropout(l LayerSpec, in [][]int) (layer, error) {
 	if !(l.Rate > 0 && l.Rate < 1) {
-		return nil, setting.Errorf("rate", " %v, want above 0 and below 1", l.Rate)
+		return nil, setting.Errorf("rate", " is %v; expected a value above 0 and below 1", l.Rate)
 	}
 	return dropout{shape: in[0], rate: l.Rate}, nil
 }
@@ -50,5 +51,5 @@ func (d dropout) backward(p *pass) {
 	p.giveInput(0, p.dout[:size])
 }
 
-// onnx adds nothing, because predictions drop nothing out.
+// onnx adds no operators, because dropout is disabled at prediction time.
 func (d dropout) onnx(_ *onnx.Graph, in []onnx.Value) onnx.Value { return in[0] }

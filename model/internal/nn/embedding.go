@@ -10,16 +10,17 @@ import (
 	"choir.example/model/kernel"
 )
 
-// embedding replaces each id by its row of a table. If all ids share one table, an example becomes
-// a sequence of rows. If each column has its own table, the rows of one position are joined.
+// embedding is a layer that replaces each id with the corresponding row of a table. If all columns
+// share one table, the output is a sequence of rows. If each column has its own table, the rows of
+// each position are concatenated.
 type embedding struct {
 	shape   []int
-	width   int   // of the input's last axis
-	columns []int // columns of that axis that are read
-	first   []int // for each of these, the first row of its table
-	tables  []int // rows of each table
+	width   int   // length of the input's last axis
+	columns []int // indices along that axis that hold the ids to look up
+	first   []int // for each of these columns, the first row of its table
+	tables  []int // number of rows in each table
 	dim     int
-	zeros   bool // at the start
+	zeros   bool // whether the tables are initialised to zero
 }
 
 func newEmbedding(l LayerSpec, in [][]int) (layer, error) {
@@ -42,7 +43,8 @@ func newEmbedding(l LayerSpec, in [][]int) (layer, error) {
 		return e, nil
 	}
 	if len(l.Rows) != len(e.columns) {
-		return nil, fmt.Errorf("%d tables for %d columns, want one for each, or one for all",
+		return nil, fmt.Errorf("there are %d tables for %d columns; expected one table per column or a "+
+			"single shared table",
 			len(l.Rows), len(e.columns))
 	}
 	for i := len(l.Rows) - 1; i >= 0; i-- {
@@ -53,16 +55,16 @@ func newEmbedding(l LayerSpec, in [][]int) (layer, error) {
 	return e, nil
 }
 
-// checkColumns returns an error for columns that the input does not have. The default is all
-// columns.
+// checkColumns returns an error if e.columns lists a column that the input does not have. If
+// e.columns is nil, it selects all columns.
 func (e *embedding) checkColumns() error {
 	for _, c := range e.columns {
 		if c < 0 || c >= e.width {
-			return fmt.Errorf("column %d of %d", c, e.width)
+			return fmt.Errorf("column %d is out of range for an input with %d columns", c, e.width)
 		}
 	}
 	if len(e.columns) > e.width {
-		return fmt.Errorf("%d columns of %d", len(e.columns), e.width)
+		return fmt.Errorf("%d columns are listed, but the input has only %d", len(e.columns), e.width)
 	}
 	if e.columns == nil {
 		for c := range e.width {
@@ -72,13 +74,14 @@ func (e *embedding) checkColumns() error {
 	return nil
 }
 
-// maxRows bounds a table. A float32 represents every whole number up to it.
+// maxRows is the maximum number of rows in a table. Ids are stored as float32, which represents all
+// integers up to this limit exactly.
 const maxRows = 1 << 24
 
 // countRows returns the number of rows in all tables, or an error if they are too large.
 func countRows(tables []int, dim int) (int, error) {
 	if len(tables) < 1 || len(tables) > maxLayers {
-		return 0, fmt.Errorf("%d tables, want 1 to %d", len(tables), maxLayers)
+		return 0, fmt.Errorf("the number of tables is %d; expected 1 to %d", len(tables), maxLayers)
 	}
 	total := int64(0)
 	for _, rows := range tables {
@@ -88,7 +91,7 @@ func countRows(tables []int, dim int) (int, error) {
 		total += int64(rows)
 	}
 	if total*int64(dim) > MaxParameters {
-		return 0, fmt.Errorf("%d rows of %d values, at most 2^28 values", total, dim)
+		return 0, fmt.Errorf("%d rows of %d values exceed the limit of 2^28 values", total, dim)
 	}
 	return int(total), nil
 }
@@ -114,7 +117,7 @@ func (e *embedding) tensors() []flat.Tensor {
 	return tableTensors(e.tables, e.dim)
 }
 
-// tableTensors describes tables that lie one after the other.
+// tableTensors returns the tensors of embedding tables that are stored consecutively.
 func tableTensors(tables []int, dim int) []flat.Tensor {
 	var ts []flat.Tensor
 	at := 0
@@ -129,7 +132,7 @@ func tableTensors(tables []int, dim int) []flat.Tensor {
 	return ts
 }
 
-// init draws rows with a length of about 1, unless they start as zeros.
+// init fills each row with random values whose norm is about 1, or with zeros if e.zeros is set.
 func (e *embedding) init(params []float32, rng *rand.Rand) {
 	clear(params)
 	if !e.zeros {
@@ -137,7 +140,7 @@ func (e *embedding) init(params []float32, rng *rand.Rand) {
 	}
 }
 
-// table is the number of rows in the table of column j.
+// table returns the number of rows in the table of column j.
 func (e *embedding) table(j int) int {
 	if len(e.tables) > 1 {
 		return e.tables[j]
@@ -145,7 +148,7 @@ func (e *embedding) table(j int) int {
 	return e.tables[0]
 }
 
-// row is the row that column j of a position names, or -1 if there is none.
+// row returns the row for the id in column j of a position, or -1 if the id is out of range.
 func (e *embedding) row(position []float32, j int) int {
 	r := ID(position[e.columns[j]], e.table(j))
 	if r < 0 {
@@ -179,7 +182,7 @@ func (e *embedding) markRows(in []float32, rows *rowSet) {
 	}
 }
 
-// forward returns zeros for an id without a row, which only occurs in predictions.
+// forward outputs zeros for an id that is out of range. This happens only at prediction time.
 func (e *embedding) forward(p *pass) {
 	in, out := e.examples(p), p.out
 	for ; len(in) > 0; in = in[e.width:] {
@@ -194,12 +197,12 @@ func (e *embedding) forward(p *pass) {
 	}
 }
 
-// examples returns the values of the batch's examples.
+// examples returns the input values of the p.n examples in the batch.
 func (e *embedding) examples(p *pass) []float32 {
 	return p.in[0][:p.n*flat.NumElements(e.shape)/(e.dim*len(e.columns))*e.width]
 }
 
-// backward adds to rows in the order of the batch. A row that occurs twice gets both steps.
+// backward updates the rows in batch order. A row that occurs twice receives both gradients.
 func (e *embedding) backward(p *pass) {
 	if p.grad != nil {
 		p.rows.clear()
@@ -213,7 +216,8 @@ func (e *embedding) backward(p *pass) {
 	}
 }
 
-// addToRow adds scale·d to the gradient of a row of the parameters, or takes the step itself.
+// addToRow adds scale·d to the gradient of a table row. If p.grad is nil, it applies the SGD step
+// directly to the row instead.
 func (p *pass) addToRow(row int, d []float32, scale float32) {
 	at := row * len(d)
 	if p.grad == nil {
@@ -229,7 +233,7 @@ func (p *pass) addToRow(row int, d []float32, scale float32) {
 
 func (e *embedding) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	ids, last := g.CastIDs(in[0]), len(in[0].Shape)
-	before := in[0].Shape[: last-1 : last-1] // appending copies
+	before := in[0].Shape[: last-1 : last-1] // limit the capacity so that append makes a copy
 	if len(e.tables) == 1 {
 		picked := g.Gather(ids, g.Ints(e.columns...), last)
 		return onnx.Value{Name: g.LookUp(g.Table(g.LayerWeights[0]), picked,

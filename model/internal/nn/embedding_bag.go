@@ -13,24 +13,25 @@ import (
 	"choir.example/model/kernel"
 )
 
-// embeddingBag pools the rows that a bag of ids names. Id 0 is padding and is ignored. An empty bag
-// gives zeros. With a recency, later places weigh more.
+// embeddingBag is a layer that looks up a bag of ids and pools their rows. Id 0 is padding and is
+// ignored, and an empty bag gives zeros. If Recency is set, later positions have more weight.
 //
-// The mean of two n-grams is as loud as that of a sentence, so a model is sure about "hi". With the
-// pool sqrt, rows that agree add up to more, and unrelated ones do not. It counts a bag as at least
-// a quarter full, so that a word alone says little more than it does in a sentence.
+// With mean pooling, two n-grams produce as large an output as a whole sentence, so the model is
+// overconfident about a short text such as "hi". With sqrt pooling, similar rows reinforce each
+// other and unrelated rows do not. Sqrt pooling also treats every bag as at least a quarter full,
+// so that a word on its own has little more influence than it has in a sentence.
 type embeddingBag struct {
 	shape           []int
-	width           int // of the input's last axis
-	first           int // place of the bag in that axis
-	bagSize         int // number of ids, with padding
+	width           int // length of the input's last axis
+	first           int // offset of the bag along that axis
+	bagSize         int // number of ids, including padding
 	tableRows       int // number of rows in the table
 	dim             int
 	pool            string
 	gain            float32
-	zeros           bool      // at the start
-	positionWeights []float32 // weight of each place
-	minDivisor      float32   // smallest count that a pool divides by
+	zeros           bool      // whether the table is initialised to zero
+	positionWeights []float32 // weight of each position in the bag
+	minDivisor      float32   // lower bound on the weighted id count used in pooling
 }
 
 func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
@@ -43,15 +44,16 @@ func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
 		return nil, err
 	}
 	if len(l.Rows) != 1 {
-		return nil, fmt.Errorf("%d tables, want one", len(l.Rows))
+		return nil, fmt.Errorf("there are %d tables; expected exactly one", len(l.Rows))
 	}
 	if !slices.Contains([]string{"mean", "sum", "sqrt"}, b.pool) {
-		return nil, setting.Errorf("pool", " %.40q, want mean, sum or sqrt", l.Pool)
+		return nil, setting.Errorf("pool", " is %.40q; expected mean, sum or sqrt", l.Pool)
 	}
 	var err error
 	if l.Spans != nil {
 		if len(l.Spans) != 1 {
-			return nil, setting.Errorf("spans", " has %d parts, want one for a bag", len(l.Spans))
+			return nil, setting.Errorf("spans", " has %d entries; an embedding bag needs exactly one",
+				len(l.Spans))
 		}
 		if b.bagSize, err = spanLen(l.Spans, b.width); err != nil {
 			return nil, err
@@ -74,10 +76,12 @@ func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
 	return b, err
 }
 
-// MaxRecency is so large that only the newest place matters.
+// MaxRecency is the upper limit for LayerSpec.Recency. At this value, practically only the newest
+// position matters.
 const MaxRecency = 8
 
-// RecencyWeights returns the weights of a history's places: 1/n^recency for the n-th newest.
+// RecencyWeights returns the weight of each position in a history, oldest first. The n-th newest
+// position has the weight 1/n^recency.
 func RecencyWeights(places int, recency float64) (votes []float32, err error) {
 	for place := range places {
 		votes = append(votes, float32(math.Pow(float64(places-place), -recency)))
@@ -149,7 +153,7 @@ func (b *embeddingBag) forward(p *pass) {
 	}
 }
 
-// scale is the factor of the sum over the bag.
+// scale returns the factor by which the weighted sum of the bag's rows is multiplied.
 func (b *embeddingBag) scale(bag []float32) float32 {
 	n := float32(0)
 	for place, v := range bag {
@@ -181,7 +185,8 @@ func (b *embeddingBag) backward(p *pass) {
 	}
 }
 
-// onnx sums the rows of a bag by a product with a vector of votes that is 0 for padding.
+// onnx exports the layer. It sums a bag's rows by multiplying them with the vector of position
+// weights, in which padding has weight 0.
 func (b *embeddingBag) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	ids := g.CastIDs(in[0])
 	if b.bagSize < b.width {

@@ -9,9 +9,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// factorisation scores items for a user by matrix factorisation (Koren, Bell and Volinsky 2009, eq.
-// 4): μ + b_u + b_i + p_u·q_i. It reads one user vector and one or more item vectors of the same
-// length. Their last values are b_u and b_i.
+// factorisation is a layer that scores items for a user by matrix factorisation (Koren, Bell and
+// Volinsky 2009, eq. 4): μ + b_u + b_i + p_u·q_i. It reads one user vector and one or more item
+// vectors of the same length. The last value of each vector is its bias, b_u or b_i.
 type factorisation struct{ items, dim int }
 
 func newFactorisation(_ LayerSpec, in [][]int) (layer, error) {
@@ -19,7 +19,8 @@ func newFactorisation(_ LayerSpec, in [][]int) (layer, error) {
 	f := factorisation{dim: user[len(user)-1]}
 	f.items = flat.NumElements(item) / f.dim
 	if f.dim < 2 || flat.NumElements(user) != f.dim || item[len(item)-1] != f.dim {
-		return nil, fmt.Errorf("it reads the shapes %v and %v, want one user vector and one or more item vectors of the same length, at least 2", user, item)
+		return nil, fmt.Errorf("the inputs have shapes %v and %v; expected one user vector and one or "+
+			"more item vectors, all with the same length of at least 2", user, item)
 	}
 	return f, nil
 }
@@ -47,7 +48,7 @@ func (f factorisation) forward(p *pass) {
 	}
 }
 
-// vectors returns the vectors of example e.
+// vectors returns the user vector and the item vectors of example e.
 func (f factorisation) vectors(of [][]float32, e int) (user, items []float32) {
 	n := f.items * f.dim
 	return of[0][e*f.dim:][:f.dim], of[1][e*n:][:n]
@@ -69,7 +70,7 @@ func (f factorisation) backward(p *pass) {
 	p.biasGrad(0, 1, dout, len(dout))
 }
 
-// backwardScore adds the gradients of one score.
+// backwardScore adds the input gradients for the score of item i in example e.
 func (f factorisation) backwardScore(p *pass, e, i int, d float32, user, item []float32) {
 	last := f.dim - 1
 	if p.din[0] != nil {

@@ -5,7 +5,8 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// reshape gives the same values another shape. It computes nothing and shares its input's memory.
+// reshape is a layer that changes only the shape of its input. It computes nothing and shares its
+// input's memory.
 type reshape struct {
 	stateless
 	shape []int

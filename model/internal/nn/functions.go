@@ -6,7 +6,7 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// formulaFuncs are the curves that formulas of imported models need.
+// formulaFuncs holds the elementwise functions that formulas in imported models need.
 var formulaFuncs = map[string]elementwiseFunc{
 	"log":        newElementwiseFunc(math.Log, inverse, operator("Log")),
 	"sqrt":       newElementwiseFunc(math.Sqrt, sqrtSlope, operator("Sqrt")),
@@ -14,9 +14,9 @@ var formulaFuncs = map[string]elementwiseFunc{
 	"erf":        newElementwiseFunc(math.Erf, erfSlope, operator("Erf")),
 }
 
-// newElementwiseFunc makes a curve of f and its derivative, which compute in float64. A gradient of
-// zero stays zero even where the slope is not finite, as in a branch that a where layer has not
-// chosen.
+// newElementwiseFunc builds an elementwiseFunc from a float64 function f and its derivative, slope.
+// A zero gradient stays zero even if the derivative is not finite, as can happen in the branch that
+// a where layer did not select.
 func newElementwiseFunc(
 	f, slope func(float64) float64, export func(*onnx.Graph, string) string,
 ) elementwiseFunc {
@@ -43,7 +43,8 @@ func inverse(x float64) float64      { return 1 / x }
 func inverseSlope(x float64) float64 { return -1 / (x * x) }
 func erfSlope(x float64) float64     { return 2 / math.SqrtPi * math.Exp(-x*x) }
 
-// sqrtSlope is 0 at 0, so that the length of a vector of zeros has a gradient, as in PyTorch.
+// sqrtSlope returns the derivative of the square root. As in PyTorch, it returns 0 at 0, so that
+// the norm of a zero vector has a gradient.
 func sqrtSlope(x float64) float64 {
 	if x == 0 {
 		return 0

@@ -6,12 +6,13 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// gather lists values of its input in any order and shape. It transposes, repeats and reshapes.
+// gather is a layer that copies values from its input in any order and into any shape. It can
+// transpose, repeat and reshape.
 type gather struct {
 	stateless
 	shape   []int
 	runs    [][]int
-	in, out int // number of values in an example
+	in, out int // number of input and output values per example
 }
 
 func newGather(l LayerSpec, in [][]int) (layer, error) {
@@ -23,13 +24,13 @@ func newGather(l LayerSpec, in [][]int) (layer, error) {
 	left := g.out
 	for _, r := range l.Runs {
 		if len(r) != 3 || r[1] < 1 || r[1] > left || !isRunWithin(r[0], r[1], r[2], g.in) {
-			return nil, setting.Errorf("runs", " has %v, want [first, count, step] within %d values, "+
-				"and %d values in all", r[:min(len(r), 4)], g.in, g.out)
+			return nil, setting.Errorf("runs", " contains %v; each run must be [first, count, step] "+
+				"within the %d input values, and the counts must add up to %d", r[:min(len(r), 4)], g.in, g.out)
 		}
 		left -= r[1]
 	}
 	if left > 0 {
-		return nil, setting.Errorf("runs", " has %d values, want %d", g.out-left, g.out)
+		return nil, setting.Errorf("runs", " selects %d values; expected %d", g.out-left, g.out)
 	}
 	return g, nil
 }
@@ -39,7 +40,7 @@ func isRunWithin(first, count, step, n int) bool {
 	return first >= 0 && first < n && step > -n && step < n && last >= 0 && last < int64(n)
 }
 
-// RunsOf returns the runs of a gather layer that lists these places.
+// RunsOf encodes a list of input indices as the [first, count, step] runs of a gather layer.
 func RunsOf(places []int32) (runs [][]int) {
 	for len(places) > 0 {
 		n, step := 1, int32(0)

@@ -2,14 +2,14 @@ package nn
 
 import "choir.example/model/kernel"
 
-// gruCell is the gated recurrent unit (Cho et al. 2014), with the reset gate after the product, as
-// in cuDNN and PyTorch. Its sums are the candidate n, the update gate z, the reset gate r, and q,
-// the recurrent half of the candidate:
+// gruCell is the gated recurrent unit (Cho et al. 2014). As in cuDNN and PyTorch, the reset gate is
+// applied after the matrix product. The four pre-activation sums are the candidate n, the update
+// gate z, the reset gate r, and q, the recurrent part of the candidate:
 //
 //	h = (1-z)·tanh(n + r·q) + z·h'
 //
-// h' is the output of the last step. The input feeds n, z and r, and h' feeds z, r and q: these are
-// the column orders of the two weight matrices.
+// h' is the output of the previous time step. The input feeds n, z and r, and h' feeds z, r and q.
+// The columns of the two weight matrices are in these orders.
 var gruCell = cell{sums: 4, inputGates: 3, firstRecurrentGate: 1, forgetGate: -1,
 	forward: gruForward, backward: gruBackward}
 
@@ -47,8 +47,9 @@ func gruBackward(s step) {
 	}
 }
 
-// gruRowBackward handles one row: it replaces the sums by their gradients, and adds to prevDout the
-// part that bypasses them.
+// gruRowBackward runs the backward pass for one example. It replaces n, z, r and q with the
+// gradients of their pre-activation sums. It adds to lastDout the gradient that flows directly to
+// the previous output, bypassing the gates.
 func gruRowBackward(n, z, r, q, dh, last, lastDout []float32) {
 	size := len(dh)
 	n, z, r, q = n[:size], z[:size], r[:size], q[:size]

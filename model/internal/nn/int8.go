@@ -5,21 +5,22 @@ import (
 	"choir.example/model/kernel"
 )
 
-// quantisable is a layer that can compute in int8. Other layers, and those that return nil, compute
-// in float32 with the dequantised weights.
+// quantisable is implemented by layers that can compute in int8. Other layers, and layers whose
+// int8 method returns nil, compute in float32 with dequantised weights.
 type quantisable interface {
 	int8(ts []flat.Int8Tensor) int8Layer
 }
 
-// int8Layer does what its layer does, with int8 weights. It quantises its input row by row and
-// multiplies in integers.
+// int8Layer is the forward pass of a layer with int8 weights. It quantises its input row by row and
+// multiplies in integer arithmetic.
 type int8Layer interface {
-	work(batch int) int                   // float32s that forward needs
-	intWork(batch int) (bytes, words int) // int8s and int32s that it needs
+	work(batch int) int                   // temporary float32 values that forward needs
+	intWork(batch int) (bytes, words int) // temporary int8 and int32 values that forward needs
 	forward(p *pass)
 }
 
-// NewInt8Predictor returns a predictor for the quantised tensors, which it keeps and only reads.
+// NewInt8Predictor returns a predictor for the quantised tensors. The predictor keeps a reference
+// to the tensors but does not modify them.
 func NewInt8Predictor(network *Network, tensors []flat.Int8Tensor) *Predictor {
 	params, replaced := make([][]float32, len(network.nodes)), make([]int8Layer, len(network.nodes))
 	for i := range network.nodes {
@@ -40,13 +41,13 @@ func NewInt8Predictor(network *Network, tensors []flat.Int8Tensor) *Predictor {
 	return newPredictor(network, params, replaced)
 }
 
-// maxInt8Depth is the longest dot product that the kernel takes.
+// maxInt8Depth is the maximum length of a dot product in the int8 kernel.
 const maxInt8Depth = 1 << 16
 
 // int8Matrix is a weight matrix, packed for int8 products.
 type int8Matrix struct {
 	inputs, outputs int
-	parts           [][]int32 // packed parts of maxInt8Depth inputs; the last may be smaller
+	parts           [][]int32 // packed blocks of maxInt8Depth inputs; the last may be smaller
 	scales          []float32
 }
 
@@ -68,18 +69,19 @@ func newInt8Matrix(t flat.Int8Tensor, inputs, outputs int) int8Matrix {
 	return m
 }
 
-// stride is the distance between quantised rows.
+// stride returns the distance in bytes between quantised input rows.
 func (m *int8Matrix) stride() int { return kernel.Int8Stride(m.inputs) }
 
-// sumsLen is the length of sums that multiply needs for a number of rows.
+// sumsLen returns the length of the sums buffer that multiply needs for the given number of rows.
 func (m *int8Matrix) sumsLen(rows int) int {
 	if len(m.parts) == 1 {
 		return 0
 	}
-	return (rows + 1) * m.outputs // with the products of a part
+	return (rows + 1) * m.outputs // one extra row holds the products of a single block
 }
 
-// multiply is out = act(x·W + bias) for quantised rows x, each with its own scale.
+// multiply computes out = act(x·W + bias) for the quantised rows x, each of which has its own
+// scale.
 func (m *int8Matrix) multiply(
 	out []float32, outStride int, x []int8, scales []float32, bias []float32, act kernel.Activation,
 	sums []int32,
@@ -97,7 +99,8 @@ func (m *int8Matrix) multiply(
 	}
 }
 
-// multiplyInParts multiplies part by part.
+// multiplyInParts computes the integer products for a matrix that is split into several blocks, and
+// adds them up in sums.
 func (m *int8Matrix) multiplyInParts(sums []int32, x []int8, rows int) {
 	part := sums[rows*m.outputs:][:m.outputs]
 	for i := range rows {
@@ -114,7 +117,8 @@ func (m *int8Matrix) multiplyInParts(sums []int32, x []int8, rows int) {
 	}
 }
 
-// quantiseRows quantises rows of n values, each with its own scale. The int8 rows lie stride apart.
+// quantiseRows quantises rows of n values from x into q, each with its own scale. Rows in q start
+// stride bytes apart.
 func quantiseRows(q []int8, stride int, scales, x []float32, n int) {
 	for i := range scales {
 		scales[i] = kernel.QuantiseRow(q[i*stride:][:n], x[i*n:][:n])

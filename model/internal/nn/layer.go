@@ -9,52 +9,56 @@ import (
 	"choir.example/model/kernel"
 )
 
-// layer is one step of a network. It has no state and may be shared; buffers belong to the Trainer
-// or the Predictor. All values are float32, one example after the other. Images are height × width
-// × channels, sequences are time × features.
+// layer is one operation in a network. A layer is stateless and may be shared; its buffers belong
+// to the Trainer or the Predictor. All values are float32, and examples are stored consecutively.
+// Images are height × width × channels, and sequences are time × features.
 type layer interface {
 	output() []int // shape of one example's output
 	size() int     // number of parameters
-	// tensors of the parameters, in order, with names and offsets within the layer
+	// tensors returns the parameter tensors in order. Their names and offsets are relative to the
+	// layer.
 	tensors() []flat.Tensor
-	flops() int64          // for one example forward; a multiplication with an addition counts as two
+	flops() int64          // forward operations per example; a multiply-add counts as two
 	scratch(batch int) int // number of float32s that forward saves for backward
 	work(batch int) int    // number of float32s that forward and backward need temporarily
 	init(params []float32, rng *rand.Rand)
 	forward(p *pass)
 	backward(p *pass)
-	// onnx adds the layer to a graph as ONNX operators, with its tensors in g.own, and returns its
-	// output.
+	// onnx adds the layer's operators to an ONNX graph and returns the output. The layer's tensors
+	// are in g.LayerWeights.
 	onnx(g *onnx.Graph, in []onnx.Value) onnx.Value
 }
 
-// pass is what a layer works on: its part of the parameters, and buffers as long as the batch.
+// pass holds the arguments of a layer's forward and backward methods: the layer's parameters and
+// the buffers for one batch.
 type pass struct {
 	n      int         // number of examples
-	params []float32   // of the layer
+	params []float32   // the layer's parameters
 	in     [][]float32 // n examples of each input; read only
 	out    []float32
 	dout   []float32   // gradient with respect to out; backward may overwrite it
 	din    [][]float32 // gradient with respect to each input; nil if not needed
-	// whether din[i] already holds the gradient from another reader of this input: add to it
+	// accumulate[i] is true if din[i] already holds a gradient from another layer that reads this
+	// input. In that case backward must add to din[i] instead of overwriting it.
 	accumulate []bool
-	// gradient of the parameters, written by backward; if nil, backward takes the step itself
+	// grad receives the parameter gradient from backward. If it is nil, backward applies an SGD
+	// step directly to params.
 	grad []float32
-	// whether nobody reads that gradient, so that backward may stop once it has din
+	// frozen is true if the parameter gradient is not needed, so backward only has to compute din.
 	frozen    bool
-	rate      float32    // learning rate of that step: params += -rate · gradient
-	scratch   []float32  // saved by forward for backward; nil unless train
-	rows      *rowSet    // for lookups: the rows that backward wrote to grad
+	rate      float32    // learning rate if grad is nil: params -= rate · gradient
+	scratch   []float32  // saved by forward for backward; nil unless train is set
+	rows      *rowSet    // for lookup layers: the table rows that backward wrote to grad
 	work      []float32  // temporary memory, shared by all layers
-	int8Work  []int8     // the same for layers with int8 weights
-	int32Work []int32    // the same
+	int8Work  []int8     // temporary int8 memory for quantised layers
+	int32Work []int32    // temporary int32 memory for quantised layers
 	train     bool       // whether dropout is active
-	rng       *rand.Rand // random source of dropout; nil unless train
+	rng       *rand.Rand // random source for dropout; nil unless train is set
 }
 
-// gradTarget says where the gradient of params[from:to] goes: dst = beta·dst + alpha·gradient.
-// Without a gradient buffer this is a step of plain SGD on the parameters themselves, which saves a
-// separate pass over them.
+// gradTarget returns the destination for the gradient of params[from:to], which the caller updates
+// as dst = beta·dst + alpha·gradient. If there is no gradient buffer, this update is an SGD step on
+// the parameters themselves, which saves a separate pass over them.
 func (p *pass) gradTarget(from, to int) (dst []float32, alpha, beta float32) {
 	if p.grad != nil {
 		return p.grad[from:to], 1, 0
@@ -62,8 +66,8 @@ func (p *pass) gradTarget(from, to int) (dst []float32, alpha, beta float32) {
 	return p.params[from:to], -p.rate, 1
 }
 
-// biasGrad computes the gradient of the n biases at params[at:]: the column sums of the rows of
-// dout.
+// biasGrad computes the gradient of the n biases at params[at:] as the column sums of dout, and
+// applies it as gradTarget specifies.
 func (p *pass) biasGrad(at, n int, dout []float32, rows int) {
 	dst, alpha, beta := p.gradTarget(at, at+n)
 	if beta == 0 {
@@ -72,7 +76,7 @@ func (p *pass) biasGrad(at, n int, dout []float32, rows int) {
 	kernel.AddColumnSums(dst, dout, rows, n, alpha)
 }
 
-// beta is the factor for the present content of din[i]: 1 to add to it, 0 to overwrite it.
+// beta returns the factor for the existing contents of din[i]: 1 to accumulate and 0 to overwrite.
 func (p *pass) beta(i int) float32 {
 	if p.accumulate[i] {
 		return 1
@@ -80,8 +84,9 @@ func (p *pass) beta(i int) float32 {
 	return 0
 }
 
-// writeInputGrad writes factor·d to din[i] from an offset on, or adds it. Multiplying the present
-// content by beta would keep a NaN of an earlier batch.
+// writeInputGrad writes factor·d to din[i][at:], or adds it if the gradient is being accumulated.
+// It clears the buffer instead of multiplying it by beta, because multiplying would keep a NaN from
+// an earlier batch.
 func (p *pass) writeInputGrad(i, at int, factor float32, d []float32) {
 	din := p.din[i][at:][:len(d)]
 	if !p.accumulate[i] {
@@ -90,8 +95,8 @@ func (p *pass) writeInputGrad(i, at int, factor float32, d []float32) {
 	kernel.Axpy(din, factor, d)
 }
 
-// inputGradBuffer returns the first n values of din[i], ready to be added to; nil if they are not
-// needed.
+// inputGradBuffer returns the first n values of din[i], cleared if necessary so that the caller can
+// add to them. It returns nil if that gradient is not needed.
 func (p *pass) inputGradBuffer(i, n int) []float32 {
 	if p.din[i] == nil {
 		return nil
@@ -102,7 +107,7 @@ func (p *pass) inputGradBuffer(i, n int) []float32 {
 	return p.din[i][:n]
 }
 
-// stateless is embedded by layers without parameters and buffers.
+// stateless provides default methods for layers that have no parameters or buffers.
 type stateless struct{}
 
 func (stateless) size() int                  { return 0 }
@@ -111,10 +116,10 @@ func (stateless) scratch(int) int            { return 0 }
 func (stateless) work(int) int               { return 0 }
 func (stateless) init([]float32, *rand.Rand) {}
 
-// glorot draws weights uniformly from ±sqrt(6/(in+out)) (Glorot and Bengio 2010, §4.2), where in
-// and out are the numbers of inputs and outputs, with the same bits on every processor. It draws
-// output by output, the order of files, so that a seed keeps its meaning whatever the order in
-// memory.
+// glorot draws weights uniformly from ±sqrt(6/(in+out)), where in and out are the fan-in and
+// fan-out (Glorot and Bengio 2010, §4.2). The result is bit-identical on every processor. Weights
+// are drawn one output at a time, as they are ordered in model files, so a seed gives the same
+// model regardless of the memory layout.
 func glorot(weights []float32, in, out, outputs int, rng *rand.Rand) {
 	bound := math.Sqrt(6 / float64(in+out))
 	for o := range outputs {

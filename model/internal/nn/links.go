@@ -6,10 +6,11 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// The activations that end imported linear models. They have the bounds of a forest's links.
+// Bounds for the exp and logit activations, which are the link functions of imported linear models.
+// The link functions of imported forests use the same bounds.
 const (
-	maxExponent    = 80      // keeps an exponential within float32
-	minProbability = 0x1p-24 // stands for a probability of 0, whose logarithm is not finite
+	maxExponent    = 80      // keeps exp from overflowing float32
+	minProbability = 0x1p-24 // replaces a probability of 0, whose logarithm is not finite
 )
 
 func exp(dst, x []float32) {

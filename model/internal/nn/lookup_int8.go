@@ -5,15 +5,15 @@ import (
 	"choir.example/model/kernel"
 )
 
-// tableInt8 is a table of int8 rows, each with its own scale: a row's values are
-// Scales[row]·Weights[row].
+// tableInt8 is a quantised embedding table. The values of a row are its int8 weights multiplied by
+// the row's scale.
 type tableInt8 struct {
 	rows   []int8
 	scales []float32
 	dim    int
 }
 
-// newTableInt8 joins a lookup's tables.
+// newTableInt8 concatenates the quantised tables of an embedding layer.
 func newTableInt8(ts []flat.Int8Tensor, dim int) tableInt8 {
 	t := tableInt8{dim: dim}
 	for _, own := range ts {
@@ -22,7 +22,7 @@ func newTableInt8(ts []flat.Int8Tensor, dim int) tableInt8 {
 	return t
 }
 
-// add is out += share·row.
+// add adds the dequantised row, multiplied by share, to out.
 func (t *tableInt8) add(out []float32, row int, share float32) {
 	kernel.AxpyInt8(out, share*t.scales[row], t.rows[row*t.dim:][:t.dim])
 }

@@ -2,13 +2,14 @@ package nn
 
 import "choir.example/model/kernel"
 
-// lstmCell is the long short-term memory with a forget gate (Gers, Schmidhuber and Cummins 2000).
-// Its sums, in ONNX's order, are the input gate i, the output gate o, the forget gate f and the
-// candidate g:
+// lstmCell is the LSTM cell with a forget gate (Gers, Schmidhuber and Cummins 2000). Its
+// pre-activation sums, in ONNX's order, are the input gate i, the output gate o, the forget gate f
+// and the candidate g:
 //
 //	c = f·c' + i·g, h = o·tanh(c)
 //
-// c' is the cell state of the last step. The cell saves c and tanh(c).
+// c' is the cell state of the previous time step. The cell saves c and tanh(c) for the backward
+// pass.
 var lstmCell = cell{sums: 4, inputGates: 4, saved: 2, forgetGate: 2, forward: lstmForward,
 	backward: lstmBackward}
 
@@ -34,8 +35,8 @@ func lstmForward(s step) {
 	}
 }
 
-// lstmBackward replaces the gates by the gradients of their sums, and the carried gradient of c by
-// that of the last step's c.
+// lstmBackward replaces the gates with the gradients of their pre-activation sums. It also replaces
+// the gradient of the cell state c with the gradient of the previous step's cell state.
 func lstmBackward(s step) {
 	h, all := s.units, s.rows*s.units
 	for i := range s.rows {

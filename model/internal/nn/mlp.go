@@ -11,7 +11,7 @@ func MLP(inputs int, hidden ...int) Spec {
 	return Spec{[]int{inputs}, layers, loss}
 }
 
-// HiddenLayers returns the layers of a perceptron.
+// HiddenLayers returns the layers of a multilayer perceptron and the matching classification loss.
 func HiddenLayers(flatten bool, hidden []int, outputs int) (layers []LayerSpec, loss string) {
 	if flatten {
 		layers = append(layers, LayerSpec{Kind: "flatten"})
@@ -30,31 +30,33 @@ func HiddenLayers(flatten bool, hidden []int, outputs int) (layers []LayerSpec, 
 
 func CheckMLP(inputs int, hidden []int) error {
 	if inputs < 1 || inputs > MaxWidth {
-		return fmt.Errorf("model: %d inputs, want 1 to 2^17", inputs)
+		return fmt.Errorf("model: the number of inputs is %d; expected 1 to 2^17", inputs)
 	}
 	if len(hidden) < 1 || len(hidden) > 8 {
-		return fmt.Errorf("model: %d hidden layers, want 1 to 8", len(hidden))
+		return fmt.Errorf("model: the number of hidden layers is %d; expected 1 to 8", len(hidden))
 	}
 	width, parameters := inputs, int64(0)
 	for i, h := range append(slices.Clone(hidden), 1) {
 		if h < 1 || h > 1<<14 {
-			return fmt.Errorf("model: hidden layer %d of width %d, want 1 to 2^14", i+1, h)
+			return fmt.Errorf("model: hidden layer %d has width %d; expected 1 to 2^14", i+1, h)
 		}
 		parameters += int64(h) * (int64(width) + 1)
 		width = h
 	}
 	if parameters > MaxParameters {
-		return fmt.Errorf("model: %d parameters, at most 2^28", parameters)
+		return fmt.Errorf("model: the number of parameters is %d; the maximum is 2^28", parameters)
 	}
 	return nil
 }
 
-// CheckMLPBatch returns an error if a batch is too large for widths that CheckMLP has accepted.
+// CheckMLPBatch returns an error if the batch size rows is invalid for an MLP. inputs and hidden
+// must already have passed CheckMLP.
 func CheckMLPBatch(inputs int, hidden []int, rows int) error {
 	return CheckRows(rows, max(inputs, slices.Max(hidden)))
 }
 
-// Hidden returns the hidden widths if the architecture is one that MLP makes.
+// Hidden returns the widths of the hidden layers. ok is true only if s is exactly the spec that MLP
+// returns for these widths.
 func (s Spec) Hidden() (widths []int, ok bool) {
 	if len(s.Input) != 1 || len(s.Layers) < 1 {
 		return nil, false

@@ -9,21 +9,21 @@ import (
 	"choir.example/model/kernel"
 )
 
-// multiply is the product of two inputs, value by value. The second may instead have one value for
-// each channel, as in squeeze-and-excitation (Hu et al. 2018, §3.2).
+// multiply is a layer that multiplies two inputs elementwise. The second input may instead have one
+// value per channel, as in squeeze-and-excitation (Hu et al. 2018, §3.2).
 type multiply struct {
 	stateless
 	shape   []int
-	values  int // of an example of the first input
-	factors int // of an example of the second
+	values  int // number of values per example in the first input
+	factors int // number of values per example in the second input
 }
 
 func newMultiply(_ LayerSpec, in [][]int) (layer, error) {
 	m := multiply{shape: in[0], values: flat.NumElements(in[0]), factors: flat.NumElements(in[1])}
 	c := in[0][len(in[0])-1]
 	if !slices.Equal(in[0], in[1]) && (m.factors != c || in[1][len(in[1])-1] != c) {
-		return nil, fmt.Errorf("its inputs have the shapes %v and %v, want equal ones, or a second "+
-			"with one value for each of %d channels", in[0], in[1], c)
+		return nil, fmt.Errorf("the inputs have shapes %v and %v; the shapes must be equal, or the "+
+			"second input must have one value for each of the %d channels", in[0], in[1], c)
 	}
 	return m, nil
 }
@@ -78,7 +78,7 @@ func (m multiply) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	return v
 }
 
-// perChannel is the shape that broadcasts one number for each channel over an example of v.
+// perChannel returns the shape in which one value per channel broadcasts over an example of v.
 func perChannel(v onnx.Value) []int {
 	shape, last := slices.Repeat([]int{1}, len(v.Shape)), len(v.Shape)-1
 	if v.ChannelsFirst {

@@ -10,19 +10,21 @@ import (
 	"choir.example/model/kernel"
 )
 
-// norm scales groups of channels to mean 0 and deviation 1, example by example, and then scales and
-// shifts each channel. Group norm (Wu and He 2018, §3.1) also averages over an image's positions;
-// layer norm (Ba et al. 2016, §3) only over the channels of each position.
+// norm is a layer that normalises groups of channels to mean 0 and standard deviation 1, separately
+// for each example, and then scales and shifts each channel. Group norm (Wu and He 2018, §3.1)
+// computes its statistics over all positions of an image. Layer norm (Ba et al. 2016, §3) computes
+// them over the channels of each position.
 //
-// There is no batch norm. Its running means come from a node's own examples and are in neither
-// gradient nor clip, and averaging them over nodes with different data makes models worse (Hsieh et
-// al. 2020, The Non-IID Data Quagmire, §5, which finds that group norm does not suffer; Reddi et
-// al. 2021 train federated ResNets with group norm for that reason). It also ties the examples of a
-// batch together, so that no example's own gradient could be clipped.
+// Batch norm is deliberately not supported. Its running means come from a node's own examples, but
+// are not part of the gradient and are not clipped. Averaging them over nodes with different data
+// also makes models worse (Hsieh et al. 2020, The Non-IID Data Quagmire, §5, which finds that group
+// norm is not affected; Reddi et al. 2021 train federated ResNets with group norm for that reason).
+// Finally, batch norm couples the examples in a batch, which rules out per-example gradient
+// clipping.
 type norm struct {
 	shape     []int
-	outer     int // number of parts of an example that are normalised separately
-	rows      int // rows of such a part, each with width values: all channels, repeated
+	outer     int // number of separately normalised parts per example
+	rows      int // rows per part; a row has width values, cycling through the channels
 	width     int
 	channels  int
 	groups    int
@@ -33,7 +35,8 @@ func newGroupNorm(l LayerSpec, in [][]int) (layer, error) {
 	shape := in[0]
 	c := shape[len(shape)-1]
 	if l.Groups < 1 || c%l.Groups != 0 {
-		return nil, setting.Errorf("groups", " %d, want at least 1 that divides %d channels", l.Groups, c)
+		return nil, setting.Errorf("groups", " is %d; expected a positive divisor of the %d channels",
+			l.Groups, c)
 	}
 	n := norm{shape: shape, outer: 1, rows: 1, width: c, channels: c, groups: l.Groups,
 		positions: flat.NumElements(shape) / c}
@@ -53,7 +56,7 @@ func newLayerNorm(_ LayerSpec, in [][]int) (layer, error) {
 		positions: 1}, nil
 }
 
-// normEpsilon is added to the variance, so that constant inputs do not divide by zero.
+// normEpsilon is added to the variance to avoid division by zero for constant inputs.
 const normEpsilon = 1e-5
 
 func (n *norm) output() []int { return n.shape }
@@ -73,15 +76,17 @@ func (n *norm) init(params []float32, _ *rand.Rand) {
 	}
 }
 
-// scratch holds the normalised values, and the inverse deviation for each group of each part.
+// scratch returns the space needed to save the normalised values and the inverse standard deviation
+// of each group in each part.
 func (n *norm) scratch(batch int) int {
 	return batch * (flat.NumElements(n.shape) + n.outer*n.groups)
 }
 
-// work holds three rows, a part, and sums of the channels.
+// work returns the size of the temporary buffer, which holds three rows, one part and per-channel
+// sums.
 func (n *norm) work(int) int { return 3*n.width + n.rows*n.width + 4*n.channels }
 
-// groupSize is the number of values that are normalised together.
+// groupSize returns the number of values in one separately normalised part of an example.
 func (n *norm) groupSize() int { return n.rows * n.width }
 
 func (n *norm) forward(p *pass) {
@@ -97,8 +102,8 @@ func (n *norm) forward(p *pass) {
 	}
 }
 
-// normalise writes x scaled to mean 0 and deviation 1 in each group to hat, and the inverse of the
-// original deviations to inverse.
+// normalise standardises each group of x to mean 0 and standard deviation 1, and writes the result
+// to hat. It writes each group's inverse standard deviation to inverse.
 func (n *norm) normalise(hat, inverse, x, tiles, sums []float32) {
 	c, perGroup := n.channels, float32(n.positions*n.channels/n.groups)
 	shift, squares := sums[:c], tiles[n.width:][:n.width]
@@ -126,8 +131,8 @@ func (n *norm) normalise(hat, inverse, x, tiles, sums []float32) {
 	}
 }
 
-// reduceGroups replaces each channel's value by the sum over its group, or by the result of of for
-// that sum.
+// reduceGroups replaces each channel's value in v with the sum over its group. If the function of
+// is not nil, it is applied to each sum first.
 func (n *norm) reduceGroups(v []float32, of func(group int, sum float32) float32) {
 	size := n.channels / n.groups
 	for g := range n.groups {
@@ -142,7 +147,7 @@ func (n *norm) reduceGroups(v []float32, of func(group int, sum float32) float32
 	}
 }
 
-// scaleAndShift is out = gain·hat + bias.
+// scaleAndShift computes out = gain·hat + bias.
 func (n *norm) scaleAndShift(out, hat, params, tiles []float32) {
 	gain, bias := tiles[:n.width], tiles[n.width:][:n.width]
 	tile(gain, params[:n.channels])
@@ -154,12 +159,13 @@ func (n *norm) scaleAndShift(out, hat, params, tiles []float32) {
 	}
 }
 
-// backward follows Ioffe and Szegedy 2015, §3, with sums over a group: with h the normalised values
-// and d the gradient times gain, dx = (d - mean d - h·mean(d·h)) / deviation.
+// backward follows Ioffe and Szegedy 2015, §3, but takes means over a group rather than a batch. If
+// h holds the normalised values, d the output gradient times the gain, and σ the standard
+// deviation, then dx = (d - mean(d) - h·mean(d·h)) / σ.
 func (n *norm) backward(p *pass) {
 	c, size := n.channels, n.groupSize()
 	products := p.work[3*n.width:][:size]
-	totals := p.work[3*n.width+size:][:2*c] // of the gain and of the bias, over all parts
+	totals := p.work[3*n.width+size:][:2*c] // gain and bias gradients, summed over all parts
 	sums := p.work[3*n.width+size+2*c:][:2*c]
 	clear(totals)
 	for i := range p.n * n.outer {
@@ -177,8 +183,8 @@ func (n *norm) backward(p *pass) {
 	p.biasGrad(0, 2*c, totals, 1)
 }
 
-// backwardInput computes the gradient of one part. sums holds, for each channel, the sums of
-// dout·hat and of dout.
+// backwardInput computes the input gradient of one part. sums holds the per-channel sums of
+// dout·hat, followed by those of dout.
 func (n *norm) backwardInput(p *pass, part int, sums, inverse []float32) {
 	c, size, perGroup := n.channels, n.groupSize(), float32(n.positions*n.channels/n.groups)
 	fromDout, fromHat, constant := p.work[:n.width], p.work[n.width:][:n.width],
@@ -206,11 +212,11 @@ func (n *norm) backwardInput(p *pass, part int, sums, inverse []float32) {
 	}
 }
 
-// onnx uses InstanceNormalization over everything behind an axis of groups, as opset 13 has neither
-// group nor layer norm.
+// onnx exports the layer. ONNX opset 13 has neither group norm nor layer norm, so it reshapes the
+// input to groups × values and applies InstanceNormalization.
 func (n *norm) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	switch v := in[0]; {
-	case n.positions == 1: // only over the channels of each position
+	case n.positions == 1: // normalise only over the channels of each position
 		hat := g.Reshape(n.onnxGroupNorm(g, g.Reshape(g.ToChannelsLast(v), n.groups,
 			n.channels/n.groups)),
 			n.shape...)
@@ -220,7 +226,7 @@ func (n *norm) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 			flat.NumElements(n.shape)/n.groups))
 		hat = g.Reshape(hat, n.channels, n.shape[0], n.shape[1])
 		return imageValue(affine(g, hat, n.channels, 1, 1), n.shape)
-	default: // a sequence
+	default: // the input is a sequence
 		hat := n.onnxGroupNorm(g,
 			g.Reshape(g.Transpose(v.Name, 0, 2, 1), n.groups, flat.NumElements(n.shape)/n.groups))
 		hat = g.Transpose(g.Reshape(hat, n.channels, n.positions), 0, 2, 1)

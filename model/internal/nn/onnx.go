@@ -6,7 +6,8 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// ONNX adds the layers to a graph, with their tensors in order, and returns the last one's value.
+// ONNX adds the network's layers to the graph and returns the last layer's output. weights holds
+// the network's tensors in order.
 func (n *Network) ONNX(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
 	values := make([]onnx.Value, len(n.nodes))
 	for i := range n.nodes {
@@ -25,30 +26,31 @@ func (n *Network) ONNX(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) o
 	return values[len(values)-1]
 }
 
-// ReadsIDs reports whether only layers that look up ids read the input.
+// ReadsIDs reports whether the input is read only by embedding layers, and so consists only of ids.
 func (n *Network) ReadsIDs() bool {
 	return !slices.ContainsFunc(n.nodes, func(at node) bool {
 		return at.table == nil && slices.ContainsFunc(at.inputs, func(from int) bool { return from < 0 })
 	})
 }
 
-// affine scales and shifts each channel. shape says where the channels are.
+// affine adds operators that scale and shift each channel of x. shape is the shape in which the
+// gain and bias broadcast along x's channel axis.
 func affine(g *onnx.Graph, x string, shape ...int) string {
 	gain, bias := g.LayerWeights[0], g.LayerWeights[1]
 	gain.Shape, bias.Shape = shape, shape
 	return g.Binary("Add", g.Binary("Mul", x, g.AddWeight(gain)), g.AddWeight(bias))
 }
 
-// ONNX's image operators need channels before height and width, while our images have channels
-// last. A value is only transposed if an operator needs the other order, so nothing is transposed
-// between convolutions.
+// ONNX's image operators expect channels first, whereas choir stores images with channels last. A
+// value is transposed only when an operator needs the other order, so there are no transposes
+// between consecutive convolutions.
 
-// imageValue returns a value with channels first.
+// imageValue returns an ONNX value for an image whose layout is channels first.
 func imageValue(name string, shape []int) onnx.Value {
 	return onnx.Value{Name: name, Shape: shape, ChannelsFirst: true}
 }
 
-// windowAttributes returns the attributes of a window.
+// windowAttributes returns the ONNX attributes for the size and stride of a square window.
 func windowAttributes(kernel, stride int) []onnx.Attribute {
 	return []onnx.Attribute{onnx.IntsAttribute("kernel_shape", kernel, kernel),
 		onnx.IntsAttribute("strides", stride, stride)}

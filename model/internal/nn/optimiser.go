@@ -12,29 +12,32 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Optimiser says how a gradient becomes a step. The zero value is plain SGD, which takes its steps
-// during the backward pass and never stores a gradient. All others cost an additional pass over the
-// parameters.
+// Optimiser configures how gradients update the parameters. The zero value is plain SGD, which
+// updates the parameters during the backward pass and never stores a gradient. All other optimisers
+// need an additional pass over the parameters.
 type Optimiser struct {
-	// sgd; gd, one step an epoch with the gradient of all examples; momentum (Polyak 1964, as in
-	// Sutskever et al. 2013, §2, without dampening); nesterov (the same); rmsprop (Hinton 2012,
-	// lecture 6e); adam (Kingma and Ba 2015, Algorithm 1); adamw (Loshchilov and Hutter 2019,
-	// Algorithm 2); or adagrad (Duchi et al. 2011); usually sgd
+	// The algorithm: sgd (the default); gd (full-batch gradient descent, one step per epoch);
+	// momentum (Polyak 1964, as in Sutskever et al. 2013, §2, without dampening); nesterov (also as
+	// in Sutskever et al.); rmsprop (Hinton 2012, lecture 6e); adam (Kingma and Ba 2015, Algorithm
+	// 1); adamw (Loshchilov and Hutter 2019, Algorithm 2); or adagrad (Duchi et al. 2011).
 	Kind string `json:"kind,omitempty" yaml:"kind"`
-	// for momentum and nesterov: the momentum, in [0, 1); usually 0.9
+	// The momentum coefficient for momentum and nesterov, in [0, 1). The default is 0.9.
 	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"0.9"`
-	// for adam and adamw: decay of the first moment; usually 0.9
+	// The decay rate of the first moment for adam and adamw. The default is 0.9.
 	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"0.9"`
-	// for adam, adamw and rmsprop: decay of the second moment; usually 0.999, for rmsprop 0.99
+	// The decay rate of the second moment. The default is 0.999 for adam and adamw, and 0.99 for
+	// rmsprop.
 	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"0.999 of adam and 0.99 of rmsprop"`
-	// added to the root of the second moment; usually 1e-8
+	// A constant added to the square root of the second moment for numerical stability. The default
+	// is 1e-8.
 	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon" usual:"1e-8"`
-	// weight decay: added to the gradient, for adamw to the step
+	// The weight decay. It is added to the gradient, except by adamw, which applies it directly to
+	// the weights.
 	Decay float64 `json:"decay,omitempty" yaml:"decay"`
 }
 
-// optimisers is the table of optimisers by kind: the number of state values for each parameter, the
-// settings it takes beside decay, and its step.
+// optimisers describes each kind of optimiser: the number of state values per parameter, the
+// settings that it accepts besides decay, and its update function.
 var optimisers = map[string]struct {
 	state int
 	takes string
@@ -51,8 +54,8 @@ var optimisers = map[string]struct {
 	"adagrad":  {1, "epsilon", Optimiser.adagrad},
 }
 
-// Validate returns an error that names a setting that is out of range, or that the kind does not
-// use. Momentum beside plain SGD, for example, would silently have no effect.
+// Validate returns an error if a setting is out of range or is not used by this kind of optimiser.
+// For example, it rejects momentum with plain SGD, where the setting would silently have no effect.
 func (o Optimiser) Validate() error {
 	kind, ok := optimisers[o.Kind]
 	if !ok {
@@ -62,22 +65,24 @@ func (o Optimiser) Validate() error {
 	for _, f := range []struct {
 		name  string
 		value float64
-		above string // lower bound for the error; a 0 stands for the usual value
+		above string // lower bound as shown in errors; 0 is accepted and selects the default
 	}{{"momentum", o.Momentum, "above 0"}, {"beta1", o.Beta1, "above 0"},
 		{"beta2", o.Beta2, "above 0"}, {"epsilon", o.Epsilon, "above 0"},
 		{"decay", o.Decay, "at least 0"}} {
 		if !(f.value >= 0 && f.value < 1) {
-			return setting.Errorf("optimiser."+f.name, " %v, want %s and below 1", f.value, f.above)
+			return setting.Errorf("optimiser."+f.name, " is %v; expected a value %s and below 1",
+				f.value, f.above)
 		}
 		if f.value != 0 && f.name != "decay" && !slices.Contains(strings.Fields(kind.takes), f.name) {
-			return setting.Errorf("optimiser."+f.name, " is not for %s, but for %s", cmp.Or(o.Kind, "sgd"),
+			return setting.Errorf("optimiser."+f.name, " does not apply to %s; it applies only to %s",
+				cmp.Or(o.Kind, "sgd"),
 				strings.Join(kindsWith(f.name), ", "))
 		}
 	}
 	return nil
 }
 
-// kindsWith returns the kinds that take a setting.
+// kindsWith returns the kinds of optimiser that accept the setting.
 func kindsWith(setting string) (kinds []string) {
 	for _, kind := range sortedNames(optimisers) {
 		if slices.Contains(strings.Fields(optimisers[kind].takes), setting) {
@@ -87,7 +92,8 @@ func kindsWith(setting string) (kinds []string) {
 	return kinds
 }
 
-// isPlainSGD reports whether steps may be taken during the backward pass.
+// isPlainSGD reports whether o is SGD without weight decay, which can update the parameters during
+// the backward pass.
 func (o Optimiser) isPlainSGD() bool { return (o.Kind == "" || o.Kind == "sgd") && o.Decay == 0 }
 
 func (o Optimiser) sgd(rate float64, _ moments, params, grad, _, _ []float32) {
@@ -127,15 +133,15 @@ func (o Optimiser) adagrad(rate float64, _ moments, params, grad, squares, _ []f
 		Rate: float32(rate), Root: 1, Epsilon: float32(cmp.Or(o.Epsilon, 1e-8)), Shrink: 1})
 }
 
-// moments has one number for each of Adam's two moments.
+// moments holds a value for Adam's first moment and a value for its second moment.
 type moments struct{ first, second float64 }
 
 func (o Optimiser) betas() (beta1, beta2 float64) {
 	return cmp.Or(o.Beta1, .9), cmp.Or(o.Beta2, .999)
 }
 
-// biasCorrections returns Adam's bias corrections after some steps. It is computed once a step,
-// because the powers cost more than the update of an embedding row.
+// biasCorrections returns Adam's bias corrections after the given number of steps. Callers compute
+// them once per step, because math.Pow costs more than updating an embedding row.
 func (o Optimiser) biasCorrections(steps int) moments {
 	beta1, beta2 := o.betas()
 	return moments{1 - math.Pow(beta1, float64(steps)), 1 - math.Pow(beta2, float64(steps))}

@@ -2,34 +2,37 @@ package nn
 
 import "choir.example/model/kernel"
 
-// patchGrid describes how a square kernel slides over some channels of an image: the rows of a
-// matrix product. An example's image is height × width × channels.
+// patchGrid describes the windows of a square kernel that slides over a range of an image's
+// channels. The windows form the rows of a matrix product. Images are height × width × channels.
 type patchGrid struct {
 	height, width, channels   int
-	firstChannel, numChannels int // first channel that it reads, and their number
+	firstChannel, numChannels int // range of channels that the kernel reads
 	kernel, stride, padding   int
-	perRow                    int // windows that share a row of a product
+	perRow                    int // number of windows that share a row of the matrix product
 }
 
-// columnMajorImage is an image, or its gradient, in the form that products read and write: padded,
-// and ordered by columns. The part of a pixel column under a window is then contiguous, and these
-// parts are equally spaced. So windows are rows of a matrix that consists of blocks, and a
-// convolution is one product with the weights. im2col would copy every value kernel² times instead.
+// columnMajorImage is an image, or its gradient, in the layout that the matrix products use: padded
+// and in column-major order. In this layout, each pixel column of a window is contiguous, and a
+// window's columns are equally spaced. The windows can therefore be read in place as the rows of a
+// strided matrix, and a convolution is a single product with the weights. By contrast, im2col would
+// copy every value kernel² times.
 type columnMajorImage struct {
 	data        []float32
-	column, row int // distance from a pixel to its right and lower neighbour
+	column, row int // offsets from a pixel to its right and lower neighbours
 }
 
-// isPointwise reports whether a window is a single pixel, which needs no turned image.
+// isPointwise reports whether each window is a single pixel. In that case no column-major copy of
+// the image is needed.
 func (v patchGrid) isPointwise() bool { return v.kernel == 1 && v.padding == 0 }
 
-// block is the number of values that a window reads from a pixel column.
+// block returns the number of values in one pixel column of a window.
 func (v patchGrid) block() int { return v.kernel * v.numChannels }
 
-// column is the number of values in a column of a turned image.
+// column returns the number of values in one column of the padded column-major image.
 func (v patchGrid) column() int { return (v.height + 2*v.padding) * v.numChannels }
 
-// size is the number of values in a turned image; 0 if none is needed.
+// size returns the number of values in the column-major copy of an image, or 0 if no copy is
+// needed.
 func (v patchGrid) size() int {
 	if v.isPointwise() {
 		return 0
@@ -37,7 +40,8 @@ func (v patchGrid) size() int {
 	return (v.width + 2*v.padding) * v.column()
 }
 
-// view returns the view of a turned image that is stored in dst, or of image itself.
+// view returns a columnMajorImage backed by dst, or by image itself if the windows are single
+// pixels. It copies nothing.
 func (v patchGrid) view(dst, image []float32) columnMajorImage {
 	if v.isPointwise() {
 		return columnMajorImage{image[v.firstChannel:], v.channels, v.width * v.channels}
@@ -45,17 +49,18 @@ func (v patchGrid) view(dst, image []float32) columnMajorImage {
 	return columnMajorImage{dst[:v.size()], v.column(), v.numChannels}
 }
 
-// inner is the part of a turned image without its padding, row by row.
+// inner returns a view of the column-major image t without its padding.
 func (v patchGrid) inner(t []float32) kernel.Grid {
 	return kernel.Grid{Data: t[v.at(0, 0):], Row: v.numChannels, Column: v.column()}
 }
 
-// slice is the part of an image with the channels that the window reads.
+// slice returns a view of the image's channels that the kernel reads.
 func (v patchGrid) slice(image []float32) kernel.Grid {
 	return kernel.Grid{Data: image[v.firstChannel:], Row: v.width * v.channels, Column: v.channels}
 }
 
-// toColumnMajor writes the image to dst, which has length size, in turned form.
+// toColumnMajor copies the image to dst in padded column-major layout. dst must hold v.size()
+// values.
 func (v patchGrid) toColumnMajor(dst, image []float32) columnMajorImage {
 	t := v.view(dst, image)
 	if v.isPointwise() {
@@ -74,31 +79,32 @@ func (v patchGrid) toColumnMajor(dst, image []float32) columnMajorImage {
 	return t
 }
 
-// fromColumnMajor writes a turned gradient to that of the image, or adds it.
+// fromColumnMajor copies the column-major gradient t to image in the normal layout. If add is true,
+// it adds to image instead.
 func (v patchGrid) fromColumnMajor(image []float32, t columnMajorImage, add bool) {
 	kernel.Move(v.slice(image), v.inner(t.data), v.height, v.width, v.numChannels, add)
 }
 
-// at is the index of pixel x, y in a turned image.
+// at returns the index of pixel (x, y) in the column-major image.
 func (v patchGrid) at(x, y int) int {
 	return (x+v.padding)*v.column() + (y+v.padding)*v.numChannels
 }
 
-// rows returns the windows of the first row of the output as rows of a matrix, perRow windows in
-// each. The next rows lie stride pixels further down.
+// rows returns the windows of the first output row as a matrix, with perRow windows in each matrix
+// row. The windows of each following output row are stride pixels further down.
 func (v patchGrid) rows(t columnMajorImage) kernel.Strided {
 	return kernel.Strided{Data: t.data, Row: v.perRow * v.stride * t.column, Column: 1,
 		Block: v.block(), Jump: t.column}
 }
 
-// all returns all windows of an output with the given size.
+// all returns all windows for an output of rows × columns pixels.
 func (v patchGrid) all(t columnMajorImage, rows, columns int) kernel.Windows {
 	return kernel.Windows{Data: t.data, Lines: rows, Columns: columns, Down: v.stride * t.row,
 		Right: v.stride * t.column, Blocks: v.kernel, Block: v.block(), Jump: t.column}
 }
 
-// values returns one column of all windows as a matrix, with a row for each value and the windows
-// in order.
+// values returns one kernel column of all windows as a matrix. The matrix has a row for each value
+// in that kernel column and a column for each window.
 func (v patchGrid) values(t columnMajorImage, column, columns int) kernel.Strided {
 	return kernel.Strided{Data: t.data[column*t.column:], Row: 1,
 		Column: v.perRow * v.stride * t.column, Block: columns, Jump: v.stride * t.row}

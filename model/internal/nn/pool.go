@@ -10,18 +10,19 @@ import (
 	"choir.example/model/kernel"
 )
 
-// pool takes the largest or the mean value of each channel in square windows. As in PyTorch, the
-// largest ignores the padding, and the mean counts it as zeros.
+// pool holds the geometry shared by max pooling and average pooling over square windows. As in
+// PyTorch, max pooling ignores the padding, and average pooling counts it as zeros.
 type pool struct {
 	stateless
 	height, width, channels int
-	rows, columns           int // of the output
+	rows, columns           int // output height and width
 	kernel, stride, padding int
 }
 
 func newPool(l LayerSpec, in [][]int) (p pool, err error) {
 	if len(in[0]) != 3 {
-		return p, fmt.Errorf("it reads %v, want an image of height, width and channels", in[0])
+		return p, fmt.Errorf("the input has shape %v; expected an image with height, width and channels",
+			in[0])
 	}
 	if err := checkWindow(l, in[0]); err != nil {
 		return p, err
@@ -32,7 +33,8 @@ func newPool(l LayerSpec, in [][]int) (p pool, err error) {
 	}
 	h, w := in[0][0], in[0][1]
 	if int64(h+2*l.Padding)*int64(w+2*l.Padding)*int64(in[0][2]) > maxValues {
-		return p, setting.Errorf("padding", " %d around %v gives more than 2^26 values", l.Padding, in[0])
+		return p, setting.Errorf("padding", " is %d, which enlarges an input of shape %v to more than "+
+			"2^26 values", l.Padding, in[0])
 	}
 	return pool{height: h, width: w, channels: in[0][2], kernel: l.Kernel, stride: stride,
 		padding: l.Padding, rows: windowCount(h, l.Kernel, stride, l.Padding),
@@ -44,8 +46,8 @@ func (p pool) flops() int64 {
 	return int64(p.rows) * int64(p.columns) * int64(p.channels) * int64(p.kernel*p.kernel)
 }
 
-// each calls f for every window of an image and every pixel in it, with the offsets of their
-// channels.
+// each calls f for every pixel of every window of an image. out and in are the offsets of the
+// output pixel and the input pixel.
 func (p pool) each(image int, f func(out, in int)) {
 	for i := range p.rows * p.columns {
 		top, left := i/p.columns*p.stride-p.padding, i%p.columns*p.stride-p.padding
@@ -66,7 +68,7 @@ func (p pool) zeroUnlessAccumulating(q *pass, image int) {
 	}
 }
 
-// maxPool passes the gradient to the first largest value.
+// maxPool is a max pooling layer. If a window has several maxima, the first receives the gradient.
 type maxPool struct{ pool }
 
 func newMaxPool(l LayerSpec, in [][]int) (layer, error) {
@@ -74,7 +76,7 @@ func newMaxPool(l LayerSpec, in [][]int) (layer, error) {
 	return maxPool{p}, err
 }
 
-// work holds a padded image and its gradient.
+// work returns the size of the temporary buffer, which holds a padded image and its gradient.
 func (m maxPool) work(int) int {
 	if m.padding == 0 {
 		return 0
@@ -82,29 +84,30 @@ func (m maxPool) work(int) int {
 	return 2 * (m.height + 2*m.padding) * m.line()
 }
 
-// line is the number of values in a row of the padded image.
+// line returns the number of values in one row of the padded image.
 func (m maxPool) line() int { return (m.width + 2*m.padding) * m.channels }
 
-// row describes a row of windows.
+// row returns the geometry of one row of windows.
 func (m maxPool) row() kernel.Pool {
 	return kernel.Pool{Columns: m.columns, Channels: m.channels, Kernel: m.kernel,
 		Step: m.stride * m.channels, Width: m.line()}
 }
 
-// eachRow calls f for each row of windows over an image, with its offsets in the batch's output and
-// in the padded image.
+// eachRow calls f for each row of windows in an image. out is the row's offset in the batch's
+// output, and in is its offset in the padded image.
 func (m maxPool) eachRow(image int, f func(out, in int)) {
 	for y := range m.rows {
 		f((image*m.rows+y)*m.columns*m.channels, y*m.stride*m.line())
 	}
 }
 
-// inner returns row y of an image that lies within its padding.
+// inner returns row y of the original image within a padded image.
 func (m maxPool) inner(padded []float32, y int) []float32 {
 	return padded[(y+m.padding)*m.line()+m.padding*m.channels:][:m.width*m.channels]
 }
 
-// padded returns an image of the batch within a border of -Inf, which is never the largest value.
+// padded returns an image of the batch padded with -Inf, so that the padding never exceeds a real
+// value.
 func (m maxPool) padded(p *pass, image int) []float32 {
 	row := m.width * m.channels
 	in := p.in[0][image*m.height*row:]
@@ -112,7 +115,7 @@ func (m maxPool) padded(p *pass, image int) []float32 {
 		return in
 	}
 	padded := p.work[:m.work(1)/2]
-	if image == 0 { // later images find the border there
+	if image == 0 { // later images reuse the padding
 		for i := range m.line() {
 			padded[i] = float32(math.Inf(-1))
 		}
@@ -149,7 +152,8 @@ func (m maxPool) backward(p *pass) {
 	}
 }
 
-// route adds the gradient of an image's windows to dst, which has the shape of the padded image.
+// route adds each window's output gradient to the position of its maximum in dst, which has the
+// shape of the padded image.
 func (m maxPool) route(p *pass, image int, dst []float32) {
 	row, add, x := m.row(), p.accumulate[0] || m.stride < m.kernel, m.padded(p, image)
 	m.eachRow(image, func(out, in int) {
@@ -157,7 +161,8 @@ func (m maxPool) route(p *pass, image int, dst []float32) {
 	})
 }
 
-// avgPool passes each pixel its share of the gradient.
+// avgPool is an average pooling layer. Each pixel of a window receives an equal share of the
+// gradient.
 type avgPool struct{ pool }
 
 func newAvgPool(l LayerSpec, in [][]int) (layer, error) {
@@ -165,7 +170,7 @@ func newAvgPool(l LayerSpec, in [][]int) (layer, error) {
 	return avgPool{p}, err
 }
 
-// pixelWeight is a pixel's weight in its window.
+// pixelWeight returns the weight of each pixel in a window's mean.
 func (a avgPool) pixelWeight() float32 { return 1 / float32(a.kernel*a.kernel) }
 
 func (a avgPool) forward(p *pass) {
@@ -186,7 +191,7 @@ func (a avgPool) backward(p *pass) {
 	}
 }
 
-// globalPool is the mean of each channel over the whole image, or over a sequence.
+// globalPool is a layer that averages each channel over a whole image or sequence.
 type globalPool struct {
 	stateless
 	positions, channels int
@@ -195,7 +200,7 @@ type globalPool struct {
 func newGlobalPool(_ LayerSpec, in [][]int) (layer, error) {
 	last := len(in[0]) - 1
 	if last == 0 {
-		return nil, fmt.Errorf("it reads %v, want an image or a sequence", in[0])
+		return nil, fmt.Errorf("the input has shape %v; expected an image or a sequence", in[0])
 	}
 	return globalPool{positions: flat.NumElements(in[0][:last]), channels: in[0][last]}, nil
 }
@@ -232,7 +237,7 @@ func (p avgPool) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	return imageValue(g.Op("AveragePool", []string{g.ToChannelsFirst(in[0])}, window...), p.output())
 }
 
-// windowAttributes returns the attributes of the pool's window.
+// windowAttributes returns the ONNX attributes for the pooling window.
 func (p pool) windowAttributes() []onnx.Attribute {
 	window := windowAttributes(p.kernel, p.stride)
 	if n := p.padding; n > 0 {

@@ -8,22 +8,22 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Predictor computes a network's outputs. It is safe for concurrent use. After the first prediction
-// a single caller at a time causes no allocation. Concurrent callers use additional workspaces,
-// which the garbage collector may free when idle.
+// Predictor computes a network's outputs. It is safe for concurrent use. After the first
+// prediction, sequential calls do not allocate. Concurrent calls use additional workspaces, which
+// the garbage collector may free when they are idle.
 type Predictor struct {
 	network *Network
-	params  [][]float32               // of each node; nil for one in int8
-	steps   []forwarder               // for each node its layer, or the layer's int8 form
-	cached  atomic.Pointer[workspace] // nil while it is in use
-	pool    sync.Pool                 // of *workspace: the others
+	params  [][]float32               // parameters per node; nil for nodes that compute in int8
+	steps   []forwarder               // per node: its layer, or the layer's int8 version
+	cached  atomic.Pointer[workspace] // primary workspace; nil while in use
+	pool    sync.Pool                 // additional *workspace values for concurrent calls
 }
 
-// Number of examples that a Predictor handles at once: as many as fit a core's cache, but no more
-// than speed up a product.
+// Limits on the number of examples that a Predictor handles at once. A batch should fit in one
+// core's cache, and batches above predictBatch do not speed up matrix products any further.
 const (
 	predictBatch  = 64
-	predictValues = 1 << 18 // of the widest layer
+	predictValues = 1 << 18 // maximum number of values per batch in the widest layer
 )
 
 func NewPredictor(network *Network, params []float32) *Predictor {
@@ -52,8 +52,8 @@ func newPredictor(network *Network, params [][]float32, replaced []int8Layer) *P
 	return p
 }
 
-// Pack makes predictions faster with rearranged copies of large weights, which do not follow later
-// changes of the parameters. Call it before the first prediction.
+// Pack speeds up predictions by making cache-friendly copies of large weight matrices. The copies
+// do not reflect later changes to the parameters. Call Pack before the first prediction.
 func (p *Predictor) Pack() {
 	for i, step := range p.steps {
 		params := p.params[i]
@@ -72,7 +72,8 @@ func (p *Predictor) Pack() {
 	}
 }
 
-// winograd returns the shape of a convolution, and whether Winograd's method makes it faster.
+// winograd returns the convolution's shape and reports whether Winograd's algorithm would be faster
+// for it.
 func (c *conv) winograd() (shape packed.Conv, gains bool) {
 	shape = packed.Conv{Height: c.height, Width: c.width, Channels: c.channels, Filters: c.filters,
 		Kernel: c.kernel, Padding: c.padding}
@@ -123,11 +124,11 @@ func (c winogradConv) forward(p *pass) {
 	}
 }
 
-// workspace holds the buffers of one prediction.
+// workspace holds the buffers for one call to Predict.
 type workspace struct {
 	batch  int
 	passes []pass
-	input  []*[]float32 // where nodes read the examples
+	input  []*[]float32 // the pass inputs that Predict points at the caller's examples
 }
 
 func (n *Network) predictBatch() int {
@@ -161,8 +162,9 @@ func (p *Predictor) workspace() *workspace {
 	return w
 }
 
-// outputBuffers allocates the outputs of nodes that are not views. A node takes the memory of an
-// output that nobody reads any more, and of these the latest, which is most likely in the cache.
+// outputBuffers allocates an output buffer for each node that does not share its input's memory. A
+// node reuses the buffer of an output that is no longer needed. It picks the most recently freed
+// buffer, which is the most likely to be in the cache.
 func (n *Network) outputBuffers(batch int) [][]float32 {
 	lastReader, slots := make([]int, len(n.nodes)), make([]int, len(n.nodes))
 	for i := range n.nodes {
@@ -200,7 +202,7 @@ func (n *Network) outputBuffers(batch int) [][]float32 {
 	return outs
 }
 
-// buffers allocates the temporary memory that all steps share.
+// buffers allocates the temporary memory that all layers share.
 func (p *Predictor) buffers(batch int) (work []float32, bytes []int8, words []int32) {
 	var floats, int8s, int32s int
 	for _, step := range p.steps {
@@ -213,8 +215,9 @@ func (p *Predictor) buffers(batch int) (work []float32, bytes []int8, words []in
 	return make([]float32, floats), make([]int8, int8s), make([]int32, int32s)
 }
 
-// Predict writes the outputs of each example of x to out: logits, scores or real numbers. The
-// length of out determines the number of examples. It does not change x and keeps neither slice.
+// Predict writes the outputs (logits, scores or regression values) for the examples in x to out.
+// The length of out determines the number of examples. Predict does not modify x and retains
+// neither slice.
 func (p *Predictor) Predict(x, out []float32) {
 	w := p.getWorkspace()
 	n := p.network
@@ -233,12 +236,12 @@ func (p *Predictor) Predict(x, out []float32) {
 		x, out, left = x[rows*inputs:], out[rows*outputs:], left-rows
 	}
 	for _, in := range w.input {
-		*in = nil // belongs to the caller
+		*in = nil // do not retain the caller's slice
 	}
 	p.putWorkspace(w)
 }
 
-// getWorkspace returns a workspace that nobody else uses.
+// getWorkspace returns a workspace for the caller's exclusive use.
 func (p *Predictor) getWorkspace() *workspace {
 	if w := p.cached.Swap(nil); w != nil {
 		return w

@@ -1,6 +1,7 @@
 package nn
 
-// PredictorBytes estimates the copies of weights that NewInt8Predictor or Pack makes.
+// PredictorBytes estimates the size of the weight copies that NewInt8Predictor (if int8 is true) or
+// Pack makes.
 func (n *Network) PredictorBytes(int8 bool) (bytes int64) {
 	for i := range n.nodes {
 		size := int64(n.nodes[i].size())
@@ -38,8 +39,8 @@ func packedCopy(l layer, parameters int64) int64 {
 	return 0
 }
 
-// WorkspaceBytes estimates the buffers of one prediction: a layer's input, its output, a branch
-// beside them, and temporary values.
+// WorkspaceBytes estimates the size of the buffers for one call to Predict. It counts four buffers:
+// a layer's input, its output, one parallel branch and temporary values.
 func (n *Network) WorkspaceBytes() int64 {
 	return 4 * 4 * int64(n.predictBatch()) * int64(n.widestOutput())
 }

@@ -2,8 +2,8 @@ package nn
 
 import "choir.example/model/kernel"
 
-// biased is a layer that adds a bias to each output and then activates it. The biases are its last
-// parameters, one for each index of the output's last axis.
+// biased is implemented by layers that add a bias to each output before applying their activation.
+// The biases are the layer's last parameters, one for each index of the output's last axis.
 type biased interface {
 	// withoutActivation returns the layer without its activation.
 	withoutActivation() layer
@@ -27,8 +27,9 @@ func (d *depthwise) withoutActivation() layer {
 	return &l
 }
 
-// CorrectBiases adds to the biases of pruned what the missing weights would add to an output, on
-// average over the examples x. The layers' inputs are those of the network with params.
+// CorrectBiases compensates for pruning. It adds to each bias in pruned the mean contribution that
+// the removed weights made to that output on the examples x. Each layer's inputs are computed with
+// the unpruned parameters, params.
 func (n *Network) CorrectBiases(params, pruned, x []float32) {
 	missing := make([]float32, len(params))
 	for i := range missing {
@@ -56,7 +57,8 @@ func (n *Network) CorrectBiases(params, pruned, x []float32) {
 	}
 }
 
-// walk calls see for each layer and batch of examples, before the layer computes its outputs.
+// walk runs the network on x and calls see for each layer and batch, just before the layer's
+// forward pass.
 func (n *Network) walk(params, x []float32, see func(node int, p pass)) {
 	p := NewPredictor(n, params)
 	w := p.workspace()
@@ -74,8 +76,8 @@ func (n *Network) walk(params, x []float32, see func(node int, p pass)) {
 	}
 }
 
-// addOutputs adds to sums what the layer's products with these parameters give, summed over the
-// batch and all axes but the last.
+// addOutputs runs the layer with params and without its activation, and adds the outputs to sums.
+// It sums over the batch and over all axes except the last.
 func (at *node) addOutputs(sums []float64, p pass, params []float32) {
 	p.params, p.out = at.paramsOf(params), make([]float32, p.n*at.width)
 	at.layer.(biased).withoutActivation().forward(&p)

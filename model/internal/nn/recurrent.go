@@ -13,57 +13,62 @@ import (
 	"choir.example/model/kernel"
 )
 
-// recurrent is a stack of recurrent layers, each of which reads the output sequence of the one
-// below. The initial state is zero. Internally values are ordered by step, and within a step by
-// example. One product computes the contribution of the input for many steps, and each step then
-// adds the contribution of the last one.
+// recurrent is a stack of recurrent layers, each of which reads the output sequence of the layer
+// below. The initial state is zero. Internally, values are ordered by time step and then by
+// example. One matrix product computes the input's contribution for many time steps at once. Each
+// step then adds the contribution of the previous step's output.
 type recurrent struct {
 	cell
-	shape    []int // of one example's output
+	shape    []int // shape of one example's output
 	steps    int
-	inputs   int // number of values in a step
+	inputs   int // number of input values per time step
 	units    int
 	depth    int
-	sequence bool // whether it returns every step instead of only the last
+	sequence bool // whether to output every time step instead of only the final one
 }
 
-// cell is the computation of one kind of recurrent layer in a step. Each unit has several sums, for
-// its gates and its candidate. The first fed of them depend on the input, and those from from on
-// depend on the last step's output.
+// cell defines what one kind of recurrent layer computes in a time step. Each unit has several
+// pre-activation sums, for its gates and its candidate. The first inputGates sums depend on the
+// input. The sums from index firstRecurrentGate onwards depend on the previous step's output.
 type cell struct {
 	sums               int
 	inputGates         int // number of sums that depend on the input
-	firstRecurrentGate int // first sum that depends on the last step
-	// values for each unit that a step saves for the next one and for backward, beside its output
+	firstRecurrentGate int // index of the first sum that depends on the previous step
+	// saved is the number of values per unit, besides the output, that a step saves for the next
+	// step and for the backward pass.
 	saved int
-	// index of the forget gate, whose bias starts at 1 (Jozefowicz et al. 2015, §2.2); -1 for none
+	// forgetGate is the index of the forget gate, or -1 if there is none. Its bias is initialised
+	// to 1 (Jozefowicz et al. 2015, §2.2).
 	forgetGate int
 	forward    func(s step)
 	backward   func(s step)
 }
 
-// step is one step of one cell for a batch. sums has all sums of an example in a row; the other
-// slices are rows × units.
+// step holds the buffers for one time step of one cell over a batch. gates has one row per example,
+// with all of that example's pre-activation sums. The other slices are rows × units unless noted.
 type step struct {
 	rows, units int
-	// forward replaces them by gate values, and backward these by their gradients
+	// gates initially holds the pre-activation sums. forward replaces them with the gate values,
+	// and backward replaces those with the gradients of the sums.
 	gates     []float32
 	out       []float32
-	saved     []float32 // cell.saved times rows × units
-	prevOut   []float32 // of the last step; nil in the first
-	prevSaved []float32 // the same
-	dout      []float32 // backward may overwrite it
+	saved     []float32 // cell.saved × rows × units
+	prevOut   []float32 // output of the previous step; nil in the first step
+	prevSaved []float32 // saved values of the previous step; nil in the first step
+	dout      []float32 // gradient of out; backward may overwrite it
 	scratch   []float32 // one row of temporary memory for backward
-	// gradient of the last output: backward adds the part that bypasses the sums; nil in the first
-	// step
+	// prevDout is the gradient of prevOut, or nil in the first step. backward adds the gradient
+	// that flows directly to prevOut, bypassing the gates.
 	prevDout []float32
-	// gradient of the saved values from the next step; backward replaces it by that for the last step
+	// savedGrad is the gradient of this step's saved values, as computed by the following step.
+	// backward replaces it with the gradient of the previous step's saved values.
 	savedGrad []float32
 }
 
 func newRecurrent(c cell, l LayerSpec, in [][]int) (layer, error) {
 	if len(in[0]) > 2 {
-		return nil, fmt.Errorf("it reads the shape %v, want steps × features, or the features of one step", in[0])
+		return nil, fmt.Errorf("the input has shape %v; expected steps × features, or the features of "+
+			"a single step", in[0])
 	}
 	if err := CheckRange("units", l.Units, 1, 1<<14); err != nil {
 		return nil, err
@@ -71,7 +76,7 @@ func newRecurrent(c cell, l LayerSpec, in [][]int) (layer, error) {
 	r := &recurrent{cell: c, steps: 1, inputs: in[0][len(in[0])-1], units: l.Units,
 		depth: max(l.Depth, 1), sequence: l.Sequence}
 	if err := CheckRange("depth", r.depth, 1, 8); err != nil || l.Depth < 0 {
-		return nil, setting.Errorf("depth", " %d, want 1 to 8", l.Depth)
+		return nil, setting.Errorf("depth", " is %d; expected 1 to 8", l.Depth)
 	}
 	if len(in[0]) == 2 {
 		r.steps = in[0][0]
@@ -82,10 +87,10 @@ func newRecurrent(c cell, l LayerSpec, in [][]int) (layer, error) {
 	}
 	if size := int64(r.depth) * int64(r.sums*r.units) * int64(max(r.inputs,
 		r.units)+r.units+1); size > MaxParameters {
-		return nil, fmt.Errorf("up to %d parameters, at most 2^28", size)
+		return nil, fmt.Errorf("the layer would have up to %d parameters; the maximum is 2^28", size)
 	}
 	if held := int64(r.steps) * int64(r.units) * int64(r.depth) * int64(r.sums+r.saved+1); held > maxExample {
-		return nil, fmt.Errorf("%d steps of %d units hold %d values an example, at most 2^24",
+		return nil, fmt.Errorf("%d steps of %d units need %d values per example; the maximum is 2^24",
 			r.steps, r.units, held)
 	}
 	return r, nil
@@ -93,12 +98,13 @@ func newRecurrent(c cell, l LayerSpec, in [][]int) (layer, error) {
 
 func (r *recurrent) output() []int { return r.shape }
 
-// layerParams says where the parameters of one of the layers lie.
+// layerParams describes the parameter layout of one layer in the stack.
 type layerParams struct {
-	inputs            int // number of values in a step that it reads
-	ih, hh, bias, end int // offsets of weights and bias
-	// columns of: all sums, sums fed by the input, the first sum fed by the last step, and all such
-	// sums
+	inputs            int // number of input values per time step
+	ih, hh, bias, end int // offsets of the input weights, recurrent weights, bias and end
+	// gateCols is the number of columns for all pre-activation sums. The first inputCols columns
+	// depend on the input. The recurrentCols columns that start at firstRecurrentCol depend on the
+	// previous step.
 	gateCols, inputCols, firstRecurrentCol, recurrentCols int
 }
 
@@ -128,8 +134,8 @@ func (r *recurrent) flops() int64 {
 	return sum
 }
 
-// tensors have PyTorch's names; there is one bias in place of PyTorch's sum of two. The order of
-// the gates, with units columns each, is documented at the cell.
+// tensors returns the tensors under PyTorch's names, except that one bias replaces the sum of
+// PyTorch's two. Each gate takes r.units columns; each cell documents the order of its gates.
 func (r *recurrent) tensors() []flat.Tensor {
 	var ts []flat.Tensor
 	for l := range r.depth {
@@ -162,29 +168,32 @@ func (r *recurrent) init(params []float32, rng *rand.Rand) {
 	}
 }
 
-// layerBuffers is one layer's memory for a sequence. For backward it keeps every step. A prediction
-// keeps the sums of one chunk and the saved values of two steps.
+// layerBuffers holds one layer's buffers for a sequence. Training keeps every time step for the
+// backward pass. Prediction keeps only the sums of one chunk and the saved values of two steps.
 type layerBuffers struct {
 	x     []float32 // steps × rows × inputs
-	sums  []float32 // steps × rows × wide
+	sums  []float32 // steps × rows × gateCols
 	saved []float32 // steps × rows × units × saved
 	out   []float32 // steps × rows × units
 	train bool
 }
 
-// chunk is the number of steps that are fed from the input at once: as many as fit the innermost
-// caches, but enough rows for a fast product.
+// chunk returns the number of time steps whose input contribution is computed in one matrix
+// product. It is the number that fits in the innermost caches, raised if necessary so that the
+// product has enough rows to be efficient.
 func (r *recurrent) chunk(rows int) int {
 	const near, lowerLimit = 1 << 15, 32
 	return min(r.steps, max(near/(rows*r.sums*r.units), (lowerLimit+rows-1)/rows))
 }
 
-// scratch holds the input step by step, and sums, saved and out of each layer.
+// scratch returns the space needed to save the input in step-major order and each layer's sums,
+// saved values and outputs.
 func (r *recurrent) scratch(batch int) int {
 	return r.steps * batch * (r.inputs + r.depth*r.units*(r.sums+r.saved+1))
 }
 
-// work is the larger of the needs of a prediction and of backward.
+// work returns the temporary memory needed by prediction or by the backward pass, whichever is
+// larger.
 func (r *recurrent) work(batch int) int {
 	h := batch * r.units
 	predict := r.steps*(batch*r.inputs+2*h) + h*(r.chunk(batch)*r.sums+2*r.saved)
@@ -196,23 +205,24 @@ func (r *recurrent) work(batch int) int {
 	return max(predict, rows*widest+h+r.units+max(panels, kernel.NTScratch))
 }
 
-// usesPanels reports whether training reads the weights often enough to lay them out as panels
-// first.
+// usesPanels reports whether sequences are long enough that training benefits from first packing
+// the weights into kernel.Panels.
 func (r *recurrent) usesPanels() bool { return r.steps >= 8 }
 
-// takeFront takes n values off the front of a buffer.
+// takeFront removes the first n values from *buffer and returns them.
 func takeFront(buffer *[]float32, n int) []float32 {
 	b := (*buffer)[:n:n]
 	*buffer = (*buffer)[n:]
 	return b
 }
 
-// multiplier multiplies with a layer's weights, as floats or int8.
+// multiplier computes the matrix products of a recurrent layer, with either float32 or int8
+// weights.
 type multiplier interface {
-	// inputProduct sets the first sums of rows to the contribution of the input, and adds the bias to
-	// all sums.
+	// inputProduct initialises the pre-activation sums of each row to their bias. It adds the
+	// input's contribution to the sums that depend on the input.
 	inputProduct(p *pass, l int, sums, x []float32, rows int)
-	// recurrentProduct adds the contribution of the last step's output.
+	// recurrentProduct adds the contribution of the previous step's output to sums.
 	recurrentProduct(p *pass, l int, sums, last []float32, rows int)
 }
 
@@ -243,7 +253,7 @@ func (r *recurrent) forwardAll(p *pass, m multiplier) {
 	r.writeOutput(p, x)
 }
 
-// savedBuffers returns the memory of layer l while training. x is its input.
+// savedBuffers returns the training buffers of layer l. x is the layer's input.
 func (r *recurrent) savedBuffers(p *pass, l int, x []float32) layerBuffers {
 	h := r.steps * p.n * r.units
 	buffer := p.scratch[r.steps*p.n*r.inputs+l*h*(r.sums+r.saved+1):]
@@ -251,8 +261,8 @@ func (r *recurrent) savedBuffers(p *pass, l int, x []float32) layerBuffers {
 		out: takeFront(&buffer, h), train: true}
 }
 
-// stepMajor returns a batch of sequences ordered by step: x itself if it already has this order, or
-// else buffer.
+// stepMajor returns a batch of sequences ordered by time step. It returns x itself if x is already
+// in that order, and otherwise a reordered copy in buffer.
 func (r *recurrent) stepMajor(buffer, x []float32, rows, width int) []float32 {
 	if r.steps == 1 || rows == 1 {
 		return x[:r.steps*rows*width]
@@ -265,7 +275,7 @@ func (r *recurrent) stepMajor(buffer, x []float32, rows, width int) []float32 {
 	return buffer
 }
 
-// writeOutput writes the output, ordered by example.
+// writeOutput copies the top layer's output to p.out, reordering it by example.
 func (r *recurrent) writeOutput(p *pass, out []float32) {
 	h := r.units
 	switch {
@@ -282,7 +292,7 @@ func (r *recurrent) writeOutput(p *pass, out []float32) {
 	}
 }
 
-// trainForward is layerForward for the training on long sequences.
+// trainForward is the version of layerForward used for training on long sequences.
 func (r *recurrent) trainForward(p *pass, l int, at layerBuffers) {
 	w, rows := r.part(l), r.steps*p.n
 	bias := p.params[w.bias:w.end]
@@ -325,7 +335,7 @@ func (r *recurrent) layerForward(p *pass, m multiplier, l int, at layerBuffers) 
 	}
 }
 
-// step returns the view of step t.
+// step returns the buffers for time step t.
 func (r *recurrent) step(at layerBuffers, t, rows int) step {
 	h := rows * r.units
 	sums, saved, last := t, t, t-1
@@ -392,7 +402,7 @@ func (r *recurrent) layerInput(p *pass, l int) []float32 {
 	return p.scratch[:r.steps*p.n*r.inputs]
 }
 
-// readGradient writes the gradient of the output to douts, ordered by step.
+// readGradient copies the output gradient to douts, reordering it by time step.
 func (r *recurrent) readGradient(p *pass, douts []float32) {
 	h := r.units
 	if !r.sequence {
@@ -406,13 +416,14 @@ func (r *recurrent) readGradient(p *pass, douts []float32) {
 	}
 }
 
-// layerBackward goes back through the steps and replaces the sums by their gradients.
+// layerBackward backpropagates through time, replacing each step's gate values with the gradients
+// of their sums.
 func (r *recurrent) layerBackward(p *pass, l int, at layerBuffers, douts, buffer []float32) {
 	w, h := r.part(l), p.n*r.units
 	carried, spare := takeFront(&buffer, h), takeFront(&buffer, r.units)
 	clear(carried)
 	var hh kernel.Panels
-	if r.steps > 1 { // transposed once, because each step multiplies with them
+	if r.steps > 1 { // Transpose the recurrent weights once, because every step uses them.
 		hh = kernel.PanelsOfTransposed(buffer, matrix(p.params[w.hh:w.bias], w.recurrentCols),
 			w.recurrentCols, r.units)
 	}
@@ -432,8 +443,8 @@ func (r *recurrent) layerBackward(p *pass, l int, at layerBuffers, douts, buffer
 	}
 }
 
-// inputGradient computes the gradient for the layer below or for the input, with the weights before
-// the step changes them.
+// inputGradient computes the gradient of layer l's input. It must run before weightGradient, which
+// may update the weights in place.
 func (r *recurrent) inputGradient(p *pass, l int, at layerBuffers, douts, buffer []float32) {
 	w, rows, beta := r.part(l), r.steps*p.n, float32(0)
 	dst, direct := douts, r.steps == 1 || p.n == 1
@@ -480,21 +491,22 @@ func (r *recurrent) weightGradient(p *pass, l int, at layerBuffers, buffer []flo
 	if r.steps > 1 {
 		later := matrix(at.sums[p.n*w.gateCols+w.firstRecurrentCol:], w.gateCols)
 		product(w.hh, w.bias, matrix(at.out, r.units), later, w.recurrentCols, rows-p.n)
-	} else if dst, _, beta := p.gradTarget(w.hh, w.bias); beta == 0 { // a single step has no last one
+	} else if dst, _, beta := p.gradTarget(w.hh, w.bias); beta == 0 {
+		// With a single step, the recurrent weights are unused and their gradient is zero.
 		clear(dst)
 	}
 	p.biasGrad(w.bias, w.gateCols, at.sums, rows)
 }
 
-// onnx adds one operator for each layer, which reads the whole sequence. With int8 weights the
-// input of each step is rounded like in recurrentInt8. The output of the last step is not rounded,
-// because it stays inside the operator.
+// onnx adds one ONNX operator per layer, each of which processes the whole sequence. With int8
+// weights, each step's input is quantised as in recurrentInt8. The previous step's output is not
+// quantised, because it stays inside the operator.
 func (r *recurrent) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	var x string
 	if len(in[0].Shape) == 1 {
 		x = g.Binary("Unsqueeze", in[0].Name, g.Ints(0))
 	} else {
-		x = g.Transpose(in[0].Name, 1, 0, 2) // steps before examples
+		x = g.Transpose(in[0].Name, 1, 0, 2) // put the time axis before the batch axis
 	}
 	kind := strings.ToUpper(g.Kind)
 	for l := range r.depth {
@@ -502,7 +514,8 @@ func (r *recurrent) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 		weights, bias := own[0], r.onnxBias(own[2])
 		attributes := []onnx.Attribute{onnx.IntAttribute("hidden_size", r.units)}
 		if kind == "GRU" {
-			// input weights are n, z, r here and z, r, n in ONNX; recurrent ones z, r, q in both
+			// The input weights are ordered n, z, r here, but z, r, n in ONNX. The recurrent
+			// weights are ordered z, r, q in both.
 			weights = weights.ReorderBlocks(1, 2, 0)
 			attributes = append(attributes, onnx.IntAttribute("linear_before_reset", 1))
 		}
@@ -519,8 +532,8 @@ func (r *recurrent) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	return onnx.Value{Name: g.Transpose(x, 1, 0, 2), Shape: r.shape}
 }
 
-// onnxBias returns the bias in ONNX's form: that of the input, then that of the last step's output,
-// which is zero except for the half q of a GRU's candidate.
+// onnxBias converts the bias to ONNX's layout: the input bias followed by the recurrent bias. The
+// recurrent bias is zero except for q, the recurrent part of a GRU's candidate.
 func (r *recurrent) onnxBias(w onnx.Weight) onnx.Weight {
 	b := make([]float32, 2*max(r.inputGates, r.sums-r.firstRecurrentGate)*r.units)
 	copy(b, w.Floats[:r.inputGates*r.units])

@@ -5,8 +5,8 @@ import (
 	"choir.example/model/kernel"
 )
 
-// recurrentInt8 is recurrent with int8 weights. It quantises each step's input and the last step's
-// output.
+// recurrentInt8 is recurrent with int8 weights. It quantises each step's input and the previous
+// step's output.
 type recurrentInt8 struct {
 	*recurrent
 	ih, hh []int8Matrix
@@ -24,10 +24,10 @@ func (r *recurrent) int8(ts []flat.Int8Tensor) int8Layer {
 	return q
 }
 
-// rows is the largest number of rows that are multiplied at once.
+// rows returns the maximum number of rows in one matrix product.
 func (q *recurrentInt8) rows(batch int) int { return q.chunk(batch) * batch }
 
-// work also holds the scales of the rows, at the end.
+// work adds space for the rows' quantisation scales at the end of the temporary buffer.
 func (q *recurrentInt8) work(batch int) int { return q.recurrent.work(batch) + q.rows(batch) }
 
 func (q *recurrentInt8) intWork(batch int) (bytes, words int) {
@@ -52,7 +52,7 @@ func (q *recurrentInt8) recurrentProduct(p *pass, l int, sums, last []float32, r
 	kernel.ProductInt8(p.int32Work[:rows*m.outputs], p.int8Work, m.parts[0], rows, m.outputs, m.inputs)
 	for i, scale := range scales {
 		row := sums[i*wide+from:][:m.outputs]
-		// the row already holds the bias
+		// Pass the row as the bias, so that the product is added to the existing sums.
 		kernel.Rescale(row, p.int32Work[i*m.outputs:], m.scales, row, scale, kernel.Identity)
 	}
 }

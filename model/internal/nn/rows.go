@@ -11,26 +11,28 @@ import (
 // ErrID is wrapped by errors about an id that is not in its table.
 var ErrID = errors.New("id out of range")
 
-// lookup is a layer whose parameters are rows of equal length, of which an example reads only a
-// few. It reads ids from the network's input. Its tables lie one after the other, from the layer's
-// first parameter on. Gradients, optimiser state and copies only touch rows that were read.
+// lookup is an embedding layer: its parameters are rows of equal length, and each example reads
+// only a few of them. It reads ids directly from the network's input. Its tables are stored
+// consecutively, starting at the layer's first parameter. Gradients, optimiser state and parameter
+// copies touch only the rows that were read.
 type lookup interface {
 	layer
 	rows() (rows, length int)
-	// badID returns the index of the first value of in that is not a valid id, and the number of rows
-	// in its table; -1 if all are valid.
+	// badID returns the index of the first value in the input that is not a valid id, and the
+	// number of rows in that value's table. The index is -1 if all ids are valid.
 	badID(in []float32) (at, rows int)
-	// markRows adds the rows that the examples in in read.
+	// markRows adds to the set all table rows that the given examples read.
 	markRows(in []float32, rows *rowSet)
-	// reads calls each for every column of the input's last axis that is read, with the number of rows
-	// in its table.
+	// reads calls each for every input column that the layer reads, passing the column's index
+	// along the last axis and the number of rows in its table.
 	reads(each func(column, rows int))
 }
 
-// The compiler finds lookup layers by a type assertion, which would fail silently.
+// Compile detects lookup layers with a type assertion, which would fail silently if a method were
+// missing. Check the method sets at build time.
 var _, _ lookup = (*embedding)(nil), (*embeddingBag)(nil)
 
-// ID returns v as a row number below rows, or -1.
+// ID converts v to a row index in [0, rows). It returns -1 if v is out of range.
 func ID(v float32, rows int) int {
 	i := int(v)
 	if v >= 0 && v < float32(rows) {
@@ -39,9 +41,9 @@ func ID(v float32, rows int) int {
 	return -1
 }
 
-// rowSet is a set of rows in insertion order. Clearing it costs nothing.
+// rowSet is a set of row indices that remembers insertion order. Clearing it takes constant time.
 type rowSet struct {
-	mark  []uint32 // for each row the round in which it was last added
+	mark  []uint32 // for each row, the value of round when it was last added
 	round uint32
 	list  []int32
 }
@@ -54,7 +56,7 @@ func (s *rowSet) clear() {
 	}
 }
 
-// add reports whether the row is new.
+// add inserts row into the set and reports whether it was absent.
 func (s *rowSet) add(row int) bool {
 	if s.mark[row] == s.round {
 		return false
@@ -66,11 +68,11 @@ func (s *rowSet) add(row int) bool {
 
 // tableRowSets holds the row sets that a Trainer keeps for a lookup layer.
 type tableRowSets struct {
-	training rowSet // rows that any example of this training reads
-	batch    rowSet // rows that this batch reads
+	training rowSet // rows read by any example in the current training run
+	batch    rowSet // rows read by the current batch
 }
 
-// newTableRowSets returns nil unless the node is a lookup.
+// newTableRowSets allocates the row sets for a lookup layer. It returns nil for other layers.
 func newTableRowSets(n *node) *tableRowSets {
 	if n.table == nil {
 		return nil
@@ -95,14 +97,14 @@ func (n *Network) BadID(x []float32) (at, rows int) {
 func (t *Trainer) checkIDs(first int, x []float32) error {
 	if at, rows := t.network.BadID(x); at >= 0 {
 		w := t.network.Inputs()
-		return fmt.Errorf("example %d: value %d is %v, want a whole number of 0 to %d: %w",
+		return fmt.Errorf("example %d: value %d is %v; expected an integer from 0 to %d: %w",
 			first+at/w, at%w, x[at], rows-1, ErrID)
 	}
 	return nil
 }
 
-// findTouched finds the parts of the parameters that training on x may change: all except frozen
-// layers, and except the embedding rows that x does not read, unless every is set.
+// findTouched sets t.touched to the parameter ranges that training on x may change. It excludes
+// frozen layers. It also excludes embedding rows that x does not read, unless every is true.
 func (t *Trainer) findTouched(x []float32, every bool) {
 	for i := range t.network.nodes {
 		if l := t.network.nodes[i].table; l != nil {
@@ -124,8 +126,8 @@ func (t *Trainer) findTouched(x []float32, every bool) {
 func trainingRows(of *tableRowSets) []int32 { return of.training.list }
 func batchRows(of *tableRowSets) []int32    { return of.batch.list }
 
-// ranges appends the ranges of the given rows of lookups, and of all parameters of other layers.
-// It leaves out frozen layers, and joins adjacent ranges.
+// ranges appends the parameter ranges of all layers that are not frozen, merging adjacent ranges.
+// For lookup layers, it includes only the rows that the rows function returns.
 func (t *Trainer) ranges(to []flat.Range, rows func(*tableRowSets) []int32) []flat.Range {
 	for i := range t.network.nodes {
 		n := &t.network.nodes[i]

@@ -8,13 +8,14 @@ import (
 	"choir.example/model/kernel"
 )
 
-// scale is out = act(in·weight + bias), with a weight and a bias for each channel. It normalises
-// inputs, scales a label, or is a batch norm with fixed statistics. Its weights are too few and too
-// unlike each other to be quantised or pruned.
+// scale is a layer that computes out = act(in·weight + bias), with one weight and one bias per
+// channel. It is used to normalise inputs, to rescale a label, or as a batch norm with fixed
+// statistics. Its weights are not quantised or pruned, because they are few and vary too much in
+// magnitude.
 type scale struct {
 	shape    []int
 	channels int
-	row      int // values that are handled at once: a row of an image, or else the channels
+	row      int // values processed at once: one image row, otherwise the channels
 	act      kernel.Activation
 }
 
@@ -63,7 +64,7 @@ func (s *scale) forward(p *pass) {
 func (s *scale) backward(p *pass) {
 	all := p.n * flat.NumElements(s.shape)
 	kernel.ActivationGrad(p.dout[:all], p.out[:all], s.act)
-	if p.din[0] != nil { // from the weights before the step changes them
+	if p.din[0] != nil { // The input gradient needs the weights from before this step's update.
 		s.backwardInput(p)
 	}
 	if p.frozen {
@@ -78,7 +79,8 @@ func (s *scale) backward(p *pass) {
 	p.biasGrad(s.channels, s.channels, p.dout, all/s.channels)
 }
 
-// backwardInput expects the gradient before the activation in dout.
+// backwardInput computes the input gradient. p.dout must already hold the gradient with respect to
+// the pre-activation output.
 func (s *scale) backwardInput(p *pass) {
 	weight, din := p.work[:s.row], p.din[0][:p.n*flat.NumElements(s.shape)]
 	tile(weight, p.params[:s.channels])

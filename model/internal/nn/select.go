@@ -9,30 +9,34 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// selection passes on parts of its input. It takes the numbers out of a row that also has ids.
+// selection is a layer that outputs the given spans of its input. It is used to extract the numeric
+// features from a row that also contains ids.
 type selection struct {
 	stateless
 	spans   [][]int
-	in, out int // number of values in an example
+	in, out int // number of input and output values per example
 }
 
 func newSelect(l LayerSpec, in [][]int) (layer, error) {
 	if len(in[0]) != 1 {
-		return nil, fmt.Errorf("its input has the shape %v, want one axis", in[0])
+		return nil, fmt.Errorf("the input has shape %v; expected a single axis", in[0])
 	}
 	out, err := spanLen(l.Spans, in[0][0])
 	return selection{spans: l.Spans, in: in[0][0], out: out}, err
 }
 
-// spanLen returns the number of places in the spans. They must rise, and lie within the width.
+// spanLen returns the total length of the spans. It returns an error unless they are in increasing
+// order, do not overlap and lie within width.
 func spanLen(spans [][]int, width int) (n int, err error) {
 	if len(spans) == 0 {
-		return 0, setting.Errorf("spans", " is missing, want parts of the input such as [[0, 4]]")
+		return 0, setting.Errorf("spans", " is missing; expected index ranges of the input, such as "+
+			"[[0, 4]]")
 	}
 	end := 0
 	for _, s := range spans {
 		if len(s) != 2 || s[0] < end || s[1] <= s[0] || s[1] > width {
-			return 0, setting.Errorf("spans", " has %v, want [first, last + 1] within %d to %d",
+			return 0, setting.Errorf("spans", " contains %v; expected [first, last + 1] with both values "+
+				"between %d and %d",
 				s, end, width)
 		}
 		n, end = n+s[1]-s[0], s[1]
@@ -40,7 +44,7 @@ func spanLen(spans [][]int, width int) (n int, err error) {
 	return n, nil
 }
 
-// spanIndices lists the places in the spans.
+// spanIndices returns all indices that the spans cover.
 func spanIndices(spans [][]int) (all []int) {
 	for _, s := range spans {
 		for place := s[0]; place < s[1]; place++ {
@@ -56,7 +60,7 @@ func (l selection) flops() int64  { return 0 }
 func (l selection) forward(p *pass)  { l.gather(p, p.n) }
 func (l selection) backward(p *pass) { l.scatter(p, p.n) }
 
-// gather copies the spans of so many rows.
+// gather copies the spans from the given number of input rows to the output.
 func (l selection) gather(p *pass, rows int) {
 	out := p.out
 	for i := range rows {
@@ -66,7 +70,8 @@ func (l selection) gather(p *pass, rows int) {
 	}
 }
 
-// scatter passes their gradient back.
+// scatter is the backward pass of gather. It copies the output gradient to the spans of the input
+// gradient.
 func (l selection) scatter(p *pass, rows int) {
 	if p.din[0] == nil {
 		return
@@ -88,9 +93,9 @@ func (l selection) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 		Shape: l.output()}
 }
 
-// channels passes on parts of the last axis of an image or a sequence.
+// channels is a layer that selects spans of the last axis of an image or a sequence.
 type channels struct {
-	selection // at one position
+	selection // the selection applied at each position
 	shape     []int
 	positions int
 }

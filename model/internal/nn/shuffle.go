@@ -6,19 +6,21 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// shuffle mixes channels so that the next grouped convolution reads some from each group (Zhang et
-// al. 2018, ShuffleNet, §3.1): channels in the order groups × n become n × groups.
+// shuffle is a layer that permutes channels so that the next grouped convolution reads channels
+// from every group (Zhang et al. 2018, ShuffleNet, §3.1). It transposes the channel order from
+// groups × n to n × groups.
 type shuffle struct {
 	stateless
 	shape    []int
 	channels int
-	from     []int // for each channel of the output its channel in the input
+	from     []int // input channel for each output channel
 }
 
 func newShuffle(l LayerSpec, in [][]int) (layer, error) {
 	c := in[0][len(in[0])-1]
 	if l.Groups < 2 || c%l.Groups != 0 {
-		return nil, setting.Errorf("groups", " %d, want at least 2 that divides %d channels", l.Groups, c)
+		return nil, setting.Errorf("groups", " is %d; expected a number of at least 2 that divides the "+
+			"%d channels", l.Groups, c)
 	}
 	s := shuffle{shape: in[0], channels: c, from: make([]int, c)}
 	for i := range s.from {

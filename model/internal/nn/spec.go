@@ -1,8 +1,10 @@
-// Package nn has neural networks: layers, and a trainer and a predictor for any graph of them. All
-// parameters lie in one flat slice. It knows no other family of models, and no files.
-// model/DESIGN.md explains how it trains.
+// Package nn implements neural networks: the layers, and training and prediction for any acyclic
+// graph of layers. [Spec.Compile] turns an architecture into a [Network], a [Trainer] trains it,
+// and a [Predictor] runs it. All parameters of a network are stored in one flat slice. The package
+// does not deal with other model families or with model files. See model/DESIGN.md for how training
+// works.
 //
-// A function that package model offers under the same name has its comment there.
+// Functions that package model exports under the same name are documented there.
 package nn
 
 import (
@@ -19,82 +21,93 @@ import (
 	"choir.example/model/internal/losses"
 )
 
-// Spec describes an architecture: a directed acyclic graph of layers in topological order, the
-// shape of an example, and a loss. It is plain data with the same form in JSON and YAML. Compile
-// checks it and returns a Network.
+// Spec describes an architecture: the shape of an example, a directed acyclic graph of layers in
+// topological order, and a loss. It is plain data with the same structure in JSON and YAML. Compile
+// validates it and returns a Network.
 type Spec struct {
-	// shape of one example: [features], [height, width, channels], or [ids]
+	// The shape of one example: [features], [height, width, channels] or [ids].
 	Input []int `json:"input" yaml:"input"`
-	// each layer reads earlier ones; the last one is the output
+	// The layers in order. Each reads the input or earlier layers, and the last one produces the
+	// output.
 	Layers []LayerSpec `json:"layers" yaml:"layers"`
-	Loss   string      `json:"loss" yaml:"loss"` // what training minimises, one of Losses
+	Loss   string      `json:"loss" yaml:"loss"` // The loss that training minimises, one of Losses.
 }
 
-// LayerSpec describes one layer. The table of kinds says which fields a kind takes; any other field
-// is an error.
+// LayerSpec describes one layer. Each kind of layer accepts only certain fields (see Kinds);
+// setting any other field is an error.
 type LayerSpec struct {
-	// name of the layer; default: the kind and the layer's number, as in dense3
+	// The layer's name. The default is its kind followed by its position, as in dense3.
 	Name string `json:"name,omitempty" yaml:"name"`
-	Kind string `json:"kind" yaml:"kind"` // one of Kinds. Each takes the keys in its brackets
-	// names of the layers that it reads, or "input"; default: the previous layer
+	// The kind of layer, one of Kinds. Each kind accepts the keys shown in brackets.
+	Kind string `json:"kind" yaml:"kind"`
+	// The names of the layers that this layer reads, or "input". The default is the previous layer.
 	From []string `json:"from,omitempty" yaml:"from"`
 
-	Units int `json:"units,omitempty" yaml:"units"` // outputs of a dense layer
-	// output channels of a convolution
+	Units int `json:"units,omitempty" yaml:"units"` // The number of outputs of a dense layer.
+	// The number of output channels of a convolution.
 	Filters int `json:"filters,omitempty" yaml:"filters"`
-	Kernel  int `json:"kernel,omitempty" yaml:"kernel"` // side of a square window
-	// step of the window; default 1, for pools the kernel
+	// The side length of the square window of a convolution or pooling layer.
+	Kernel int `json:"kernel,omitempty" yaml:"kernel"`
+	// The step between windows. The default is 1, or the kernel size for pooling layers.
 	Stride int `json:"stride,omitempty" yaml:"stride"`
-	// rows and columns of zeros added at each side; maxpool ignores them, avgpool counts them
+	// The number of rows and columns of zeros added on each side. maxpool ignores the padding, and
+	// avgpool includes it in the mean.
 	Padding int `json:"padding,omitempty" yaml:"padding"`
-	Groups  int `json:"groups,omitempty" yaml:"groups"` // groups of channels; default 1
-	// relu, relu6, sigmoid, hardsigmoid or tanh; in a layer of kind activation also hardswish, silu,
-	// gelu, leaky-relu, log-sigmoid, exp, log, logit, sqrt, reciprocal or erf; default none
+	// The number of channel groups. The default is 1.
+	Groups int `json:"groups,omitempty" yaml:"groups"`
+	// The activation function: relu, relu6, sigmoid, hardsigmoid or tanh. A layer of kind
+	// activation also accepts hardswish, silu, gelu, leaky-relu, log-sigmoid, exp, log, logit,
+	// sqrt, reciprocal and erf. The default is none.
 	Activation string `json:"activation,omitempty" yaml:"activation"`
-	// share of values that dropout sets to zero
+	// The fraction of values that dropout sets to zero.
 	Rate float64 `json:"rate,omitempty" yaml:"rate"`
-	// number of ids in each embedding table; a single table is shared by all columns
+	// The number of ids in each embedding table. If only one table is given, all columns share it.
 	Rows []int `json:"rows,omitempty" yaml:"rows"`
-	// columns of the input that an embedding reads; default all
+	// The input columns that an embedding reads. The default is all columns.
 	Columns []int `json:"columns,omitempty" yaml:"columns"`
-	// length of an embedding; for counts, the number of neighbours kept for an item
+	// The embedding dimension. For counts, the number of neighbours stored per item.
 	Dim int `json:"dim,omitempty" yaml:"dim"`
-	// for an embedding bag: mean, sum, or sqrt, the sum over the root of the count, which is at least
-	// a quarter of the places; default mean
+	// How an embedding bag combines its rows: mean (the default), sum or sqrt. sqrt divides the sum
+	// by the square root of the number of ids, counting at least a quarter of the bag's size.
 	Pool string `json:"pool,omitempty" yaml:"pool"`
-	// number of stacked recurrent layers; default 1
+	// The number of stacked recurrent layers. The default is 1.
 	Depth int `json:"depth,omitempty" yaml:"depth"`
-	// whether a recurrent layer returns every step instead of only the last
+	// Whether a recurrent layer outputs every time step instead of only the final one.
 	Sequence bool `json:"sequence,omitempty" yaml:"sequence"`
-	// for counts and embedding bags: the n-th place from the end weighs 1/n^recency
+	// How strongly counts and embedding bags favour recent items. The n-th position from the end
+	// has the weight 1/n^recency.
 	Recency float64 `json:"recency,omitempty" yaml:"recency"`
-	Trees   int     `json:"trees,omitempty" yaml:"trees"` // for trees, as in the architecture trees
-	Bins    int     `json:"bins,omitempty" yaml:"bins"`   // the same
-	// for trees, as in the architecture trees
+	Trees   int     `json:"trees,omitempty" yaml:"trees"` // For a trees layer; see architecture.trees.
+	Bins    int     `json:"bins,omitempty" yaml:"bins"`   // For a trees layer; see architecture.bins.
+	// For a trees layer; see architecture.leaf_rows.
 	LeafRows int `json:"leaf_rows,omitempty" yaml:"leaf_rows"`
-	// for the last layer of a recommender, of any kind: it also offers items that a customer has
+	// Whether a recommender may also recommend items that the customer already has. Set it on the
+	// last layer, which may be of any kind.
 	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
-	// parts of the input that select or an embedding bag reads, or of the last axis that channels
-	// passes on, each as [first, last + 1]
+	// The index ranges to read, each as [first, last + 1]. For select and embedding-bag they refer
+	// to the input; for channels, to its last axis.
 	Spans [][]int `json:"spans,omitempty" yaml:"spans"`
-	// values of its input that gather passes on, in runs of [first, count, step]
+	// The input values that a gather layer outputs, as runs of [first, count, step].
 	Runs  [][]int `json:"runs,omitempty" yaml:"runs"`
-	Shape []int   `json:"shape,omitempty" yaml:"shape"` // of the output of gather
-	// factor of an embedding bag's output, by whose square SGD moves it faster; default 1
+	Shape []int   `json:"shape,omitempty" yaml:"shape"` // The output shape of a gather layer.
+	// A factor for an embedding bag's output. With SGD, it multiplies the bag's effective learning
+	// rate by its square. The default is 1.
 	Gain float64 `json:"gain,omitempty" yaml:"gain"`
-	// whether an embedding starts as zeros, so that an id that nobody has trained says nothing
+	// Whether an embedding is initialised to zero, so that ids never seen in training have no
+	// effect on predictions.
 	Zeros bool `json:"zeros,omitempty" yaml:"zeros"`
-	// for a layer with parameters, of any kind: training leaves them as they are
+	// Whether training leaves the layer's parameters unchanged. It applies to any kind of layer
+	// that has parameters.
 	Frozen bool `json:"frozen,omitempty" yaml:"frozen"`
 }
 
-// Protocol returns the oldest protocol version that has these layers.
+// Protocol returns the oldest protocol version that supports the given layers.
 func Protocol(layers []LayerSpec) uint32 {
 	if slices.ContainsFunc(layers, func(l LayerSpec) bool {
 		_, isFunction := formulaFuncs[l.Activation]
 		return l.Kind == "activation" &&
 			(isFunction || l.Activation == "exp" || l.Activation == "logit") ||
-			l.Activation == "mean-logit" || // a forest's link
+			l.Activation == "mean-logit" || // link function of an imported forest
 			slices.Contains([]string{"dot", "gather", "sum", "where"}, l.Kind)
 	}) {
 		return protocol.FormulaLayers.Version()
@@ -109,26 +122,26 @@ func Protocol(layers []LayerSpec) uint32 {
 	return protocol.Oldest
 }
 
-// Limits for architectures from untrusted sources, against excessive allocations.
+// Limits that prevent an architecture from an untrusted source from causing excessive allocations.
 const (
 	maxLayers = 256
-	// length of an axis: a dot product of this many int8 values, at most 128·127 each, stays below
-	// 2^31
+	// MaxWidth is the maximum length of an axis. A dot product of this many int8 values, with terms
+	// of at most 128·127, stays below 2^31.
 	MaxWidth      = 1 << 17
-	maxExample    = 1 << 24 // values of one example in a layer
+	maxExample    = 1 << 24 // values per example in one layer
 	MaxParameters = 1 << 28
-	maxValues     = 1 << 26 // values of one example in all layers together
+	maxValues     = 1 << 26 // values per example in all layers combined
 	maxWindows    = 1 << 28 // values in all windows of a convolution
 )
 
-// layerKind is a row of the table of layers.
+// layerKind describes one kind of layer and how to build it.
 type layerKind struct {
-	fields    string // fields of LayerSpec that it takes beside name, kind and from
-	numInputs int    // number of inputs; 0 for two or more
+	fields    string // LayerSpec fields accepted besides name, kind and from
+	numInputs int    // number of inputs; 0 means two or more
 	build     func(l LayerSpec, in [][]int) (layer, error)
 }
 
-// kinds is the table of layers by LayerSpec.Kind.
+// kinds holds all kinds of layer, keyed by LayerSpec.Kind.
 var kinds = map[string]layerKind{
 	"activation": {"activation", 1, newActivation},
 	"add":        {"", 0, newAdd},
@@ -161,7 +174,7 @@ var kinds = map[string]layerKind{
 	"rnn":           {"units depth sequence", 1, newRNN},
 }
 
-// Kinds returns the fields that each kind of layer takes beside name, kind and from.
+// Kinds returns the fields that each layer kind accepts besides name, kind and from.
 func Kinds() map[string]string {
 	fields := map[string]string{}
 	for name, k := range kinds {
@@ -170,12 +183,13 @@ func Kinds() map[string]string {
 	return fields
 }
 
-// LayerName returns the name of layer i, which is its kind and number unless it has another.
+// LayerName returns the name of layer i. The default name is the layer's kind followed by i+1.
 func (s Spec) LayerName(i int) string {
 	return cmp.Or(s.Layers[i].Name, fmt.Sprintf("%s%d", s.Layers[i].Kind, i+1))
 }
 
-// CheckLayer checks the name of layer i, and that it has only these fields.
+// CheckLayer returns an error if layer i has an invalid or duplicate name, or sets a field that it
+// does not accept. fields is a space-separated list of the fields specific to its kind.
 func (s Spec) CheckLayer(i int, fields string) error {
 	l, name := s.Layers[i], s.LayerName(i)
 	taken := name == "input"
@@ -183,11 +197,12 @@ func (s Spec) CheckLayer(i int, fields string) error {
 		taken = taken || s.LayerName(before) == name
 	}
 	if taken || !layerName.MatchString(name) {
-		return errors.New("the name is taken, or is not 1 to 40 of a-z, 0-9, dot, dash and underscore")
+		return errors.New("the layer name must be unique and consist of 1 to 40 characters from a-z, " +
+			"0-9, dot, dash and underscore")
 	}
 	allowed := append(strings.Fields(fields), "name", "kind", "from")
 	if _, ok := kinds[l.Kind]; ok {
-		allowed = append(allowed, "frozen") // the compiler knows whether it has parameters
+		allowed = append(allowed, "frozen") // Compile rejects it if the layer has no parameters
 	}
 	if i == len(s.Layers)-1 {
 		allowed = append(allowed, "repeats")
@@ -196,28 +211,31 @@ func (s Spec) CheckLayer(i int, fields string) error {
 	for i := range v.NumField() {
 		if name := v.Type().Field(i).Tag.Get("yaml"); !v.Field(i).IsZero() &&
 			!slices.Contains(allowed, name) {
-			return setting.At(name, fmt.Errorf("a %s layer has no %s; beside name and from it takes %s",
+			return setting.At(name, fmt.Errorf("a %s layer has no setting %s; besides name and from, it "+
+				"accepts %s",
 				l.Kind, name, strings.ReplaceAll(cmp.Or(fields, "nothing"), " ", ", ")))
 		}
 	}
 	return nil
 }
 
-// Repeats reports whether the last layer has that setting.
+// Repeats reports whether the last layer sets LayerSpec.Repeats.
 func (s Spec) Repeats() bool { return len(s.Layers) > 0 && s.Layers[len(s.Layers)-1].Repeats }
 
-// CheckOutline checks what all families have: the input's shape and the number of layers.
+// CheckOutline validates the parts of a spec that are common to all model families: the input shape
+// and the number of layers.
 func (s Spec) CheckOutline() error {
 	if err := checkShape(s.Input); err != nil {
 		return specError("input", "input: %w", err)
 	}
 	if len(s.Layers) < 1 || len(s.Layers) > maxLayers {
-		return specError("layers", "%d layers, want 1 to %d", len(s.Layers), maxLayers)
+		return specError("layers", "the number of layers is %d; expected 1 to %d",
+			len(s.Layers), maxLayers)
 	}
 	return nil
 }
 
-// NewLoss returns the architecture's loss for outputs of a shape.
+// NewLoss returns the architecture's loss for outputs of the given shape.
 func (s Spec) NewLoss(output []int) (losses.Loss, error) {
 	l, err := losses.New(s.Loss, output)
 	if err != nil {
@@ -226,15 +244,15 @@ func (s Spec) NewLoss(output []int) (losses.Loss, error) {
 	return l, nil
 }
 
-// sortedNames returns the sorted keys of a table, without "".
+// sortedNames returns the sorted keys of table, omitting the empty string.
 func sortedNames[V any](table map[string]V) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(table)), func(s string) bool { return s == "" })
 }
 
-// CheckRange returns an error if a setting is out of its range.
+// CheckRange returns an error for the named setting unless low <= value <= top.
 func CheckRange(field string, value, low, top int) error {
 	if value < low || value > top {
-		return setting.Errorf(field, " %d, want %d to %d", value, low, top)
+		return setting.Errorf(field, " is %d; expected %d to %d", value, low, top)
 	}
 	return nil
 }
@@ -242,20 +260,21 @@ func CheckRange(field string, value, low, top int) error {
 // checkShape returns an error if a shape is empty or holds too many values.
 func checkShape(shape []int) error {
 	if len(shape) < 1 || len(shape) > 3 {
-		return fmt.Errorf("%d axes, want 1 to 3", len(shape))
+		return fmt.Errorf("the shape has %d axes; expected 1 to 3", len(shape))
 	}
 	n := int64(1)
 	for _, d := range shape {
 		if d < 1 || d > MaxWidth || n*int64(d) > maxExample {
-			return fmt.Errorf("shape %v, want axes of 1 to 2^17 and at most 2^24 values", shape)
+			return fmt.Errorf("the shape is %v; expected axes of length 1 to 2^17 and at most 2^24 values "+
+				"in total", shape)
 		}
 		n *= int64(d)
 	}
 	return nil
 }
 
-// Output returns the shape that a layer of a known kind makes of inputs of these shapes, of which
-// there must be as many as it reads.
+// Output returns the layer's output shape for the given input shapes. The layer's kind must be
+// valid, and in must have one shape for each of its inputs.
 func (l LayerSpec) Output(in [][]int) ([]int, error) {
 	built, err := kinds[l.Kind].build(l, in)
 	if err != nil {
@@ -264,8 +283,8 @@ func (l LayerSpec) Output(in [][]int) ([]int, error) {
 	return built.output(), nil
 }
 
-// Unfrozen returns a copy of the architecture in which no layer is frozen. Its parameters are the
-// same.
+// Unfrozen returns a copy of the architecture in which no layer is frozen. The parameter layout is
+// unchanged.
 func (s Spec) Unfrozen() Spec {
 	s.Layers = slices.Clone(s.Layers)
 	for i := range s.Layers {

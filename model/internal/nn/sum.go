@@ -5,11 +5,12 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// summation adds up the last axis of its input, in float32 from first to last.
+// summation is a layer that sums over the last axis of its input. It adds in float32, in index
+// order.
 type summation struct {
 	stateless
 	shape       []int
-	sums, terms int // in an example, and in a sum
+	sums, terms int // number of sums per example, and of terms per sum
 }
 
 func newSum(_ LayerSpec, in [][]int) (layer, error) {

@@ -9,15 +9,17 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// ChannelsLast reorders the weights of a chain of layers from PyTorch's images, which have their
-// channels first, to ours.
+// ChannelsLast converts the weights in file from PyTorch's channels-first image layout to choir's
+// channels-last layout. The network must be a simple chain of layers.
 func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
-	in, image := n.spec.Input, []int(nil) // image is what was flattened, until a dense layer reads it
+	// image is the shape before flattening, until a dense layer reads it
+	in, image := n.spec.Input, []int(nil)
 	for i := range n.nodes {
 		at := &n.nodes[i]
 		w, found := file[at.name+".weight"]
 		reorder := func(shape []int, axes ...int) {
-			if found && flat.NumElements(shape) == flat.NumElements(w.Shape) { // otherwise FromFile says what is wrong
+			// FromFile reports missing tensors and size mismatches.
+			if found && flat.NumElements(shape) == flat.NumElements(w.Shape) {
 				w.Body = raw.Bytes(onnx.Permuted(raw.Floats(w.Body), shape, axes))
 				file[w.Name] = w
 			}
@@ -27,25 +29,26 @@ func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
 			image = in
 		case at.kind == "conv" && len(s) == 4:
 			w.Shape = []int{s[0], s[3], s[2], s[1]}
-			reorder(s, 0, 3, 2, 1) // our filters go column by column
+			reorder(s, 0, 3, 2, 1) // choir stores filters column by column
 		case at.kind == "dense" && len(in) == 3:
 			if len(s) != 2 || s[1] != flat.NumElements(in) {
-				return fmt.Errorf("layer %s reads the rows of an image", at.name)
+				return fmt.Errorf("layer %s is applied to each row of an image instead of the flattened image",
+					at.name)
 			}
-			image = in // our dense layers flatten by themselves
+			image = in // treat the layer's input as a flattened image
 			fallthrough
 		case at.kind == "dense" && image != nil:
 			reorder([]int{at.width, image[2], image[0], image[1]}, 0, 2, 3, 1)
 			image = nil
 		case image != nil && image[0]*image[1] > 1 &&
 			(at.size() > 0 || at.width != flat.NumElements(image)):
-			return fmt.Errorf("layer %s reads a flattened image, whose order differs in PyTorch; "+
-				"want a dense layer there", at.name)
+			return fmt.Errorf("layer %s reads a flattened image, which PyTorch orders differently; only a "+
+				"dense layer is supported here", at.name)
 		}
 		in = at.output()
 	}
 	if image != nil && image[0]*image[1] > 1 {
-		return fmt.Errorf("its outputs are an image")
+		return fmt.Errorf("the model's output is an image")
 	}
 	return nil
 }

@@ -17,56 +17,60 @@ import (
 	"choir.example/model/internal/losses"
 )
 
-// TrainConfig says how to train.
+// TrainConfig holds the settings for one training run.
 type TrainConfig struct {
-	Epochs    int       // passes over the examples; 0 changes nothing
-	Rate      float64   // learning rate, at least 0 and finite
-	Seed      uint64    // for the order of examples and for dropout
-	Optimiser Optimiser // turns gradients into steps; its state starts anew with each training
-	Schedule  Schedule  // how the rate changes
-	Clip      float64   // largest L2 norm of a batch's gradient; 0 for no clipping
-	// LogitAdjustment adds the logarithm of each class's share of the examples to its logit, only in
-	// the loss. The model then answers as if all classes were equally frequent. It needs the loss
-	// softmax.
+	Epochs    int       // number of passes over the examples; 0 leaves the model unchanged
+	Rate      float64   // learning rate; must be finite and at least 0
+	Seed      uint64    // random seed for shuffling and dropout
+	Optimiser Optimiser // update rule; its state is reset for each training run
+	Schedule  Schedule  // learning rate schedule
+	Clip      float64   // maximum L2 norm of a batch's gradient; 0 disables clipping
+	// LogitAdjustment adds the log of each class's frequency to its logit when computing the loss,
+	// but not when predicting. The model then predicts as if all classes were equally frequent. It
+	// requires the softmax loss.
 	LogitAdjustment bool
-	// Negatives is the number of classes that each step draws beside the targets of its batch. The
-	// step computes only their outputs. 0 computes all. See Network.CheckNegatives.
+	// Negatives enables sampled softmax. It is the number of classes that each step samples in
+	// addition to the batch's target classes; the step computes outputs only for these classes. 0
+	// means that all outputs are computed. See Network.CheckNegatives.
 	Negatives int
-	// Adjust may change the mean gradient of a batch before it is clipped, for example by FedProx's
-	// term or SCAFFOLD's correction. It is called for ranges of the flat parameters that begin at at.
+	// Adjust, if not nil, may modify a batch's mean gradient before clipping, for example to add
+	// FedProx's proximal term or SCAFFOLD's correction. It is called once per range of parameters,
+	// with at set to the range's offset in the flat parameters.
 	Adjust func(at int, params, grad []float32)
-	// Pause is called before each step, in the training goroutine. It may block to leave the processor
-	// to others.
+	// Pause, if not nil, is called on the training goroutine before each step. It may block to
+	// yield the CPU to other work.
 	Pause func()
-	// Redraw is called before each epoch, counted from 0, in the training goroutine. It may write
-	// other ids to x, see DrawNegatives. As these ids are not known in advance, every embedding row
-	// then counts as touched.
+	// Redraw, if not nil, is called on the training goroutine before each epoch, with epochs
+	// counted from 0. It may write new ids to the examples (see DrawNegatives). Because these ids
+	// are not known in advance, every embedding row then counts as touched.
 	Redraw func(epoch int)
-	// Private trains with differential privacy, unless it is nil.
+	// Private, if not nil, enables differentially private training.
 	Private *Private
-	// Start may be another copy of the parameters, which does not change during the training. The
-	// trainer then needs none of its own to go back to. It ignores one that differs.
+	// Start is an optional copy of the initial parameters that must not change during training. The
+	// trainer uses it to restore the parameters after an error, instead of making its own backup.
+	// Start is ignored if it differs from the parameters.
 	Start []float32
 }
 
-// Validate returns an error that names the first setting out of range.
+// Validate returns an error that names the first invalid setting.
 func (cfg *TrainConfig) Validate() error {
 	switch {
 	case !(cfg.Rate >= 0) || math.IsInf(cfg.Rate, 0):
-		return fmt.Errorf("learning rate %v, want a finite number of at least 0", cfg.Rate)
+		return fmt.Errorf("the learning rate is %v; expected a finite number of at least 0", cfg.Rate)
 	case cfg.Epochs < 0:
-		return fmt.Errorf("%d epochs, want at least 0", cfg.Epochs)
+		return fmt.Errorf("the number of epochs is %d; expected at least 0", cfg.Epochs)
 	case cfg.Negatives < 0 || cfg.Negatives > MaxWidth:
-		return setting.Errorf("negatives", " is %d, want 0 to %d", cfg.Negatives, MaxWidth)
+		return setting.Errorf("negatives", " is %d; expected 0 to %d", cfg.Negatives, MaxWidth)
 	case cfg.Negatives > 0 && cfg.LogitAdjustment:
-		return setting.Errorf("negatives", " and logit_adjustment exclude each other")
+		return setting.Errorf("negatives", " cannot be combined with logit_adjustment")
 	case !(cfg.Clip >= 0) || math.IsInf(cfg.Clip, 0):
-		return fmt.Errorf("clip %v, want a finite norm of at least 0", cfg.Clip)
+		return fmt.Errorf("clip is %v; expected a finite norm of at least 0", cfg.Clip)
 	}
 	return cmp.Or(cfg.Optimiser.Validate(), cfg.Schedule.Validate(), cfg.Private.validate(cfg))
 }
 
-// fused reports whether steps can be taken during the backward pass.
+// fused reports whether the parameters can be updated during the backward pass, without storing the
+// gradient.
 func (cfg *TrainConfig) fused() bool {
 	return cfg.Optimiser.isPlainSGD() && cfg.Clip == 0 && cfg.Adjust == nil
 }
@@ -74,34 +78,37 @@ func (cfg *TrainConfig) fused() bool {
 // countsClasses reports whether training needs the number of examples of each class.
 func (cfg *TrainConfig) countsClasses() bool { return cfg.LogitAdjustment || cfg.Negatives > 0 }
 
-// Training is the result of a training.
+// Training is the result of a training run.
 type Training struct {
 	Steps int
-	// mean loss in the last epoch, each example measured before the step that used it
+	// Loss is the mean loss in the last epoch. Each example's loss is measured before the step that
+	// trains on it.
 	Loss float64
 }
 
-// Trainer trains a network on batches. It owns its buffers and allocates nothing during steps. It
-// is not for concurrent use: run one Trainer in each goroutine, and one goroutine on each core.
+// Trainer trains a network on mini-batches. It owns its buffers and does not allocate during steps.
+// It is not safe for concurrent use; to train in parallel, use one Trainer per goroutine and one
+// goroutine per core.
 type Trainer struct {
 	network *Network
-	sampled *sampledOutput // nil unless this training draws negatives
+	sampled *sampledOutput // nil unless TrainConfig.Negatives is set
 	batch   int
-	loss    losses.Loss     // the network's, or adjusted to the examples of a training
+	loss    losses.Loss     // the network's loss, or its logit-adjusted version
 	passes  []pass          // one for each node
 	x, y    []float32       // a batch of examples and their targets
-	tables  []*tableRowSets // one for each node; nil unless it is a lookup
-	touched []flat.Range    // parameters that this training may change
+	tables  []*tableRowSets // one per node; nil for nodes that are not lookup layers
+	touched []flat.Range    // parameters that the current training run may change
 	stepped []flat.Range    // parameters with a gradient in this step
-	// the touched parameters before this training, to restore them after an error
+	// backup holds the values that the touched parameters had before training, so that they can be
+	// restored after an error.
 	backup         []float32
-	backupBuffer   []float32    // memory for before, unless the caller has a copy
-	matrix         memorySource // the examples of Train
+	backupBuffer   []float32    // storage for backup if TrainConfig.Start cannot be used
+	matrix         memorySource // the examples passed to Train
 	pcg            rand.PCG
 	rng            *rand.Rand
-	optimiserState // for everything but plain SGD
+	optimiserState // unused by plain SGD
 
-	clipper *clipper // nil before the first private training
+	clipper *clipper // allocated on first use by private training
 }
 
 // NewTrainer returns a trainer for batches of the given size.
@@ -112,7 +119,7 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 	return allocateTrainer(network, batch), nil
 }
 
-// allocateTrainer returns a trainer with the buffers of the forward and the backward pass.
+// allocateTrainer returns a trainer with buffers for the forward and backward passes.
 func allocateTrainer(network *Network, batch int) *Trainer {
 	t := &Trainer{
 		network: network, batch: batch, loss: network.loss, passes: make([]pass, len(network.nodes)),
@@ -131,7 +138,8 @@ func allocateTrainer(network *Network, batch int) *Trainer {
 	return t
 }
 
-// connect allocates a node's buffers and connects them to those of the nodes before it.
+// connect allocates the buffers of node i and links its inputs to the outputs of the nodes that it
+// reads.
 func (t *Trainer) connect(i int) {
 	n, p := &t.network.nodes[i], &t.passes[i]
 	if n.root != i {
@@ -150,7 +158,7 @@ func (t *Trainer) connect(i int) {
 	}
 	p.frozen = n.frozen
 	if n.frozen && n.needsGrad {
-		p.grad = make([]float32, n.size()) // for layers that compute it on the way to din
+		p.grad = make([]float32, n.size()) // discarded, but some layers always compute it along with din
 	}
 	for _, from := range n.inputs {
 		in, din := t.x, []float32(nil)
@@ -161,11 +169,14 @@ func (t *Trainer) connect(i int) {
 	}
 }
 
-// Train trains params, as many as the network's Size, in place. x holds the examples one after the
-// other, and y their targets. The last, smaller batch of an epoch is used as well. On any error
-// params are unchanged. An error names the first example or target that the network cannot use. It
-// wraps ErrDiverged if the loss or a parameter becomes NaN or infinite. If ctx ends, Train stops
-// before the next step and returns ctx's error. Private says what differs in private training.
+// Train trains params in place. params must hold the network's Size values. x holds the examples
+// consecutively, and y holds their targets. The last batch of an epoch is used even if it is
+// smaller than the others.
+//
+// On any error, params is left unchanged. If an example or target is invalid, the error identifies
+// the first such example. If the loss or a parameter becomes NaN or infinite, the error wraps
+// ErrDiverged. If ctx is cancelled, Train stops before the next step and returns ctx's error. See
+// Private for how differentially private training differs.
 func (t *Trainer) Train(
 	ctx context.Context, params, x, y []float32, cfg TrainConfig,
 ) (done Training, err error) {
@@ -189,8 +200,8 @@ func (t *Trainer) Train(
 	return t.run(ctx, params, t.matrix.of(t.network, x, y), x, &cfg)
 }
 
-// run trains after begin, and restores params if that fails. x is nil unless the examples are a
-// matrix.
+// run runs the training that begin prepared, and restores params if it fails. x holds the examples
+// if they are all in memory, and is nil otherwise.
 func (t *Trainer) run(
 	ctx context.Context, params []float32, from family.Source, x []float32, cfg *TrainConfig,
 ) (Training, error) {
@@ -207,7 +218,8 @@ func (t *Trainer) run(
 	return done, nil
 }
 
-// saveBackup sets before for one training.
+// saveBackup sets t.backup for one training run. It uses start if that is a separate, identical
+// copy of params, and copies the touched parameters otherwise.
 func (t *Trainer) saveBackup(params, start []float32) {
 	differs := func(r flat.Range) bool {
 		return !bytes.Equal(raw.Bytes(params[r.From:r.To]), raw.Bytes(start[r.From:r.To]))
@@ -223,7 +235,7 @@ func (t *Trainer) saveBackup(params, start []float32) {
 	}
 }
 
-// dropBackup lets go of the caller's copy.
+// dropBackup releases the reference to the backup, which may belong to the caller.
 func (t *Trainer) dropBackup() { t.backup = nil }
 
 func (t *Trainer) epochs(
@@ -269,8 +281,8 @@ func (t *Trainer) epochs(
 	return done, nil
 }
 
-// begin resets the trainer and connects the layers to the parameters. counts has the number of
-// examples of each class, if cfg needs it.
+// begin resets the trainer and binds the layers to params. counts holds the number of examples of
+// each class, if cfg needs it.
 func (t *Trainer) begin(params []float32, examples int, counts []int, cfg *TrainConfig) {
 	t.pcg.Seed(cfg.Seed, 0x747261696e)
 	t.loss = t.network.loss
@@ -298,7 +310,7 @@ func (t *Trainer) begin(params []float32, examples int, counts []int, cfg *Train
 	}
 }
 
-// load copies one batch into the buffers.
+// load copies the examples with the given indices into the batch buffers and returns their number.
 func (t *Trainer) load(x, y []float32, rows []int32) int {
 	w, k := t.network.Inputs(), t.network.Targets()
 	for i, r := range rows {
@@ -313,8 +325,9 @@ func (t *Trainer) read(from family.Source, n int) error {
 	return from.Read(t.x[:n*t.network.Inputs()], t.y[:n*t.network.Targets()])
 }
 
-// step takes one step on the next rows: during the backward pass for plain SGD, or otherwise by the
-// optimiser after the gradient is complete.
+// step trains on the next rows examples and returns their mean loss. Plain SGD updates the
+// parameters during the backward pass. Otherwise the optimiser updates them once the gradient is
+// complete.
 func (t *Trainer) step(
 	params []float32, from family.Source, rows int, rate float64, number int, cfg *TrainConfig,
 ) (loss float64, err error) {
@@ -333,7 +346,8 @@ func (t *Trainer) step(
 	return t.forwardBackward(rows), nil
 }
 
-// forwardBackward runs the n loaded examples forward, and the gradient of their mean loss backward.
+// forwardBackward runs the forward and backward passes on the n loaded examples and returns their
+// mean loss.
 func (t *Trainer) forwardBackward(n int) (loss float64) {
 	below := len(t.passes)
 	if t.sampled == nil {

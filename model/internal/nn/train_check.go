@@ -8,21 +8,22 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// Errors of training that callers may test for.
+// Training errors that callers can test for with errors.Is.
 var (
 	ErrTarget   = errors.New("target out of range")
 	ErrDiverged = errors.New("training diverged; lower the learning rate")
 )
 
-// DivergedError is a Trainer's ErrDiverged. It says where numbers stopped being finite.
+// DivergedError is returned by a Trainer when a value becomes NaN or infinite. It wraps
+// ErrDiverged, and Where describes the value and the step.
 type DivergedError struct{ Where string }
 
 func (e *DivergedError) Error() string { return e.Where + ": " + ErrDiverged.Error() }
 func (e *DivergedError) Unwrap() error { return ErrDiverged }
 
-// check returns an error if the arguments do not fit the network. It does not look for values that
-// are not finite, which would take a tenth of a small training: explain does so if the loss is not
-// finite.
+// check returns the number of examples, or an error if the arguments do not match the network. It
+// does not scan for non-finite values, which would add about 10% to a short training run. Instead,
+// diagnose does that if training diverges.
 func (t *Trainer) check(params, x, y []float32, cfg *TrainConfig) (examples int, err error) {
 	if examples, err = t.checkShapes(params, x, y); err != nil {
 		return 0, err
@@ -33,7 +34,7 @@ func (t *Trainer) check(params, x, y []float32, cfg *TrainConfig) (examples int,
 	return examples, t.checkExamples(0, x, y)
 }
 
-// checkConfig returns an error if the network cannot train so.
+// checkConfig returns an error if there are no examples, or if cfg is invalid for the network.
 func (t *Trainer) checkConfig(examples int, cfg *TrainConfig) error {
 	if examples == 0 {
 		return flat.ErrEmpty
@@ -52,13 +53,13 @@ func (t *Trainer) checkConfig(examples int, cfg *TrainConfig) error {
 	return nil
 }
 
-// checkExamples returns an error for a target or an id out of range. It numbers the examples from
-// first on.
+// checkExamples returns an error if a target or an id is out of range. first is the index of the
+// first example, for use in error messages.
 func (t *Trainer) checkExamples(first int, x, y []float32) error {
 	n := t.network
 	for i, v := range y {
 		if !n.loss.Accepts(v) {
-			return fmt.Errorf("example %d: target %v, want %s: %w",
+			return fmt.Errorf("example %d: the target is %v; expected %s: %w",
 				first+i/n.Targets(), v, n.loss.ValidTargets(), ErrTarget)
 		}
 	}
@@ -71,19 +72,20 @@ func (t *Trainer) checkShapes(params, x, y []float32) (examples int, err error) 
 	examples = len(x) / n.Inputs()
 	switch {
 	case len(params) != n.Size():
-		return 0, fmt.Errorf("%d parameters, want %d", len(params), n.Size())
+		return 0, fmt.Errorf("got %d parameters; expected %d", len(params), n.Size())
 	case len(x) != examples*n.Inputs() || len(y) != examples*n.Targets():
-		return 0, fmt.Errorf("%d values and %d targets, want %d and %d an example",
+		return 0, fmt.Errorf("got %d input values and %d targets; expected %d values and %d targets "+
+			"per example",
 			len(x), len(y), n.Inputs(), n.Targets())
 	case examples > math.MaxInt32:
-		return 0, fmt.Errorf("%d examples, at most 2^31-1", examples)
+		return 0, fmt.Errorf("got %d examples; the maximum is 2^31-1", examples)
 	}
 	return examples, nil
 }
 
-// diagnose returns the reason why training failed with err, or ended with parameters that are not
-// finite. Inputs that were not finite from the start come first. It returns nil if nothing is
-// wrong.
+// diagnose explains why training failed with err or produced non-finite parameters. If an initial
+// parameter or an input was already non-finite, it reports that instead of divergence. It returns
+// nil if err is nil and all touched parameters are finite.
 func (t *Trainer) diagnose(err error, params, x []float32, done Training) error {
 	if err == nil && t.firstNonFinite(params) < 0 {
 		return nil
@@ -114,10 +116,11 @@ func (t *Trainer) firstNonFinite(params []float32) int {
 	return -1
 }
 
-// CheckLogitAdjustment returns an error if the loss has no class for each output.
+// CheckLogitAdjustment returns an error unless the loss is softmax, which logit adjustment
+// requires.
 func (s Spec) CheckLogitAdjustment() error {
 	if s.Loss != "softmax" {
-		return errors.New("logit adjustment is for the loss softmax, not for " + s.Loss)
+		return errors.New("logit adjustment requires the softmax loss, but the loss is " + s.Loss)
 	}
 	return nil
 }

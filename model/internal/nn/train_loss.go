@@ -35,13 +35,13 @@ func (t *Trainer) meanLoss(params []float32, from family.Source) (float64, error
 		sum += t.forward(rows) * float64(rows)
 	}
 	if sum-sum != 0 {
-		return 0, fmt.Errorf("loss: it is %v: %w", sum, flat.ErrNaN)
+		return 0, fmt.Errorf("loss: the result is %v: %w", sum, flat.ErrNaN)
 	}
 	return sum / float64(examples), nil
 }
 
-// forward returns the mean loss of the n loaded examples, and leaves its gradient at the last
-// layer.
+// forward runs the forward pass on the n loaded examples and returns their mean loss. It stores the
+// gradient of the loss in the last layer's dout.
 func (t *Trainer) forward(n int) (loss float64) {
 	t.forwardTo(len(t.passes), n)
 	top := &t.passes[len(t.passes)-1]
@@ -49,7 +49,7 @@ func (t *Trainer) forward(n int) (loss float64) {
 	return t.loss.Gradient(n, top.out[:k], t.y[:n*t.network.Targets()], top.dout[:k])
 }
 
-// forwardTo runs the n loaded examples through a number of layers.
+// forwardTo runs the n loaded examples through the given number of layers, starting with the first.
 func (t *Trainer) forwardTo(layers, n int) {
 	for i := range layers {
 		t.passes[i].n = n

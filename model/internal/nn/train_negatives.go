@@ -9,23 +9,24 @@ import (
 	"choir.example/model/kernel"
 )
 
-// sampledOutput trains a last layer with many classes on a few of them in each step: the targets of
-// the batch, and others that it draws evenly. Each logit is lowered by the logarithm of its class's
-// chance to be among them, so that the model learns the probabilities of the full softmax (Jean et
-// al. 2015, "On Using Very Large Target Vocabulary for Neural Machine Translation").
+// sampledOutput implements sampled softmax for an output layer with many classes. Each step trains
+// only on the batch's target classes and some uniformly sampled others, which together form a
+// narrow copy of the layer. The log probability that a class is chosen is subtracted from its
+// logit, so that the model learns the probabilities of the full softmax (Jean et al. 2015, "On
+// Using Very Large Target Vocabulary for Neural Machine Translation").
 type sampledOutput struct {
 	whole       *dense
 	negatives   int
-	correction  []float32 // of each class's logit
+	correction  []float32 // value added to each class's logit
 	chosen      rowSet
-	narrowIndex []int32 // of each chosen class in the narrow layer
+	narrowIndex []int32 // index of each target class in the narrow layer
 
-	params, grad []float32 // of the narrow layer
+	params, grad []float32 // parameters and gradient of the narrow layer
 }
 
-// ErrNegatives refuses TrainConfig.Negatives for a model.
+// ErrNegatives is returned for a model that does not support TrainConfig.Negatives.
 var ErrNegatives = errors.New(
-	"negatives need a dense last layer without activation, and the loss softmax")
+	"negatives requires the softmax loss and a final dense layer with no activation")
 
 // CheckNegatives returns an error if the network cannot train with TrainConfig.Negatives.
 func (n *Network) CheckNegatives() error {
@@ -37,7 +38,8 @@ func (n *Network) CheckNegatives() error {
 	return nil
 }
 
-// newSampledOutput prepares steps on batches of examples, of which each class has so many.
+// newSampledOutput prepares sampled softmax for the output layer whole. examples is the size of the
+// data set, and counts holds the number of examples of each class.
 func newSampledOutput(whole *dense, negatives, batch, examples int, counts []int) *sampledOutput {
 	classes := whole.outputs
 	size := (whole.inputs + 1) * min(classes, batch+negatives)
@@ -54,8 +56,8 @@ func newSampledOutput(whole *dense, negatives, batch, examples int, counts []int
 	return s
 }
 
-// propagate runs the last layer forward and backward, and returns the mean loss among the chosen
-// classes. It overwrites y.
+// propagate runs the last layer's forward and backward passes, and returns the mean loss over the
+// chosen classes. It overwrites y.
 func (s *sampledOutput) propagate(p *pass, y []float32) (loss float64) {
 	s.choose(p, y)
 	n, width := len(s.chosen.list), s.whole.outputs
@@ -70,7 +72,7 @@ func (s *sampledOutput) propagate(p *pass, y []float32) (loss float64) {
 		q.params[narrow.weights()+k] += s.correction[class]
 	}
 	narrow.forward(&q)
-	for i, k := range y { // an example's own target is certain to be chosen
+	for i, k := range y { // An example's own target is always chosen, so undo its correction.
 		q.out[i*n+int(k)] -= s.correction[s.chosen.list[int(k)]]
 	}
 	loss = kernel.SoftmaxCrossEntropy(q.out[:p.n*n], y, p.n, n, 1/float32(p.n)) / float64(p.n)
@@ -87,7 +89,7 @@ func (s *sampledOutput) propagate(p *pass, y []float32) (loss float64) {
 	return loss
 }
 
-// choose draws the classes of a step, and replaces each target by its place among them.
+// choose selects the classes for a step, and replaces each target in y with its index among them.
 func (s *sampledOutput) choose(p *pass, y []float32) {
 	s.chosen.clear()
 	for i, target := range y {

@@ -11,7 +11,7 @@ import (
 	"choir.example/model/internal/losses"
 )
 
-// TrainFrom is Train for the examples of a source.
+// TrainFrom is like Train, but streams the examples from a source.
 func (t *Trainer) TrainFrom(
 	ctx context.Context, params []float32, from family.Source, cfg TrainConfig,
 ) (Training, error) {
@@ -36,7 +36,7 @@ func (t *Trainer) TrainFrom(
 	return t.run(ctx, params, checked, nil, &cfg)
 }
 
-// LossFrom is Loss for the examples of a source.
+// LossFrom is like Loss, but streams the examples from a source.
 func (t *Trainer) LossFrom(params []float32, from family.Source) (float64, error) {
 	checked, err := t.checkSource(params, from, &TrainConfig{})
 	if err != nil {
@@ -52,18 +52,20 @@ func (t *Trainer) checkSource(
 		return nil, err
 	}
 	if cfg.Private != nil || cfg.Redraw != nil {
-		return nil, errors.New("a source goes with neither Private nor Redraw; see Private.Draw")
+		return nil, errors.New("a streaming source cannot be combined with Private or Redraw; for " +
+			"private training, use Private.Draw")
 	}
 	return &checkedSource{Source: from, t: t}, t.checkConfig(from.Len(), cfg)
 }
 
-// checkedSource checks examples as they are read, which saves a pass over them.
+// checkedSource wraps a source and validates examples as they are read, which saves a separate pass
+// over them.
 type checkedSource struct {
 	family.Source
 	t    *Trainer
-	read int // examples of this pass
-	// While touching, the rows of tables that examples read are still being found, and all
-	// parameters count as touched. It ends with the pass.
+	read int // number of examples read in the current pass
+	// touching is true during the first epoch, while Read is still collecting the embedding rows
+	// that the examples use. Until that epoch ends, all trainable parameters count as touched.
 	touching bool
 }
 
@@ -99,10 +101,10 @@ func (c *checkedSource) Read(x, y []float32) error {
 	return nil
 }
 
-// memorySource is the source of examples that are all in memory.
+// memorySource implements family.Source for examples that are all in memory.
 type memorySource struct {
 	x, y           []float32
-	width, targets int // of an example
+	width, targets int // number of input values and of targets per example
 	order, left    []int32
 }
 
@@ -111,7 +113,7 @@ func (m *memorySource) of(n *Network, x, y []float32) *memorySource {
 	return m
 }
 
-// release lets go of the examples, which belong to the caller.
+// release drops the references to the examples, which belong to the caller.
 func (m *memorySource) release() { m.x, m.y = nil, nil }
 
 func (m *memorySource) Len() int { return len(m.x) / m.width }
@@ -136,7 +138,8 @@ func (m *memorySource) Read(x, y []float32) error {
 	return nil
 }
 
-// identityOrder returns the numbers below n, in the memory of order if that is enough.
+// identityOrder returns the integers from 0 to n-1. It reuses order's memory if that is large
+// enough.
 func identityOrder(order []int32, n int) []int32 {
 	order = slices.Grow(order[:0], n)[:n]
 	for i := range order {

@@ -8,11 +8,12 @@ import (
 	"choir.example/model/kernel"
 )
 
-// optimiserState is what a trainer keeps if gradients are stored before the optimiser uses them.
+// optimiserState holds the buffers that a trainer needs when it stores gradients before the
+// optimiser applies them.
 type optimiserState struct {
-	grad             []float32 // mean gradient of the rows of a step
-	chunkSum         []float32 // sum over chunks, if a step has more rows than a batch
-	moment1, moment2 []float32 // state of the optimiser
+	grad             []float32 // mean gradient over the examples of a step
+	chunkSum         []float32 // gradient accumulated over chunks, if a step exceeds one batch
+	moment1, moment2 []float32 // per-parameter optimiser state
 }
 
 // begin allocates the buffers, or clears the ranges that training may change.
@@ -31,15 +32,16 @@ func (s *optimiserState) begin(size int, touched []flat.Range, o Optimiser) {
 	zeroed(&s.moment2, values > 1)
 }
 
-// zero clears the ranges.
+// zero sets the given ranges of x to zero.
 func zero(x []float32, ranges []flat.Range) {
 	for _, r := range ranges {
 		clear(x[r.From:r.To])
 	}
 }
 
-// gradient writes the mean gradient of the rows to grad, sets stepped to the ranges that have one,
-// and returns the mean loss. Rows beyond a batch are processed in chunks, whose gradients add up.
+// gradient reads the next rows examples, writes their mean gradient to t.grad and returns their
+// mean loss. It sets t.stepped to the parameter ranges that have a gradient. If rows exceeds the
+// batch size, it accumulates the gradient over several chunks.
 func (t *Trainer) gradient(from family.Source, rows int) (loss float64, err error) {
 	if rows <= t.batch {
 		if err := t.read(from, rows); err != nil {
@@ -69,9 +71,9 @@ func (t *Trainer) gradient(from family.Source, rows int) (loss float64, err erro
 	return loss, nil
 }
 
-// update turns the gradient into a step: it is adjusted, clipped and passed to the optimiser.
-// Embedding rows that no example of the batch read are left alone: they are not adjusted, do not
-// decay, and the optimiser skips them (as in PyTorch's SparseAdam).
+// update applies one step: it adjusts the gradient, clips it and passes it to the optimiser.
+// Embedding rows that the batch did not read are skipped entirely, including adjustment and weight
+// decay, as in PyTorch's SparseAdam.
 func (t *Trainer) update(params []float32, rate float64, number int, cfg *TrainConfig) {
 	if cfg.Adjust != nil {
 		for _, r := range t.stepped {
@@ -97,7 +99,7 @@ func (t *Trainer) update(params []float32, rate float64, number int, cfg *TrainC
 	}
 }
 
-// clip scales the gradient down to the norm if it is larger.
+// clip scales the gradient down so that its L2 norm is at most norm.
 func (t *Trainer) clip(norm float64) {
 	squares := 0.0
 	for _, r := range t.stepped {

@@ -11,17 +11,21 @@ import (
 // travelOptimisers lists the optimisers that Travel supports.
 var travelOptimisers = []string{"", "sgd", "gd", "momentum", "nesterov"}
 
-// Travel is how far a training with cfg moves a parameter whose gradient is always 1: the sum of
-// the learning rates of all steps, increased by momentum. With pull above 0 each step is reduced by
-// pull times the distance so far, as by FedProx's term. Divided by cfg.Rate it is ‖a‖₁ of Wang et
-// al. 2020 (FedNova, §4.1 and Table 1), extended to schedules. Weight decay and clipping are
-// ignored. steps is Training.Steps after cfg.Epochs epochs. Optimisers that scale each parameter
-// differently have no such number; the error names those that do.
+// Travel returns how far training with cfg would move a parameter whose gradient is always 1. This
+// is the sum of the learning rates of all steps, amplified by momentum. If pull is above 0, each
+// step's gradient is reduced by pull times the distance travelled so far, like FedProx's proximal
+// term. steps is the value of Training.Steps after cfg.Epochs epochs. Weight decay and clipping are
+// ignored.
+//
+// Divided by cfg.Rate, the result is ‖a‖₁ from Wang et al. 2020 (FedNova, §4.1 and Table 1),
+// extended to learning rate schedules. It is undefined for adaptive optimisers, which scale each
+// parameter differently. For those, Travel returns an error that lists the supported optimisers.
 func (cfg *TrainConfig) Travel(steps int, pull float64) (float64, error) {
 	o := cfg.Optimiser
 	if !slices.Contains(travelOptimisers, o.Kind) {
 		return 0, setting.At("optimiser.kind",
-			fmt.Errorf("optimiser %s takes steps whose length depends on the gradients, want one of sgd, gd, momentum, nesterov", o.Kind))
+			fmt.Errorf("optimiser %s adapts its step size to the gradients; use sgd, gd, momentum or "+
+				"nesterov", o.Kind))
 	}
 	keep := 0.
 	if o.Kind == "momentum" || o.Kind == "nesterov" {

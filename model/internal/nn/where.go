@@ -5,8 +5,9 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// where gives its second input where the first is above zero, and otherwise the third. Masks,
-// maxima and clipping are made of it. The first input gets no gradient.
+// where is a layer that selects elementwise between two inputs. It outputs the second input where
+// the first is positive, and the third input elsewhere. Masking, maximum and clamping are built
+// from it. The first input gets no gradient.
 type where struct {
 	stateless
 	shape []int
@@ -20,7 +21,7 @@ func newWhere(l LayerSpec, in [][]int) (layer, error) {
 func (w where) output() []int { return w.shape }
 func (w where) flops() int64  { return int64(flat.NumElements(w.shape)) }
 
-// chosen returns the input that gives value i.
+// chosen returns the index of the input that output value i is taken from.
 func (where) chosen(p *pass, i int) int {
 	if p.in[0][i] > 0 {
 		return 1

@@ -1,27 +1,30 @@
-// Package packed holds weights in forms that predictions read fastest: large matrices in panels,
-// and the filters of convolutions after Winograd's transform. Packing takes a pass over the weights
-// and a copy of them, so it pays only for weights that no longer change.
+// Package packed rearranges weights for fast prediction. [Matrix] stores a large matrix in
+// cache-friendly panels, and [Winograd] stores convolution filters after the Winograd transform.
+// Package nn uses both in Predictor.Pack. Packing makes a copy of the weights, so it is only
+// worthwhile for weights that no longer change.
 package packed
 
 import "choir.example/model/kernel"
 
 const (
-	// smallMatrix is the number of weights that stay in the cache however they are read.
+	// smallMatrix is the number of weights up to which a matrix stays in the cache in any layout.
 	smallMatrix = 1 << 15
-	// A band is the rows that pass over all panels together. Their inputs and outputs should stay in
-	// the second-level cache, but each band reads all weights again.
+	// A band is a group of input rows that is multiplied with all panels together. Its inputs and
+	// outputs should fit in the L2 cache (bandValues). It also has a minimum number of rows
+	// (bandRows), because every band reads all the weights again.
 	bandValues, bandRows = 1 << 15, 96
 )
 
-// Matrix is a matrix of weights, as it is or in panels.
+// Matrix is a weight matrix, stored either in row-major order or packed into panels.
 type Matrix struct {
 	depth, columns int
-	unpacked       []float32 // nil if it is in panels
+	unpacked       []float32 // row-major weights; nil if they are packed into panels
 	panels         kernel.Panels
 }
 
-// NewMatrix packs row-major weights of depth × columns. It keeps them instead if they are few, or
-// if products are plain Go, which reads whole rows.
+// NewMatrix packs a row-major weight matrix of shape depth × columns. It keeps a reference to
+// weights instead if the matrix is small, or if the pure Go kernels are in use, because they read
+// whole rows.
 func NewMatrix(weights []float32, depth, columns int) Matrix {
 	if depth*columns <= smallMatrix || kernel.Width() == 1 {
 		return Matrix{depth: depth, columns: columns, unpacked: weights}
@@ -31,7 +34,7 @@ func NewMatrix(weights []float32, depth, columns int) Matrix {
 			kernel.Matrix{Data: weights, Stride: columns}, depth, columns)}
 }
 
-// MultiplyRows is dst = act(x·W + bias) for contiguous rows of x and dst.
+// MultiplyRows computes dst = act(x·W + bias). The rows of x and dst must be contiguous.
 func (w *Matrix) MultiplyRows(dst, x []float32, rows int, e kernel.Epilogue) {
 	for bands := max(1, rows/w.band()); bands > 0; bands-- {
 		n := rows / bands
@@ -40,8 +43,9 @@ func (w *Matrix) MultiplyRows(dst, x []float32, rows int, e kernel.Epilogue) {
 	}
 }
 
-// MultiplyWindows is like MultiplyRows for the windows of an image. a has the rows of the first
-// line of the output, and those of each further line begin down floats later.
+// MultiplyWindows is like MultiplyRows, but its input rows are the convolution windows of an image.
+// The output image has the given number of lines, with rows windows each. a describes the windows
+// of the first line, and each following line starts down values later.
 func (w *Matrix) MultiplyWindows(
 	dst []float32, a kernel.Strided, rows, lines, down int, e kernel.Epilogue,
 ) {
@@ -54,12 +58,13 @@ func (w *Matrix) MultiplyWindows(
 
 func (w *Matrix) band() int { return max(bandRows, bandValues/(w.depth+w.columns)) }
 
-// multiply computes a band.
+// multiply computes the product for one band.
 func (w *Matrix) multiply(
 	dst []float32, a kernel.Strided, rows, lines, down int, e kernel.Epilogue,
 ) {
 	each := kernel.Epilogue{Bias: e.Bias}
-	if e.Activation == kernel.ReLU { // the only one that costs a product nothing
+	// ReLU is the only activation that the product kernel applies at no extra cost.
+	if e.Activation == kernel.ReLU {
 		each.Activation = kernel.ReLU
 	}
 	repeat := kernel.Repeat{Times: lines, Dst: rows * w.columns, A: down}

@@ -2,43 +2,46 @@ package packed
 
 import "choir.example/model/kernel"
 
-// Conv is the shape of a convolution with stride 1 and one group, over images of height × width ×
-// channels.
+// Conv is the shape of a convolution with stride 1 and a single group. Its input images are height
+// × width × channels.
 type Conv struct{ Height, Width, Channels, Filters, Kernel, Padding int }
 
 const (
-	tileSide  = 6 // of a tile of the input, in pixels
+	tileSide  = 6 // side length of an input tile, in pixels
 	points    = tileSide * tileSide
-	bandTiles = 48 // tiles that are transformed and multiplied together
+	bandTiles = 48 // number of tiles that are transformed and multiplied together
 )
 
-// step is the side of a tile of the output.
+// step returns the side length of an output tile.
 func (c Conv) step() int { return tileSide + 1 - c.Kernel }
 
-// outputs and tiles are their numbers along an axis of the input.
+// outputs and tiles return the number of output pixels and of tiles along an input axis of the
+// given length.
 func (c Conv) outputs(axis int) int { return axis + 2*c.Padding - c.Kernel + 1 }
 func (c Conv) tiles(axis int) int   { return (c.outputs(axis) + c.step() - 1) / c.step() }
 
-// WinogradIsFaster reports whether Winograd can compute the convolution, and is worth its larger
-// weights: with few tiles, reading them takes as long as the multiplications that they save.
+// WinogradIsFaster reports whether Winograd's algorithm supports the convolution and would be
+// faster. Its transformed weights are larger, so with few tiles, reading them takes as long as the
+// multiplications that they save.
 func (c Conv) WinogradIsFaster() bool {
 	return (c.Kernel == 3 || c.Kernel == 5) && c.tiles(c.Height)*c.tiles(c.Width) >= 32 &&
 		c.Channels%kernel.WinogradLanes == 0 && c.Filters%kernel.WinogradLanes == 0
 }
 
-// Winograd is a convolution by F(4×4, 3×3) or F(2×2, 5×5) (Lavin and Gray 2016, §4). It transforms
-// tiles of 6×6 pixels, multiplies each of their 36 points by a matrix, and transforms back. That
-// takes 36 multiplications in place of 144 or 100. Rounding errors are relative to the largest
-// values of a tile, and a value that is not finite spoils its whole tile.
+// Winograd computes a convolution with Winograd's algorithm F(4×4, 3×3) or F(2×2, 5×5) (Lavin and
+// Gray 2016, §4). It transforms tiles of 6×6 pixels, multiplies each of the 36 resulting points by
+// a matrix, and transforms the result back. This takes 36 multiplications instead of 144 or 100.
+// Rounding errors are relative to the largest values in a tile, and a single NaN or infinity
+// corrupts the whole tile's output.
 type Winograd struct {
 	Conv
-	tileRows, tileCols int // number of tiles
-	band               int // rows of tiles in a band
+	tileRows, tileCols int // number of tiles down and across the image
+	band               int // number of tile rows that are processed together
 	weights            [points]Matrix
 }
 
-// NewWinograd transforms weights of kernel columns × kernel rows × channels × filters, for a
-// convolution for which WinogradIsFaster is true.
+// NewWinograd transforms weights of shape kernel columns × kernel rows × channels × filters.
+// c.WinogradIsFaster must be true.
 func NewWinograd(c Conv, weights []float32) *Winograd {
 	w := &Winograd{Conv: c, tileRows: c.tiles(c.Height), tileCols: c.tiles(c.Width)}
 	w.band = min(w.tileRows, (bandTiles+w.tileCols-1)/w.tileCols)
@@ -60,8 +63,9 @@ func NewWinograd(c Conv, weights []float32) *Winograd {
 	return w
 }
 
-// factor is an element of the matrix G: a power of the point, over the product of its distances to
-// the other points. The last point is infinity.
+// factor returns an element of the filter transform matrix G: the interpolation point raised to the
+// power tap, divided by the product of its differences from the other points. The last point is
+// infinity.
 func (c Conv) factor(point, tap int) float64 {
 	if point == tileSide-1 {
 		if tap == c.Kernel-1 {
@@ -76,22 +80,22 @@ func (c Conv) factor(point, tap int) float64 {
 	return f
 }
 
-// line is the number of pixels under a row of tiles.
+// line returns the width in pixels of the padded input that a row of tiles covers.
 func (w *Winograd) line() int { return w.tileCols*w.step() + w.Kernel - 1 }
 
-// plane is the distance between a band's points with n values for each tile. The extra cache line
-// spreads the points over the cache's sets.
+// plane returns the stride between the 36 transformed points in a band's buffer, given n values per
+// tile. It adds one cache line so that the points map to different cache sets.
 func (w *Winograd) plane(n int) int { return w.band*w.tileCols*n + 16 }
 
-// strip is the size of the pixels under a row of tiles.
+// strip returns the size of a buffer for the pixels that one row of tiles covers.
 func (w *Winograd) strip() int { return tileSide * w.line() * max(w.Channels, w.Filters) }
 
-// WorkLen is the number of float32s of temporary memory that Convolve needs.
+// WorkLen returns the number of float32 values of temporary memory that Convolve needs.
 func (w *Winograd) WorkLen() int {
 	return 2*w.strip() + points*(w.plane(w.Channels)+w.plane(w.Filters))
 }
 
-// Convolve is dst = act(convolution of image + bias).
+// Convolve computes dst = act(conv(image) + bias). work must hold WorkLen values.
 func (w *Winograd) Convolve(dst, image, work []float32, e kernel.Epilogue) {
 	from, to := w.plane(w.Channels), w.plane(w.Filters)
 	strips, in, out := work[:2*w.strip()], work[2*w.strip():], work[2*w.strip()+points*from:]
@@ -102,7 +106,9 @@ func (w *Winograd) Convolve(dst, image, work []float32, e kernel.Epilogue) {
 		}
 		for p := range w.weights {
 			var bias kernel.Epilogue
-			if p == tileSide+1 { // the point (1, 1) adds to all outputs of its tile once
+			// Add the bias at point (1, 1), which contributes exactly once to every output of its
+			// tile.
+			if p == tileSide+1 {
 				bias.Bias = e.Bias
 			}
 			w.weights[p].MultiplyRows(out[p*to:], in[p*from:], rows*w.tileCols, bias)
@@ -113,7 +119,8 @@ func (w *Winograd) Convolve(dst, image, work []float32, e kernel.Epilogue) {
 	}
 }
 
-// transform writes the points of a row of tiles: first along the columns, then along the rows.
+// transform applies the input transform to one row of tiles, first along the columns and then along
+// the rows.
 func (w *Winograd) transform(dst, image, strips []float32, row int) {
 	n, line, plane := w.Channels, w.line()*w.Channels, w.plane(w.Channels)
 	padded, half := strips[:tileSide*line], strips[w.strip():]
@@ -134,7 +141,8 @@ func (w *Winograd) transform(dst, image, strips []float32, row int) {
 	}
 }
 
-// transformBack writes the outputs of a row of tiles, as far as they lie within the image.
+// transformBack applies the output transform to one row of tiles, and writes the outputs that lie
+// within the image.
 func (w *Winograd) transformBack(dst, src, strips []float32, row int, act kernel.Activation) {
 	n, step, plane := w.Filters, w.step(), w.plane(w.Filters)
 	line, half, whole := w.tileCols*step*n, strips, strips[w.strip():]
@@ -150,5 +158,5 @@ func (w *Winograd) transformBack(dst, src, strips []float32, row int, act kernel
 	}
 }
 
-// WinogradBytes is the size of the transformed filters.
+// WinogradBytes returns the size in bytes of the transformed filters.
 func (c Conv) WinogradBytes() int64 { return 4 * tileSide * tileSide * int64(c.Channels*c.Filters) }
