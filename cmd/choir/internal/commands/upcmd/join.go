@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 
@@ -19,6 +20,7 @@ import (
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/present/format"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
 	"choir.example/node"
@@ -64,7 +66,7 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	if err != nil {
 		return err
 	}
-	m := &member{t: t, invitation: inv, dir: dir}
+	m := &member{t: t, invitation: inv, dir: dir, progress: &progress{w: t.Err}}
 	err = m.supervisor.run(ctx, func(ctx context.Context) error {
 		if err := m.start(ctx, version); err != nil {
 			return err
@@ -91,6 +93,7 @@ type member struct {
 	dir        string
 	config     localnode.File
 	supervisor supervisor
+	progress   *progress
 }
 
 func (m *member) configPath() string { return filepath.Join(m.dir, "node.yaml") }
@@ -104,7 +107,7 @@ func (m *member) start(ctx context.Context, version cli.Version) error {
 	if err := m.prepareFolder(ctx); err != nil {
 		return err
 	}
-	log, _, err := m.config.Start(m.t.Err)
+	log, err := m.openLog()
 	if err != nil {
 		return err
 	}
@@ -112,11 +115,13 @@ func (m *member) start(ctx context.Context, version cli.Version) error {
 	if err != nil {
 		return err
 	}
+	m.progress.printf("connecting to %s", format.OneLine(strings.Join(token.Addresses, ", ")))
 	if err := node.AwaitEnrolment(ctx, m.config.Config(), deps, token); err != nil {
 		return joinError(err)
 	}
+	m.progress.printf("node %s is enrolled", m.Name)
 	started := make(chan struct{})
-	deps.Observe.Started = func() { close(started) }
+	deps.Observe = m.observer(started)
 	n, err := openNode(m.configPath(), &m.config, deps, m.t.Err)
 	if err != nil {
 		return err
@@ -144,6 +149,10 @@ func (m *member) prepareFolder(ctx context.Context) (err error) {
 	}
 	err = ignoreInGit(filepath.Join(m.dir, ".gitignore"),
 		"# Keys and rows, which choir join keeps out of git.\n/node/\n")
+	if err != nil {
+		return err
+	}
+	err = ignoreInGit(filepath.Join(m.dir, ".gitignore"), "/"+joinLogFile+"*\n")
 	if err != nil {
 		return err
 	}
@@ -201,6 +210,7 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 	if c.File == "" {
 		return nil
 	}
+	m.progress.printf("importing %s", c.File)
 	rows := tableimport.Command{Flag: flag, File: c.File, Flags: c.Flags, RefuseOverlap: true}
 	err := rows.Run(ctx, stderrTerminal(m.t))
 	if errors.Is(err, store.ErrOverlap) {

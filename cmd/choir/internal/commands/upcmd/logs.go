@@ -14,11 +14,15 @@ const maxLogBytes = 16 << 20
 
 // openLog opens the log of a part. Its file is closed when all parts have ended.
 func (d *deployment) openLog(name string, keys daemon.LogKeys) (*slog.Logger, error) {
-	file := &logFile{path: d.folder.Path("logs", name+".log"), limit: maxLogBytes}
+	return d.supervisor.openLog(d.folder.Path("logs", name+".log"), keys)
+}
+
+func (p *supervisor) openLog(path string, keys daemon.LogKeys) (*slog.Logger, error) {
+	file := &logFile{path: path, limit: maxLogBytes}
 	if err := file.open(); err != nil {
 		return nil, err
 	}
-	d.supervisor.closeOnExit(file)
+	p.closeOnExit(file)
 	log, _, err := keys.Start(file)
 	return log, err
 }
