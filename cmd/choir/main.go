@@ -80,6 +80,8 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 		fmt.Fprintf(t.Err, "choir: error: %v\nhint: %s\n", err, usageHint(err))
 		return exitUsage
 	}
+	resolveNames(k)
+	t = showingNames(k, t)
 	if command, ok := k.Selected().Target.Addr().Interface().(nodeChooser); ok {
 		if err := command.ChooseNode(t); err != nil {
 			return printError(t.Err, err)

@@ -22,6 +22,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 	"choir.example/internal/present/plot"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -208,7 +209,7 @@ func (c *console) page(make func(r *http.Request, s *state.State) (view, error))
 		}
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(code)
-		_, _ = w.Write(format.ShowBidi(b.Bytes())) // the reader is gone
+		_, _ = w.Write(names.ShowHTML(format.ShowBidi(b.Bytes()))) // the reader is gone
 	}
 }
 

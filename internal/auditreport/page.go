@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/names"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/plot"
 )
@@ -40,7 +41,7 @@ func (r *Report) render(d detailLevel) ([]byte, error) {
 	}
 	var s pageWriter
 	err = t.Execute(&s, r)
-	return s.b.Bytes(), err
+	return names.ShowHTML(s.b.Bytes()), err
 }
 
 func joinNames(all []string) string { return strings.Join(all, ", ") }

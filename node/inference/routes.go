@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/names"
 	"choir.example/internal/reasons"
 )
 
@@ -118,6 +119,9 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request) {
 // find returns the release of a model. version may be empty.
 func (s *Server) find(name, version string) (*release, error) {
 	m, ok := s.models()[name]
+	if !ok {
+		m, ok = s.models()[names.Resolve(name)]
+	}
 	if !ok {
 		return nil, newRequestError(failedModel, s.missingModelError(name))
 	}

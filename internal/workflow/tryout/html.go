@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 	"choir.example/internal/present/plot"
 	"choir.example/simulate"
 )
@@ -40,7 +41,8 @@ func (r *Result) WriteHTML(w io.Writer) error {
 func (r *Result) gainsChart() plot.Intervals {
 	c := plot.Intervals{Title: "gain in " + r.metricTitle() + " over the best alone"}
 	add := func(name string, g *Gain) {
-		row := plot.Interval{Name: name, Value: g.Value, Low: math.NaN(), High: math.NaN(),
+		row := plot.Interval{Name: names.Display(name), Value: g.Value,
+			Low: math.NaN(), High: math.NaN(),
 			Text: g.String()}
 		if g.Low != nil {
 			row.Low, row.High, row.Text = *g.Low, *g.High, fmt.Sprintf("%v (%s)", g, g.Interval())

@@ -7,12 +7,13 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 	"unicode"
 
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 
+	"github.com/rivo/uniseg"
 	"golang.org/x/term"
 )
 
@@ -36,16 +37,20 @@ func (o OutputFlag) PrintResult(
 }
 
 // PrintJSON writes one JSON object and a line end.
-func PrintJSON(w io.Writer, v any) error { return format.WriteJSON(w, v) }
+func PrintJSON(w io.Writer, v any) error { return format.WriteJSON(verbatim(w), v) }
 
 // Table is text in columns. An empty cell is shown as a dash.
 type Table struct {
 	head []string
 	rows [][]string
+	data bool // the cells are users' data
 }
 
 // NewTable makes a table with these column names.
 func NewTable(head ...string) *Table { return &Table{head: head} }
+
+// NewDataTable is like NewTable, but never replaces identifiers in its cells with names.
+func NewDataTable(head ...string) *Table { return &Table{head: head, data: true} }
 
 // Add appends a row.
 func (t *Table) Add(cells ...any) {
@@ -53,6 +58,9 @@ func (t *Table) Add(cells ...any) {
 	for i, c := range cells {
 		if row[i] = string(format.ShowBidi(fmt.Append(nil, c))); row[i] == "" {
 			row[i] = "-"
+		}
+		if !t.data {
+			row[i] = names.Show(row[i])
 		}
 	}
 	t.rows = append(t.rows, row)
@@ -64,12 +72,25 @@ func (t *Table) Print(w io.Writer, none string) error {
 		_, err := fmt.Fprintln(w, none)
 		return err
 	}
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, strings.Join(t.head, "\t"))
-	for _, row := range t.rows {
-		fmt.Fprintln(tw, strings.Join(row, "\t"))
+	// text/tabwriter would count a double-width character as one column.
+	lines, widths := append([][]string{t.head}, t.rows...), map[int]int{}
+	for _, line := range lines {
+		for i, cell := range line {
+			widths[i] = max(widths[i], uniseg.StringWidth(cell))
+		}
 	}
-	return tw.Flush()
+	var b strings.Builder
+	for _, line := range lines {
+		for i, cell := range line {
+			b.WriteString(cell)
+			if i < len(line)-1 {
+				b.WriteString(strings.Repeat(" ", widths[i]-uniseg.StringWidth(cell)+2))
+			}
+		}
+		b.WriteByte('\n')
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
 }
 
 // Timestamp formats Unix milliseconds as RFC 3339. 0 gives an empty text.
@@ -102,6 +123,6 @@ func ShellQuote(text string) string {
 
 // IsTerminal reports whether w is a terminal.
 func IsTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+	f, ok := verbatim(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }

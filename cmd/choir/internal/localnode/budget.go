@@ -48,7 +48,7 @@ func Retire(
 type ClaimFlags struct {
 	FinalLedger string `help:"The old node's final ledger, from choir node retire." placeholder:"FILE" type:"path" xor:"claim"`
 	TrustLog    bool   `help:"The old machine is lost: charge what the audit log shows for it. That omits tasks of a lying coordinator. The old node must be revoked." xor:"claim"`
-	From        string `help:"With --trust-log, the node that made the backup. Needed only if an earlier version of choir wrote it." placeholder:"NAME"`
+	From        string `help:"With --trust-log, the node that made the backup. Needed only if an earlier version of choir wrote it." placeholder:"NAME" identifier:""`
 }
 
 // Given reports whether any of the flags is set.

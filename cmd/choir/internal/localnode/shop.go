@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/node"
 )
@@ -96,6 +97,8 @@ func (n *Flag) selectableShops() []shopsfile.Shop {
 		if at := slices.IndexFunc(shops,
 			func(s shopsfile.Shop) bool { return is(fileStem(s)) }); at >= 0 {
 			n.Node = shops[at].Name
+		} else {
+			n.Node = names.Resolve(n.Node)
 		}
 	}
 	if n.Node != "" || len(shops) < 2 {

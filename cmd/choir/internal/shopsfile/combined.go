@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/data/readers"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 )
 
@@ -21,16 +22,14 @@ type Group struct {
 }
 
 // Split returns a shop for each group in the combined file of all. A group gets a number if its
-// name is in another script, or gives the same node name as another group's.
+// name gives the same node name as another group's.
 func Split(all Shop, column string, groups []Group) []Shop {
 	shops, count := make([]Shop, len(groups)), map[string]int{}
 	for i, g := range groups {
 		shops[i] = Shop{File: all.File, Read: all.Read,
 			Rows: &readers.Filter{Column: column, Values: g.Values}}
-		if name, nonLatin := slug(g.Name); !nonLatin {
-			shops[i].Name = name
-			count[name]++
-		}
+		shops[i].Name = names.ID(g.Name)
+		count[shops[i].Name]++
 	}
 	for i, g := range groups {
 		if name := shops[i].Name; count[name] > 1 && name != g.Name {

@@ -18,7 +18,7 @@ func TestSplitKeepsAwkwardValuesApart(t *testing.T) {
 	for _, s := range shops {
 		names = append(names, s.Name)
 	}
-	want := "shop-2 north munchen shop-4 shop-1 007 null shop-8 a-b-c shop-10 shop-11"
+	want := "shop-2 north munchen u5317-u4eac shop-1 007 null shop-8 a-b-c shop-10 shop-11"
 	if got := strings.Join(names, " "); got != want {
 		t.Errorf("names %s, want %s", got, want)
 	}

@@ -13,7 +13,7 @@ func TestShopsHaveValidNamesOfTheirOwn(t *testing.T) {
 	long := strings.Repeat("x", 70)
 	for files, want := range map[string]string{
 		"North Shop 2026-12.csv|north.csv.gz|St. Gallen.XLSX": "north-shop-2026-12 north st-gallen",
-		"München.csv|Straße.csv|北京.csv|上海 2026.csv|+.csv":     "munchen strasse shop-3 shop-4 shop-5",
+		"München.csv|Straße.csv|北京.csv|上海 2026.csv|+.csv":     "munchen strasse u5317-u4eac u4e0a-u6d77-2026 shop-5",
 		"a/orders.csv|b/orders.csv|a-orders.csv":              "orders-csv b-orders a-orders",
 		"d/north.csv|d/north.xlsx":                            "north-csv north-xlsx",
 		"d/North.csv|d/north.csv|shop-1.csv":                  "shop-2 shop-3 shop-1",

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
+	"choir.example/internal/present/names"
 )
 
 // The files of a folder that choir try has written and choir up reads.
@@ -55,6 +56,7 @@ func ReadFile(dir string) (File, error) {
 	seen := map[string]bool{}
 	for i := range f.Shops {
 		s := &f.Shops[i]
+		s.Name = names.Resolve(s.Name)
 		if err := s.check(); err != nil {
 			return File{}, fmt.Errorf("%s: shop %d: %w", path, i+1, err)
 		}

@@ -18,7 +18,7 @@ import (
 
 // TableFlag is the flag --table.
 type TableFlag struct {
-	Table string `help:"The table. Needed if the node has several, unless a schema names one." placeholder:"NAME"`
+	Table string `help:"The table. Needed if the node has several, unless a schema names one." placeholder:"NAME" identifier:""`
 }
 
 // TableHint adds a hint to an error about the choice of a table.

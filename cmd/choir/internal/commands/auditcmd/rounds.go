@@ -19,7 +19,7 @@ import (
 type roundsCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Job string `help:"Only rounds of this job." placeholder:"NAME"`
+	Job string `help:"Only rounds of this job." placeholder:"NAME" identifier:""`
 }
 
 // Help is the text of --help.

@@ -28,7 +28,7 @@ type showCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Round uint64 `arg:"" help:"The round's number."`
-	Job   string `help:"The job of the round. Needed if several jobs have a round with this number." placeholder:"NAME"`
+	Job   string `help:"The job of the round. Needed if several jobs have a round with this number." placeholder:"NAME" identifier:""`
 }
 
 // Help is the text of --help.

@@ -13,8 +13,8 @@ import (
 type traceCommand struct {
 	logSource
 	cli.OutputFlag
-	What string `arg:"" optional:"" help:"A prediction's id, MODEL@VERSION, a model for its newest release, or the digest of a variant."`
-	Node string `help:"Trace this node instead." placeholder:"NAME"`
+	What string `arg:"" optional:"" help:"A prediction's id, MODEL@VERSION, a model for its newest release, or the digest of a variant." identifier:""`
+	Node string `help:"Trace this node instead." placeholder:"NAME" identifier:""`
 }
 
 // Help is the text of --help.

@@ -12,7 +12,7 @@ import (
 type revokeCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Node string `arg:"" help:"The node's name."`
+	Node string `arg:"" help:"The node's name." identifier:""`
 	Yes  bool   `help:"Do not ask for confirmation."`
 }
 

@@ -17,11 +17,11 @@ type backupCommand struct {
 	localnode.Flag
 	cli.OutputFlag
 	backupfile.WriteFlags
-	Table string `help:"Back up only this table. Default: all." placeholder:"NAME"`
+	Table string `help:"Back up only this table. Default: all." placeholder:"NAME" identifier:""`
 
 	SkipDamaged bool `help:"Leave out damaged blocks of rows, and say how many rows the backup lacks."`
 
-	Successor string `help:"Make it the final backup: retire this node from private jobs for ever, and pass its ledger to the node of this name." placeholder:"NAME"`
+	Successor string `help:"Make it the final backup: retire this node from private jobs for ever, and pass its ledger to the node of this name." placeholder:"NAME" identifier:""`
 	Yes       bool   `help:"With --successor: do not ask for confirmation."`
 }
 

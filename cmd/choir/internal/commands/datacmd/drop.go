@@ -16,7 +16,7 @@ import (
 type dropCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	Table string `arg:"" help:"The table, from choir data list."`
+	Table string `arg:"" help:"The table, from choir data list." identifier:""`
 	Yes   bool   `help:"Do not ask for confirmation."`
 }
 

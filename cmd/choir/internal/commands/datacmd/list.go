@@ -67,7 +67,7 @@ func tableOfImport(ctx context.Context, h localnode.Data, id string) string {
 type listCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	Table string `help:"List only this table. Default: all." placeholder:"NAME"`
+	Table string `help:"List only this table. Default: all." placeholder:"NAME" identifier:""`
 }
 
 // Help is the text of --help.

@@ -17,7 +17,7 @@ import (
 type repairCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	Table  string `help:"Repair only this table. Default: all." placeholder:"NAME"`
+	Table  string `help:"Repair only this table. Default: all." placeholder:"NAME" identifier:""`
 	DryRun bool   `help:"Show what would be dropped, and change nothing."`
 	Yes    bool   `help:"Drop damaged rows without asking."`
 }

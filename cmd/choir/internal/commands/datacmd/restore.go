@@ -20,7 +20,7 @@ type restoreCommand struct {
 	cli.OutputFlag
 	backupfile.ReadFlags
 	localnode.ClaimFlags
-	Table string `help:"Restore only this table. Default: all that the backup has." placeholder:"NAME"`
+	Table string `help:"Restore only this table. Default: all that the backup has." placeholder:"NAME" identifier:""`
 }
 
 // Help is the text of --help.

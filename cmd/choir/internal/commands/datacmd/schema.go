@@ -114,7 +114,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if schema.Grow {
 		fmt.Fprintln(t.Out, "grow: true; the table takes new categories and wider ranges from its rows")
 	}
-	tab := cli.NewTable("COLUMN", "KIND", "VALUES", "REQUIRED")
+	tab := cli.NewDataTable("COLUMN", "KIND", "VALUES", "REQUIRED")
 	pixels := schema.Image != nil &&
 		!slices.ContainsFunc(schema.Columns,
 			func(c schemas.Column) bool { return c.Kind == schemas.Image })

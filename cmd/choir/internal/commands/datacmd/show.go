@@ -70,7 +70,7 @@ func printOwned(w io.Writer, what string, rows store.OwnedRows) error {
 		fmt.Fprintf(w, "; also cached as vectors: %s", strings.Join(rows.Encoded, ", "))
 	}
 	fmt.Fprintln(w)
-	tab := cli.NewTable(append([]string{"FROM", "ARRIVED", "PART"}, rows.Columns...)...)
+	tab := cli.NewDataTable(append([]string{"FROM", "ARRIVED", "PART"}, rows.Columns...)...)
 	for _, row := range rows.Rows {
 		part := string(row.Part)
 		if row.Hidden {

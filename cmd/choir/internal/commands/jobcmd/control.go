@@ -16,7 +16,7 @@ import (
 type jobNameFlags struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name string `arg:"" help:"The job's name."`
+	Name string `arg:"" help:"The job's name." identifier:""`
 }
 
 // control asks for the action and prints what will happen.

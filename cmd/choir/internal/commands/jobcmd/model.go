@@ -18,7 +18,7 @@ import (
 type modelCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name  string `arg:"" help:"The job's name."`
+	Name  string `arg:"" help:"The job's name." identifier:""`
 	Round uint64 `help:"The round whose model to fetch. Default: the newest." placeholder:"N"`
 	To    string `help:"File to write. Default: NAME-roundN.safetensors here." placeholder:"FILE" type:"path"`
 	Force bool   `help:"Overwrite an existing file."`

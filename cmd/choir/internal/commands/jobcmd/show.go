@@ -21,7 +21,7 @@ import (
 type showCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name string `arg:"" help:"The job's name."`
+	Name string `arg:"" help:"The job's name." identifier:""`
 	Last *int   `help:"Show only the latest N attempts at rounds; 0 shows all that the job keeps. A recurring job keeps the last 512 or more, and choir audit log has the rest. Default: 100 in a table, all in JSON." placeholder:"N"`
 }
 

@@ -21,7 +21,7 @@ type updateCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	jobfile.Overrides
-	Name string `arg:"" help:"The job's name."`
+	Name string `arg:"" help:"The job's name." identifier:""`
 	File string `arg:"" help:"The job's YAML file, with the changes." type:"path"`
 
 	RenewStatistics bool `help:"Ask for terms that let a masked or private job gather its statistics again, and a masked one use windows and trials. An update that trains anew asks for them anyway."`

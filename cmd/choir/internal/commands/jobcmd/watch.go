@@ -27,7 +27,7 @@ type WatchCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	mlflow.Flag
-	Name string `arg:"" help:"The job's name."`
+	Name string `arg:"" help:"The job's name." identifier:""`
 }
 
 // Help is the text of --help.

@@ -13,7 +13,7 @@ import (
 type deleteCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name    string `arg:"" help:"The model's name."`
+	Name    string `arg:"" help:"The model's name." identifier:""`
 	Version uint64 `help:"Which release." required:"" placeholder:"N"`
 	Yes     bool   `help:"Do not ask for confirmation."`
 }

@@ -20,7 +20,7 @@ import (
 type exportCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name    string      `arg:"" help:"The name of a released model, a .safetensors file of choir train or choir model pull, an .onnx file, or one of XGBoost or LightGBM." placeholder:"NAME|FILE"`
+	Name    string      `arg:"" help:"The name of a released model, a .safetensors file of choir train or choir model pull, an .onnx file, or one of XGBoost or LightGBM." placeholder:"NAME|FILE" identifier:"or-file"`
 	Version uint64      `help:"The release's version; 0 is the newest." default:"0"`
 	Variant string      `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: float32 for a release, and the file's own for a file. int8 rounds a file's float32 weights, and pruned-int8 drops some of them, too." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
 	Prune   cli.Percent `help:"Share of a file's weights that pruned-int8 drops." default:"50%"`

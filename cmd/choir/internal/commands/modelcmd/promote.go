@@ -17,7 +17,7 @@ import (
 type promoteCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name  string `arg:"" help:"The model's name."`
+	Name  string `arg:"" help:"The model's name." identifier:""`
 	Force bool   `help:"Promote it whatever the nodes report."`
 }
 

@@ -36,8 +36,8 @@ type pushCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	File       string       `arg:"" optional:"" help:"A float32 model: an .onnx file or one of XGBoost or LightGBM, with --schema; or a .safetensors file of choir train --out, or of another program with --like. None with --teacher-outputs." type:"path"`
-	Name       string       `help:"Name to release it under. Default: that of --like, or of the file's schema." placeholder:"MODEL"`
-	Like       string       `help:"The release that says what the file's tensors are: its architecture, schema and statistics." placeholder:"RELEASE"`
+	Name       string       `help:"Name to release it under. Default: that of --like, or of the file's schema." placeholder:"MODEL" identifier:""`
+	Like       string       `help:"The release that says what the file's tensors are: its architecture, schema and statistics." placeholder:"RELEASE" identifier:""`
 	Schema     string       `help:"For an imported model or --teacher-outputs: the schema of the rows that the model reads. A graph needs --validation." placeholder:"FILE" type:"path"`
 	Validation string       `help:"Public rows to measure the variants on. Default: nodes measure them on their own rows." placeholder:"FILE" type:"path"`
 	Canary     cli.Percent  `help:"Give it to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`

@@ -22,7 +22,7 @@ import (
 type recallCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name    string        `arg:"" help:"The model's name."`
+	Name    string        `arg:"" help:"The model's name." identifier:""`
 	Version uint64        `help:"Which release." required:"" placeholder:"N"`
 	Reason  string        `help:"Why, for the audit log. A new recall needs it." placeholder:"TEXT"`
 	Wait    time.Duration `help:"How long to wait for the nodes' confirmations." default:"5s"`

@@ -56,7 +56,7 @@ func newReleaseView(r *choirv1.Release) releaseView {
 // releaseName names a release; version 0 is the newest.
 type releaseName struct {
 	client.ContextFlag
-	Name    string `arg:"" help:"The model's name."`
+	Name    string `arg:"" help:"The model's name." identifier:""`
 	Version uint64 `help:"The release's version; 0 is the newest." default:"0"`
 }
 

@@ -16,7 +16,7 @@ import (
 type rollbackCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name   string      `arg:"" help:"The model's name."`
+	Name   string      `arg:"" help:"The model's name." identifier:""`
 	To     uint64      `help:"The release whose model to bring back." required:"" placeholder:"VERSION"`
 	Canary cli.Percent `help:"Give it to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
 }

@@ -13,7 +13,7 @@ type retireCommand struct {
 	localnode.Flag
 	cli.OutputFlag
 	File      string `arg:"" help:"The final ledger to write." type:"path"`
-	Successor string `required:"" help:"Name of the node that takes over. It need not be enrolled yet." placeholder:"NAME"`
+	Successor string `required:"" help:"Name of the node that takes over. It need not be enrolled yet." placeholder:"NAME" identifier:""`
 	Yes       bool   `help:"Do not ask for confirmation."`
 	Force     bool   `help:"Overwrite an existing file."`
 }

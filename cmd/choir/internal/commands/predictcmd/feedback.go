@@ -20,7 +20,7 @@ type FeedbackCommand struct {
 	ID      string   `arg:"" help:"The prediction's id."`
 	Outcome string   `arg:"" help:"What really happened: yes or no, the label, the number, or the item."`
 	Values  []string `arg:"" optional:"" help:"KEY=VALUE for each input, if the node no longer remembers the prediction." placeholder:"KEY=VALUE"`
-	Model   string   `help:"The model that made the prediction. Needed with inputs, if the node serves several." placeholder:"NAME"`
+	Model   string   `help:"The model that made the prediction. Needed with inputs, if the node serves several." placeholder:"NAME" identifier:""`
 	And     []string `help:"Further items of the same basket." placeholder:"ITEM"`
 	Row     int      `help:"The row of a prediction for several rows, from 1." placeholder:"N"`
 	Replace bool     `help:"Correct earlier feedback: this outcome or basket takes its place."`

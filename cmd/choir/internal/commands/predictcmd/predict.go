@@ -19,6 +19,7 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 )
 
@@ -134,8 +135,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 		fmt.Fprintln(t.Err, "choir:", note)
 	}
-	_, err = fmt.Fprintf(t.Out, "model %s, release %s, %s; prediction %s\n", response.ModelName,
-		response.ModelVersion, response.Parameters["variant"], response.Parameters["prediction_id"])
+	_, err = fmt.Fprintf(t.Out, "model %s, release %s, %s; prediction %s\n",
+		names.Display(response.ModelName), response.ModelVersion,
+		response.Parameters["variant"], response.Parameters["prediction_id"])
 	return err
 }
 
@@ -145,8 +147,11 @@ func (c *Command) modelPath(ctx context.Context, node *predictionClient) string 
 	name := c.Name
 	if named := shopsfile.ModelName(name); named != name {
 		served, _ := node.models(ctx) // an error recurs in the request for the model
-		if !slices.Contains(served, name) && slices.Contains(served, named) {
-			name = named
+		for _, id := range []string{c.Name, named, names.Slug(c.Name)} {
+			if slices.Contains(served, id) {
+				name = id
+				break
+			}
 		}
 	}
 	return "/v2/models/" + url.PathEscape(name)

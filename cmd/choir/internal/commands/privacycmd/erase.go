@@ -30,7 +30,7 @@ type eraseCommand struct {
 	cli.OutputFlag
 	Owner     string        `xor:"id" required:"" help:"The customer's id. Your shell's history keeps it; --owner-file avoids that." placeholder:"ID"`
 	OwnerFile string        `xor:"id" required:"" help:"File with the id; - reads standard input." placeholder:"FILE"`
-	Nodes     []string      `help:"The nodes on which this id means this customer." placeholder:"NAME"`
+	Nodes     []string      `help:"The nodes on which this id means this customer." placeholder:"NAME" identifier:""`
 	AllNodes  bool          `help:"All nodes that are members now, if the id means the same customer on each."`
 	Again     uint64        `help:"Repeat this order, for the same customer, on the members that have not done it. Their answers close it." placeholder:"ORDER"`
 	Reason    string        `help:"A note for the audit log, such as a ticket's number. Name no person." placeholder:"TEXT"`

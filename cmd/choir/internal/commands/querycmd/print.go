@@ -227,7 +227,7 @@ func printTable(w io.Writer, s resultTable) error {
 	for _, h := range s.head {
 		head = append(head, format.OneLine(strings.ToUpper(h.join(" "))))
 	}
-	table := cli.NewTable(head...)
+	table := cli.NewDataTable(head...)
 	for _, line := range s.lines {
 		var cells []any
 		for _, text := range line {

@@ -20,6 +20,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/tryout"
 )
@@ -135,7 +136,7 @@ func printShopNames(t *cli.Terminal, shops []shopsfile.Shop) {
 		return
 	}
 	for _, s := range shops {
-		if value := s.Rows.Values[0]; !strings.EqualFold(value, s.Name) {
+		if value := s.Rows.Values[0]; !strings.EqualFold(value, names.Display(s.Name)) {
 			fmt.Fprintf(t.Err, "shop %s: the rows with %s %q\n", s.Name, s.Rows.Column, value)
 		}
 	}
@@ -187,11 +188,11 @@ func writeFiles(out rowsfile.Output, chain *rowsfile.SharedDraft, r *tryout.Resu
 	if err := r.WriteHTML(&report); err != nil {
 		return err
 	}
-	names := []string{shopsfile.Schema, shopsfile.Job, reportFile, shopsfile.Name}
-	undo := out.Rollback(names...)
+	files := []string{shopsfile.Schema, shopsfile.Job, reportFile, shopsfile.Name}
+	undo := out.Rollback(files...)
 	job := r.BestModel.JobFile(shopsfile.ModelName(r.Label), shopsfile.Schema)
-	for i, body := range [][]byte{chain.Text, job, report.Bytes(), shops} {
-		if err := out.WriteIfChanged(names[i], body); err != nil {
+	for i, body := range [][]byte{chain.Text, job, names.ShowHTML(report.Bytes()), shops} {
+		if err := out.WriteIfChanged(files[i], body); err != nil {
 			undo()
 			return err
 		}

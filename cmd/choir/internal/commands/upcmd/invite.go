@@ -38,8 +38,8 @@ type invitation struct {
 // InviteCommand is `choir invite`.
 type InviteCommand struct {
 	cli.OutputFlag
-	Name   string        `arg:"" help:"The name of the new machine's node."`
-	Like   string        `help:"The shop whose files are written like the new one's. Default: the first that runs." placeholder:"SHOP"`
+	Name   string        `arg:"" help:"The name of the new machine's node." identifier:""`
+	Like   string        `help:"The shop whose files are written like the new one's. Default: the first that runs." placeholder:"SHOP" identifier:""`
 	Expiry time.Duration `help:"How long the invitation is valid, at most 30d." default:"7d" aliases:"expires"`
 	Out    string        `help:"The file to write. Default: NAME.invite." placeholder:"FILE"`
 }

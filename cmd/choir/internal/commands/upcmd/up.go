@@ -25,7 +25,7 @@ type Command struct {
 	Address string `help:"Open the coordinator to other machines, which reach this one at HOST:PORT. Later starts remember it." placeholder:"HOST:PORT"`
 	Listen  string `help:"With --address: where to listen, behind NAT or in a container. Default: that address; for a host name, its port on all interfaces." placeholder:"HOST:PORT"`
 
-	Reimport []string `help:"Import this shop's file again, for example after its rows are lost. Its rows replace stored ones with the same key." placeholder:"SHOP"`
+	Reimport []string `help:"Import this shop's file again, for example after its rows are lost. Its rows replace stored ones with the same key." placeholder:"SHOP" identifier:""`
 }
 
 // Help is the text of --help.

@@ -1,0 +1,28 @@
+package cli
+
+import (
+	"io"
+
+	"choir.example/internal/present/names"
+)
+
+// ShowNames returns a writer that shows users' own names instead of identifiers; see names.Show.
+// Each write must consist of whole words.
+func ShowNames(w io.Writer) io.Writer { return nameWriter{w} }
+
+type nameWriter struct{ w io.Writer }
+
+func (n nameWriter) Write(p []byte) (int, error) {
+	if _, err := io.WriteString(n.w, names.Show(string(p))); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// verbatim returns the writer that ShowNames wrapped, or else w.
+func verbatim(w io.Writer) io.Writer {
+	if n, ok := w.(nameWriter); ok {
+		return n.w
+	}
+	return w
+}

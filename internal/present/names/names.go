@@ -1,0 +1,164 @@
+// Package names converts between the names that users give to shops and labels, in any script, and
+// the ASCII identifiers of nodes, jobs, models and tables.
+//
+// The identifier alone determines the name, so no machine needs a table of names. A short name is
+// stored as code points: 北京店 is u5317-u4eac-u5e97. A name that this form cannot preserve is stored
+// as Punycode (RFC 3492). Case, punctuation and the accents of Latin letters are not preserved:
+// München is munchen.
+package names
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"golang.org/x/net/idna"
+	"golang.org/x/text/unicode/norm"
+)
+
+// Identifiers may have 63 characters. These limits leave space for a suffix.
+const (
+	maxSlugLength     = 40
+	maxPunycodeLength = 56
+)
+
+var (
+	hyphens   = regexp.MustCompile(`-+`)
+	ligatures = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o",
+		"ł", "l", "đ", "d", "ı", "i")
+	// A single code point, such as u1234, is more likely a user's own identifier.
+	codePoints = regexp.MustCompile(`\bu[0-9a-f]{4,5}(-u[0-9a-f]{4,5})+\b`)
+	// A word that mixes these scripts could imitate another node's name.
+	lookalike = regexp.MustCompile(`[a-z][\p{Cyrillic}\p{Greek}]|[\p{Cyrillic}\p{Greek}][a-z]`)
+	// A word includes the characters of paths, URLs and KEY=VALUE pairs, so that Show skips those.
+	// It also includes a preceding YAML key, because configuration files need identifiers.
+	word     = regexp.MustCompile(`(\b(name|model): )?[\pL\pN_./\\=%-]*[\pL\pN_/\\=%-]`)
+	htmlPart = regexp.MustCompile(`(?s)<pre\b.*?</pre>|<[^>]*>|[^<]+`)
+)
+
+// ID returns the identifier for a name, or "" if the name has no letters or digits. It truncates
+// long names, so different names can have the same identifier.
+func ID(name string) string {
+	plain, slug := simplify(name), Slug(name)
+	if isASCII(plain) || decodeCodePoints(slug) == plain {
+		return slug
+	}
+	runes := []rune(plain)
+	runes = runes[:min(len(runes), maxPunycodeLength)]
+	id, err := idna.Punycode.ToASCII(string(runes))
+	if err != nil {
+		return slug
+	}
+	if len(id) > maxPunycodeLength || len(string(runes)) < len(plain) {
+		return ID(string(runes[:len(runes)-1]))
+	}
+	return id
+}
+
+// Slug returns a name with its non-Latin letters as code points, truncated to 40 characters.
+// Models that earlier versions of choir named after a label have this identifier.
+func Slug(name string) string {
+	var b strings.Builder
+	for _, r := range simplify(name) {
+		switch {
+		case r <= unicode.MaxASCII:
+			b.WriteRune(r)
+		case unicode.IsLetter(r):
+			fmt.Fprintf(&b, "-u%04x-", r)
+		default:
+			b.WriteByte('-')
+		}
+	}
+	slug := tidy(b.String())
+	return strings.TrimRight(slug[:min(len(slug), maxSlugLength)], "-")
+}
+
+// Resolve returns the identifier for text that may be a name or an identifier. It returns ASCII
+// text, and text without letters or digits, unchanged.
+func Resolve(text string) string {
+	if isASCII(text) {
+		return text
+	}
+	if id := ID(text); id != "" {
+		return id
+	}
+	return text
+}
+
+// Display returns the name that an identifier encodes, or else the identifier. Resolve always maps
+// the result back to id. A decoded name has only letters, marks, digits, '-' and '_', so it is safe
+// in a terminal, a shell command and HTML.
+func Display(id string) string {
+	name := decodeCodePoints(id)
+	if strings.HasPrefix(id, "xn--") {
+		name, _ = idna.Punycode.ToUnicode(id) // the checks below reject a failed conversion
+	}
+	if name == id || name != simplify(name) || Resolve(name) != id || lookalike.MatchString(name) {
+		return id
+	}
+	return name
+}
+
+// Show applies Display to each word of a message. It does not change paths, file names or URLs.
+// Do not use it on JSON or on rows of data.
+func Show(text string) string {
+	if !strings.Contains(text, "-u") && !strings.Contains(text, "xn--") {
+		return text
+	}
+	return word.ReplaceAllStringFunc(text, Display)
+}
+
+// ShowHTML applies Show to the text of a page. It does not change tags or pre elements.
+func ShowHTML(page []byte) []byte {
+	return htmlPart.ReplaceAllFunc(page, func(part []byte) []byte {
+		if part[0] == '<' {
+			return part
+		}
+		return []byte(Show(string(part)))
+	})
+}
+
+// simplify converts a name to lower case, removes the accents of Latin letters, and replaces
+// punctuation and invisible characters with hyphens.
+func simplify(name string) string {
+	var b strings.Builder
+	last := '-'
+	for _, r := range norm.NFC.String(ligatures.Replace(strings.ToLower(name))) {
+		switch base := []rune(norm.NFKD.String(string(r)))[0]; {
+		case 'a' <= base && base <= 'z' || '0' <= base && base <= '9' || base == '_':
+			last = base
+		case base <= unicode.MaxASCII,
+			unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector):
+			last = '-'
+		case unicode.IsLetter(r), unicode.IsMark(r) && last > unicode.MaxASCII:
+			last = r
+		default:
+			last = '-'
+		}
+		b.WriteRune(last)
+	}
+	return tidy(b.String())
+}
+
+func tidy(text string) string { return strings.Trim(hyphens.ReplaceAllString(text, "-"), "-_") }
+
+// decodeCodePoints reverses the code points of Slug.
+func decodeCodePoints(id string) string {
+	return codePoints.ReplaceAllStringFunc(id, func(run string) string {
+		if !strings.ContainsAny(run, "abcdef") { // u1001-u1002 is more likely a range of user ids
+			return run
+		}
+		var b strings.Builder
+		for point := range strings.SplitSeq(run, "-") {
+			r, _ := strconv.ParseInt(point[1:], 16, 32) // the pattern admits only hex digits
+			b.WriteRune(rune(r))
+		}
+		return b.String()
+	})
+}
+
+func isASCII(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII })
+}
