@@ -2,10 +2,10 @@ package modelimport
 
 import "bytes"
 
-// Kind is the format of a file.
+// Kind identifies the format of a gradient boosting model file.
 type Kind int
 
-// The kinds. Other is any other file.
+// The formats that KindOf recognises. Other is any file that is not an XGBoost or LightGBM model.
 const (
 	Other Kind = iota
 	XGBoost
@@ -13,10 +13,10 @@ const (
 	LightGBM
 )
 
-// HeadBytes is the number of bytes that KindOf needs.
+// HeadBytes is the number of bytes from the start of a file that KindOf needs.
 const HeadBytes = 64
 
-// KindOf returns the kind of a file that begins with these bytes.
+// KindOf detects the format of a file from its first bytes.
 func KindOf(head []byte) Kind {
 	head = head[:min(len(head), HeadBytes)]
 	object, isObject := bytes.CutPrefix(bytes.TrimSpace(head), []byte("{"))

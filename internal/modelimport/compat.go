@@ -1,7 +1,10 @@
-// Package modelimport has what the readers of other programs' model files share: the detection of
-// XGBoost and LightGBM files, and warnings about unknown keys, untested versions and unmatched
-// categories. A reader skips what it does not know, so such a file may give different predictions
-// without any error.
+// Package modelimport contains helpers shared by the readers of third-party model files. KindOf
+// detects XGBoost and LightGBM files. UnknownKeys, VersionWarnings and UnmatchedCategories produce
+// warnings about unknown keys, untested versions and categories that differ between the model and
+// the schema.
+//
+// The warnings matter because readers ignore keys that they do not recognise, so an imported model
+// could give different predictions without any error.
 package modelimport
 
 import (
@@ -10,16 +13,17 @@ import (
 	"strings"
 )
 
-// maxKeys is the number of keys that a warning names.
+// maxKeys is the maximum number of keys listed in a warning.
 const maxKeys = 8
 
-// UnknownKeys collects the unknown keys of a file. The zero value has none.
+// UnknownKeys collects the keys in a file that its reader does not recognise. The zero value is an
+// empty collection.
 type UnknownKeys struct {
 	names []string
 	more  bool
 }
 
-// Add notes a key, once.
+// Add records an unknown key. Duplicates are ignored.
 func (k *UnknownKeys) Add(name string) {
 	switch {
 	case slices.Contains(k.names, name):
@@ -30,8 +34,8 @@ func (k *UnknownKeys) Add(name string) {
 	}
 }
 
-// Warnings returns one warning if there are keys. kind is the format's word for them, such as
-// "attributes".
+// Warnings returns a single warning that lists the unknown keys, or nil if there are none. kind is
+// what the file format calls its keys, such as "attributes".
 func (k *UnknownKeys) Warnings(kind string) []string {
 	if k.names == nil {
 		return nil
@@ -43,8 +47,8 @@ func (k *UnknownKeys) Warnings(kind string) []string {
 	return []string{fmt.Sprintf("unknown %s are ignored: %s", kind, list)}
 }
 
-// VersionWarnings returns the warning for a version, which may come from the file, outside the
-// tested ones.
+// VersionWarnings returns the warning for a file whose version is outside the tested range. The
+// version is quoted and truncated, because it may come from an untrusted file.
 func VersionWarnings(format, version, tested string) string {
 	return fmt.Sprintf("%s %.30q is untested (tested: %s)", format, version, tested)
 }

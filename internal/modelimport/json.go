@@ -7,13 +7,14 @@ import (
 	"strings"
 )
 
-// Layout has the known keys of a JSON file's objects, with spaces between them. An object's path is
-// its keys from the top with dots between them, and "" for the top itself. The objects in a list
-// have the list's path. Objects whose path is not in the layout may have any keys.
+// Layout maps the path of each object in a JSON file to a space-separated list of the object's
+// known keys. A path is the chain of keys from the root, joined by dots; the root's path is "".
+// Objects in an array have the path of the array. Objects whose path is not in the layout are not
+// checked.
 type Layout map[string]string
 
-// AddJSON adds the paths of the keys that the layout lacks. It stops at a syntax error, which is
-// for the file's reader to report.
+// AddJSON records the path of every key in file that is not in layout. It stops silently at a
+// syntax error, which the file's reader reports.
 func (k *UnknownKeys) AddJSON(file []byte, layout Layout) {
 	w := walker{Decoder: json.NewDecoder(bytes.NewReader(file)), unknown: k,
 		known: map[string][]string{}}
@@ -27,12 +28,13 @@ type walker struct {
 	*json.Decoder
 	known   map[string][]string
 	unknown *UnknownKeys
-	skipped json.RawMessage // reused for each value that is not checked
+	skipped json.RawMessage // buffer reused for skipping unchecked values
 }
 
-// value reads the next value, which lies within depth lists and objects.
+// value reads the next JSON value and records its unknown keys. depth is the number of arrays and
+// objects that enclose the value.
 func (w *walker) value(path string, depth int) error {
-	const maxDepth = 32 // more than any layout has; lists may nest without end
+	const maxDepth = 32 // deeper than any layout; bounds the recursion into nested arrays
 	known, checked := w.known[path]
 	if !checked || depth > maxDepth {
 		return w.Decode(&w.skipped)

@@ -5,24 +5,25 @@ import (
 	"strings"
 )
 
-// UnmatchedCategories are those of a column that only one side has.
+// UnmatchedCategories lists the categories of a column that appear only in the model or only in the
+// schema.
 type UnmatchedCategories struct {
 	Column        string
 	Model, Schema []string
 }
 
-// String names them, with the cure.
+// String returns a warning that lists the unmatched categories, followed by their effect or a fix.
 func (c UnmatchedCategories) String() string {
 	var parts []string
 	if c.Model != nil {
-		parts = append(parts, "only the model knows "+quoteList(c.Model))
+		parts = append(parts, "only the model has "+quoteList(c.Model))
 	}
 	if c.Schema != nil {
 		parts = append(parts, "only the schema lists "+quoteList(c.Schema))
 	}
-	hint := "the model takes such values for unknown ones"
+	hint := "the model treats these values as unknown categories"
 	if c.Model != nil {
-		hint = "list the model's categories in the schema, and spell them so in the rows"
+		hint = "list the model's categories in the schema, and use the same spelling in the rows"
 	}
 	return strings.Join(parts, ", and ") + "; " + hint
 }

@@ -1,7 +1,9 @@
-// Package boosters reads the model files of XGBoost and LightGBM. It returns a graph of the
-// operators that package classic imports, so both ways share one path from trees to a forest.
+// Package boosters reads the native model files of XGBoost and LightGBM. Read converts a file to an
+// ONNX graph that package classic can import, so native files and ONNX files share the code that
+// builds a forest. CompatibilityWarnings reports untested versions and unknown keys.
 //
-// A file is untrusted. Package classic checks that its trees are whole, and bounds their size.
+// Files are untrusted input. Package classic validates the structure of the trees and limits their
+// size.
 package boosters
 
 import (
@@ -15,15 +17,17 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// Read returns the graph of a file of either library. columns are the values of a row. Without them
-// the graph reads the model's own numbers.
+// Read converts an XGBoost or LightGBM model file to an ONNX graph. columns describes the values of
+// an input row. If columns is nil, the graph has one numeric input for each feature of the model
+// and does not encode categories.
 func Read(file []byte, columns []classic.Column) (*onnxfile.Graph, error) {
 	read := readLightGBM
 	switch modelimport.KindOf(file) {
 	case modelimport.XGBoost:
 		read = readXGBoost
 	case modelimport.XGBoostBinary:
-		return nil, errors.New("the file of XGBoost is binary; save the model under a name that " +
+		return nil, errors.New("the XGBoost model file is in the unsupported binary format; save the " +
+			"model under a name that " +
 			`ends in .json: model.save_model("model.json")`)
 	}
 	b, err := read(file, columns)
@@ -33,44 +37,46 @@ func Read(file []byte, columns []classic.Column) (*onnxfile.Graph, error) {
 	return b.graph(columns)
 }
 
-// booster is a model of either library.
+// booster is a parsed XGBoost or LightGBM model.
 type booster struct {
 	features  []feature
 	trees     ensemble
-	baseScore []float32 // is added to each score
-	link      string    // the operator behind the scores; empty for none
+	baseScore []float32 // initial value of each score, to which the trees add
+	link      string    // ONNX operator applied to the scores, such as Sigmoid; empty if there is none
 }
 
-// feature is a column as the model knows it.
+// feature is an input column as the model file describes it.
 type feature struct {
-	name       string   // empty if the model has learnt from an array
-	categories []string // by their codes; nil if the file does not name them
+	name       string   // empty if the model was trained on an array without column names
+	categories []string // category names, indexed by code; nil if the file does not list them
 }
 
-const distilHint = "distil a student from its answers with --teacher-outputs"
+const distilHint = "distil a student from the model's predictions with --teacher-outputs"
 
 func malformed(library, what string) error {
-	return fmt.Errorf("the file of %s is damaged: %s; save the model again", library, what)
+	return fmt.Errorf("the %s model file is damaged: %s; save the model again", library, what)
 }
 
 func unsupported(library, what string) error {
 	return fmt.Errorf("%s with %.80s is not supported; %s", library, what, distilHint)
 }
 
-// bindFeatures returns each feature's column: by name if the model has names, and otherwise in
-// order.
+// bindFeatures returns the column for each feature. It matches by name if the model has feature
+// names, and by position otherwise.
 func bindFeatures(features []feature, columns []classic.Column) ([]classic.Column, error) {
 	if !slices.ContainsFunc(features, func(f feature) bool { return f.name != "" }) {
 		if len(features) != len(columns) {
-			return nil, fmt.Errorf("the model reads %d values, and the schema has %d beside the label; "+
-				"list the model's columns in its order, and others under ignore. If they were encoded "+
-				"before the model, %s", len(features), len(columns), distilHint)
+			return nil, fmt.Errorf("the model expects %d features, but the schema has %d besides the "+
+				"label; list the model's columns in the order used in training, and all other columns under "+
+				"ignore. If the columns were encoded before training, %s",
+				len(features), len(columns), distilHint)
 		}
 		return columns, nil
 	}
 	byName := map[string]classic.Column{}
 	for _, c := range columns {
-		byName[strings.ReplaceAll(c.Name, " ", "_")] = c // as LightGBM writes it
+		// LightGBM replaces spaces in names with underscores
+		byName[strings.ReplaceAll(c.Name, " ", "_")] = c
 	}
 	for _, c := range columns {
 		byName[c.Name] = c

@@ -9,7 +9,8 @@ import (
 	"choir.example/internal/modelimport"
 )
 
-// CompatibilityWarnings returns warnings about a file's version and its unknown keys.
+// CompatibilityWarnings returns warnings if an XGBoost or LightGBM model file has an untested
+// version or unknown keys.
 func CompatibilityWarnings(file []byte) []string {
 	switch modelimport.KindOf(file) {
 	case modelimport.XGBoost:
@@ -20,13 +21,13 @@ func CompatibilityWarnings(file []byte) []string {
 	return nil
 }
 
-// The oldest and the newest release of XGBoost that testdata has files of.
+// The oldest and newest XGBoost versions that are covered by files in testdata.
 var oldestXGBoost, newestXGBoost = []int{2, 1}, []int{3, 4}
 
 func xgbWarnings(file []byte) (warnings []string) {
 	var head struct{ Version [2]int }
 	if err := json.Unmarshal(file, &head); err != nil {
-		return nil // Read refuses the file
+		return nil // Read reports the error
 	}
 	version := head.Version[:]
 	if slices.Compare(version, oldestXGBoost) < 0 || slices.Compare(version, newestXGBoost) > 0 {
@@ -39,8 +40,9 @@ func xgbWarnings(file []byte) (warnings []string) {
 	return append(warnings, keys.Warnings("keys")...)
 }
 
-// xgbLayout has the keys that are read, and those that predictions do not depend on. The learner's
-// attributes are the user's own.
+// xgbLayout returns the known keys of an XGBoost file: the keys that are read, and the keys that do
+// not affect predictions. The contents of learner.attributes are user-defined, so they are not
+// checked.
 func xgbLayout() modelimport.Layout {
 	const booster = "learner.gradient_booster"
 	layout := modelimport.Layout{
@@ -67,7 +69,8 @@ func xgbLayout() modelimport.Layout {
 	return layout
 }
 
-// lgbKeys are those of the head and of a tree. The lines after the trees describe the training.
+// lgbKeys lists the known keys of a LightGBM file's header and trees. The lines after the trees
+// only describe the training run and are not checked.
 const lgbKeys = `tree version num_class num_tree_per_iteration label_index max_feature_idx objective
 	average_output feature_names monotone_constraints feature_infos tree_sizes
 	Tree num_leaves num_cat split_feature split_gain threshold decision_type left_child right_child

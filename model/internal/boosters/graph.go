@@ -9,7 +9,7 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// The tests of a split, as ONNX's TreeEnsemble numbers them.
+// The comparison modes of a split, numbered as in the ONNX TreeEnsemble operator.
 const (
 	modeLEQ    = 0
 	modeLT     = 1
@@ -17,27 +17,28 @@ const (
 	modeMember = 6
 )
 
-// split sends the rows that pass its test one way, and the others another.
+// split is an internal tree node. Rows that pass its test go to trueBranch, and all other rows go
+// to falseBranch.
 type split struct {
 	feature                 int64
 	mode                    int64
-	threshold               float32   // the threshold
-	members                 []float32 // of the test member
-	missingGoesTrue         bool      // whether a missing value passes
+	threshold               float32   // the value that the feature is compared with
+	members                 []float32 // the values that pass the test if mode is modeMember
+	missingGoesTrue         bool      // whether a missing value goes to trueBranch
 	trueBranch, falseBranch nodeRef
 }
 
-// nodeRef is the place of a split or of a leaf.
+// nodeRef refers to a split or a leaf by its index in the ensemble.
 type nodeRef struct {
 	index int64
 	leaf  bool
 }
 
-// ensemble has the splits and leaves of all trees.
+// ensemble holds the splits and leaves of all trees of a model.
 type ensemble struct {
 	splits  []split
-	values  []float32 // of the leaves
-	targets []int64   // that they add to
+	values  []float32 // the value of each leaf
+	targets []int64   // for each leaf, the index of the score that it adds to
 	roots   []int64
 }
 
@@ -52,7 +53,7 @@ func (e *ensemble) addLeaf(score int, value float64) nodeRef {
 }
 
 func (e *ensemble) addTree(root nodeRef) {
-	if root.leaf { // the operator's trees begin with a split
+	if root.leaf { // TreeEnsemble requires the root to be a split
 		root = e.addSplit(split{trueBranch: root, falseBranch: root})
 	}
 	e.roots = append(e.roots, root.index)
@@ -60,7 +61,7 @@ func (e *ensemble) addTree(root nodeRef) {
 
 const domain = "ai.onnx.ml"
 
-// Producer is that of the graphs of Read.
+// Producer is the producer name of the graphs that Read returns.
 const Producer = "choir's reader of boosters"
 
 var missing = float32(math.NaN())
@@ -77,7 +78,7 @@ func floats(list []float32) onnxfile.Attribute {
 	return onnxfile.Attribute{Kind: onnxfile.KindFloats, Floats: list}
 }
 
-// attributes returns those of TreeEnsemble.
+// attributes returns the ensemble as the attributes of an ONNX TreeEnsemble node.
 func (e *ensemble) attributes(scores int) map[string]onnxfile.Attribute {
 	lists := map[string][]int64{}
 	var tests []int64
@@ -111,9 +112,9 @@ func boolToInt(b bool) int64 {
 	return 0
 }
 
-// graph returns the model as operators, with an input for each of its columns.
+// graph returns the model as an ONNX graph with one input per feature.
 func (b *booster) graph(columns []classic.Column) (*onnxfile.Graph, error) {
-	// No column has a name that begins with a line break.
+	// Intermediate names start with a newline, so they cannot collide with a column name.
 	name := func(node int) string { return "\n" + strconv.Itoa(node) }
 	g := &onnxfile.Graph{Producer: Producer, Constants: map[string]*onnxfile.Tensor{
 		name(-1): {Type: onnxfile.Float, Shape: []int{len(b.baseScore)}, Floats: b.baseScore}}}
@@ -151,7 +152,8 @@ func (b *booster) graph(columns []classic.Column) (*onnxfile.Graph, error) {
 	return g, nil
 }
 
-// encoder returns the operator that gives each category its code. Others count as missing.
+// encoder returns a LabelEncoder node that maps each category name to its code. Unknown categories
+// become missing values.
 func (f feature) encoder(column string) onnxfile.Node {
 	codes := make([]float32, len(f.categories))
 	for i := range codes {

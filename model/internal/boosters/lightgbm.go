@@ -16,10 +16,10 @@ import (
 
 const lightGBM = "LightGBM"
 
-// section has the lines KEY=VALUE of a file's head or of one tree.
+// section holds the KEY=VALUE lines of a LightGBM file's header or of one tree.
 type section map[string]string
 
-// numbers returns a list, which has NaN for a word that is no number.
+// numbers parses the value of key as a space-separated list of numbers. Invalid entries become NaN.
 func (s section) numbers(key string) (list []float64) {
 	for word := range strings.FieldsSeq(s[key]) {
 		x, err := strconv.ParseFloat(word, 64)
@@ -31,11 +31,11 @@ func (s section) numbers(key string) (list []float64) {
 	return list
 }
 
-// readLightGBM reads what GBDT::SaveModelToString writes.
+// readLightGBM parses the text format written by LightGBM's GBDT::SaveModelToString.
 func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 	text, rest, whole := strings.Cut(string(file), "\nend of trees")
 	if !whole {
-		return nil, malformed(lightGBM, "it is cut off")
+		return nil, malformed(lightGBM, "it is truncated")
 	}
 	sections := []section{{}}
 	for line := range strings.Lines(text) {
@@ -45,14 +45,14 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 		}
 		last := sections[len(sections)-1]
 		if len(last) > maxKeys || len(sections) > 2+len(text)/minTreeBytes {
-			return nil, malformed(lightGBM, "it has empty trees, or unknown lines")
+			return nil, malformed(lightGBM, "it contains empty trees or too many unknown lines")
 		}
 		last[key] = value
 	}
 	head, trees := sections[0], sections[1:]
 	scores, err := strconv.Atoi(head["num_tree_per_iteration"])
 	if err != nil || scores < 1 || len(trees) == 0 || len(trees)%scores != 0 {
-		return nil, malformed(lightGBM, "it lacks trees")
+		return nil, malformed(lightGBM, "trees are missing")
 	}
 	b := &booster{baseScore: make([]float32, scores)}
 	factor, err := b.readObjective(strings.Fields(head["objective"]))
@@ -63,7 +63,7 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 		factor /= float64(len(trees) / scores)
 	}
 	if members(trees) > min(maxMembers, baseMembers+int64(len(text))/2) {
-		return nil, unsupported(lightGBM, "so many categories in its splits")
+		return nil, unsupported(lightGBM, "this many categories in its splits")
 	}
 	for i, tree := range trees {
 		if err := tree.addTo(&b.trees, i%scores, factor); err != nil {
@@ -73,15 +73,17 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 	return b, nil
 }
 
-// Limits that keep memory in proportion to the file.
+// Limits that keep memory use proportional to the file size.
 const (
-	// The categories of all splits. Each can become four of a forest's 2^24 nodes, and takes only a
-	// bit of the file. By default a split has at most 32, and more than twice as many bytes.
+	// maxMembers limits the total number of categories in all splits. A category takes only one bit
+	// in the file but can expand to four of a forest's 2^24 nodes. With LightGBM's default
+	// settings, a split has at most 32 categories and takes more than two bytes of the file per
+	// category.
 	maxMembers  = 1 << 22
-	baseMembers = 1 << 18 // in a file of any size
+	baseMembers = 1 << 18 // categories allowed regardless of the file size
 
-	maxKeys      = 64 // of a section
-	minTreeBytes = 64 // bytes
+	maxKeys      = 64 // maximum number of keys in a section
+	minTreeBytes = 64 // minimum average size of a tree in the file
 )
 
 func members(trees []section) (n int64) {
@@ -93,7 +95,8 @@ func members(trees []section) (n int64) {
 	return n
 }
 
-// readObjective sets the ending, and returns the factor of the scores.
+// readObjective sets the link function for the objective, and returns the factor by which the
+// scores are multiplied.
 func (b *booster) readObjective(words []string) (factor float64, err error) {
 	switch objective := strings.Join(words, " "); {
 	case slices.Contains([]string{"regression", "regression_l1", "huber", "fair", "quantile", "mape"},
@@ -105,7 +108,7 @@ func (b *booster) readObjective(words []string) (factor float64, err error) {
 	case strings.HasPrefix(objective, "binary sigmoid:"):
 		b.link = "Sigmoid"
 		if factor, err = strconv.ParseFloat(strings.TrimPrefix(words[1], "sigmoid:"), 64); err != nil {
-			return 0, malformed(lightGBM, "its objective")
+			return 0, malformed(lightGBM, "the objective is invalid")
 		}
 		return factor, nil
 	case strings.HasPrefix(objective, "multiclass "):
@@ -116,11 +119,12 @@ func (b *booster) readObjective(words []string) (factor float64, err error) {
 	return 1, nil
 }
 
-// readFeatures reads their names, and the categories of pandas from the file's last line.
+// readFeatures reads the feature names from the header, and the pandas category lists from the last
+// line of the file.
 func (b *booster) readFeatures(head section, rest string, columns []classic.Column) error {
 	names, ranges := strings.Split(head["feature_names"], " "), strings.Fields(head["feature_infos"])
 	if len(names) != len(ranges) || len(names) > maxFeatures {
-		return malformed(lightGBM, "it does not describe its features")
+		return malformed(lightGBM, "the feature names or ranges are invalid")
 	}
 	for i, name := range names {
 		if name == fmt.Sprint("Column_", i) {
@@ -136,14 +140,15 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 	decoder := json.NewDecoder(strings.NewReader(listed))
 	decoder.UseNumber()
 	if err := decoder.Decode(&lists); err != nil {
-		return malformed(lightGBM, "its pandas_categorical")
+		return malformed(lightGBM, "pandas_categorical is invalid")
 	}
 	bound, err := bindFeatures(b.features, columns)
 	if err != nil {
 		return err
 	}
-	// The file does not say whose the lists are, but they are in the order of the features.
-	var unordered []int // the features that have a list of codes, and no [range]
+	// The file does not record which feature each category list belongs to, but the lists are in
+	// feature order.
+	var unordered []int // features whose feature_infos entry is a list of codes, not a [range]
 	for at, text := range ranges {
 		if text != "none" && text[0] != '[' {
 			unordered = append(unordered, at)
@@ -155,7 +160,8 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 		for _, v := range list {
 			categories = append(categories, fmt.Sprint(v))
 		}
-		// A boolean column reaches the trees as 0 or 1, which are pandas' codes for this list.
+		// A boolean column reaches the trees as 0 or 1. These are also the pandas codes of false
+		// and true, so the column needs no encoder.
 		booleans := slices.Equal(categories, []string{"false", "true"})
 		fits := func(feature int) bool {
 			if bound[feature].Boolean {
@@ -164,8 +170,9 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 			found := bound[feature].Match(categories)
 			return slices.ContainsFunc(found, func(at int) bool { return at >= 0 })
 		}
-		// A column of numbers may have the same values. It looks like one of ordered categories, so
-		// it gets a list only if the others are too few, or do not fit.
+		// In the file, ordered categories look the same as a numeric column, which may happen to
+		// have the same values. So prefer the next unordered categorical feature, unless too few of
+		// them remain or it does not match the list.
 		next, _ := slices.BinarySearch(unordered, at)
 		if len(unordered)-next >= len(lists)-i && fits(unordered[next]) {
 			at = unordered[next]
@@ -174,8 +181,8 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 			at++
 		}
 		if at == len(bound) {
-			return fmt.Errorf("the model knows the categories %.40q; make their column a category, and "+
-				"spell them so", categories[:min(len(categories), 5)])
+			return fmt.Errorf("no column matches the model's categories %.40q; declare their column as a "+
+				"category in the schema, with the same spelling", categories[:min(len(categories), 5)])
 		}
 		if !bound[at].Boolean {
 			b.features[at].categories = categories
@@ -185,15 +192,16 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 	return nil
 }
 
-// The bits of a split's decision_type.
+// Bit flags in the decision_type of a split.
 const (
 	categoricalSplit = 1
 	defaultLeft      = 2
-	zeroMissing      = 4 // 0 and NaN go the default way
-	nanMissing       = 8 // NaN does; with neither bit, NaN counts as 0
+	zeroMissing      = 4 // both 0 and NaN take the default branch
+	nanMissing       = 8 // NaN takes the default branch; if neither bit is set, NaN is treated as 0
 )
 
-// lgbTree has a value for each split, or for each leaf. A child below 0 is the leaf ^child.
+// lgbTree holds a LightGBM tree as parallel arrays, indexed by split or by leaf. A negative child
+// index refers to the leaf ^child.
 type lgbTree struct {
 	features, thresholds, decisionTypes, left, right, leaves []float64
 	setEnds, setBits                                         []float64
@@ -211,7 +219,7 @@ func (s section) addTo(e *ensemble, score int, factor float64) error {
 		t.setBits)
 	if len(t.thresholds) != n || len(t.decisionTypes) != n || len(t.left) != n || len(t.right) != n ||
 		len(t.leaves) != n+1 || slices.ContainsFunc(all, math.IsNaN) || !slices.IsSorted(t.setEnds) {
-		return malformed(lightGBM, "a tree's lists do not fit each other")
+		return malformed(lightGBM, "the arrays of a tree are inconsistent")
 	}
 	seen, usedSets, whole := make([]bool, n), map[float64]bool{}, true
 	var add func(node, depth int) nodeRef
@@ -242,12 +250,13 @@ func (s section) addTo(e *ensemble, score int, factor float64) error {
 	}
 	e.addTree(add(root, 0))
 	if !whole {
-		return malformed(lightGBM, "its nodes make no tree, or a very deep one")
+		return malformed(lightGBM, "a tree is malformed or too deep")
 	}
 	return nil
 }
 
-// addComparison completes a split on a number.
+// addComparison adds a split on a numeric feature, setting its threshold and its handling of
+// missing values.
 func (e *ensemble) addComparison(s split, kind int, threshold float64) nodeRef {
 	s.mode, s.threshold, s.missingGoesTrue = modeLEQ, float32Threshold(threshold), threshold >= 0
 	if kind&(zeroMissing|nanMissing) != 0 {
@@ -264,11 +273,14 @@ func (e *ensemble) addComparison(s split, kind int, threshold float64) nodeRef {
 	return e.addSplit(zero)
 }
 
-// float32Threshold returns the float32 threshold that divides values as a float64 one does. Only
-// the nearest float32 is in doubt. It stands for itself if the model has learnt from float32, whose
-// thresholds lie just above the middle of two such values, and else for its shortest decimal.
+// float32Threshold converts a float64 threshold to the float32 threshold that splits the input
+// values in the same way.
+//
+// Only the float32 nearest to the threshold could fall on either side. If the model was trained on
+// float32 data, its thresholds lie just above the midpoint of two float32 values, and the nearest
+// value is compared exactly. Otherwise it is compared as its shortest decimal representation.
 func float32Threshold(threshold float64) float32 {
-	const spareBits = 22 // of a float64, beyond those of most sums of two float32
+	const spareBits = 22 // low bits of a float64 that are zero in most sums of two float32 values
 	threshold = min(max(threshold, -math.MaxFloat32), math.MaxFloat32)
 	near := float32(threshold)
 	stands, middle := float64(near), math.Nextafter(threshold, math.Inf(-1))
@@ -286,8 +298,8 @@ func (t *lgbTree) hasSet(i float64) bool {
 		t.setEnds[int(i)+1] <= float64(len(t.setBits))
 }
 
-// leftCategories returns the categories that go left. The file has them as the bits of 32-bit
-// words.
+// leftCategories returns the categories that go to the left child in categorical split i. The file
+// stores them as a bit set of 32-bit words.
 func (t *lgbTree) leftCategories(i int) (members []float32) {
 	for at, word := range t.setBits[int(t.setEnds[i]):int(t.setEnds[i+1])] {
 		for left := uint32(int64(word)); left != 0; left &= left - 1 {

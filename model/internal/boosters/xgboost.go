@@ -17,15 +17,17 @@ import (
 
 const xgboost = "XGBoost"
 
-// xgbLearner is the part of XGBoost's doc/model.schema that predictions depend on.
+// xgbLearner is the part of an XGBoost model file that affects predictions. See doc/model.schema in
+// the XGBoost repository.
 type xgbLearner struct {
 	Attributes   map[string]string
 	FeatureNames []string `json:"feature_names"`
 	Booster      struct {
-		Name    string
-		Model   xgbModel
-		Dart    struct{ Model xgbModel } `json:"gbtree"`
-		Weights []float32                `json:"weight_drop"` // beside Dart, in XGBoost 3.2 and earlier
+		Name  string
+		Model xgbModel
+		Dart  struct{ Model xgbModel } `json:"gbtree"`
+		// DART tree weights in XGBoost 3.2 and earlier
+		Weights []float32 `json:"weight_drop"`
 	} `json:"gradient_booster"`
 	Parameters struct {
 		Base     string `json:"base_score"`
@@ -38,9 +40,9 @@ type xgbLearner struct {
 
 type xgbModel struct {
 	Trees   []xgbTree
-	Weights []float32 `json:"weight_drop"`      // of DART's trees, in XGBoost 3.4
-	Scores  []int     `json:"tree_info"`        // that each tree adds to
-	Rounds  []int     `json:"iteration_indptr"` // the first tree of each round
+	Weights []float32 `json:"weight_drop"`      // DART tree weights in XGBoost 3.4
+	Scores  []int     `json:"tree_info"`        // the score that each tree adds to
+	Rounds  []int     `json:"iteration_indptr"` // index of each boosting round's first tree
 	Cats    struct{ Enc []xgbCategories }
 	Sizes   struct {
 		Parallel int `json:"num_parallel_tree,string"`
@@ -51,18 +53,18 @@ type xgbTree struct {
 	Left     []int     `json:"left_children"` // -1 for a leaf
 	Right    []int     `json:"right_children"`
 	Features []int64   `json:"split_indices"`
-	Values   []float32 `json:"split_conditions"` // thresholds, and the leaves' values
+	Values   []float32 `json:"split_conditions"` // a split's threshold or a leaf's value
 	GoesLeft []xgbFlag `json:"default_left"`
 	SetNodes []int     `json:"categories_nodes"`
 	SetsFrom []int     `json:"categories_segments"`
 	SetSizes []int     `json:"categories_sizes"`
-	Members  []float32 `json:"categories"` // which go right
+	Members  []float32 `json:"categories"` // categories that go to the right child
 	Sizes    struct {
 		Leaf int `json:"size_leaf_vector,string"`
 	} `json:"tree_param"`
 }
 
-// xgbFlag is true or 1, as versions differ.
+// xgbFlag is a boolean that XGBoost writes as true/false or as 1/0, depending on the version.
 type xgbFlag bool
 
 func (f *xgbFlag) UnmarshalJSON(text []byte) error {
@@ -70,16 +72,17 @@ func (f *xgbFlag) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// xgbCategories are a feature's: numbers, or with offsets the bytes of texts.
+// xgbCategories holds the categories of one feature. Without Offsets, Values holds integer
+// categories. With Offsets, Values holds the concatenated bytes of the category names.
 type xgbCategories struct {
 	Offsets []int
 	Values  []int64
 }
 
 func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
-	const minBytes = 16 // for each object of a real file; an empty tree takes far more in memory
+	const minBytes = 16 // minimum file bytes per JSON object; an empty tree needs far more memory
 	if bytes.Count(file, []byte("{")) > len(file)/minBytes {
-		return nil, malformed(xgboost, "it has empty parts")
+		return nil, malformed(xgboost, "it contains empty objects")
 	}
 	var whole struct{ Learner xgbLearner }
 	if err := json.Unmarshal(replaceNonFinite(file), &whole); err != nil {
@@ -93,12 +96,13 @@ func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
 	case l.Booster.Name != "gbtree":
 		return nil, unsupported(xgboost, "the booster "+l.Booster.Name)
 	}
-	weights := slices.Concat(l.Booster.Weights, m.Weights) // a file has at most one of them
+	weights := slices.Concat(l.Booster.Weights, m.Weights) // a file has at most one of the two lists
 	switch n := len(m.Trees); {
 	case l.Parameters.Targets > 1:
-		return nil, unsupported(xgboost, "several targets")
+		return nil, unsupported(xgboost, "multiple targets")
 	case n == 0 || len(m.Scores) != n || len(weights) > 0 && len(weights) != n:
-		return nil, malformed(xgboost, "it has no trees, or does not describe each")
+		return nil, malformed(xgboost, "it has no trees, or tree_info or weight_drop has the "+
+			"wrong length")
 	}
 	if err := cmp.Or(l.readFeatures(b, m, columns), l.readObjective(b)); err != nil {
 		return nil, err
@@ -115,14 +119,16 @@ func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
 	return b, nil
 }
 
-// replaceNonFinite replaces the words NaN and Infinity, which XGBoost writes outside of texts.
+// replaceNonFinite replaces the bare tokens NaN and Infinity, which XGBoost writes but JSON does
+// not allow, with finite numbers.
 func replaceNonFinite(file []byte) []byte {
 	out, quoted := make([]byte, 0, len(file)), false
 	for i := 0; i < len(file); i++ {
 		switch c := file[i]; {
 		case quoted && c == '\\' && i+1 < len(file):
 			out, i = append(out, c, file[i+1]), i+1
-		case !quoted && c == 'N' && bytes.HasPrefix(file[i:], []byte("NaN")): // an unused threshold
+		// NaN marks an unused threshold
+		case !quoted && c == 'N' && bytes.HasPrefix(file[i:], []byte("NaN")):
 			out, i = append(out, '0'), i+len("NaN")-1
 		case !quoted && c == 'I' && bytes.HasPrefix(file[i:], []byte("Infinity")):
 			out, i = append(out, "3.4028234e38"...), i+len("Infinity")-1
@@ -133,8 +139,8 @@ func replaceNonFinite(file []byte) []byte {
 	return out
 }
 
-// usedTrees returns how many trees predict. After early stopping, the classes for scikit-learn use
-// those up to the best round, and a plain Booster all.
+// usedTrees returns the number of trees used for prediction. After early stopping, XGBoost's
+// scikit-learn wrappers use the trees up to the best round, while a plain Booster uses all trees.
 func (l *xgbLearner) usedTrees(m *xgbModel) int {
 	best, err := strconv.Atoi(l.Attributes["best_iteration"])
 	switch {
@@ -147,13 +153,13 @@ func (l *xgbLearner) usedTrees(m *xgbModel) int {
 	return min((best+1)*perRound, len(m.Trees))
 }
 
-// maxFeatures is far more than a schema has.
+// maxFeatures limits the number of features in a file. It is far more than any schema has.
 const maxFeatures = 1 << 16
 
 func (l *xgbLearner) readFeatures(b *booster, m *xgbModel, columns []classic.Column) error {
 	n, names, sets := l.Parameters.Features, l.FeatureNames, m.Cats.Enc
 	if n < 1 || n > maxFeatures || len(names) > 0 && len(names) != n || len(sets) > n {
-		return malformed(xgboost, fmt.Sprintf("it does not describe its %d features", n))
+		return malformed(xgboost, fmt.Sprintf("the description of its %d features is invalid", n))
 	}
 	b.features = make([]feature, n)
 	for i, name := range names {
@@ -169,7 +175,7 @@ func (l *xgbLearner) readFeatures(b *booster, m *xgbModel, columns []classic.Col
 	return err
 }
 
-// names returns the categories of a column; nil if it has none.
+// names returns the feature's category names, or nil if the feature is not categorical.
 func (c xgbCategories) names(column classic.Column) (names []string, _ error) {
 	var text []byte
 	for _, v := range c.Values {
@@ -181,11 +187,12 @@ func (c xgbCategories) names(column classic.Column) (names []string, _ error) {
 	for i := 1; i < len(c.Offsets); i++ {
 		from, to := c.Offsets[i-1], c.Offsets[i]
 		if from < 0 || to < from || to > len(text) {
-			return nil, malformed(xgboost, "the categories of "+column.Name)
+			return nil, malformed(xgboost, "invalid categories in column "+column.Name)
 		}
 		names = append(names, string(text[from:to]))
 	}
-	// XGBoost 3.2 counts letters where it means bytes, and so cuts such names in the wrong places.
+	// XGBoost 3.2 stores character offsets instead of byte offsets, so non-ASCII names are split in
+	// the wrong places.
 	beyondASCII := strings.ContainsFunc(strings.Join(names, ""),
 		func(r rune) bool { return r > unicode.MaxASCII })
 	listed := make([]bool, len(names))
@@ -195,14 +202,15 @@ func (c xgbCategories) names(column classic.Column) (names []string, _ error) {
 		}
 	}
 	if beyondASCII && slices.Contains(listed, false) {
-		return nil, fmt.Errorf("the file has categories of %s that the schema lacks, and XGBoost may "+
-			"have damaged their letters outside ASCII; list them all, or else train on each "+
-			"category's place in the schema", column.Name)
+		return nil, fmt.Errorf("the model file has categories of %s that are not in the schema, and "+
+			"XGBoost may have corrupted the non-ASCII names; list all categories in the schema, or train "+
+			"the model on each category's index in the schema", column.Name)
 	}
 	return names, nil
 }
 
-// readObjective sets the ending, and the base, which the file has in the unit of the answers.
+// readObjective sets the link function and the base score. The file stores the base score in the
+// unit of the predictions, so the inverse of the link is applied to it.
 func (l *xgbLearner) readObjective(b *booster) error {
 	toScore := func(x float64) float64 { return x }
 	switch l.Objective.Name {
@@ -220,7 +228,7 @@ func (l *xgbLearner) readObjective(b *booster) error {
 	for text := range strings.SplitSeq(strings.Trim(l.Parameters.Base, "[]"), ",") {
 		x, err := strconv.ParseFloat(text, 32)
 		if err != nil {
-			return malformed(xgboost, "its base_score")
+			return malformed(xgboost, "base_score is invalid")
 		}
 		b.baseScore = append(b.baseScore, float32(toScore(x)))
 	}
@@ -234,7 +242,8 @@ func (l *xgbLearner) readObjective(b *booster) error {
 	return nil
 }
 
-// addTo adds the nodes that the root leads to. Pruning leaves others behind.
+// addTo adds the nodes that are reachable from the root to e. A pruned tree also contains
+// unreachable nodes, which are skipped.
 func (t *xgbTree) addTo(e *ensemble, score int, weight float32) error {
 	n := len(t.Left)
 	if t.Sizes.Leaf > 1 {
@@ -242,7 +251,7 @@ func (t *xgbTree) addTo(e *ensemble, score int, weight float32) error {
 	}
 	sets, ok := t.sets()
 	if !ok || len(t.Right) != n || len(t.Features) != n || len(t.Values) != n || len(t.GoesLeft) != n {
-		return malformed(xgboost, "a tree's lists differ in length")
+		return malformed(xgboost, "the arrays of a tree differ in length")
 	}
 	seen, whole := make([]bool, n), true
 	var add func(node, depth int) nodeRef
@@ -265,18 +274,19 @@ func (t *xgbTree) addTo(e *ensemble, score int, weight float32) error {
 	}
 	e.addTree(add(0, 0))
 	if !whole {
-		return malformed(xgboost, "its nodes make no tree, or a very deep one")
+		return malformed(xgboost, "a tree is malformed or too deep")
 	}
 	return nil
 }
 
-// sets returns the members of each split on categories, by node.
+// sets returns the category set of each categorical split, keyed by node index. ok is false if the
+// arrays are inconsistent.
 func (t *xgbTree) sets() (byNode map[int][]float32, ok bool) {
 	if len(t.SetsFrom) != len(t.SetNodes) || len(t.SetSizes) != len(t.SetNodes) {
 		return nil, false
 	}
 	byNode = map[int][]float32{}
-	end := 0 // sets do not overlap, so the file's size bounds theirs
+	end := 0 // sets must not overlap, so their total size is bounded by the file size
 	for i, node := range t.SetNodes {
 		from, size := t.SetsFrom[i], t.SetSizes[i]
 		if from < end || size < 0 || size > len(t.Members)-from {

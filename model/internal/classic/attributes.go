@@ -9,7 +9,8 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// The attributes that all operators of trees have, and those of the two older ones.
+// treeAttributes lists the attributes common to all tree operators. listedAttributes adds the
+// attributes of the older TreeEnsembleClassifier and TreeEnsembleRegressor.
 const (
 	treeAttributes = "post_transform nodes_featureids nodes_modes nodes_hitrates nodes_truenodeids " +
 		"nodes_falsenodeids nodes_missing_value_tracks_true "
@@ -17,7 +18,8 @@ const (
 		"nodes_values_as_tensor base_values_as_tensor nodes_hitrates_as_tensor "
 )
 
-// attributes has, by operator, those that are read or that change no prediction.
+// attributes lists the known attributes of each operator: those that the importer reads, and those
+// that do not affect predictions.
 var attributes = map[string]string{
 	"Cast":          "to saturate round_mode",
 	"Reshape":       "allowzero",
@@ -47,12 +49,12 @@ var attributes = map[string]string{
 func UnknownAttributes(g *onnxfile.Graph) []string {
 	output, err := predictionOutput(g)
 	if err != nil {
-		return nil // Import refuses the graph
+		return nil // Import reports the error
 	}
 	var unknown modelimport.UnknownKeys
 	for _, n := range dependencies(g, output) {
 		if operators[n.Op] == nil && !slices.Contains(postOperators, n.Op) {
-			continue // likewise
+			continue // Import rejects unknown operators
 		}
 		known := strings.Fields(attributes[n.Op])
 		for _, name := range slices.Sorted(maps.Keys(n.Attributes)) {

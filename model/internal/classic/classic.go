@@ -1,9 +1,11 @@
-// Package classic imports the graphs that scikit-learn, XGBoost and LightGBM are converted to. They
-// use the domain ai.onnx.ml. Tree ensembles become a forest; linear models and perceptrons become
+// Package classic imports ONNX graphs converted from scikit-learn, XGBoost and LightGBM models,
+// which use operators of the ai.onnx.ml domain. Supports detects such a graph and Import converts
+// it. Tree ensembles become a forest; linear models and multilayer perceptrons become network
 // layers.
 //
-// Such a graph has three parts. The first makes features, each of one column. The second is one
-// model. The third turns its scores into probabilities, and is recognised as a whole.
+// A graph must have three stages. Preprocessing computes features, each from a single column. One
+// model then computes scores from the features. Post-processing turns the scores into
+// probabilities, and is matched as a whole against known patterns.
 package classic
 
 import (
@@ -24,75 +26,83 @@ import (
 
 const domain = "ai.onnx.ml"
 
-// Limits against graphs that multiply their values.
+// Limits that stop a small graph from expanding into a huge model.
 const (
-	maxFeatures = 1 << 21 // of all values together
-	maxSteps    = 16      // from a column to a feature
-	maxExprLen  = 1000    // characters that describe a graph's ending
+	maxFeatures = 1 << 21 // total features in all intermediate values
+	maxSteps    = 16      // preprocessing steps between a column and a feature
+	maxExprLen  = 1000    // length of the expression that describes the post-processing
 )
 
-// Column is a place in a row of raw inputs.
+// Column describes one position in a row of raw inputs.
 type Column struct {
 	Name       string
-	Categories []string // if the value is an index among them
-	// for each category, the number that the graph gets; nil if it gets the index
+	Categories []string // set for a categorical column, whose raw value is an index into this list
+	// Numbers holds the number that the graph receives for each category. If it is nil, the graph
+	// receives the category's index.
 	Numbers []float32
 	Boolean bool // whether the value is 0 for false and 1 for true
 }
 
-// Model is an imported graph. It gives logits or numbers. With two classes and one output, that is
-// the logit of the second class.
+// Model is an imported graph. Its outputs are logits or regression values. If a binary classifier
+// has a single output, it is the logit of the second class.
 type Model struct {
-	Spec    nn.Spec // without a loss
+	Spec    nn.Spec // the architecture; its loss is not set
 	Params  []float32
-	Classes []string // the graph's own labels, if it has any
-	// by column: the input that layers take for a missing value, if the graph says what one means
+	Classes []string // the class labels stored in the graph, if any
+	// MissingInputs maps a column name to the input that the layers should receive when the value
+	// is missing. It covers only columns whose missing values the graph handles itself.
 	MissingInputs map[string]float32
 
 	Unmatched []modelimport.UnmatchedCategories
 }
 
-// Supports reports whether a graph is for this package.
+// Supports reports whether a graph uses the ai.onnx.ml domain and should therefore be imported by
+// this package.
 func Supports(g *onnxfile.Graph) bool {
 	return slices.ContainsFunc(g.Nodes, func(n onnxfile.Node) bool { return n.Domain == domain })
 }
 
-// value is what a node computes for one row: features, or else a function of the model's scores.
+// value is the symbolic output of a graph node for one row. Before the model it is a list of
+// features; after the model it is a function of the model's scores.
 type value struct {
 	features []feature
-	rank     int // axes, with that of the rows; all but the first and the last have length 1
+	rank     int // number of axes, including the batch axis; all but the first and last have length 1
 
-	expr   string    // such as Sigmoid(z), where z are the scores
-	scorer scorer    // computes z
-	bias   []float32 // is part of z
+	expr   string    // a function of the scores z, such as Sigmoid(z)
+	scorer scorer    // the model that computes z
+	bias   []float32 // added to the scorer's output to give z
 }
 
-// scorer is the model within a graph.
+// scorer is the model stage of a graph, which computes scores from features.
 type scorer interface {
-	// build returns the model, whose scores get a bias and then go through a link of package forest.
+	// build returns the imported model, which adds bias to the scores and then applies link, one of
+	// the link functions of package forest.
 	build(bias []float32, link string) (Model, error)
-	// scaled returns the model with a factor for each score, and how many numbers it has copied.
+	// scaled returns a copy of the model with each score multiplied by its factor in by. It also
+	// returns the number of values copied.
 	scaled(by []float32) (scorer, int)
-	// concatScores returns a model that has the single score of another behind its own scores; nil if
-	// they are of different kinds.
+	// concatScores returns a model that outputs this model's scores followed by the single score of
+	// other, and the number of values copied. It returns nil if the two models are of different
+	// kinds.
 	concatScores(other scorer, scores int) (scorer, int)
 }
 
-// graphReader follows a graph from its inputs to its answer.
+// graphReader evaluates a graph symbolically, from its inputs to its prediction output.
 type graphReader struct {
 	graph    *onnxfile.Graph
 	columns  []Column
 	values   map[string]value
-	folded   map[string]*onnxfile.Tensor // constants that nodes have computed
-	features int                         // made so far
+	folded   map[string]*onnxfile.Tensor // constants computed by constant folding
+	features int                         // features created so far, for the maxFeatures limit
 
 	unmatched []modelimport.UnmatchedCategories
 }
 
-// operator computes a node's value from that of its first input that is no constant.
+// operator computes the output of node n from x, the value of its first non-constant input.
 type operator func(r *graphReader, n *onnxfile.Node, x value) (value, error)
 
-// operators has what may come before a model, and the models. Endings have a table of their own.
+// operators lists the supported preprocessing and model operators. Post-processing operators are
+// listed in postOperators.
 var operators = map[string]operator{
 	"Identity":              (*graphReader).identity,
 	"Cast":                  (*graphReader).cast,
@@ -118,8 +128,9 @@ var operators = map[string]operator{
 	"TreeEnsembleRegressor":  (*graphReader).treeRegressor,
 }
 
-// Import converts a graph that reads the columns, by name or else in order. If numbers is true, its
-// answers are no probabilities, and a final sigmoid stays.
+// Import converts a graph to a Model. Graph inputs are matched to columns by name, or else by
+// position. If numbers is true, the outputs are regression values rather than probabilities, so a
+// final sigmoid is kept.
 func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 	output, err := predictionOutput(g)
 	if err != nil {
@@ -147,23 +158,25 @@ func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 	}
 	m.Classes, m.Unmatched = classesOf(g), r.unmatched
 	if m.Classes != nil && len(m.Classes) != max(len(v.bias), 2) {
-		err = cmp.Or(err, fmt.Errorf("%d scores for %d classes", len(v.bias), len(m.Classes)))
+		err = cmp.Or(err, fmt.Errorf("the model outputs %d scores for %d classes",
+			len(v.bias), len(m.Classes)))
 	}
 	return m, err
 }
 
-// predictionOutput names the output with probabilities or numbers. A classifier's label comes
-// before it.
+// predictionOutput returns the name of the graph output that holds probabilities or regression
+// values. It skips a classifier's label output, which comes first.
 func predictionOutput(g *onnxfile.Graph) (string, error) {
 	for _, out := range g.Outputs {
-		if out.Type == 0 || out.Type.IsFloat() { // ZipMap's is no tensor
+		if out.Type == 0 || out.Type.IsFloat() { // the output of ZipMap is not a tensor and has type 0
 			return out.Name, nil
 		}
 	}
-	return "", errors.New("the graph gives only labels; convert the model with its probabilities")
+	return "", errors.New("the graph outputs only class labels; convert the model again with a " +
+		"probability output")
 }
 
-// dependencies returns the nodes that a value depends on, in order.
+// dependencies returns the nodes that the named value depends on, in graph order.
 func dependencies(g *onnxfile.Graph, name string) (nodes []*onnxfile.Node) {
 	wanted := map[string]bool{name: true}
 	for i, n := range slices.Backward(g.Nodes) {
@@ -178,7 +191,8 @@ func dependencies(g *onnxfile.Graph, name string) (nodes []*onnxfile.Node) {
 	return nodes
 }
 
-// checkOperators names all operators that are in neither table.
+// checkOperators returns an error that lists every operator that is in neither operators nor
+// postOperators.
 func checkOperators(nodes []*onnxfile.Node) error {
 	counts := map[string]int{}
 	for _, n := range nodes {
@@ -197,17 +211,18 @@ func checkOperators(nodes []*onnxfile.Node) error {
 	}
 	way := unsupportedHint
 	if counts["TfIdfVectorizer"] > 0 {
-		way = "choir hashes words and keeps no vocabulary, so give the column kind text, and distil a " +
-			"student from the model's answers with --teacher-outputs"
+		way = "choir hashes words instead of storing a vocabulary, so set the column's kind to text " +
+			"and distil a student from the model's predictions with --teacher-outputs"
 	}
 	return fmt.Errorf("unsupported operators: %s; %s", strings.Join(names[:min(len(names), 60)], ", "),
 		way)
 }
 
-const unsupportedHint = "leave them out of the pipeline, or distil a student from the model's answers with " +
-	"--teacher-outputs"
+const unsupportedHint = "remove the unsupported steps from the pipeline, or distil a student " +
+	"from the model's predictions with --teacher-outputs"
 
-// evalNode computes a node's value. A classifier's scores are its last output.
+// evalNode computes the value of a node and stores it under the node's last output, which is where
+// a classifier has its scores.
 func (r *graphReader) evalNode(n *onnxfile.Node) (err error) {
 	i := slices.IndexFunc(n.Inputs, func(name string) bool { return r.tensor(name) == nil })
 	if i < 0 {
@@ -216,11 +231,11 @@ func (r *graphReader) evalNode(n *onnxfile.Node) (err error) {
 	x, ok := r.values[n.Inputs[i]]
 	switch {
 	case !ok:
-		return fmt.Errorf("%.80q is no feature and no score", n.Inputs[i])
+		return fmt.Errorf("input %.80q is neither a feature nor a score", n.Inputs[i])
 	case x.scorer != nil:
 		x, err = r.applyPostOp(n, x)
 	case operators[n.Op] == nil || i > 0 && n.Op != "Add" && n.Op != "Mul":
-		return errors.New("such steps before the model are not supported; " + unsupportedHint)
+		return errors.New("this step is not supported before the model; " + unsupportedHint)
 	default:
 		x, err = operators[n.Op](r, n, x)
 	}
@@ -245,8 +260,8 @@ func (r *graphReader) tensor(name string) *onnxfile.Tensor {
 	return cmp.Or(r.graph.Constants[name], r.folded[name])
 }
 
-// foldConstant computes the constants that skl2onnx leaves to the runtime: the deviations of a PCA,
-// and the word that an imputer fills in.
+// foldConstant evaluates the two constant nodes that skl2onnx leaves to the runtime: the standard
+// deviations of a PCA, and the fill value of a string imputer.
 func (r *graphReader) foldConstant(n *onnxfile.Node) error {
 	t, words := *r.constant(n, 0), n.Strings("values_strings")
 	if r.features += len(t.Floats); r.features > maxFeatures {
@@ -262,13 +277,14 @@ func (r *graphReader) foldConstant(n *onnxfile.Node) error {
 		slices.Equal(t.Ints, n.Ints("keys_int64s")):
 		t = onnxfile.Tensor{Type: onnxfile.String, Shape: t.Shape, Strings: words}
 	default:
-		return errors.New("it reads no input; fold the graph's constants")
+		return errors.New("the operator has only constant inputs; apply constant folding to the graph")
 	}
 	r.folded[n.Outputs[0]] = &t
 	return nil
 }
 
-// classesOf returns a classifier's labels: an attribute, or the constant that a label comes from.
+// classesOf returns a classifier's class labels. They are stored either in an attribute or in the
+// constant from which the predicted label is selected.
 func classesOf(g *onnxfile.Graph) []string {
 	for _, n := range g.Nodes {
 		labels := labelsOf(&n)

@@ -10,12 +10,14 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// The operators that read categories.
+// This file implements the operators that encode categories.
 
-// oneHot gives zeros for a category that the graph does not know.
+// oneHot imports a OneHotEncoder. A category that the encoder does not list is encoded as all
+// zeros.
 func (r *graphReader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 	if len(x.features) != 1 {
-		return x, errors.New("it encodes several columns at once; convert the model with skl2onnx")
+		return x, errors.New("the operator encodes several columns at once; convert the model with " +
+			"skl2onnx")
 	}
 	f, texts, numbers := x.features[0], n.Strings("cats_strings"), toFloat64s(n.Ints("cats_int64s"))
 	column, hot := r.columns[f.column], value{rank: x.rank + 1}
@@ -40,7 +42,8 @@ func (r *graphReader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 		f.strict = f.find(opImpute) < 0 && (f.table == nil || f.missingValue != f.missingValue)
 	}
 	if len(codes) == 0 || len(codes) > maxFeatures {
-		return x, errors.Join(err, fmt.Errorf("it has %d categories of its input's type", len(codes)))
+		return x, errors.Join(err, fmt.Errorf("the encoder lists %d categories of its input's type, "+
+			"which is not supported", len(codes)))
 	}
 	if f.text {
 		f.strict = !slices.ContainsFunc(codes, func(code float32) bool { return code != code })
@@ -54,7 +57,8 @@ func (r *graphReader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 	return hot, err
 }
 
-// labelEncoder gives each category a number, as an OrdinalEncoder does.
+// labelEncoder imports a LabelEncoder, which maps each category to a number like scikit-learn's
+// OrdinalEncoder.
 func (r *graphReader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
 	texts, keys := n.Strings("keys_strings"), toFloat64s(n.Ints("keys_int64s"))
 	keys = append(keys, toFloat64s(n.Floats("keys_floats"))...)
@@ -65,7 +69,7 @@ func (r *graphReader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
 	}
 	if len(x.features) != 1 || len(values) == 0 || len(values) != len(texts)+len(keys) ||
 		x.features[0].text != (len(keys) == 0) || len(texts) > 0 && len(keys) > 0 {
-		return x, errors.New("only one column can be encoded, and only as numbers; " + unsupportedHint)
+		return x, errors.New("the encoder must map a single column to numbers; " + unsupportedHint)
 	}
 	r.recordUnmatchedKeys(x.features[0], texts, keys)
 	f, err := r.lookUp(x.features[0], texts, keys, values, other)
@@ -75,14 +79,16 @@ func (r *graphReader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
 	return value{features: []feature{f}, rank: x.rank}, err
 }
 
-// lookUp returns the feature that has the value of a category's key, or other. The keys are texts
-// or numbers, as f is. The feature is strict if a missing category has no key.
+// lookUp returns a feature that maps each category to the entry of values for its matching key, or
+// to other if no key matches. It uses the string keys in texts if f is a string feature, and the
+// numeric keys otherwise. The result is strict if no key matches a missing value.
 func (r *graphReader) lookUp(
 	f feature, texts []string, keys []float64, values []float32, other float32,
 ) (_ feature, err error) {
 	c := r.columns[f.column]
 	if c.Categories == nil {
-		return f, fmt.Errorf("it encodes the values of column %s one by one; make it a category", c.Name)
+		return f, fmt.Errorf("the operator encodes column %s as categories; declare the column as a "+
+			"category in the schema", c.Name)
 	}
 	if r.features += len(c.Categories); r.features > maxFeatures {
 		return f, errTooWide
@@ -104,8 +110,8 @@ func (r *graphReader) lookUp(
 		strict: found[last] < 0}, err
 }
 
-// stringKeyIndices returns the place among the keys of each category, and then of a gap; -1 for
-// none.
+// stringKeyIndices returns the index in keys of each of the column's categories, followed by the
+// index of the key for missing values. The index is -1 if no key matches.
 func (f feature) stringKeyIndices(keys []string, c Column) ([]int, error) {
 	codes, err := codesOf(keys, c)
 	found := append(c.Match(keys), slices.IndexFunc(codes, func(code float32) bool {
@@ -118,15 +124,16 @@ func (f feature) stringKeyIndices(keys []string, c Column) ([]int, error) {
 			found[at] = key
 		}
 	}
-	if len(keys) == 1 && f.fill == "" { // an imputer asks for the word that stands for a gap
+	// an imputer's only key is its missing-value marker, which need not be a category
+	if len(keys) == 1 && f.fill == "" {
 		err = nil
 	}
 	return found, err
 }
 
-// numberKeyIndices is stringKeyIndices for keys that are numbers.
+// numberKeyIndices is like stringKeyIndices but for numeric keys.
 func (f feature) numberKeyIndices(keys []float64, c Column) (found []int) {
-	places, gap := map[float64]int{}, float64(f.eval(missing)) // places count from 1
+	places, gap := map[float64]int{}, float64(f.eval(missing)) // places holds 1-based indices
 	for i, key := range keys {
 		places[key] = i + 1
 	}
@@ -144,8 +151,9 @@ func (f feature) numberKeyIndices(keys []float64, c Column) (found []int) {
 	return append(found, places[gap]-1)
 }
 
-// keysAreCategories reports whether an encoder's keys are the numbers that a column's categories
-// spell. It is false if they may be places as well, which is the documented reading.
+// keysAreCategories reports whether an encoder's numeric keys are the column's category names read
+// as numbers (store "205" is key 205). It returns false if the keys could also be category indices,
+// which is the documented interpretation.
 func keysAreCategories(keys []float64, f feature, c Column) bool {
 	changes := func(s step) bool { return s.op != opTruncate && s.op != opImpute }
 	if f.table != nil || slices.ContainsFunc(f.steps, changes) {
@@ -160,8 +168,8 @@ func keysAreCategories(keys []float64, f feature, c Column) bool {
 	})
 }
 
-// parseCategory returns the number that a category spells, or NaN. A graph holds a fraction as a
-// float32, so it is rounded alike.
+// parseCategory parses a category name as a number, and returns NaN if it is not one. Fractions are
+// rounded to float32, which is how graphs store them.
 func parseCategory(name string) float64 {
 	x, err := strconv.ParseFloat(name, 64)
 	if err != nil {
@@ -180,17 +188,18 @@ func toFloat64s[T int64 | float32](list []T) (wide []float64) {
 	return wide
 }
 
-// isBinary reports whether the feature is 0 or 1 for each category and for a gap.
+// isBinary reports whether the feature is 0 or 1 for every category and for a missing value.
 func (f feature) isBinary() bool {
 	other := func(v float32) bool { return v != 0 && v != 1 }
 	return f.table != nil && f.steps == nil && !other(f.missingValue) &&
 		!slices.ContainsFunc(f.table, other)
 }
 
-// where reads an imputer of words, which replaces the word that stands for a gap. In choir's rows
-// an empty field is a gap as well.
+// where imports the Where node of a string imputer, which replaces a missing-value marker with a
+// fill value. An empty field in a row is also treated as missing.
 func (r *graphReader) where(n *onnxfile.Node, x value) (value, error) {
-	refusal := errors.New("only the gaps of one column of strings can be replaced; " + unsupportedHint)
+	refusal := errors.New("this operator is supported only for imputing missing values in a single " +
+		"string column; " + unsupportedHint)
 	if len(n.Inputs) != 3 {
 		return x, refusal
 	}
@@ -211,11 +220,12 @@ func (r *graphReader) where(n *onnxfile.Node, x value) (value, error) {
 	return value{features: []feature{f}, rank: text.rank}, nil
 }
 
-// missingTokens are how skl2onnx writes pandas' gaps.
+// missingTokens are the strings that skl2onnx writes for missing values in pandas.
 var missingTokens = []string{"", "nan", "None", "<NA>"}
 
-// codesOf returns the raw value of each text: its index among the column's categories, missing for
-// the text that stands for a gap, and -1, which no row has, for others.
+// codesOf returns the raw input value that corresponds to each text. For a category, this is its
+// index in the column. For the missing-value token it is NaN. For any other text it is -1, which
+// never occurs in a row.
 func codesOf(texts []string, c Column) (codes []float32, err error) {
 	places := map[string]float32{}
 	for _, gap := range missingTokens {
@@ -233,7 +243,8 @@ func codesOf(texts []string, c Column) (codes []float32, err error) {
 		codes = append(codes, places[text]-1)
 	}
 	if !slices.ContainsFunc(codes, func(code float32) bool { return code >= 0 }) {
-		err = fmt.Errorf("it knows no category of column %s; spell them as the model does", c.Name)
+		err = fmt.Errorf("none of the categories of column %s match the model's; spell them in the "+
+			"schema as they were spelt in training", c.Name)
 	}
 	return codes, err
 }

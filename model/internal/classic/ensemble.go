@@ -11,13 +11,14 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// ensemble is the trees of any of the three operators.
+// ensemble holds the trees of a TreeEnsemble, TreeEnsembleClassifier or TreeEnsembleRegressor
+// operator.
 type ensemble struct {
 	inputs   int
 	features []feature
 	nodes    []treeNode
 	roots    []int
-	average  bool // whether a score is the mean of the trees' votes, and not their sum
+	average  bool // whether a score is the mean of the leaf weights rather than their sum
 }
 
 // treeNode is a split on a feature, or a leaf.
@@ -25,9 +26,9 @@ type treeNode struct {
 	mode                    mode
 	feature                 int
 	values                  []float32 // the threshold, or the members of a set
-	missingGoesTrue         bool      // whether a missing value passes the test
+	missingGoesTrue         bool      // whether a missing value goes to trueBranch
 	trueBranch, falseBranch int
-	weights                 []leafWeight // of a leaf
+	weights                 []leafWeight // set only for a leaf
 }
 
 type leafWeight struct {
@@ -35,7 +36,7 @@ type leafWeight struct {
 	weight float32
 }
 
-// mode is the test of a split, numbered as by TreeEnsemble.
+// mode is the comparison that a split performs, numbered as in the TreeEnsemble operator.
 type mode int
 
 const (
@@ -52,9 +53,10 @@ const (
 var modeNames = []string{"BRANCH_LEQ", "BRANCH_LT", "BRANCH_GTE", "BRANCH_GT", "BRANCH_EQ",
 	"BRANCH_NEQ", "BRANCH_MEMBER", "LEAF"}
 
-var errTrees = errors.New("its trees are damaged; convert the model again")
+var errTrees = errors.New("the trees are malformed; convert the model again")
 
-// passes applies the test to a feature's value. A set's members are sorted.
+// passes reports whether the feature value x takes the true branch. For modeMember, n.values must
+// be sorted.
 func (n *treeNode) passes(x float32) bool {
 	if x != x {
 		return n.missingGoesTrue || n.mode == modeNEQ
@@ -77,9 +79,9 @@ func (r *graphReader) treeRegressor(n *onnxfile.Node, x value) (value, error) {
 		n.Text("post_transform", "NONE"))
 }
 
-// treeClassifier reads two classes as onnxruntime does, where the standard says nothing: if all
-// votes are for class 0, their sum is the score of class 1. Without a transform it is a probability
-// if no vote is negative.
+// treeClassifier imports a TreeEnsembleClassifier. The ONNX standard does not specify the binary
+// case, so it follows onnxruntime: if all leaf weights belong to class 0, their sum is the score of
+// class 1. That score is a probability if there is no post_transform and no weight is negative.
 func (r *graphReader) treeClassifier(n *onnxfile.Node, x value) (value, error) {
 	count, ids, base := len(labelsOf(n)), n.Ints("class_ids"), floats(n, "base_values")
 	e, err := r.readLegacyEnsemble(n, x, "class", int64(count))
@@ -91,8 +93,8 @@ func (r *graphReader) treeClassifier(n *onnxfile.Node, x value) (value, error) {
 	case !two || slices.Contains(ids, 0) && slices.Contains(ids, 1) && base == nil:
 		return e.scores(count, base, "SUM", transform)
 	case slices.Contains(ids, 1) || len(base) > 1 || transform == "SOFTMAX":
-		return x, errors.New("runtimes disagree on its votes for two classes; convert a model with a " +
-			"binary objective, with a current converter")
+		return x, errors.New("ONNX runtimes interpret these two-class leaf weights differently; train " +
+			"the model with a binary objective and convert it with an up-to-date converter")
 	}
 	v, err := e.scores(1, base, "SUM", transform)
 	switch {
@@ -106,7 +108,7 @@ func (r *graphReader) treeClassifier(n *onnxfile.Node, x value) (value, error) {
 	return v, err
 }
 
-// floats returns an attribute that may also be a tensor.
+// floats returns the values of an attribute that is stored either as a list or as a tensor.
 func floats(n *onnxfile.Node, name string) []float32 {
 	if t := cmp.Or(n.Tensor(name), n.Tensor(name+"_as_tensor")); t != nil {
 		return t.Floats
@@ -114,7 +116,8 @@ func floats(n *onnxfile.Node, name string) []float32 {
 	return n.Floats(name)
 }
 
-// splitsOf reads what the operators have in common. modes and values have an entry for each node.
+// splitsOf reads the attributes that are common to all three tree operators. modes and values have
+// one entry per tree node.
 func (r *graphReader) splitsOf(n *onnxfile.Node, x value, modes []int64, values []float32) (
 	*ensemble, error,
 ) {
@@ -130,8 +133,8 @@ func (r *graphReader) splitsOf(n *onnxfile.Node, x value, modes []int64, values 
 			return nil, errTrees
 		}
 		if mode(m) != modeLeaf && (features[i] < 0 || features[i] >= int64(len(x.features))) {
-			return nil, fmt.Errorf("a tree reads feature %d of %d; list all the model's columns in the "+
-				"schema", features[i], len(x.features))
+			return nil, fmt.Errorf("a tree uses feature %d, but there are only %d features; list all the "+
+				"model's columns in the schema", features[i], len(x.features))
 		}
 		e.nodes[i] = treeNode{mode: mode(m), feature: int(features[i]), values: values[i : i+1],
 			missingGoesTrue: len(tracks) > 0 && tracks[i] != 0}
@@ -143,8 +146,9 @@ func allHaveLen(n int, lists ...[]int64) bool {
 	return !slices.ContainsFunc(lists, func(list []int64) bool { return len(list) != n })
 }
 
-// readLegacyEnsemble reads the older operators, whose nodes are named by a tree's id and their own.
-// A tree's first node is its root. The attributes of votes begin with prefix.
+// readLegacyEnsemble reads a TreeEnsembleClassifier or TreeEnsembleRegressor. These operators
+// identify a tree node by its tree id and node id, and the first node of each tree is its root.
+// prefix is the prefix of the leaf weight attributes, "class" or "target".
 func (r *graphReader) readLegacyEnsemble(
 	n *onnxfile.Node, x value, prefix string, count int64,
 ) (*ensemble, error) {
@@ -157,7 +161,7 @@ func (r *graphReader) readLegacyEnsemble(
 	if err != nil || !allHaveLen(len(modes), trees, ids) || slices.Contains(modes, int64(modeMember)) {
 		return nil, cmp.Or(err, errTrees)
 	}
-	places := make(map[[2]int64]int, len(ids)) // from 1
+	places := make(map[[2]int64]int, len(ids)) // maps a tree id and node id to a 1-based index
 	for i, tree := range trees {
 		places[[2]int64{tree, ids[i]}] = i + 1
 		if i == 0 || tree != trees[i-1] {
@@ -186,12 +190,13 @@ func (r *graphReader) readLegacyEnsemble(
 
 func checkCount(scores int64) error {
 	if scores < 1 || scores > forest.MaxSums {
-		return fmt.Errorf("%d classes or targets, want 1 to %d", scores, forest.MaxSums)
+		return fmt.Errorf("the model has %d classes or targets; expected 1 to %d", scores, forest.MaxSums)
 	}
 	return nil
 }
 
-// treeEnsemble reads the operator of version 5, which lists splits and leaves apart.
+// treeEnsemble imports the TreeEnsemble operator of ai.onnx.ml version 5, which stores splits and
+// leaves in separate lists.
 func (r *graphReader) treeEnsemble(n *onnxfile.Node, x value) (value, error) {
 	modes, count := cmp.Or(n.Tensor("nodes_modes"), &onnxfile.Tensor{}).Ints, n.Int("n_targets", 1)
 	e, err := r.splitsOf(n, x, modes, floats(n, "nodes_splits"))
@@ -231,7 +236,8 @@ func (r *graphReader) treeEnsemble(n *onnxfile.Node, x value) (value, error) {
 		transforms[n.Int("post_transform", 0)])
 }
 
-// readSets gives each test of membership its set. A NaN ends a set.
+// readSets assigns a set of values to each modeMember split, in order. In sets, each set is
+// terminated by a NaN.
 func (e *ensemble) readSets(sets []float32) (ok bool) {
 	for i := range e.nodes {
 		if n := &e.nodes[i]; n.mode == modeMember {
@@ -245,10 +251,10 @@ func (e *ensemble) readSets(sets []float32) (ok bool) {
 	return true
 }
 
-// scores returns the value of the ensemble.
+// scores returns the ensemble's output: count scores, offset by base and passed through transform.
 func (e *ensemble) scores(count int, base []float32, aggregate, transform string) (value, error) {
 	if e.average = aggregate == "AVERAGE"; !e.average && aggregate != "SUM" {
-		return value{}, fmt.Errorf("aggregate_function %.40s, want SUM or AVERAGE", aggregate)
+		return value{}, fmt.Errorf("aggregate_function is %.40s; expected SUM or AVERAGE", aggregate)
 	}
 	if base == nil {
 		base = make([]float32, count)
@@ -264,7 +270,7 @@ func (e *ensemble) scores(count int, base []float32, aggregate, transform string
 	return v, err
 }
 
-// treeWeight is the factor of each vote.
+// treeWeight returns the factor by which each leaf weight is multiplied.
 func (e *ensemble) treeWeight() float64 {
 	if e.average {
 		return 1 / float64(len(e.roots))
@@ -272,8 +278,9 @@ func (e *ensemble) treeWeight() float64 {
 	return 1
 }
 
-// outputsProbabilities reports whether the scores are probabilities, as those of a random forest
-// are: no vote is negative, and the votes of each leaf add up to an equal share of 1.
+// outputsProbabilities reports whether the scores are already probabilities, as in a random forest.
+// This is the case if no leaf weight is negative and every leaf contributes a total of 1/n, where n
+// is the number of trees.
 func (e *ensemble) outputsProbabilities() bool {
 	for _, n := range e.nodes {
 		var sum float64

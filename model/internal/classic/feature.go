@@ -8,36 +8,38 @@ import (
 	"choir.example/model/internal/forest"
 )
 
-// feature is a function of one column. Without a table it is monotonic, up to a step of one-hot
-// encoding.
+// feature is a function of one column, given by an optional lookup table followed by a list of
+// steps. Without a table the function is monotonic, except for a one-hot encoding step.
 type feature struct {
-	column int  // of the column
-	text   bool // whether it is still the string of a category
-	// for each category, the number that takes its place before the steps; and that of a missing one
+	column int  // index of the source column
+	text   bool // whether the value is a category string that is not yet encoded
+	// table maps each category to a number before the steps are applied. missingValue is the number
+	// for a missing category.
 	table        []float32
 	missingValue float32
 	steps        []step
-	// of a text behind an imputer: the category that is replaced, if any, and the word for it and gaps
+	// replaced and fill are set by a string imputer. fill replaces missing values, and also the
+	// category named by replaced, if any.
 	replaced, fill string
-	strict         bool // whether the graph has no answer of its own for a missing category
+	strict         bool // whether the graph defines no output for a missing category
 }
 
-// step is an operation with a constant.
+// step is an elementwise operation with a constant operand.
 type step struct {
 	op      string
 	operand float32
 }
 
-// Operations beside ONNX's Add, Sub, Mul and Div.
+// Step operations other than the ONNX operators Add, Sub, Mul and Div.
 const (
-	opTruncate = "truncate" // to an integer
-	opImpute   = "impute"   // replaces a missing value
-	opEquals   = "equals"   // gives 1 or 0
+	opTruncate = "truncate" // rounds towards zero
+	opImpute   = "impute"   // replaces a missing value with the operand
+	opEquals   = "equals"   // gives 1 if the value equals the operand, and 0 otherwise
 )
 
 var missing = float32(math.NaN())
 
-// eval computes the feature from the column's value, rounded as the graph rounds it.
+// eval computes the feature from the column's value, with the same float32 rounding as the graph.
 func (f feature) eval(x float32) float32 {
 	switch {
 	case f.table == nil:
@@ -77,9 +79,10 @@ func (f feature) find(op string) int {
 	return slices.IndexFunc(f.steps, func(s step) bool { return s.op == op })
 }
 
-// breakpoints returns two values of the column. The feature compares alike with v for all values up
-// to the first, for those up to the second, and for the others. So a split on a scaled feature
-// becomes one on its column, without any error of rounding.
+// breakpoints returns two column values that divide the column's range into three intervals: up to
+// below, up to upTo, and the rest. Within each interval, comparing the feature with v always gives
+// the same result. This converts a split on a scaled feature to a split on the raw column without
+// rounding error.
 func (f feature) breakpoints(v float32) (below, upTo float32) {
 	if i := f.find(opEquals); i >= 0 {
 		f.steps, v = f.steps[:i], f.steps[i].operand
@@ -99,7 +102,8 @@ func (f feature) breakpoints(v float32) (below, upTo float32) {
 
 func finite(x float32) float32 { return min(max(x, -math.MaxFloat32), math.MaxFloat32) }
 
-// lastWhere returns the greatest number for which holds is true. It is true for all below that one.
+// lastWhere returns the largest float32 for which holds is true. holds must also be true for all
+// smaller values.
 func lastWhere(holds func(float32) bool) float32 {
 	top, from := forest.SortKey(math.MaxFloat32), int32(0)
 	if !holds(0) {
@@ -110,7 +114,8 @@ func lastWhere(holds func(float32) bool) float32 {
 	return forest.FromSortKey(from + int32(n))
 }
 
-// affine returns the feature as gain·x + shift, if it has that form for values that are present.
+// affine returns the feature as gain·x + shift. ok is false if the feature does not have this form
+// for non-missing values.
 func (f feature) affine() (gain, shift float64, ok bool) {
 	if f.table != nil {
 		return 0, 0, false
@@ -134,7 +139,8 @@ func (f feature) affine() (gain, shift float64, ok bool) {
 	return gain, shift, true
 }
 
-// imputed returns the value of the column that gives the same feature as a missing one, or NaN.
+// imputed returns the column value that gives the same feature value as a missing value does. It
+// returns NaN if there is no imputer or the value cannot be computed.
 func (f feature) imputed() float32 {
 	i := f.find(opImpute)
 	if i < 0 {

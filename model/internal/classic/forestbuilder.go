@@ -11,28 +11,30 @@ import (
 	"choir.example/model/internal/forest"
 )
 
-// forestBuilder turns an ensemble into a forest, whose only test is whether a column is above a
-// threshold. It writes children before their parents, and reverses the nodes in the end.
+// forestBuilder converts an ensemble to a forest, in which every split tests whether a column
+// exceeds a threshold. It appends children before their parents and reverses the node order at the
+// end.
 type forestBuilder struct {
 	*ensemble
-	width     int // values in a leaf
+	width     int // number of values per leaf
 	slots     []forestNode
-	converted []forestNode   // by node of the ensemble
-	leaves    map[string]int // by their values, so that equal leaves are stored once
+	converted []forestNode   // cache of converted nodes, indexed by ensemble node
+	leaves    map[string]int // maps leaf values to a leaf index, to deduplicate equal leaves
 	values    []float32
 }
 
 // forestNode is a node of the forest.
 type forestNode struct {
-	left      int32 // place of the left child; the right one comes before it. 0 for a leaf
+	left      int32 // index of the left child, which follows the right child; 0 for a leaf
 	input     int32
 	threshold float32
-	score     int16 // the first that the leaves below add to
+	score     int16 // the first score that the leaves of this subtree add to
 	built     bool
 }
 
-// errMultiTarget says that a tree votes for several scores, so that a leaf needs a value for each.
-var errMultiTarget = errors.New("a tree votes for several scores")
+// errMultiTarget reports that one tree contributes to several scores. The build is then retried
+// with one value per score in every leaf.
+var errMultiTarget = errors.New("a tree contributes to several scores")
 
 var errTooLarge = errors.New("the trees are too large or too deep; convert a smaller model")
 
@@ -46,7 +48,7 @@ func (e *ensemble) build(bias []float32, link string) (Model, error) {
 	}
 	f.Sums, f.Outputs, f.Link = len(bias), len(bias), link
 	f.Base, f.Mix, f.Shift = bias, identity(len(bias)), make([]float32, len(bias))
-	if link == forest.MeanLogit { // all sums become the same
+	if link == forest.MeanLogit { // this link makes all scores equal, so output only the first
 		f.Outputs, f.Mix, f.Shift = 1, f.Mix[:len(bias)], f.Shift[:1]
 	}
 	if err := f.Check(); err != nil {
@@ -60,7 +62,7 @@ func (e *ensemble) build(bias []float32, link string) (Model, error) {
 	return m, err
 }
 
-// buildTrees returns the trees of a forest with so many values in a leaf.
+// buildTrees converts the ensemble to a forest with width values per leaf.
 func (e *ensemble) buildTrees(width int) (*forest.Forest, error) {
 	p := &forestBuilder{ensemble: e, width: width, converted: make([]forestNode, len(e.nodes)),
 		leaves: map[string]int{}}
@@ -90,7 +92,8 @@ func (e *ensemble) buildTrees(width int) (*forest.Forest, error) {
 	return f, nil
 }
 
-// convert returns the slot for a node. A cycle ends at the greatest depth.
+// convert returns the forest node for an ensemble node. The depth limit also stops the recursion if
+// the nodes form a cycle.
 func (p *forestBuilder) convert(node, depth int) (s forestNode, err error) {
 	switch {
 	case node < 0:
@@ -130,7 +133,8 @@ func (p *forestBuilder) leaf(votes []leafWeight) (s forestNode, err error) {
 	return s, nil
 }
 
-// branch returns a chain of splits, one for each place where the node's test changes its answer.
+// branch converts a split to a chain of threshold splits, one for each column value at which the
+// result of the test changes.
 func (p *forestBuilder) branch(n *treeNode, depth int) (forestNode, error) {
 	no, err := p.convert(n.falseBranch, depth+1)
 	if err != nil {
@@ -152,7 +156,7 @@ func (p *forestBuilder) branch(n *treeNode, depth int) (forestNode, error) {
 	}
 	passes, unknown := n.passes(f.eval(math.MaxFloat32)), n.passes(f.eval(missing))
 	rest, split := side(passes), false
-	before := func(cut float32) { // puts a split in front of the rest
+	before := func(cut float32) { // prepends a split to the chain
 		passes, split = !passes, true
 		p.slots = append(p.slots, rest, side(passes))
 		rest = forestNode{left: int32(len(p.slots) - 1), input: int32(2 * f.column), threshold: cut,
@@ -166,14 +170,15 @@ func (p *forestBuilder) branch(n *treeNode, depth int) (forestNode, error) {
 			before(cut)
 		}
 	}
-	if !split && unknown != passes { // only a missing value goes the other way
+	if !split && unknown != passes { // the split only separates missing values from all others
 		passes, rest = unknown, side(unknown)
 		before(math.MaxFloat32)
 	}
 	return rest, nil
 }
 
-// breakpoints returns the values of a column after which a test may change its answer, in order.
+// breakpoints returns, in ascending order, the column values after which the result of n's test may
+// change.
 func breakpoints(n *treeNode, f feature) (cuts []float32) {
 	if f.table != nil {
 		for place := range f.table {

@@ -10,11 +10,11 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// invalidNameChars is what skl2onnx replaces by an underscore in the name of an input.
+// invalidNameChars matches the characters that skl2onnx replaces with an underscore in input names.
 var invalidNameChars = regexp.MustCompile(`[^\pL\pN_+]`)
 
-// offsetsByName returns the first place of each column, also under the name that skl2onnx gives it
-// if no other column has that.
+// offsetsByName maps each column name to the column's first position in a row. It also includes the
+// sanitised name that skl2onnx gives the column, if that name is unique.
 func (r *graphReader) offsetsByName() map[string]int {
 	first, converted := map[string]int{}, map[string][]int{}
 	for at, c := range slices.Backward(r.columns) {
@@ -35,7 +35,8 @@ func (r *graphReader) offsetsByName() map[string]int {
 	return first
 }
 
-// bind gives the graph's inputs their columns: by name if all have that of a column, else in order.
+// bind assigns columns to the graph's inputs. It matches by name if every input is named after a
+// column, and by position if none is.
 func (r *graphReader) bind() error {
 	first, inputs := r.offsetsByName(), r.graph.Inputs
 	var strangers []string
@@ -49,8 +50,9 @@ func (r *graphReader) bind() error {
 		return MissingColumnsError(strangers, r.columns)
 	}
 	if n := r.width(); !named && n != int64(len(r.columns)) {
-		return fmt.Errorf("the graph reads %d values, and the schema has %d beside the label; list the "+
-			"model's columns in its order, and others under ignore", n, len(r.columns))
+		return fmt.Errorf("the graph expects %d input values, but the schema has %d besides the label; "+
+			"list the model's columns in the order used in training, and all other columns under ignore",
+			n, len(r.columns))
 	}
 	at := 0
 	var problems []string
@@ -73,24 +75,25 @@ func (r *graphReader) bind() error {
 	return nil
 }
 
-// MissingColumnsError returns the error for a model's inputs that are none of the columns.
+// MissingColumnsError returns the error for model inputs that match none of the schema's columns.
 func MissingColumnsError(inputs []string, columns []Column) error {
 	inputs = inputs[:min(len(inputs), 20)]
-	advice := "give it columns of these names"
+	advice := "add columns with these names to the schema"
 	for _, c := range columns {
 		dummy := func(name string) bool { return strings.HasPrefix(name, c.Name+"_") }
 		if c.Categories != nil && slices.ContainsFunc(inputs, dummy) {
-			advice = "they look like pandas' get_dummies of " + c.Name + ", which the file does not " +
-				`hold. Train on astype("category") instead (XGBoost: enable_categorical=True; ` +
+			advice = "they look like the output of " +
+				"pandas.get_dummies for " + c.Name + ", and the model file does not " +
+				`include that step. Train on astype("category") instead (XGBoost: enable_categorical=True; ` +
 				"scikit-learn: a OneHotEncoder in the pipeline), or distil a student from the model's " +
-				"answers with --teacher-outputs"
+				"predictions with --teacher-outputs"
 			break
 		}
 	}
-	return fmt.Errorf("the schema lacks the model's inputs %.60q; %s", inputs, advice)
+	return fmt.Errorf("the schema has no columns for the model's inputs %.60q; %s", inputs, advice)
 }
 
-// width counts the values of all inputs.
+// width returns the total number of values in all graph inputs.
 func (r *graphReader) width() (n int64) {
 	for _, in := range r.graph.Inputs {
 		n += int64(r.widthOf(in))
@@ -108,19 +111,20 @@ func (r *graphReader) widthOf(in onnxfile.Value) int {
 	return 1
 }
 
-// input returns the columns from at on, as an input reads them.
+// input returns the value of a graph input that reads consecutive columns, starting at position at.
 func (r *graphReader) input(in onnxfile.Value, at int, byName bool) (value, error) {
 	v, end := value{rank: 2}, at+r.widthOf(in)
 	if len(in.Shape) > 2 || end > len(r.columns) ||
 		byName && r.columns[end-1].Name != r.columns[at].Name {
-		return v, fmt.Errorf("its shape %v does not fit the schema's columns", in.Shape)
+		return v, fmt.Errorf("shape %v does not match the schema's columns", in.Shape)
 	}
 	if len(in.Shape) == 1 {
 		v.rank = 1
 	}
 	for ; at < end; at++ {
 		if c := r.columns[at]; in.Type == onnxfile.String && c.Categories == nil {
-			return v, fmt.Errorf("it holds strings; make column %s a category", c.Name)
+			return v, fmt.Errorf("the input expects strings; declare column %s as a category in the schema",
+				c.Name)
 		}
 		f := feature{column: at, text: in.Type == onnxfile.String}
 		if !f.text {

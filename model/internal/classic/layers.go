@@ -10,17 +10,20 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// layerBuilder is the first sums of a model on their way into layers. A frozen scale holds the
-// pipeline's scaling, so that the dense layer behind it can be trained and quantised. An embedding
-// holds what each category adds to the sums.
+// layerBuilder converts the preprocessing and the first weighted sums of a linear model to network
+// layers. The pipeline's scaling goes into a frozen scale layer, so that the dense layer after it
+// can be trained and quantised. An embedding layer holds the contribution of each category to the
+// sums.
 type layerBuilder struct {
-	count         int       // of scores
-	scales, shift []float32 // by column
+	count         int       // number of scores
+	scales, shift []float32 // indexed by column
 	scaled        bool
 	weights       []float64 // columns × scores
 	bias          []float64
-	tables        [][]float32 // by column: categories × scores, or nil
-	// by column: the input for a missing value, or NaN. For a category it is one more row of its table
+	tables        [][]float32 // a categories × scores table for each column, or nil
+	// missingInputs holds, for each column, the input that represents a missing value, or NaN if
+	// there is none. For a categorical column, it is the index of an extra row in the column's
+	// table.
 	missingInputs []float32
 }
 
@@ -34,7 +37,7 @@ func (l *linear) build(bias []float32, link string) (Model, error) {
 	switch {
 	case link == forest.Log || link == forest.Logit:
 		return Model{}, fmt.Errorf("a linear model with the link %s is not supported; %s", link,
-			"distil a student from its answers with --teacher-outputs")
+			"distil a student from the model's predictions with --teacher-outputs")
 	case cells > 64*maxWeights/int64(count) || width > maxWeights/count:
 		return Model{}, errTooWide
 	}
@@ -71,9 +74,9 @@ func (l *linear) build(bias []float32, link string) (Model, error) {
 	return m, err
 }
 
-// missingInputs returns for each column the input that gives its features what a missing value
-// gives them in the graph. It is NaN if the graph has no answer then, so that the column keeps its
-// stand-in.
+// missingInputs returns, for each column, the input value that produces the same features as a
+// missing value does in the graph. The entry is NaN if the graph does not handle missing values in
+// that column; the column then keeps its default replacement value.
 func (l *linear) missingInputs() ([]float32, error) {
 	gaps, lost := slices.Repeat([]float32{missing}, len(l.columns)), make([]bool, len(l.columns))
 	for _, f := range l.features {
@@ -85,8 +88,9 @@ func (l *linear) missingInputs() ([]float32, error) {
 		case gap != gap:
 			lost[f.column] = true
 		case before == before && before != gap && c.Categories == nil:
-			return nil, fmt.Errorf("column %s: its gaps are filled with both %v and %v; put one imputer "+
-				"first, or distil a student with --teacher-outputs", c.Name, before, gap)
+			return nil, fmt.Errorf("column %s: missing values are imputed with both %v and %v; use a "+
+				"single imputer at the start of the pipeline, or distil a student with --teacher-outputs",
+				c.Name, before, gap)
 		case c.Categories != nil:
 			gaps[f.column] = float32(len(c.Categories))
 		default:
@@ -101,7 +105,7 @@ func (l *linear) missingInputs() ([]float32, error) {
 	return gaps, nil
 }
 
-// add adds a feature with its weight in each score.
+// add adds feature f to the layers. weight returns the feature's coefficient in each score.
 func (l *layerBuilder) add(f feature, c Column, weight func(score int) float32) error {
 	gain, shift, ok := f.affine()
 	values := len(c.Categories)
@@ -110,7 +114,8 @@ func (l *layerBuilder) add(f feature, c Column, weight func(score int) float32) 
 	}
 	switch {
 	case !ok && c.Categories == nil:
-		return errors.New("the model encodes its values one by one; make it a category")
+		return errors.New("the model encodes the column as categories; declare it as a category in " +
+			"the schema")
 	case !ok:
 		if l.tables[f.column] == nil {
 			l.tables[f.column] = make([]float32, values*l.count)
@@ -129,7 +134,7 @@ func (l *layerBuilder) add(f feature, c Column, weight func(score int) float32) 
 		l.scales[f.column], l.shift[f.column] = float32(gain), float32(shift)
 		l.scaled = l.scaled || len(f.steps) > 0
 	}
-	if gain != 0 { // express the feature by the scaled column
+	if gain != 0 { // rewrite the feature in terms of the scaled column
 		gain /= float64(l.scales[f.column])
 		shift -= gain * float64(l.shift[f.column])
 	}
@@ -172,7 +177,8 @@ func (l *layerBuilder) model(activation string) (m Model, err error) {
 	return m, nil
 }
 
-// finish adds the layers behind the first, and the link of so many scores.
+// finish appends the remaining dense layers and the link function. scores is the number of outputs
+// before the link.
 func (m *Model) finish(rest []dense, link string, scores int) {
 	for i, d := range rest {
 		m.add(nn.LayerSpec{Name: fmt.Sprint("linear", i+2), Kind: "dense", Units: len(d.bias),

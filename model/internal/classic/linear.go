@@ -9,14 +9,14 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// Limits on the layers of a linear model or perceptron.
+// Limits on the number of weights and hidden layers in a linear model or multilayer perceptron.
 const (
 	maxWeights = 1 << 24
 	maxHidden  = 64
 )
 
-// linear is a model whose scores are weighted sums of features, or of a perceptron's last hidden
-// layer.
+// linear is a linear model or multilayer perceptron. Its scores are weighted sums of the features,
+// or of the last hidden layer if there is one.
 type linear struct {
 	columns  []Column
 	features []feature
@@ -24,13 +24,14 @@ type linear struct {
 	weights  []float32 // scores × inputs
 }
 
-// dense is a layer of a perceptron, or a PCA.
+// dense is a hidden layer of a multilayer perceptron, or a PCA projection.
 type dense struct {
-	weights, bias []float32 // outputs × inputs; outputs
+	weights, bias []float32 // weights is outputs × inputs; bias has one value per output
 	activation    string
 }
 
-// activations has the forms that a further layer may read.
+// activations maps each expression that may feed another layer to the name of its activation
+// function.
 var activations = map[string]string{scores: "", sigmoid: "sigmoid", "Relu(z)": "relu",
 	"Tanh(z)": "tanh"}
 
@@ -40,7 +41,7 @@ func (x value) width() int { return len(x.features) + len(x.bias) }
 func (r *graphReader) linear(x value, weights, bias []float32, transform string) (value, error) {
 	count := len(weights) / x.width()
 	if count == 0 || count*x.width() != len(weights) || bias != nil && len(bias) != count {
-		return x, fmt.Errorf("%d coefficients and %d intercepts for %d features", len(weights),
+		return x, fmt.Errorf("%d coefficients and %d intercepts do not match %d features", len(weights),
 			len(bias), x.width())
 	}
 	if bias == nil {
@@ -51,7 +52,7 @@ func (r *graphReader) linear(x value, weights, bias []float32, transform string)
 		before, isLinear := x.scorer.(*linear)
 		activation, known := activations[x.expr]
 		if !isLinear || !known || len(before.hidden) >= maxHidden {
-			return x, errors.New("it reads the answers of another model; " + unsupportedHint)
+			return x, errors.New("the operator reads the outputs of another model; " + unsupportedHint)
 		}
 		l.features = before.features
 		l.hidden = append(slices.Clip(before.hidden), dense{before.weights, x.bias, activation})
@@ -64,12 +65,12 @@ func (r *graphReader) linear(x value, weights, bias []float32, transform string)
 func (r *graphReader) matMul(n *onnxfile.Node, x value) (value, error) {
 	t := r.constant(n, 1)
 	if len(t.Shape) == 0 || len(t.Shape) > 2 || t.Shape[0] != x.width() {
-		return x, fmt.Errorf("weights of shape %v for %d features", t.Shape, x.width())
+		return x, fmt.Errorf("weights of shape %v do not match %d features", t.Shape, x.width())
 	}
 	return r.linear(x, transposed(t.Floats, x.width()), nil, "NONE")
 }
 
-// transposed returns the transpose of a matrix with so many rows.
+// transposed returns the transpose of a row-major matrix with the given number of rows.
 func transposed(matrix []float32, rows int) []float32 {
 	out, columns := make([]float32, len(matrix)), len(matrix)/rows
 	for i, w := range matrix {
@@ -83,7 +84,8 @@ func (r *graphReader) linearRegressor(n *onnxfile.Node, x value) (value, error) 
 		n.Text("post_transform", "NONE"))
 }
 
-// linearClassifier keeps one score of two that are opposite, as those for two classes are.
+// linearClassifier imports a LinearClassifier. In a binary classifier the two scores are negatives
+// of each other, so only the second is kept.
 func (r *graphReader) linearClassifier(n *onnxfile.Node, x value) (value, error) {
 	v, err := r.linearRegressor(n, x)
 	if err != nil || len(v.bias) != 2 || v.expr == softmax {

@@ -10,10 +10,11 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// Forms of a graph's ending. The pairs are for two classes, and have a single score z.
+// Expressions for the recognised post-processing patterns, in terms of the scores z. The pair
+// patterns belong to binary classifiers with a single score.
 const (
 	scores            = "z"
-	probabilities     = "Shares(z)" // the scores are probabilities already
+	probabilities     = "Shares(z)" // the scores are already probabilities
 	softmax           = "Softmax(z)"
 	sigmoid           = "Sigmoid(z)"
 	pairScores        = "Concat(Mul(z,-1),z)"
@@ -21,12 +22,13 @@ const (
 	pairSigmoid       = "Concat(Sub(1,Sigmoid(z)),Sigmoid(z))"
 	secondScore       = "ArrayFeatureExtractor(" + pairScores + ",1)"
 	secondProbability = "ArrayFeatureExtractor(" + pairProbabilities + ",1)"
-	// CalibratedClassifierCV's sigmoid of -z, and the mean of the sigmoids of several z
+	// CalibratedClassifierCV computes the sigmoid of -z and averages it over the folds.
 	negated        = "Div(1,Add(1,Exp(z)))"
 	calibrated     = "Concat(Sub(1," + negated + ")," + negated + ")"
 	sumCalibrated  = "Sum(Sigmoid(z))"
 	meanCalibrated = "Div(" + sumCalibrated + ",%d)"
-	// SGDClassifier's sigmoid, which is then divided by its sum unless that is 0
+	// SGDClassifier computes the sigmoid of each score, and divides it by the sum of the sigmoids
+	// unless that sum is 0.
 	explicitSigmoid = "Reciprocal(Add(Exp(Mul(z,-1)),1))"
 	sumIsZero       = "Not(Cast(ReduceSum(" + explicitSigmoid + ")))"
 	dividedBySum    = "Div(Add(" + explicitSigmoid + "," + sumIsZero + "),Add(ReduceSum(" +
@@ -34,20 +36,24 @@ const (
 		"),Mul(" + sumIsZero + ",%d)))"
 )
 
-// postOperators occur only behind a model or a layer, or on constants.
+// postOperators lists the operators that are supported only after a model or layer, or on
+// constants.
 var postOperators = []string{"ZipMap", "Normalizer", "Sigmoid", "Softmax", "Exp", "Reciprocal",
 	"ReduceSum", "Not", "Relu", "Tanh", "Sqrt", "Sum"}
 
-// applyPostTransform returns a model's scores behind its attribute post_transform.
+// applyPostTransform returns the value of a model's scores after the transform named by its
+// post_transform attribute.
 func applyPostTransform(s scorer, bias []float32, transform string) (value, error) {
 	form, ok := map[string]string{"NONE": scores, "SOFTMAX": softmax, "LOGISTIC": sigmoid}[transform]
 	if !ok {
-		return value{}, fmt.Errorf("post_transform %.40s, want NONE, SOFTMAX or LOGISTIC", transform)
+		return value{}, fmt.Errorf("post_transform is %.40s; expected NONE, SOFTMAX or LOGISTIC",
+			transform)
 	}
 	return value{scorer: s, bias: bias, expr: form, rank: 2}, nil
 }
 
-// applyPostOp adds a node behind the model to the form of x.
+// applyPostOp applies a node that follows the model to x. It folds the node into the model if
+// possible, and otherwise extends the expression of x.
 func (r *graphReader) applyPostOp(n *onnxfile.Node, x value) (value, error) {
 	if y, ok := r.rescaled(n, x); ok {
 		return y, nil
@@ -58,7 +64,8 @@ func (r *graphReader) applyPostOp(n *onnxfile.Node, x value) (value, error) {
 	case n.Op == "MatMul" || n.Op == "LinearClassifier" || n.Op == "LinearRegressor":
 		return operators[n.Op](r, n, x)
 	case strings.HasPrefix(n.Op, "TreeEnsemble"):
-		return x, errors.New("trees read single columns, and not sums such as a PCA gives; " +
+		return x, errors.New("trees can only read individual columns, not combinations of columns such " +
+			"as the output of a PCA; " +
 			unsupportedHint)
 	case n.Op == "Sum" && x.expr == calibrated:
 		return r.sumOfCalibrated(n)
@@ -69,11 +76,12 @@ func (r *graphReader) applyPostOp(n *onnxfile.Node, x value) (value, error) {
 	for _, name := range n.Inputs {
 		v, t := r.values[name], r.tensor(name)
 		switch {
-		case t != nil && n.Op == "ReduceSum": // its axis
+		case t != nil && n.Op == "ReduceSum": // skip the axes input
 		case t != nil && t.Len() == 1:
 			forms = append(forms, strings.Trim(fmt.Sprint(t.Floats, t.Ints), "[ ]"))
 		case v.scorer != x.scorer || !slices.Equal(v.bias, x.bias) || len(forms) > 2:
-			return x, errors.New("it joins a model, or a PCA, with other values; " + unsupportedHint)
+			return x, errors.New("the operator combines the output of a model or PCA with other " +
+				"values; " + unsupportedHint)
 		default:
 			forms = append(forms, v.expr)
 		}
@@ -100,7 +108,8 @@ func (r *graphReader) isIdentity(n *onnxfile.Node, x value) bool {
 	return n.Op == "Identity" || n.Op == "ZipMap"
 }
 
-// isRowWise reports whether a node's settings are those that the forms assume.
+// isRowWise reports whether a node has the settings that the recognised patterns assume, such as
+// operating on the last axis.
 func (r *graphReader) isRowWise(n *onnxfile.Node) bool {
 	last := func(axes ...int64) bool { return len(axes) == 1 && (axes[0] == 1 || axes[0] == -1) }
 	switch n.Op {
@@ -116,7 +125,8 @@ func (r *graphReader) isRowWise(n *onnxfile.Node) bool {
 	return true
 }
 
-// link returns the link of package forest that makes logits or numbers of the scores.
+// link returns the link function of package forest that converts the scores to logits, or to
+// regression values if numbers is true.
 func (x value) link(numbers bool) (string, error) {
 	if x.scorer == nil {
 		return "", errors.New("the graph has no trees and no linear model; convert the whole pipeline")
@@ -137,12 +147,13 @@ func (x value) link(numbers bool) (string, error) {
 	classes := strings.Contains(x.expr, "Concat") || x.expr == softmax || x.expr == probabilities
 	switch {
 	case !ok && numbers && !classes:
-		return "", fmt.Errorf("the graph answers %.200s for its scores z, and only z, its exponential "+
-			"and its sigmoid are supported; distil a student from its answers with --teacher-outputs",
+		return "", fmt.Errorf("the graph computes %.200s from the model's scores z, but only z, exp(z) "+
+			"and sigmoid(z) are supported; distil a student from the model's predictions with "+
+			"--teacher-outputs",
 			x.expr)
 	case !ok && numbers:
-		return "", fmt.Errorf("the label is a number, and the graph answers %.200s for its scores z; "+
-			"push a regressor, or make the label a category", x.expr)
+		return "", fmt.Errorf("the label is numeric, but the graph is a classifier that computes "+
+			"%.200s from its scores z; push a regressor, or make the label a category", x.expr)
 	case !ok:
 		return "", x.errPostOp()
 	}
@@ -150,6 +161,7 @@ func (x value) link(numbers bool) (string, error) {
 }
 
 func (x value) errPostOp() error {
-	return fmt.Errorf("the graph answers %.200s for its scores z, which are no logits or "+
-		"probabilities of classes; distil a student from its answers with --teacher-outputs", x.expr)
+	return fmt.Errorf("the graph computes %.200s from the model's scores z, which is not a "+
+		"supported form of class logits or probabilities; distil a student from the model's "+
+		"predictions with --teacher-outputs", x.expr)
 }

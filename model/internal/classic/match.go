@@ -11,10 +11,12 @@ import (
 	"choir.example/internal/modelimport"
 )
 
-// Match returns the place of each of the column's categories among a model's keys; -1 for none.
-// The spelling decides. Without that, a category gets the only key that equals it as a node reads
-// texts, or else the only one that is the same number or boolean. So several categories may
-// share a key.
+// Match returns, for each of the column's categories, the index of the matching key in keys, or -1
+// if there is none.
+//
+// An exact match takes priority. Failing that, a category matches the only key that is equal to it
+// after trimming spaces and Unicode normalisation, and failing that, the only key that denotes the
+// same number or boolean. Several categories may therefore match the same key.
 func (c Column) Match(keys []string) []int {
 	const several = -1
 	found, open := slices.Repeat([]int{-1}, len(c.Categories)), make([]int, len(c.Categories))
@@ -53,8 +55,9 @@ var (
 	anyNumber   = regexp.MustCompile(`^[-+.\deE]+$`)
 )
 
-// canonicalValue spells all forms of a number alike, and Python's True and False as JSON does.
-// Whole numbers keep digits that a float64 would lose.
+// canonicalValue returns one spelling for all representations of a number, and converts Python's
+// True and False to lower case. Integers are handled as text, so they keep digits that a float64
+// would lose.
 func canonicalValue(text string) string {
 	text = normaliseName(text)
 	if strings.EqualFold(text, "true") || strings.EqualFold(text, "false") {
@@ -69,13 +72,14 @@ func canonicalValue(text string) string {
 	return text
 }
 
-// hasDuplicateKeys reports whether several categories have one key.
+// hasDuplicateKeys reports whether several categories matched the same key.
 func hasDuplicateKeys(found []int) bool {
 	keys := slices.DeleteFunc(slices.Sorted(slices.Values(found)), func(at int) bool { return at < 0 })
 	return len(slices.Compact(keys)) < len(keys)
 }
 
-// recordUnmatchedKeys notes the keys of an encoder and the categories that have no partner.
+// recordUnmatchedKeys records the encoder keys that match no category, and the categories that
+// match no key.
 func (r *graphReader) recordUnmatchedKeys(f feature, texts []string, numbers []float64) {
 	if f.text {
 		r.recordUnmatchedStrings(f, texts)
@@ -85,7 +89,7 @@ func (r *graphReader) recordUnmatchedKeys(f feature, texts []string, numbers []f
 }
 
 func (r *graphReader) recordUnmatchedStrings(f feature, keys []string) {
-	if len(keys) > 1 || f.fill != "" { // an imputer asks for one word
+	if len(keys) > 1 || f.fill != "" { // a single key is an imputer's missing-value marker
 		found, _ := f.stringKeyIndices(keys, r.columns[f.column]) // the encoder reports the error
 		r.recordUnmatched(r.columns[f.column], keys, found, func(key string) bool {
 			return slices.Contains(missingTokens, key)
@@ -93,7 +97,8 @@ func (r *graphReader) recordUnmatchedStrings(f feature, keys []string) {
 	}
 }
 
-// recordUnmatchedNumbers leaves out numbers that are places in the schema's list.
+// recordUnmatchedNumbers records mismatches for numeric keys. It does nothing if the keys are
+// indices into the schema's category list.
 func (r *graphReader) recordUnmatchedNumbers(f feature, keys []float64) {
 	c := r.columns[f.column]
 	if len(keys) < 2 || c.Numbers == nil && !keysAreCategories(keys, f, c) {
@@ -107,8 +112,9 @@ func (r *graphReader) recordUnmatchedNumbers(f feature, keys []float64) {
 		func(key string) bool { return key == "NaN" })
 }
 
-// recordUnmatched keeps a column's first finding. found has the key of each category, and then that
-// of a gap.
+// recordUnmatched records the unmatched keys and categories of a column, unless the column already
+// has an entry. found holds the key index of each category, followed by the key index for missing
+// values.
 func (r *graphReader) recordUnmatched(
 	c Column, keys []string, found []int, isGap func(string) bool,
 ) {

@@ -9,11 +9,13 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// The operators that come before a model.
+// This file implements the preprocessing operators that come before the model.
 
 var (
-	errAxis    = errors.New("only columns can be picked, joined and reshaped; " + unsupportedHint)
-	errStrings = errors.New("it reads strings as numbers; put a OneHotEncoder before it")
+	errAxis = errors.New("selecting, concatenating and reshaping are supported only along the " +
+		"column axis; " + unsupportedHint)
+	errStrings = errors.New("the operator expects numbers but receives strings; put a OneHotEncoder " +
+		"before it")
 )
 
 func (*graphReader) identity(_ *onnxfile.Node, x value) (value, error) { return x, nil }
@@ -30,7 +32,8 @@ func (*graphReader) cast(n *onnxfile.Node, x value) (value, error) {
 		}
 		fallthrough
 	default:
-		return x, fmt.Errorf("it converts to type %d; convert the model for float32 inputs", to)
+		return x, fmt.Errorf("casting to ONNX type %d is not supported; convert the model with "+
+			"float32 inputs", to)
 	}
 }
 
@@ -43,7 +46,8 @@ func (r *graphReader) reshape(n *onnxfile.Node, x value) (value, error) {
 	return x, nil
 }
 
-// keepsRows reports whether a shape has rows of so many values, all on its last axis.
+// keepsRows reports whether reshaping to shape preserves the batch axis and puts all width values
+// of a row on the last axis.
 func keepsRows(shape []int64, width int) bool {
 	if len(shape) < 2 {
 		return width == 1 && slices.Equal(shape, []int64{-1})
@@ -53,7 +57,7 @@ func keepsRows(shape []int64, width int) bool {
 		!slices.ContainsFunc(shape[1:len(shape)-1], func(n int64) bool { return n != 1 })
 }
 
-// isLastAxis reports whether an axis is the last, and not that of the rows.
+// isLastAxis reports whether axis is the last axis of x and is not the batch axis.
 func (x value) isLastAxis(axis int64) bool {
 	return x.rank > 1 && (axis == -1 || axis == int64(x.rank-1))
 }
@@ -86,7 +90,7 @@ func (r *graphReader) gather(n *onnxfile.Node, x value) (value, error) {
 	}
 	for _, i := range indices.Ints {
 		if i < 0 || i >= int64(len(x.features)) {
-			return x, fmt.Errorf("it picks column %d of %d", i, len(x.features))
+			return x, fmt.Errorf("column index %d is out of range for %d columns", i, len(x.features))
 		}
 		picked.features = append(picked.features, x.features[i])
 	}
@@ -99,7 +103,7 @@ func (r *graphReader) arithmetic(n *onnxfile.Node, x value) (value, error) {
 		by = r.constant(n, 0)
 	}
 	if by.Floats == nil || len(by.Shape) > 0 && by.Shape[len(by.Shape)-1] != by.Len() {
-		return x, errors.New("it combines columns with each other; " + unsupportedHint)
+		return x, errors.New("the operator combines several columns with each other; " + unsupportedHint)
 	}
 	return x.appendStep(n.Op, by.Floats)
 }
@@ -114,22 +118,26 @@ func (*graphReader) scaler(n *onnxfile.Node, x value) (value, error) {
 
 func (*graphReader) imputer(n *onnxfile.Node, x value) (value, error) {
 	if old := n.Float("replaced_value_float", 0); old == old {
-		return x, errors.New("it replaces other values than NaN; impute with missing_values=nan")
+		return x, errors.New("the imputer replaces a value other than NaN; impute with " +
+			"missing_values=nan")
 	}
 	return x.appendStep(opImpute, n.Floats("imputed_value_floats"))
 }
 
-// appendStep adds a step to each feature, with one constant for all or one for each.
+// appendStep returns x with a step appended to each feature. by holds either one operand for all
+// features or one operand per feature.
 func (x value) appendStep(op string, by []float32) (value, error) {
 	if len(by) != 1 && len(by) != len(x.features) || !flat.Finite(by) {
-		return x, fmt.Errorf("it has %d constants for %d features, or some are not finite", len(by),
+		return x, fmt.Errorf("the operator has %d constants for %d features, or a constant is not finite",
+			len(by),
 			len(x.features))
 	}
 	x.features = slices.Clone(x.features)
 	for i := range x.features {
 		f := &x.features[i]
 		if f.steps = append(slices.Clip(f.steps), step{op, by[i%len(by)]}); len(f.steps) > maxSteps {
-			return x, fmt.Errorf("a feature takes more than %d steps; %s", maxSteps, unsupportedHint)
+			return x, fmt.Errorf("a feature has more than %d preprocessing steps; %s",
+				maxSteps, unsupportedHint)
 		}
 	}
 	return x, x.checkNumbers()

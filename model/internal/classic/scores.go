@@ -9,10 +9,10 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// The steps behind a model that become part of its scores.
+// This file folds post-processing steps into the model's weights and bias.
 
-// rescaled folds arithmetic with constants into the scores, if the node is such. A factor that is
-// part of an ending's form, such as -1, stays.
+// rescaled folds node n into the scores if n is an arithmetic operation with a constant, and
+// reports whether it did. A factor that is part of a recognised pattern, such as -1, is not folded.
 func (r *graphReader) rescaled(n *onnxfile.Node, x value) (_ value, ok bool) {
 	by := r.constant(n, 1).Floats
 	if by == nil && (n.Op == "Add" || n.Op == "Mul") {
@@ -69,10 +69,12 @@ func (r *graphReader) scaled(x value, by []float32) value {
 	return x
 }
 
-// chargeCopy counts numbers of a model against the limit on features. They are much smaller.
+// chargeCopy counts copied model parameters towards the maxFeatures limit. A parameter needs much
+// less memory than a feature, so it counts as a fraction of one.
 func (r *graphReader) chargeCopy(numbers int) { r.features += 1 + numbers/256 }
 
-// sumOfCalibrated joins the folds of a CalibratedClassifierCV. Each gives one score, its logit.
+// sumOfCalibrated merges the folds of a CalibratedClassifierCV into one model that outputs one
+// logit per fold.
 func (r *graphReader) sumOfCalibrated(n *onnxfile.Node) (all value, _ error) {
 	for _, name := range n.Inputs {
 		fold := r.values[name]
@@ -96,8 +98,9 @@ func (r *graphReader) sumOfCalibrated(n *onnxfile.Node) (all value, _ error) {
 	return all, nil
 }
 
-var errFolds = errors.New("only folds of trees, or of linear models, can be averaged; calibrate " +
-	"with ensemble=False, or distil a student from the model's answers with --teacher-outputs")
+var errFolds = errors.New("calibration folds can be averaged only if they are trees or linear " +
+	"models; calibrate with ensemble=False, or distil a student from the model's predictions with " +
+	"--teacher-outputs")
 
 func (e *ensemble) scaled(by []float32) (scorer, int) {
 	out := *e

@@ -11,12 +11,13 @@ import (
 	"choir.example/model/kernel"
 )
 
-// A file holds a network's tensors either as float32, or with int8 weights. In the second case each
-// weight tensor comes with a tensor of scales, and with a mask if it is sparse, and all others stay
-// float32. Weight tensors have their outputs first, as in other programs.
+// A model file stores either all tensors as float32, or the weights as int8. In an int8 file, each
+// weight tensor has a companion tensor of scales, plus a mask if it is sparse, and all other
+// tensors stay float32. Weight tensors are stored with the output axis first, as in other
+// frameworks.
 
-// Encode returns the file that holds params, or quantised if it is not nil. The file is the only
-// copy that it makes.
+// Encode returns a safetensors file that holds params, or quantised if that is not nil. It makes no
+// copy of the parameters other than the file itself.
 func (l Layout) Encode(
 	description string, params []float32, quantised []Int8Tensor,
 ) ([]byte, error) {
@@ -26,7 +27,7 @@ func (l Layout) Encode(
 		return file, err
 	}
 	bodies, end := map[string][]byte{}, len(file)
-	for _, t := range slices.Backward(ts) { // Encode has sorted them as in the file
+	for _, t := range slices.Backward(ts) { // safetensors.Encode sorted ts into file order
 		bodies[t.Name], end = file[end-len(t.Body):end], end-len(t.Body)
 	}
 	for _, t := range l {
@@ -37,8 +38,8 @@ func (l Layout) Encode(
 	return file, nil
 }
 
-// untransposed returns the tensors of that file, in the memory of the arguments. So float32 weights
-// still have their inputs first.
+// untransposed returns the tensors for Encode to write. They share memory with the arguments, so
+// float32 weights are not yet transposed and still have the input axis first.
 func (l Layout) untransposed(params []float32, quantised []Int8Tensor) []safetensors.Tensor {
 	var ts []safetensors.Tensor
 	for i, t := range l {
@@ -58,8 +59,8 @@ func (l Layout) untransposed(params []float32, quantised []Int8Tensor) []safeten
 	return ts
 }
 
-// TrimTrailingZeros cuts off the zeros at the end, but keeps a value: some readers refuse an empty
-// tensor.
+// TrimTrailingZeros returns x without its trailing zeros. It keeps at least one element, because
+// some readers reject empty tensors.
 func TrimTrailingZeros(x []float32) []float32 {
 	for len(x) > 1 && math.Float32bits(x[len(x)-1]) == 0 {
 		x = x[:len(x)-1]
@@ -67,7 +68,8 @@ func TrimTrailingZeros(x []float32) []float32 {
 	return x
 }
 
-// fileTensors returns the tensors of a file that hold the int8 weights and scales of t.
+// fileTensors returns the file tensors that store t in int8: the scales, the weights and, if they
+// are stored sparsely, the mask.
 func (q Int8Tensor) fileTensors(t Tensor) []safetensors.Tensor {
 	scales := storedTensor(t.auxName("scale"), "F32", []int{t.numScales()}, raw.Bytes(q.Scales))
 	if q.Sparse {
@@ -79,8 +81,9 @@ func (q Int8Tensor) fileTensors(t Tensor) []safetensors.Tensor {
 	return []safetensors.Tensor{scales, storedTensor(t.Name, "I8", FileShape(t), raw.Bytes(q.Weights))}
 }
 
-// FromFile reads the network's parameters from a file, floats or quantised ones. The file must hold
-// exactly these tensors.
+// FromFile reads the network's parameters from the tensors of a file. It returns params for a
+// float32 file and quantised for an int8 file. The file must contain exactly the tensors of the
+// layout.
 func (l Layout) FromFile(
 	file map[string]safetensors.Tensor,
 ) (params []float32, quantised []Int8Tensor, err error) {
@@ -96,10 +99,10 @@ func (l Layout) FromFile(
 		}
 	}
 	if len(file) != want {
-		return nil, nil, fmt.Errorf("%d tensors, want %d", len(file), want)
+		return nil, nil, fmt.Errorf("found %d tensors; expected %d", len(file), want)
 	}
-	// If all tensors are there, a mask is the least of it: the memory allocated for them is at most
-	// eight times as long as the file, beside the room of tensors that grow.
+	// Check all tensors before allocating. Every weight takes at least one mask bit in the file, so
+	// the allocation is at most eight times the file size, plus the capacity of growable tensors.
 	for _, t := range l {
 		if err := t.checkFile(file, int8 && t.numScales() > 0); err != nil {
 			return nil, nil, err
@@ -121,13 +124,13 @@ func (l Layout) FromFile(
 	return params, nil, nil
 }
 
-// isSparse reports whether the file holds the tensor without its zeros.
+// isSparse reports whether the file stores the tensor in sparse form, with its zeros omitted.
 func (t Tensor) isSparse(file map[string]safetensors.Tensor) bool {
 	_, ok := file[t.auxName("mask")]
 	return ok
 }
 
-// checkFile returns an error unless the file holds the tensor in its type and shape.
+// checkFile returns an error unless the file contains the tensor with the expected type and shape.
 func (t Tensor) checkFile(file map[string]safetensors.Tensor, int8 bool) error {
 	dtype, shape := "F32", FileShape(t)
 	if int8 {
@@ -187,7 +190,7 @@ func (q *Int8Tensor) readWeights(t Tensor, file map[string]safetensors.Tensor) (
 	return err
 }
 
-// FileShape is the tensor's shape in files.
+// FileShape returns the shape of t in a model file, where weights have the output axis first.
 func FileShape(t Tensor) []int {
 	if !t.Weight {
 		return t.Shape
@@ -195,13 +198,14 @@ func FileShape(t Tensor) []int {
 	return append([]int{t.Outputs()}, t.Shape[:len(t.Shape)-1]...)
 }
 
-// auxName is the name of a tensor that belongs to int8 weights: their scale or their mask.
+// auxName returns the name of a companion tensor of int8 weights. role is "scale" or "mask".
 func (t Tensor) auxName(role string) string {
 	at := strings.LastIndex(t.Name, "weight")
 	return t.Name[:at] + role + t.Name[at+len("weight"):]
 }
 
-// ToFile copies the tensor from the flat parameters, in the order of files.
+// ToFile returns a copy of tensor t from the flat parameters, in the element order used in model
+// files.
 func ToFile(t Tensor, params []float32) []float32 {
 	body := params[t.Offset : t.Offset+t.Len()]
 	if !t.Weight {
@@ -212,7 +216,7 @@ func ToFile(t Tensor, params []float32) []float32 {
 	return turned
 }
 
-// fromFile reads the tensor into the flat parameters.
+// fromFile decodes the tensor's bytes from a file into the flat parameters.
 func (t Tensor) fromFile(params []float32, file []byte) error {
 	body := params[t.Offset : t.Offset+t.Len()]
 	if !t.Weight {
@@ -225,7 +229,7 @@ func (t Tensor) fromFile(params []float32, file []byte) error {
 	return nil
 }
 
-// transpose writes a matrix of so many rows as one of so many columns.
+// transpose writes the transpose of x, a row-major matrix with the given number of rows, to dst.
 func transpose(dst, x []float32, rows int) {
 	columns := len(x) / rows
 	kernel.Transpose(kernel.Matrix{Data: dst, Stride: rows}, kernel.Matrix{Data: x, Stride: columns},

@@ -12,18 +12,20 @@ import (
 // output (Jacob et al. 2018, §2.1; Krishnamoorthi 2018, §3.1): w ≈ Scales[o]·Weights[o]. Embedding
 // tables have one scale for each row. All other tensors stay float32.
 type Int8Tensor struct {
-	// outputs × inputs, so the last axis of the tensor's shape comes first; tables keep their order;
-	// nil for other tensors
+	// Weights is an outputs × inputs matrix, so the last axis of the tensor's shape comes first.
+	// Embedding tables keep their original order. It is nil for tensors that stay float32.
 	Weights []int8
-	Scales  []float32 // one for each output or row, finite; nil for other tensors
-	Floats  []float32 // the values of other tensors
-	Sparse  bool      // whether files leave out the weights that are 0
+	Scales  []float32 // one finite scale per output or table row; nil if the tensor stays float32
+	Floats  []float32 // the values of a tensor that stays float32
+	Sparse  bool      // whether zero weights are omitted in files
 }
 
-// ErrNoFloats refuses to compress a model without usable float32 parameters.
-var ErrNoFloats = errors.New("it has no finite float parameters")
+// ErrNoFloats is returned when a model cannot be compressed because its float32 parameters are
+// missing or not finite.
+var ErrNoFloats = errors.New("the float32 parameters are missing or not finite")
 
-// Quantise rounds a network's finite weights to int8.
+// Quantise converts a network's weights to int8. It returns ErrNoFloats if params has the wrong
+// length or is not finite.
 func (l Layout) Quantise(params []float32) ([]Int8Tensor, error) {
 	if len(params) != l.Size() || !Finite(params) {
 		return nil, ErrNoFloats
@@ -45,10 +47,11 @@ func (l Layout) Quantise(params []float32) ([]Int8Tensor, error) {
 	return out, nil
 }
 
-// CheckInt8 returns an error if the quantised tensors do not belong to the network.
+// CheckInt8 returns an error if the quantised tensors do not match the layout or contain invalid
+// values.
 func (l Layout) CheckInt8(tensors []Int8Tensor) error {
 	if len(tensors) != len(l) {
-		return fmt.Errorf("%d tensors, want %d", len(tensors), len(l))
+		return fmt.Errorf("found %d tensors; expected %d", len(tensors), len(l))
 	}
 	for i, t := range l {
 		q := &tensors[i]
@@ -57,19 +60,20 @@ func (l Layout) CheckInt8(tensors []Int8Tensor) error {
 			weights, floats = t.Len(), 0
 		}
 		if len(q.Weights) != weights || len(q.Scales) != scales || len(q.Floats) != floats {
-			return fmt.Errorf("%s does not fit the shape %v", t.Name, t.Shape)
+			return fmt.Errorf("%s does not match the shape %v", t.Name, t.Shape)
 		}
 		if !Finite(q.Scales) || !Finite(q.Floats) {
 			return fmt.Errorf("%s: a value is not finite", t.Name)
 		}
 		if slices.Contains(q.Weights, -128) {
-			return fmt.Errorf("%s: a weight is -128, want -127 to 127", t.Name)
+			return fmt.Errorf("%s: a weight is -128; expected -127 to 127", t.Name)
 		}
 	}
 	return nil
 }
 
-// Dequantise writes the tensor's float values to their place in the flat parameters.
+// Dequantise converts q to float32 and writes the values to the position of t in the flat
+// parameters.
 func Dequantise(q Int8Tensor, t Tensor, params []float32) {
 	at := params[t.Offset:][:t.Len()]
 	switch {

@@ -11,8 +11,9 @@ import (
 	"choir.example/internal/encoding/safetensors"
 )
 
-// Match returns the tensors under the network's names. If the file has other names, shapes decide,
-// and among equal shapes the numbers in the names, as in 0.weight and 2.weight.
+// Match returns the given tensors renamed to the names in the layout. A tensor with a different
+// name is matched by its shape. Tensors of equal shape are ordered by the numbers in their names,
+// as in 0.weight and 2.weight.
 func (l Layout) Match(
 	given map[string]safetensors.Tensor, shapeOf func(Tensor) []int,
 ) (map[string]safetensors.Tensor, error) {
@@ -34,14 +35,15 @@ func (l Layout) Match(
 			own, ok = same[slices.Index(wanted[shape], t.Name)], true
 		}
 		if !ok {
-			return nil, fmt.Errorf("tensor %s of shape %s is missing, and no other name tells which one it is; the file has %s",
+			return nil, fmt.Errorf("tensor %s of shape %s is missing, and no tensor with another name can "+
+				"be matched to it unambiguously; the file has %s",
 				t.Name, shape, DescribeTensors(given))
 		}
 		own.Name = t.Name
 		out[t.Name] = own
 	}
 	if len(given) != len(out) {
-		return nil, fmt.Errorf("%d tensors, want %d; the file has %s", len(given), len(out),
+		return nil, fmt.Errorf("found %d tensors, expected %d; the file has %s", len(given), len(out),
 			DescribeTensors(given))
 	}
 	return out, nil
@@ -60,13 +62,15 @@ func naturalCompare(a, b string) int {
 	return cmp.Compare(a, b)
 }
 
-// differInNumbers reports whether names of tensors are equal but for their numbers.
+// differInNumbers reports whether the names of the tensors differ only in the numbers that they
+// contain.
 func differInNumbers(ts []safetensors.Tensor) bool {
 	form := func(t safetensors.Tensor) string { return digitsPattern.ReplaceAllString(t.Name, "0") }
 	return !slices.ContainsFunc(ts, func(t safetensors.Tensor) bool { return form(t) != form(ts[0]) })
 }
 
-// DescribeTensors lists the names and shapes of the first tensors.
+// DescribeTensors lists the names and shapes of up to eight tensors, sorted by name, for use in
+// error messages.
 func DescribeTensors(ts map[string]safetensors.Tensor) string {
 	var list []string
 	for _, name := range slices.Sorted(maps.Keys(ts)) {

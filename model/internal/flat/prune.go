@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// Prune sets the share of weights with the smallest magnitudes to 0. Among equal ones, the first
-// go.
+// Prune performs magnitude pruning: it sets the given fraction of the weights to 0, starting with
+// the smallest magnitudes. Among equal magnitudes, earlier weights are pruned first.
 func (l Layout) Prune(params []float32, share float64) {
 	sizes := make([]float32, 0, len(params))
-	var weights [][]float32 // the parts that become int8
+	var weights [][]float32 // the tensors that are quantised to int8
 	for _, t := range l {
 		if t.numScales() > 0 {
 			weights = append(weights, params[t.Offset:][:t.Len()])
@@ -25,7 +25,7 @@ func (l Layout) Prune(params []float32, share float64) {
 		return
 	}
 	slices.Sort(sizes)
-	last := sizes[left-1] // the largest magnitude that goes
+	last := sizes[left-1] // the largest magnitude that is pruned
 	smaller, _ := slices.BinarySearch(sizes, last)
 	equal := left - smaller
 	for _, w := range weights {
@@ -40,8 +40,9 @@ func (l Layout) Prune(params []float32, share float64) {
 	}
 }
 
-// PruneRelative is Prune by each weight's magnitude relative to all weights of its output. That
-// does not change when an output is scaled, as by a batch norm that is folded into it.
+// PruneRelative is like Prune, but first divides each weight by the L2 norm of all weights of the
+// same output. The ranking is therefore unaffected when an output is rescaled, for example by
+// folding in a batch normalisation.
 func (l Layout) PruneRelative(params []float32, share float64) {
 	relative := slices.Clone(params)
 	for _, t := range l {

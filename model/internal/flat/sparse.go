@@ -5,19 +5,19 @@ import (
 	"math/bits"
 )
 
-// The int8 weights of a pruned model are mostly zeros. A file then holds only the others, in order,
-// and beside them a mask: a bit for each weight, the lowest bit of a byte first, which is 1 if the
-// weight is in the file. A tensor is stored this way only if that makes it smaller, so that a model
-// still has exactly one file.
+// The int8 weights of a pruned model are mostly zeros. A file then stores only the non-zero
+// weights, in order, plus a mask with one bit per weight. A bit is 1 if the weight is stored; bits
+// are ordered from least to most significant. A tensor is stored in this sparse form only if that
+// makes it smaller, so each model still has exactly one valid encoding.
 
 // maskLen is the length in bytes of the mask of n weights.
 func maskLen(n int) int { return (n + 7) / 8 }
 
-// sparseIsSmaller reports whether a mask and the kept ones of n weights are smaller than all n.
-// Without any kept weight there would be an empty tensor, which some readers refuse.
+// sparseIsSmaller reports whether storing kept weights and a mask takes less space than storing all
+// n weights. It is false if kept is 0, because some readers reject empty tensors.
 func sparseIsSmaller(kept, n int) bool { return kept > 0 && kept+maskLen(n) < n }
 
-// PackSparse returns the weights that are not 0, and their mask.
+// PackSparse returns the non-zero weights and a bit mask of their positions.
 func PackSparse(weights []int8) (kept, mask []byte) {
 	mask = make([]byte, maskLen(len(weights)))
 	for i, w := range weights {
@@ -28,7 +28,7 @@ func PackSparse(weights []int8) (kept, mask []byte) {
 	return kept, mask
 }
 
-// unpackSparse returns the n weights that PackSparse wrote.
+// unpackSparse reverses PackSparse and returns all n weights.
 func unpackSparse(kept, mask []byte, n int) ([]int8, error) {
 	ones := 0
 	for _, b := range mask {
@@ -36,11 +36,12 @@ func unpackSparse(kept, mask []byte, n int) ([]int8, error) {
 	}
 	switch {
 	case ones != len(kept):
-		return nil, fmt.Errorf("a mask of %d weights beside %d", ones, len(kept))
+		return nil, fmt.Errorf("the mask marks %d weights, but %d are stored", ones, len(kept))
 	case n%8 != 0 && mask[len(mask)-1]>>(n%8) != 0:
-		return nil, fmt.Errorf("the mask has more bits than the %d weights", n)
+		return nil, fmt.Errorf("the mask has bits set beyond the tensor's %d weights", n)
 	case !sparseIsSmaller(len(kept), n):
-		return nil, fmt.Errorf("%d of %d weights beside a mask, which is no smaller", len(kept), n)
+		return nil, fmt.Errorf("the tensor stores %d of %d weights in sparse form, which is no smaller "+
+			"than the dense form", len(kept), n)
 	}
 	weights := make([]int8, n)
 	for i := range weights {
@@ -48,7 +49,7 @@ func unpackSparse(kept, mask []byte, n int) ([]int8, error) {
 			continue
 		}
 		if kept[0] == 0 {
-			return nil, fmt.Errorf("a weight beside the mask is 0")
+			return nil, fmt.Errorf("a stored weight of a sparse tensor is 0")
 		}
 		weights[i], kept = int8(kept[0]), kept[1:]
 	}

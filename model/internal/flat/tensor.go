@@ -1,5 +1,6 @@
-// Package flat describes a model's parameters, which are one flat slice in every family. It names
-// their tensors, quantises and prunes them, and puts them into files. It computes no outputs.
+// Package flat describes the layout of a model's parameters, which every model family stores as one
+// flat slice. A Layout lists the named tensors in that slice. Its methods quantise and prune the
+// parameters, and convert them to and from safetensors files. The package does not evaluate models.
 package flat
 
 import (
@@ -15,21 +16,24 @@ type Tensor struct {
 	Name   string // the layer's name, a dot and the tensor's role, as in dense1.weight
 	Shape  []int  // in memory order, row-major
 	Offset int    // index of its first value in the flat parameters
-	// Weight marks a matrix of weights, whose last axis counts outputs. Files store this axis first,
-	// as other programs do, and int8 uses one scale for each output.
+	// Weight marks a weight matrix whose last axis is the output axis. Files store that axis first,
+	// as other frameworks do, and int8 quantisation uses one scale per output.
 	Weight bool
-	// Table marks a table with one row for each id. Int8 uses one scale for each row.
+	// Table marks an embedding table with one row per id. Int8 quantisation uses one scale per row.
 	Table bool
-	// Grows marks a vector that fills up from its start. Files leave out the zeros at its end.
+	// Grows marks a vector that is filled progressively from its start. Files omit its trailing
+	// zeros.
 	Grows bool
-	// Frozen marks a tensor that training leaves as it is. Files store it behind the others.
+	// Frozen marks a tensor that training does not change. Files store frozen tensors after all
+	// others.
 	Frozen bool
 }
 
-// Len is the number of values.
+// Len returns the number of elements in the tensor.
 func (t Tensor) Len() int { return NumElements(t.Shape) }
 
-// numScales is the number of scales that the tensor has in int8; 0 if it stays float32.
+// numScales returns the number of scales that the tensor has when quantised to int8, or 0 if it
+// stays float32.
 func (t Tensor) numScales() int {
 	switch {
 	case t.Weight:
@@ -40,13 +44,13 @@ func (t Tensor) numScales() int {
 	return 0
 }
 
-// Outputs is the length of the last axis: for weights, the number of outputs.
+// Outputs returns the length of the last axis, which for a weight matrix is the number of outputs.
 func (t Tensor) Outputs() int { return t.Shape[len(t.Shape)-1] }
 
-// Range is a part of the flat parameters.
+// Range is a range of indices in the flat parameters.
 type Range struct{ From, To int }
 
-// NumElements is the number of values of a shape.
+// NumElements returns the number of elements in a tensor of the given shape.
 func NumElements(shape []int) int {
 	n := 1
 	for _, d := range shape {
@@ -69,10 +73,10 @@ func IndexNonFinite(x []float32) int {
 	return slices.IndexFunc(x, func(v float32) bool { return v-v != 0 })
 }
 
-// Layout lists the tensors of a model, which lie one after the other.
+// Layout lists the tensors of a model in the order in which they are stored in the flat parameters.
 type Layout []Tensor
 
-// Size is the number of parameters.
+// Size returns the total number of parameters.
 func (l Layout) Size() (n int) {
 	for _, t := range l {
 		n += t.Len()
@@ -93,7 +97,8 @@ func (l Layout) Names() (names []string) {
 	return names
 }
 
-// Bytes returns the size of the parameters as float32, and with int8 weights.
+// Bytes returns the size of the parameters in bytes, both as float32 and with the weights quantised
+// to int8.
 func (l Layout) Bytes() (float, int8 int) {
 	for _, t := range l {
 		float += 4 * t.Len()
@@ -106,7 +111,7 @@ func (l Layout) Bytes() (float, int8 int) {
 	return float, int8
 }
 
-// Parameter describes one of the flat parameters for an error.
+// Parameter describes the parameter at index i, for use in error messages.
 func (l Layout) Parameter(i int) string {
 	for _, t := range l {
 		if i < t.Offset+t.Len() {
@@ -116,7 +121,7 @@ func (l Layout) Parameter(i int) string {
 	return fmt.Sprintf("parameter %d", i)
 }
 
-// Errors about examples and numbers, for training and metrics alike.
+// Errors for empty or non-finite data, shared by training and evaluation.
 var (
 	ErrEmpty = errors.New("there are no examples")
 	ErrNaN   = errors.New("a value is not finite")

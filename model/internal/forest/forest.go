@@ -1,9 +1,11 @@
-// Package forest has fixed decision trees that another program has grown: of any depth, with
-// float32 thresholds on raw inputs. It checks them, predicts with them and exports them. It does
-// not train; package trees grows choir's own.
+// Package forest represents imported tree ensembles, such as XGBoost or scikit-learn models. The
+// trees may have any depth and use float32 thresholds on raw inputs. The package validates a
+// Forest, evaluates it with a Predictor and exports it to ONNX. It does not train; see package
+// trees for federated training.
 //
-// Each tree leads a row to a leaf, whose values are added to some of the forest's sums. A link
-// turns each sum into a logit or a number, and a dense layer makes the outputs of these.
+// Each tree routes a row to a leaf, whose values are added to one or more of the forest's sums (its
+// raw scores). A link function converts each sum to a logit or a regression value, and a final
+// dense layer computes the outputs from those values.
 package forest
 
 import (
@@ -14,42 +16,47 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// Limits. Indices are stored as float32, which is exact up to 2^24.
+// Limits on the size of a forest. Indices are stored as float32, which represents integers exactly
+// up to 2^24.
 const (
 	MaxNodes = 1 << 24
 	maxTrees = 1 << 17
 	MaxSums  = 1 << 10
 	MaxDepth = 1 << 12
-	maxSteps = 1 << 24 // of one prediction: splits on the longest paths, or values added
+	// work per prediction: the total depth of all trees, or the number of leaf values added
+	maxSteps = 1 << 24
 )
 
-// Shape is what an architecture says about a forest.
+// Shape holds the dimensions and link function of a forest, as recorded in the model's
+// architecture.
 type Shape struct {
 	Inputs, Trees, Nodes, Leaves int
-	Width                        int // values in a leaf
+	Width                        int // number of values per leaf
 	Sums, Outputs                int
-	Link                         string // a key of links
+	Link                         string // a link constant such as Logit, or empty for none
 }
 
-// Forest is a view of flat parameters. Parameters that are all zero are a valid forest.
+// Forest is a tree ensemble whose slices point into a model's flat parameters. All-zero parameters
+// form a valid forest.
 type Forest struct {
 	Shape
-	Roots   []float32 // by tree: its first node
-	Targets []float32 // by tree: the first sum that its leaves add to
-	// By node: the distance to its left child, or 0 for a leaf. The right child follows the left
-	// one. Children come later than parents, so there is no cycle. Nodes may share children.
+	Roots   []float32 // the root node of each tree
+	Targets []float32 // for each tree, the first sum that its leaves add to
+	// Children holds the offset from each node to its left child, or 0 for a leaf. The right child
+	// directly follows the left child. Children come after their parents, so there are no cycles.
+	// Nodes may share children.
 	Children []float32
-	// By node: twice the input that it reads, plus 1 if a missing value (NaN) goes right. For a
-	// leaf, its row in Values.
+	// SplitInputs holds, for each split, twice the index of the input that it tests, plus 1 if a
+	// missing value (NaN) goes right. For a leaf, it holds the leaf's row in Values.
 	SplitInputs []float32
-	Thresholds  []float32 // by node: greater values go right
-	Values      []float32 // Leaves × Width
-	Base        []float32 // what the sums start with
-	Mix         []float32 // Sums × Outputs
-	Shift       []float32 // added to the outputs
+	Thresholds  []float32 // each node's threshold; greater values go right
+	Values      []float32 // leaf values, Leaves × Width
+	Base        []float32 // initial value of each sum
+	Mix         []float32 // weights of the final dense layer, Sums × Outputs
+	Shift       []float32 // bias of the final dense layer
 }
 
-// Tensors describes the parameters, in the order of Forest's fields.
+// Tensors returns the layout of the forest's parameters, in the order of the fields of Forest.
 func (s Shape) Tensors() flat.Layout {
 	return flat.Layout{
 		{Name: "roots", Shape: []int{s.Trees}},
@@ -69,25 +76,26 @@ func (f *Forest) fields() []*[]float32 {
 		&f.Base, &f.Mix, &f.Shift}
 }
 
-// Check returns an error for a shape beyond the limits.
+// Check returns an error if the shape exceeds the size limits or has an unknown link.
 func (s Shape) Check() error {
 	within := func(what string, n, limit int) error {
 		if n < 1 || n > limit {
-			return fmt.Errorf("%d %s, want 1 to %d", n, what, limit)
+			return fmt.Errorf("the forest has %d %s; expected 1 to %d", n, what, limit)
 		}
 		return nil
 	}
 	if _, ok := links[s.Link]; !ok {
-		return fmt.Errorf("a forest has no activation %.40q", s.Link)
+		return fmt.Errorf("a forest does not support the activation %.40q", s.Link)
 	}
 	width := max(s.Width, 1)
 	return cmp.Or(within("sums", s.Sums, MaxSums), within("outputs", s.Outputs, MaxSums),
-		within("values in a leaf", s.Width, s.Sums), within("nodes", s.Nodes, MaxNodes),
+		within("values per leaf", s.Width, s.Sums), within("nodes", s.Nodes, MaxNodes),
 		within("trees", s.Trees, min(maxTrees, maxSteps/width)),
 		within("leaves", s.Leaves, min(MaxNodes, 4*MaxNodes/width)))
 }
 
-// View returns the forest in params, which are as many as the shape's tensors hold.
+// View returns a Forest that shares memory with params. The length of params must be the total size
+// of the shape's tensors.
 func (s Shape) View(params []float32) *Forest {
 	f := &Forest{Shape: s}
 	for i, t := range s.Tensors() {
@@ -104,8 +112,8 @@ func (f *Forest) Params() (params []float32) {
 	return params
 }
 
-// Depths returns the most splits on a path through each tree. It returns an error if an index is
-// out of range, or if a prediction could take too long.
+// Depths returns the depth of each tree, which is the number of splits on its longest path. It
+// returns an error if an index is out of range, or if a prediction could take too long.
 func (f *Forest) Depths() ([]int32, error) {
 	below := make([]int32, f.Nodes)
 	for i, child := range slices.Backward(f.Children) {
@@ -114,17 +122,17 @@ func (f *Forest) Depths() ([]int32, error) {
 		case child != 0 && isIndex(child, f.Nodes-i-1) && isIndex(f.SplitInputs[i], 2*f.Inputs):
 			below[i] = 1 + max(below[i+int(child)], below[i+int(child)+1])
 		default:
-			return nil, fmt.Errorf("node %d names a child, an input or a leaf that does not exist", i)
+			return nil, fmt.Errorf("tree node %d refers to a child, input or leaf that does not exist", i)
 		}
 	}
 	depths, steps := make([]int32, f.Trees), 0
 	for t, root := range f.Roots {
 		if !isIndex(root, f.Nodes) || !isIndex(f.Targets[t], f.Sums-f.Width+1) {
-			return nil, fmt.Errorf("tree %d names a node or a sum that does not exist", t)
+			return nil, fmt.Errorf("tree %d refers to a node or score that does not exist", t)
 		}
 		depths[t] = below[int(root)]
 		if steps += int(depths[t]); depths[t] > MaxDepth || steps > maxSteps {
-			return nil, fmt.Errorf("the trees are too deep, want at most %d levels each and %d in all",
+			return nil, fmt.Errorf("the trees are too deep; the limit is %d levels per tree and %d in total",
 				MaxDepth, maxSteps)
 		}
 	}
@@ -136,8 +144,8 @@ func isIndex(v float32, n int) bool {
 	return v >= 0 && float64(v) < float64(n) && v == float32(int(v))
 }
 
-// AppendDense appends a dense layer to the forest. weights are the forest's outputs × len(bias). It
-// does not write to the parameters that the forest views.
+// AppendDense appends a dense layer to the forest by folding it into Mix and Shift. weights is an
+// Outputs × len(bias) matrix. The underlying flat parameters are not modified.
 func (f *Forest) AppendDense(weights, bias []float32) {
 	times := func(row []float32, o int) (sum float64) {
 		for k, v := range row {

@@ -6,30 +6,33 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// Links turn a sum into a logit or a number. The empty link leaves it as it is.
+// Link functions convert a sum of leaf values to a logit or a regression value. The empty link is
+// the identity.
 const (
-	Logit      = "logit"       // the sum is the probability of yes
-	Log        = "log"         // the sums are probabilities of classes
-	LogSigmoid = "log-sigmoid" // each sum is the logit of one class against the rest
-	Exp        = "exp"         // the sum is the logarithm of a number
-	Sigmoid    = "sigmoid"     // the sum is the logit of a number from 0 to 1
-	// Each sum is the logit of yes of one model. All become the logit of the mean probability.
+	Logit      = "logit"       // the sum is the probability of the positive class
+	Log        = "log"         // the sums are class probabilities
+	LogSigmoid = "log-sigmoid" // each sum is a one-vs-rest logit
+	Exp        = "exp"         // the sum is the logarithm of the prediction
+	Sigmoid    = "sigmoid"     // the sum is the logit of a prediction between 0 and 1
+	// MeanLogit averages several binary classifiers. Each sum is one classifier's logit, and all
+	// sums are replaced with the logit of the mean probability.
 	MeanLogit = "mean-logit"
 )
 
 const (
-	minProbability = 0x1p-24 // stands for a probability of 0, whose logarithm is not finite
-	maxExponent    = 80      // keeps an exponential within float32
+	minProbability = 0x1p-24 // lower bound on probabilities, to keep the logarithm finite
+	maxExponent    = 80      // keeps exp from overflowing float32
 )
 
-// link has a function twice: for predictions, and for ONNX graphs.
+// link implements a link function in two forms: in Go for prediction, and as ONNX operators for
+// export.
 type link struct {
 	apply func(float64) float64
 	onnx  func(g *onnx.Graph, x string) string
 }
 
 var links = map[string]link{
-	MeanLogit: {func(x float64) float64 { return 1 / (1 + math.Exp(-x)) }, // pool follows
+	MeanLogit: {func(x float64) float64 { return 1 / (1 + math.Exp(-x)) }, // followed by meanLogit
 		func(g *onnx.Graph, x string) string {
 			p := g.Op("ReduceMean", []string{g.Unary("Sigmoid", x)}, onnx.IntsAttribute("axes", 1))
 			return g.Binary("Add", onnxLogit(g, p), g.Binary("Mul", x, g.Scalar(0)))
@@ -61,7 +64,7 @@ func onnxLogit(g *onnx.Graph, p string) string {
 	return g.Binary("Sub", onnxLog(g, p), onnxLog(g, g.Binary("Sub", g.Scalar(1), p)))
 }
 
-// meanLogit replaces each probability by the logit of their mean.
+// meanLogit replaces each probability in shares with the logit of their mean.
 func meanLogit(shares []float64) {
 	var sum float64
 	for _, p := range shares {

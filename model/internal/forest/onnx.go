@@ -2,17 +2,19 @@ package forest
 
 import "choir.example/model/internal/onnx"
 
-// ONNX adds a valid forest to a graph. tensors name its tensors there, in the order of Tensors. All
-// trees descend at once, level by level. TreeEnsembleRegressor cannot have nodes with two parents.
+// ONNX adds the operators that evaluate a valid forest to g. tensors holds the graph's names for
+// the forest's tensors, in the order of Tensors. The graph traverses all trees in parallel, one
+// level at a time. It does not use TreeEnsembleRegressor, which does not allow a node to have two
+// parents.
 func (s Shape) ONNX(g *onnx.Graph, tensors []string, depth int, input string) onnx.Value {
 	ids := func(name string) string { return g.CastIDs(onnx.Value{Name: name}) }
 	roots, targets, children, reads := ids(tensors[0]), ids(tensors[1]), ids(tensors[2]),
 		ids(tensors[3])
 	thresholds, values, base, mix, shift := tensors[4], tensors[5], tensors[6], tensors[7], tensors[8]
-	splits := g.Binary("Min", children, g.Ints(1)) // 0 for a leaf
+	splits := g.Binary("Min", children, g.Ints(1)) // 1 for a split, 0 for a leaf
 	inputs := g.Binary("Mul", g.Binary("Div", reads, g.Ints(2)), splits)
 	missing := g.Binary("Equal", g.Binary("Mod", reads, g.Ints(2)), g.Ints(1))
-	// node is [batch, trees]
+	// node holds the current node of each tree and has the shape [batch, trees].
 	zeros := g.Binary("Mul", ids(g.Unary("IsNaN", g.Gather(input, g.Ints(0), 1))), g.Ints(0))
 	node := g.Binary("Add", zeros, roots)
 	for range depth {
@@ -29,7 +31,7 @@ func (s Shape) ONNX(g *onnx.Graph, tensors []string, depth int, input string) on
 	return onnx.Value{Name: out, Shape: []int{s.Outputs}}
 }
 
-// onnxSums adds up the leaves' values, each in its sum.
+// onnxSums adds the operators that accumulate each leaf value into its target sum.
 func (s Shape) onnxSums(g *onnx.Graph, leaves, targets string) string {
 	if s.Width == s.Sums {
 		return g.Op("ReduceSum", []string{leaves, g.Ints(1)}, onnx.IntAttribute("keepdims", 0))

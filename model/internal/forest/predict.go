@@ -7,19 +7,20 @@ import (
 
 // Predictor computes a forest's outputs. It is safe for concurrent use.
 //
-// Splits go either way at random, so a branch for each would mostly be mispredicted. The predictor
-// computes the child instead, and takes a step in several trees at once, so that their loads from
-// memory overlap.
+// The outcome of a split is hard for the CPU to predict, so the predictor computes the child's
+// index without branching. It also advances several trees at once, so that their memory loads
+// overlap.
 type Predictor struct {
 	*Forest
 	nodes      []node
 	groups     []treeGroup
 	link       func(float64) float64
-	workspaces sync.Pool // of *space
+	workspaces sync.Pool // of *workspace
 }
 
-// node sends a row to left, or to the node after it if the row's key is above the threshold. A leaf
-// reads the lowest key, and is its own left child. Its threshold is the place of its values.
+// node is a tree node prepared for branchless traversal. A row moves to node left, or to left+1 if
+// the row's entry keys[key] exceeds threshold. A leaf reads key 0, which holds the minimum value,
+// and is its own left child, so rows stay there. A leaf's threshold is the offset of its values.
 type node struct {
 	threshold int32
 	key, left uint32
@@ -28,7 +29,8 @@ type node struct {
 // lanes is the number of trees that are walked at once.
 const lanes = 8
 
-// treeGroup is the trees of one walk. Spare lanes repeat the last tree, and add nothing.
+// treeGroup is a set of trees that are walked together. Unused lanes repeat the last tree and do
+// not contribute to the sums.
 type treeGroup struct {
 	roots   [lanes]uint32
 	targets [lanes]uint16
@@ -36,14 +38,16 @@ type treeGroup struct {
 	depth   int32
 }
 
-// workspace is the memory of one prediction.
+// workspace is the scratch memory for one prediction.
 type workspace struct {
-	// the lowest key; then each input twice, as the lowest and the highest key if it is missing
+	// keys holds the minimum key, followed by two copies of the SortKey of each input. For a
+	// missing input, the first copy is the minimum key and the second is the maximum.
 	keys []int32
 	sums []float64
 }
 
-// NewPredictor checks a forest, and returns a predictor that keeps it and only reads it.
+// NewPredictor validates f and returns a predictor for it. The predictor retains f but does not
+// modify it.
 func NewPredictor(f *Forest) (*Predictor, error) {
 	depths, err := f.Depths()
 	if err != nil {
@@ -71,7 +75,8 @@ func NewPredictor(f *Forest) (*Predictor, error) {
 	return p, nil
 }
 
-// SortKey maps numbers to integers in the same order, without gaps. Both zeros give 0.
+// SortKey maps float32 values to consecutive integers, preserving their order. Both +0 and -0 map
+// to 0.
 func SortKey(x float32) int32 {
 	bits := int32(math.Float32bits(x))
 	sign := bits >> 31

@@ -8,7 +8,7 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// activate returns the operator for one of choir's activations.
+// activate returns an operator implementation that applies the named choir activation function.
 func activate(name string) func(c *call) (value, error) {
 	return func(c *call) (value, error) {
 		x, err := c.floatInput(0)
@@ -27,8 +27,8 @@ func (b *builder) activated(x value, name string) (value, error) {
 	return x.viewOn(nn.LayerSpec{Kind: "activation", Activation: name}), nil
 }
 
-// almostEqual reports whether an attribute is a number, but for the rounding to float32 or to six
-// digits.
+// almostEqual reports whether an attribute value equals want, allowing for rounding to float32 or
+// to six digits.
 func almostEqual(have float32, want float64) bool { return math.Abs(float64(have)/want-1) < 3e-6 }
 
 func hardSigmoid(f *formula, c *call, x value) value {
@@ -62,7 +62,7 @@ func clip(f *formula, c *call) value {
 			bounds[i] = f.asFloats(v)
 		}
 		if len(bounds[i].floats) != 1 {
-			return f.fail(unsupported("a bound that is no constant"))
+			return f.fail(unsupported("a non-constant bound"))
 		}
 	}
 	x, low, high := c.args[0], bounds[0].floats[0], bounds[1].floats[0]
@@ -80,10 +80,12 @@ func clip(f *formula, c *call) value {
 	return x.withTypeOf(c.args[0])
 }
 
-// softmax over all values of a row adds a layer that choir does not have. finish removes it, or
-// composes it of others.
+// softmax imports Softmax and LogSoftmax. If the operator spans all values of a row, it adds a
+// placeholder layer of a kind that package nn does not have. finish later removes the placeholder
+// or replaces it with supported layers.
 func softmax(f *formula, c *call, x value) value {
-	old, absent := c.graph.Opsets[""] < 13, int64(-1) // the old one spans all axes from its own on
+	// before opset 13, softmax spans all axes from axis on
+	old, absent := c.graph.Opsets[""] < 13, int64(-1)
 	if old {
 		absent = 1
 	}
@@ -108,7 +110,8 @@ func softmax(f *formula, c *call, x value) value {
 	return x.viewOn(nn.LayerSpec{Kind: strings.ToLower(c.Op)})
 }
 
-// composeSoftmaxes replaces the layers of softmax that last depends on.
+// composeSoftmaxes replaces each softmax placeholder that last depends on with an equivalent
+// sequence of supported layers.
 func (b *builder) composeSoftmaxes(last *layer) error {
 	layers, _ := topologicalOrder(last)
 	f := &formula{builder: b}

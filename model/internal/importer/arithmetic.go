@@ -6,14 +6,14 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// arithmetic is Add, Sub, Mul or Div.
+// arithmetic imports Add, Sub, Mul and Div.
 func arithmetic(c *call) (value, error) {
 	a, b := c.args[0], c.args[1]
 	if a.layer == nil && b.layer == nil {
 		return foldConstants(c)
 	}
 	if a.float != b.float {
-		return value{}, malformed("it mixes integers and floats")
+		return value{}, malformed("the operator mixes integers and floats")
 	}
 	if c.Op == "Div" && !a.float {
 		return value{}, unsupported("dividing ids or other integers")
@@ -35,8 +35,9 @@ func arithmetic(c *call) (value, error) {
 	return v, f.err
 }
 
-// sameLayoutArithmetic is arithmetic in which one value has the shape of the result, and the other
-// is a constant, is laid out alike, or has a factor for each channel.
+// sameLayoutArithmetic handles the cases that need no general broadcasting. One operand must have
+// the shape of the result. The other must be a constant, have the same layout, or be a per-channel
+// factor.
 func (c *call) sameLayoutArithmetic(a, b value) (value, error) {
 	shape, rows, err := broadcastShape(a, b)
 	if err != nil {
@@ -56,7 +57,8 @@ func (c *call) sameLayoutArithmetic(a, b value) (value, error) {
 	return c.withConstant(a, b, swapped)
 }
 
-// withConstant computes x with a constant k, or k with x if they are swapped.
+// withConstant applies the operator to x and the constant k. If swapped is true, k is the left
+// operand.
 func (c *call) withConstant(x, k value, swapped bool) (value, error) {
 	if err := c.chargeBudgetLike(k, k.shape); err != nil {
 		return value{}, err
@@ -99,7 +101,7 @@ func (c *call) combineViews(a, b value) (value, error) {
 	if !perElement {
 		places, shape = perChannel(a, b.indices), []int{a.layer.channels()}
 		if c.Op != "Mul" || places == nil {
-			return value{}, unsupported("broadcasting a computed value, but for a factor per channel,")
+			return value{}, unsupported("broadcasting a computed value other than a per-channel factor")
 		}
 	}
 	second, err := c.arrangePortably(b.layer, places, shape)
@@ -118,7 +120,7 @@ func (c *call) combineViews(a, b value) (value, error) {
 	return a, nil
 }
 
-// withRank returns v with axes of length 1 in front, up to a rank.
+// withRank returns v with leading axes of length 1 added until it has the given rank.
 func (v value) withRank(rank int) value {
 	more := max(0, rank-len(v.shape))
 	v.shape = append(slices.Repeat([]int{1}, more), v.shape...)
@@ -128,7 +130,7 @@ func (v value) withRank(rank int) value {
 	return v
 }
 
-// broadcastShape returns the shape that values broadcast to, and its axis of rows.
+// broadcastShape returns the shape that the values broadcast to, and the batch axis of that shape.
 func broadcastShape(values ...value) (shape []int, rows int, err error) {
 	rank, rows := 0, noAxis
 	for _, v := range values {
@@ -141,7 +143,7 @@ func broadcastShape(values ...value) (shape []int, rows int, err error) {
 			if shape[axis] == 1 {
 				shape[axis] = length
 			} else if length != 1 && length != shape[axis] {
-				return nil, 0, malformed("the shapes %v and %v do not broadcast", shape, v.shape)
+				return nil, 0, malformed("the shapes %v and %v cannot be broadcast together", shape, v.shape)
 			}
 		}
 		if v.batchAxis != noAxis && rows != noAxis && v.batchAxis != rows {
@@ -155,7 +157,7 @@ func broadcastShape(values ...value) (shape []int, rows int, err error) {
 	return shape, rows, nil
 }
 
-// broadcast repeats v along its axes of length 1, so that it has a shape.
+// broadcast expands v to shape by repeating it along its axes of length 1.
 func (b *builder) broadcast(v value, shape []int) (value, error) {
 	if v = v.withRank(len(shape)); slices.Equal(v.shape, shape) {
 		return v, nil

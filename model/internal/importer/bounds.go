@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// interval holds all outputs of a layer.
+// interval is a range that contains all possible outputs of a layer.
 type interval struct{ low, high float64 }
 
 var (
@@ -13,15 +13,17 @@ var (
 	nonNegative       = interval{0, math.Inf(1)}
 )
 
-// probabilityTolerance is how far float32 may take a probability beyond 0 or 1.
+// probabilityTolerance is the rounding error by which a float32 probability may fall below 0 or
+// exceed 1.
 const probabilityTolerance = 1e-6
 
 func (i interval) isInUnit() bool {
 	return i.low >= -probabilityTolerance && i.high <= 1+probabilityTolerance
 }
 
-// outputBounds returns where a layer's outputs lie for any input. It follows products, sums and
-// choices of sigmoids by interval arithmetic. The layers must not be fused yet.
+// outputBounds returns an interval that contains the outputs of last for every input. It uses
+// interval arithmetic to propagate bounds, such as those of a sigmoid, through products, sums and
+// selections. It must run before layers are fused.
 func outputBounds(last *layer) interval {
 	layers, _ := topologicalOrder(last)
 	known, out := map[*layer]interval{}, unboundedInterval
@@ -77,7 +79,8 @@ func (l *layer) bounds(in []interval) interval {
 	return interval{slices.Min(ends), slices.Max(ends)}
 }
 
-// multiplyIntervals multiplies bounds. Infinite ones stand for finite values, so 0 times one is 0.
+// multiplyIntervals multiplies two interval endpoints. An infinite endpoint only bounds finite
+// values, so 0 times infinity is 0.
 func multiplyIntervals(a, b float64) float64 {
 	if a == 0 || b == 0 {
 		return 0

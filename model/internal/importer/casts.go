@@ -22,7 +22,7 @@ func cast(c *call) (value, error) {
 	return v, f.err
 }
 
-// castToBool returns whether the elements of a constant differ from zero.
+// castToBool converts a constant to booleans, which are true for non-zero elements.
 func (b *builder) castToBool(v value) (value, error) {
 	if err := b.chargeBudgetLike(v, v.shape); err != nil {
 		return value{}, err
@@ -38,22 +38,22 @@ func (b *builder) castToBool(v value) (value, error) {
 }
 
 func castLike(c *call) (value, error) {
-	if !c.args[1].float { // values do not say which integers they are
-		return value{}, unsupported("a cast to the type of integers")
+	if !c.args[1].float { // a value does not record its integer type
+		return value{}, unsupported("a cast to an integer type")
 	}
 	return c.castValue(c.args[0], onnxfile.Float)
 }
 
-// castValue casts a value. All floats are float32 here.
+// castValue casts v to the type to. All floating-point types are treated as float32.
 func (b *builder) castValue(v value, to onnxfile.Type) (value, error) {
 	if !to.IsFloat() && to != onnxfile.Int64 && to != onnxfile.Int32 {
-		return value{}, unsupported("a cast to type %d", to)
+		return value{}, unsupported("a cast to ONNX type %d", to)
 	}
 	if v.layer == nil {
 		return b.castConstant(v, to)
 	}
 	if v.float && !to.IsFloat() && !b.holdsIntegers(v) {
-		return value{}, unsupported("rounding to integers, outside of id and category columns,")
+		return value{}, unsupported("casting values other than id and category columns to integers")
 	}
 	v.float = to.IsFloat()
 	return v, nil

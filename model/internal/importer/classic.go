@@ -12,22 +12,24 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// importClassic converts a graph of trees or of a linear model.
+// importClassic converts the graph of a tree ensemble or linear model, using package classic.
 func importClassic(g *onnxfile.Graph, in Input) (Result, error) {
 	if len(in.Shape) != 1 {
-		return Result{}, errors.New("trees and linear models read columns; take image out of the schema")
+		return Result{}, errors.New("trees and linear models cannot read images; remove image from " +
+			"the schema")
 	}
 	m, err := classic.Import(g, in.values(), in.Numbers)
 	if err != nil && g.Producer == "OnnxMLTools" {
-		err = fmt.Errorf("%w; XGBoost and LightGBM need no converter: give choir the file that their "+
-			"save_model writes", err)
+		err = fmt.Errorf("%w; XGBoost and LightGBM models do not need to be converted to ONNX: give "+
+			"choir the file that save_model writes", err)
 	}
 	return Result{Spec: m.Spec, Params: m.Params, Classes: m.Classes, MissingInputs: m.MissingInputs,
 		Unmatched: m.Unmatched}, err
 }
 
-// importAny is Import, but first takes any graph of scikit-learn for a classic one. An MLPRegressor
-// has only the operators of networks, and may still read codes, or columns under skl2onnx's names.
+// importAny is like Import, but first tries package classic for every graph produced by skl2onnx.
+// An MLPRegressor uses only neural network operators, but may still read numeric category codes or
+// use the column names that skl2onnx has sanitised.
 func importAny(g *onnxfile.Graph, in Input) (Result, error) {
 	if g.Producer == "skl2onnx" && !classic.Supports(g) {
 		if r, err := importClassic(g, in); err == nil {
@@ -37,7 +39,7 @@ func importAny(g *onnxfile.Graph, in Input) (Result, error) {
 	return Import(g, in)
 }
 
-// values returns a column for each value of a row.
+// values returns one classic.Column for each value in an input row.
 func (in Input) values() []classic.Column {
 	columns := make([]classic.Column, in.Shape[0])
 	for _, c := range in.Columns {
@@ -49,7 +51,7 @@ func (in Input) values() []classic.Column {
 	return columns
 }
 
-// ReadBooster returns the graph of a file of XGBoost or LightGBM. The schema may be nil.
+// ReadBooster converts an XGBoost or LightGBM model file to an ONNX graph. The schema may be nil.
 func ReadBooster(file []byte, s *schemas.Schema) (*onnxfile.Graph, error) {
 	if s == nil {
 		return boosters.Read(file, nil)
@@ -64,8 +66,9 @@ func ReadBooster(file []byte, s *schemas.Schema) (*onnxfile.Graph, error) {
 	return boosters.Read(file, InputOf(view).values())
 }
 
-// boosterClasses names the two classes that a file of XGBoost or LightGBM leaves unnamed. They are
-// sorted, so a word such as 0 or no is the first.
+// boosterClasses returns class names for a binary XGBoost or LightGBM model, whose file does not
+// store them. The libraries sort the classes, so a positive label such as "0" or "no" is the first
+// class. In all other cases it returns nil, and the second class is the positive one.
 func boosterClasses(positive string) []string {
 	yes, err := schemas.ParseBoolean(positive)
 	if positive == "" || err != nil || yes {
@@ -74,10 +77,11 @@ func boosterClasses(positive string) []string {
 	return []string{positive, ""}
 }
 
-// mapForest gives a forest other outputs in place of its n.
+// mapForest replaces the n outputs of a forest with the outputs described by to.
 func (r Result) mapForest(n int, to []outputMapping) (Result, error) {
 	if len(to) > forest.MaxSums {
-		return r, fmt.Errorf("%d classes, and a forest tells at most %d apart; give the label fewer",
+		return r, fmt.Errorf("the label has %d classes, but a forest supports at most %d; reduce the "+
+			"number of classes",
 			len(to), forest.MaxSums)
 	}
 	weights, bias := make([]float32, n*len(to)), make([]float32, len(to))

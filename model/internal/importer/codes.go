@@ -9,8 +9,9 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// withCodes returns a view of the input in which categories are the numbers that the graph knows
-// them by. An embedding sees through these layers, so they stay only where a code is a number.
+// withCodes returns a view of the input in which each category index is replaced with the numeric
+// code that the graph expects. Embeddings bypass the layers that this adds, so the layers remain in
+// the network only where a code is used as a number.
 func (b *builder) withCodes(v value) (value, error) {
 	var columns []*Column
 	var sources []int32
@@ -24,8 +25,8 @@ func (b *builder) withCodes(v value) (value, error) {
 	if columns == nil {
 		return v, nil
 	}
-	// The layers compare each index with all indices, and sum the one code that is left. A table
-	// would be simpler, but int8 and pruning would change its codes.
+	// The layers one-hot encode the index, multiply by the codes and sum the result. An embedding
+	// table would be simpler, but int8 quantisation and pruning would change the codes.
 	f := &formula{builder: b}
 	if err := chargeBudget(&b.indexBudget, 8, len(columns), limit); err != nil {
 		return value{}, err
@@ -58,7 +59,7 @@ func (b *builder) withCodes(v value) (value, error) {
 	return v, nil
 }
 
-// codeStatistics returns the mean and deviation of each column's codes.
+// codeStatistics returns the mean and standard deviation of each column's category codes.
 func codeStatistics(columns []*Column) (all []schemas.Spread) {
 	for _, c := range columns {
 		var s schemas.Spread
@@ -74,16 +75,18 @@ func codeStatistics(columns []*Column) (all []schemas.Spread) {
 	return all
 }
 
-// An origin says that a value is factor·x + shift, for the input x at a place or for its code.
+// An origin describes a value as factor·x + shift, where x is the input at index, or that input's
+// category code if coded is true.
 type origin struct {
 	index         int
 	coded         bool
-	factor, shift float64 // whole numbers
+	factor, shift float64 // always integers
 }
 
 func (o origin) isInput() bool { return !o.coded && o.factor == 1 && o.shift == 0 }
 
-// originOf follows a place of a layer's output back to the input.
+// originOf traces element place of l's output back to the network's input. ok is false if the
+// element is not an integer affine function of a single input.
 func (b *builder) originOf(l *layer, place int) (o origin, ok bool) {
 	for o.factor = 1; chargeBudget(&b.indexBudget, 1+len(l.from)+len(l.Spans)) == nil; {
 		position, channel := place/l.channels(), place%l.channels()
@@ -115,8 +118,8 @@ func (b *builder) originOf(l *layer, place int) (o origin, ok bool) {
 	return o, false
 }
 
-// source returns where a layer that only moves channels takes one from, or nil for other layers.
-// The channel is -1 if each value keeps its place.
+// source returns the layer and channel from which l copies the given channel. It returns nil if l
+// does more than rearrange channels. The returned channel is -1 if every element keeps its index.
 func (l *layer) source(channel int) (*layer, int) {
 	switch l.Kind {
 	case "flatten":
@@ -141,7 +144,8 @@ func (l *layer) source(channel int) (*layer, int) {
 	return nil, 0
 }
 
-// holdsIntegers reports whether a value is made of ids and categories of the input, or is a mask.
+// holdsIntegers reports whether v contains only integers, because it is a mask or derives from id
+// and category inputs.
 func (b *builder) holdsIntegers(v value) bool {
 	return v.layer.mask || !slices.ContainsFunc(v.indices, func(place int32) bool {
 		o, ok := b.originOf(v.layer, int(place))
@@ -151,17 +155,18 @@ func (b *builder) holdsIntegers(v value) bool {
 	})
 }
 
-// embeddingRows returns, for each value of an input from 0 on, the row that it names in a table of
-// n rows; -1 where the graph would fail.
+// embeddingRows maps each possible input value, starting at 0, to the row that it selects in an
+// embedding table of n rows. The entry is -1 if the row would be out of range.
 func (b *builder) embeddingRows(o origin, n int) ([]int, error) {
 	c := b.columnAt[int32(o.index)]
 	if c == nil || !c.IDs && c.Categories == nil {
-		return nil, unsupported("an embedding of sums with a column that is no id or category")
+		return nil, unsupported("an embedding lookup computed from a column that is not an id or " +
+			"category")
 	}
 	count := max(c.Largest+1, len(c.Categories))
-	if c.IDs && c.Largest == 0 { // all ids that reach the table
+	if c.IDs && c.Largest == 0 { // the largest id is unknown; cover all ids that fall within the table
 		if o.factor < 1 || math.Abs(o.shift) > maxExact {
-			return nil, unsupported("an embedding of this function of ids")
+			return nil, unsupported("an embedding lookup with this transformation of the ids")
 		}
 		count = max(1, int(math.Ceil((float64(n)-o.shift)/o.factor)))
 	}
@@ -176,10 +181,11 @@ func (b *builder) embeddingRows(o origin, n int) ([]int, error) {
 		}
 		switch x = float64(x*o.factor) + o.shift; {
 		case x == math.Trunc(x) && x >= -float64(n) && x < float64(n):
-			rows[i] = (int(x) + n) % n // negative ones count from the end
+			rows[i] = (int(x) + n) % n // negative indices count from the end
 		case o.coded:
-			return nil, fmt.Errorf("category %.80q of column %s is no row of its table, which has %d; "+
-				"take the category out of the schema, or the column out of --codes", c.Categories[i], c.Name, n)
+			return nil, fmt.Errorf("category %.80q of column %s is outside the embedding table, which has "+
+				"%d rows; remove the category from the schema, or remove the column from --codes",
+				c.Categories[i], c.Name, n)
 		default:
 			rows[i] = -1
 		}

@@ -8,12 +8,14 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// The newest versions of the file format and of the domain ai.onnx.ml: those of onnx 1.24.
+// The newest tested versions of the ONNX file format (IR) and of the ai.onnx.ml opset, as of onnx
+// 1.24.
 const newestIR, newestMLOpset = 14, 5
 
-// CompatibilityWarnings returns warnings about the versions of an ONNX file, and about what an
-// import ignores. Unlike package classic, Import refuses other opsets and unknown attributes of a
-// network.
+// CompatibilityWarnings returns warnings about untested versions in an ONNX file, and about fields
+// and attributes that the import ignores. Opsets and attributes are checked only for graphs that
+// package classic handles. For a neural network, Import rejects an unsupported opset or unknown
+// attribute instead.
 func CompatibilityWarnings(g *onnxfile.Graph) (warnings []string) {
 	check := func(format string, version, newest int64) {
 		if version > newest {
@@ -22,7 +24,7 @@ func CompatibilityWarnings(g *onnxfile.Graph) (warnings []string) {
 		}
 	}
 	check("ONNX IR version", g.IRVersion, newestIR)
-	if classic.Supports(g) || g.Producer == "skl2onnx" { // as in importAny
+	if classic.Supports(g) || g.Producer == "skl2onnx" { // same condition as in importAny
 		check("ONNX opset", g.Opsets[""], newestOpset)
 		check("ai.onnx.ml opset", g.Opsets["ai.onnx.ml"], newestMLOpset)
 		warnings = append(warnings, classic.UnknownAttributes(g)...)

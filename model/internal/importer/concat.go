@@ -33,7 +33,8 @@ func (c *call) concatValues(parts []value, axis int) (v value, err error) {
 		case p.float != v.float || len(p.shape) != len(shape) ||
 			!slices.Equal(p.shape[:axis], shape[:axis]) ||
 			!slices.Equal(p.shape[axis+1:], shape[axis+1:]):
-			return value{}, malformed("it joins the shapes %v and %v, or two types", v.shape, p.shape)
+			return value{}, malformed("the inputs have incompatible shapes %v and %v, or different types",
+				v.shape, p.shape)
 		}
 		if err := c.chargeBudgetLike(p, p.shape); err != nil {
 			return value{}, err
@@ -61,7 +62,8 @@ func (c *call) concatValues(parts []value, axis int) (v value, err error) {
 // nthChunk returns the i-th of n equal parts of a list.
 func nthChunk[T any](list []T, i, n int) []T { return list[len(list)/n*i:][:len(list)/n] }
 
-// concatLayers returns the views as views of one concat layer.
+// concatLayers adds a concat layer that joins the parts, and returns each part as a view of that
+// layer.
 func (b *builder) concatLayers(parts []value) (joined []value, err error) {
 	if len(parts) == 1 {
 		return parts, nil

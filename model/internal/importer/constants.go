@@ -7,7 +7,7 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-var errBatchAsNumber = unsupported("computing with the number of rows")
+var errBatchAsNumber = unsupported("using the batch size in a computation")
 
 func shapeOf(c *call) (value, error) {
 	v := c.args[0]
@@ -24,7 +24,8 @@ func shapeOf(c *call) (value, error) {
 	return integers([]int{len(lengths)}, lengths...), nil
 }
 
-// clampSliceBound returns a bound of a slice of n elements. Negative ones count from the end.
+// clampSliceBound clamps a slice bound to an axis of n elements. A negative bound counts from the
+// end.
 func clampSliceBound(bound int64, n int) int {
 	if bound < 0 {
 		bound += int64(n)
@@ -32,7 +33,7 @@ func clampSliceBound(bound int64, n int) int {
 	return int(min(max(bound, 0), int64(n)))
 }
 
-// shapeIn returns the shape that input i lists, in a value without elements.
+// shapeIn reads input i as a shape, and returns a value that has this shape but no elements.
 func (c *call) shapeIn(i int) (value, error) {
 	list, err := c.intsInput(i, "")
 	if err != nil {
@@ -64,7 +65,7 @@ func constantOfShape(c *call) (value, error) {
 		t = &onnxfile.Tensor{Type: onnxfile.Float, Floats: []float32{0}}
 	}
 	if t.Len() != 1 || t.Type == onnxfile.String {
-		return value{}, malformed("its value is not one number")
+		return value{}, malformed("the value attribute is not a single number")
 	}
 	n := size(v.shape)
 	v.float, v.floats, v.ints = t.Type.IsFloat(), slices.Repeat(t.Floats, n), slices.Repeat(t.Ints, n)
@@ -91,12 +92,12 @@ func (c *call) broadcastConstants() ([]value, error) {
 		all[i].batchAxis = rows
 	}
 	if n := len(all); err == nil && all[n-1].float != all[n-2].float {
-		err = malformed("it mixes integers and floats")
+		err = malformed("the operator mixes integers and floats")
 	}
 	return all, err
 }
 
-// foldConstants computes an operator of two constants.
+// foldConstants evaluates a binary operator whose inputs are both constants.
 func foldConstants(c *call) (value, error) {
 	all, err := c.broadcastConstants()
 	if err != nil {
@@ -134,18 +135,18 @@ func compute[T float32 | int64](op string, x, y T) T {
 		return max(x, y)
 	case op == "Min" || op == "And":
 		return min(x, y)
-	case x == y && (strings.HasSuffix(op, "Equal") || op == "Not"), // Not compares with 0
+	case x == y && (strings.HasSuffix(op, "Equal") || op == "Not"), // Not is evaluated as x == 0
 		x > y && strings.HasPrefix(op, "Greater"), x < y && strings.HasPrefix(op, "Less"):
 		return 1
 	}
 	return 0
 }
 
-// computeLength is compute for integers, of which one may be dynamicBatch.
+// computeLength is like compute for integers, where an operand may be the dynamicBatch placeholder.
 func computeLength(op string, x, y int64) (int64, error) {
 	switch {
 	case op == "Div" && y == 0:
-		return 0, malformed("it divides by zero")
+		return 0, malformed("division by zero")
 	case x != dynamicBatch && y != dynamicBatch,
 		op == "Mul" && (x == 1 || y == 1), op == "Div" && y == 1,
 		op == "Equal" && x <= 0 && y <= 0:
@@ -161,7 +162,7 @@ func where(c *call) (value, error) {
 	}
 	condition, yes, v := all[0], all[1], all[2]
 	if condition.float {
-		return value{}, malformed("its condition is no boolean")
+		return value{}, malformed("the condition is not boolean")
 	}
 	v.floats, v.ints = slices.Clone(v.floats), slices.Clone(v.ints)
 	for i, holds := range condition.ints {

@@ -10,7 +10,7 @@ import (
 func gemm(c *call) (value, error) {
 	x, w, err := c.product()
 	if err == nil && len(x.shape) != 2 {
-		err = malformed("it reads the shape %v, want a matrix", x.shape)
+		err = malformed("the input has the shape %v, but must be a matrix", x.shape)
 	}
 	if err == nil && c.Int("transB", 0) == 1 {
 		w, err = c.transposed(w, 1, 0)
@@ -21,7 +21,7 @@ func gemm(c *call) (value, error) {
 	bias := make([]float32, w.shape[1])
 	if given := c.args[2]; given.present {
 		if given.layer != nil || !given.float {
-			return value{}, unsupported("a computed bias")
+			return value{}, unsupported("a non-constant bias")
 		}
 		if given, err = c.broadcast(given, []int{1, len(bias)}); err != nil {
 			return value{}, err
@@ -37,7 +37,7 @@ func matMul(c *call) (value, error) {
 	switch {
 	case a.layer == nil && b.layer == nil:
 		return c.productOfZeros()
-	case b.layer == nil && len(b.shape) == 1: // weights of one output
+	case b.layer == nil && len(b.shape) == 1: // a weight vector, which gives a single output
 		c.args[1].shape = []int{b.shape[0], 1}
 		y, err := matMul(c)
 		return y.squeezeAxes([]int{len(y.shape) - 1}), err
@@ -53,7 +53,8 @@ func matMul(c *call) (value, error) {
 	return c.dense(x, w, make([]float32, w.shape[1]))
 }
 
-// productOfZeros folds the product with the initial state in an unrolled recurrent layer.
+// productOfZeros folds the product of an all-zero constant and a weight matrix. Unrolled recurrent
+// layers contain this product for their initial state.
 func (c *call) productOfZeros() (value, error) {
 	w, err := c.constantInput(1, 2)
 	if err != nil {
@@ -71,7 +72,8 @@ func (c *call) productOfZeros() (value, error) {
 	return x, nil
 }
 
-// product returns the factors of a product with a constant matrix.
+// product returns the operands of a matrix product: the computed input x and the constant weights
+// w.
 func (c *call) product() (x, w value, err error) {
 	if x, err = c.floatInput(0); err == nil {
 		w, err = c.constantInput(1, 2)
@@ -87,11 +89,12 @@ func times(list []float32, factor float32) []float32 {
 	return product
 }
 
-// dense returns x·w + bias over the last axis of x, for w of inputs × outputs. It keeps bias.
+// dense returns x·w + bias over the last axis of x, where w is inputs × outputs. The new layer
+// retains bias without copying it.
 func (c *call) dense(x, w value, bias []float32) (value, error) {
 	last, inputs, units := len(x.shape)-1, w.shape[0], w.shape[1]
 	if last < 0 || x.shape[last] != inputs {
-		return value{}, malformed("it multiplies the shapes %v and %v", x.shape, w.shape)
+		return value{}, malformed("the shapes %v and %v cannot be multiplied", x.shape, w.shape)
 	}
 	if x.batchAxis == last {
 		return value{}, errAcrossBatch
@@ -109,7 +112,8 @@ func (c *call) dense(x, w value, bias []float32) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	// The graph flattens an image channel by channel, and choir pixel by pixel.
+	// Reorder the weights, because the graph flattens an image channel by channel and choir
+	// flattens it pixel by pixel.
 	weights := make([]float32, len(w.floats))
 	for i, place := range x.indices[:inputs] {
 		copy(weights[int(place)*units:], w.floats[i*units:][:units])
@@ -120,8 +124,8 @@ func (c *call) dense(x, w value, bias []float32) (value, error) {
 	return c.viewOf(l, slices.Concat(x.shape[:last], []int{units}), x.batchAxis)
 }
 
-// denseByStep is dense for the steps of an unrolled recurrent layer. No layer can stack them, so
-// each gets a dense layer of its own.
+// denseByStep is like dense for the time steps of an unrolled recurrent layer. No layer kind can
+// stack the steps, so each step gets its own dense layer.
 func (c *call) denseByStep(x, w value, bias []float32) (value, error) {
 	steps := make([]value, x.shape[0])
 	for i := range steps {

@@ -6,13 +6,15 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// dequantisedGraph returns the float32 form of an int8 graph that choir has exported. Version 2
-// wrote those of images without the metadata by which others come back. Weights are dequantised,
-// and the operators that round a layer's inputs are bypassed.
+// dequantisedGraph returns the float32 equivalent of an int8 graph exported by choir. It
+// dequantises the weights and bypasses the operators that quantise each layer's inputs. It is
+// needed for image models exported by version 2, which lack the metadata from which other exports
+// are restored.
 func dequantisedGraph(g *onnxfile.Graph) *onnxfile.Graph {
 	plain, makers := *g, map[string]onnxfile.Node{}
 	plain.Nodes, plain.Constants = nil, maps.Clone(g.Constants)
-	// source follows first inputs back through the operators, or returns "".
+	// source follows first inputs backwards from name through the given sequence of operators, and
+	// returns the name that it reaches. It returns "" if the operators do not match.
 	source := func(name string, ops ...string) string {
 		for _, op := range ops {
 			if n := makers[name]; n.Op != op || len(n.Inputs) == 0 {
@@ -36,7 +38,7 @@ func dequantisedGraph(g *onnxfile.Graph) *onnxfile.Graph {
 		case t != nil && len(n.Inputs) == 2 && plain.Constants[weights] != nil:
 			if values := t.Dequantised(g.Constants[n.Inputs[1]], n.Int("axis", 1)); values != nil {
 				plain.Constants[out] = &onnxfile.Tensor{Type: onnxfile.Float, Shape: t.Shape, Floats: values}
-				delete(plain.Constants, weights) // once, so that memory stays bounded
+				delete(plain.Constants, weights) // dequantise each tensor only once, to bound memory use
 				continue
 			}
 		}

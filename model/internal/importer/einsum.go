@@ -8,16 +8,16 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// A einsumOperand is a value whose axes have letters, as in Einstein's notation.
+// An einsumOperand is a value whose axes are labelled with letters, as in Einstein notation.
 type einsumOperand struct {
 	value
 	letters string
 }
 
-// matrixProduct is MatMul of any two values.
+// matrixProduct implements MatMul for two arbitrary values, either of which may be computed.
 func (f *formula) matrixProduct(a, b value) value {
 	if len(a.shape) == 0 || len(b.shape) == 0 {
-		return f.fail(malformed("it multiplies a scalar"))
+		return f.fail(malformed("an input of the matrix product is a scalar"))
 	}
 	const stack = "ABCDEFGHIJKLMNOP"
 	x, y, out := "k", "k", stack[len(stack)-max(len(a.shape), len(b.shape), 2)+2:]
@@ -28,7 +28,7 @@ func (f *formula) matrixProduct(a, b value) value {
 		y, out = stack[len(stack)-len(b.shape)+2:]+"kn", out+"n"
 	}
 	if a.shape[len(x)-1] != b.shape[strings.Index(y, "k")] {
-		return f.fail(malformed("it multiplies the shapes %v and %v", a.shape, b.shape))
+		return f.fail(malformed("the shapes %v and %v cannot be multiplied", a.shape, b.shape))
 	}
 	return f.contract(einsumOperand{a, x}, einsumOperand{b, y}, out)
 }
@@ -39,11 +39,11 @@ func einsum(f *formula, c *call) value {
 	text := strings.ReplaceAll(c.Text("equation", ""), " ", "")
 	m := equation.FindStringSubmatch(text)
 	if m == nil || len(c.args) != 2 || slices.ContainsFunc(m[1:], repeatsLetter) {
-		return f.fail(unsupported("the equation %.40q, unlike bi,bj->bij,", text))
+		return f.fail(unsupported("the equation %.40q, which is not of a form such as bi,bj->bij,", text))
 	}
 	if len(m[1]) != len(c.args[0].shape) || len(m[2]) != len(c.args[1].shape) ||
 		filterLetters(m[3], m[1]+m[2], false) != "" {
-		return f.fail(malformed("the equation %q does not fit its inputs", text))
+		return f.fail(malformed("the equation %q does not match the inputs", text))
 	}
 	return f.contract(einsumOperand{c.args[0], m[1]}, einsumOperand{c.args[1], m[2]}, m[3]).withTypeOf(c.args[0])
 }
@@ -53,7 +53,8 @@ func repeatsLetter(letters string) bool {
 		func(r rune) bool { return strings.Count(letters, string(r)) > 1 })
 }
 
-// filterLetters returns the letters that are among the others, or those that are not.
+// filterLetters returns the letters that occur in others if wanted is true, and the letters that do
+// not occur there if wanted is false.
 func filterLetters(letters, others string, wanted bool) string {
 	return strings.Map(func(r rune) rune {
 		if strings.ContainsRune(others, r) != wanted {
@@ -63,7 +64,7 @@ func filterLetters(letters, others string, wanted bool) string {
 	}, letters)
 }
 
-// contract multiplies two factors, and sums over the letters that out lacks.
+// contract multiplies two operands and sums over the axes whose letters do not appear in out.
 func (f *formula) contract(a, b einsumOperand, out string) value {
 	a.value, b.value = f.asView(a.value), f.asView(b.value)
 	return f.try(func() (value, error) {
@@ -94,7 +95,7 @@ func (f *formula) contract(a, b einsumOperand, out string) value {
 	})
 }
 
-// axisLengths has the length of each letter's axis.
+// axisLengths maps each letter to the length of its axis.
 type axisLengths map[rune]int
 
 func (l axisLengths) of(letters string) (shape []int) {
@@ -104,14 +105,15 @@ func (l axisLengths) of(letters string) (shape []int) {
 	return shape
 }
 
-// axisLengthsOf also returns the axis of out that has the rows.
+// axisLengthsOf returns the length of each axis of the factors, and the position of the batch axis
+// in out.
 func axisLengthsOf(out string, factors ...einsumOperand) (all axisLengths, rows int, err error) {
 	all, rows = axisLengths{}, noAxis
 	for _, x := range factors {
 		for axis, r := range x.letters {
 			n := x.shape[axis]
 			if n > 1 && all[r] > 1 && n != all[r] {
-				return nil, 0, malformed("it multiplies axes of %d and %d", all[r], n)
+				return nil, 0, malformed("axes of lengths %d and %d cannot be multiplied", all[r], n)
 			}
 			all[r] = max(all[r], n)
 			if axis == x.batchAxis {
@@ -136,7 +138,8 @@ func indicesOf(letters, in string) (places []int) {
 	return places
 }
 
-// stack returns a layer with x's values, and an axis for each group of letters.
+// stack returns a layer that holds the values of x, rearranged so that each group of letters
+// becomes one axis.
 func (b *builder) stack(x einsumOperand, all axisLengths, groups ...string) (*layer, error) {
 	want := strings.Join(groups, "")
 	have := filterLetters(want, x.letters, false) + x.letters

@@ -5,24 +5,27 @@ import (
 	"slices"
 )
 
-// unaryFloatOp is an operator whose only computed input is the first, and consists of floats.
+// unaryFloatOp adapts an operator whose first input must be a float tensor and is the only computed
+// input.
 func unaryFloatOp(build func(f *formula, c *call, x value) value) func(c *call) ([]value, error) {
 	return formulaOp(func(f *formula, c *call) value {
 		x := c.args[0]
 		if !x.float {
-			return f.fail(unsupported("integers as input 1"))
+			return f.fail(unsupported("an integer tensor as input 1"))
 		}
 		return build(f, c, x)
 	})
 }
 
-// activationOp is an operator for one of choir's activations. It folds constants with compute.
+// activationOp returns an operator implementation that applies the named choir activation function.
+// For a constant input, it applies compute directly.
 func activationOp(name string, compute func(float64) float64) func(c *call) ([]value, error) {
 	return unaryFloatOp(func(f *formula, _ *call, x value) value {
 		if x.layer == nil {
 			return f.try(func() (value, error) { return f.mappedConstant(x, compute) })
 		}
-		// Exp and Log turn one kind of softmax into the other, which finish can still remove.
+		// Exp of a log-softmax is a softmax, and Log of a softmax is a log-softmax. Keeping them as
+		// one layer lets finish remove it.
 		other := map[[2]string]string{{"exp", "logsoftmax"}: "softmax", {"log", "softmax"}: "logsoftmax"}
 		if kind := other[[2]string{name, x.layer.Kind}]; kind != "" {
 			turned := *x.layer
@@ -44,7 +47,7 @@ func (b *builder) mappedConstant(v value, compute func(float64) float64) (value,
 	return v, nil
 }
 
-// withTypeOf gives a result the type of an input.
+// withTypeOf returns v with the element type (float or integer) of input.
 func (v value) withTypeOf(input value) value {
 	v.float = input.float
 	return v
@@ -55,7 +58,7 @@ func absolute(f *formula, c *call) value { return f.abs(c.args[0]).withTypeOf(c.
 
 func softplus(f *formula, _ *call, x value) value { return f.neg(f.apply("log-sigmoid", f.neg(x))) }
 
-// elu is Elu or Selu.
+// elu imports Elu and Selu.
 func elu(f *formula, c *call, x value) value {
 	alpha, gamma := c.Float("alpha", 1), float32(1)
 	if c.Op == "Selu" {
@@ -68,12 +71,13 @@ func parametricReLU(f *formula, c *call, x value) value {
 	return f.where(x, x, f.mul(x, c.args[1]))
 }
 
-// power takes whole exponents, and halves, which are exact for all bases.
+// power imports Pow. It supports integer and half-integer exponents, which multiplications and a
+// square root can express for any base.
 func power(f *formula, c *call, x value) value {
 	const limit = 8
 	exponent := f.asFloats(c.args[1])
 	if !exponent.isScalar(x) {
-		return f.fail(unsupported("an exponent that is not one constant"))
+		return f.fail(unsupported("an exponent that is not a scalar constant"))
 	}
 	e := float64(exponent.floats[0])
 	if x.layer == nil {
@@ -98,7 +102,7 @@ func power(f *formula, c *call, x value) value {
 	return y
 }
 
-// variadicOp is an operator that combines any number of inputs, from the first to the last.
+// variadicOp adapts an operator that combines any number of inputs from left to right.
 func variadicOp(combine func(f *formula, a, b value) value) func(c *call) ([]value, error) {
 	return formulaOp(func(f *formula, c *call) value {
 		y := c.args[0]
@@ -115,16 +119,17 @@ func variadicOp(combine func(f *formula, a, b value) value) func(c *call) ([]val
 	})
 }
 
-// compare is Equal, Greater, Less, GreaterOrEqual or LessOrEqual. The difference of two floats has
-// the right sign, and is zero only if they are equal.
+// compare imports Equal, Greater, Less, GreaterOrEqual and LessOrEqual by testing the difference of
+// the operands. This is exact: a floating-point difference has the correct sign, and is zero only
+// if the operands are equal.
 func compare(f *formula, c *call) value {
 	a, b := c.args[0], c.args[1]
 	if a.layer == nil && b.layer == nil {
 		return f.try(func() (value, error) { return foldConstants(c) })
 	}
 	if f.roundsInputs(a) || f.roundsInputs(b) {
-		return f.fail(unsupported("comparing a quotient or function of inputs, whose last bit may " +
-			"differ, rather than the inputs themselves,"))
+		return f.fail(unsupported("comparing a quotient or other function of the inputs, which choir " +
+			"may round differently, instead of the inputs themselves"))
 	}
 	if c.Op == "Less" || c.Op == "GreaterOrEqual" {
 		a, b = b, a
@@ -138,7 +143,8 @@ func compare(f *formula, c *call) value {
 	return f.mask(f.sub(a, b), 0, 1)
 }
 
-// mask returns booleans: one where x is above zero, and the other elsewhere.
+// mask returns the boolean tensor x > 0 ? above : otherwise. The arguments above and otherwise are
+// 0 or 1.
 func (f *formula) mask(x value, above, otherwise float32) value {
 	y := f.where(x, scalar(above), scalar(otherwise))
 	if f.err == nil {
@@ -147,8 +153,9 @@ func (f *formula) mask(x value, above, otherwise float32) value {
 	return y
 }
 
-// roundsInputs reports whether v is computed from the inputs alone, by steps that may round
-// otherwise than the graph's. Inputs often lie exactly on a threshold; sums with weights do not.
+// roundsInputs reports whether v is computed from the inputs alone, using steps that choir may
+// round differently from the graph. This matters in comparisons, because raw inputs often lie
+// exactly on a threshold, whereas weighted sums do not.
 func (f *formula) roundsInputs(v value) (rounds bool) {
 	if v.layer == nil || f.err != nil {
 		return false

@@ -6,8 +6,9 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// embed looks up ids of the input in a constant table. Codes, and offsets that the graph adds to
-// ids, choose rows of the table beforehand: the layer reads the input itself.
+// embed imports an embedding lookup of input ids in a constant table. The embedding layer reads the
+// network's input directly, so category codes and offsets that the graph adds to the ids are
+// applied at import time by rearranging the table's rows.
 func (c *call) embed(ids value) (value, error) {
 	table, err := c.constantInput(0, len(c.args[0].shape))
 	if err != nil {
@@ -20,7 +21,8 @@ func (c *call) embed(ids value) (value, error) {
 	for i, place := range ids.indices {
 		var ok bool
 		if origins[i], ok = c.originOf(ids.layer, int(place)); !ok || len(c.in.Shape) != 1 || ids.float {
-			return value{}, unsupported("an embedding of anything but the ids in a table's columns")
+			return value{}, unsupported("an embedding lookup of anything other than the ids in a " +
+				"table's columns")
 		}
 		spec.Columns = append(spec.Columns, origins[i].index)
 	}
@@ -34,8 +36,8 @@ func (c *call) embed(ids value) (value, error) {
 	return c.viewOf(l, slices.Concat(ids.shape, table.shape[1:]), ids.batchAxis)
 }
 
-// chooseRows gives each column of an embedding a table of the rows that its values name. Columns
-// share one table if they all name the same rows.
+// chooseRows gives each column of an embedding its own table, which holds the rows that the
+// column's values select. If all columns select the same rows, they share one table.
 func (b *builder) chooseRows(l *layer, origins []origin) error {
 	table, lists, alike := l.tensors[0], make([][]int, len(origins)), true
 	for i, o := range origins {

@@ -8,14 +8,15 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// A formula composes an operator of simple layers. Its values broadcast, and may be constants.
-// Booleans and integers are floats in these layers. After the first error its methods do nothing.
+// A formula builds an ONNX operator out of simple layers. Operands are broadcast and may be
+// constants. The layers represent booleans and integers as floats. After the first error, all
+// methods do nothing and err holds the error.
 type formula struct {
 	*builder
 	err error
 }
 
-// formulaOp adapts an operator that is a formula.
+// formulaOp adapts an operator that is implemented with a formula.
 func formulaOp(build func(f *formula, c *call) value) func(c *call) ([]value, error) {
 	return singleOutput(func(c *call) (value, error) {
 		f := &formula{builder: c.builder}
@@ -45,7 +46,7 @@ func (v value) isScalar(other value) bool {
 	return len(v.floats) == 1 && v.batchAxis == noAxis && len(v.shape) <= len(other.shape)
 }
 
-// maxExact is the largest integer up to which a float32 holds all.
+// maxExact is the limit up to which float32 represents every integer exactly.
 const maxExact = 1 << 24
 
 // asFloats returns a value of integers or booleans as floats.
@@ -53,7 +54,7 @@ func (f *formula) asFloats(v value) value {
 	return f.try(func() (value, error) {
 		for _, n := range v.ints {
 			if n != dynamicBatch && (n > maxExact || n < -maxExact) {
-				return value{}, unsupported("computing with the integer %d, beyond 2^24,", n)
+				return value{}, unsupported("computing with the integer %d, whose magnitude exceeds 2^24,", n)
 			}
 		}
 		if v.layer == nil {
@@ -64,7 +65,8 @@ func (f *formula) asFloats(v value) value {
 	})
 }
 
-// asView returns v as a view. A constant becomes a frozen scale that ignores what it reads.
+// asView returns v as a view of a layer. A constant becomes a frozen scale layer with a factor of
+// zero and the constant as its shift.
 func (f *formula) asView(v value) value {
 	if v = f.asFloats(v); v.layer != nil {
 		return v
@@ -72,7 +74,8 @@ func (f *formula) asView(v value) value {
 	return f.try(func() (value, error) {
 		n := len(v.floats)
 		if n == 0 || slices.ContainsFunc(v.floats, func(x float32) bool { return x-x != 0 }) {
-			return value{}, unsupported("an empty or infinite constant, in place of one such as -1e9,")
+			return value{}, unsupported("an empty or non-finite constant (for masking, use a finite " +
+				"number such as -1e9)")
 		}
 		l := newLayer(nn.LayerSpec{Kind: "scale", Frozen: true}, []int{n},
 			f.input.gathered(make([]int32, n), []int{n}))
@@ -81,13 +84,14 @@ func (f *formula) asView(v value) value {
 	})
 }
 
-// materialise returns v as a view of a layer that holds just its values.
+// materialise returns v as a view of a layer whose output contains exactly the elements of v.
 func (f *formula) materialise(v value) value {
 	v = f.asView(v)
 	return f.try(func() (value, error) { return f.makeBijective(v) })
 }
 
-// join adds a layer that reads values of one shape, and gives that shape.
+// join broadcasts the values to a common shape and combines them with an elementwise layer of the
+// given kind.
 func (f *formula) join(kind string, values ...value) value {
 	for i, v := range values {
 		values[i] = f.asView(v)
@@ -100,7 +104,8 @@ func (f *formula) join(kind string, values ...value) value {
 		if err != nil {
 			return value{}, err
 		}
-		// The result keeps the order in memory of a value that needs no layer for it.
+		// Reuse the memory order of an operand if possible, so that this operand needs no
+		// reordering layer.
 		out, err := f.viewOf(&layer{shape: []int{size(shape)}}, shape, rows)
 		if err != nil {
 			return value{}, err
@@ -151,12 +156,13 @@ func (f *formula) sub(a, b value) value {
 	return f.add(a, f.neg(b))
 }
 
-// where returns yes where the condition is above zero, and otherwise no.
+// where selects yes where condition is positive, and no elsewhere.
 func (f *formula) where(condition, yes, no value) value {
 	return f.join("where", condition, yes, no)
 }
 
-// max and min choose, so that they round nothing. If a is NaN, so is the result.
+// max and min select one of their operands, so they introduce no rounding error. If a is NaN, the
+// result is NaN.
 func (f *formula) max(a, b value) value {
 	if b = f.asFloats(b); len(b.floats) == 1 {
 		return f.setBounds(f.where(f.sub(b, a), b, a), float64(b.floats[0]), math.Inf(1))
@@ -173,7 +179,8 @@ func (f *formula) min(a, b value) value {
 
 func (f *formula) abs(x value) value { return f.setBounds(f.where(x, x, f.neg(x)), 0, math.Inf(1)) }
 
-// setBounds notes a range of v's new layer that interval arithmetic would not find.
+// setBounds records bounds on the outputs of v's new layer that interval arithmetic could not
+// derive.
 func (f *formula) setBounds(v value, low, high float64) value {
 	if f.err == nil {
 		v.layer.knownBounds = &interval{low, high}

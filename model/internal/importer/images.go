@@ -9,26 +9,29 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-var errNoImage = errors.New("it reads an image, but the schema has none; add image to the schema")
+var errNoImage = errors.New("the operator expects an image, but the schema does not define one; " +
+	"add image to the schema")
 
 var windowAttributes = attributes{"kernel_shape": intsAttr, "strides": intsAttr, "pads": intsAttr,
 	"dilations": oneOf(onnxfile.KindInts, "1"),
 	"auto_pad":  oneOf(onnxfile.KindString, "NOTSET", "VALID", "SAME_UPPER", "SAME_LOWER")}
 
-// image returns the first input, of rows × channels × height × width, with its channels last.
+// image returns the first input, which must have the shape batch × channels × height × width,
+// transposed to channels-last order.
 func (c *call) image() (value, error) {
 	x, err := c.floatInput(0)
 	if err != nil {
 		return value{}, err
 	}
 	if len(x.shape) != 4 || x.shape[0] != 1 || x.batchAxis > 0 {
-		return value{}, unsupported("a window over the shape %v, which is no image,", x.shape)
+		return value{}, unsupported("convolution or pooling over the shape %v, which is not an image,",
+			x.shape)
 	}
 	return c.moveAxis(x, 1, 3)
 }
 
-// slidingWindow adds a layer that slides a window over an image, and returns its output with the
-// channels first.
+// slidingWindow adds a convolution or pooling layer, and returns its output in channels-first
+// order.
 func (c *call) slidingWindow(
 	x value, spec nn.LayerSpec, channels int, own ...[]float32,
 ) (value, error) {
@@ -40,7 +43,7 @@ func (c *call) slidingWindow(
 	for i, length := range x.shape[1:3] {
 		rest := length + 2*spec.Padding - spec.Kernel
 		if rest < 0 {
-			return value{}, unsupported("a window larger than its image, %v,", x.shape[1:3])
+			return value{}, unsupported("a kernel larger than the image size %v", x.shape[1:3])
 		}
 		if c.Int("ceil_mode", 0) == 1 && rest%spec.Stride != 0 {
 			return value{}, unsupported("ceil_mode with a partial window")
@@ -56,7 +59,7 @@ func (c *call) slidingWindow(
 	return c.moveAxis(y, 3, 1)
 }
 
-// window reads the kernel, stride and padding for an image with its channels last.
+// window reads the kernel size, stride and padding of an operator on the channels-last image x.
 func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
 	if spec.Kernel, err = uniformAttr("kernel_shape", kernel, 2, 0); err != nil {
 		return spec, err
@@ -65,19 +68,20 @@ func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
 		return spec, err
 	}
 	if spec.Kernel < 1 || spec.Stride < 1 {
-		return spec, malformed("it has the kernel %d and the stride %d", spec.Kernel, spec.Stride)
+		return spec, malformed("the kernel size %d and the stride %d must be positive",
+			spec.Kernel, spec.Stride)
 	}
 	pads := c.Ints("pads")
 	switch mode := c.Text("auto_pad", "NOTSET"); {
 	case mode != "NOTSET" && slices.ContainsFunc(pads, func(n int64) bool { return n != 0 }):
-		return spec, malformed("it has both pads and auto_pad")
+		return spec, malformed("both pads and auto_pad are set")
 	case strings.HasPrefix(mode, "SAME"):
 		pads = make([]int64, 4)
 		for i, length := range x.shape[1:3] {
 			total := (length-1)/spec.Stride*spec.Stride + spec.Kernel - length
-			if total < -2 || total < -1 && c.Op != "Conv" { // onnxruntime then shifts the windows
-				return spec, unsupported("%s with a stride far beyond the kernel, on which runtimes "+
-					"differ,", mode)
+			if total < -2 || total < -1 && c.Op != "Conv" { // onnxruntime shifts the windows in this case
+				return spec, unsupported("%s with a stride much larger than the kernel, which ONNX runtimes "+
+					"handle differently,", mode)
 			}
 			total = max(total, 0)
 			pads[i], pads[i+2] = int64(total/2), int64(total-total/2)
@@ -87,7 +91,8 @@ func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
 	return spec, err
 }
 
-// uniformAttr returns the value that an attribute has for each of n sides.
+// uniformAttr returns the common value of a list attribute that must have n equal entries. It
+// returns absent if the attribute is not set.
 func uniformAttr(attribute string, list []int64, n, absent int) (int, error) {
 	if list == nil {
 		return absent, nil
@@ -112,7 +117,8 @@ func conv(c *call) (value, error) {
 	kernel := []int64{int64(w.shape[2]), int64(w.shape[3])}
 	if groups*w.shape[1] != x.shape[3] || int64(groups) != c.Int("group", 1) ||
 		c.Has("kernel_shape") && !slices.Equal(c.Ints("kernel_shape"), kernel) {
-		return value{}, malformed("weights %v do not fit it or its %d channels", w.shape, x.shape[3])
+		return value{}, malformed("weights of shape %v do not match the attributes or the %d input "+
+			"channels", w.shape, x.shape[3])
 	}
 	spec, err := c.window(x, kernel)
 	if err != nil {
@@ -122,7 +128,7 @@ func conv(c *call) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	if w, err = c.transposed(w, 3, 2, 1, 0); err != nil { // choir's filters go column by column
+	if w, err = c.transposed(w, 3, 2, 1, 0); err != nil { // choir stores filters column by column
 		return value{}, err
 	}
 	if len(x.layer.shape) != 3 && size(x.shape[:3])*spec.Kernel*groups == 1 && spec.Padding == 0 {
@@ -135,13 +141,14 @@ func conv(c *call) (value, error) {
 	return c.slidingWindow(x, spec, filters, w.floats, bias)
 }
 
-var errSharedBias = errors.New("the exporter gave it the bias of another convolution, so the " +
-	"graph differs from the PyTorch model (a bug of onnxscript 0.5.6); export the model with " +
+var errSharedBias = errors.New("the exporter gave this convolution the bias of another one, so " +
+	"the graph differs from the PyTorch model (a bug in onnxscript 0.5.6); export the model with " +
 	"optimize=False or dynamo=False")
 
-// convBias returns a convolution's bias. When onnxscript folds a BatchNorm, it may name the bias
-// after the convolution's input, so that one of two such biases is lost. That is harmless only
-// before training, when both are zero.
+// convBias returns a convolution's bias, and detects a bug in onnxscript. When onnxscript folds a
+// BatchNorm, it may name the bias after the convolution's input. If two convolutions share that
+// input, one bias overwrites the other. This is harmless only in an untrained model, where both
+// biases are zero.
 func (c *call) convBias(filters int) ([]float32, error) {
 	if len(c.Inputs) == 3 && c.Inputs[2] == c.Inputs[0]+"_bias" {
 		if zero, err := c.isZero(c.args[2]); zero || err != nil {
@@ -155,8 +162,8 @@ func (c *call) convBias(filters int) ([]float32, error) {
 	return c.constantVector(2, filters)
 }
 
-// convAfterGlobalPool is a 1 × 1 convolution after a global pool, whose output is no image in
-// choir.
+// convAfterGlobalPool imports a 1 × 1 convolution that follows global pooling as a dense layer,
+// because choir's global pooling outputs a vector rather than an image.
 func (c *call) convAfterGlobalPool(x, w value, bias []float32) (value, error) {
 	w.shape = w.shape[2:]
 	y, err := c.dense(x, w, bias)
@@ -194,14 +201,15 @@ func pool(c *call) (value, error) {
 func globalAveragePool(c *call) (value, error) {
 	rank := len(c.args[0].shape)
 	if rank < 3 {
-		return value{}, malformed("it reads the shape %v", c.args[0].shape)
+		return value{}, malformed("the input shape %v has fewer than three axes", c.args[0].shape)
 	}
 	f := &formula{builder: c.builder}
 	y := f.mean(c.args[0], indexRange(rank)[2:])
 	return y, f.err
 }
 
-// pooled averages x over axes, which must be all positions of an image or a sequence.
+// pooled averages x over axes with a global pooling layer. The axes must cover all positions of an
+// image or sequence.
 func (b *builder) pooled(x value, axes []int) (_ value, err error) {
 	if slices.Contains(axes, x.batchAxis) {
 		return value{}, errAcrossBatch
@@ -218,7 +226,7 @@ func (b *builder) pooled(x value, axes []int) (_ value, err error) {
 		axis = slices.Index(x.shape, 1)
 	}
 	if axis < 0 {
-		return value{}, unsupported("a mean that leaves more than the channels")
+		return value{}, unsupported("a mean whose result has axes other than the channel axis")
 	}
 	if x, err = b.channelsAt(x, axis); err != nil {
 		return value{}, err

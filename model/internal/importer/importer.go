@@ -1,5 +1,9 @@
-// Package importer turns an ONNX graph into choir's own layers and parameters. What it does not
-// understand exactly, it refuses. model/DESIGN.md explains how it works.
+// Package importer converts an ONNX graph to choir's own layers and parameters. Package model uses
+// it to import third-party models.
+//
+// ForSchema imports a graph that reads a schema's columns and predicts its label. WithoutSchema
+// infers the input shape from the graph. Both are built on Import, which rejects any operator or
+// attribute that it cannot reproduce exactly. See model/DESIGN.md for how the conversion works.
 package importer
 
 import (
@@ -14,59 +18,64 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// Input says where the graph's inputs lie in a row of features.
+// Input describes the rows of features that the imported model reads.
 type Input struct {
-	Shape   []int    // of the network's input: [features] or [height, width, channels]
-	Columns []Column // nil for plain numbers
-	Numbers bool     // whether the outputs are wanted as they are, with a final sigmoid
+	Shape   []int    // the network's input shape: [features] or [height, width, channels]
+	Columns []Column // nil if the features have no named columns
+	Numbers bool     // whether the outputs are regression values, so that a final sigmoid is kept
 }
 
-// A Column is a part of a row of features.
+// A Column is a named range of Width features in a row, starting at index At.
 type Column struct {
 	Name       string
 	At, Width  int
-	IDs        bool      // whether it holds ids
-	Boolean    bool      // whether it holds 0 for false and 1 for true
-	Categories []string  // of a category, whose feature is its index here
-	Numbers    []float32 // that the graph knows the categories by; nil if by their indices
-	Largest    int       // of its ids; 0 if unknown
+	IDs        bool     // whether it holds ids
+	Boolean    bool     // whether it holds 0 for false and 1 for true
+	Categories []string // set for a categorical column, whose feature is an index into this list
+	// the code that the graph expects for each category; nil if it expects indices
+	Numbers []float32
+	Largest int // the largest id; 0 if unknown
 }
 
-// Result is an imported model. Its outputs have one axis, and are logits or numbers.
+// Result is an imported model. For each example it outputs a vector of logits or regression values.
 type Result struct {
-	Spec          nn.Spec // without a loss
-	Params        []float32
-	Classes       []string           // the graph's own labels, if it has any
-	Removed       string             // "sigmoid", "softmax" or "logsoftmax" if the graph ended in it
-	MissingInputs map[string]float32 // as for schemas.WithGaps
+	Spec    nn.Spec // the architecture; Import does not set its loss
+	Params  []float32
+	Classes []string // the class labels stored in the graph, if any
+	// the final "sigmoid", "softmax" or "logsoftmax" that was removed, if any
+	Removed       string
+	MissingInputs map[string]float32 // the input for a missing value, by column; see schemas.WithGaps
 
 	Unmatched []modelimport.UnmatchedCategories
 
-	outputBounds *interval                   // of a network's outputs
-	codes        map[string][]schemas.Spread // of the layers that give categories' codes
+	outputBounds *interval // bounds on the outputs; set only for networks
+	// statistics of category codes, by the name of the layer that outputs them
+	codes map[string][]schemas.Spread
 }
 
-// A builder runs through a graph once, and computes with values instead of numbers.
+// A builder converts a graph in a single pass, by evaluating its nodes on symbolic values instead
+// of numbers.
 type builder struct {
 	graph    *onnxfile.Graph
 	in       Input
 	input    *layer
-	columnAt map[int32]*Column // by the place in a row
-	values   map[string]value  // by the graph's names
-	folded   map[string]bool   // biases that the exporter made of BatchNorms; see convBias
-	batch    int64             // number of rows that the graph takes, or dynamicBatch
-	// Numbers that may still be computed: of constants, and places of layers' outputs.
+	columnAt map[int32]*Column // the column at each index of a row
+	values   map[string]value  // keyed by tensor name in the graph
+	folded   map[string]bool   // biases that the exporter folded from BatchNorm layers; see convBias
+	batch    int64             // the graph's batch size, or dynamicBatch
+	// constantBudget and indexBudget bound memory and time. They are the remaining number of
+	// constant elements and view indices that may be computed.
 	constantBudget, indexBudget int
 }
 
-// Limits on memory and time. MobileNet v2 for 224 × 224 pixels takes a tenth of the places.
+// Limits on memory and time. MobileNet v2 at 224 × 224 pixels uses a tenth of maxIndices.
 const (
 	maxIndices           = 1 << 27
-	baseConstantBudget   = 1 << 20 // beside constantBudgetFactor times those of the file
+	baseConstantBudget   = 1 << 20 // plus constantBudgetFactor per constant element in the file
 	constantBudgetFactor = 8
 )
 
-// Import converts a graph. It leaves the graph unchanged.
+// Import converts g to a model that reads rows described by in. It does not modify g.
 func Import(g *onnxfile.Graph, in Input) (Result, error) {
 	if classic.Supports(g) {
 		return importClassic(g, in)
@@ -97,7 +106,8 @@ func newBuilder(g *onnxfile.Graph, in Input) *builder {
 	return b
 }
 
-// chooseOutput returns the graph's only output, or else its only one of floats.
+// chooseOutput returns the name of the graph's only output or, if there are several, of its only
+// floating-point output.
 func chooseOutput(g *onnxfile.Graph) (string, error) {
 	outputs := g.Outputs
 	if len(outputs) > 1 {
@@ -106,7 +116,8 @@ func chooseOutput(g *onnxfile.Graph) (string, error) {
 		})
 	}
 	if len(outputs) != 1 {
-		return "", fmt.Errorf("the graph has %d outputs; export it with one, the logits or numbers",
+		return "", fmt.Errorf("the graph has %d outputs; export it with a single output that holds the "+
+			"logits or predicted values",
 			len(g.Outputs))
 	}
 	return outputs[0].Name, nil
@@ -128,22 +139,22 @@ func dependencies(g *onnxfile.Graph, output string) (nodes []*onnxfile.Node) {
 	return nodes
 }
 
-// run applies a node's operator, and keeps the values of its outputs.
+// run applies a node's operator and stores the values of its outputs.
 func (b *builder) run(n *onnxfile.Node) error {
 	op := operators[qualifiedName(n)]
 	if len(n.Inputs) < op.minInputs || len(n.Inputs) > max(op.maxInputs, op.minInputs) &&
 		op.maxInputs != variadic {
-		return malformed("it has %d inputs", len(n.Inputs))
+		return malformed("the operator cannot have %d inputs", len(n.Inputs))
 	}
 	c := &call{builder: b, Node: n, args: make([]value, max(len(n.Inputs), op.maxInputs))}
 	for i, name := range n.Inputs {
 		c.args[i] = b.values[name]
 		if !c.args[i].present && (name != "" || i < op.minInputs || op.maxInputs == variadic) {
-			return fmt.Errorf("it reads %.80q, which is text, a recurrent cell's state, or "+
-				"missing in the file; export the model without it", name)
+			return fmt.Errorf("input %.80q is a string tensor, a recurrent cell's state, or missing from "+
+				"the file; export the model without this input", name)
 		}
 		if (c.args[i].sequence != nil) != (n.Op == "SequenceAt" && i == 0) {
-			return malformed("it takes a sequence for a tensor, or the reverse")
+			return malformed("the operator receives a sequence where it expects a tensor, or vice versa")
 		}
 	}
 	results, err := op.apply(c)
@@ -160,13 +171,14 @@ func (b *builder) run(n *onnxfile.Node) error {
 	return nil
 }
 
-// finish removes a final sigmoid or softmax, and builds the network of the output.
+// finish removes a final sigmoid or softmax, and builds the network that computes out.
 func (b *builder) finish(out value) (Result, error) {
 	if out.layer == nil {
 		return Result{}, malformed("its output does not depend on its inputs")
 	}
 	if out.batchAxis > 0 && size(out.shape[:out.batchAxis]) > 1 {
-		return Result{}, errors.New("the output's first axis must be the rows; transpose it")
+		return Result{}, errors.New("the output's first axis must be the batch axis; transpose " +
+			"the output")
 	}
 	var removed string
 	switch l := out.layer; {
@@ -192,7 +204,7 @@ func (b *builder) finish(out value) (Result, error) {
 	return r, err
 }
 
-// malformed is the error for a graph that breaks the rules of ONNX.
+// malformed returns the error for a graph that violates the ONNX specification.
 func malformed(format string, args ...any) error {
 	return fmt.Errorf("the graph is not valid: "+format+"; export the model again", args...)
 }

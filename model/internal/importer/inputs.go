@@ -8,8 +8,8 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// bindInputs gives each input of the graph its place in a row: that of the column with its name,
-// or else the next one.
+// bindInputs assigns each graph input its position in a row. If all inputs are named after columns,
+// each reads the column with its name. Otherwise the inputs read the row in order.
 func (b *builder) bindInputs() error {
 	outline := nn.Spec{Input: b.in.Shape, Layers: make([]nn.LayerSpec, 1)}
 	if err := outline.CheckOutline(); err != nil {
@@ -32,7 +32,7 @@ func (b *builder) bindInputs() error {
 	}
 	named := strangers == nil
 	if named && len(inputs) == 1 && b.widthAt(0, inputs[0]) == width {
-		named = false // it takes all columns, and only happens to have the name of one
+		named = false // the input reads all columns, and its name matches a column by coincidence
 	}
 	next := 0
 	for _, in := range inputs {
@@ -43,9 +43,9 @@ func (b *builder) bindInputs() error {
 			next += c.Width
 			misplaced := own.Width > 0 && own.At != c.At || next > width || c.Width == 0
 			if misplaced && strangers != nil && len(strangers) < len(inputs) {
-				return fmt.Errorf("the schema lacks the model's inputs %.80q; add a column of each name, "+
-					"which is no key or owner and not under ignore; or name all of the graph's inputs "+
-					"after columns", strangers[:min(len(strangers), 20)])
+				return fmt.Errorf("the schema has no columns for the model's inputs %.80q; add a column for "+
+					"each of them that is not a key or owner and not listed under ignore, or name all of the "+
+					"graph's inputs after columns", strangers[:min(len(strangers), 20)])
 			}
 		}
 		if err := b.bind(in, c); err != nil {
@@ -53,13 +53,15 @@ func (b *builder) bindInputs() error {
 		}
 	}
 	if !named && next != width {
-		return fmt.Errorf("the graph takes %d values, but the schema has %d; list the columns that "+
-			"the model does not read under ignore, or name its inputs after columns", next, width)
+		return fmt.Errorf("the graph expects %d input values, but the schema has %d; list the columns "+
+			"that the model does not read under ignore, or name the graph's inputs after columns",
+			next, width)
 	}
 	return nil
 }
 
-// widthAt returns the number of values that an input takes from a place in the row on.
+// widthAt returns the number of values that a graph input reads if it starts at index at of the
+// row.
 func (b *builder) widthAt(at int, in onnxfile.Value) int {
 	if len(in.Shape) > 0 && !slices.Contains(in.Shape[1:], onnxfile.DynamicDim) {
 		room := maxIndices
@@ -75,10 +77,10 @@ func (b *builder) widthAt(at int, in onnxfile.Value) int {
 	return size(b.in.Shape) - at
 }
 
-// bind makes an input a view of a part of the row.
+// bind defines a graph input as a view of the part of the row that c covers.
 func (b *builder) bind(in onnxfile.Value, c Column) error {
 	if len(in.Shape) == 0 || in.Shape[0] == 0 || in.Type == 0 || in.Type == onnxfile.String {
-		return unsupported("an input that is text, or has no axis of rows,")
+		return unsupported("a string input, or an input without a batch axis,")
 	}
 	rows, err := b.batchAxis(in)
 	if err != nil {
@@ -86,8 +88,8 @@ func (b *builder) bind(in onnxfile.Value, c Column) error {
 	}
 	shape, channelsFirst := b.shapeOf(in.Shape[1:], c.Width)
 	if shape == nil || c.At+c.Width > size(b.in.Shape) {
-		return fmt.Errorf("its shape %v does not fit the schema's features, %v; check the "+
-			"schema's columns, or its image", in.Shape[1:], b.in.Shape)
+		return fmt.Errorf("shape %v does not match the shape %v of the schema's features; check the "+
+			"schema's columns or its image setting", in.Shape[1:], b.in.Shape)
 	}
 	v, err := b.viewOf(b.input, append([]int{1}, shape...), rows)
 	if err != nil {
@@ -107,14 +109,15 @@ func (b *builder) bind(in onnxfile.Value, c Column) error {
 	return err
 }
 
-// batchAxis notes how many rows the graph takes, and returns their axis.
+// batchAxis records the batch size of an input and returns its batch axis, or noAxis if the batch
+// size is fixed at 1.
 func (b *builder) batchAxis(in onnxfile.Value) (axis int, err error) {
 	batch := int64(in.Shape[0])
 	if batch == onnxfile.DynamicDim {
 		batch = dynamicBatch
 	}
 	if b.batch != 0 && b.batch != batch {
-		return 0, unsupported("a first axis that differs from that of other inputs")
+		return 0, unsupported("a batch size that differs from that of the other inputs")
 	}
 	b.batch = batch
 	if batch == 1 {
@@ -123,8 +126,8 @@ func (b *builder) batchAxis(in onnxfile.Value) (axis int, err error) {
 	return 0, nil
 }
 
-// shapeOf returns the shape of width values in the order of the row, given the shape that the
-// graph declares for one row; nil if they do not fit.
+// shapeOf matches the per-row shape that the graph declares for an input against width values of
+// the row. It returns the shape in the row's memory order, or nil if they do not match.
 func (b *builder) shapeOf(declared []int, width int) (shape []int, channelsFirst bool) {
 	fits := func(shape ...int) bool {
 		return size(shape) == width && slices.EqualFunc(declared, shape, func(want, have int) bool {

@@ -12,19 +12,20 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// An outputMapping is what a label needs, made of a graph's outputs: (old[plus] - old[minus])·scale
-// + shift. The index -1 stands for zero.
+// An outputMapping defines a new output in terms of the graph's outputs old, as (old[plus] -
+// old[minus])·scale + shift. An index of -1 selects zero.
 type outputMapping struct {
 	plus, minus  int
 	scale, shift float32
 }
 
-// absentLogit is the logit of a class that the graph does not know. Its probability is about zero.
+// absentLogit is the logit of a class that is in the schema but not in the graph. It gives the
+// class a probability near zero.
 var absentLogit = outputMapping{-1, -1, 0, -100}
 
 func copyOf(i int) outputMapping { return outputMapping{i, -1, 1, 0} }
 
-// apply returns the output for a row of old ones, without the shift.
+// apply computes the new output from a row of old outputs, without adding the shift.
 func (o outputMapping) apply(old []float32) (x float32) {
 	if o.plus >= 0 {
 		x = old[o.plus]
@@ -35,7 +36,7 @@ func (o outputMapping) apply(old []float32) (x float32) {
 	return x * o.scale
 }
 
-// withLabel gives a model the outputs and the loss that a label needs.
+// withLabel adapts the model's outputs and loss to the schema's label.
 func (r Result) withLabel(t *schemas.Statistics, positive string) (Result, error) {
 	n, err := r.outputs()
 	if err != nil {
@@ -71,14 +72,14 @@ func lossFor(outputs int) string {
 
 // outputs returns the number of outputs for an example.
 func (r Result) outputs() (int, error) {
-	r.Spec.Loss = "squared" // it takes any shape
+	r.Spec.Loss = "squared" // this loss accepts any output shape
 	c, err := families.Compile(r.Spec)
 	if err != nil {
 		return 0, err
 	}
 	if len(c.Output) != 1 {
-		return 0, fmt.Errorf("the graph gives values of shape %v for an example; "+
-			"export it with a row of outputs, such as one for each class", c.Output)
+		return 0, fmt.Errorf("the graph outputs a tensor of shape %v per example; export it so that it "+
+			"outputs a vector, such as one value per class", c.Output)
 	}
 	return c.Output[0], nil
 }
@@ -90,12 +91,12 @@ func firstOutputs(n int) (to []outputMapping) {
 	return to
 }
 
-// forBoolean returns the logit of true. Of two classes the second is true, unless their names say
-// otherwise.
+// forBoolean returns the mapping that outputs the logit of true. The second of two classes means
+// true, unless the class names or positive select the first.
 func forBoolean(n int, classes []string, positive string) ([]outputMapping, error) {
 	if n > 2 {
-		return nil, fmt.Errorf("it is a boolean, and the graph has %d outputs; want 1 or 2, "+
-			"or a label of kind category", n)
+		return nil, fmt.Errorf("the label is a boolean, but the graph has %d outputs; export the graph "+
+			"with 1 or 2 outputs, or make the label a category", n)
 	}
 	o := copyOf(0)
 	if n == 2 {
@@ -110,27 +111,31 @@ func forBoolean(n int, classes []string, positive string) ([]outputMapping, erro
 	return []outputMapping{o}, nil
 }
 
-// forNumber returns the label as choir's models give it, standardised.
+// forNumber returns the mapping that standardises the predicted value, because choir's models
+// output standardised labels.
 func forNumber(n int, classes []string, t *schemas.Statistics) ([]outputMapping, error) {
 	switch {
 	case classes != nil:
-		return nil, fmt.Errorf("it is numeric, and the graph tells the classes %s apart; "+
-			"make it a boolean or a category", quoteFirst(classes))
+		return nil, fmt.Errorf("the label is numeric, but the graph is a classifier with the classes "+
+			"%s; make the label a boolean or a category", quoteFirst(classes))
 	case n != 1:
-		return nil, fmt.Errorf("it is numeric, and the graph has %d outputs; want 1, "+
-			"or a label of kind category", n)
+		return nil, fmt.Errorf("the label is numeric, but the graph has %d outputs; export the graph "+
+			"with 1 output, or make the label a category", n)
 	case schemas.TargetOf(t.Schema()).LongTail:
-		return nil, fmt.Errorf("a graph of images gives no logarithm; take longTail out of the schema")
+		return nil, fmt.Errorf("an imported image model does not predict the logarithm of the label; " +
+			"remove longTail from the schema")
 	}
 	shift, scale := t.TargetScale()
 	return []outputMapping{{0, -1, float32(1 / scale), float32(-shift / scale)}}, nil
 }
 
-// forClasses returns a logit for each category or id. The graph's own labels are matched by name.
-// Without them, or if they only count from 0, its outputs are in the schema's order.
+// forClasses returns the mapping that outputs one logit per category or id. Class labels stored in
+// the graph are matched by name. If the graph has no labels, or they are just 0, 1, 2 and so on,
+// its outputs are assumed to be in the schema's order.
 func forClasses(n int, classes []string, label *schemas.Column) ([]outputMapping, error) {
 	from, names := firstOutputs(n), classNames(label)
-	if n == 1 && (len(classes) == 2 || len(names) == 2) { // the logit of the second class
+	// the single output is the logit of the second class
+	if n == 1 && (len(classes) == 2 || len(names) == 2) {
 		from = []outputMapping{{-1, -1, 0, 0}, copyOf(0)}
 	}
 	to, unknown := byName(from, classes, names)
@@ -138,21 +143,24 @@ func forClasses(n int, classes []string, label *schemas.Column) ([]outputMapping
 	case len(classes) == len(from) && unknown == nil:
 		return to, nil
 	case unknown != nil && !isSequential(classes):
-		return nil, fmt.Errorf("the graph has the classes %s, which the schema lacks; it has %s",
+		return nil, fmt.Errorf("the graph has the classes %s, which are not in the schema; the schema "+
+			"lists %s",
 			quoteFirst(unknown), quoteFirst(names))
 	case len(from) == len(names):
 		return from, nil
 	case label.Kind == schemas.ID && label.Min > 0 && len(from) == len(names)-1:
 		return append([]outputMapping{absentLogit}, from...), nil
 	case label.Kind == schemas.ID:
-		return nil, fmt.Errorf("the graph has %d outputs; want %d, one for each id from 0 to max",
+		return nil, fmt.Errorf("the graph has %d outputs; expected %d, one for each id from 0 to max",
 			n, len(names))
 	}
-	return nil, fmt.Errorf("the graph has %d outputs; want %d, one for each category in the schema's order",
+	return nil, fmt.Errorf("the graph has %d outputs; expected %d, one for each category in the "+
+		"schema's order",
 		n, len(names))
 }
 
-// classNames returns what files call each class of a category or an id.
+// classNames returns the name of each class of a category or id label, as it is written in data
+// files.
 func classNames(label *schemas.Column) []string {
 	switch {
 	case label.Kind == schemas.Category:
@@ -167,7 +175,8 @@ func classNames(label *schemas.Column) []string {
 	return names
 }
 
-// byName puts the output of each class in the place of its name.
+// byName reorders the outputs for classes to match the order of names. It also returns the classes
+// that are not in names.
 func byName(from []outputMapping, classes, names []string) (to []outputMapping, unknown []string) {
 	places := map[string]int{}
 	for i, name := range names {
@@ -194,7 +203,7 @@ func isSequential(classes []string) bool {
 	return true
 }
 
-// quoteFirst quotes the first few words.
+// quoteFirst quotes up to five words for an error message, followed by a count of the rest.
 func quoteFirst(words []string) string {
 	text := strings.Trim(fmt.Sprintf("%.40q", words[:min(len(words), 5)]), "[]")
 	if len(words) > 5 {
@@ -203,32 +212,34 @@ func quoteFirst(words []string) string {
 	return text
 }
 
-// remapOutputs returns the model with other outputs in place of its n.
+// remapOutputs returns the model with its n outputs replaced by the outputs described by to.
 func (r Result) remapOutputs(n int, to []outputMapping) (Result, error) {
 	r.Spec.Layers = slices.Clone(r.Spec.Layers)
 	last := r.Spec.Layers[len(r.Spec.Layers)-1]
 	switch number := len(to) == 1 && n == 1; {
 	case last.Kind == families.ForestKind:
 		return r.mapForest(n, to)
-	case number: // the layer before keeps its weights, and so the size of its steps in training
+	// use a separate layer, so that the previous layer keeps its weights and step size in training
+	case number:
 		r.Spec.Layers = append(r.Spec.Layers,
 			nn.LayerSpec{Name: r.freeName("label"), Kind: "scale", Frozen: true})
 		r.Params = append(r.Params, to[0].scale, to[0].shift)
 		return r, nil
 	case last.Kind != "dense" || last.Activation != "":
 		if n > maxRemappedOutputs {
-			return r, fmt.Errorf("the graph's %d outputs are not in the label's order; end it with a "+
-				"linear layer, or export it with an output for each class", n)
+			return r, fmt.Errorf("the graph's %d outputs are not in the order of the label's classes; end "+
+				"the graph with a linear layer, or export it with one output per class", n)
 		}
 		r = r.withIdentity(n)
 	}
 	return r.mapDense(n, to)
 }
 
-// maxRemappedOutputs is the largest number of outputs that a further dense layer may put in order.
+// maxRemappedOutputs is the maximum number of outputs that may be reordered by adding a dense
+// layer.
 const maxRemappedOutputs = 1024
 
-// withIdentity adds a frozen dense layer that changes nothing.
+// withIdentity appends a frozen dense layer that computes the identity function.
 func (r Result) withIdentity(n int) Result {
 	r.Spec.Layers = append(r.Spec.Layers,
 		nn.LayerSpec{Name: r.freeName("label"), Kind: "dense", Units: n, Frozen: true})
@@ -249,7 +260,8 @@ func (r Result) mapDense(n int, to []outputMapping) (Result, error) {
 	}
 	weight := c.Tensors[len(c.Tensors)-2]
 	if int64(flat.NumElements(weight.Shape)/n)*int64(len(to)) > nn.MaxParameters {
-		return r, fmt.Errorf("%d classes make the model too large; give the label fewer", len(to))
+		return r, fmt.Errorf("%d classes make the model too large; reduce the number of classes in "+
+			"the label", len(to))
 	}
 	params := slices.Clone(r.Params[:weight.Offset])
 	for old := range slices.Chunk(r.Params[weight.Offset:], n) { // the last row is the bias

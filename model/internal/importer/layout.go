@@ -6,18 +6,19 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// A layer is a layer of the network under construction. The network's input has no kind.
+// A layer is a layer of the network under construction. The layer that represents the network's
+// input has an empty Kind.
 type layer struct {
 	nn.LayerSpec
 	from    []*layer
-	shape   []int       // of its output, channels last
-	tensors [][]float32 // its own, in the order of the flat parameters
+	shape   []int       // output shape, channels last
+	tensors [][]float32 // the layer's parameters, in the order of the flat parameters
 
-	indices     []int32   // that a gather layer lists
-	asGather    *layer    // for a concat of selections: one layer that does the same
-	codes       []*Column // whose codes it gives
-	knownBounds *interval // what its outputs cannot leave, if a formula knows that
-	mask        bool      // whether it gives booleans
+	indices     []int32   // for a gather layer, the indices that it selects
+	asGather    *layer    // for a concat of selections, an equivalent single gather layer
+	codes       []*Column // the columns whose category codes the layer outputs
+	knownBounds *interval // bounds on the outputs, if a formula has set them
+	mask        bool      // whether the outputs are booleans
 }
 
 func newLayer(spec nn.LayerSpec, shape []int, from ...*layer) *layer {
@@ -27,10 +28,10 @@ func newLayer(spec nn.LayerSpec, shape []int, from ...*layer) *layer {
 func (l *layer) channels() int    { return l.shape[len(l.shape)-1] }
 func (l *layer) positions() []int { return l.shape[:len(l.shape)-1] }
 
-// withChannels returns the layer's shape with another last axis.
+// withChannels returns the layer's shape with the length of the last axis set to n.
 func (l *layer) withChannels(n int) []int { return slices.Concat(l.positions(), []int{n}) }
 
-// flattened returns a layer with l's output on one axis.
+// flattened returns a layer whose output is l's output flattened to one axis.
 func (l *layer) flattened() *layer {
 	if len(l.shape) == 1 {
 		return l
@@ -38,14 +39,15 @@ func (l *layer) flattened() *layer {
 	return newLayer(nn.LayerSpec{Kind: "flatten"}, []int{size(l.shape)}, l)
 }
 
-// gathered returns a gather layer of a shape that lists these places of l's output.
+// gathered returns a gather layer with the given shape that selects the elements of l's output at
+// the indices in places.
 func (l *layer) gathered(places []int32, shape []int) *layer {
 	g := newLayer(nn.LayerSpec{Kind: "gather", Runs: nn.RunsOf(places), Shape: shape}, shape, l)
 	g.indices = places
 	return g
 }
 
-// arranged is gathered, but adds no layer that would only copy.
+// arranged is like gathered, but avoids the gather layer if the elements are already in order.
 func (l *layer) arranged(places []int32, shape []int) *layer {
 	inOrder := len(places) == size(l.shape)
 	for i, place := range places {
@@ -60,8 +62,9 @@ func (l *layer) arranged(places []int32, shape []int) *layer {
 	return l.gathered(places, shape)
 }
 
-// arrangePortably is arranged with the layers that all protocols for imports have, where they
-// suffice: these flatten, and choose and reorder channels. It does not transpose.
+// arrangePortably is like arranged, but prefers layers that every protocol version with model
+// import supports. These layers flatten, and select or reorder channels. It returns an error if a
+// transpose would be needed.
 func (b *builder) arrangePortably(l *layer, places []int32, shape []int) (*layer, error) {
 	if err := chargeBudget(&b.indexBudget, len(places)); err != nil {
 		return nil, err
@@ -79,8 +82,8 @@ func (b *builder) arrangePortably(l *layer, places []int32, shape []int) (*layer
 	return l.selectChannels(places[:channels])
 }
 
-// sameChannelsEverywhere reports whether places has the same n channels of each position of l, in
-// order.
+// sameChannelsEverywhere reports whether places selects the same n channels at every position of l,
+// with the positions in order.
 func (l *layer) sameChannelsEverywhere(places []int32, n int) bool {
 	if len(places) != size(l.positions())*n || int(slices.Max(places[:n])) >= l.channels() {
 		return false
@@ -94,10 +97,10 @@ func (l *layer) sameChannelsEverywhere(places []int32, n int) bool {
 	return true
 }
 
-// maxRuns bounds the layers that one reordering of channels may take.
+// maxRuns limits the number of layers used for one reordering of channels.
 const maxRuns = 64
 
-// selectChannels returns a layer with these channels of l.
+// selectChannels returns a layer that outputs the given channels of l, in the given order.
 func (l *layer) selectChannels(channels []int32) (*layer, error) {
 	if groups := l.shuffleGroups(channels); groups > 1 {
 		return newLayer(nn.LayerSpec{Kind: "shuffle", Groups: groups}, l.shape, l), nil
@@ -109,7 +112,7 @@ func (l *layer) selectChannels(channels []int32) (*layer, error) {
 				if len(l.shape) == 1 {
 					return l.gathered(channels, []int{len(channels)}), nil
 				}
-				return nil, unsupported("this order of %d values", len(channels))
+				return nil, unsupported("this reordering of %d values", len(channels))
 			}
 		}
 	}
@@ -123,7 +126,7 @@ func (l *layer) selectChannels(channels []int32) (*layer, error) {
 	return all, nil
 }
 
-// selectAscending is selectChannels for channels in rising order.
+// selectAscending is like selectChannels for channels in ascending order.
 func (l *layer) selectAscending(channels []int32) *layer {
 	if len(channels) == l.channels() {
 		return l
@@ -141,7 +144,8 @@ func (l *layer) selectAscending(channels []int32) *layer {
 	return newLayer(spec, l.withChannels(len(channels)), l)
 }
 
-// shuffleGroups returns the groups of the shuffle layer that gives these channels of l, or 0.
+// shuffleGroups returns the number of groups of a channel shuffle that puts l's channels in the
+// given order, or 0 if the order is not a shuffle.
 func (l *layer) shuffleGroups(channels []int32) int {
 	n := len(channels)
 	if n != l.channels() || n < 4 || channels[1] < 2 || n%int(channels[1]) != 0 {
@@ -157,7 +161,7 @@ func (l *layer) shuffleGroups(channels []int32) int {
 	return groups
 }
 
-// isBijective reports whether a view shows each value of its layer once.
+// isBijective reports whether the view v contains each element of its layer's output exactly once.
 func (v value) isBijective() bool {
 	if len(v.indices) != size(v.layer.shape) {
 		return false
@@ -172,8 +176,8 @@ func (v value) isBijective() bool {
 	return true
 }
 
-// makeBijective returns v as a view that shows each value of its layer once, so that a layer on top
-// of that one computes nothing else.
+// makeBijective returns v as a view that contains each element of its layer's output exactly once,
+// adding a layer if necessary. A layer applied to that output then computes only the elements of v.
 func (b *builder) makeBijective(v value) (value, error) {
 	if err := chargeBudget(&b.indexBudget, len(v.indices)); err != nil || v.isBijective() {
 		return v, err
@@ -194,8 +198,8 @@ func (b *builder) makeBijective(v value) (value, error) {
 	return laid, err
 }
 
-// channelsAt returns v as a view of a layer whose channels are one axis of v, in order, and whose
-// positions are the other axes.
+// channelsAt returns v as a view of a layer whose channels correspond to the given axis of v, in
+// order, and whose positions correspond to the other axes.
 func (b *builder) channelsAt(v value, axis int) (value, error) {
 	last := len(v.shape) - 1
 	turned, err := b.moveAxis(v, axis, last)
@@ -218,7 +222,7 @@ func (b *builder) channelsAt(v value, axis int) (value, error) {
 	return b.moveAxis(laid, last, axis)
 }
 
-// asChannels is channelsAt, and transposes where it must.
+// asChannels is like channelsAt, but transposes with a gather layer if necessary.
 func (b *builder) asChannels(v value, axis int) (value, error) {
 	if laid, err := b.channelsAt(v, axis); err == nil {
 		return laid, nil
@@ -234,7 +238,8 @@ func (b *builder) asChannels(v value, axis int) (value, error) {
 	return b.moveAxis(v, last, axis)
 }
 
-// viewOn returns v, which is whole, as a view of a new layer of the same shape that reads v's.
+// viewOn adds a shape-preserving layer after v's layer, and returns v as a view of the new layer. v
+// must be bijective.
 func (v value) viewOn(spec nn.LayerSpec, tensors ...[]float32) value {
 	v.layer = newLayer(spec, v.layer.shape, v.layer)
 	v.layer.tensors = tensors

@@ -9,17 +9,18 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// nodeName returns what an error calls a node.
+// nodeName returns the name that identifies a node in error messages.
 func nodeName(n *onnxfile.Node) string { return cmp.Or(n.Name, n.Outputs[0]) }
 
 var (
 	parameterName = regexp.MustCompile(`^(.+)\.(?:weight|bias)\w*$`)
-	// The dynamo exporter lists the modules around a node, and then the node.
+	// The dynamo exporter lists the modules that enclose a node, followed by the node itself.
 	innermostScope   = regexp.MustCompile(`'([^']+)', '[^']*'\]$`)
 	invalidNameChars = regexp.MustCompile(`[^a-z0-9._-]+`)
 )
 
-// module returns the name that PyTorch had for the node's module, such as features.3.conv.0, or "".
+// module returns the name of the PyTorch module that the node came from, such as features.3.conv.0,
+// or "" if it is unknown.
 func (c *call) module() string {
 	for _, input := range c.Inputs {
 		if m := parameterName.FindStringSubmatch(input); m != nil {
@@ -32,8 +33,8 @@ func (c *call) module() string {
 	return modulePath(c.Name)
 }
 
-// modulePath reads a node's name of the older exporter: /layer1/layer1.0/conv1/Conv is in
-// layer1.0.conv1.
+// modulePath extracts the module name from a node name written by PyTorch's older exporter. For
+// example, /layer1/layer1.0/conv1/Conv gives layer1.0.conv1.
 func modulePath(node string) string {
 	parts := strings.Split(node, "/")
 	var path []string
@@ -45,9 +46,9 @@ func modulePath(node string) string {
 	return strings.Join(path, ".")
 }
 
-// assignNames gives every layer a name of its own that nn accepts.
+// assignNames gives every layer a unique name that is valid in package nn.
 func assignNames(layers []*layer) {
-	const longest = 34 // leaves room for a number
+	const longest = 34 // leaves space for a numeric suffix
 	taken, next := map[string]bool{"input": true}, map[string]int{}
 	for i, l := range layers {
 		base := strings.TrimLeft(invalidNameChars.ReplaceAllString(strings.ToLower(l.Name), "_"), "._-")

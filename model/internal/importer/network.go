@@ -11,12 +11,12 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// network fuses and names the layers that the last one depends on, and checks the result.
+// network fuses and names the layers that last depends on, and returns them as a validated model.
 func (b *builder) network(last *layer) (Result, error) {
 	freezeFormulas(last)
 	layers := b.fuse(last)
 	if len(layers) == 0 {
-		return Result{}, errors.New("the graph only passes its input on; export a trained model")
+		return Result{}, errors.New("the graph outputs its input unchanged; export a trained model")
 	}
 	ensureTrainable(layers)
 	assignNames(layers)
@@ -46,8 +46,9 @@ func (b *builder) network(last *layer) (Result, error) {
 	return r, nil
 }
 
-// freezeFormulas freezes the constants of formulas. If the network needs the protocol of gather
-// layers anyway, one of them replaces each concat of many selections.
+// freezeFormulas freezes the constants in formulas. If the network already requires the protocol
+// version that has gather layers, it also replaces each concat of selections with a single gather
+// layer.
 func freezeFormulas(last *layer) {
 	layers, _ := topologicalOrder(last)
 	specs, seen := make([]nn.LayerSpec, len(layers)), map[*layer]bool{}
@@ -67,14 +68,16 @@ func freezeFormulas(last *layer) {
 	}
 }
 
-// freezeConstants freezes the scales between l and the weights or sigmoids below it. Training must
-// not move the epsilon of a norm below zero, or the 1 of 1 - p.
+// freezeConstants freezes the scale layers between l and the nearest preceding weights or sigmoids.
+// Training must not change constants such as the 1 in 1 - p, or push the epsilon of a norm below
+// zero.
 func (l *layer) freezeConstants(seen map[*layer]bool) {
 	if seen[l] || l.Activation == "sigmoid" || l.tensors != nil && l.Kind != "scale" {
 		return
 	}
 	seen[l] = true
-	if l.Kind == "scale" && l.from[0].Kind != "dense" && l.from[0].Kind != "conv" { // or it is a bias
+	// a scale after a dense or conv layer is a bias
+	if l.Kind == "scale" && l.from[0].Kind != "dense" && l.from[0].Kind != "conv" {
 		l.Frozen = true
 	}
 	for _, from := range l.from {
@@ -82,7 +85,8 @@ func (l *layer) freezeConstants(seen map[*layer]bool) {
 	}
 }
 
-// ensureTrainable thaws the last frozen layer if no other has parameters, since nn needs one.
+// ensureTrainable unfreezes the last frozen layer if no layer has trainable parameters, because
+// package nn requires at least one.
 func ensureTrainable(layers []*layer) {
 	if slices.ContainsFunc(layers, func(l *layer) bool { return l.tensors != nil && !l.Frozen }) {
 		return
@@ -95,12 +99,14 @@ func ensureTrainable(layers []*layer) {
 	}
 }
 
-// checkLayers compiles the architecture, and compares it with what the operators expected of it.
+// checkLayers compiles the architecture, and checks that each layer has the output shape and
+// parameter count that the importer expects.
 func checkLayers(spec nn.Spec, layers []*layer) error {
-	spec.Loss = "squared" // which fits any output
+	spec.Loss = "squared" // this loss accepts any output shape
 	network, err := spec.Compile()
 	if err != nil {
-		return fmt.Errorf("the graph does not fit choir's layers: %w; %s", err, unsupportedHint)
+		return fmt.Errorf("the graph cannot be expressed with choir's layers: %w; %s",
+			err, unsupportedHint)
 	}
 	for i, info := range network.Layers() {
 		parameters := 0
@@ -114,10 +120,11 @@ func checkLayers(spec nn.Spec, layers []*layer) error {
 	return nil
 }
 
-var errMismatch = errors.New("it has another shape than the graph's; please report this as a bug")
+var errMismatch = errors.New("the imported layer's shape differs from the shape in the graph; " +
+	"please report this as a bug")
 
-// topologicalOrder returns the layers that last depends on, and last, each after those that it
-// reads. It leaves out the input.
+// topologicalOrder returns last and all layers that it depends on, each after its inputs. The
+// network's input is omitted. readers counts how often each layer's output is read.
 func topologicalOrder(last *layer) (layers []*layer, readers map[*layer]int) {
 	readers = map[*layer]int{}
 	var visit func(l *layer)
@@ -134,7 +141,8 @@ func topologicalOrder(last *layer) (layers []*layer, readers map[*layer]int) {
 	return layers, readers
 }
 
-// fuse merges layers into those before them, where nothing else reads these. It returns the rest.
+// fuse merges each layer into its input layer if possible and if no other layer reads that input.
+// It returns the remaining layers.
 func (b *builder) fuse(last *layer) []*layer {
 	layers, readers := topologicalOrder(last)
 	for _, l := range layers {
@@ -152,7 +160,8 @@ func (b *builder) fuse(last *layer) []*layer {
 	return layers
 }
 
-// fuseNext makes l do the work of the next layer too, if it can, and if there is room to compute.
+// fuseNext folds next, an activation or scale layer, into l and reports whether it succeeded.
+// Folding a scale layer is charged to the budget room.
 func (l *layer) fuseNext(next *layer, room *int) bool {
 	if l.Activation != "" || !slices.Contains([]string{"dense", "conv", "scale"}, l.Kind) {
 		return false

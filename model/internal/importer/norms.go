@@ -8,7 +8,8 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-var errTraining = errors.New("it is in training mode; call model.eval() before exporting")
+var errTraining = errors.New("the model was exported in training mode; call model.eval() before " +
+	"exporting")
 
 func batchNorm(c *call) (value, error) {
 	x, err := c.floatInput(0)
@@ -37,7 +38,7 @@ func batchNorm(c *call) (value, error) {
 	return c.scaled(x, shape, gain, bias)
 }
 
-// layerEpsilon is what choir's layer norm adds to the variance.
+// layerEpsilon is the constant that choir's layer normalisation adds to the variance.
 const layerEpsilon = 1e-5
 
 func layerNorm(c *call) (value, error) {
@@ -50,7 +51,7 @@ func layerNorm(c *call) (value, error) {
 		return value{}, err
 	}
 	if axis != len(x.shape)-1 || axis == x.batchAxis {
-		return value{}, unsupported("normalising more than the last axis")
+		return value{}, unsupported("normalising over axes other than the last")
 	}
 	gain, errGain := c.constantVector(1, x.shape[axis])
 	bias, errBias := c.constantVector(2, x.shape[axis])
@@ -59,7 +60,7 @@ func layerNorm(c *call) (value, error) {
 		return value{}, err
 	}
 	if epsilon := c.Float("epsilon", layerEpsilon); !almostEqual(epsilon, layerEpsilon) {
-		// Scaling the input has the same effect as scaling epsilon the other way.
+		// Multiplying the input by k is equivalent to dividing epsilon by k².
 		factor := float32(math.Sqrt(layerEpsilon / float64(epsilon)))
 		x = x.viewOn(nn.LayerSpec{Kind: "scale", Frozen: true},
 			slices.Repeat([]float32{factor}, len(gain)), make([]float32, len(gain)))
@@ -67,14 +68,15 @@ func layerNorm(c *call) (value, error) {
 	return x.viewOn(nn.LayerSpec{Name: c.module(), Kind: "layernorm"}, gain, bias), nil
 }
 
-// scaled returns x·factor + shift, for constants of a shape that broadcasts to that of x. The
-// layer is frozen if it normalises inputs, or scales a mask.
+// scaled returns x·factor + shift, where the constants have a shape that broadcasts to the shape of
+// x. The new layer is frozen if it normalises the network's inputs or scales a mask.
 func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, error) {
 	x, err := c.makeBijective(x)
 	if err != nil {
 		return value{}, err
 	}
-	// As a view, the constants' indices are charged like the places of x.
+	// Build the constants' indices as a view, so that they are charged to the index budget like
+	// those of x.
 	index, err := c.viewOf(x.layer, shape, noAxis)
 	if err == nil {
 		index, err = c.broadcast(index, x.shape)
@@ -99,8 +101,8 @@ func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, err
 	return x.viewOn(spec, weight, bias), nil
 }
 
-// perChannel takes a number for each element of x, which is whole. It returns the number of each
-// channel of x's layer, or nil if a channel has several.
+// perChannel reduces numbers, which has one entry per element of the bijective view x, to one entry
+// per channel of x's layer. It returns nil if the entries within a channel differ.
 func perChannel(x value, numbers []int32) []int32 {
 	own := slices.Repeat([]int32{-1}, x.layer.channels())
 	for i, place := range x.indices {
@@ -113,8 +115,8 @@ func perChannel(x value, numbers []int32) []int32 {
 	return own
 }
 
-// isInput reports whether l's output is the input, after at most so many steps that only move or
-// scale it.
+// isInput reports whether l's output is the network's input, transformed only by layers that
+// rearrange or scale it. steps limits the number of layers examined.
 func (l *layer) isInput(steps int) bool {
 	if l.Kind == "" || l.codes != nil {
 		return true

@@ -9,19 +9,21 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// An operator is a row of the table of operators.
+// An operator describes a supported ONNX operator: its inputs, its attributes and the function that
+// imports it.
 type operator struct {
-	minInputs, maxInputs int // number of inputs; most is 0 if it equals least
+	minInputs, maxInputs int // maxInputs is 0 if it equals minInputs
 	attributes           attributes
 	apply                func(c *call) ([]value, error)
 }
 
 const variadic = -1 // any number of inputs
 
-// attributes are those that an operator may have, by name.
+// attributes lists the attributes that an operator may have, by name.
 type attributes map[string]attribute
 
-// An attribute has a kind. If its values are listed, each of its elements must be one of them.
+// An attribute specifies the required kind of an ONNX attribute. If values is not nil, every
+// element of the attribute must be one of the values.
 type attribute struct {
 	kind   onnxfile.Kind
 	values []string
@@ -38,14 +40,15 @@ var (
 
 func oneOf(kind onnxfile.Kind, values ...string) attribute { return attribute{kind, values} }
 
-// with returns the attributes of both.
+// with returns the union of a and more.
 func (a attributes) with(more attributes) attributes {
 	all := maps.Clone(a)
 	maps.Copy(all, more)
 	return all
 }
 
-// A call is a node with the values of its inputs. Those that are left out are not known.
+// A call is a graph node together with the values of its inputs. For an omitted optional input,
+// present is false.
 type call struct {
 	*builder
 	*onnxfile.Node
@@ -60,7 +63,7 @@ func singleOutput(apply func(c *call) (value, error)) func(c *call) ([]value, er
 	}
 }
 
-// operators is the table of operators, by their qualified names.
+// operators lists the supported operators by qualified name.
 var operators = map[string]operator{
 	"Gemm": {2, 3, attributes{"alpha": floatAttr, "beta": floatAttr, "transA": falseAttr,
 		"transB": boolAttr},
@@ -164,10 +167,11 @@ var operators = map[string]operator{
 		singleOutput(constantOfShape)},
 }
 
-// The versions of the standard operators whose meaning is known here.
+// The range of supported opset versions for the standard ONNX domain.
 const oldestOpset, newestOpset = 7, 25
 
-// qualifiedName returns a node's operator, behind its domain and a dot unless it is a standard one.
+// qualifiedName returns the name of a node's operator. Outside the standard domain, the name is
+// prefixed with the domain and a dot.
 func qualifiedName(n *onnxfile.Node) string {
 	if n.Domain == "" {
 		return n.Op
@@ -175,14 +179,16 @@ func qualifiedName(n *onnxfile.Node) string {
 	return n.Domain + "." + n.Op
 }
 
-// unsupportedFeatures lists what is unsupported about a node.
+// unsupportedFeatures describes a node's unsupported operator, opset or attributes. It returns nil
+// if the node is supported.
 func unsupportedFeatures(n *onnxfile.Node, opset int64) (list []string) {
 	op, known := operators[qualifiedName(n)]
 	switch {
 	case !known:
 		return []string{sanitise(qualifiedName(n))}
 	case n.Domain == "" && (opset > newestOpset || opset < oldestOpset && n.Op != "Identity"):
-		return []string{fmt.Sprintf("those of opset %d, not %d to %d", opset, oldestOpset, newestOpset)}
+		return []string{fmt.Sprintf("all operators of opset %d, which is outside the supported range "+
+			"%d to %d", opset, oldestOpset, newestOpset)}
 	}
 	for name, a := range n.Attributes {
 		want, known := op.attributes[name]
@@ -195,7 +201,7 @@ func unsupportedFeatures(n *onnxfile.Node, opset int64) (list []string) {
 	return list
 }
 
-// firstDisallowed finds an element of a that is not among the allowed values.
+// firstDisallowed returns the first element of a that is not among the allowed values.
 func (want attribute) firstDisallowed(a onnxfile.Attribute) (element string, found bool) {
 	if want.values == nil {
 		return "", false
@@ -213,7 +219,7 @@ func (want attribute) firstDisallowed(a onnxfile.Attribute) (element string, fou
 	return "", false
 }
 
-// sanitise shortens a text from the file, and escapes what could disturb a terminal.
+// sanitise truncates a string from the file and escapes characters that could affect a terminal.
 func sanitise(s string) string {
 	quoted := fmt.Sprintf("%.60q", s)
 	return quoted[1 : len(quoted)-1]

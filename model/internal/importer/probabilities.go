@@ -10,16 +10,20 @@ import (
 )
 
 var (
-	errProbabilities = errors.New("the graph's outputs are probabilities already, but they do not " +
-		"add up to 1; export it with the probability of true alone, or with one for each class")
-	errAmbiguousOutputs = errors.New("the graph's output looks like a probability or its logarithm, and " +
-		"would be taken for a logit; export it with its logit, or end it with a clip from 0 to 1 " +
-		"of the probability")
+	errProbabilities = errors.New("the graph's outputs are probabilities that do not add up to 1; " +
+		"export it with only the probability of true, or with one probability per class")
+	errAmbiguousOutputs = errors.New("the graph's output looks like a probability or " +
+		"log-probability, but would be interpreted as a logit; export the logit instead, or end the " +
+		"graph by clipping the probability to between 0 and 1")
 )
 
-// withLogits makes logits of outputs that are probabilities: a second sigmoid would serve .013 as
-// .503. The range of the outputs proves that they are, and synthetic rows show whether several add
-// up to 1. Only a formula with an exponential or a quotient can give them without that proof.
+// withLogits converts outputs that are probabilities to logits. Otherwise a second sigmoid would be
+// applied, and 0.013 would be served as 0.503.
+//
+// The output bounds prove that the outputs are probabilities, and synthetic rows show whether
+// several outputs add up to 1. Only a formula with an exponential or a division can produce
+// probabilities that the bounds do not prove, so such formulas are also tested on the synthetic
+// rows.
 func (r Result) withLogits(t *schemas.Statistics) (Result, error) {
 	if r.Removed != "" || r.outputBounds == nil {
 		return r, nil
@@ -53,7 +57,8 @@ func (r Result) withLogits(t *schemas.Statistics) (Result, error) {
 	return r, errProbabilities
 }
 
-// probe reports whether the finite outputs for synthetic rows lie from 0 to 1, and add up to 1.
+// probe runs the network on synthetic rows. It reports whether all finite outputs lie between 0 and
+// 1, and whether the outputs of each row add up to 1.
 func (r Result) probe(t *schemas.Statistics) (inUnit, sumToOne bool, err error) {
 	const rows, tolerance = 32, 1e-4
 	r.Spec.Loss = "squared"
@@ -77,8 +82,9 @@ func (r Result) probe(t *schemas.Statistics) (inUnit, sumToOne bool, err error) 
 	return inUnit, sumToOne && finite, nil
 }
 
-// withLogarithms adds layers that give the logarithms of n probabilities, whose softmax these are.
-// One probability, or the second of a boolean's two, becomes its logit.
+// withLogarithms appends layers that take the logarithms of n probabilities, so that a softmax
+// restores the probabilities. A single probability, or the second of two for a boolean label, is
+// converted to a logit instead.
 func (r Result) withLogarithms(n int, boolean bool) Result {
 	const minProbability = 0x1p-40 // keeps the logarithm of 0 finite
 	r.Spec.Layers, r.Params = slices.Clone(r.Spec.Layers), slices.Clone(r.Params)

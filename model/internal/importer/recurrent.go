@@ -12,7 +12,7 @@ import (
 var recurrentAttributes = attributes{"hidden_size": intAttr, "layout": falseAttr,
 	"direction": oneOf(onnxfile.KindString, "forward"), "activations": {kind: onnxfile.KindStrings}}
 
-// cells has the number of gates of each recurrent operator, and its default activations.
+// cells lists the number of gates and the default activations of each recurrent operator.
 var cells = map[string]struct {
 	gates       int
 	activations []string
@@ -22,15 +22,15 @@ var cells = map[string]struct {
 	"RNN":  {1, []string{"Tanh"}},
 }
 
-// recurrent returns the outputs of all steps, and that of the last. An LSTM's third output, the
-// cell's state, has no value.
+// recurrent imports LSTM, GRU and RNN. It returns the outputs of all time steps and the output of
+// the last step. The third output of an LSTM, its cell state, is not available.
 func recurrent(c *call) ([]value, error) {
 	x, err := c.floatInput(0)
 	if err != nil {
 		return nil, err
 	}
 	if len(x.shape) != 3 || x.shape[1] != 1 || x.batchAxis != 1 && x.batchAxis != noAxis {
-		return nil, unsupported("a sequence with other axes than steps, rows and features")
+		return nil, unsupported("a sequence whose axes are not time, batch and features")
 	}
 	if err := c.checkCell(); err != nil {
 		return nil, err
@@ -65,27 +65,27 @@ func recurrent(c *call) ([]value, error) {
 	return []value{all, last}, nil
 }
 
-// checkCell refuses what choir's recurrent layers lack.
+// checkCell rejects options that choir's recurrent layers do not support.
 func (c *call) checkCell() error {
 	if c.Has("activations") && !slices.Equal(c.Strings("activations"), cells[c.Op].activations) {
-		return unsupported("a cell with other activations than %v", cells[c.Op].activations)
+		return unsupported("a cell with activations other than %v", cells[c.Op].activations)
 	}
 	if c.Op == "GRU" && c.Int("linear_before_reset", 0) == 0 {
 		return unsupported("a GRU without linear_before_reset")
 	}
 	if c.args[4].present {
-		return unsupported("a length for each sequence")
+		return unsupported("a separate length for each sequence (sequence_lens)")
 	}
 	for _, v := range c.args[5:] {
 		if zero, err := c.isZero(v); v.present && !zero {
-			return cmp.Or(err, unsupported("an initial state or a peephole that is not zero"))
+			return cmp.Or(err, unsupported("a non-zero initial state or peephole weight"))
 		}
 	}
 	return nil
 }
 
-// cellTensors returns the weights for the input, those for the last step, and the bias. choir has
-// the gates in ONNX's order, except in a GRU, and one bias in place of two.
+// cellTensors returns the input weights, the recurrent weights and the bias of a recurrent layer.
+// choir keeps the gates in ONNX order, except in a GRU, and merges ONNX's two biases into one.
 func (c *call) cellTensors(inputs int) (tensors [][]float32, units int, err error) {
 	var both [2]value
 	for i := range both {
@@ -105,7 +105,7 @@ func (c *call) cellTensors(inputs int) (tensors [][]float32, units int, err erro
 	if !slices.Equal(w.shape, []int{1, sums, inputs}) ||
 		!slices.Equal(r.shape, []int{1, sums, units}) || !slices.Equal(bias.shape, []int{1, 2 * sums}) ||
 		c.Int("hidden_size", int64(units)) != int64(units) {
-		return nil, 0, malformed("weights %v, %v and %v for %d inputs",
+		return nil, 0, malformed("weights of shapes %v, %v and %v do not match %d inputs",
 			w.shape, r.shape, bias.shape, inputs)
 	}
 	sum := make([]float32, sums)
@@ -124,8 +124,8 @@ func (c *call) cellTensors(inputs int) (tensors [][]float32, units int, err erro
 	return append(tensors, sum), units, nil
 }
 
-// gruOrder turns ONNX's gates z, r, n into choir's n, z, r. The candidate's two biases stay apart,
-// because the reset gate multiplies only the second.
+// gruOrder reorders a GRU's gates from ONNX's z, r, n to choir's n, z, r. The two biases of the
+// candidate state n are kept separate, because the reset gate multiplies only the second.
 func gruOrder(weights, biases, sum []float32) (ordered, bias []float32) {
 	units, candidate := len(sum)/3, len(weights)/3*2
 	ordered = slices.Concat(weights[candidate:], weights[:candidate])

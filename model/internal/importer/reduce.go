@@ -7,7 +7,8 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// reduction adapts an operator that reduces axes to the length 1.
+// reduction returns an operator that reduces the selected axes to length 1 with reduce, and removes
+// them unless keepdims is set.
 func reduction(reduce func(f *formula, x value, axes []int) value) operator {
 	all := attributes{"axes": intsAttr, "keepdims": boolAttr, "noop_with_empty_axes": falseAttr}
 	return operator{1, 2, all, formulaOp(func(f *formula, c *call) value {
@@ -24,7 +25,7 @@ func reduction(reduce func(f *formula, x value, axes []int) value) operator {
 			axes = indexRange(len(x.shape))
 		}
 		if !x.float && (c.Op == "ReduceMean" || c.Op == "ReduceL2") {
-			return f.fail(unsupported("rounding to integers"))
+			return f.fail(unsupported("an integer input, whose result would be rounded,"))
 		}
 		y := reduce(f, x, axes).withTypeOf(x)
 		if f.err == nil && c.Int("keepdims", 1) == 0 {
@@ -34,7 +35,8 @@ func reduction(reduce func(f *formula, x value, axes []int) value) operator {
 	})}
 }
 
-// reductionMatrix returns x as a matrix with a row for each result, and the result's shape.
+// reductionMatrix rearranges x as a matrix with one row per element of the result. It also returns
+// the shape of the result.
 func (f *formula) reductionMatrix(x value, axes []int) (matrix value, shape []int) {
 	x = f.asView(x)
 	return f.try(func() (value, error) {
@@ -68,7 +70,8 @@ func (f *formula) sum(x value, axes []int) value {
 	})
 }
 
-// mean pools the positions of an image or a sequence, and otherwise divides a sum.
+// mean uses a global pooling layer if the axes are the positions of an image or sequence. Otherwise
+// it divides the sum by the number of elements.
 func (f *formula) mean(x value, axes []int) value {
 	x = f.asView(x)
 	if f.err != nil {
@@ -88,7 +91,8 @@ func (f *formula) l2Norm(x value, axes []int) value {
 	return f.apply("sqrt", f.sumOfSquares(x, axes))
 }
 
-// reduceMax compares one half of the values with the other, until one is left.
+// reduceMax repeatedly takes the elementwise maximum of the two halves of the values, until one
+// value remains.
 func (f *formula) reduceMax(x value, axes []int) value {
 	m, shape := f.reductionMatrix(x, axes)
 	for f.err == nil && m.shape[1] > 1 {
@@ -104,7 +108,8 @@ func (f *formula) reduceMax(x value, axes []int) value {
 
 func (f *formula) reduceMin(x value, axes []int) value { return f.neg(f.reduceMax(f.neg(x), axes)) }
 
-// softmax is that of a gate. It subtracts the largest value, so that nothing overflows.
+// softmax builds a softmax from simple layers, for use inside a network, as in a gate. It subtracts
+// the maximum first to avoid overflow.
 func (f *formula) softmax(x value, axes []int, logarithm bool) value {
 	x = f.sub(x, f.reduceMax(x, axes))
 	e := f.apply("exp", x)

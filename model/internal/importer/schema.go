@@ -15,7 +15,7 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// RawInputSchema returns the schema with the inputs that a foreign graph reads.
+// RawInputSchema returns s with the input encoding that the third-party graph g expects.
 func RawInputSchema(g *onnxfile.Graph, s *schemas.Schema) (*schemas.Schema, error) {
 	trees := slices.ContainsFunc(g.Nodes,
 		func(n onnxfile.Node) bool { return strings.HasPrefix(n.Op, "TreeEnsemble") })
@@ -30,14 +30,15 @@ func RawInputSchema(g *onnxfile.Graph, s *schemas.Schema) (*schemas.Schema, erro
 
 func treeInputSchema(s *schemas.Schema) (*schemas.Schema, error) {
 	if s.Image != nil {
-		return nil, errors.New("trees read columns, not images; take image out of the schema")
+		return nil, errors.New("trees cannot read images; remove image from the schema")
 	}
 	return s.WithInputs(schemas.InputsRawNaN)
 }
 
-// ForSchema imports a graph that reads a schema's raw values and predicts its label. The statistics
-// are those of RawInputSchema. positive names the graph's class that means true, and may be empty.
-// codes name the columns whose categories reach the graph as the numbers that they spell.
+// ForSchema imports a graph that reads a schema's raw values and predicts its label. t must hold
+// statistics for the schema that RawInputSchema returns. positive names the graph's class that
+// means true, and may be empty. codes names the columns whose categories are passed to the graph as
+// numbers parsed from their names, rather than as indices.
 func ForSchema(
 	g *onnxfile.Graph, t *schemas.Statistics, positive string, codes ...string,
 ) (Result, error) {
@@ -49,7 +50,7 @@ func ForSchema(
 		}
 	}
 	in.Numbers = s.LabelColumn().Kind == schemas.Numeric
-	own := g.Producer == "choir" // its graphs of images read shares, as choir does
+	own := g.Producer == "choir" // choir's own image graphs already expect pixels scaled to [0, 1]
 	if own && s.Image != nil {
 		g = dequantisedGraph(g)
 	}
@@ -72,7 +73,7 @@ func ForSchema(
 	return r.standardised(t)
 }
 
-// InputOf says where the columns of a view lie among its features.
+// InputOf returns the position of each of the schema's feature columns in an input row.
 func InputOf(s *schemas.Schema) Input {
 	in, at := Input{Shape: s.Input()}, 0
 	for i := range s.Columns {
@@ -97,13 +98,13 @@ func InputOf(s *schemas.Schema) Input {
 func (in Input) readAsCodes(column string) error {
 	at := slices.IndexFunc(in.Columns, func(c Column) bool { return c.Name == column })
 	if at < 0 || in.Columns[at].Categories == nil {
-		return fmt.Errorf("codes: the model reads no category %.80q", column)
+		return fmt.Errorf("codes: %.80q is not a category column that the model reads", column)
 	}
 	var numbers []float32
 	for _, name := range in.Columns[at].Categories {
 		x, err := strconv.ParseFloat(name, 32)
 		if err != nil || math.IsInf(x, 0) || math.IsNaN(x) {
-			return fmt.Errorf("codes: %.80q of column %s is no number", name, column)
+			return fmt.Errorf("codes: category %.80q of column %s is not a number", name, column)
 		}
 		numbers = append(numbers, float32(x))
 	}
@@ -111,7 +112,8 @@ func (in Input) readAsCodes(column string) error {
 	return nil
 }
 
-// withPixels makes a network that reads pixels in their own range read them as shares of it.
+// withPixels adapts a network that expects raw pixel values, so that it accepts pixels scaled to
+// [0, 1].
 func (r Result) withPixels(s *schemas.Schema) (Result, error) {
 	low, span, err := pixelRange(s)
 	if err != nil {
@@ -128,7 +130,7 @@ func (r Result) withPixels(s *schemas.Schema) (Result, error) {
 	return r, nil
 }
 
-// pixelRange returns the range that all pixels have.
+// pixelRange returns the value range of the pixel columns, which must be the same for all of them.
 func pixelRange(s *schemas.Schema) (low, span float32, err error) {
 	var first *schemas.Column
 	for i := range s.Columns {
@@ -141,20 +143,22 @@ func pixelRange(s *schemas.Schema) (low, span float32, err error) {
 				first.Name, c.Name)
 		}
 	}
-	if first == nil { // one column holds the image
+	if first == nil { // the image is stored in a single column
 		return 0, 255, nil
 	}
 	return float32(first.Min), float32(first.Max - first.Min), nil
 }
 
-// beginsWithScale reports whether a frozen scale is the only layer that reads the input.
+// beginsWithScale reports whether the first layer is a frozen scale layer and no other layer reads
+// the input.
 func (r Result) beginsWithScale() bool {
 	first := r.Spec.Layers[0]
 	return first.Kind == "scale" && first.Frozen && !slices.ContainsFunc(r.Spec.Layers[1:],
 		func(l nn.LayerSpec) bool { return slices.Contains(l.From, "input") })
 }
 
-// withFirstScale puts a frozen scale that changes nothing between the input and its readers.
+// withFirstScale inserts a frozen identity scale layer between the input and all layers that read
+// it.
 func (r Result) withFirstScale(channels int) Result {
 	layers := []nn.LayerSpec{{Name: r.freeName("pixels"), Kind: "scale", Frozen: true}}
 	for i, l := range r.Spec.Layers {
@@ -171,7 +175,7 @@ func (r Result) withFirstScale(channels int) Result {
 	return r
 }
 
-// freeName returns a name that no layer has.
+// freeName returns name with underscores appended until it differs from the names of all layers.
 func (r Result) freeName(name string) string {
 	for slices.ContainsFunc(r.Spec.Layers, func(l nn.LayerSpec) bool { return l.Name == name }) {
 		name += "_"
@@ -179,8 +183,8 @@ func (r Result) freeName(name string) string {
 	return name
 }
 
-// WithoutSchema imports a graph without a schema. The shape of an example follows from the graph's
-// inputs.
+// WithoutSchema imports a graph without a schema. The shape of an example is inferred from the
+// graph's inputs.
 func WithoutSchema(g *onnxfile.Graph) (Result, error) {
 	in, err := ownInput(g)
 	if err != nil {
@@ -202,13 +206,15 @@ func ownInput(g *onnxfile.Graph) (in Input, err error) {
 		axes := v.Shape[min(1, len(v.Shape)):]
 		switch {
 		case v.Shape == nil || slices.Contains(axes, onnxfile.DynamicDim):
-			return in, fmt.Errorf("the graph leaves the shape of input %.80q open; name a schema", v.Name)
-		case len(axes) == 3 && len(g.Inputs) == 1 && axes[0] <= axes[2]: // the channels are first
+			return in, fmt.Errorf("the graph does not declare a fixed shape for input %.80q; specify "+
+				"a schema", v.Name)
+		case len(axes) == 3 && len(g.Inputs) == 1 && axes[0] <= axes[2]: // channels-first layout
 			return Input{Shape: []int{axes[1], axes[2], axes[0]}}, nil
 		case len(axes) == 3 && len(g.Inputs) == 1:
 			return Input{Shape: axes}, nil
 		case len(axes) > 1 || v.Type == onnxfile.String:
-			return in, fmt.Errorf("input %.80q is no row of numbers and no image; name a schema", v.Name)
+			return in, fmt.Errorf("input %.80q is neither a vector of numbers nor an image; specify "+
+				"a schema", v.Name)
 		}
 		c := Column{Name: v.Name, At: width, Width: 1,
 			IDs: v.Type == onnxfile.Int64 || v.Type == onnxfile.Int32}

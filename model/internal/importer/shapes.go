@@ -11,7 +11,7 @@ func reshape(c *call) (value, error) {
 		return value{}, err
 	}
 	if len(list) > maxRank {
-		return value{}, malformed("a shape has %d axes", len(list))
+		return value{}, malformed("a shape has too many axes (%d)", len(list))
 	}
 	list = slices.Clone(list)
 	for axis, length := range list {
@@ -28,7 +28,8 @@ func reshape(c *call) (value, error) {
 	return c.shuffled(v)
 }
 
-// reshaped gives v the listed shape, in which one length may be -1. Rows must stay apart.
+// reshaped reshapes v to the shape in list, where one length may be -1. The reshape must not mix
+// different rows of the batch.
 func (c *call) reshaped(v value, list []int64) (value, error) {
 	shape, rows := make([]int, len(list)), c.batchAxisIn(v, list)
 	rest, open := int64(size(v.shape)), noAxis
@@ -49,13 +50,14 @@ func (c *call) reshaped(v value, list []int64) (value, error) {
 	}
 	if rest != 1 ||
 		v.batchAxis != noAxis && (rows == noAxis || size(shape[:rows]) != size(v.shape[:v.batchAxis])) {
-		return value{}, unsupported("a reshape of %v that mixes rows, or changes their size,", v.shape)
+		return value{}, unsupported("a reshape of %v that mixes rows of the batch or changes their size",
+			v.shape)
 	}
 	v.shape, v.batchAxis = shape, rows
 	return v, nil
 }
 
-// batchAxisIn returns the axis of a listed shape that takes the rows of v.
+// batchAxisIn returns the axis of the target shape list that becomes the batch axis of v.
 func (c *call) batchAxisIn(v value, list []int64) int {
 	if v.batchAxis == noAxis {
 		return noAxis
@@ -73,8 +75,8 @@ func (c *call) batchAxisIn(v value, list []int64) int {
 	return slices.Index(list, -1)
 }
 
-// shuffled adds a shuffle layer if v has shuffled the channels of an image. Left to the layers that
-// read v, half of the shuffled channels would take several layers.
+// shuffled adds a shuffle layer if v is a channel shuffle of an image. Otherwise a later layer that
+// reads half of the shuffled channels would need several layers to select them.
 func (b *builder) shuffled(v value) (value, error) {
 	l := v.layer
 	if len(v.shape) != 4 || len(l.shape) != 3 || v.shape[1] != l.channels() ||
@@ -121,7 +123,7 @@ func squeeze(c *call) (value, error) {
 		if len(list) == 0 && single {
 			axes = append(axes, axis)
 		} else if !single && slices.Contains(axes, axis) {
-			return value{}, malformed("it squeezes axis %d, which is longer than 1", axis)
+			return value{}, malformed("axis %d cannot be squeezed because it is longer than 1", axis)
 		}
 	}
 	return v.squeezeAxes(axes), nil
@@ -150,7 +152,7 @@ func unsqueeze(c *call) (value, error) {
 	}
 	rank := len(v.shape) + len(list)
 	if rank > maxRank {
-		return value{}, malformed("a shape has %d axes", rank)
+		return value{}, malformed("a shape has too many axes (%d)", rank)
 	}
 	axes, err := axesOf(list, rank)
 	if err != nil {
@@ -178,7 +180,7 @@ func transpose(c *call) (value, error) {
 		slices.Reverse(order)
 	}
 	if len(order) != len(v.shape) {
-		return value{}, malformed("it orders %d of %d axes", len(order), len(v.shape))
+		return value{}, malformed("perm lists %d axes, but the input has %d", len(order), len(v.shape))
 	}
 	return c.transposed(v, order...)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// takeAlongAxis returns the elements of v at these indices of an axis.
+// takeAlongAxis returns the elements of v at the given indices along an axis.
 func (b *builder) takeAlongAxis(v value, axis int, indices []int) (value, error) {
 	if axis == v.batchAxis {
 		return value{}, errAcrossBatch
@@ -44,7 +44,8 @@ func gather(c *call) (value, error) {
 	indices := make([]int, len(at.ints))
 	for i, index := range at.ints {
 		if indices[i], err = axisOf(index, v.shape[axis]); err != nil {
-			return value{}, malformed("index %d of %d", index, v.shape[axis])
+			return value{}, malformed("index %d is out of range for an axis of length %d",
+				index, v.shape[axis])
 		}
 	}
 	v, err = c.takeAlongAxis(v, axis, indices)
@@ -55,17 +56,19 @@ func gather(c *call) (value, error) {
 	return v, err
 }
 
-// gatherND takes constant indices into the first axes, as PyTorch writes z[:, i, j].
+// gatherND imports GatherND with constant indices into the leading axes, which PyTorch generates
+// for z[:, i, j].
 func gatherND(c *call) (value, error) {
 	v, at := c.args[0], c.args[1]
 	if at.layer != nil || at.float || at.batchAxis != noAxis || len(at.ints) == 0 ||
 		len(at.shape) == 0 {
-		return value{}, unsupported("gathering at computed indices, or at none,")
+		return value{}, unsupported("gathering at computed or empty indices")
 	}
 	last := len(at.shape) - 1
 	depth := at.shape[last]
 	if depth > len(v.shape) {
-		return value{}, malformed("it has indices for %d of %d axes", depth, len(v.shape))
+		return value{}, malformed("the indices address %d axes, but the input has %d",
+			depth, len(v.shape))
 	}
 	if v.batchAxis != noAxis && v.batchAxis < depth {
 		return value{}, errAcrossBatch
@@ -79,7 +82,7 @@ func gatherND(c *call) (value, error) {
 		n := v.shape[i%depth]
 		k, err := axisOf(index, n)
 		if err != nil {
-			return value{}, malformed("index %d of %d", index, n)
+			return value{}, malformed("index %d is out of range for an axis of length %d", index, n)
 		}
 		indices[i/depth] = indices[i/depth]*n + k
 	}
@@ -109,7 +112,7 @@ func slice(c *call) (v value, err error) {
 		steps = slices.Repeat([]int64{1}, len(axes))
 	}
 	if err != nil || len(starts) != len(axes) || len(ends) != len(axes) || len(steps) != len(axes) {
-		return value{}, cmp.Or(err, malformed("its lists differ in length"))
+		return value{}, cmp.Or(err, malformed("starts, ends, axes and steps differ in length"))
 	}
 	for i, axis := range axes {
 		if v, err = c.sliced(v, axis, starts[i], ends[i], steps[i]); err != nil {
@@ -157,12 +160,12 @@ func split(c *call) (parts []value, err error) {
 		lengths = append(slices.Repeat([]int64{each}, int(count-1)), n-each*(count-1))
 	}
 	if int64(len(lengths)) != count || c.Int("num_outputs", count) != count {
-		return nil, malformed("it has %d parts for %d outputs", len(lengths), count)
+		return nil, malformed("the split has %d parts for %d outputs", len(lengths), count)
 	}
 	return c.splitAxis(v, axis, lengths)
 }
 
-// splitAxis divides an axis of v into parts of these lengths.
+// splitAxis splits v along an axis into parts of the given lengths.
 func (b *builder) splitAxis(v value, axis int, lengths []int64) (parts []value, err error) {
 	if axis == v.batchAxis {
 		return nil, errAcrossBatch
@@ -179,12 +182,13 @@ func (b *builder) splitAxis(v value, axis int, lengths []int64) (parts []value, 
 		parts, at = append(parts, part), at+length
 	}
 	if at != n || len(parts) != len(lengths) || len(parts) == 0 {
-		return nil, malformed("its parts do not add up to %d", n)
+		return nil, malformed("the lengths of the parts do not add up to %d", n)
 	}
 	return parts, nil
 }
 
-// splitToSequence takes the lengths of the parts, or one length for all but the last.
+// splitToSequence imports SplitToSequence. Its second input is either a list of part lengths, or a
+// single length for all parts but the last.
 func splitToSequence(c *call) (value, error) {
 	v := c.args[0]
 	axis, err := axisOf(c.Int("axis", 0), len(v.shape))
@@ -213,7 +217,7 @@ func splitToSequence(c *call) (value, error) {
 func sequenceAt(c *call) (value, error) {
 	at, parts := c.args[1].ints, c.args[0].sequence
 	if len(at) != 1 {
-		return value{}, unsupported("a computed position")
+		return value{}, unsupported("a non-constant position in a sequence")
 	}
 	i, err := axisOf(at[0], len(parts))
 	return parts[i], err

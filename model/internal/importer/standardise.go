@@ -9,10 +9,12 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// standardised returns the same function, in which no dense layer reads raw values, or the large
-// sums of a layer that does. A frozen scale standardises them, and the dense layer's weights make up
-// for it. Raw values may differ in size by a factor of millions. No learning rate suits all their
-// weights, and int8 loses the small ones.
+// standardised returns an equivalent model in which no dense layer reads raw values, or large
+// activations computed from raw values. It inserts a frozen scale layer that standardises such
+// values, and adjusts the dense layer's weights to compensate.
+//
+// Raw values can differ in magnitude by a factor of millions. Without this step, no learning rate
+// would suit all weights, and int8 quantisation would lose the small ones.
 func (r Result) standardised(t *schemas.Statistics) (Result, error) {
 	net, err := r.Spec.Compile()
 	if err != nil {
@@ -43,8 +45,9 @@ func (r Result) standardised(t *schemas.Statistics) (Result, error) {
 
 func isRaw(s schemas.Spread) bool { return s.Deviation > 0 }
 
-// rawOutputSpreads returns the spread of each output of a layer that is a raw value, and zero for
-// the others. It is nil unless the output has one axis. raw has the same for the layers before.
+// rawOutputSpreads returns the mean and standard deviation of each output of a layer that is a raw
+// value, and zero for all other outputs. It returns nil unless the output is a vector. raw holds
+// the results for the preceding layers.
 func rawOutputSpreads(
 	l nn.LayerSpec, info nn.LayerInfo, raw map[string][]schemas.Spread,
 ) (out []schemas.Spread) {
@@ -73,14 +76,16 @@ func rawOutputSpreads(
 	return out
 }
 
-// unbounded reports whether an activation lets large values pass as they are.
+// unbounded reports whether an activation function passes large values through without shrinking
+// them.
 func unbounded(activation string) bool {
 	return !slices.Contains([]string{"sigmoid", "tanh", "relu6", "hardsigmoid",
 		"exp", "log", "sqrt", "reciprocal", "erf", "log-sigmoid"}, activation)
 }
 
-// outputMagnitudes estimates the size of a dense layer's outputs, as if its inputs were
-// independent. It is zero for outputs of an ordinary size.
+// outputMagnitudes estimates the root mean square of each output of a dense layer, assuming
+// independent inputs. The estimate is zero for outputs that are small enough to need no
+// standardising.
 func outputMagnitudes(in []schemas.Spread, dense []float32) []schemas.Spread {
 	const ordinary = 4
 	out := make([]schemas.Spread, len(dense)/(len(in)+1))
@@ -99,8 +104,8 @@ func outputMagnitudes(in []schemas.Spread, dense []float32) []schemas.Spread {
 	return out
 }
 
-// standardise returns the parameters of a scale that standardises some inputs, and changes those of
-// the dense layer behind it.
+// standardise returns the parameters of a scale layer that standardises the raw inputs. It adjusts
+// dense, the parameters of the following dense layer, in place to compensate.
 func standardise(in []schemas.Spread, dense []float32) (scale []float32) {
 	units := len(dense) / (len(in) + 1)
 	scale, shift := make([]float32, 2*len(in)), make([]float64, units)

@@ -10,7 +10,7 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// A unsupportedError is a valid use of an operator that no layer can express.
+// An unsupportedError describes a valid use of an operator that choir's layers cannot express.
 type unsupportedError string
 
 func (l unsupportedError) Error() string {
@@ -21,18 +21,21 @@ func unsupported(format string, args ...any) error {
 	return unsupportedError(fmt.Sprintf(format, args...))
 }
 
-const unsupportedHint = "change the model, or distil a student from its answers with --teacher-outputs"
+const unsupportedHint = "change the model, or distil a student from its predictions with " +
+	"--teacher-outputs"
 
-// A unsupportedReport collects all that choir lacks for a graph.
+// An unsupportedReport collects all unsupported features of a graph, so that one error can list
+// them.
 type unsupportedReport struct {
-	operators map[string]int // how many nodes have each unsupported operator or attribute
-	uses      []string       // of supported operators, each with the first node that has it
+	operators map[string]int // number of nodes with each unsupported operator or attribute
+	uses      []string       // unsupported uses of supported operators, each with its first node
 	seen      map[string]bool
-	loops     bool // whether it has one, which is how PyTorch exports an EmbeddingBag
+	loops     bool // whether the graph has a Loop, which is how PyTorch exports an EmbeddingBag
 }
 
-// runAll runs the nodes. It goes on after one that choir lacks, so that one error names all. What
-// reads such a node is checked only for its operator and attributes.
+// runAll imports the nodes in order. It continues after an unsupported node, so that one error can
+// list all of them. Nodes that depend on an unsupported node are checked only for their operator
+// and attributes.
 func (b *builder) runAll(nodes []*onnxfile.Node) error {
 	r := unsupportedReport{operators: map[string]int{}, seen: map[string]bool{}}
 	if n := countAttentions(b.graph, nodes); n > 0 {
@@ -77,7 +80,7 @@ func (r *unsupportedReport) add(n *onnxfile.Node, what unsupportedError) {
 }
 
 func (r *unsupportedReport) err() error {
-	const limit = 250 // more than ONNX has
+	const limit = 250 // more than the number of ONNX operators
 	var list, parts []string
 	for _, what := range slices.Sorted(maps.Keys(r.operators))[:min(len(r.operators), limit)] {
 		list = append(list, fmt.Sprintf("%s (%d)", what, r.operators[what]))
@@ -88,10 +91,11 @@ func (r *unsupportedReport) err() error {
 	parts = append(parts, r.uses...)
 	switch {
 	case r.operators["attention"] > 0:
-		parts = append(parts, "choir imports no attention, so distil a student from the model's "+
-			"answers with --teacher-outputs, or serve it through a trainer")
+		parts = append(parts, "choir cannot import attention layers; distil a student from the model's "+
+			"predictions with --teacher-outputs, or serve the model through a trainer")
 	case r.loops:
-		parts = append(parts, "if the loop is an EmbeddingBag, write embedding(ids).sum(1) or .mean(1)",
+		parts = append(parts, "if the loop comes from an EmbeddingBag, replace it with "+
+			"embedding(ids).sum(1) or .mean(1)",
 			unsupportedHint)
 	default:
 		parts = append(parts, unsupportedHint)
@@ -99,13 +103,14 @@ func (r *unsupportedReport) err() error {
 	return errors.New(strings.Join(parts, "; "))
 }
 
-// countAttentions counts the products with a softmax of products, and the operators that are one.
+// countAttentions counts the attention blocks in a graph. A block is either an attention operator
+// or the pattern softmax(a·b)·c, where a, b and c are computed values.
 func countAttentions(g *onnxfile.Graph, nodes []*onnxfile.Node) (count int) {
 	const (
 		constant = iota
 		computed
-		scores  // from a product of two computed values
-		weights // from a softmax of these
+		scores  // derived from a product of two computed values
+		weights // derived from a softmax of scores
 	)
 	stages := map[string]int{}
 	for _, in := range g.Inputs {

@@ -5,32 +5,34 @@ import (
 	"slices"
 )
 
-// A value is a tensor of the graph, for one row: a constant, or a view of a layer's output. A view
-// says for each element where it lies in that output, so operators that only move elements need no
-// layer. Values share their slices, and never change them.
+// A value represents a tensor of the graph for a single row. It is either a constant or a view of a
+// layer's output. A view stores, for each element, its index in that output, so operators that only
+// move elements need no layer. Values share their slices and never modify them.
 type value struct {
-	present   bool  // false for an input that is left out
-	shape     []int // the axis of rows has length 1
-	batchAxis int   // the axis of rows, or noAxis: always so in a graph that takes exactly one row
-	float     bool  // or else its elements are integers or booleans
+	present bool  // false for an omitted optional input
+	shape   []int // the batch axis has length 1
+	// index of the batch axis, or noAxis; always noAxis if the batch size is fixed at 1
+	batchAxis int
+	float     bool // false if the elements are integers or booleans
 
-	floats []float32 // of a constant
+	floats []float32 // floats or ints holds the elements of a constant
 	ints   []int64
 
-	layer   *layer // of a view
+	layer   *layer // layer and indices define a view
 	indices []int32
 
-	sequence []value // of a sequence of tensors, which has nothing else
+	sequence []value // set for a sequence of tensors, which uses no other data fields
 }
 
 const (
 	noAxis  = -1
 	maxRank = 16
-	// dynamicBatch stands for the number of rows in shapes that the graph computes.
+	// dynamicBatch is a placeholder for the batch size in shapes that the graph computes.
 	dynamicBatch int64 = -1<<62 + 1
 )
 
-// size returns the number of elements of a shape that spend has accepted.
+// size returns the number of elements in a shape. The shape must have passed chargeBudget, which
+// rules out overflow.
 func size(shape []int) int {
 	n := 1
 	for _, length := range shape {
@@ -39,12 +41,13 @@ func size(shape []int) int {
 	return n
 }
 
-// chargeBudget takes the elements of a shape from room, before they are allocated.
+// chargeBudget subtracts the number of elements in shape from the budget room, and returns an error
+// if the budget is exceeded. Call it before allocating the elements.
 func chargeBudget(room *int, shape ...int) error {
 	n := int64(1)
 	for _, length := range shape {
 		if length < 0 || len(shape) > maxRank {
-			return malformed("a tensor has the shape %v", shape[:min(len(shape), maxRank)])
+			return malformed("a tensor has the invalid shape %v", shape[:min(len(shape), maxRank)])
 		}
 		if n *= int64(max(length, 1)); length > *room || n > int64(*room) {
 			return errors.New("the graph computes too many values; " +
@@ -55,7 +58,8 @@ func chargeBudget(room *int, shape ...int) error {
 	return nil
 }
 
-// chargeBudgetLike is chargeBudget for a new value of the same sort as v.
+// chargeBudgetLike charges for a new value of the given shape. It uses the constant budget if v is
+// a constant, and the index budget if v is a view.
 func (b *builder) chargeBudgetLike(v value, shape []int) error {
 	if v.layer == nil {
 		return chargeBudget(&b.constantBudget, shape...)
@@ -70,7 +74,8 @@ func integers(shape []int, list ...int64) value {
 	return value{present: true, shape: shape, batchAxis: noAxis, ints: list}
 }
 
-// viewOf returns a layer's output, in its order, as a value of a shape.
+// viewOf returns a view of l's output, in memory order, with the given shape. rows is the batch
+// axis.
 func (b *builder) viewOf(l *layer, shape []int, rows int) (value, error) {
 	v := value{present: true, shape: shape, batchAxis: rows, float: true, layer: l}
 	if err := b.chargeBudgetLike(v, shape); err != nil {
@@ -83,11 +88,11 @@ func (b *builder) viewOf(l *layer, shape []int, rows int) (value, error) {
 	return v, nil
 }
 
-// A stridedWalk goes through the elements of a value. For each axis of the result, it has the
-// offsets of that axis' steps.
+// A stridedWalk describes a traversal of the elements of a value. For each axis of the result, it
+// lists the source offset of each index along that axis.
 type stridedWalk [][]int
 
-// walkOf returns the walk that leaves a value of this shape as it is.
+// walkOf returns the identity walk for a shape, which visits the elements in row-major order.
 func walkOf(shape []int) stridedWalk {
 	w, stride := make(stridedWalk, len(shape)), 1
 	for axis, length := range slices.Backward(shape) {
@@ -100,7 +105,8 @@ func walkOf(shape []int) stridedWalk {
 	return w
 }
 
-// walkThrough is walkOf for a value. It charges for the axes, which can be long.
+// walkThrough returns the identity walk for v. It charges the budget for the offset lists, which
+// can be long.
 func (b *builder) walkThrough(v value) (stridedWalk, error) {
 	steps := 0
 	for _, length := range v.shape {
@@ -112,7 +118,7 @@ func (b *builder) walkThrough(v value) (stridedWalk, error) {
 	return walkOf(v.shape), nil
 }
 
-// take returns the elements of v along a walk.
+// take returns the elements of v that the walk w visits.
 func (b *builder) take(v value, w stridedWalk) (value, error) {
 	v.shape = make([]int, len(w))
 	for axis := range w {
@@ -149,7 +155,7 @@ func appendWalk[T any](to, from []T, w stridedWalk) []T {
 	return to
 }
 
-// transposed returns v with its axes in another order, which must be a permutation.
+// transposed returns v with its axes permuted. order must be a permutation of the axes.
 func (b *builder) transposed(v value, order ...int) (value, error) {
 	old, err := b.walkThrough(v)
 	if err != nil {
@@ -163,7 +169,7 @@ func (b *builder) transposed(v value, order ...int) (value, error) {
 	return b.take(v, w)
 }
 
-// moveAxis returns v with one axis at another position.
+// moveAxis returns v with the axis at position from moved to position to.
 func (b *builder) moveAxis(v value, from, to int) (value, error) {
 	if from == to {
 		return v, nil
@@ -180,15 +186,16 @@ func indexRange(n int) []int {
 	return list
 }
 
-// axisOf checks an axis among rank axes. Negative ones count from the end.
+// axisOf validates an axis of a tensor with the given rank, and returns it as a non-negative index.
+// A negative axis counts from the end.
 func axisOf(axis int64, rank int) (int, error) {
 	if axis < -int64(rank) || axis >= int64(rank) {
-		return 0, malformed("axis %d of %d", axis, rank)
+		return 0, malformed("axis %d is out of range for %d axes", axis, rank)
 	}
 	return (int(axis) + rank) % rank, nil
 }
 
-// axesOf checks a list of different axes.
+// axesOf is like axisOf for a list of axes, which must be distinct.
 func axesOf(list []int64, rank int) (axes []int, err error) {
 	for _, a := range list {
 		axis, err := axisOf(a, rank)
@@ -196,7 +203,7 @@ func axesOf(list []int64, rank int) (axes []int, err error) {
 			return nil, err
 		}
 		if slices.Contains(axes, axis) {
-			return nil, malformed("axis %d is named twice", axis)
+			return nil, malformed("axis %d is listed twice", axis)
 		}
 		axes = append(axes, axis)
 	}
@@ -208,45 +215,45 @@ func (c *call) floatInput(i int) (value, error) {
 	if v := c.args[i]; v.layer != nil && v.float {
 		return v, nil
 	}
-	return value{}, unsupported("a constant or integers as input %d", i+1)
+	return value{}, unsupported("a constant or integer tensor as input %d", i+1)
 }
 
-// constantInput returns input i, which must be a constant of floats with so many axes.
+// constantInput returns input i, which must be a constant float tensor of the given rank.
 func (c *call) constantInput(i, rank int) (value, error) {
 	v := c.args[i]
 	if v.layer != nil || !v.float || v.batchAxis != noAxis {
-		return value{}, unsupported("a computed value as input %d, in place of weights,", i+1)
+		return value{}, unsupported("a computed value instead of constant weights as input %d", i+1)
 	}
 	if len(v.shape) != rank || len(v.floats) == 0 {
-		return value{}, unsupported("the shape %v of input %d", v.shape, i+1)
+		return value{}, unsupported("the shape %v for input %d", v.shape, i+1)
 	}
 	return v, chargeBudget(&c.constantBudget, v.shape...)
 }
 
-// constantVector returns a copy of input i, which must be a constant of n floats; zeros if it is
-// left out.
+// constantVector returns a copy of input i, which must be a constant vector of n floats. It returns
+// zeros if the input is omitted.
 func (c *call) constantVector(i, n int) ([]float32, error) {
 	if !c.args[i].present {
 		return make([]float32, n), nil
 	}
 	v, err := c.constantInput(i, 1)
 	if err == nil && len(v.floats) != n {
-		err = malformed("input %d has %d values, want %d", i+1, len(v.floats), n)
+		err = malformed("input %d has %d values instead of %d", i+1, len(v.floats), n)
 	}
 	return slices.Clone(v.floats), err
 }
 
-// intsInput returns the integers of input i; if it is left out, those of the attribute that older
-// opsets have for it.
+// intsInput returns the integers in input i. If the input is omitted, it returns the named
+// attribute, which older opsets use instead.
 func (c *call) intsInput(i int, attribute string) ([]int64, error) {
 	v := c.args[i]
 	if !v.present {
 		return c.Ints(attribute), nil
 	}
 	if v.layer != nil || v.float || v.batchAxis != noAxis || len(v.shape) > 1 {
-		return nil, unsupported("input %d, which is no constant list of integers,", i+1)
+		return nil, unsupported("anything other than a constant list of integers as input %d", i+1)
 	}
 	return v.ints, chargeBudget(&c.constantBudget, len(v.ints))
 }
 
-var errAcrossBatch = unsupported("an operation across rows")
+var errAcrossBatch = unsupported("an operation along the batch axis")

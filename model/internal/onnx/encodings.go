@@ -2,7 +2,7 @@ package onnx
 
 import "choir.example/internal/data/schemas"
 
-// number returns the features of numeric column i.
+// number adds the operators that encode numeric column i, and returns the resulting features.
 func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
 	c, p := &s.Columns[i], schemas.PiecesOf(t, i)
 	if schemas.IsRaw(s) {
@@ -19,7 +19,8 @@ func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
 	if s.Inputs() != schemas.InputsPiecewise {
 		return g.Op("Where", []string{missing, g.Scalar(0), g.bin(x, p)})
 	}
-	// Ramps that the column does not use have the slope 0, and so has the input for a missing value.
+	// Unused piecewise-linear segments are padded with a slope of 0, as is the missing-value
+	// indicator.
 	width, ramps := schemas.WidthOf(s, c), len(p.Slopes)
 	padded := func(what string, v []float32) string {
 		return g.Floats(what, []int{width}, append(v[:len(v):len(v)], make([]float32, width-len(v))...))
@@ -30,8 +31,8 @@ func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
 	return g.Op("Where", []string{missing, instead, x})
 }
 
-// bin returns the number of a value's bin: that of all edges, less those above it. The first bin
-// has no lower end.
+// bin computes the 1-based bin number of x, which is the number of edges minus the number of edges
+// above x. Values below the first edge fall into the first bin.
 func (g *Graph) bin(x string, p *schemas.Pieces) string {
 	n := len(p.Edges)
 	above := g.CastFloat(g.Binary("Less", x, g.Floats("edges", []int{n}, p.Edges)))
@@ -39,7 +40,8 @@ func (g *Graph) bin(x string, p *schemas.Pieces) string {
 	return g.Binary("Max", g.Binary("Sub", g.Scalar(float32(n)), count), g.Scalar(1))
 }
 
-// oneHotToID returns the place of the one among n values, from 1, or 0 if all are zeros.
+// oneHotToID converts a one-hot vector of n values to its 1-based index, or to 0 if all values are
+// zero.
 func (g *Graph) oneHotToID(hot string, n int) string {
 	places := make([]float32, n)
 	for k := range places {
@@ -48,14 +50,15 @@ func (g *Graph) oneHotToID(hot string, n int) string {
 	return g.Binary("MatMul", hot, g.Floats("places", []int{n, 1}, places))
 }
 
-// oneHotToIndex returns the place of the one among n values, from 0, or missing if all are zeros.
+// oneHotToIndex converts a one-hot vector of n values to its 0-based index, or to missing if all
+// values are zero.
 func (g *Graph) oneHotToIndex(hot string, n int, missing float32) string {
 	at := g.Binary("Sub", g.oneHotToID(hot, n), g.Scalar(1))
 	return g.Op("Where", []string{g.Binary("Less", at, g.Scalar(0)), g.Scalar(missing), at})
 }
 
-// optionalBoolean returns the features of boolean column i, whose input is a float: 0 for false,
-// NaN for a missing value, and otherwise true.
+// optionalBoolean returns the features of boolean column i. The input is a float: 0 means false,
+// NaN means missing, and any other value means true.
 func (g *Graph) optionalBoolean(s *schemas.Schema, t *schemas.Statistics, i int) string {
 	c, instead := &s.Columns[i], float32(0)
 	if schemas.IsRaw(s) {
@@ -66,7 +69,8 @@ func (g *Graph) optionalBoolean(s *schemas.Schema, t *schemas.Statistics, i int)
 	return g.Op("Where", []string{g.Unary("IsNaN", c.Name), g.Scalar(instead), x})
 }
 
-// boolean returns the features of x, which is 0 or 1: itself, one-hot, or its bin.
+// boolean encodes x, which is 0 or 1, as a bin number if binned is true, as a one-hot vector if
+// width is 2, and otherwise as x itself.
 func (g *Graph) boolean(x string, width int, binned bool) string {
 	switch {
 	case binned:

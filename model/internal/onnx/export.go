@@ -7,20 +7,21 @@ import (
 	"choir.example/internal/encoding/safetensors"
 )
 
-// Export is a model on its way into a file.
+// Export describes a model to be written as an ONNX file.
 type Export struct {
 	Input     []int  // shape of an example
-	IDs       bool   // whether all of it are ids
-	Loss      string // says what the outputs mean
+	IDs       bool   // whether all inputs are ids
+	Loss      string // the model's loss, which determines the meaning of the outputs
 	Quantised bool
-	// MissingBooleans makes each boolean that is not required a float, with NaN for a missing value.
+	// MissingBooleans makes the input of each optional boolean column a float, with NaN for a
+	// missing value.
 	MissingBooleans bool
 	// Layers adds the model's operators to a graph, and returns the outputs.
 	Layers func(g *Graph, input Value) Value
 }
 
-// Network returns the file of a graph with one input and one output. description becomes the
-// metadata property "choir", unless it is empty.
+// Network returns an ONNX file whose graph has one input and one output. description is stored in
+// the metadata property "choir", unless it is empty.
 func (e Export) Network(description string) ([]byte, error) {
 	g := &Graph{names: map[string]bool{}, Quantised: e.Quantised, Layer: "input"}
 	input, kind := Value{Name: g.uniqueName("input"), Shape: e.Input, IDs: e.IDs}, Float
@@ -32,8 +33,9 @@ func (e Export) Network(description string) ([]byte, error) {
 	return g.file(description)
 }
 
-// Columns returns the file of a graph that reads a schema's columns, and answers in the label's
-// terms. description becomes the metadata property "choir".
+// Columns returns an ONNX file whose graph reads a schema's raw columns. Besides the model's raw
+// output, the graph outputs probabilities, or a value in the label's unit. description is stored in
+// the metadata property "choir".
 func (e Export) Columns(
 	s *schemas.Schema, t *schemas.Statistics, description string,
 ) ([]byte, error) {
@@ -54,21 +56,23 @@ func (e Export) Columns(
 	return g.file(description)
 }
 
-// add adds the layers, and makes their value an output of the graph. It returns its shape.
+// add adds the model's layers to g, and exposes their result as the named graph output. It returns
+// the shape of that output.
 func (e Export) add(g *Graph, input Value, output string) []int {
 	last := e.Layers(g, input)
 	g.output(output, g.ToChannelsLast(last), last.Shape...)
 	return last.Shape
 }
 
-// dtypeNumbers has ONNX's number for each type of safetensors.
+// dtypeNumbers maps each safetensors dtype to its ONNX type number.
 var dtypeNumbers = map[string]Type{"F64": 11, "F32": 1, "F16": 10, "BF16": 16,
 	"I64": 7, "I32": 6, "I16": 5, "I8": 3, "U8": 2, "BOOL": 9}
 
-// FillInitializers returns another program's file, whose graph has tensors as inputs, with their
-// values.
+// FillInitializers returns a copy of a third-party ONNX file, whose graph declares its weights as
+// inputs, with the given tensors added as initialisers.
 func FillInitializers(file []byte, all []safetensors.Tensor) []byte {
-	// Readers merge a second graph into the first, where initialisers give inputs their values.
+	// Protobuf readers merge a second graph field into the first, so the appended initialisers
+	// supply the values of the inputs.
 	var graph message
 	for _, t := range all {
 		graph.repeated(5, []message{tensor(t.Name, dtypeNumbers[t.DType], t.Shape, t.Body)})

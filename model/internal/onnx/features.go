@@ -5,8 +5,8 @@ import (
 	"choir.example/model/internal/losses"
 )
 
-// addValueOutput adds the output "value", the label in its own unit, and "window" if the model has
-// one.
+// addValueOutput adds the output "value", the prediction in the label's own unit. If the model
+// predicts an interval, it also adds the output "window".
 func (g *Graph) addValueOutput(s *schemas.Schema, t *schemas.Statistics, loss, output string) {
 	c, value, window := schemas.TargetOf(s), g.uniqueName("value"), g.uniqueName("window")
 	shift, scale := t.TargetScale()
@@ -23,7 +23,8 @@ func (g *Graph) addValueOutput(s *schemas.Schema, t *schemas.Statistics, loss, o
 	}
 }
 
-// features adds inputs for the columns, and operators that turn them into a row of features.
+// features adds a graph input for each feature column, and the operators that encode those inputs
+// as a row of features.
 func (g *Graph) features(s *schemas.Schema, t *schemas.Statistics, missingBooleans bool) string {
 	for i := range s.Columns {
 		g.names[s.Columns[i].Name] = true
@@ -52,7 +53,7 @@ func (g *Graph) features(s *schemas.Schema, t *schemas.Statistics, missingBoolea
 			} else {
 				kind, part = Bool, g.boolean(g.CastFloat(c.Name), schemas.WidthOf(s, c), binned)
 			}
-		default: // ids
+		default: // id, text and sequence columns
 			kind, width, part = Int64, max(c.Length, 1), g.CastFloat(g.maskUnknownIDs(c))
 		}
 		g.inputs = append(g.inputs, valueInfo(c.Name, kind, []int{width}))
@@ -61,7 +62,8 @@ func (g *Graph) features(s *schemas.Schema, t *schemas.Statistics, missingBoolea
 	return g.Op("Concat", parts, IntAttribute("axis", 1))
 }
 
-// numeric standardises a column of numbers. A missing number becomes the mean, which is 0.
+// numeric standardises a numeric column. A missing value is replaced with the mean, which is 0
+// after standardisation.
 func (g *Graph) numeric(c *schemas.Column, t *schemas.Statistics, i int) string {
 	shift, scale := t.Standardisation(i)
 	x := g.clipToRange(c)
@@ -72,20 +74,20 @@ func (g *Graph) numeric(c *schemas.Column, t *schemas.Statistics, i int) string 
 	return g.Op("Where", []string{g.Unary("IsNaN", c.Name), g.Scalar(0), x})
 }
 
-// clipToRange returns a column of numbers, each within the column's range.
+// clipToRange clips a numeric column to the range that the schema declares for it.
 func (g *Graph) clipToRange(c *schemas.Column) string {
 	return g.Binary("Min", g.Binary("Max", c.Name, g.Scalar(float32(c.Min))), g.Scalar(float32(c.Max)))
 }
 
-// maskUnknownIDs replaces the unknown ids of a column by 0, a missing id. In a sequence the known
-// ids move to the end.
+// maskUnknownIDs replaces the out-of-range ids of a column with 0, the missing id. In a sequence,
+// it also moves the valid ids to the end.
 func (g *Graph) maskUnknownIDs(c *schemas.Column) string {
 	low := int(c.Min)
 	switch {
 	case c.Kind == schemas.Sequence:
 		low = 1
 	case c.Kind == schemas.Text || low == 0:
-		// hashed ids are all known; if ids begin with 0, 0 cannot stand for a missing one
+		// Hashed ids are always in range. If ids start at 0, then 0 cannot represent a missing id.
 		return c.Name
 	}
 	known := g.Binary("And", g.Binary("Greater", c.Name, g.Ints(low-1)),
@@ -106,8 +108,7 @@ func (g *Graph) maskUnknownIDs(c *schemas.Column) string {
 	return g.Op("GatherElements", []string{ids, sorted[1]}, IntAttribute("axis", 1))
 }
 
-// category returns a one at the place of the text among the categories, and zeros for any other
-// text.
+// category one-hot encodes a string column. An unknown category is encoded as all zeros.
 func (g *Graph) category(c *schemas.Column) string {
 	g.ml = true
 	hot := g.TempName("onehot")

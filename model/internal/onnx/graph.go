@@ -1,15 +1,17 @@
-// Package onnx writes files for onnxruntime and many other programs: graphs of operators, here of
-// opset 13, IR version 8. A family adds a few operators for each of its layers.
+// Package onnx exports models as ONNX files (opset 13, IR version 8) for onnxruntime and other
+// runtimes. Export writes the file, and each model family adds the operators for its layers to a
+// Graph.
 //
-// The graph has the input "input" and the output "output" with the network's shapes (images height
-// × width × channels, sequences time × features) and any number of examples. An input that only
-// embeddings read is int64, as in files by other exporters; everything else is float32. The output
-// is the same as Predictor's: logits, scores or real numbers.
+// A network's graph has one input named "input" and one output named "output". Both have a dynamic
+// batch axis followed by the network's own shape: height × width × channels for images, and time ×
+// features for sequences. An input that only embeddings read is int64, as in files from other
+// exporters; all other inputs are float32. The output is the same as a Predictor's: logits, scores
+// or real numbers.
 //
-// An int8 network keeps its int8 weights, with a DequantizeLinear for the scales of the outputs.
-// Where a Predictor rounds a row to int8, the graph does the same (QuantizeLinear and
-// DequantizeLinear with a scale computed from the row). Differences are noted where they occur.
-// Runtimes compute the products between them in float32, so such a file is smaller, but not faster.
+// An int8 network keeps its int8 weights, followed by a DequantizeLinear with one scale per output.
+// Wherever a Predictor quantises a row to int8, the graph does the same, using QuantizeLinear and
+// DequantizeLinear with a scale computed from the row. Comments in the code note any differences.
+// Runtimes still compute the products in float32, so an int8 file is smaller but not faster.
 package onnx
 
 import (
@@ -21,32 +23,32 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Graph is an ONNX graph that grows operator by operator. Values have names, each once.
+// Graph builds an ONNX graph one operator at a time. Every value in the graph has a unique name.
 type Graph struct {
 	Operators, initializers, inputs, outputs []message
-	// of inner values whose types readers cannot infer
+	// types declares the types of intermediate values that runtimes cannot infer.
 	types    []message
-	metadata []message // metadata; see StoreInMetadata
+	metadata []message // metadata properties; see StoreInMetadata
 
 	names        map[string]bool
-	ml           bool   // whether an operator of ai.onnx.ml is used
-	Quantised    bool   // whether weights are int8, and the values they are multiplied with rounded
-	Layer        string // name of the present layer, the prefix of its operators' names
-	Kind         string // kind of that layer
+	ml           bool   // whether the graph uses an ai.onnx.ml operator
+	Quantised    bool   // whether the weights and their layers' inputs are quantised to int8
+	Layer        string // name of the current layer, used as a prefix for operator names
+	Kind         string // kind of the current layer
 	LayerWeights []Weight
 }
 
 // Value is a layer's output in a graph.
 type Value struct {
 	Name  string
-	Shape []int // of an example, as the layer returns it
-	// ChannelsFirst says that the graph has the last axis right after the batch, as ONNX's image
-	// operators need it.
+	Shape []int // shape of one example, as the choir layer outputs it
+	// ChannelsFirst is true if the graph stores the last axis of Shape directly after the batch
+	// axis, as ONNX image operators require.
 	ChannelsFirst bool
-	IDs           bool // int64s, not float32s
+	IDs           bool // whether the elements are int64 ids rather than float32
 }
 
-// uniqueName returns the name, with a number if it is taken.
+// uniqueName reserves and returns name, with a numeric suffix if name is already taken.
 func (g *Graph) uniqueName(name string) string {
 	free := name
 	for i := 2; g.names[free]; i++ {
@@ -56,23 +58,24 @@ func (g *Graph) uniqueName(name string) string {
 	return free
 }
 
-// TempName returns a name for a value inside of the layer.
+// TempName returns a unique name for an intermediate value of the current layer.
 func (g *Graph) TempName(what string) string {
 	return g.uniqueName(g.Layer + "/" + strings.ToLower(what))
 }
 
-// Op adds an operator with one output, and returns its name.
+// Op adds an operator with one output, and returns the name of that output.
 func (g *Graph) Op(kind string, in []string, attributes ...Attribute) string {
 	out := g.TempName(kind)
 	g.Operators = append(g.Operators, Operator(kind, "", in, []string{out}, attributes))
 	return out
 }
 
-// Unary and binary add operators with one and two inputs and no attributes.
+// Unary and Binary add an operator without attributes that has one input or two inputs,
+// respectively.
 func (g *Graph) Unary(kind, x string) string     { return g.Op(kind, []string{x}) }
 func (g *Graph) Binary(kind, x, y string) string { return g.Op(kind, []string{x, y}) }
 
-// Constant adds a constant.
+// Constant adds a constant tensor whose little-endian elements are in raw, and returns its name.
 func (g *Graph) Constant(name string, kind Type, shape []int, raw []byte) string {
 	g.initializers = append(g.initializers, tensor(name, kind, shape, raw))
 	return name
@@ -87,7 +90,7 @@ func (g *Graph) Ints(v ...int) string {
 	return g.Constant(g.TempName("ints"), Int64, []int{len(v)}, raw)
 }
 
-// Scalar adds a constant without axes.
+// Scalar adds a scalar float32 constant.
 func (g *Graph) Scalar(v float32) string {
 	return g.Constant(g.TempName("scalar"), Float, nil, raw.Bytes([]float32{v}))
 }
@@ -97,7 +100,7 @@ func (g *Graph) Floats(what string, shape []int, v []float32) string {
 	return g.Constant(g.TempName(what), Float, shape, raw.Bytes(v))
 }
 
-// Reshape changes the shape of a value's examples; the batch axis stays.
+// Reshape gives each example in x the new shape. The batch axis is preserved.
 func (g *Graph) Reshape(x string, shape ...int) string {
 	return g.Binary("Reshape", x, g.Ints(append([]int{-1}, shape...)...))
 }
@@ -106,18 +109,19 @@ func (g *Graph) Transpose(x string, axes ...int) string {
 	return g.Op("Transpose", []string{x}, IntsAttribute("perm", axes...))
 }
 
-// ToChannelsFirst returns the value with channels before height and width.
+// ToChannelsFirst returns the name of v in channels × height × width order, converting it if
+// necessary.
 func (g *Graph) ToChannelsFirst(v Value) string {
 	switch {
 	case v.ChannelsFirst:
 		return v.Name
-	case v.Shape[2] == 1: // the same order in memory
+	case v.Shape[2] == 1: // with one channel, both layouts have the same memory order
 		return g.Reshape(v.Name, 1, v.Shape[0], v.Shape[1])
 	}
 	return g.Transpose(v.Name, 0, 3, 1, 2)
 }
 
-// ToChannelsLast returns the value with channels last, the order of our memory.
+// ToChannelsLast returns the name of v in choir's channels-last order, converting it if necessary.
 func (g *Graph) ToChannelsLast(v Value) string {
 	switch {
 	case !v.ChannelsFirst:
@@ -145,13 +149,13 @@ func (g *Graph) Activate(x string, act kernel.Activation) string {
 	return g.Unary(onnxActivations[act], x)
 }
 
-// QuantisedRows returns a value as rows of width values, rounded like the inputs of int8 layers: to
-// int8, with a scale computed from each row.
+// QuantisedRows reshapes x to rows of width values, then quantises and dequantises each row with
+// its own scale. This reproduces the rounding that int8 layers apply to their inputs.
 func (g *Graph) QuantisedRows(x string, width int) string {
 	rows := g.Reshape(x, width)
 	top := g.Op("ReduceMax", []string{g.Unary("Abs", rows)}, IntsAttribute("axes", 1),
 		IntAttribute("keepdims", 0))
-	// so that a row of zeros does not divide by zero
+	// The lower bound on the scale avoids division by zero for an all-zero row.
 	scale := g.Binary("Max", g.Binary("Div", top, g.Scalar(127)), g.Scalar(0x1p-126))
 	zero := g.Op("ConstantOfShape", []string{g.Unary("Shape", scale)},
 		tensorAttribute("value", tensor("", Int8, []int{1}, []byte{0})))
@@ -160,8 +164,8 @@ func (g *Graph) QuantisedRows(x string, width int) string {
 	return g.Op("DequantizeLinear", []string{q, scale, zero}, axis)
 }
 
-// FakeQuantise returns a value with its rows rounded if the model is int8, and otherwise the value
-// itself.
+// FakeQuantise applies QuantisedRows to x and restores its shape if the model is int8. Otherwise it
+// returns x unchanged.
 func (g *Graph) FakeQuantise(x string, width int) string {
 	if !g.Quantised {
 		return x
@@ -169,7 +173,7 @@ func (g *Graph) FakeQuantise(x string, width int) string {
 	return g.Binary("Reshape", g.QuantisedRows(x, width), g.Unary("Shape", x))
 }
 
-// file returns the graph as a ModelProto.
+// file returns the graph as an encoded ModelProto.
 func (g *Graph) file(description string) ([]byte, error) {
 	var graph, m message
 	size := 0
@@ -177,7 +181,8 @@ func (g *Graph) file(description string) ([]byte, error) {
 		size += len(t)
 	}
 	if size > maxONNX {
-		return nil, fmt.Errorf("its parameters take %d bytes, and an ONNX file holds at most 2^31", size)
+		return nil, fmt.Errorf("the model's parameters take %d bytes, but an ONNX file can hold at "+
+			"most 2^31", size)
 	}
 	graph = make(message, 0, size+1<<16)
 	graph.repeated(1, g.Operators)
@@ -200,11 +205,13 @@ func (g *Graph) file(description string) ([]byte, error) {
 	return m, nil
 }
 
-// maxONNX keeps a file below 2^31 bytes, the most that readers of protocol buffers accept.
+// maxONNX limits the size of the parameters, so that a file stays below the protobuf limit of 2^31
+// bytes.
 const maxONNX = 1<<31 - 1<<24
 
-// AlignLayouts returns the names of values with the same order of axes: channels first if any value
-// has this order. like describes a value made from them.
+// AlignLayouts converts the values to a common axis order and returns their names. The order is
+// channels-first if any value is channels-first. like holds the shape and axis order of a result
+// computed from them.
 func (g *Graph) AlignLayouts(in []Value) (names []string, like Value) {
 	order := g.ToChannelsLast
 	for _, v := range in {
@@ -220,7 +227,7 @@ func (g *Graph) AlignLayouts(in []Value) (names []string, like Value) {
 	return names, like
 }
 
-// output makes a value an output of the graph.
+// output exposes x as a graph output with the given name and shape.
 func (g *Graph) output(name, x string, shape ...int) {
 	g.Operators = append(g.Operators, Operator("Identity", "", []string{x}, []string{name}, nil))
 	g.outputs = append(g.outputs, valueInfo(name, Float, shape))
@@ -231,10 +238,11 @@ func (g *Graph) CastFloat(x string) string {
 	return g.Op("Cast", []string{x}, IntAttribute("to", int(Float)))
 }
 
-// A graph stops with an error if an id is not in its table, while a Predictor reads zeros. But -1
-// means the last row and -2 the one before it, as in ONNX's Gather.
+// An exported graph fails with an error if an id is outside its embedding table, whereas a
+// Predictor reads zeros. Negative ids count from the end of the table, as in ONNX's Gather: -1 is
+// the last row.
 
-// CastIDs returns a value of ids as int64.
+// CastIDs converts v to int64, unless it already holds int64 ids.
 func (g *Graph) CastIDs(v Value) string {
 	if v.IDs {
 		return v.Name
@@ -242,12 +250,12 @@ func (g *Graph) CastIDs(v Value) string {
 	return g.Op("Cast", []string{v.Name}, IntAttribute("to", int(Int64)))
 }
 
-// Gather picks elements along an axis.
+// Gather selects the elements at the given indices along an axis.
 func (g *Graph) Gather(from, indices string, axis int) string {
 	return g.Op("Gather", []string{from, indices}, IntAttribute("axis", axis))
 }
 
-// Split cuts the last axis in two.
+// Split splits the last axis of x into two parts of lengths left and right.
 func (g *Graph) Split(x string, left, right int) (string, string) {
 	out := []string{g.TempName("left"), g.TempName("right")}
 	in := []string{x, g.Ints(left, right)}

@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// ONNX files are protocol buffers. Generated code for all of onnx.proto would be many times as long
-// as these few messages. Field numbers are those of onnx.proto,
+// ONNX files are protocol buffers. This file encodes the few required messages by hand, because
+// generated code for all of onnx.proto would be many times longer. The field numbers come from
 // https://github.com/onnx/onnx/blob/v1.10.0/onnx/onnx.proto.
 
 // message is an encoded protocol buffer message.
@@ -22,7 +22,7 @@ func (m *message) float(field protowire.Number, v float32) {
 	*m = protowire.AppendFixed32(*m, math.Float32bits(v))
 }
 
-// bytes adds a field of bytes, a text or a message.
+// bytes appends a length-delimited field: bytes, a string or a nested message.
 func (m *message) bytes(field protowire.Number, b []byte) {
 	*m = protowire.AppendBytes(protowire.AppendTag(*m, field, protowire.BytesType), b)
 }
@@ -32,7 +32,7 @@ func (m *message) text(field protowire.Number, s string) { m.bytes(field, []byte
 // Type is an element type, a value of TensorProto.DataType.
 type Type int64
 
-// Types that we use.
+// The element types that exported graphs use.
 const (
 	Float  Type = 1
 	Int8   Type = 3
@@ -41,7 +41,7 @@ const (
 	Bool   Type = 9
 )
 
-// tensor is a TensorProto; raw holds the elements, little-endian.
+// tensor encodes a TensorProto. raw holds the elements in little-endian order.
 func tensor(name string, kind Type, shape []int, raw []byte) message {
 	m := make(message, 0, len(raw)+len(name)+64)
 	for _, d := range shape {
@@ -53,7 +53,7 @@ func tensor(name string, kind Type, shape []int, raw []byte) message {
 	return m
 }
 
-// Attribute is an AttributeProto: a setting of an operator.
+// Attribute is an encoded AttributeProto, which is a named setting of an operator.
 type Attribute message
 
 func newAttribute(name string, kind int64) message {
@@ -97,7 +97,7 @@ func textsAttribute(name string, v []string) Attribute {
 	return Attribute(m)
 }
 
-// Operator is a NodeProto.
+// Operator encodes a NodeProto that applies the operator kind to the named inputs and outputs.
 func Operator(kind, domain string, in, out []string, attributes []Attribute) message {
 	var m message
 	for _, name := range in {
@@ -117,8 +117,8 @@ func Operator(kind, domain string, in, out []string, attributes []Attribute) mes
 	return m
 }
 
-// valueInfo is a ValueInfoProto: an input or output of a graph, or an inner value. Its first axis
-// is the batch, of any length.
+// valueInfo encodes a ValueInfoProto, which declares the type and shape of a graph input, output or
+// intermediate value. It prepends a dynamic batch axis to shape.
 func valueInfo(name string, kind Type, shape []int) message {
 	var dims, batch message
 	batch.text(2, "batch")
@@ -137,7 +137,7 @@ func valueInfo(name string, kind Type, shape []int) message {
 	return m
 }
 
-// opsetImport is an OperatorSetIdProto: a version of a domain's operators.
+// opsetImport encodes an OperatorSetIdProto, which declares the opset version of a domain.
 func opsetImport(domain string, version int64) message {
 	var m message
 	m.text(1, domain)
@@ -145,7 +145,7 @@ func opsetImport(domain string, version int64) message {
 	return m
 }
 
-// property is a StringStringEntryProto.
+// property encodes a metadata key and value as a StringStringEntryProto.
 func property(key, value string) message {
 	var m message
 	m.text(1, key)
@@ -153,7 +153,7 @@ func property(key, value string) message {
 	return m
 }
 
-// repeated adds a repeated message.
+// repeated appends each message in list as an element of a repeated field.
 func (m *message) repeated(field protowire.Number, list []message) {
 	for _, x := range list {
 		m.bytes(field, x)

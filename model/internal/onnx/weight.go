@@ -8,18 +8,18 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// Weight is a layer's tensor that is to be added to a graph, floats or int8s. Weights have
-// their outputs first.
+// Weight is a float32 or int8 parameter tensor that is to be added to a graph. Weight matrices have
+// the output axis first.
 type Weight struct {
 	Name   string
 	Shape  []int
 	Floats []float32
 	int8s  []int8
-	scales []float32 // of int8s, along axis
+	scales []float32 // quantisation scales of int8s, one per index along axis
 	axis   int
 }
 
-// Transposed returns the weight with its axes in another order.
+// Transposed returns the weight with its axes permuted to the given order.
 func (w Weight) Transposed(axes ...int) Weight {
 	shape := make([]int, len(axes))
 	for i, a := range axes {
@@ -34,7 +34,8 @@ func (w Weight) Transposed(axes ...int) Weight {
 	return w
 }
 
-// Permuted returns an array of the shape with its axes in another order.
+// Permuted returns a copy of x, a row-major array of the given shape, with its axes permuted to the
+// order in axes.
 func Permuted[T any](x []T, shape, axes []int) []T {
 	strides := make([]int, len(shape))
 	for i, n := len(shape)-1, 1; i >= 0; i-- {
@@ -57,7 +58,8 @@ func Permuted[T any](x []T, shape, axes []int) []T {
 	return out
 }
 
-// ReorderBlocks reorders equal blocks of the weight along its first axis.
+// ReorderBlocks splits the weight into equal blocks along its first axis, and returns it with the
+// blocks in the given order.
 func (w Weight) ReorderBlocks(order ...int) Weight {
 	w.Floats, w.int8s, w.scales = Reordered(w.Floats, order), Reordered(w.int8s, order),
 		Reordered(w.scales, order)
@@ -91,20 +93,22 @@ func (g *Graph) AddWeight(w Weight) string {
 	return g.Op("DequantizeLinear", []string{q, scales}, IntAttribute("axis", w.axis))
 }
 
-// Description is the metadata property that describes a model. Scales ends the name of the scales
-// of int8 weights.
+// Description is the key of the metadata property that describes a model. Scales is the suffix
+// appended to the name of an int8 weight to name its scales.
 const (
 	Description = "choir"
 	Scales      = ".scale"
 )
 
-// StoreInMetadata puts a tensor into the metadata, because the graph has only what follows from it.
+// StoreInMetadata stores a tensor in the file's metadata. Use it for tensors that appear in the
+// graph only in a derived form, so that they can be restored on import.
 func (g *Graph) StoreInMetadata(name string, values []float32) {
 	g.metadata = append(g.metadata,
 		property(Description+":"+name, base64.StdEncoding.EncodeToString(raw.Bytes(values))))
 }
 
-// FromMetadata returns what StoreInMetadata has put into the metadata, or nothing.
+// FromMetadata returns the tensor that StoreInMetadata stored under name. The result is empty if
+// the entry is missing or invalid.
 func FromMetadata(metadata map[string]string, name string) []float32 {
 	b, err := base64.StdEncoding.DecodeString(metadata[Description+":"+name])
 	if err != nil {
@@ -122,7 +126,8 @@ func (g *Graph) addInt8Weight(w Weight) (q, scales string) {
 		raw.Bytes(w.scales))
 }
 
-// Weights returns a model's tensors: the quantised ones if there are any, or else its parameters.
+// Weights returns a model's tensors for export. It uses quantised if that is not nil, and params
+// otherwise.
 func Weights(l flat.Layout, params []float32, quantised []flat.Int8Tensor) []Weight {
 	all := make([]Weight, len(l))
 	for i, t := range l {
@@ -139,8 +144,8 @@ func Weights(l flat.Layout, params []float32, quantised []flat.Int8Tensor) []Wei
 
 // table is an embedding table in a graph.
 type table struct {
-	floats        string // or
-	int8s, scales string // one scale for each row
+	floats        string // set for a float32 table
+	int8s, scales string // set for an int8 table, which has one scale per row
 	dim           int
 }
 
@@ -154,7 +159,8 @@ func (g *Graph) Table(w Weight) table {
 	return t
 }
 
-// LookUp returns the rows that ids of the given shape name. It dequantises only these.
+// LookUp returns the rows of t that ids select. shape is the shape of the ids of one example. For
+// an int8 table, only the selected rows are dequantised.
 func (g *Graph) LookUp(t table, ids string, shape ...int) string {
 	if t.floats != "" {
 		return g.Gather(t.floats, ids, 0)

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// external reads the size bytes of a tensor that lie in another file.
+// external reads size bytes of tensor data from the external file described by where.
 func (r *reader) external(where map[string]string, size int64) []byte {
 	name := strings.TrimPrefix(where["location"], "./")
 	raw, err := r.readExternal(name, where, size)
@@ -21,12 +21,12 @@ func (r *reader) external(where map[string]string, size int64) []byte {
 
 func (r *reader) readExternal(name string, where map[string]string, size int64) ([]byte, error) {
 	if r.dir == nil {
-		return nil, errors.New("only a single file can be read here; " +
-			"export the model with external_data=False")
+		return nil, errors.New("external data files are not supported here; export the model with " +
+			"external_data=False")
 	}
 	if !fs.ValidPath(name) || strings.ContainsAny(name, `\:`) {
-		return nil, errors.New("they lie outside the model's folder; export the model again, " +
-			"with its data beside it")
+		return nil, errors.New("the path is outside the model's directory; export the model again, " +
+			"with its data in the same directory")
 	}
 	offset, okOffset := number(where, "offset", 0)
 	length, okLength := number(where, "length", size)
@@ -36,15 +36,15 @@ func (r *reader) readExternal(name string, where map[string]string, size int64) 
 	if r.externalBudget -= size; r.externalBudget < 0 {
 		return nil, errTooLarge
 	}
-	info, err := fs.Stat(r.dir, name) // before opening: opening a pipe would block
+	info, err := fs.Stat(r.dir, name) // stat first, because opening a named pipe would block
 	if err != nil {
-		return nil, fmt.Errorf("%w; copy this file into the model's folder", err)
+		return nil, fmt.Errorf("%w; copy this file into the model's directory", err)
 	}
-	// Tensors that overlap could make a small file take any amount of memory.
+	// Limit the total bytes read to the file's size. Otherwise overlapping tensors could make a
+	// small file use unbounded memory.
 	r.externalRead[name] += size
 	if !info.Mode().IsRegular() || offset > info.Size()-size || r.externalRead[name] > info.Size() {
-		return nil, errors.New("the file is too short, or is no regular file; " +
-			"export the model again")
+		return nil, errors.New("the file is too short or is not a regular file; export the model again")
 	}
 	return readAt(r.dir, name, offset, size)
 }

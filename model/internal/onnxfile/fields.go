@@ -12,10 +12,10 @@ import (
 type field struct {
 	number protowire.Number
 	kind   protowire.Type
-	data   []byte // a varint as it is in the file; of a string, without the length
+	data   []byte // the encoded value; for length-delimited fields, without the length prefix
 }
 
-// fields yields the fields of a message, until any error.
+// fields iterates over the fields of a message. It stops at the first error.
 func (r *reader) fields(b []byte) iter.Seq[field] {
 	return func(yield func(field) bool) {
 		for len(b) > 0 && r.err == nil {
@@ -50,7 +50,7 @@ var knownFields = map[string][]protowire.Number{
 	"TensorProto":    {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 16},
 }
 
-// message is fields for one of the main messages. It notes the unknown fields.
+// message is like fields for a message listed in knownFields. It records and skips unknown fields.
 func (r *reader) message(name string, b []byte) iter.Seq[field] {
 	return func(yield func(field) bool) {
 		known := knownFields[name]
@@ -64,7 +64,7 @@ func (r *reader) message(name string, b []byte) iter.Seq[field] {
 	}
 }
 
-// child returns the message in a field of b, or nil.
+// child returns the nested message in the given field of b, or nil if the field is absent.
 func (r *reader) child(b []byte, number protowire.Number) (child []byte) {
 	for f := range r.fields(b) {
 		if f.number == number {
@@ -95,7 +95,7 @@ func (r *reader) int(f field) int64 {
 	return int64(n)
 }
 
-// reserve counts n words of memory for lists, and reports whether there is room for them.
+// reserve charges n words of memory to the list budget, and reports whether reading can continue.
 func (r *reader) reserve(n int) bool {
 	if r.listBudget -= n; r.listBudget < 0 {
 		r.fail(errTooLarge)
@@ -119,7 +119,8 @@ func (r *reader) ints(list []int64, f field) []int64 {
 	return list
 }
 
-// fixed appends the bytes of a repeated field of floats of a kind, packed or not.
+// fixed appends the raw bytes of a repeated floating-point field, packed or not. kind is the wire
+// type of one element.
 func (r *reader) fixed(list []byte, f field, kind protowire.Type) []byte {
 	if f.kind != kind && f.kind != protowire.BytesType || len(f.data)%4 != 0 {
 		r.fail(errMalformed)

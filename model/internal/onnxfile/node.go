@@ -6,18 +6,19 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A Node applies an operator. An optional input or output that is left out has the name "".
+// A Node is one application of an operator in a graph. An omitted optional input or output has the
+// name "".
 type Node struct {
 	Op, Domain, Name string
 	Inputs, Outputs  []string
 	Attributes       map[string]Attribute
-	Metadata         map[string]string // the exporter's notes
+	Metadata         map[string]string // annotations written by the exporter
 }
 
-// A Kind is the type of an attribute, numbered as in the file.
+// A Kind is the type of an attribute, numbered as in onnx.proto.
 type Kind int64
 
-// The kinds of attributes that can be read. Of others, such as graphs, only the Kind is kept.
+// The supported attribute kinds. For other kinds, such as graphs, only the Kind is read.
 const (
 	KindFloat   Kind = 1
 	KindInt     Kind = 2
@@ -28,7 +29,8 @@ const (
 	KindStrings Kind = 8
 )
 
-// An Attribute is a setting of a node. A single number or string is a list of one.
+// An Attribute is a named setting of a node. A single number or string is stored as a list with one
+// element.
 type Attribute struct {
 	Kind    Kind
 	Floats  []float32
@@ -37,35 +39,35 @@ type Attribute struct {
 	Tensor  *Tensor
 }
 
-// Has reports whether the node has an attribute. The getters below treat an attribute of another
-// kind as absent, so check the kinds first.
+// Has reports whether the node has the named attribute. Getters such as Int and Floats treat an
+// attribute of the wrong kind as absent, so callers should check the kinds first.
 func (n *Node) Has(name string) bool { return n.Attributes[name].Kind != 0 }
 
-// Int returns an integer attribute, or absent.
+// Int returns the named integer attribute, or the default value absent if it is not set.
 func (n *Node) Int(name string, absent int64) int64 {
 	return first(n.get(name, KindInt).Ints, absent)
 }
 
-// Float returns a float attribute, or absent.
+// Float returns the named float attribute, or the default value absent if it is not set.
 func (n *Node) Float(name string, absent float32) float32 {
 	return first(n.get(name, KindFloat).Floats, absent)
 }
 
-// Text returns a string attribute, or absent.
+// Text returns the named string attribute, or the default value absent if it is not set.
 func (n *Node) Text(name, absent string) string {
 	return first(n.get(name, KindString).Strings, absent)
 }
 
-// Ints returns a list of integers, or nil.
+// Ints returns the named integer list attribute, or nil if it is not set.
 func (n *Node) Ints(name string) []int64 { return n.get(name, KindInts).Ints }
 
-// Floats returns a list of floats, or nil.
+// Floats returns the named float list attribute, or nil if it is not set.
 func (n *Node) Floats(name string) []float32 { return n.get(name, KindFloats).Floats }
 
-// Strings returns a list of strings, or nil.
+// Strings returns the named string list attribute, or nil if it is not set.
 func (n *Node) Strings(name string) []string { return n.get(name, KindStrings).Strings }
 
-// Tensor returns a tensor attribute, or nil.
+// Tensor returns the named tensor attribute, or nil if it is not set.
 func (n *Node) Tensor(name string) *Tensor { return n.get(name, KindTensor).Tensor }
 
 func (n *Node) get(name string, kind Kind) Attribute {
@@ -124,7 +126,8 @@ func (r *reader) node(b []byte) Node {
 			key, value := r.entry(r.bytes(f))
 			n.Metadata[key] = value
 		}
-		r.checkCount(len(n.Inputs)+len(n.Outputs)+len(n.Attributes)+len(n.Metadata), "parts of a node")
+		r.checkCount(len(n.Inputs)+len(n.Outputs)+len(n.Attributes)+len(n.Metadata),
+			"inputs, outputs and attributes in one graph node")
 	}
 	if n.Op == "" || len(n.Outputs) == 0 {
 		r.fail(errMalformed)
@@ -152,7 +155,7 @@ func (r *reader) attribute(b []byte) (name string, a Attribute) {
 		}
 	}
 	a.Floats = decode(floats, 4, float32Of)
-	// Some writers leave out a value that is zero.
+	// Some exporters omit the value of a scalar attribute if it is zero.
 	switch {
 	case a.Kind <= KindString && len(a.Floats)+len(a.Ints)+len(a.Strings) > 1,
 		a.Kind == KindTensor && a.Tensor == nil:

@@ -1,8 +1,10 @@
-// Package onnxfile reads ONNX files: the graph, its constants, and their external data. It gives
-// operators no meaning; package importer does.
+// Package onnxfile parses ONNX files. Read returns the graph with its constants, including those
+// stored in external data files. The package does not interpret operators; package importer does
+// that.
 //
-// A file is untrusted. Sizes are compared with the bytes at hand before anything is allocated.
-// Field numbers are those of onnx.proto, https://github.com/onnx/onnx/blob/main/onnx/onnx.proto.
+// Files are untrusted input, so every declared size is checked against the available bytes before
+// memory is allocated. The field numbers come from
+// https://github.com/onnx/onnx/blob/main/onnx/onnx.proto.
 package onnxfile
 
 import (
@@ -15,50 +17,51 @@ import (
 )
 
 const (
-	// MaxBytes is the largest size of a file and its external data together.
+	// MaxBytes is the maximum combined size of an ONNX file and its external data.
 	MaxBytes = 512 << 20
 
-	maxEntries = 1 << 16 // nodes, constants, inputs or outputs of a graph; inputs of a node
-	maxList    = 1 << 26 // integers or strings in a file; they grow eightfold in memory
+	maxEntries = 1 << 16 // maximum nodes, constants, inputs and outputs per graph, or inputs per node
+	maxList    = 1 << 26 // maximum integers and strings per file; each can grow eightfold in memory
 	maxRank    = 16
 )
 
-// DynamicDim is the length of an axis that a file leaves open, such as the number of rows.
+// DynamicDim marks an axis whose length is not fixed in the file, such as the batch axis.
 const DynamicDim = -1
 
 // A Graph is the content of an ONNX file. Callers must not change it.
 type Graph struct {
 	Producer  string // the program that wrote the file
-	IRVersion int64  // of the file format
+	IRVersion int64  // version of the ONNX file format
 	Metadata  map[string]string
-	Opsets    map[string]int64 // versions by domain; "" is the standard one
-	Inputs    []Value          // without those that have a constant
+	Opsets    map[string]int64 // opset version by domain; "" is the standard domain
+	Inputs    []Value          // excludes inputs that have an initialiser
 	Outputs   []Value
 	Nodes     []Node             // in the file's order, without Constant nodes
 	Constants map[string]*Tensor // initialisers, and the outputs of Constant nodes
 
-	UnknownFields modelimport.UnknownKeys // that the file has, and the known onnx.proto lacks
+	UnknownFields modelimport.UnknownKeys // fields in the file that are not in the known onnx.proto
 }
 
 // A Value is an input or an output of a graph.
 type Value struct {
 	Name  string
-	Type  Type  // 0 if it is no tensor
-	Shape []int // nil if the file does not say; may hold DynamicDim
+	Type  Type  // 0 if the value is not a tensor
+	Shape []int // nil if the file declares no shape; may contain DynamicDim
 }
 
-var errMalformed = errors.New("it is damaged, or is no ONNX file; export the model again")
+var errMalformed = errors.New("the file is damaged or is not an ONNX file; export the model again")
 
-var errTooLarge = fmt.Errorf("the model is too large: choir reads up to %d MiB; "+
-	"distil a student from its answers with --teacher-outputs", MaxBytes>>20)
+var errTooLarge = fmt.Errorf("the model is too large: choir reads up to %d MiB; distil a student "+
+	"from its predictions with --teacher-outputs", MaxBytes>>20)
 
-// A reader keeps the first error. After it, every message seems to be empty.
+// A reader decodes an ONNX file and records the first error. After an error, it treats every
+// message as empty.
 type reader struct {
 	err            error
 	dir            fs.FS
-	externalBudget int64            // bytes that external data may still take
+	externalBudget int64            // bytes of external data that may still be read
 	listBudget     int              // integers and strings that may still be read
-	externalRead   map[string]int64 // bytes read from each file of external data
+	externalRead   map[string]int64 // bytes read so far from each external data file
 	unknown        modelimport.UnknownKeys
 }
 
@@ -68,8 +71,9 @@ func (r *reader) fail(err error) {
 	}
 }
 
-// Read decodes an ONNX file. External data are read from dir, the file's folder, and nil forbids
-// them. Pass the FS of an os.Root, so that links cannot lead out of the folder.
+// Read decodes an ONNX file. External data is read from dir, the directory that contains the file;
+// if dir is nil, external data is rejected. Pass the FS of an os.Root, so that symbolic links
+// cannot escape the directory.
 func Read(file []byte, dir fs.FS) (*Graph, error) {
 	r := &reader{dir: dir, externalBudget: MaxBytes - int64(len(file)), listBudget: maxList,
 		externalRead: map[string]int64{}}
@@ -93,7 +97,7 @@ func (r *reader) model(b []byte) *Graph {
 			g.IRVersion = r.int(f)
 		case 2:
 			g.Producer = r.string(f)
-		case 7: // a second graph is merged into the first, as protobuf wants it
+		case 7: // protobuf semantics: a second graph field is merged into the first
 			r.graph(g, r.bytes(f))
 		case 8:
 			r.opset(g, r.bytes(f))
@@ -112,7 +116,7 @@ func (r *reader) model(b []byte) *Graph {
 
 func (r *reader) checkCount(n int, what string) {
 	if n > maxEntries {
-		r.fail(fmt.Errorf("it has more than %d %s; export a smaller model", maxEntries, what))
+		r.fail(fmt.Errorf("the file has more than %d %s; export a smaller model", maxEntries, what))
 	}
 }
 
@@ -162,7 +166,7 @@ func (r *reader) graph(g *Graph, b []byte) {
 		case 12:
 			g.Outputs = append(g.Outputs, r.value(r.bytes(f)))
 		case 15:
-			r.fail(errors.New("it has sparse constants; export the model with dense ones"))
+			r.fail(errors.New("sparse constants are not supported; export the model with dense constants"))
 		}
 		r.checkCount(len(g.Nodes)+len(g.Constants)+len(g.Inputs)+len(g.Outputs), "nodes and tensors")
 	}
@@ -217,7 +221,7 @@ func (r *reader) shape(b []byte) []int {
 	return shape
 }
 
-// checkDim checks the length of an axis.
+// checkDim returns n if it is a valid axis length. Otherwise it records an error and returns 0.
 func (r *reader) checkDim(n int64) int {
 	switch {
 	case n < 0:

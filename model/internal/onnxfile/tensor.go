@@ -8,10 +8,10 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A Type is the type of a tensor's elements, numbered as in the file.
+// A Type is the type of a tensor's elements, numbered as in onnx.proto.
 type Type int64
 
-// The types that can be read.
+// The supported element types.
 const (
 	Float    Type = 1
 	Uint8    Type = 2
@@ -27,7 +27,7 @@ const (
 	BFloat16 Type = 16
 )
 
-// elementSizes are the bytes of an element.
+// elementSizes maps each type to the size of one element in bytes.
 var elementSizes = map[Type]int{Float: 4, Uint8: 1, Int8: 1, Uint16: 2, Int16: 2, Int32: 4,
 	Int64: 8,
 	Bool:  1, Float16: 2, Double: 8, BFloat16: 2}
@@ -35,22 +35,22 @@ var elementSizes = map[Type]int{Float: 4, Uint8: 1, Int8: 1, Uint16: 2, Int16: 2
 // IsFloat reports whether elements of the type are floating-point numbers.
 func (t Type) IsFloat() bool { return t == Float || t == Double || t == Float16 || t == BFloat16 }
 
-// A Tensor is a constant. Its elements are row-major, in the list that fits its type, and there
-// are as many as its shape says.
+// A Tensor is a constant. Its elements are stored in row-major order in the slice that matches its
+// type, and their number always matches Shape.
 type Tensor struct {
 	Type    Type
 	Shape   []int
-	Floats  []float32 // of all floating-point types, rounded
-	Doubles []float64 // of Double, beside Floats
-	Ints    []int64   // of integers and booleans
+	Floats  []float32 // elements of any floating-point type, rounded to float32
+	Doubles []float64 // exact elements of a Double tensor, in addition to Floats
+	Ints    []int64   // elements of an integer or boolean tensor
 	Strings []string
 }
 
 // Len returns the number of elements.
 func (t *Tensor) Len() int { return len(t.Floats) + len(t.Ints) + len(t.Strings) }
 
-// Dequantised returns the integers times their scales, which lie along an axis. It returns nil if
-// the scales are nil or do not fit.
+// Dequantised returns the tensor's integers multiplied by scales, which has one scale per index
+// along axis. It returns nil if scales is nil or does not match the shape.
 func (t *Tensor) Dequantised(scales *Tensor, axis int64) []float32 {
 	if scales == nil || len(t.Ints) == 0 || axis < 0 || axis >= int64(len(t.Shape)) ||
 		len(scales.Floats) != t.Shape[axis] {
@@ -88,7 +88,8 @@ func (r *reader) tensor(b []byte) (name string, t *Tensor) {
 			name = r.string(f)
 		case 9:
 			raw = r.bytes(f)
-			raw = raw[:len(raw):len(raw)] // appending must not write into the file
+			// cap the slice, so that appending cannot overwrite the file's bytes
+			raw = raw[:len(raw):len(raw)]
 		case 10:
 			raw = r.fixed(raw, f, protowire.Fixed64Type)
 		case 13:
@@ -123,7 +124,8 @@ func (r *reader) count(t *Tensor, dims []int64) int {
 		r.fail(errMalformed)
 		return 0
 	}
-	count, bound := 1, 1 // an empty tensor must not have huge axes either
+	// bound ignores zero-length axes, so the axes of an empty tensor are limited too
+	count, bound := 1, 1
 	for _, n := range dims {
 		length := r.checkDim(n)
 		t.Shape = append(t.Shape, length)
@@ -133,10 +135,10 @@ func (r *reader) count(t *Tensor, dims []int64) int {
 	return count
 }
 
-// fill decodes raw into the list of t's type, and checks that there are count elements.
+// fill decodes raw into the slice that matches t's type, and checks that there are count elements.
 func (r *reader) fill(t *Tensor, raw []byte, count int) {
 	width := elementSizes[t.Type]
-	if t.Type.IsFloat() && width == 2 && len(raw) == 0 { // their bits may come as integers
+	if t.Type.IsFloat() && width == 2 && len(raw) == 0 { // 16-bit floats may be stored as integers
 		for _, bits := range t.Ints {
 			raw = binary.LittleEndian.AppendUint16(raw, uint16(bits))
 		}
@@ -198,7 +200,7 @@ func decode[T any](raw []byte, width int, convert func(bits uint64) T) []T {
 
 func float32Of(bits uint64) float32 { return math.Float32frombits(uint32(bits)) }
 
-// float16Of converts an IEEE 754 binary16.
+// float16Of converts an IEEE 754 half-precision (binary16) value to float32.
 func float16Of(bits uint64) float32 {
 	sign, exponent, fraction := bits>>15<<31, bits>>10&31, bits&1023
 	switch exponent {

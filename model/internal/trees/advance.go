@@ -2,14 +2,16 @@ package trees
 
 import "math"
 
-// maxLeaf keeps outputs finite, whatever liars send.
+// maxLeaf bounds the leaf values, so that outputs stay finite whatever Byzantine nodes send.
 const maxLeaf = 1 << 10
 
-// shrinkage is the weight that pulls the step of a node towards its parent's, given the weight of
-// all rows. It is small for small tables and rare labels, which could not overcome it otherwise.
+// shrinkage returns the regularisation weight that pulls a tree node's Newton step towards its
+// parent's step. all is the total Hessian of all rows. The weight is smaller for small tables and
+// rare labels, whose signal it would otherwise overwhelm.
 func shrinkage(all float64) float64 { return min(1+math.Sqrt(all), 100) }
 
-// Advance takes a step: it changes params by the sum of all vectors, which may be any numbers.
+// Advance performs one training step. It updates params from sum, the sum of the vectors that
+// Contribute returned on all nodes. It tolerates arbitrary values in sum.
 func (e *Ensemble) Advance(params []float32, sum []int64) {
 	m, t := e.model(params), summedVector(sum)
 	s := &splitSearch{paramView: m, stepPlan: m.plan(), summedVector: t, minWeight: e.minChildWeight()}
@@ -37,12 +39,14 @@ func (e *Ensemble) Advance(params []float32, sum []int64) {
 	}
 }
 
-// fitLeaves adds a Newton step to the leaves of the finishing tree, and returns the sum of all
-// Hessians. A node's step differs from its parent's only as far as its own rows give reason to
-// (Agarwal et al. 2022, "Hierarchical Shrinkage"), so a leaf without rows takes its parent's.
+// fitLeaves adds a Newton step to the leaves of the tree that this step finishes, and returns the
+// sum of all Hessians. Each tree node's step is shrunk towards its parent's step, the more so the
+// fewer rows it has (Agarwal et al. 2022, "Hierarchical Shrinkage"). A leaf without rows gets its
+// parent's step.
 func (m *paramView) fitLeaves(t summedVector) (weight float64) {
 	k, first := m.outputs, 1<<m.Depth
-	sums, steps := make([]gradSums, 2*first*k), make([]float64, 2*first*k) // by node, then by output
+	// indexed by tree node, then by output
+	sums, steps := make([]gradSums, 2*first*k), make([]float64, 2*first*k)
 	t.read(sums[first*k:], m.leavesOffset(), fixedPointOne, m.Objective.hessianUnit())
 	for i := first*k - 1; i >= k; i-- {
 		left := i + i/k*k
@@ -53,7 +57,7 @@ func (m *paramView) fitLeaves(t summedVector) (weight float64) {
 	}
 	shrink := shrinkage(weight / float64(k))
 	for i := k; i < len(sums); i++ {
-		parent := i/k/2*k + i%k // 0 for the root
+		parent := i/k/2*k + i%k // the root's parent is the unused node 0
 		steps[i] = steps[parent]
 		if sums[i] != sums[parent] {
 			steps[i] -= (sums[i].g + float64(steps[parent]*sums[i].h)) / (sums[i].h + shrink)

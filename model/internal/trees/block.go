@@ -1,6 +1,6 @@
 package trees
 
-// binBlock holds the bins of some rows, one input after the other.
+// binBlock holds the bin numbers of a block of rows in column-major order.
 type binBlock struct {
 	rows int
 	bins []uint16
@@ -8,7 +8,8 @@ type binBlock struct {
 
 func (b binBlock) column(input int) []uint16 { return b.bins[input*b.rows:][:b.rows] }
 
-// fill reads rows of inputs. It returns the index of a value that is no bin, or -1.
+// fill loads the rows in x into the block. It returns the index of a value that is not a valid bin
+// number, or -1 if all values are valid.
 func (b *binBlock) fill(e *Ensemble, x []float32) int {
 	width := len(e.Inputs)
 	b.rows, b.bins = len(x)/width, resize(b.bins, len(x))
@@ -26,7 +27,8 @@ func (b *binBlock) fill(e *Ensemble, x []float32) int {
 	return -1
 }
 
-// resize returns a slice of length n with any content, in the memory of s if that is enough.
+// resize returns a slice of length n with unspecified contents. It reuses the memory of s if its
+// capacity is sufficient.
 func resize[T any](s []T, n int) []T {
 	if cap(s) < n {
 		return make([]T, n)

@@ -2,7 +2,8 @@ package trees
 
 import "choir.example/internal/job/family"
 
-// Bounds returns the range of each sum in the vector of up to so many rows.
+// Bounds returns the valid range of each sum in a vector computed from at most the given number of
+// rows.
 func (e *Ensemble) Bounds(rows int64) []family.Span {
 	const limit = (maxDigit + 1) << digitBits
 	row, at, cells := e.Objective.maxMagnitude(), e.histogramsOffset(), e.allCells
@@ -15,8 +16,9 @@ func (e *Ensemble) Bounds(rows int64) []family.Span {
 		span(at+1, cells, 2, 0, int64(e.units.maxPerRow.h))}
 }
 
-// Examples returns the number of rows behind a vector. Each lies in one part of an input whose bins
-// are grouped. Without such an input the number is not known.
+// Examples returns the number of rows that contributed to a vector. It adds up the bin range counts
+// of an input whose bins are grouped, in which every row is counted once. If there is no such
+// input, the number is unknown and Examples returns 0.
 func (e *Ensemble) Examples(vector []int32) (rows int64) {
 	for input := 0; input < len(e.Inputs) && rows == 0; input++ {
 		for at := binRangesOffset + input*numBinRanges; at < binRangesOffset+(input+1)*numBinRanges; at++ {
@@ -26,8 +28,9 @@ func (e *Ensemble) Examples(vector []int32) (rows int64) {
 	return rows
 }
 
-// minChildWeight is the least sum of Hessians on each side of a split. Histograms count no rows, so
-// it is what LeafRows rows weigh at most.
+// minChildWeight returns the minimum sum of Hessians on each side of a split. Histograms do not
+// count rows, so LeafRows is enforced by requiring the largest Hessian sum that LeafRows rows can
+// have.
 func (e *Ensemble) minChildWeight() float64 {
 	row := e.Objective.maxHessianSum()
 	if u := e.units; u.dithered {

@@ -2,25 +2,27 @@ package trees
 
 import "math"
 
-// Coarse returns an ensemble of the same models whose histograms need far fewer bits. It rounds
-// each row's gradient and Hessian at random to a few levels, as in Shi et al. 2022, "Quantized
-// Training of Gradient Boosting Decision Trees", and compares fewer thresholds at deep levels.
-// Leaves are fitted as exactly as ever.
+// Coarse returns an ensemble with the same model format whose histograms need far fewer bits. It
+// stochastically rounds each row's gradient and Hessian to a few levels, as in Shi et al. 2022,
+// "Quantized Training of Gradient Boosting Decision Trees", and compares fewer thresholds at deep
+// levels. Leaves are still fitted at full precision.
 //
-// Unlike in the paper, the units are fixed, and a row's dither is a hash of the row and the step.
-// So the model still does not depend on who holds the rows.
+// Unlike in the paper, the quantisation units are fixed, and a row's dither is a hash of the row
+// and the step. The model therefore remains independent of how the rows are distributed among
+// nodes.
 func (e *Ensemble) Coarse() *Ensemble { return newEnsemble(e.Shape, true) }
 
-// histogramUnits says how histograms count. They leave out so many low bits of a derivative.
+// histogramUnits describes how histograms quantise derivatives. g and h are the numbers of low bits
+// dropped from a gradient and a Hessian.
 type histogramUnits struct {
 	g, h      uint
 	dithered  bool
-	maxPerRow gradPair // of a row, in these units
+	maxPerRow gradPair // the largest magnitudes that one row contributes, in histogram units
 }
 
-// histogramUnitsOf returns the units of an ensemble's histograms. Equal rows have the same dither,
-// so their errors do not average out. A table that can have few kinds of rows therefore keeps fine
-// units.
+// histogramUnitsOf returns the units of an ensemble's histograms. Identical rows get the same
+// dither, so their rounding errors do not average out. If the inputs allow only a few distinct
+// rows, even a coarse ensemble therefore keeps the fine units.
 func histogramUnitsOf(e *Ensemble) histogramUnits {
 	row := e.Objective.maxMagnitude()
 	if !e.coarse || e.hasFewDistinctRows() {
@@ -32,7 +34,7 @@ func histogramUnitsOf(e *Ensemble) histogramUnits {
 	return histogramUnits{g, h, true, gradPair{row.g >> g, row.h >> h}}
 }
 
-// hashRows gives each row of a block a random number that follows from its content and the salt.
+// hashRows computes a pseudorandom hash of each row in a block from the row's content and the salt.
 func (w *workspace) hashRows(e *Ensemble, b binBlock, y []float32, salt uint64) {
 	w.hashes = resize(w.hashes, b.rows)
 	for i, label := range y {
@@ -48,8 +50,9 @@ func (w *workspace) hashRows(e *Ensemble, b binBlock, y []float32, salt uint64) 
 	}
 }
 
-// dither rounds the searched derivatives of a row without bias, in place. Each passes its remainder
-// on to the next, so together they gain less than one unit.
+// dither applies unbiased stochastic rounding, in place, to the derivatives of a row that are used
+// in the split search. Each remainder is carried over to the next derivative, so their sum
+// increases by less than one unit.
 func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	gMask, hMask := int32(1)<<u.g-1, int32(1)<<u.h-1
 	g, h := int32(hash)&gMask, int32(hash>>32)&hMask
@@ -59,8 +62,9 @@ func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	}
 }
 
-// mergeFactor is how many neighbouring cells of a grouped input travel as one at a level. A level
-// has twice the nodes of the last, each with half the rows.
+// mergeFactor returns how many adjacent histogram cells of a grouped input are merged into one
+// before sending, at the given tree level. Deeper levels merge more, because each level has twice
+// as many tree nodes as the previous one, each with half the rows.
 func (e *Ensemble) mergeFactor(level int) int {
 	if !e.coarse {
 		return 1
@@ -69,12 +73,12 @@ func (e *Ensemble) mergeFactor(level int) int {
 }
 
 const (
-	fineLevel = 2 // the deepest that compares all thresholds
-	minBins   = 4 // thresholds that every level compares
+	fineLevel = 2 // the deepest level that compares all thresholds
+	minBins   = 4 // minimum number of thresholds that a level compares
 )
 
-// sentCells is the length of an input's histogram in a vector. Merged cells begin at a random
-// place, so they need one more.
+// sentCells returns the number of cells that an input's histogram has in a vector. Merging starts
+// at a random offset, which requires one extra cell.
 func (e *Ensemble) sentCells(input, level int) int {
 	cells, n := e.cells(input), e.mergeFactor(level)
 	if n == 1 || cells > e.Inputs[input].Bins {

@@ -2,47 +2,51 @@ package trees
 
 import "math/bits"
 
-// Histograms only choose splits, so they count in coarser units than leaves. A gradient and a
-// Hessian share one int64 there, the Hessian in the low bits, and one addition serves both.
+// Histograms are used only to choose splits, so they drop histogramShift low bits that the leaf
+// sums keep. A histogram cell packs the gradient and the Hessian into one int64, with the Hessian
+// in the low bits, so one addition updates both.
 const (
 	histogramShift = 4
-	// packedBlocks is how many blocks add up without overflow: 2^18 rows.
+	// packedBlocks is the number of blocks (2^18 rows) that packed histograms can accumulate
+	// without overflow.
 	packedBlocks = 1 << 18 / blockRows
 )
 
-// hessianBits leaves 33 bits for the gradients of classes, which like their Hessians are below 2^13
-// a row. A number's Hessian is 1, which leaves 45 bits for gradients within ±2^18.
+// hessianBits returns the number of low bits that hold the Hessian in a packed cell. In
+// classification, a row's gradient and Hessian are both below 2^13, and 33 bits remain for the
+// gradient. In regression, a row's Hessian is 1, which leaves 45 bits for gradients within ±2^18.
 func (e *Ensemble) hessianBits() uint {
 	return uint(18+bits.Len(uint(e.Objective.hessianUnit())>>histogramShift)) % 64
 }
 
-// workspace has the buffers of one call of Contribute.
+// workspace holds the scratch buffers for one call of Contribute.
 type workspace struct {
 	router      router
 	derivatives []gradPair
-	hashes      []uint64 // of the rows, for their dither
-	pairs       []int64  // packed gradient and Hessian: for each searched gradient, of each row
-	cells       binBlock // like the bins of a block
-	cellOf      []uint16 // for each input that is grouped and each bin
-	histograms  []int64  // packed
+	hashes      []uint64 // per-row hashes, used for dithering
+	pairs       []int64  // packed gradient and Hessian, indexed by split gradient, then by row
+	cells       binBlock // the histogram cell of each bin in the current block
+	cellOf      []uint16 // maps each bin of a grouped input to its histogram cell
+	histograms  []int64  // packed gradient and Hessian sums
 	leaves      []int64
 }
 
-// Contribute returns the vector of some rows for the next step of a model.
+// Contribute returns the vector of gradient sums and histograms that rows contribute to the model's
+// next training step.
 func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
 	s := e.newStepAccumulator(params)
 	s.add(rows)
 	return s.finish()
 }
 
-// stepAccumulator adds up the vector of one step, over any number of Rows.
+// stepAccumulator accumulates the vector of one training step over any number of Rows.
 type stepAccumulator struct {
 	*paramView
 	w      *workspace
 	p      stepPlan
 	vector []int32
 	d      digits
-	packed int // blocks in the workspace's histograms
+	packed int // blocks added to the workspace's histograms since the last unpack
 }
 
 func (e *Ensemble) newStepAccumulator(params []float32) *stepAccumulator {
@@ -93,7 +97,7 @@ func (s *stepAccumulator) add(rows *Rows) {
 	}
 }
 
-// finish returns the vector, and gives the workspace back.
+// finish returns the vector, and returns the workspace to the pool.
 func (s *stepAccumulator) finish() ([]int32, error) {
 	defer s.workspaces.Put(s.w)
 	s.w.unpack(s.Ensemble, &s.d, s.p)
@@ -108,7 +112,8 @@ func (s *stepAccumulator) finish() ([]int32, error) {
 
 // begin prepares the buffers for a step.
 func (w *workspace) begin(m *paramView, p stepPlan) {
-	w.histograms = resize(w.histograms, m.countedCells()+1<<16) // unpack leaves zeros
+	// already zero, because unpack clears them
+	w.histograms = resize(w.histograms, m.countedCells()+1<<16)
 	w.leaves = resize(w.leaves, m.histogramsOffset()-m.leavesOffset())
 	clear(w.leaves)
 	w.cellOf = resize(w.cellOf, len(m.Inputs)*(MaxBins+1))
@@ -121,7 +126,8 @@ func (w *workspace) begin(m *paramView, p stepPlan) {
 	}
 }
 
-// holdOut moves the derivatives of calibration rows to their own sums, behind those of the leaves.
+// holdOut adds the derivatives of the calibration rows to separate sums, stored after the leaf
+// sums. It then zeroes those derivatives, so that the trees do not fit them.
 func (w *workspace) holdOut(outputs int, held []bool) {
 	sums := w.leaves[len(w.leaves)-2*outputs:]
 	for i, d := range w.derivatives {
@@ -144,8 +150,8 @@ func (w *workspace) addLeaves(outputs int, leafOf []uint8) {
 	}
 }
 
-// pack fills the pairs, and spoils the derivatives. It returns the sum of the pairs' squared
-// gradients in two parts.
+// pack fills w.pairs from w.derivatives, which it may overwrite. It returns the sum of the squared
+// gradients as a fractional part and an integer part.
 func (w *workspace) pack(e *Ensemble, p stepPlan, rows int) (fractions, wholes int64) {
 	w.pairs = resize(w.pairs, e.splitGradients*rows)
 	all, hessianBits, u := w.derivatives, e.hessianBits(), e.units
@@ -173,7 +179,7 @@ func (w *workspace) pack(e *Ensemble, p stepPlan, rows int) (fractions, wholes i
 	return fractions, wholes
 }
 
-// group turns the bins of a block into cells.
+// group maps the bins of a block to histogram cells.
 func (w *workspace) group(e *Ensemble, b binBlock) {
 	w.cells = binBlock{b.rows, resize(w.cells.bins, len(b.bins)+blockRows)}
 	for _, input := range e.binnedInputs {
@@ -189,7 +195,8 @@ func (w *workspace) group(e *Ensemble, b binBlock) {
 	}
 }
 
-// addLevel adds a block, whose rows are at these places of a level, to the level's histograms.
+// addLevel adds the current block to the histograms of one tree level. places holds the index of
+// each row's tree node within the level.
 func (w *workspace) addLevel(e *Ensemble, level int, histograms []histogramLayout, places []uint8) {
 	for k := range e.splitGradients {
 		pairs := w.pairs[k*len(places):][:len(places)]
@@ -219,14 +226,15 @@ func add(sums []int64, width int, places []uint8, cells []uint16, pairs []int64)
 	}
 }
 
-// histogramQuad are histograms of one width. The arrays reach beyond them, which spares checks of
-// indices.
+// histogramQuad holds four histograms of the same width. The arrays are larger than the histograms,
+// so that the compiler can omit bounds checks.
 type histogramQuad struct {
 	sums  [4]*[1 << 16]int64
 	cells [4]*[blockRows]uint16
 }
 
-// add is the inner loop of training.
+// add adds each row's packed gradient and Hessian to the four histograms. It is the inner loop of
+// training.
 //
 //go:noinline
 func (f *histogramQuad) add(width uint16, places []uint8, pairs []int64) {
@@ -242,7 +250,7 @@ func (f *histogramQuad) add(width uint16, places []uint8, pairs []int64) {
 	}
 }
 
-// unpack moves the histograms into a vector.
+// unpack adds the packed histograms to the vector d, and clears them.
 func (w *workspace) unpack(e *Ensemble, d *digits, p stepPlan) {
 	first, hessianBits := e.histogramsOffset(), e.hessianBits()
 	for level, histograms := range p.levels {

@@ -2,24 +2,26 @@ package trees
 
 import "math"
 
-// intervalObjective is Squared for the first output, and the pinball loss of two quantiles for the
-// others.
+// intervalObjective predicts a value and a prediction interval. It uses the squared error for the
+// first output, and the pinball loss of two quantiles for the other two.
 //
-// The pinball loss has no curvature, so a Newton step needs the density of the label at the
-// quantile. window takes that of a logistic distribution with the row's present interval.
+// The pinball loss has no curvature, so a Newton step needs the label's density at the quantile.
+// The density is estimated from a logistic distribution that matches the row's current interval.
 //
-// Trees fit their own rows better than new ones, so intervals that they fit there are far too
-// narrow. Those rows only decide where the ends lie further out than elsewhere. Calibration rows,
-// which no tree fits, decide how far out they lie on the whole.
+// Trees fit their training rows better than new rows, so intervals fitted on those rows would be
+// far too narrow. The training rows therefore determine only where intervals are relatively wide or
+// narrow. Held-out calibration rows, which no tree fits, determine their overall width.
 type intervalObjective struct {
 	Squared
 	quantiles, logits, deviations [2]float64
 }
 
-// minIntervalWidth is the least interval that steps are scaled by, so that one can widen again.
+// minIntervalWidth is a lower bound on the interval width used to scale steps, so that a collapsed
+// interval can widen again.
 const minIntervalWidth = 1. / 64
 
-// Interval returns the objective of a standardised label with a prediction interval.
+// Interval returns the objective for a standardised numeric label with a prediction interval
+// between the quantiles low and high.
 func Interval(low, high float64) Objective {
 	w := intervalObjective{quantiles: [2]float64{low, high}}
 	for k, q := range w.quantiles {
@@ -49,11 +51,13 @@ func (w intervalObjective) gradients(outputs, y []float32, d []gradPair) {
 func (w intervalObjective) base(all []gradSums, leaf []float64) {
 	w.Squared.base(all, leaf)
 	for k, logit := range w.logits {
-		leaf[1+k] = leaf[0] + float64(logit*.55) // the scale of a logistic distribution of variance 1
+		// 0.55 is the scale of a logistic distribution with variance 1
+		leaf[1+k] = leaf[0] + float64(logit*.55)
 	}
 }
 
-// step moves the ends with the value, and at half the rate by themselves.
+// step moves both interval ends by the step of the predicted value, plus their own Newton step at
+// half the learning rate.
 func (w intervalObjective) step(leaf []float64, rate float64) {
 	w.Squared.step(leaf, rate)
 	for k, deviation := range w.deviations {
@@ -61,9 +65,9 @@ func (w intervalObjective) step(leaf []float64, rate float64) {
 	}
 }
 
-// calibrate replaces the step that the ends share with the root by that of the calibration rows, or
-// of all rows if there are none. It is a long step, so that the ends have arrived when early
-// stopping finds the best value.
+// calibrate replaces the root's component of each interval end's step with the step computed from
+// the calibration rows, or from all rows if there are none. The step is lengthened, so that the
+// ends have converged by the time early stopping finds the best predicted value.
 func (intervalObjective) calibrate(leaf, root []float64, held []gradSums, rate float64) {
 	for k := 1; k < len(leaf); k++ {
 		shared := root[k]
@@ -74,15 +78,16 @@ func (intervalObjective) calibrate(leaf, root []float64, held []gradSums, rate f
 	}
 }
 
-// calibrator is an objective that holds rows out of the trees.
+// calibrator is an objective that uses held-out calibration rows, which the trees do not fit.
 type calibrator interface {
-	// calibrate changes the Newton steps of a leaf, given those of the root and the sums of the
-	// calibration rows.
+	// calibrate adjusts the Newton steps of a leaf, given the root's steps and the gradient sums of
+	// the calibration rows.
 	calibrate(leaf, root []float64, held []gradSums, rate float64)
 }
 
-// maxDistinctWithoutHoldOut is the number of different rows of inputs up to which no row is held
-// out. Equal rows are held out together, which would bias the value if there were few others.
+// maxDistinctWithoutHoldOut is the number of possible distinct input rows up to which no rows are
+// held out for calibration. Identical rows are always held out together, which would bias the
+// predicted value if there were only a few distinct rows.
 const maxDistinctWithoutHoldOut = 1 << 12
 
 func (e *Ensemble) hasFewDistinctRows() bool {
@@ -93,8 +98,8 @@ func (e *Ensemble) hasFewDistinctRows() bool {
 	return kinds <= maxDistinctWithoutHoldOut
 }
 
-// calibrationRows returns for each row whether trees do not fit it: an eighth of the rows, by a
-// hash of their content. It is nil if they fit all.
+// calibrationRows reports for each row whether it is held out for calibration. A hash of the row's
+// content selects one row in eight. It returns nil if the ensemble holds out no rows.
 func (e *Ensemble) calibrationRows(x, y []float32) (held []bool) {
 	if _, ok := e.Objective.(calibrator); !ok || e.hasFewDistinctRows() {
 		return nil

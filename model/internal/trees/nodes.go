@@ -1,17 +1,19 @@
 package trees
 
-// Node is a split or a leaf of a finished tree, for exporters.
+// Node is a split or a leaf of a finished tree. It is used to export trees to other formats.
 type Node struct {
-	Values      []float32 // of a leaf, which has no other field
+	Values      []float32 // a leaf's outputs; a leaf uses no other field
 	Left, Right *Node
 	Input       int
-	// An ordered input goes right if its bin is above Threshold, or if it is missing and MissingRight.
+	// For an ordered input, a row goes right if its bin is above Threshold, or if the value is
+	// missing and MissingRight is true.
 	Threshold    int
 	MissingRight bool
-	Set          []byte // for any other input: 1 for each bin that goes right, from bin 0
+	Set          []byte // for an unordered input, indexed by bin: 1 if the bin goes right
 }
 
-// Roots returns the finished trees, without the nodes that send all rows left. Leaves view params.
+// Roots returns the root of each finished tree. Splits that send all rows left are omitted. The
+// leaf values share memory with params.
 func (e *Ensemble) Roots(params []float32) (roots []*Node) {
 	m := e.model(params)
 	for tree := range m.numFinished() {

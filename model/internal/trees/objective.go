@@ -2,26 +2,31 @@ package trees
 
 import "math"
 
-// Objective is what trees minimise. All its arithmetic gives the same bits on every processor.
+// Objective is the loss function that the trees minimise. Its results are bit-identical on every
+// processor.
 type Objective interface {
-	// Outputs is the number of values in a leaf.
+	// Outputs returns the number of values per leaf.
 	Outputs() int
 	// accepts reports whether a target is valid.
 	accepts(y float32) bool
-	// gradients writes the gradient and Hessian of each output of some rows, in units of 1/unit and
-	// 1/hessianUnit. Gradients are within ±maxGradient.
+	// gradients writes the gradient and Hessian of each output of each row to d, in units of
+	// 1/fixedPointOne and 1/hessianUnit. Gradients are within ±maxGradient.
 	gradients(outputs, y []float32, d []gradPair)
 	hessianUnit() float64
-	// maxMagnitude bounds the magnitudes of what derive writes, and of its sum over any outputs of a
-	// row that are searched together.
+	// maxMagnitude returns an upper bound on the magnitudes that gradients writes. The bound also
+	// holds for the sum over any group of a row's outputs in the split search.
 	maxMagnitude() gradPair
-	// maxHessianSum bounds the Hessians of a row in the histograms of an input, added up.
+	// maxHessianSum returns an upper bound on the total Hessian that one row adds to the histograms
+	// of an input.
 	maxHessianSum() float64
-	// droppedBits is how many low bits of a gradient and a Hessian coarse histograms round away.
+	// droppedBits returns the number of low bits that coarse histograms round away from a gradient
+	// and a Hessian.
 	droppedBits() (g, h uint)
-	// base writes the best constant, given the sums of all rows at outputs of 0.
+	// base writes the best constant prediction to leaf, given the gradient sums of all rows when
+	// every output is 0.
 	base(all []gradSums, leaf []float64)
-	// step turns the Newton steps of a leaf into its values.
+	// step converts the Newton steps in leaf to leaf values, in place, by clipping them and
+	// applying the learning rate.
 	step(leaf []float64, rate float64)
 }
 
@@ -30,12 +35,13 @@ type gradPair struct{ g, h int32 }
 
 const (
 	fixedPointOne = 1 << 16
-	maxGradient   = 64 // standard deviations of a numeric label
-	// maxLogit bounds a Newton step, which is far too long where the Hessian is small.
+	maxGradient   = 64 // in standard deviations of a numeric label
+	// maxLogit bounds a Newton step in classification, which would be far too large where the
+	// Hessian is small.
 	maxLogit = 4
 )
 
-// Logistic is the cross entropy of a yes-or-no label.
+// Logistic is the cross-entropy objective for a boolean label.
 type Logistic struct{}
 
 func (Logistic) Outputs() int           { return 1 }
@@ -45,11 +51,12 @@ func (Logistic) hessianUnit() float64   { return fixedPointOne }
 func (Logistic) maxMagnitude() gradPair { return gradPair{fixedPointOne, fixedPointOne/4 + 1} }
 func (Logistic) maxHessianSum() float64 { return .25 + maxHessianRounding }
 
-// A gradient counts in sixteenths. That adds at most a sixteenth to its variance, however rare the
-// label is.
+// droppedBits rounds gradients to sixteenths. This increases their variance by at most a sixteenth,
+// however rare the label is.
 func (Logistic) droppedBits() (g, h uint) { return 12, 11 }
 
-// maxHessianRounding is the most that histograms add to a Hessian of a class by rounding.
+// maxHessianRounding is the maximum amount by which histogram rounding increases the Hessian of a
+// class.
 const maxHessianRounding = 1. / (fixedPointOne >> histogramShift)
 
 func (Logistic) gradients(outputs, y []float32, d []gradPair) {
@@ -62,8 +69,8 @@ func logisticGradPair(p, y float64) gradPair {
 	return gradPair{int32((p - y) * fixedPointOne), int32(p*(1-p)*fixedPointOne) + 1}
 }
 
-// smoothedCount returns the number of rows of a class, and half a row, from sums at its probability
-// p.
+// smoothedCount recovers the number of rows in a class from gradient sums computed at the predicted
+// probability p. It adds 0.5 for smoothing.
 func smoothedCount(s gradSums, p float64) float64 {
 	d := logisticGradPair(p, 0)
 	return max(float64(s.h/float64(d.h)*float64(d.g))-s.g, 0) + .5
@@ -75,14 +82,15 @@ func (Logistic) base(all []gradSums, leaf []float64) {
 
 func (Logistic) step(leaf []float64, rate float64) { leaf[0] = rate * clamp(leaf[0], maxLogit) }
 
-// Softmax is the cross entropy of this number of classes.
+// Softmax is the cross-entropy objective for a multiclass label. Its value is the number of
+// classes.
 type Softmax int
 
 func (s Softmax) Outputs() int           { return int(s) }
 func (Softmax) hessianUnit() float64     { return fixedPointOne }
 func (Softmax) droppedBits() (g, h uint) { return Logistic{}.droppedBits() }
 
-// Rounding adds at most 1 for each class.
+// maxMagnitude allows for rounding, which adds at most 1 per class.
 func (s Softmax) maxMagnitude() gradPair {
 	return gradPair{fixedPointOne + int32(s), fixedPointOne + int32(s)}
 }
@@ -94,7 +102,7 @@ func (s Softmax) accepts(y float32) bool {
 	return y >= 0 && y < float32(s) && y == float32(int(y))
 }
 
-// MaxClasses bounds a Softmax. Each leaf has a value for each class.
+// MaxClasses is the maximum number of classes in a Softmax. Each leaf stores one value per class.
 const MaxClasses = 256
 
 func (s Softmax) gradients(outputs, y []float32, d []gradPair) {
@@ -128,17 +136,19 @@ func (s Softmax) base(all []gradSums, leaf []float64) {
 	}
 }
 
-// step shortens the steps because all classes take them at once (Friedman 2001, §4.6).
+// step scales the Newton steps by (K-1)/K, because all K classes are updated at once (Friedman
+// 2001, §4.6).
 func (s Softmax) step(leaf []float64, rate float64) {
 	for k, v := range leaf {
 		leaf[k] = rate * clamp(v, maxLogit) * float64(s-1) / float64(s)
 	}
 }
 
-// Squared is the squared error of a standardised label.
+// Squared is the squared-error objective for a standardised numeric label.
 type Squared struct{}
 
-// countUnit is the Hessian of a squared error: 1 in histograms, which keeps them small.
+// countUnit is the fixed-point Hessian of the squared error. It becomes 1 in histogram units, which
+// keeps the histograms small.
 const countUnit = 1 << histogramShift
 
 func (Squared) Outputs() int           { return 1 }
@@ -148,7 +158,8 @@ func (Squared) hessianUnit() float64   { return countUnit }
 func (Squared) maxMagnitude() gradPair { return gradPair{maxGradient * fixedPointOne, countUnit} }
 func (Squared) maxHessianSum() float64 { return 1 }
 
-// A gradient counts in 64ths of the label's deviation, because errors may become much smaller.
+// droppedBits rounds gradients to 1/64 of the label's standard deviation, because residuals may
+// become much smaller than one deviation.
 func (Squared) droppedBits() (g, h uint) { return 10, histogramShift }
 
 func (Squared) gradients(outputs, y []float32, d []gradPair) {

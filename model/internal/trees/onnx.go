@@ -2,13 +2,16 @@ package trees
 
 import "choir.example/model/internal/onnx"
 
-// ONNX adds the finished trees to a graph. All trees descend at once, level by level: a node looks
-// up its input, and the bin looks up the child in the node's table. The operator
-// TreeEnsembleRegressor has no sets of categories. name is that of the leaves' tensor.
+// ONNX adds the operators that evaluate the finished trees to g. name is the name to use for the
+// tensor of leaf values.
+//
+// The graph traverses all trees in parallel, one level at a time. For each split, it reads the bin
+// of the split's input and looks up the direction in a table. It does not use
+// TreeEnsembleRegressor, which cannot split on sets of categories.
 func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx.Value) onnx.Value {
 	m := e.model(params)
 	count, nodes := max(m.numFinished(), 1), 1<<e.Depth
-	var roots, inputs, starts []int // the last two by tree and node, with an unused node 0
+	var roots, inputs, starts []int // inputs and starts are indexed by tree and node; node 0 is unused
 	var tables []byte
 	known := map[string]int{}
 	for tree := range count {
@@ -24,7 +27,8 @@ func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx
 	root, inputOf, startOf := g.Ints(roots...), g.Ints(inputs...), g.Ints(starts...)
 	table := g.Constant(g.TempName("right"), onnx.Int8, []int{len(tables)}, tables)
 	bins := g.CastIDs(input)
-	// node is [batch, trees], all 1
+	// node holds the current node of each tree, with the shape [batch, trees]. It starts at the
+	// root, node 1.
 	node := g.Binary("Add", g.Binary("Mul", g.Gather(bins, g.Ints(make([]int, count)...), 1),
 		g.Ints(0)), g.Ints(1))
 	for range e.Depth {
@@ -41,7 +45,8 @@ func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx
 	return onnx.Value{Name: sum, Shape: []int{e.outputs}}
 }
 
-// table returns the input of a split, and for each of its values 1 if it goes right.
+// table returns the input that a split tests, and a lookup table in which each bin that goes right
+// is 1.
 func (m *paramView) table(code float32) (input int, right []byte) {
 	s := m.decode(code)
 	right = make([]byte, 1+m.Inputs[s.input].Bins)

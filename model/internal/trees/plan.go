@@ -6,21 +6,27 @@ import (
 )
 
 const (
-	// colSampleTenths is the share of the inputs that a level compares. Without it, the trees in the
-	// pipeline would all choose the same splits.
+	// colSampleTenths is the fraction of the inputs, in tenths, that is sampled for each tree
+	// level. Without column sampling, the trees that grow concurrently would all choose the same
+	// splits.
 	colSampleTenths = 7
-	// levelHistograms bounds an update for any number of inputs: the nodes of a level have together as
-	// many cells as this number of ordered inputs.
+	// levelHistograms bounds the size of an update, regardless of the number of inputs. The
+	// histograms of all tree nodes in a level have at most as many cells as this number of ordered
+	// inputs would need.
 	levelHistograms = 1 << 10
-	// maxSplitGradients bounds the gradients that splits are chosen by. More classes are drawn into so
-	// many groups, a sketch as in Iosipoi and Vakhrushev 2022, "SketchBoost". Leaves have all classes.
+	// maxSplitGradients is the maximum number of gradients per row that are used to choose splits
+	// (the split gradients). If there are more classes, they are assigned at random to this many
+	// groups, a sketch as in Iosipoi and Vakhrushev 2022, "SketchBoost". Leaves still have a value
+	// for every class.
 	maxSplitGradients = 4
-	// numBinRanges is the number of parts into which the bins of an ordered input fall, see stride.
+	// numBinRanges is the number of ranges into which the bins of an ordered input are divided to
+	// detect unused bins. See stride.
 	numBinRanges = 8
 )
 
-// cells is the length of an input's histogram. An ordered input has a cell for missing values, one
-// for its lowest bin, which often holds most rows, and others for groups of bins.
+// cells returns the number of cells in an input's histogram. An ordered input with many bins is
+// grouped: it has one cell for missing values, one for the lowest bin, which often holds most rows,
+// and one for each group of the remaining bins.
 func (e *Ensemble) cells(input int) int {
 	if in := e.Inputs[input]; !in.Ordered || in.Bins <= e.Bins+1 {
 		return 1 + in.Bins
@@ -30,7 +36,8 @@ func (e *Ensemble) cells(input int) int {
 
 func (e *Ensemble) numSampledInputs() int { return (len(e.binnedInputs)*colSampleTenths + 9) / 10 }
 
-// maxCellsByLevel returns for each level the most cells that the drawn inputs have together.
+// maxCellsByLevel returns, for each tree level, the maximum total number of histogram cells of the
+// sampled inputs.
 func (e *Ensemble) maxCellsByLevel() (room []int) {
 	var cells []int
 	for _, input := range e.binnedInputs {
@@ -47,8 +54,9 @@ func (e *Ensemble) maxCellsByLevel() (room []int) {
 	return room
 }
 
-// maxSentCells is the most cells of a node's histograms in a vector. Merging shortens only those of
-// grouped inputs, so it is reached if the others fill the room first.
+// maxSentCells returns the maximum number of cells that the histograms of one tree node take in a
+// vector. Merging shortens only the histograms of grouped inputs, so the maximum is reached when
+// ungrouped inputs use up the cell limit first.
 func (e *Ensemble) maxSentCells(level int) (limit int) {
 	var sent []int
 	left, grouped := e.maxCells[level], 2+e.Bins
@@ -69,15 +77,20 @@ func (e *Ensemble) maxSentCells(level int) (limit int) {
 	return min(limit, e.maxCells[level]-left*(grouped-merged)/grouped)
 }
 
-// A step's sums are, in order: the squared gradients, their fractions and whole parts apart; for
-// each input, the rows whose bins lie in each part; gradient and Hessian for each leaf and output;
-// both for each output of the calibration rows; and both for each cell of the histograms.
+// binRangesOffset is the position of the bin range counts in the vector of a step. The vector holds
+// these sums, in order:
+//
+//   - the squared gradients, as a fractional part and an integer part
+//   - for each input, the number of rows in each bin range
+//   - the gradient and Hessian for each leaf and output
+//   - the gradient and Hessian of the calibration rows for each output
+//   - the gradient and Hessian for each histogram cell
 const binRangesOffset = 2
 
 func (e *Ensemble) leavesOffset() int     { return binRangesOffset + numBinRanges*len(e.Inputs) }
 func (e *Ensemble) histogramsOffset() int { return e.leavesOffset() + 2*e.outputs*(1<<e.Depth+1) }
 
-// countedCells is the most cells in the histograms of a step before any are merged.
+// countedCells returns the maximum number of histogram cells in a step before any cells are merged.
 func (e *Ensemble) countedCells() (n int) {
 	for level, room := range e.maxCells {
 		n += room * e.splitGradients << level
@@ -85,24 +98,27 @@ func (e *Ensemble) countedCells() (n int) {
 	return n
 }
 
-// stepPlan is what a step draws. It follows from the parameters, so nodes and the server have the
-// same.
+// stepPlan holds the random choices of one training step. They are derived from the parameters, so
+// the nodes and the coordinators compute the same plan.
 type stepPlan struct {
-	levels   [][]histogramLayout // the widest first; empty for a level at which no tree grows
-	grouping []grouping          // by input
-	salt     uint64              // of the rows' dither
-	groups   []int               // for each output, the searched gradient that it adds to
+	// each level's histograms, widest first; empty if no tree grows at that level
+	levels   [][]histogramLayout
+	grouping []grouping // indexed by input
+	salt     uint64     // salt for the row hashes used in dithering
+	groups   []int      // for each output, the split gradient that it adds to
 }
 
-// histogramLayout is the place of an input's cells: for each searched gradient, node after node.
+// histogramLayout locates the histogram cells of one input. The cells are ordered by split
+// gradient, then by tree node.
 type histogramLayout struct {
 	input                 int
-	cells, offset         int      // while a node counts
-	merge                 grouping // of those cells into the ones of a vector
-	sentCells, sentOffset int      // in a vector
+	cells, offset         int      // size and position in the local workspace
+	merge                 grouping // maps workspace cells to vector cells
+	sentCells, sentOffset int      // size and position in the vector
 }
 
-// grouping puts bins into cells: from bin 2 on, stride at a time, after a shift.
+// grouping maps bins to histogram cells. Bins 0 and 1 have their own cells. Higher bins are offset
+// by shift and grouped stride at a time, up to the cell last.
 type grouping struct{ stride, shift, last int }
 
 func (g grouping) cell(bin int) int {
@@ -112,7 +128,7 @@ func (g grouping) cell(bin int) int {
 	return min(2+(bin-2+g.shift)/g.stride, g.last)
 }
 
-// threshold is the highest bin of a cell.
+// threshold returns the highest bin that maps to a cell.
 func (g grouping) threshold(cell int) int {
 	if cell == g.last {
 		return MaxBins
@@ -120,7 +136,7 @@ func (g grouping) threshold(cell int) int {
 	return min(max(1+(cell-1)*g.stride-g.shift, 1), MaxBins)
 }
 
-// threshold is the highest bin of a cell that a vector has of an ordered input.
+// threshold returns the highest bin of an ordered input that maps to the given cell of the vector.
 func (p *stepPlan) threshold(h histogramLayout, cell int) int {
 	return p.grouping[h.input].threshold(min(h.merge.threshold(cell), h.cells-1))
 }
@@ -172,8 +188,9 @@ func (m *paramView) plan() stepPlan {
 	return p
 }
 
-// stride is the number of bins in a cell. A column with few different values leaves its upper bins
-// empty. The state has the number of parts that rows have reached, or 0 if that is not known yet.
+// stride returns the number of bins per histogram cell. A column with few distinct values leaves
+// its upper bins empty, so the cells cover only the bin ranges in use. The training state stores
+// the number of ranges in use, or 0 if that is not yet known.
 func (m *paramView) stride(input int) int {
 	in, reach := m.Inputs[input], wordAt(m.state[reachIndex+input])
 	if m.cells(input) > in.Bins {
@@ -185,5 +202,6 @@ func (m *paramView) stride(input int) int {
 	return max((reach*in.Bins/numBinRanges+m.Bins-1)/m.Bins, 1)
 }
 
-// binRange is the part of an input's bins that a bin lies in.
+// binRange returns the index of the bin range that contains bin, for an input with the given number
+// of bins.
 func binRange(bin, bins int) int { return bin * numBinRanges / (bins + 1) }

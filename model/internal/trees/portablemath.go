@@ -2,10 +2,11 @@ package trees
 
 import "math"
 
-// Package math has other last bits on other processors. These functions have not: the conversions
-// keep compilers from fusing a product with a sum.
+// The results of package math can differ in the last bits between processors. The functions in this
+// file are bit-identical everywhere, because the explicit float64 conversions stop the compiler
+// from emitting fused multiply-add instructions.
 
-// clamp returns x within ±bound, and -bound for NaN.
+// clamp limits x to ±bound. It returns -bound for NaN.
 func clamp(x, bound float64) float64 {
 	if x > bound {
 		return bound
@@ -16,7 +17,7 @@ func clamp(x, bound float64) float64 {
 	return -bound
 }
 
-// exp is e^x to five digits, with x within ±30.
+// exp returns e^x, accurate to five digits. x is clamped to ±30.
 func exp(x float64) float64 {
 	x = clamp(x, 30)
 	n := int(float64(x*math.Log2E)+64.5) - 64
@@ -28,7 +29,7 @@ func exp(x float64) float64 {
 	return float64(series * math.Float64frombits(uint64(n+1023)<<52))
 }
 
-// log is the natural logarithm of a positive number, by the series of 2·atanh.
+// log returns the natural logarithm of a positive number, computed with the series for 2·atanh.
 func log(x float64) float64 {
 	fraction, exponent := math.Frexp(x)
 	s := (fraction - 1) / (fraction + 1)

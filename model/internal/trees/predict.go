@@ -5,12 +5,15 @@ import (
 	"math/bits"
 )
 
-// minBatchRows is the number of rows from which a batch is faster than one row after the other.
+// minBatchRows is the minimum number of rows for which batch prediction is faster than predicting
+// row by row.
 const minBatchRows = 4
 
-// Predict writes the outputs of each row of x to out, the same bits in a batch of any size. A value
-// that is no bin, such as NaN, is unknown: both children of its splits count, each by its share of
-// the training rows.
+// Predict writes the outputs for each row of x to out. The results are bit-identical for any batch
+// size.
+//
+// A value that is not a valid bin, such as NaN, is treated as unknown. A split on an unknown value
+// averages both children, weighted by their fraction of the training rows.
 func (e *Ensemble) Predict(params, x, out []float32) {
 	m, width := e.model(params), len(e.Inputs)
 	var b *bitBatch
@@ -37,7 +40,7 @@ func (e *Ensemble) Predict(params, x, out []float32) {
 	}
 }
 
-// walk adds a share of what a tree says about one row below a node.
+// walk adds weight times the prediction of the subtree at node for one row to out.
 func (m *paramView) walk(tree, node int, weight float32, row, out []float32) {
 	codes := m.splitsOf(tree)
 	for node <= len(codes) {
@@ -60,14 +63,15 @@ func (m *paramView) walk(tree, node int, weight float32, row, out []float32) {
 	}
 }
 
-// bitBatch predicts up to 64 rows at once, each in one bit of a word. A node takes the rows that
-// reach it and splits them by one AND, which costs less than following each row.
+// bitBatch predicts up to 64 rows at once by representing a set of rows as the bits of a word. Each
+// tree node splits the rows that reach it with a single AND, which is cheaper than following each
+// row separately.
 type bitBatch struct {
 	binBlock
-	// For each ordered input, the rows in which it is missing, and then for each threshold those above
-	// it.
+	// masks holds sets of rows for each ordered input: first the rows in which the input is
+	// missing, then, for each threshold, the rows above that threshold.
 	masks  []uint64
-	reach  [2 << MaxDepth]uint64 // the rows at each node of one tree
+	reach  [2 << MaxDepth]uint64 // the set of rows that reach each node of the current tree
 	leafOf [batchRows]uint8
 }
 
@@ -93,7 +97,7 @@ func (b *bitBatch) predict(m *paramView, out []float32) {
 	}
 }
 
-// fillMasks fills the masks.
+// fillMasks computes b.masks for the rows of the batch.
 func (b *bitBatch) fillMasks(e *Ensemble) {
 	b.masks = resize(b.masks, len(e.Inputs)*(MaxBins+1))
 	for _, input := range e.binnedInputs {
@@ -114,7 +118,7 @@ func (b *bitBatch) fillMasks(e *Ensemble) {
 
 // route finds the leaf of each row in a tree.
 func (b *bitBatch) route(m *paramView, codes []float32) {
-	var leaves [8]uint64 // a byte for each row
+	var leaves [8]uint64 // one byte per row, holding its leaf index
 	b.reach[1] = 1<<b.rows - 1
 	for first := 1; first < 1<<m.Depth; first *= 2 {
 		right := b.level(m, codes[first-1:][:first])
@@ -127,8 +131,8 @@ func (b *bitBatch) route(m *paramView, codes []float32) {
 	}
 }
 
-// level passes on the rows that reach the nodes of a level, and returns all that go right. It reads
-// the code of a threshold as decode does.
+// level routes the rows from the nodes of one tree level to their children, and returns the set of
+// rows that go right. It decodes threshold splits inline, in the same way as decode.
 func (b *bitBatch) level(m *paramView, codes []float32) (all uint64) {
 	masks, reach := b.masks, &b.reach
 	for place, code := range codes {
@@ -145,7 +149,7 @@ func (b *bitBatch) level(m *paramView, codes []float32) (all uint64) {
 	return all
 }
 
-// inSet returns those of the rows that are in the set of a split.
+// inSet returns the subset of rows whose bins are in the category set of a split.
 func (b *bitBatch) inSet(m *paramView, code float32, rows uint64) (right uint64) {
 	if rows == 0 {
 		return 0
@@ -161,7 +165,7 @@ func (b *bitBatch) inSet(m *paramView, code float32, rows uint64) (right uint64)
 	return right
 }
 
-// bitsToBytes has for each byte a word whose bytes are its bits.
+// bitsToBytes maps each byte to a word in which byte i is bit i of that byte.
 var bitsToBytes = func() (table [256]uint64) {
 	for b := range table {
 		for bit := range 8 {

@@ -1,13 +1,14 @@
 package trees
 
-// router takes rows one level down a tree without a branch. It has a bit for each node of the level
-// and each bin. The sizes of its arrays spare the checks of indices.
+// router moves rows one level down a tree without branching. It stores one direction bit for each
+// tree node in the level and each bin. Its arrays are sized so that the compiler can omit bounds
+// checks.
 type router struct {
 	input [256]uint16
-	right [32][256]uint64 // by bin/64, then by place in the level
+	right [32][256]uint64 // indexed by bin/64, then by node index within the level
 }
 
-// load prepares a level with these codes.
+// load prepares the router for a tree level with the given split codes.
 func (r *router) load(m *paramView, codes []float32) {
 	for place, code := range codes {
 		s := m.decode(code)
@@ -29,7 +30,8 @@ func (r *router) load(m *paramView, codes []float32) {
 	}
 }
 
-// descend moves the rows of a block from their places in the level to those in the next.
+// descend moves the rows of a block one level down the tree. It updates places, which holds the
+// index of each row's tree node within the level.
 //
 //go:noinline
 func (r *router) descend(bins []uint16, places []uint8) {

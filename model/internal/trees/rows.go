@@ -8,32 +8,33 @@ import (
 	"choir.example/internal/encoding/raw"
 )
 
-// Rows are examples that are ready for steps. They remember their outputs, so a step evaluates only
-// the trees that are new. They are not for concurrent use.
+// Rows holds examples that have been prepared for training steps. It caches the model's outputs for
+// them, so each step evaluates only the new trees. It is not safe for concurrent use.
 type Rows struct {
 	ensemble       *Ensemble
 	blocks         []binBlock
 	y              []float32
 	heldOut        []bool    // see calibrationRows
-	binRangeCounts []int64   // for each input and part of its bins, the number of rows
-	descents       []descent // one for each tree in the pipeline
+	binRangeCounts []int64   // the number of rows in each bin range of each input
+	descents       []descent // one for each tree that is currently growing
 	seed           maphash.Seed
 	scoreCache
 }
 
-// scoreCache has the outputs of the first trees of a model for some rows. The digest tells whether
-// a later model still has these trees: a job may go back, and leaves may be fitted again.
+// scoreCache caches the summed outputs of a model's first trees for a set of rows. digest detects
+// whether a later model still contains the same trees, because a job may roll back and leaves may
+// be refitted.
 type scoreCache struct {
 	outputs         []float32
 	trees, setWords int
 	digest          uint64
 }
 
-// blockRows is the most rows in a block. Its bins and gradients stay in the processor's cache while
-// all trees of a step read them.
+// blockRows is the maximum number of rows in a block. It is small enough for a block's bins and
+// gradients to stay in the CPU cache while all trees of a step read them.
 const blockRows = 8192
 
-// Prepare checks and copies examples x with targets y.
+// Prepare validates and copies the examples x and their targets y, for use with Contribute.
 func (e *Ensemble) Prepare(x, y []float32) (*Rows, error) {
 	r := e.newRows()
 	if err := r.fill(0, x, y); err != nil {
@@ -48,15 +49,17 @@ func (e *Ensemble) newRows() *Rows {
 		descents: make([]descent, e.Depth+1), seed: maphash.MakeSeed()}
 }
 
-// fill replaces the examples, but not their outputs. Errors number them from first on.
+// fill replaces the examples, but keeps the cached outputs. Error messages number the examples
+// starting at first.
 func (r *Rows) fill(first int, x, y []float32) error {
 	e, width := r.ensemble, len(r.ensemble.Inputs)
 	if len(x) != len(y)*width {
-		return fmt.Errorf("%d values and %d targets, want %d and 1 an example", len(x), len(y), width)
+		return fmt.Errorf("got %d values and %d targets; expected %d values and 1 target per example",
+			len(x), len(y), width)
 	}
 	for i, target := range y {
 		if !e.Objective.accepts(target) {
-			return fmt.Errorf("example %d: target %v does not suit the loss", first+i, target)
+			return fmt.Errorf("example %d: target %v is not valid for the loss", first+i, target)
 		}
 	}
 	r.y, r.blocks = append(r.y[:0], y...), resize(r.blocks, (len(y)+blockRows-1)/blockRows)
@@ -65,7 +68,7 @@ func (r *Rows) fill(first int, x, y []float32) error {
 	for i := range r.blocks {
 		from := i * blockRows * width
 		if at := r.blocks[i].fill(e, x[from:min(from+blockRows*width, len(x))]); at >= 0 {
-			return fmt.Errorf("example %d: input %d is %v, want a bin from 0 to %d",
+			return fmt.Errorf("example %d: input %d is %v; expected a bin from 0 to %d",
 				first+(from+at)/width, at%width, x[from+at], e.Inputs[at%width].Bins)
 		}
 		r.countBinRanges(r.blocks[i])
@@ -77,7 +80,8 @@ func (r *Rows) fill(first int, x, y []float32) error {
 // PreparedBy reports whether the rows were prepared by e.
 func (r *Rows) PreparedBy(e *Ensemble) bool { return r.ensemble == e }
 
-// countBinRanges counts for the inputs whose bins are grouped.
+// countBinRanges adds the rows of a block to the bin range counts of each input whose bins are
+// grouped.
 func (r *Rows) countBinRanges(b binBlock) {
 	for input, in := range r.ensemble.Inputs {
 		if r.ensemble.cells(input) > in.Bins {
@@ -93,7 +97,7 @@ func (r *Rows) countBinRanges(b binBlock) {
 	}
 }
 
-// updateScores brings the outputs up to date with a model.
+// updateScores updates the cached outputs to include all finished trees of the model.
 func (r *Rows) updateScores(m *paramView, router *router) {
 	if r.trees > m.numFinished() || r.digestOf(m) != r.digest {
 		r.trees = 0
@@ -119,9 +123,9 @@ func (r *Rows) updateScores(m *paramView, router *router) {
 	r.digest = r.digestOf(m)
 }
 
-// descent is how far the rows have gone down a tree.
+// descent caches how far the rows have been routed down one tree.
 type descent struct {
-	codes  []float32 // of the levels that they have passed
+	codes  []float32 // split codes of the levels that the rows have passed
 	places []uint8
 }
 
@@ -131,8 +135,9 @@ func (r *Rows) resetDescents() {
 	}
 }
 
-// nodeIndices returns the place of each row in a level of a tree. Those in the trees of one step
-// stay valid until the next, in which the rows only go one level further.
+// nodeIndices returns the index of each row's node within a level of a tree. The results for all
+// trees of a step stay valid until the next step, which only needs to route the rows one level
+// further.
 func (r *Rows) nodeIndices(m *paramView, router *router, tree, level int) []uint8 {
 	d, codes := &r.descents[tree%len(r.descents)], m.splitsOf(tree)[:1<<level-1]
 	if len(d.codes) == 0 || len(d.codes) > len(codes) || !slices.Equal(d.codes, codes[:len(d.codes)]) {
@@ -149,7 +154,7 @@ func (r *Rows) nodeIndices(m *paramView, router *router, tree, level int) []uint
 	return d.places
 }
 
-// digestOf identifies the part of a model that the outputs follow from.
+// digestOf returns a hash of the part of the model that the cached outputs depend on.
 func (r *Rows) digestOf(m *paramView) (digest uint64) {
 	for _, part := range [][]float32{m.splits[:r.trees*len(m.splitsOf(0))],
 		m.leaves[:r.trees*len(m.leavesOf(0))], m.sets[:r.setWords]} {

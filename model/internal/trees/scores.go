@@ -7,13 +7,14 @@ import (
 	"choir.example/internal/job/family"
 )
 
-// Scores takes steps on examples that are read anew for each step. It remembers their outputs chunk
-// by chunk, as far as there is room, and knows a chunk by its content. So examples may be added or
-// change between steps. It is not for concurrent use.
+// Scores computes training steps for examples that are streamed again in every step. It caches the
+// model's outputs chunk by chunk, up to a memory limit, and identifies each chunk by a hash of its
+// content. Examples may therefore be added or changed between steps. It is not safe for concurrent
+// use.
 type Scores struct {
 	chunk  *Rows
-	cached []cachedChunk // the first ones
-	spare  []float32     // outputs of a chunk that is not kept
+	cached []cachedChunk // the first chunks, as many as fit in the memory limit
+	spare  []float32     // buffer for the outputs of a chunk that is not cached
 }
 
 type cachedChunk struct {
@@ -21,16 +22,16 @@ type cachedChunk struct {
 	scoreCache
 }
 
-// chunkValues bounds the inputs and outputs of a chunk.
+// chunkValues limits the total number of input and output values in a chunk.
 const chunkValues = 1 << 18
 
-// NewScores returns scores that know no examples yet.
+// NewScores returns a Scores with an empty cache.
 func (e *Ensemble) NewScores() *Scores { return &Scores{chunk: e.newRows()} }
 
-// MadeBy reports whether the scores were made by e.
+// MadeBy reports whether s was created by e.
 func (s *Scores) MadeBy(e *Ensemble) bool { return s.chunk.ensemble == e }
 
-// Contribute is Ensemble.Contribute for the examples of a source.
+// Contribute is like Ensemble.Contribute, but reads the examples from a streaming source.
 func (s *Scores) Contribute(params []float32, from family.Source) ([]int32, error) {
 	r, e := s.chunk, s.chunk.ensemble
 	rows := min(max(chunkValues/(len(e.Inputs)+e.outputs), 64), blockRows)

@@ -6,39 +6,43 @@ import (
 	"slices"
 )
 
-// Weights are sums of Hessians. A row of a numeric label weighs 1, one of a class at most 1/4.
+// In the split search, a weight is a sum of Hessians. A row weighs 1 in regression, and at most 1/4
+// per class in classification.
 const (
-	// minChildHessian is the least weight of each side of a split.
+	// minChildHessian is the minimum weight on each side of a split.
 	minChildHessian = 1
 	// smoothing is added to the weight of a category before categories are sorted.
 	smoothing = 10
-	// categoryPenalty is what the best split of categories gains for each of them if the label does
-	// not depend on any: (E|z|)² for a normal z, in units of the gradients' variance.
+	// categoryPenalty is the expected gain per category of the best categorical split if the label
+	// is independent of the category. It is (E|z|)² for a standard normal z, in units of the
+	// gradient variance.
 	categoryPenalty = 2 / math.Pi
 )
 
-// splitSearch finds the splits of a step.
+// splitSearch finds the best splits in the summed histograms of one step.
 type splitSearch struct {
 	*paramView
 	stepPlan
 	summedVector
 	shrink    float64 // see shrinkage
 	minWeight float64 // see minChildWeight
-	noise     float64 // the variance of a gradient for each unit of Hessian
+	noise     float64 // gradient variance per unit of Hessian
 
-	// Of one node and input. Gradients are centred, so that those of all cells add up to 0.
-	sums  [maxSplitGradients][]gradSums // by searched gradient, then by cell
+	// The fields below describe the current tree node and input. Gradients are centred, so that
+	// they add up to 0 over all cells.
+	sums  [maxSplitGradients][]gradSums // indexed by split gradient, then by cell
 	all   sideSums
 	order []int
 	ratio []float64
 }
 
-// sideSums are the sums of each searched gradient over some cells.
+// sideSums holds the sums for each split gradient over the cells on one side of a split.
 type sideSums [maxSplitGradients]gradSums
 
-// bestSplit returns the split of a node that gains most, or none.
+// bestSplit returns the split of a tree node with the highest gain, or the zero split if no split
+// has a gain.
 func (s *splitSearch) bestSplit(level, place int) (best split) {
-	limit := 1e-9 // more than errors of rounding
+	limit := 1e-9 // minimum gain, chosen to exceed rounding errors
 	for _, h := range s.levels[level] {
 		in := s.Inputs[h.input]
 		if !s.hasRoom(in) {
@@ -58,7 +62,8 @@ func (s *splitSearch) bestSplit(level, place int) (best split) {
 	return best
 }
 
-// load reads the cells of a node. It reports whether the node is heavy enough to split.
+// load reads one input's histogram for a tree node. It reports whether the node has enough weight
+// to be split.
 func (s *splitSearch) load(h histogramLayout, level, place int) bool {
 	for k := range s.splitGradients {
 		at := s.histogramsOffset() + 2*(h.sentOffset+(k<<level+place)*h.sentCells)
@@ -86,7 +91,7 @@ func (s *splitSearch) weight(side *sideSums) (h float64) {
 	return h
 }
 
-// addCell adds a cell to a side, and reports whether it has rows.
+// addCell adds a cell's sums to side, and reports whether the cell has rows.
 func (s *splitSearch) addCell(side *sideSums, cell int) bool {
 	for k := range s.splitGradients {
 		side[k] = side[k].plus(s.sums[k][cell])
@@ -94,7 +99,8 @@ func (s *splitSearch) addCell(side *sideSums, cell int) bool {
 	return s.hasRows(cell)
 }
 
-// hasRows reports whether a cell is known to have rows. Dithered Hessians may all be 0.
+// hasRows reports whether a cell has any non-zero sum. It also checks the gradients, because
+// dithered Hessians may all be rounded to 0.
 func (s *splitSearch) hasRows(cell int) bool {
 	for _, cells := range s.sums[:s.splitGradients] {
 		if cells[cell] != (gradSums{}) {
@@ -104,7 +110,8 @@ func (s *splitSearch) hasRows(cell int) bool {
 	return false
 }
 
-// gain is twice the loss that a split with this left side saves.
+// gain returns twice the loss reduction of a split whose left side has the given sums. It returns 0
+// if either side has too little weight.
 func (s *splitSearch) gain(left *sideSums) (gain float64) {
 	if w := s.weight(left); w < s.minWeight || s.weight(&s.all)-w < s.minWeight {
 		return 0
@@ -115,13 +122,14 @@ func (s *splitSearch) gain(left *sideSums) (gain float64) {
 	return gain
 }
 
-// rightEighths returns the eighths of a node that are not on the left side.
+// rightEighths returns the fraction of a tree node's weight that goes right, in eighths.
 func (s *splitSearch) rightEighths(left *sideSums) int {
 	return min(max(int(shares*(1-s.weight(left)/s.weight(&s.all))), 0), shares-1)
 }
 
-// bestThreshold finds the best split of an ordered input if it gains more than limit. Missing
-// values try both sides. If the node has none, they go with the majority.
+// bestThreshold finds the best split of an ordered input whose gain exceeds limit. It tries sending
+// missing values to each side. If the tree node has no missing values, they are assigned to the
+// heavier side.
 func (s *splitSearch) bestThreshold(h histogramLayout, limit float64) (best split, gain float64) {
 	var left, with sideSums
 	missing := s.addCell(&with, 0)
@@ -144,9 +152,10 @@ func (s *splitSearch) bestThreshold(h histogramLayout, limit float64) (best spli
 	return best, limit
 }
 
-// bestSubset finds the best split of categories if it gains more than limit. It sorts them by their
-// step, and tries each place in that order (Fisher 1958). Many categories gain much by chance,
-// which is taken off. Those without rows go with the majority.
+// bestSubset finds the best split of an unordered input whose gain exceeds limit. It sorts the
+// categories by their Newton step and tries each cut point in that order (Fisher 1958). The gain
+// expected by chance, which grows with the number of categories, is subtracted. Categories without
+// rows are assigned to the heavier side.
 func (s *splitSearch) bestSubset(h histogramLayout, limit float64) (best split, gain float64) {
 	s.ratio = resize(s.ratio, h.cells)
 	for _, cells := range s.sums[:s.splitGradients] {
@@ -173,8 +182,8 @@ func (s *splitSearch) bestSubset(h histogramLayout, limit float64) (best split, 
 	return best, limit
 }
 
-// setOf returns the words of the cells that go right: those in order from cut on, and perhaps all
-// that are not in it.
+// setOf returns the bit set of the cells that go right. These are the cells in order[cut:] and, if
+// others is true, all cells that are not in order.
 func setOf(cells int, order []int, cut int, others bool) []float32 {
 	right := slices.Repeat([]bool{others}, cells)
 	for i, cell := range order {

@@ -1,18 +1,20 @@
 package trees
 
-// split decides which rows of a node go to its right child. The zero value sends none.
+// split decides which rows of a tree node go to its right child. The zero value sends all rows
+// left.
 //
-// Its code is one parameter. That of an ordered input has, from the highest bit: 12 bits for the
-// input, 3 for the share, 1 for missing values, and 8 for the threshold. A negative code -1-n
-// refers to the sets from word n on: a code without threshold, and then a bit for each bin.
+// A split is encoded in one parameter, called its code. For an ordered input, the code holds, from
+// the highest bit: 12 bits for the input, 3 for rightEighths, 1 for missingRight and 8 for the
+// threshold. For an unordered input, the code is -1-n, where n is a word offset into the category
+// sets. The entry there holds a code without a threshold, followed by one bit per bin.
 type split struct {
 	input int
-	// Eighths of the training rows that went right, rounded down. It weighs the children if the input
-	// is unknown.
+	// rightEighths is the fraction of the training rows that went right, in eighths, rounded down.
+	// It weights the two children if the input is unknown.
 	rightEighths int
 	threshold    int // the last bin that goes left
 	missingRight bool
-	set          []float32 // words, lowest bit first, of the bins that go right
+	set          []float32 // bit set of the bins that go right, lowest bit first
 }
 
 const (
@@ -35,10 +37,11 @@ func (s *split) goesRight(bin int) bool {
 	return s.threshold > 0 && bin > s.threshold
 }
 
-// has is 1 if a bin is in the set, and otherwise 0.
+// has returns 1 if bin is in the split's set, and 0 otherwise.
 func (s *split) has(bin uint) int { return wordAt(s.set[bin/wordBits]) >> (bin % wordBits) & 1 }
 
-// decode returns no split for a code that store cannot have written. Its input always has bins.
+// decode returns the split that code represents. For an invalid code, it returns a split that sends
+// all rows left. The input of the returned split always has bins.
 func (m *paramView) decode(code float32) split {
 	var rest []float32
 	if at := wordAt(-code); at > 0 && at <= len(m.sets) {
@@ -60,12 +63,13 @@ func (m *paramView) decode(code float32) split {
 	return s
 }
 
-// hasRoom reports whether store can take a split of an input.
+// hasRoom reports whether the parameters have enough free space to store a split on the input.
 func (m *paramView) hasRoom(in Input) bool {
 	return in.Ordered || wordAt(m.state[setWordsIndex])+1+setWords(in.Bins) <= len(m.sets)
 }
 
-// store returns the code of a split, and appends its set to the model's.
+// store returns the code of a split. For a categorical split, it also appends the category set to
+// the model's sets.
 func (m *paramView) store(s split) float32 {
 	code := s.input<<inputShift | s.rightEighths<<shareShift | s.threshold
 	if s.missingRight {

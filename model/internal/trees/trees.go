@@ -1,19 +1,23 @@
-// Package trees has gradient-boosted decision trees (Friedman 2001) that learn from sums of
-// histograms, with Newton steps as in XGBoost (Chen and Guestrin 2016, §2.2). Inputs are numbers of
-// bins, and 0 is a missing value.
+// Package trees implements federated gradient-boosted decision trees (Friedman 2001). The trees are
+// trained from histograms that are summed over all nodes, with Newton steps as in XGBoost (Chen and
+// Guestrin 2016, §2.2). Inputs are bin numbers, where 0 means a missing value. Package families
+// uses it for the trees model family.
 //
 //	e := trees.New(shape)
 //	e.Init(params, seed)
-//	vector, err := e.Contribute(params, x, y, cache) // on each node
-//	e.Advance(params, sum)                           // with the sum of the vectors
+//	rows, err := e.Prepare(x, y)              // on each node
+//	vector, err := e.Contribute(params, rows) // on each node, in every step
+//	e.Advance(params, sum)                    // with the sum of the vectors
 //	e.Predict(params, x, out)
 //
-// A tree needs a sum for each of its levels, and one for its leaves. So growth is pipelined: in
-// each step a tree begins, every growing tree gains a level, and the oldest gets its leaves. The
-// first trees have had fewer steps and are shallower; the very first is the base rate.
+// A tree needs one aggregation for each of its levels and one for its leaves, so growth is
+// pipelined. In each step, a new tree starts, every growing tree gains a level, and the oldest
+// growing tree gets its leaves. The first trees have had fewer steps and are shallower; the very
+// first one predicts the base rate.
 //
-// Each row is rounded by itself, and everything else adds integers. So the model depends on the set
-// of rows, but not on who holds them, on their order, or on the processor.
+// Each row's gradients are rounded independently, and all further sums are integer additions. The
+// model therefore depends only on the set of rows, and not on their order, their distribution among
+// nodes, or the processor.
 package trees
 
 import (
@@ -21,51 +25,56 @@ import (
 	"sync"
 )
 
-// Limits of a shape, which follow from the encoding of a split.
+// Limits on a Shape, which follow from the way a split is encoded.
 const (
 	MaxDepth      = 8
 	MaxInputs     = 1 << 12
-	MaxBins       = 255  // of an ordered input
-	MaxCategories = 1024 // bins of any other
+	MaxBins       = 255  // maximum bins of an ordered input
+	MaxCategories = 1024 // maximum bins of an unordered input
 )
 
-// Input describes the values of an input: 1 to Bins, or 0 for a missing one. Trees do not read an
-// input without bins.
+// Input describes one input of the trees. Its values are 1 to Bins, or 0 if missing. An input with
+// no bins is ignored.
 type Input struct {
 	Bins    int
-	Ordered bool // split by a threshold, and not into any two sets
+	Ordered bool // whether splits use a threshold rather than an arbitrary set of bins
 }
 
-// Shape is everything that nodes and the server agree on before the first step.
+// Shape holds the inputs and hyperparameters that the nodes and coordinators agree on before
+// training starts.
 type Shape struct {
 	Inputs    []Input
 	Objective Objective
-	// Most trees. Later steps fit the leaves of these again, one tree after the other.
+	// Trees is the maximum number of trees. Once it is reached, each further step refits the leaves
+	// of one existing tree.
 	Trees int
 	Depth int
-	// Thresholds of an ordered input that one step compares. Each step draws others.
+	// Bins is the number of candidate thresholds per ordered input in one step. Each step samples
+	// different thresholds.
 	Bins int
-	Rate float64 // share of a Newton step that a tree takes
-	// Each side of a split has at least so many rows.
+	Rate float64 // learning rate: the fraction of a Newton step that a tree applies
+	// LeafRows is the minimum number of rows on each side of a split.
 	LeafRows int
 }
 
-// Ensemble is a shape that is ready for use. It holds no model, and is safe for concurrent use.
+// Ensemble trains and evaluates tree models of one Shape. The model's parameters are passed to its
+// methods rather than stored in it. It is safe for concurrent use.
 type Ensemble struct {
 	Shape
 	coarse         bool // see Coarse
 	units          histogramUnits
 	outputs        int
-	splitGradients int       // gradients of a row that splits are chosen by
+	splitGradients int       // number of gradients per row that are used to choose splits
 	binnedInputs   []int     // the inputs that have bins
-	maxCells       []int     // for each level, the most cells of a node's histograms
-	allCells       int       // the most cells that the histograms of a step have in a vector
-	ends           [4]int    // of the parts of the parameters
+	maxCells       []int     // for each level, the maximum histogram cells per tree node
+	allCells       int       // the maximum number of histogram cells in the vector of a step
+	ends           [4]int    // end offset of each section of the parameters; see Sizes
 	workspaces     sync.Pool // of *workspace
-	batches        sync.Pool // of *batch
+	batches        sync.Pool // of *bitBatch
 }
 
-// New prepares a shape that is within the limits and has an input with bins.
+// New returns an Ensemble for s. The shape must be within the limits and have at least one input
+// with bins.
 func New(s Shape) *Ensemble { return newEnsemble(s, false) }
 
 func newEnsemble(s Shape, coarse bool) *Ensemble {
@@ -87,14 +96,17 @@ func newEnsemble(s Shape, coarse bool) *Ensemble {
 	return e
 }
 
-// The parameters are whole numbers below 2^24, which a float32 holds exactly, and the leaves.
+// Apart from the leaf values, all parameters are integers below 2^24, called words, which a float32
+// represents exactly.
 const (
 	wordBits = 24
-	// maxSetWords bounds the sets of categories: 2 MB, or 12,000 splits of the largest input.
+	// maxSetWords limits the storage for category sets to 2 MB, which is enough for 12,000 splits
+	// on an input with MaxCategories bins.
 	maxSetWords = 1 << 19
 )
 
-// Places in the state. Behind them is the reach of each input, see stride.
+// Indices into the training state. Starting at reachIndex, the state holds the number of bin ranges
+// in use for each input; see stride.
 const (
 	stepsIndex = iota
 	seedIndex
@@ -102,9 +114,9 @@ const (
 	reachIndex
 )
 
-// Sizes returns the lengths of the parts of the parameters, in their order: the state of training,
-// the splits and the leaves of each tree, and the sets of categories that splits refer to. All but
-// the first fill up from their start.
+// Sizes returns the lengths of the sections of the parameters, in order: the training state, the
+// splits of all trees, the leaves of all trees, and the category sets that splits refer to. All
+// sections but the first are filled progressively from their start.
 func (e *Ensemble) Sizes() (state, splits, leaves, sets int) {
 	splits = e.Trees * (1<<e.Depth - 1)
 	for _, in := range e.Inputs {
@@ -116,10 +128,12 @@ func (e *Ensemble) Sizes() (state, splits, leaves, sets int) {
 		max(min(sets*splits, maxSetWords), 1)
 }
 
-// setWords is the number of words that have a bit for each bin, and for the missing value.
+// setWords returns the number of words in a bit set that has one bit per bin and one for the
+// missing value.
 func setWords(bins int) int { return bins/wordBits + 1 }
 
-// paramView is a view of parameters. They may come from any file, so no value may cause a panic.
+// paramView divides a model's parameters into their sections. The parameters may come from an
+// untrusted file, so no value may cause a panic.
 type paramView struct {
 	*Ensemble
 	state, splits, leaves, sets []float32
@@ -130,19 +144,20 @@ func (e *Ensemble) model(params []float32) *paramView {
 		params[e.ends[2]:e.ends[3]]}
 }
 
-// Init writes a model without trees. The seed decides what each step draws.
+// Init initialises params as a model without trees. seed determines the random choices of every
+// training step.
 func (e *Ensemble) Init(params []float32, seed uint64) {
 	clear(params)
 	params[seedIndex] = float32(hash64(seed) >> (64 - wordBits))
 }
 
-// hash64 is a hash of a number.
+// hash64 returns a non-cryptographic hash of x.
 func hash64(x uint64) uint64 {
 	high, low := bits.Mul64(x+1, 0x9e3779b97f4a7c15)
 	return high ^ low
 }
 
-// wordAt reads a whole number. Anything else is 0.
+// wordAt converts a parameter to an integer. It returns 0 if v is negative, NaN, or 2^24 or more.
 func wordAt(v float32) int {
 	if v >= 0 && v < 1<<wordBits {
 		return int(v)
@@ -150,34 +165,36 @@ func wordAt(v float32) int {
 	return 0
 }
 
-// steps is the number of sums that the model has learnt from.
+// steps returns the number of training steps that the model has completed.
 func (m *paramView) steps() int { return wordAt(m.state[stepsIndex]) }
 
-// numFinished is the number of trees that have leaves.
+// numFinished returns the number of trees whose leaves have been fitted.
 func (m *paramView) numFinished() int { return min(m.steps(), m.Trees) }
 
-// finishingTree is the tree whose leaves the next step fits.
+// finishingTree returns the tree whose leaves the next step fits.
 func (m *paramView) finishingTree() int {
 	if step := m.steps(); step >= m.Trees {
-		return m.Trees - 1 - step%m.Trees // the first trees hardly have splits
+		// refit from the last tree backwards; the first trees have few splits
+		return m.Trees - 1 - step%m.Trees
 	}
 	return m.steps()
 }
 
-// growingTree returns the tree that gains a level in the next step, if there is room for it.
+// growingTree returns the tree that grows the given level in the next step. ok is false if that
+// tree would exceed the maximum number of trees.
 func (m *paramView) growingTree(level int) (tree int, ok bool) {
 	tree = m.steps() + m.Depth - level
 	return tree, tree < m.Trees
 }
 
-// splitsOf returns the codes of a tree's splits. Nodes count from 1, and node n has the children 2n
-// and 2n+1, so the code of node n is at n-1.
+// splitsOf returns the codes of a tree's splits. Tree nodes are numbered from 1, and node n has the
+// children 2n and 2n+1. The code of node n is at index n-1.
 func (m *paramView) splitsOf(tree int) []float32 {
 	n := 1<<m.Depth - 1
 	return m.splits[tree*n:][:n]
 }
 
-// leavesOf returns the outputs of a tree's leaves, one leaf after the other.
+// leavesOf returns the values of a tree's leaves, ordered by leaf and then by output.
 func (m *paramView) leavesOf(tree int) []float32 {
 	n := m.outputs << m.Depth
 	return m.leaves[tree*n:][:n]

@@ -2,22 +2,24 @@ package trees
 
 import "errors"
 
-// A sum can be larger than a vector's coordinate, so it travels as two digits: the vector has all
-// low digits, and then all high ones. Both add up exactly. A low digit has a sign and two bytes, so
-// the high digits of a small node are zeros, which cost nothing in the sparse encoding.
+// A sum can exceed the range of one vector coordinate, so it is sent as a low digit and a high
+// digit. The vector holds all low digits, followed by all high digits, and both can be summed
+// exactly. A low digit is a signed 16-bit integer, so the high digits of a node with few rows are
+// zero and take no space in the sparse encoding.
 const (
 	digitBits = 16
 	maxDigit  = 1 << 23
 )
 
-// errTooLarge cannot happen to the 2^20 rows of a node, unless their errors are 8 deviations.
-var errTooLarge = errors.New("the gradients of the examples add up to more than a vector holds; " +
-	"use at most 8 million examples in one place")
+// errTooLarge reports that a sum overflows the vector. With a node's limit of 2^20 rows, this
+// happens only if the residuals average 8 standard deviations.
+var errTooLarge = errors.New("the sum of the examples' gradients overflows the update; use at " +
+	"most 8 million examples on one node or in one pooled data set")
 
-// Len is the length of a step's vectors.
+// Len returns the length of the vectors that Contribute returns.
 func (e *Ensemble) Len() int { return 2 * (e.histogramsOffset() + 2*e.allCells) }
 
-// digits is a vector that is being added up.
+// digits accumulates a vector, keeping each sum as a low digit and a high digit.
 type digits struct {
 	low, high []int32
 	overflow  bool
@@ -33,18 +35,18 @@ func (d *digits) add(at int, v int64) {
 	}
 }
 
-// gradSums are the sums of gradients and Hessians of some rows.
+// gradSums holds the sum of the gradients and the sum of the Hessians of a set of rows.
 type gradSums struct{ g, h float64 }
 
 func (a gradSums) plus(b gradSums) gradSums { return gradSums{a.g + b.g, a.h + b.h} }
 
-// summedVector is the sum of all vectors of a step.
+// summedVector is the sum of the vectors of all nodes in one step.
 type summedVector []int64
 
 func (t summedVector) at(i int) float64 { return float64(t[len(t)/2+i]<<digitBits + t[i]) }
 
-// read fills to with the pairs of sums from a place on, given the units of a gradient and a
-// Hessian. Only a liar makes a Hessian negative.
+// read fills to with the gradient and Hessian sums that start at index from, divided by the units g
+// and h. Negative Hessians, which only a Byzantine node can cause, are clamped to 0.
 func (t summedVector) read(to []gradSums, from int, g, h float64) []gradSums {
 	for i := range to {
 		to[i] = gradSums{t.at(from+2*i) / g, max(t.at(from+2*i+1), 0) / h}
