@@ -1,5 +1,7 @@
-// Package dialects describes how files of rows are written: the options that a user gives, and what
-// a table remembers of its earlier files. It reads no files, so configurations can import it.
+// Package dialects describes the format options of data files, such as the CSV separator, number
+// format and encoding. Options holds the options that a user sets, and Dialect holds those that a
+// table remembers from earlier imports. The package reads no files, so configuration packages can
+// import it.
 //
 // Dialect and OddForms are public through aliases in package model/data.
 package dialects
@@ -12,32 +14,33 @@ import (
 	"unicode"
 )
 
-// Dialect is how the earlier files of a table were written: what their settings said, and what they
-// showed. It decides only what a file and its settings leave open. The fields are those of Options,
-// and empty where nothing is known.
+// Dialect holds the format options of a table's earlier files, whether the user set them or they
+// were detected. It applies only where a new file is ambiguous and the user has set no option. The
+// fields correspond to those of Options and are empty if unknown.
 type Dialect struct {
-	Separator string `json:"separator,omitempty"` // of the files that Numbers holds for
-	Numbers   string `json:"numbers,omitempty"`   // how 1249.5 is written
-	Dates     string `json:"dates,omitempty"`     // the order of day and month
-	Zone      string `json:"zone,omitempty"`      // of times that name none
-	Encoding  string `json:"encoding,omitempty"`  // of files that are not UTF-8
-	Missing   string `json:"missing,omitempty"`   // words for a missing value
-	Positive  string `json:"positive,omitempty"`  // a boolean label's word for true
-	Negative  string `json:"negative,omitempty"`  // and its word for false
-	// A schema without a zone takes the hours of a Parquet file in the zone of Arrow's schema. Tables
-	// of formats up to 3 hold the hours of UTC from such files, and go on that way.
+	Separator string `json:"separator,omitempty"` // separator of the files to which Numbers applies
+	Numbers   string `json:"numbers,omitempty"`   // number format: how 1249.5 is written
+	Dates     string `json:"dates,omitempty"`     // order of day and month
+	Zone      string `json:"zone,omitempty"`      // time zone of timestamps that have none
+	Encoding  string `json:"encoding,omitempty"`  // encoding of files that are not UTF-8
+	Missing   string `json:"missing,omitempty"`   // words that mean a missing value
+	Positive  string `json:"positive,omitempty"`  // word for true in a boolean label
+	Negative  string `json:"negative,omitempty"`  // word for false in a boolean label
+	// ArrowZones is true if Parquet timestamps are read in the time zone of the file's Arrow schema
+	// when the table's schema has no zone. Tables created with storage format 3 or earlier read
+	// such timestamps in UTC and continue to do so.
 	ArrowZones bool `json:"arrow_zones,omitempty"`
 
-	Odd OddForms `json:"odd,omitzero"` // how one file has differed since
+	Odd OddForms `json:"odd,omitzero"` // options in which one later file differed
 }
 
-// flags returns the names and values of the flags that say the same.
+// flags returns the names and values of the equivalent command-line flags.
 func (d Dialect) flags() [][2]string {
 	return [][2]string{{"separator", d.Separator}, {"numbers", d.Numbers}, {"dates", d.Dates},
 		{"zone", d.Zone}, {"encoding", d.Encoding}, {"missing", d.Missing}, {"positive", d.Positive}}
 }
 
-// String describes the dialect as flags.
+// String formats the dialect as command-line flags.
 func (d Dialect) String() string {
 	var all []string
 	for _, f := range d.flags() {
@@ -46,7 +49,7 @@ func (d Dialect) String() string {
 		}
 	}
 	if d.Odd != (OddForms{}) {
-		all = append(all, "(but one file since: "+d.Odd.String()+")")
+		all = append(all, "(except for one later file: "+d.Odd.String()+")")
 	}
 	return strings.Join(all, " ")
 }
@@ -61,25 +64,26 @@ func FlagText(name, value string) string {
 	return "--" + name + " " + value
 }
 
-// OddForms are the forms in which one file has contradicted a Dialect. They are empty where the
-// last file that showed a form has agreed with it.
+// OddForms holds the format options in which a single file contradicted a Dialect. A field is empty
+// if the last file that used that option agreed with the Dialect.
 type OddForms struct {
-	Separator string `json:"separator,omitempty"` // of the file that Numbers holds for
+	Separator string `json:"separator,omitempty"` // separator of the file to which Numbers applies
 	Numbers   string `json:"numbers,omitempty"`
 	Dates     string `json:"dates,omitempty"`
 	Encoding  string `json:"encoding,omitempty"`
-	Positive  string `json:"positive,omitempty"` // StandardLabels for those that need no setting
+	Positive  string `json:"positive,omitempty"` // StandardLabels if the label needed no option
 	Negative  string `json:"negative,omitempty"`
 }
 
-// StandardLabels is OddForms.Positive for a label whose words need no setting.
+// StandardLabels is the value of OddForms.Positive for a boolean label that uses standard words,
+// such as true and false, and so needs no format option.
 const StandardLabels = "true"
 
-// String describes the forms as flags.
+// String formats the options as command-line flags.
 func (o OddForms) String() string {
 	if o.Positive == StandardLabels {
 		o.Positive = ""
-		return strings.TrimSpace(o.String() + " with ordinary labels")
+		return strings.TrimSpace(o.String() + " with standard label values")
 	}
 	return Dialect{Separator: o.Separator, Numbers: o.Numbers, Dates: o.Dates, Encoding: o.Encoding,
 		Positive: o.Positive}.String()
@@ -91,9 +95,9 @@ func Changes(before, after Dialect) []string {
 		func(note string) bool { return note == "" })
 }
 
-// changeNote says in a line what has changed since an earlier dialect; it may be empty. A first
-// separator and a first decimal point are no news, because files are read that way without a
-// memory.
+// changeNote returns a one-line note on the changes since an earlier dialect, or "" if there are
+// none. It does not report the first separator or a first decimal point, because files are read
+// that way by default.
 func (d Dialect) changeNote(earlier Dialect) string {
 	var all []string
 	before := earlier.flags()
@@ -111,27 +115,31 @@ func (d Dialect) changeNote(earlier Dialect) string {
 	if all == nil {
 		return ""
 	}
-	return "the table remembers for later files: " + strings.Join(all, "; ")
+	return "format options saved for later imports: " + strings.Join(all, "; ")
 }
 
-// conflictNote says in a line in which forms a file is the first to differ; it may be empty.
+// conflictNote returns a one-line note on the options in which a file newly contradicts the
+// dialect, or "" if there are none.
 func (d Dialect) conflictNote(earlier Dialect) string {
 	if d.Odd == earlier.Odd || d.Odd == (OddForms{}) {
 		return ""
 	}
-	return fmt.Sprintf("unlike the others, one file was read as %s; the table remembers that only if "+
-		"the next file agrees, and meanwhile refuses one that can be read both ways", d.Odd)
+	return fmt.Sprintf("unlike earlier files, one file was read as %s; the table saves this format "+
+		"only if the next file uses it too, and until then rejects files that can be read both ways",
+		d.Odd)
 }
 
-// Layout is how a file is written. For a workbook or Parquet, it is the CSV that suits their users.
+// Layout describes how a file is written. For a workbook or Parquet file, it describes the CSV
+// format that suits the users of such files.
 type Layout struct {
 	JSON         bool     // each row is an object, and there is no header
-	Header       []string // with the file's own spelling
+	Header       []string // column names as written in the file
 	Separator    byte
 	Declared     bool // a first line such as sep=; names the separator
 	DecimalComma bool
 	CRLF         bool
-	Mark         bool // it begins with a byte-order mark
-	// utf-16, windows-1252 or gbk; empty for UTF-8, and as long as all text has been ASCII
+	Mark         bool // the file starts with a byte-order mark
+	// Encoding is utf-16, windows-1252 or gbk. It is empty for UTF-8, and while only ASCII text has
+	// been read.
 	Encoding string
 }

@@ -1,6 +1,6 @@
 package dialects
 
-// Ways to write numbers, for parse.Config.Numbers. Each one shows 1249.5.
+// Number formats for parse.Config.Numbers. Each constant shows how the format writes 1249.5.
 const (
 	NumbersPoint          = "1249.5"
 	NumbersComma          = "1249,5"
@@ -8,18 +8,18 @@ const (
 	NumbersGroupedByPoint = "1.249,5"
 )
 
-// NumberForms lists the ways to write numbers.
+// NumberForms lists all number formats.
 var NumberForms = []string{NumbersPoint, NumbersComma, NumbersGroupedByComma, NumbersGroupedByPoint}
 
-// HasDecimalComma reports whether a form of numbers uses a decimal comma.
+// HasDecimalComma reports whether a number format uses a decimal comma.
 func HasDecimalComma(form string) bool {
 	return form == NumbersComma || form == NumbersGroupedByPoint
 }
 
-// Encodings of parse.Config.Encoding.
+// Text encodings for parse.Config.Encoding.
 const (
 	EncodingUTF8    = "utf-8"
 	EncodingUTF16   = "utf-16"
-	EncodingWindows = "windows-1252" // Western European; what Excel's plain "CSV" uses there
-	EncodingGBK     = "gbk"          // what Chinese Excel saves; also GB 2312 and GB 18030
+	EncodingWindows = "windows-1252" // Excel's plain "CSV" in Western Europe
+	EncodingGBK     = "gbk"          // used by Chinese Excel; covers GB 2312 and GB 18030
 )

@@ -1,7 +1,8 @@
-// Package growth extends a table's schema by the new categories, ids and ranges that arrive with
-// its rows. Growth stays on the node: a job's schema never grows.
+// Package growth extends a table's schema with the new categories, ids and value ranges found in
+// imported rows. File readers pass values through a Growth, which New creates. Only the node's own
+// schema grows; a job's schema never does.
 //
-// Package model/data has aliases of its types, so their exported methods and fields are public.
+// Package model/data has aliases of these types, so their exported methods and fields are public.
 package growth
 
 import (
@@ -21,9 +22,9 @@ import (
 	"choir.example/internal/encoding/jsonvalue"
 )
 
-// Growth is a copy of a schema that takes new categories, ids and ranges from the values that are
-// read into it, if the schema has Grow. Words are appended and ranges only widen, so earlier rows
-// stay valid. It is not safe for concurrent use.
+// Growth holds a copy of a schema and, if the schema has Grow set, extends the copy with the new
+// categories, ids and ranges of the values that are read. Categories are only appended and ranges
+// only widen, so earlier rows stay valid. A Growth is not safe for concurrent use.
 //
 //	g := growth.New(schema)
 //	_, err := readers.CSV{Growth: g}.Read(file, "monday.csv", schema, each)
@@ -31,36 +32,37 @@ import (
 type Growth struct {
 	from, schema *schemas.Schema
 	places       []int
-	features     int                  // of schema; 0 until a category is added
-	words        []map[string]float64 // by column, made on demand; see index
-	unknown      []int                // by column: values that count as missing
-	nulls        []nullWords          // by column
-	nullInRow    bool                 // whether any of them is pending
-	changes      []change             // since keep
-	grown        bool                 // before those steps
+	features     int                  // cached feature count of schema, or 0
+	words        []map[string]float64 // vocabulary per column, built lazily by index
+	unknown      []int                // per column, the number of values read as missing
+	nulls        []nullWords          // per column
+	nullInRow    bool                 // the current row has a pending entry in nulls
+	changes      []change             // undo log since the last commit
+	grown        bool                 // a committed row has extended the schema
 	absent       []int                // see Absent
 }
 
-// change is a column before it took a value.
+// change is an undo record: the state of column k before a value was read into it.
 type change struct {
 	k       int
 	was     schemas.Column
-	unknown bool // the value counted as missing, and the column stayed
+	unknown bool // the value was read as missing; the column did not change
 }
 
-// nullWords counts the unlisted words of a column that were read as missing values, such as None.
-// They may be categories, so they are reported. They are no steps: every reader takes them.
+// nullWords counts the words, such as None, that are not in a column's vocabulary and were read as
+// missing values. They are reported because they may be real categories. They are not recorded as
+// changes, because every reader accepts them, with or without growth.
 type nullWords struct {
 	count   int
-	first   []string // the first few spellings
-	pending string   // of the present row
+	first   []string // the first few distinct words
+	pending string   // the word in the current row, if any
 }
 
-// ErrStrict is wrapped by errors about rows that a schema with Grow would take. Only readers that
-// were given a Growth return it.
+// ErrStrict is wrapped by errors about rows that would be accepted if the schema had Grow set. Only
+// readers that were given a Growth return it.
 var ErrStrict = errors.New("the schema does not have grow: true")
 
-// New starts from a valid schema, which it never changes.
+// New returns a Growth that starts from s, which must be valid. It never modifies s.
 func New(s *schemas.Schema) *Growth {
 	own := *s
 	own.Columns = slices.Clone(s.Columns)
@@ -80,11 +82,12 @@ func (g *Growth) Changed() bool {
 	return g.grown || slices.ContainsFunc(g.changes, func(s change) bool { return !s.unknown })
 }
 
-// Absent returns the indexes of the columns that the row which a reader has just passed on did not
-// have at all, as opposed to an empty field. It is valid until the next row.
+// Absent returns the indexes of the columns that were absent from the row that the reader delivered
+// last. A column with an empty field is not absent. The result is valid until the next row.
 func (g *Growth) Absent() []int { return g.absent }
 
-// Set reads a value as JSON has it into a column of a row of Schema, which grows if need be.
+// Set parses the decoded JSON value v into the named column of row, which must be a row of Schema.
+// It extends the schema if necessary.
 func (g *Growth) Set(row schemas.Row, column string, v any) error {
 	k := schemas.ColumnIndex(g.schema, column)
 	if k < 0 || len(row) != g.places[len(g.schema.Columns)] {
@@ -95,7 +98,7 @@ func (g *Growth) Set(row schemas.Row, column string, v any) error {
 	return g.read(k, v, row[g.places[k]:g.places[k+1]])
 }
 
-// commit ends a row that counts.
+// commit keeps the changes made for the current row.
 func (g *Growth) commit() {
 	g.endNulls(true)
 	if len(g.changes) > 0 {
@@ -103,7 +106,7 @@ func (g *Growth) commit() {
 	}
 }
 
-// endNulls counts or forgets the words for missing values in the present row.
+// endNulls clears the current row's pending missing-value words, and counts them if counts is true.
 func (g *Growth) endNulls(counts bool) {
 	const shown = 5
 	for k := 0; g.nullInRow && k < len(g.nulls); k++ {
@@ -119,7 +122,7 @@ func (g *Growth) endNulls(counts bool) {
 	g.nullInRow = false
 }
 
-// rollback takes back what was read since keep.
+// rollback undoes all changes since the last commit.
 func (g *Growth) rollback() {
 	g.endNulls(false)
 	for _, s := range slices.Backward(g.changes) {
@@ -134,26 +137,26 @@ func (g *Growth) rollback() {
 			}
 			g.features = 0
 		}
-		spare := c.Categories[:len(s.was.Categories)] // so that the next word copies no list
+		spare := c.Categories[:len(s.was.Categories)] // keep the capacity for the next append
 		*c = s.was
 		c.Categories = spare
 	}
 	g.changes = g.changes[:0]
 }
 
-// edit returns column k for an edit that undo can take back.
+// edit saves column k for rollback and returns it for modification.
 func (g *Growth) edit(k int) *schemas.Column {
 	g.changes = append(g.changes, change{k: k, was: g.schema.Columns[k]})
 	return &g.schema.Columns[k]
 }
 
-// lists reports whether column k has a list of words that may grow.
+// lists reports whether column k has a vocabulary that may grow.
 func (g *Growth) lists(k int) bool {
 	c := &g.schema.Columns[k]
 	return g.schema.Grow && len(c.Categories) > 0 && c.Part == ""
 }
 
-// read reads a text or a JSON value into the values of column k.
+// read parses a string or JSON value for column k and writes the result to into.
 func (g *Growth) read(k int, v any, into []float64) (err error) {
 	if text, is := wordIn(v); is && g.lists(k) {
 		into[0], err = g.word(k, text)
@@ -165,7 +168,7 @@ func (g *Growth) read(k int, v any, into []float64) (err error) {
 	return err
 }
 
-// wordIn returns the category or id that a value names.
+// wordIn returns a JSON value as the text of a category or id.
 func wordIn(v any) (text string, ok bool) {
 	switch v := v.(type) {
 	case string:
@@ -183,7 +186,8 @@ func wordIn(v any) (text string, ok bool) {
 	return text, text != ""
 }
 
-// index maps the words of column k to their values, and their folded forms if the column folds.
+// index returns a map from the vocabulary of column k to the stored values. If the column uses case
+// folding, the map also contains the folded words.
 func (g *Growth) index(k int) map[string]float64 {
 	if g.words[k] != nil {
 		return g.words[k]
@@ -191,7 +195,7 @@ func (g *Growth) index(k int) map[string]float64 {
 	c := &g.schema.Columns[k]
 	words := make(map[string]float64, len(c.Categories))
 	if schemas.Folds(g.schema, c) {
-		for i, word := range slices.Backward(c.Categories) { // the first of two spellings wins
+		for i, word := range slices.Backward(c.Categories) { // on a collision, the first word wins
 			words[schemas.Folded(word)] = float64(i)
 		}
 	}
@@ -202,7 +206,7 @@ func (g *Growth) index(k int) map[string]float64 {
 	return words
 }
 
-// valueOf returns the value of a column's word i.
+// valueOf returns the stored value of entry i of a column's vocabulary.
 func valueOf(c *schemas.Column, i int) float64 {
 	if c.Kind == schemas.ID {
 		i++
@@ -210,9 +214,10 @@ func valueOf(c *schemas.Column, i int) float64 {
 	return float64(i)
 }
 
-// word returns the value of a trimmed text in a column that lists its words.
+// word returns the stored value of a trimmed text in a column that has a vocabulary. It adds the
+// text to the vocabulary if possible.
 func (g *Growth) word(k int, text string) (float64, error) {
-	const short = 8 // such a list is faster than a map
+	const short = 8 // up to this length, a linear search is faster than a map
 	if schemas.IsPlaceholder(text) {
 		return 0, errors.New("the value starts with a character that Unicode reserves; remove it")
 	}
@@ -226,7 +231,7 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	if x, known := words[text]; known {
 		return x, nil
 	}
-	if !utf8.ValidString(text) { // it may be a known word in Windows-1252, but is no new one
+	if !utf8.ValidString(text) { // may match a known word in Windows-1252, but is never added
 		var into [1]float64
 		err := schemas.FromText(c, text, into[:])
 		return into[0], withoutPlaceholders(c, text, err)
@@ -253,15 +258,16 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	case schemas.IsOptional(g.schema, c):
 		return g.countUnknown(k), nil
 	case len(text) >= schemas.MaxWordBytes:
-		return 0, fmt.Errorf("%s has %d bytes, too many for a new value", schemas.Quoted(text),
+		return 0, fmt.Errorf("%s is %d bytes long, which is too long for a new category or id",
+			schemas.Quoted(text),
 			len(text))
 	}
-	return 0, fmt.Errorf("%s is not one of its %d values, and it can list no more",
+	return 0, fmt.Errorf("%s is not one of the column's %d values, and the column cannot hold more",
 		schemas.Quoted(text), len(schemas.WithoutPlaceholders(c.Categories)))
 }
 
-// withoutPlaceholders returns a column's error about a value without counting its placeholders as
-// words.
+// withoutPlaceholders rewrites a column's error about the value v so that the message does not
+// count placeholders as categories.
 func withoutPlaceholders(c *schemas.Column, v any, err error) error {
 	if err == nil || !slices.ContainsFunc(c.Categories, schemas.IsPlaceholder) {
 		return err
@@ -271,22 +277,24 @@ func withoutPlaceholders(c *schemas.Column, v any, err error) error {
 	return cmp.Or(schemas.FromJSON(&shown, v, make([]float64, 1)), err)
 }
 
-// checkNoOutcome returns an error if a label's unlisted word for a missing value may be a class. A
-// guess would either lose the class or learn from open outcomes.
+// checkNoOutcome returns an error if a missing-value word that is not among the label's categories
+// could also be a class name. A wrong guess would either drop the class or train on rows whose
+// outcome is not known yet.
 func checkNoOutcome(label *schemas.Column, word string) error {
 	switch strings.ToUpper(word) {
-	case "NULL", `\N`, "NAN", "#N/A": // only programs write these
+	case "NULL", `\N`, "NAN", "#N/A": // only software writes these words
 		return nil
-	case "NA", "N/A": // no class among numbers, as in a draft
+	case "NA", "N/A": // not a class if all classes are numbers, as in schema inference
 		if !slices.ContainsFunc(label.Categories, isNoNumber) {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s may be a new class or no outcome; if it is a class, add it to the "+
+	return fmt.Errorf("%s could be a new class or a missing label; if it is a class, add it to the "+
 		"label's categories", schemas.Quoted(word))
 }
 
-// isNoNumber reports whether a class has letters, other than an exponent's, or no digit.
+// isNoNumber reports whether a class name is not numeric: it contains no digit, or it contains
+// letters other than an exponent marker.
 func isNoNumber(class string) bool {
 	_, err := strconv.ParseFloat(class, 64)
 	return err != nil && strings.ContainsFunc(class, unicode.IsLetter) ||
@@ -299,7 +307,7 @@ func (g *Growth) countUnknown(k int) (missing float64) {
 	return math.NaN()
 }
 
-// capacity returns how many more words a column may list.
+// capacity returns how many more entries fit in a column's vocabulary.
 func (g *Growth) capacity(c *schemas.Column) int {
 	if c.Kind == schemas.ID {
 		return schemas.MaxNames - len(c.Categories)
@@ -314,7 +322,7 @@ func (g *Growth) capacity(c *schemas.Column) int {
 	return min(room, schemas.MaxFeatures-g.features)
 }
 
-// add appends a word to the list of column k, and returns its value.
+// add appends a word to the vocabulary of column k and returns its stored value.
 func (g *Growth) add(k int, word string) float64 {
 	c := g.edit(k)
 	x, word := valueOf(c, len(c.Categories)), strings.Clone(word)
@@ -332,7 +340,8 @@ func (g *Growth) add(k int, word string) float64 {
 	return x
 }
 
-// raiseHistories lets the histories of a column hold all its ids.
+// raiseHistories raises Max of every sequence (history) column that refers to the given column, so
+// that the sequences can hold all of its ids.
 func (g *Growth) raiseHistories(of *schemas.Column) {
 	for k := range g.schema.Columns {
 		if c := &g.schema.Columns[k]; c.Kind == schemas.Sequence && c.Of == of.Name &&
@@ -342,8 +351,8 @@ func (g *Growth) raiseHistories(of *schemas.Column) {
 	}
 }
 
-// widen reads a value that column k has refused, if a wider range takes it. It reports whether it
-// did.
+// widen retries a value that column k has rejected, and widens the column's range if that makes the
+// value valid. It reports whether the value was accepted.
 func (g *Growth) widen(k int, v any, into []float64) bool {
 	c := g.schema.Columns[k]
 	switch {
@@ -351,7 +360,7 @@ func (g *Growth) widen(k int, v any, into []float64) bool {
 		return false
 	case g.schema.Image != nil && schemas.FillsPixel(g.schema, k):
 		return false
-	case c.Kind == schemas.Boolean: // a count that has only been 0 or 1 so far
+	case c.Kind == schemas.Boolean: // the column may be a count that was only 0 or 1 so far
 		count := schemas.Column{Kind: schemas.ID, Min: 2, Max: schemas.MaxID, Required: true}
 		if !schemas.IsOptional(g.schema, &c) || schemas.FromJSON(&count, v, into) != nil {
 			return false
@@ -361,7 +370,7 @@ func (g *Growth) widen(k int, v any, into []float64) bool {
 	case c.Kind == schemas.Numeric && c.Key:
 		c.Min, c.Max = -1<<52, 1<<52
 	case c.Kind == schemas.Numeric:
-		c.Min, c.Max = -math.MaxFloat32/4, math.MaxFloat32/4 // inputs are float32
+		c.Min, c.Max = -math.MaxFloat32/4, math.MaxFloat32/4 // model inputs are float32
 	case c.Kind == schemas.ID:
 		c.Min, c.Max = min(c.Min, 1), schemas.MaxID
 	case c.Kind == schemas.Sequence:
@@ -376,7 +385,7 @@ func (g *Growth) widen(k int, v any, into []float64) bool {
 	return true
 }
 
-// cover widens the range of column k to round numbers beyond some values.
+// cover widens the range of column k to round numbers that enclose the given values.
 func (g *Growth) cover(k int, values []float64) {
 	c, was := &g.schema.Columns[k], &g.from.Columns[k]
 	for _, x := range values {
@@ -388,22 +397,23 @@ func (g *Growth) cover(k int, values []float64) {
 			g.raiseHistories(c)
 		case x < c.Min && c.Kind == schemas.Numeric:
 			g.edit(k).Min, _ = schemas.PaddedRange(x, was.Max)
-			c.LongTail = c.LongTail && c.Min >= 0 // jobs have their own
+			c.LongTail = c.LongTail && c.Min >= 0 // jobs keep their own LongTail setting
 		case x < c.Min && c.Kind == schemas.ID:
 			g.edit(k).Min = 1
 		}
 	}
 }
 
-// Rebase starts again from another schema, for rows that g has read: some of them may have been
-// dropped since, and the first schema may have gained or lost words elsewhere. adopt converts such
-// a row in place, and lets next take its values.
+// Rebase returns a new Growth that starts from the schema onto, for rows that g has already read.
+// Use it if some of those rows were dropped, or if the original schema has gained or lost
+// categories in the meantime. The function adopt converts one such row in place and extends next
+// with its values.
 func (g *Growth) Rebase(
 	onto *schemas.Schema,
 ) (next *Growth, adopt func(schemas.Row) error, err error) {
 	if onto != g.from && (onto.Grow != g.from.Grow || onto.Label != g.from.Label ||
 		!slices.EqualFunc(onto.Columns, g.from.Columns, extends)) {
-		return nil, nil, errors.New("the schema has changed meanwhile")
+		return nil, nil, errors.New("the schema was changed concurrently")
 	}
 	next = New(onto)
 	copy(next.unknown, g.unknown)
@@ -419,8 +429,9 @@ func (g *Growth) Rebase(
 	}, nil
 }
 
-// Outdated reports whether a later form of the first schema has a placeholder for one of its
-// words. Rows then need Rebase even if they brought nothing new.
+// Outdated reports whether later, a newer version of the original schema, has replaced one of the
+// original categories with a placeholder. If so, rows need Rebase even if they did not extend the
+// schema.
 func (g *Growth) Outdated(later *schemas.Schema) bool {
 	return later != g.from && g.from.Grow && !slices.EqualFunc(later.Columns, g.from.Columns,
 		func(c, was schemas.Column) bool {
@@ -429,7 +440,7 @@ func (g *Growth) Outdated(later *schemas.Schema) bool {
 		})
 }
 
-// extends reports whether other rows, as they came and went, can have made one column of the other.
+// extends reports whether adding and removing rows can have turned column was into column c.
 func extends(c, was schemas.Column) bool {
 	n := len(was.Categories)
 	if !c.Hashed && n <= len(c.Categories) && slices.EqualFunc(c.Categories[:n], was.Categories,
@@ -437,11 +448,11 @@ func extends(c, was schemas.Column) bool {
 		c.Categories, c.LongTail = was.Categories, was.LongTail
 		c.Min, c.Max = max(c.Min, was.Min), min(c.Max, was.Max)
 	}
-	c.Zone = was.Zone // a table learns it from its first rows
+	c.Zone = was.Zone // a table takes its time zone from its first rows
 	return reflect.DeepEqual(c, was)
 }
 
-// adopt converts the values of column k in a row of another schema.
+// adopt converts the values of column k from the schema from to g's schema, in place.
 func (g *Growth) adopt(from *schemas.Schema, k int, values []float64) (err error) {
 	c := &from.Columns[k]
 	if schemas.Gathered(c) {
@@ -456,18 +467,18 @@ func (g *Growth) adopt(from *schemas.Schema, k int, values []float64) (err error
 	}
 	of := &from.Columns[k]
 	for i, x := range values {
-		if at := x - valueOf(of, 0); at >= 0 && err == nil { // not missing
+		if at := x - valueOf(of, 0); at >= 0 && err == nil { // the value is not missing
 			values[i], err = g.word(k, of.Categories[int(at)])
 		}
 	}
 	if c.Kind == schemas.Sequence && slices.ContainsFunc(values, math.IsNaN) {
-		clear(values) // it is gathered again from the rows
+		clear(values) // the history is rebuilt from the rows
 	}
 	return err
 }
 
-// strictError is MarkStrict for the error about a value of column k, if growth would take the
-// value.
+// strictError applies MarkStrict to err, an error about value v of column k, if a growing schema
+// would accept v. Otherwise it returns err unchanged.
 func (g *Growth) strictError(k int, v any, err error) error {
 	if g == nil || g.schema.Grow || err == nil {
 		return err

@@ -9,26 +9,27 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Grown says what a schema has taken, column by column, and what it could not take.
+// Grown reports, per column, what was added to a schema and which values could not be added.
 type Grown []GrownColumn
 
-// GrownColumn is the growth of one column.
+// GrownColumn describes the growth of one column.
 type GrownColumn struct {
 	Column string `json:"column"`
-	Label  bool   `json:"label,omitempty"` // it is the label, so new values are new classes
+	Label  bool   `json:"label,omitempty"` // the column is the label, so new values are new classes
 
 	Added int      `json:"added,omitempty"` // number of new categories or listed ids
-	First []string `json:"first,omitempty"` // the first five of them
+	First []string `json:"first,omitempty"` // the first five new values
 
-	// the ends of its range before and after; nil if the range has stayed
+	// Was and Range hold the column's minimum and maximum before and after growth. They are nil if
+	// the range did not change.
 	Was   []float64 `json:"was,omitempty"`
 	Range []float64 `json:"range,omitempty"`
 
-	Unknown int    `json:"unknown,omitempty"` // values that it did not take; they count as missing
-	Why     string `json:"why,omitempty"`     // why not
+	Unknown int    `json:"unknown,omitempty"` // number of values that were read as missing instead
+	Why     string `json:"why,omitempty"`     // why those values were not added
 }
 
-// Grown returns what has happened so far; nil if nothing has.
+// Grown returns the growth so far, or nil if there is nothing to report.
 func (g *Growth) Grown() (all Grown) {
 	const shown = 5
 	for k := range g.schema.Columns {
@@ -48,7 +49,8 @@ func (g *Growth) Grown() (all Grown) {
 				one.Why += "; "
 			}
 			one.Why += schemas.QuotedList(n.first) +
-				": add a real value to its categories, or name a missing one with --missing"
+				": if a word is a real value, add it to the column's categories; if it means missing, list " +
+				"it in --missing"
 		}
 		if one.Added+one.Unknown > 0 || one.Range != nil {
 			all = append(all, one)
@@ -64,14 +66,14 @@ func (g *Growth) whyUnknown(c *schemas.Column) string {
 	case g.capacity(c) > 0:
 		return "too long for a category"
 	}
-	why := fmt.Sprintf("its list is full at %d", len(c.Categories))
+	why := fmt.Sprintf("the column has reached its limit of %d values", len(c.Categories))
 	if blanked := len(c.Categories) - len(schemas.WithoutPlaceholders(c.Categories)); blanked > 0 {
-		why += fmt.Sprintf(", with %s of removed values", format.Count(blanked, "place"))
+		why += fmt.Sprintf(", including %s reserved for removed values", format.Count(blanked, "place"))
 	}
 	return why
 }
 
-// String describes the growth in a line; empty if there is none.
+// String describes the growth in one line. It returns "" if there is none.
 func (all Grown) String() string {
 	var parts []string
 	for _, c := range all {
@@ -91,7 +93,7 @@ func (all Grown) String() string {
 }
 
 func (c GrownColumn) additions() string {
-	text := "new in " + c.Column + ": "
+	text := "new values in " + c.Column + ": "
 	if c.Label && c.Added == 1 {
 		text = "new class of the label " + c.Column + ": "
 	} else if c.Label {

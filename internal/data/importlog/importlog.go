@@ -1,11 +1,12 @@
-// Package importlog records when a table took rows, and when it refused a file. The record holds
-// times and a kind from a fixed list, and no names or values, so a node may report it.
+// Package importlog records when a table received rows and when it rejected a file, so that late or
+// failed imports can be detected. A Record holds only times and a Kind from a fixed list. It
+// contains no names or values, so a node may report it.
 //
 //	r.TakeFile(now, mark)
 //	r.Refusal = r.Refuse(now, importlog.KindOf(err))
 //	overdue := now.Sub(r.Arrived.Time()) > r.UsualGap()
 //
-// The package has no clock and stores nothing.
+// The package neither reads the clock nor stores anything.
 package importlog
 
 import (
@@ -16,7 +17,7 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Hour counts hours from 1970, in UTC. Zero means never.
+// Hour is a time in hours since the Unix epoch. Zero means never.
 type Hour int64
 
 func hourOf(t time.Time) Hour { return Hour(max(t.Unix()/3600, 0)) }
@@ -26,35 +27,36 @@ func (h Hour) Time() time.Time { return time.Unix(int64(h)*3600, 0) }
 
 func (h Hour) day() int64 { return int64(h) / 24 }
 
-// Record is what a table remembers of its arrivals. Rows change it at most once an hour.
+// Record is a table's import history. Adding rows changes it at most once an hour.
 type Record struct {
-	Imported Hour // of the last file that was taken
-	Arrived  Hour // of that, or of later rows
+	Imported Hour // when the last file was imported
+	Arrived  Hour // when the last file or rows arrived
 	Refusal  Refusal
-	// A few bits of the digest of the last file that was taken. They are too few to confirm a guess
-	// of its rows.
+	// Mark holds 16 bits of the digest of the last imported file. That is too few to confirm a
+	// guess about the file's rows.
 	Mark uint16
 
-	files uint64 // counts those that were taken
+	files uint64 // number of imported files
 	days  uint64 // bit n is set if something arrived n days before Arrived
 }
 
-// Refusal is the last refusal of a file.
+// Refusal describes the most recent rejection of a file.
 type Refusal struct {
 	At   Hour
 	Kind Kind
 
-	files uint64 // of the Record, at that time
+	files uint64 // Record.files at the time of the rejection
 }
 
 const (
-	// rememberedDays are eight weeks.
+	// rememberedDays is the length of the arrival history: eight weeks.
 	rememberedDays = 56
-	// minDays with arrivals make a habit.
+	// minDays is the number of days with arrivals that UsualGap needs.
 	minDays = 4
 )
 
-// Arrive notes that rows came. If the clock has gone back, it forgets the days that lie ahead.
+// Arrive records that rows arrived. If the clock has moved backwards, it discards the recorded days
+// that are now in the future.
 func (r *Record) Arrive(at time.Time) {
 	hour := hourOf(at)
 	if passed := hour.day() - r.Arrived.day(); passed >= 0 {
@@ -66,23 +68,25 @@ func (r *Record) Arrive(at time.Time) {
 	r.Arrived, r.Imported = hour, min(r.Imported, hour)
 }
 
-// TakeFile notes that a file was taken, with or without rows.
+// TakeFile records that a file was imported, even if it had no rows.
 func (r *Record) TakeFile(at time.Time, mark uint16) {
 	r.Arrive(at)
 	r.Imported, r.Mark = r.Arrived, mark
 	r.files++
 }
 
-// Refuse returns a refusal that comes after the files of the record.
+// Refuse returns a Refusal for a file that was rejected after all files recorded so far. It does
+// not modify the record.
 func (r Record) Refuse(at time.Time, kind Kind) Refusal {
 	return Refusal{hourOf(at), kind, r.files}
 }
 
-// StillRefused reports whether no file was taken since the last refusal.
+// StillRefused reports whether a file was rejected and no file has been imported since.
 func (r Record) StillRefused() bool { return r.Refusal.Kind != "" && r.Refusal.files == r.files }
 
-// UsualGap returns the second-longest gap between days with arrivals, in the eight weeks before the
-// last one. The longest may be a holiday. It is 0 with fewer than four such days.
+// UsualGap returns the second-longest gap between days with arrivals in the eight weeks before the
+// last arrival. It ignores the longest gap, which may be a holiday. It returns 0 if there are fewer
+// than four such days.
 func (r Record) UsualGap() time.Duration {
 	if bits.OnesCount64(r.days) < minDays {
 		return 0
@@ -96,7 +100,7 @@ func (r Record) UsualGap() time.Duration {
 	return time.Duration(gaps[len(gaps)-2]) * 24 * time.Hour
 }
 
-// Encode returns the record in at most 80 bytes.
+// Encode serialises the record in at most 80 bytes.
 func (r Record) Encode() []byte {
 	var w canon.Writer
 	w.Int(int64(r.Imported))
@@ -110,7 +114,7 @@ func (r Record) Encode() []byte {
 	return w.Buf
 }
 
-// Decode reads what Encode wrote. It ignores what a later version has appended.
+// Decode parses the output of Encode. It ignores trailing fields added by later versions.
 func Decode(b []byte) (Record, error) {
 	in := canon.NewReader(b)
 	r := Record{Imported: Hour(in.Int()), Arrived: Hour(in.Int()), Mark: uint16(in.Uint()),

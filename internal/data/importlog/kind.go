@@ -6,10 +6,10 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// Kind says in plain words why a file was refused.
+// Kind is a short, readable reason why a file was rejected.
 type Kind string
 
-// The kinds of refusals.
+// The reasons for rejecting a file.
 const (
 	BadRows        Kind = "bad rows"
 	LooksWrong     Kind = "looks wrong"
@@ -21,7 +21,7 @@ const (
 	Unreadable     Kind = "unreadable"
 )
 
-// IsKnown reports whether the kind is one of the list.
+// IsKnown reports whether k is one of the constants in this package.
 func (k Kind) IsKnown() bool {
 	switch k {
 	case BadRows, LooksWrong, OtherColumns, NoRows, ImportedBefore, DiskFull, NotStored, Unreadable:
@@ -30,10 +30,10 @@ func (k Kind) IsKnown() bool {
 	return false
 }
 
-// Error lets usererr.WithKind give an error a kind.
+// Error implements error, so that usererr.WithKind can attach a Kind to another error.
 func (k Kind) Error() string { return string(k) }
 
-// KindOf returns the kind of an error that came from reading a file.
+// KindOf classifies an error that occurred while reading a file.
 func KindOf(err error) Kind {
 	var given Kind
 	switch {

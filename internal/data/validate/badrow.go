@@ -6,23 +6,23 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// BadRow is the error for a row that can be left out.
+// BadRow is the error for an invalid row that can be skipped.
 type BadRow struct {
-	Err error // where and why; not nil
+	Err error // location and cause; never nil
 
-	Line int    // line on which the row begins; 0 if unknown
-	Part string // the file in a folder of Parquet parts that has this line; otherwise empty
+	Line int    // line on which the row starts; 0 if unknown
+	Part string // file name within a directory of Parquet files; otherwise empty
 
 	faults *[]Fault // a pointer, so that a BadRow is comparable
 }
 
 // BadRows receives bad rows.
 type BadRows interface {
-	// Take receives a row. If it returns an error, reading stops.
+	// Take handles one bad row. If it returns an error, reading stops.
 	Take(*BadRow) error
 }
 
-// Faults returns everything that is wrong in a row that BadRows.Take receives, at least one fault.
+// Faults returns all errors in the row. A row passed to BadRows.Take has at least one.
 func (b *BadRow) Faults() []Fault {
 	if b.faults == nil {
 		return nil
@@ -30,13 +30,13 @@ func (b *BadRow) Faults() []Fault {
 	return *b.faults
 }
 
-// Fault is one thing that is wrong in a row.
+// Fault is one error in a row.
 type Fault struct {
-	Column string // empty if it concerns the whole row
-	Err    error  // not nil
+	Column string // empty if the error applies to the whole row
+	Err    error  // never nil
 }
 
-// NewBadRow returns the error for a row with at least one fault.
+// NewBadRow returns the error for a row of the named file. faults must not be empty.
 func NewBadRow(name string, line int, faults ...Fault) *BadRow {
 	err := faults[0].Err
 	if column := faults[0].Column; column != "" {
@@ -45,22 +45,23 @@ func NewBadRow(name string, line int, faults ...Fault) *BadRow {
 	return &BadRow{Err: fmt.Errorf("%s:%d: %w", name, line, err), Line: line, faults: &faults}
 }
 
-// Error is the text of Err.
+// Error returns the message of Err.
 func (b *BadRow) Error() string { return b.Err.Error() }
 
-// Unwrap is Err.
+// Unwrap returns Err.
 func (b *BadRow) Unwrap() error { return b.Err }
 
 // BadRowLimit skips the bad rows of a file, up to a maximum.
 type BadRowLimit struct {
 	Max int
-	// Handler receives every bad row, and the limit then applies only in Check. It may be nil.
+	// Handler, if not nil, receives every bad row. Max is then enforced only by Check.
 	Handler BadRows
 
-	first error // of the first row that Handler received
+	first error // error of the first row passed to Handler
 }
 
-// Add counts a bad row in skipped, and returns an error if reading must stop. err wraps bad.
+// Add counts a bad row in skipped and returns an error if reading must stop. The argument err must
+// wrap bad.
 func (l *BadRowLimit) Add(bad *BadRow, err error, skipped *Skipped) error {
 	const maxListed = 5
 	switch {
@@ -81,7 +82,7 @@ func (l *BadRowLimit) Add(bad *BadRow, err error, skipped *Skipped) error {
 	return nil
 }
 
-// Check returns an error after the last row if Handler has received more than Max rows.
+// Check returns an error if Handler has received more than Max rows. Call it after the last row.
 func (l *BadRowLimit) Check(skipped *Skipped) error {
 	if l.first == nil || skipped.Rows <= l.Max {
 		return nil

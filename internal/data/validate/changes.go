@@ -5,21 +5,22 @@ import (
 	"slices"
 )
 
-// Changes is what a file changes in one column of a table with a key. An export of the whole
-// history hides a night's rows among those that the table has, and these are not to be checked
-// again.
+// Changes collects the values that a file adds or replaces in one column of a table with a key. In
+// a full export, the rows that the table already has far outnumber the new ones and would hide
+// errors in them, so only new and changed values are validated.
 type Changes struct {
 	added         histogram
-	before, after histogram // of the values that are replaced by others
+	before, after histogram // old and new values of changed rows
 }
 
-// maxChanged bounds the work. So many changed values show in the whole file.
+// maxChanged limits the number of changed values that are tracked. With more changes than this, an
+// error is visible in the statistics of the whole file.
 const maxChanged = 10_000
 
-// Add takes the number of a new row.
+// Add records the column's value in a new row.
 func (n *Changes) Add(line int, x float64) { n.added.observe(line, x) }
 
-// Replace takes the number of a replaced row, and its successor.
+// Replace records the column's old and new value in a replaced row.
 func (n *Changes) Replace(line int, before, after float64) {
 	if before != after && !math.IsNaN(after) && n.after.n < maxChanged {
 		n.before.observe(line, before)
@@ -27,8 +28,8 @@ func (n *Changes) Replace(line int, before, after float64) {
 	}
 }
 
-// CheckChanges returns the warning about a column's changes, or nil. It takes the place of the one
-// in Held.
+// CheckChanges returns the warning about a column's new and changed values, or nil. The result
+// supersedes the column's warning in Held.
 func (r *Review) CheckChanges(name string, n *Changes, asIs bool) *Warning {
 	past, held := r.Past[name], func(w Warning) bool { return w.Column == name }
 	if past == nil || n.after.n >= maxChanged && slices.ContainsFunc(r.Held, held) {
@@ -36,7 +37,7 @@ func (r *Review) CheckChanges(name string, n *Changes, asIs bool) *Warning {
 	}
 	r.Held = slices.DeleteFunc(r.Held, held)
 	w, rows := past.checkJump(&n.added, nil), "in the new rows, "
-	// Rows that change are no fair sample: the largest accounts move most often.
+	// Changed rows are a biased sample: the largest accounts change most often.
 	moved := n.before.n == 0 || math.Abs(n.after.all().mean-n.before.all().mean) >= jumpSteps ||
 		n.after.compare(&n.before, &histogram{}) != nil
 	if moved && (w == nil || w.Level == Possible) {

@@ -12,18 +12,18 @@ import (
 // Checker validates the values of a file against its schema's columns and the table's history. A
 // reader calls NextRow, then Text and Value for each field, and Check after the last row.
 type Checker struct {
-	Line *int // of the current row; the reader keeps it up to date
+	Line *int // line of the current row; updated by the reader
 
 	schema   *schemas.Schema
 	review   *Review
 	asIs     bool
 	columns  []Column
-	row      int   // a number for the current row; never 0
-	absentIn []int // for each column, the last row that did not have it
+	row      int   // sequence number of the current row; never 0
+	absentIn []int // per column, the last row from which the column was absent
 }
 
-// NewChecker returns the checker of one file. The review may be nil. asIs says that the user has
-// confirmed the file.
+// NewChecker returns a Checker for one file. review may be nil. asIs is true if the user has
+// confirmed that the file is correct.
 func NewChecker(s *schemas.Schema, review *Review, asIs bool) Checker {
 	return Checker{Line: new(int), schema: s, review: cmp.Or(review, &Review{}), asIs: asIs,
 		columns: make([]Column, len(s.Columns)), row: 1, absentIn: make([]int, len(s.Columns))}
@@ -32,13 +32,14 @@ func NewChecker(s *schemas.Schema, review *Review, asIs bool) Checker {
 // Review returns the review that receives the results. It is never nil.
 func (ch *Checker) Review() *Review { return ch.review }
 
-// Column returns what is known about the values of column k.
+// Column returns the statistics collected for column k.
 func (ch *Checker) Column(k int) *Column { return &ch.columns[k] }
 
 // NextRow starts a row.
 func (ch *Checker) NextRow() { ch.row++ }
 
-// Text takes a field as it is written, which was read as x. An amount in another unit is an error.
+// Text records the raw text of a field that was parsed as x. It returns an error if the field is an
+// amount in a different unit than the rest of the column.
 func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error {
 	switch {
 	case Identifies(c):
@@ -52,7 +53,7 @@ func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error 
 	return nil
 }
 
-// Value takes what a field was read as.
+// Value records the parsed value of a field.
 func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 	switch {
 	case c.Kind != schemas.Numeric:
@@ -63,10 +64,10 @@ func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 	}
 }
 
-// Absent says that the present row does not have a column, which is not the same as an empty field.
+// Absent records that column k is absent from the current row, as opposed to being empty.
 func (ch *Checker) Absent(k int) { ch.absentIn[k] = ch.row }
 
-// Check adds the warnings about all columns to those that the reader has found itself.
+// Check appends the warnings about all columns to found, the reader's own warnings.
 func (ch *Checker) Check(found []Warning) []Warning {
 	checkPixels := ch.majorityOfPixelsFail()
 	for k := range ch.columns {
@@ -77,8 +78,9 @@ func (ch *Checker) Check(found []Warning) []Warning {
 	return found
 }
 
-// majorityOfPixelsFail reports whether most pixels look wrong, as when all were divided by 255.
-// Single ones say nothing: a pixel is dark in some images and bright in others.
+// majorityOfPixelsFail reports whether most pixel columns fail validation, for example because all
+// values were divided by 255. A warning about a single pixel is meaningless, because a pixel is
+// dark in some images and bright in others.
 func (ch *Checker) majorityOfPixelsFail() bool {
 	s := ch.schema
 	trial := Review{Past: ch.review.Past, Recent: ch.review.Recent}
@@ -99,13 +101,14 @@ func isPixel(s *schemas.Schema, c *schemas.Column) bool {
 	return s.Image != nil && c.Kind == schemas.Numeric && c.Feature() && c.Name != s.Label
 }
 
-// Identifies reports whether a column tells things apart, so that it needs all its digits.
+// Identifies reports whether a column holds identifiers, which must not lose any digits.
 func Identifies(c *schemas.Column) bool {
 	return c.Kind == schemas.ID || c.Kind == schemas.Key ||
 		c.Kind == schemas.Category && (c.Key || c.Owner)
 }
 
-// AppendDistinct adds the warnings whose kind their column does not have yet.
+// AppendDistinct appends the warnings in more to all, skipping those whose kind and column are
+// already present.
 func AppendDistinct(all, more []Warning) []Warning {
 	for _, w := range more {
 		if !slices.ContainsFunc(all,

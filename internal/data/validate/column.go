@@ -5,21 +5,21 @@ import (
 	"math"
 )
 
-// Column watches the values of one column. The zero value is ready for use.
+// Column collects statistics on the values of one column. The zero value is ready for use.
 type Column struct {
 	magnitudes histogram
 	units      units
 	ids        ids
 
-	missing   int  // numbers
-	firstLine int  // without a number other than 0
-	absent    bool // whether a row did not have the column at all
+	missing   int  // count of missing numbers
+	firstLine int  // first line whose number is 0 or missing
+	absent    bool // the column was absent from at least one row
 }
 
-// Absent takes the place of Number for a row that does not have the column.
+// Absent records a row that lacks the column. Call it instead of Number.
 func (c *Column) Absent() { c.absent = true }
 
-// Number takes a number as it was read; NaN is a missing one.
+// Number records a parsed number. NaN means a missing value.
 func (c *Column) Number(line int, x float64) {
 	if size := math.Abs(x); size > 0 {
 		c.units.observeNumber(line, size)
@@ -33,19 +33,20 @@ func (c *Column) Number(line int, x float64) {
 	c.units.marked = false
 }
 
-// Amount takes the text of a number, with its currency or per cent sign if it has one. Number
-// follows.
+// Amount records the raw text of a number, including any currency or per cent sign. Call Number
+// afterwards.
 func (c *Column) Amount(line int, text string) {
 	if text != "" && (!isDigit(text[0]) || !isDigit(text[len(text)-1])) {
 		c.units.observeText(line, text)
 	}
 }
 
-// ID takes the text of an id, a key or an owner.
+// ID records the raw text of an id, a key or a row owner.
 func (c *Column) ID(line int, text string) { c.ids.observe(line, text) }
 
-// CheckColumn returns the warnings about a column after its last value, and adds to the review's
-// Notes. asIs says that the file is right, so that later ones may be like it.
+// CheckColumn returns the warnings about a column and updates the review's Notes. Call it after the
+// column's last value. asIs is true if the user has confirmed the file, in which case similar files
+// are accepted later.
 func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) {
 	past := r.Past[name]
 	if past == nil {
@@ -60,7 +61,7 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 	emptied := past.checkEmptied(c, r.Open)
 	note.Void = emptied != nil && asIs
 	switch warning = cmp.Or(warning, emptied, past.checkExtreme(&c.magnitudes)); {
-	case warning != nil: // it explains a jump
+	case warning != nil: // this warning explains any jump, so the jump is not reported
 	case jump == nil:
 		warning = past.checkTooSmall(&c.magnitudes)
 	case r.Keyed:

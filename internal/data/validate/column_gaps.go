@@ -6,26 +6,29 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// fillRate counts how many rows have a number other than 0.
+// fillRate counts all rows, and the rows whose number is neither 0 nor missing.
 type fillRate struct{ rows, filled int }
 
-// isEmpty reports whether no row has one, of more rows than chance would explain.
+// isEmpty reports whether all values are 0 or missing, in enough rows to rule out chance.
 func (f fillRate) isEmpty() bool { return f.rows >= 5 && f.filled == 0 }
 
-// checkEmptied returns the warning about a column that has lost all its numbers, or nil. open is
-// the number of rows without an outcome, which may lack more than that.
+// checkEmptied returns a warning if a column that used to have numbers is now all 0 or missing, and
+// otherwise nil. open is the number of rows without a label, which may lack other values too.
 func (p *History) checkEmptied(c *Column, open int) *Warning {
 	if c.magnitudes.n > 0 || c.magnitudes.zeros+c.missing-open < minHistory || p.wasEmpty ||
 		p.currentFill.isEmpty() {
 		return nil
 	}
-	// A value for each day, such as its rain, is in many rows but says little. Discounts end.
+	// Require a column that was usually filled and had many different values. A daily value, such
+	// as rainfall, repeats in many rows and is weak evidence, and discounts can legitimately end.
 	if 2*p.fill.filled < p.fill.rows || p.since.all().runs+p.before.all().runs < minHistory {
 		return nil
 	}
-	w := &Warning{Kind: Emptied, Level: Possible, Line: c.firstLine, Hint: "check the export",
-		Message: "all its values are 0 or empty, unlike those of any earlier import"}
-	// The right rows may have many zeros too, so half of the usual share corrects them.
+	w := &Warning{Kind: Emptied, Level: Possible, Line: c.firstLine, Hint: "check how the file was " +
+		"exported",
+		Message: "all values are 0 or empty, which was not the case in any earlier import"}
+	// Correct data may contain many zeros too, so the warning is resolved once half the usual share
+	// of rows is filled.
 	rows := (c.magnitudes.zeros + c.missing - open) * p.fill.filled / (2 * p.fill.rows)
 	w.Pending = Pending{Rows: rows, Small: true}
 	if 10*p.fill.filled >= 9*p.fill.rows {
@@ -34,11 +37,12 @@ func (p *History) checkEmptied(c *Column, open int) *Warning {
 	return w
 }
 
-// millionSteps is that factor in steps. No tail is so long, but a barcode among amounts is.
+// millionSteps is a factor of one million, in histogram steps. No real distribution has such a long
+// tail, but a barcode in a column of amounts is that far out.
 const millionSteps = 40
 
-// checkExtreme returns the warning about a number that would widen the range absurdly, or nil. A
-// range never shrinks again.
+// checkExtreme returns a warning about a number that would widen the column's range absurdly, or
+// nil. This matters because a range never shrinks.
 func (p *History) checkExtreme(file *histogram) *Warning {
 	if p.Bound == 0 || file.n == 0 {
 		return nil
@@ -58,21 +62,22 @@ func (p *History) checkExtreme(file *histogram) *Warning {
 	outliers := file.tail(from, 1)
 	return &Warning{Kind: Scale, Level: Likely, Line: outliers.line,
 		Pending: Pending{Rows: outliers.n}, code: reasons.NumbersLarger,
-		Message: "this number is over a million times larger than those " +
-			"of earlier rows, and widens the column's range for good",
-		Hint: "if it belongs in another column, as a barcode does, correct the row"}
+		Message: "this number is over a million times larger than the numbers in earlier rows, and " +
+			"permanently widens the column's range",
+		Hint: "if it belongs in another column (a barcode, for example), correct the row"}
 }
 
-// checkTooSmall returns the warning about a table's first numbers, if the schema was drafted from
-// far larger ones, or nil. Ranges are rounded up, and shops differ, so it is only a warning.
+// checkTooSmall returns a warning if the first numbers imported into a table are far smaller than
+// the schema's range, and otherwise nil. Ranges are rounded up and nodes' data differ, so this
+// warning never rejects a file.
 func (p *History) checkTooSmall(file *histogram) *Warning {
 	if p.Bound == 0 || p.fill.rows > 0 || file.n < minHistory ||
 		file.top() > stepOf(p.Bound/100) {
 		return nil
 	}
 	return &Warning{Kind: Scale, Level: Possible, Pending: Pending{Rows: file.n, Small: true},
-		Message: "its numbers fill only about a hundredth of the schema's range, or less",
-		Hint:    "if other nodes write them in another unit, such as 20% for 0.2, convert them"}
+		Message: "the numbers cover only about 1% of the schema's range, or less",
+		Hint:    "if other nodes use a different unit, such as 20% for 0.2, convert the numbers"}
 }
 
 func (f *fillRate) observe(x float64) {

@@ -7,18 +7,19 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// DateSwap notices a file whose dates show no order, and go on from the table's newest rows only
-// if they are read against the remembered one.
+// DateSwap detects a file in which day and month are probably swapped. Its dates are ambiguous, and
+// they follow on from the table's newest rows only if they are read in the opposite of the table's
+// saved order.
 type DateSwap struct {
-	Newest time.Time // of the table; may be zero
-	Daily  bool      // the table is known not to have one date a month
+	Newest time.Time // time of the table's newest row; may be zero
+	Daily  bool      // the table's dates are known not to be monthly
 
-	last     string // the start of the last date, which need not be looked at again
-	far      bool   // a date is weeks away from those rows, and only days if it is swapped
-	ruledOut bool   // another one is not
+	last     string // prefix of the previous date, to skip repeats
+	far      bool   // some date is weeks from Newest, but only days away if swapped
+	ruledOut bool   // some date does not fit that pattern
 }
 
-// Add takes a date that was read by the remembered order.
+// Add records a date that was parsed with typical, the table's saved order of day and month.
 func (s *DateSwap) Add(text, typical string) {
 	const day, weeks, days = 24 * time.Hour, 20, 7
 	start, newest := text[:min(len(text), len(time.DateOnly))], s.Newest
@@ -36,12 +37,12 @@ func (s *DateSwap) Add(text, typical string) {
 	}
 }
 
-// Check returns the warning after the last date, if there is one.
+// Check returns a warning if day and month seem to be swapped. Call it after the last date.
 func (s *DateSwap) Check(typical string) []Warning {
 	if !s.far || s.ruledOut {
 		return nil
 	}
-	return []Warning{{Kind: Dates, Level: Likely, Message: fmt.Sprintf("read %s like earlier "+
-		"files, its dates are weeks away from the table's newest rows, and with day and month "+
-		"swapped they are next to them", typical), Hint: "say with --dates how it is written"}}
+	return []Warning{{Kind: Dates, Level: Likely, Message: fmt.Sprintf("when read %s like earlier "+
+		"files, the dates are weeks away from the table's newest rows, but with day and month swapped "+
+		"they are within days of them", typical), Hint: "set the order of day and month with --dates"}}
 }

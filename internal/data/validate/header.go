@@ -8,9 +8,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// FindHeader returns which of a table's first lines is its header, given how many names each could
-// hold. Titles above it hold fewer than the rows do. A row may hold more, if there are notes beside
-// it, so the fullest line wins only if it is unlike the rows below it.
+// FindHeader returns the index of the header among a table's first lines. scores holds, for each
+// line, the number of cells that could be column names. Title lines above the header score less
+// than data rows. A data row may score more if it has notes beside it, so the highest-scoring line
+// is chosen only if it differs from the rows below it.
 func FindHeader(lines [][]string, scores []int) int {
 	const maxAbove = 20
 	near := scores[:min(len(scores), maxAbove+1)]
@@ -28,7 +29,7 @@ func FindHeader(lines [][]string, scores []int) int {
 	if l := compareLine(lines[at], lines[at+1:]); l.words > 0 || !l.isData() {
 		return at
 	}
-	for i := range at { // many rows have notes; the names stand side by side, above most columns
+	for i := range at { // many rows have notes: look for adjacent names above most columns
 		if n := near[i]; 2*n > near[at] && !slices.Contains(lines[i][:min(n, len(lines[i]))], "") &&
 			compareLine(lines[i], lines[i+1:]).words > 0 {
 			return i
@@ -37,8 +38,8 @@ func FindHeader(lines [][]string, scores []int) int {
 	return at
 }
 
-// endsInRow reports whether a line is the last with values, and a row. Nothing below it can show
-// that, so it must have a number, or a word of the lines above.
+// endsInRow reports whether line at is the last non-empty line and is a data row. There are no rows
+// below it to compare with, so it must contain a number or repeat a word from the lines above.
 func endsInRow(lines [][]string, scores []int, at int) bool {
 	filled := func(score int) bool { return score > 0 }
 	if !slices.ContainsFunc(scores[:at], filled) || slices.ContainsFunc(scores[at+1:], filled) {
@@ -48,8 +49,8 @@ func endsInRow(lines [][]string, scores []int, at int) bool {
 		compareLine(lines[at], lines[:at]).repeated > 0
 }
 
-// CheckHeader returns the warning about a header that no schema confirms, or nil. rows are the
-// first below it. above says that there are lines above it.
+// CheckHeader returns a warning about a header that cannot be checked against a schema, or nil.
+// rows are the first rows below the header. above is true if there are lines above the header.
 func CheckHeader(line int, header []string, rows [][]string, above bool) *Warning {
 	l := compareLine(header, rows)
 	w := &Warning{Kind: BadHeader, Level: Certain, Line: line}
@@ -57,22 +58,23 @@ func CheckHeader(line int, header []string, rows [][]string, above bool) *Warnin
 	case l.words == 0 && l.isData() && above:
 		w.Message = "the first full line looks like a row of data, so the header is incomplete " +
 			"or has two rows"
-		w.Hint = "give each column one name, all in one line"
+		w.Hint = "put the column names on a single line, one name per column"
 	case l.words == 0 && l.isData():
-		w.Message = "the header is missing: the file begins with a row of data"
-		w.Hint = "put a line with the columns' names above it"
+		w.Message = "the header is missing: the file starts with a row of data"
+		w.Hint = "add a first line with the column names"
 	case HasSecondHeaderRow(header, rows):
-		w.Message = "the header has two rows: the next line has words where the rows have numbers"
-		w.Hint = "give each column one name, all in one line; --skip-bad 1 leaves out a row " +
-			"of units"
+		w.Message = "the header has two rows: the next line has text in columns that otherwise " +
+			"hold numbers"
+		w.Hint = "put the column names on a single line, one name per column, or skip a row of units " +
+			"with --skip-bad 1"
 	default:
 		return nil
 	}
 	return w
 }
 
-// HasSecondHeaderRow reports whether the first of some rows goes on with the header, as with units
-// under the names. One word alone may be a typing error.
+// HasSecondHeaderRow reports whether rows[0] continues the header, for example with units below the
+// column names. A single unexpected word is usually not enough, because it may be a typo.
 func HasSecondHeaderRow(header []string, rows [][]string) bool {
 	if len(rows) < 3 || hasTotalWord(rows[0]) || slices.Equal(rows[0], header) {
 		return false
@@ -82,12 +84,12 @@ func HasSecondHeaderRow(header []string, rows [][]string) bool {
 		(l.words > 1 || l.others == 0 || slices.Contains(header[1:], ""))
 }
 
-// lineStats say how a line compares with the rows below it.
+// lineStats describes how the cells of a line compare with the rows below it.
 type lineStats struct {
-	words    int      // words above numbers or dates
-	numbers  []string // numbers or dates above such
-	repeated int      // words that recur below
-	others   int      // words that do not, although their columns repeat their values
+	words    int      // words in columns of numbers or dates
+	numbers  []string // numbers or dates in columns of numbers or dates
+	repeated int      // words that occur again in their column
+	others   int      // words that do not recur, in columns whose values usually do
 }
 
 func compareLine(line []string, rows [][]string) (l lineStats) {
@@ -99,7 +101,7 @@ func compareLine(line []string, rows [][]string) (l lineStats) {
 		numbers, words, seen := 0, 0, map[string]bool{}
 		for _, row := range rows {
 			if k >= len(row) || slices.Equal(row, line) && len(line) > 1 && !isNumber(cell) {
-				continue // joined files repeat their header
+				continue // concatenated files repeat their header
 			}
 			text := strings.TrimSpace(row[k])
 			if isNumber(text) {
@@ -122,8 +124,8 @@ func compareLine(line []string, rows [][]string) (l lineStats) {
 	return l
 }
 
-// isData reports whether the line looks like a row. Numbers can be names if they count in equal
-// steps, as years do, and the columns of an array.
+// isData reports whether the line looks like a data row. Numbers can be column names if they
+// increase in equal steps, like years or array indexes.
 func (l lineStats) isData() bool {
 	if len(l.numbers) == 0 {
 		return l.repeated > 0 && l.others == 0
@@ -134,7 +136,7 @@ func (l lineStats) isData() bool {
 	var last, step float64
 	for i, text := range l.numbers {
 		x, decimals, ok := parseLenient(text, false)
-		if !ok { // months as columns stand beside a name
+		if !ok { // dates, such as months, can be column names next to a text name
 			return l.others == 0
 		}
 		if i == 1 {
@@ -158,7 +160,7 @@ func isNumber(text string) bool {
 		strings.Trim(text, "0123456789.:- T") == "Z"
 }
 
-// isWord reports whether a cell has letters, and is neither a number nor a word for a missing one.
+// isWord reports whether a cell contains letters and is neither a number nor a missing-value word.
 func isWord(text string) bool {
 	return strings.ContainsFunc(text, unicode.IsLetter) && !isNumber(text) &&
 		!schemas.IsMissingWord(text)

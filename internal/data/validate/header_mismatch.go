@@ -16,27 +16,28 @@ func MissingColumnError(s *schemas.Schema, k int) error {
 		s.Name), ErrMissingColumn)
 }
 
-// UnknownColumnsError returns an error that lists all unknown columns at once, in a form that can
-// be copied to the schema's ignore.
+// UnknownColumnsError returns an error that lists all unknown columns at once, in a format that can
+// be pasted into the schema's ignore list.
 func UnknownColumnsError(s *schemas.Schema, names []string) error {
 	text := "column " + schemas.QuotedList(names) + " is"
 	if len(names) > 1 {
 		text = "columns [" + schemas.QuotedList(names) + "] are"
 	}
-	return usererr.WithKind(fmt.Errorf("%s not in schema %s, nor in its ignore", text, s.Name),
+	return usererr.WithKind(fmt.Errorf("%s not in schema %s or in its ignore list", text, s.Name),
 		ErrUnknownColumn)
 }
 
-// RenamedColumnsError is UnknownColumnsError for a file that also lacks columns. It suggests
-// aliases.
+// RenamedColumnsError is like UnknownColumnsError for a file that also lacks some of the schema's
+// columns. It suggests aliases.
 func RenamedColumnsError(s *schemas.Schema, absent []int, unknown, header []string) error {
 	return fmt.Errorf("%w; %s", UnknownColumnsError(s, unknown),
 		AliasHint(s, absent, unknown, header))
 }
 
-// AliasHint suggests for absent columns the unknown ones that are most like them, as keys of a
-// schema. Where names tell nothing, a column that must exist goes first, and then one that has the
-// same neighbours in the header, which may be nil. That is a guess, so the others are named too.
+// AliasHint pairs absent schema columns with the most similar unknown columns, and returns a hint
+// that suggests adding those names as aliases. If names are equally similar, it prefers required
+// columns, and then columns with the same neighbours in header, which may be nil. The pairing is a
+// guess, so the hint also names the remaining absent columns.
 func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string {
 	const limit = 5
 	absent, unknown = slices.Clone(absent), slices.Clone(unknown)
@@ -55,7 +56,7 @@ func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string
 			}
 		}
 		c := &s.Columns[absent[at]]
-		hints = append(hints, fmt.Sprintf("column %s is absent; if it is called %s now, give it "+
+		hints = append(hints, fmt.Sprintf("column %s is absent; if it was renamed to %s, give it "+
 			"aliases: %s in the schema", c.Name, schemas.Quoted(unknown[from]),
 			flowList(append(slices.Clip(c.Aliases), unknown[from]))))
 		absent, unknown = slices.Delete(absent, at, at+1), slices.Delete(unknown, from, from+1)
@@ -70,8 +71,8 @@ func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string
 	return strings.Join(hints, "; ")
 }
 
-// neighbours counts on how many sides a name in a header has the neighbour that column k has in
-// the schema.
+// neighbours counts the sides (0 to 2) on which name has the same neighbour in header as column k
+// has in the schema.
 func neighbours(s *schemas.Schema, k int, header []string, name string) (n int) {
 	at := slices.Index(header, name)
 	for _, side := range []int{-1, 1} {
@@ -83,7 +84,7 @@ func neighbours(s *schemas.Schema, k int, header []string, name string) (n int) 
 	return n
 }
 
-// similarity counts the runs of three bytes in a name that another one has too, in any case.
+// similarity counts the three-byte substrings of a that also occur in b, ignoring case.
 func similarity(a, b string) (n int) {
 	a, b = strings.ToLower(a), strings.ToLower(b[:min(len(b), schemas.MaxWordBytes)])
 	for i := 0; i+3 <= len(a); i++ {
@@ -94,11 +95,11 @@ func similarity(a, b string) (n int) {
 	return n
 }
 
-// flowList writes names as both YAML and JSON read them.
+// flowList formats names as a list that is valid in both YAML and JSON.
 func flowList(names []string) string {
 	var all []string
 	for _, name := range names {
-		// a string always encodes
+		// Marshalling a string cannot fail.
 		text, _ := json.Marshal(name[:min(len(name), schemas.MaxWordBytes)])
 		all = append(all, string(text))
 	}

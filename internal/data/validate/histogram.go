@@ -5,35 +5,37 @@ import (
 	"slices"
 )
 
-// histogram is a histogram of the magnitudes of a column's numbers, without zeros. A step is half a
-// doubling (1, 1.5, 2, 3, 4, ...), so a factor of 100 is about 13 steps.
+// histogram counts the magnitudes of a column's non-zero numbers on a logarithmic scale. Each bin
+// is one "step" of half a doubling (1, 1.5, 2, 3, 4, ...), so a factor of 100 is about 13 steps.
 type histogram struct {
 	bins  []bin
 	first int // the step of bins[0]
 	n     int
 	zeros int
-	sum   int // of the steps
+	sum   int // sum of the steps of all numbers
 
 	last         float64
-	rises, falls int // from one number to the next
+	rises, falls int // how often a number was above or below the previous one
 	up, down     cusum
 }
 
-// bin is the numbers of one step.
+// bin summarises the numbers that fall in one histogram step.
 type bin struct {
 	n, whole int
-	// numbers unlike the one before; the lines of an order repeat theirs
+	// runs counts the numbers that differ from the previous number. The lines of one sales order
+	// often repeat a value, and count only once.
 	runs   int
-	line   int                  // of the first
-	values [minDistinct]float64 // the first different ones; then 0
+	line   int                  // line of the first number
+	values [minDistinct]float64 // the first distinct values, padded with 0
 }
 
-// minDistinct is the number of different values that count as more than one event. Rows are not
-// independent: a costly product or the day's rainfall repeats one value in many of them.
+// minDistinct is the number of distinct values needed to treat outliers as more than one event.
+// Rows are not independent: an expensive product or a day's rainfall repeats one value in many
+// rows.
 const minDistinct = 3
 
-// stepOf takes the exponent and the first bit of a positive number. Magnitudes beyond 2^±64 share
-// the outermost steps.
+// stepOf returns the histogram step of a positive number, computed from its exponent and first
+// mantissa bit. Magnitudes beyond 2^±64 share the outermost steps.
 func stepOf(x float64) int {
 	return max(-128, min(128, int(math.Float64bits(x)>>51)-2*1023))
 }
@@ -68,7 +70,7 @@ func oneIf(b bool) int {
 	return 0
 }
 
-// grow extends the bins to a step.
+// grow extends the bins to include step.
 func (s *histogram) grow(step int) {
 	if len(s.bins) == 0 {
 		s.first = step
@@ -91,18 +93,19 @@ func (b *bin) addDistinct(line int, x float64) {
 	}
 }
 
-// cusum finds the line from which a column is larger, or smaller, to its end. It is Page's CUSUM
-// (Continuous inspection schemes, 1954) against the mean of the numbers before that line.
+// cusum finds the line from which a column's numbers stay larger, or smaller, until the end of the
+// file. It implements Page's CUSUM (Continuous inspection schemes, 1954) against the mean of the
+// numbers before that line.
 type cusum struct {
-	excess float64 // 0 while there is no shift
-	peak   float64 // largest excess of the present shift
-	ended  float64 // that of shifts which have ended
-	mean   float64 // of the steps before the shift
-	line   int     // where it began
-	n, sum int     // of the steps before it
+	excess float64 // the cumulative sum; 0 while there is no shift
+	peak   float64 // largest excess of the current shift
+	ended  float64 // largest excess of any shift that has ended
+	mean   float64 // mean step before the shift
+	line   int     // line on which the shift started
+	n, sum int     // count and sum of the steps before the shift
 }
 
-// halfJumpSteps is half the steps of a factor of 100.
+// halfJumpSteps is half the number of histogram steps in a factor of 100.
 const halfJumpSteps = 6.5
 
 func (h *cusum) observe(s *histogram, line, step, sign int) {
@@ -119,17 +122,17 @@ func (h *cusum) observe(s *histogram, line, step, sign int) {
 	}
 }
 
-// summary describes the numbers of some neighbouring bins.
+// summary describes the numbers in a range of adjacent bins.
 type summary struct {
 	n, whole     int
 	runs         int
-	values       []float64 // different ones, at most variety of each bin
-	line         int       // the first
-	median       int       // step
-	mean, square float64   // of the steps; the sum of their squared deviations
+	values       []float64 // distinct values, at most minDistinct per bin
+	line         int       // first line with such a number
+	median       int       // median step
+	mean, square float64   // mean step, and sum of squared deviations from it
 }
 
-// tail returns the numbers from a step upwards, or with a sign of -1 downwards.
+// tail summarises the numbers at or above step from, or at or below it if sign is -1.
 func (s *histogram) tail(from, sign int) (g summary) {
 	var sum, squares float64
 	for i, b := range s.bins {
@@ -163,15 +166,15 @@ func (s *histogram) tail(from, sign int) (g summary) {
 
 func (s *histogram) all() summary { return s.tail(s.first, 1) }
 
-// share returns which part of all numbers a group is. Zeros count, because no unit changes them: if
-// small numbers turn into zeros, the large ones have not jumped.
+// share returns the size of g as a fraction of all numbers. The total includes zeros, because no
+// change of unit affects them: if small numbers become zeros, the large ones have not jumped.
 func (s *histogram) share(g summary) float64 { return float64(g.n) / float64(max(1, s.n+s.zeros)) }
 
 // top returns the largest step.
 func (s *histogram) top() int { return s.first + len(s.bins) - 1 }
 
-// isMonotonic reports whether the numbers rise or fall nearly throughout, as a counter does, or the
-// column that a file is sorted by.
+// isMonotonic reports whether the numbers almost always rise or almost always fall, as in a counter
+// or in the column by which a file is sorted.
 func (s *histogram) isMonotonic() bool {
 	return s.rises+s.falls >= 5 && 10*min(s.rises, s.falls) <= s.rises+s.falls
 }

@@ -5,26 +5,30 @@ import (
 	"math"
 )
 
-// Notes are what a table remembers of an import beside its rows, by column.
+// Notes maps column names to the validation metadata that a table stores with an import.
 type Notes map[string]Note
 
-// Note is what stored rows cannot tell about the file that they came from. It holds no value.
+// Note holds facts about one column of an imported file that cannot be derived from the stored
+// rows. It contains no row values.
 type Note struct {
-	Units     string `json:"units,omitempty"`     // separated by blanks
-	Digits    string `json:"digits,omitempty"`    // of long ids: digitsKept or digitsZero
-	Jumped    bool   `json:"jumped,omitempty"`    // the scale was flagged
-	Confirmed bool   `json:"confirmed,omitempty"` // and the owner said that it is right
-	Part      bool   `json:"part,omitempty"`      // only in some rows, so both scales are
-	Void      bool   `json:"void,omitempty"`      // it had no numbers, which is confirmed
-	Absent    bool   `json:"absent,omitempty"`    // rows lacked the column, so gaps say nothing
-	// the unit before a confirmed other one, until a file has shown which of them is the rule
+	Units     string `json:"units,omitempty"`     // space-separated units
+	Digits    string `json:"digits,omitempty"`    // state of long ids: digitsKept or digitsZero
+	Jumped    bool   `json:"jumped,omitempty"`    // a jump in scale was detected
+	Confirmed bool   `json:"confirmed,omitempty"` // the node owner confirmed that jump
+	Part      bool   `json:"part,omitempty"`      // only some rows jumped, so both scales are valid
+	Void      bool   `json:"void,omitempty"`      // the column was confirmed to have no numbers
+	Absent    bool   `json:"absent,omitempty"`    // some rows lacked the column, so gaps are ignored
+	// Former is the unit that was in use before a confirmed change of unit. It is kept until a
+	// later file shows which of the two is the norm.
 	Former string `json:"former,omitempty"`
-	// of an import that takes batches: when the last confirmed jump arrived, in seconds since 1970
+	// Since is the Unix time at which the last confirmed jump arrived. It is set only for an import
+	// that accumulates batches of rows.
 	Since int64 `json:"since,omitempty"`
 }
 
-// With returns the notes of an import that has taken further rows. A jump would stand for all its
-// rows, so only the arrival of a confirmed one is noted. It changes neither argument.
+// With returns n merged with the notes of a later batch of the same import. Setting Jumped would
+// apply to all rows of the import, so only the arrival time of a confirmed jump is recorded. With
+// modifies neither n nor later.
 func (n Notes) With(later Notes, arrived int64) Notes {
 	all := Notes{}
 	for name, note := range n {
@@ -47,31 +51,32 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 	return all
 }
 
-// History is what earlier imports show of one column. Its numbers are a sample of the stored rows,
-// taken again for each file, so rows that are erased or deleted leave nothing behind.
+// History summarises one column of a table's earlier imports. It is rebuilt from a sample of the
+// stored rows for each new file, so erased or deleted rows leave no trace.
 //
-// Call StartImport for each import from the newest back, and then Number for its values.
+// Call StartImport for each import, newest first, and then Number for each of that import's values.
 type History struct {
-	Bound float64 // the largest size in the column's range, if that can grow; otherwise 0
+	Bound float64 // largest magnitude in the column's range if the range can grow; otherwise 0
 
 	units, former, digits string
 	// The numbers since the last confirmed jump, and those before it. A confirmed file may be an
-	// exception or the new rule, so both count until later imports have shown which.
+	// exception or the new norm, so both scales are accepted until later imports settle it.
 	since, before histogram
-	target        *histogram // nil while an import does not count
+	target        *histogram // receives the current import's numbers; nil if they are ignored
 	imports       int
-	confirmed     bool // whether the imports have reached a confirmed jump
-	settled       bool // whether the imports before that jump are outdated
+	confirmed     bool // an import with a confirmed jump has been reached
+	settled       bool // the imports before that jump are obsolete
 
-	batches histogram // the numbers of batches since a confirmed one
-	from    int64     // the present import's Note.Since
+	batches histogram // numbers from batches since a batch with a confirmed jump
+	from    int64     // the current import's Note.Since
 
-	fill, currentFill fillRate // of all imports that count, and of the present one
-	wasEmpty          bool     // whether an import before the present one had no numbers
-	absent            bool     // the present import's Note.Absent
+	fill, currentFill fillRate // for all imports used, and for the current import
+	wasEmpty          bool     // an import that was already visited had no numbers
+	absent            bool     // the current import's Note.Absent
 }
 
-// importsToSettle is the number of imports after a confirmed jump that outdate those before it.
+// importsToSettle is the number of imports after a confirmed jump that make the imports before the
+// jump obsolete.
 const importsToSettle = 3
 
 // StartImport starts the next older import.
@@ -94,7 +99,7 @@ func (p *History) StartImport(note Note) {
 	p.imports++
 }
 
-// Number takes a stored value of the present import, and the time of its row's arrival.
+// Number records a stored value of the current import and the arrival time of its row.
 func (p *History) Number(x float64, arrived int64) {
 	if p.from > 0 && arrived >= p.from {
 		p.batches.observe(0, x)
@@ -106,10 +111,10 @@ func (p *History) Number(x float64, arrived int64) {
 	}
 }
 
-// minHistory is the number of earlier values from which they alone say what is usual.
+// minHistory is the minimum number of earlier values needed to establish a column's usual scale.
 const minHistory = 30
 
-// checkJump returns the warning about the scale of a file's column, or nil.
+// checkJump returns a warning if the scale of a file's column has jumped, and otherwise nil.
 func (p *History) checkJump(file *histogram, recent []float64) *Warning {
 	w := file.compare(&p.since, &p.before)
 	if w == nil && len(recent) > 0 && file.n > 0 && file.n < len(recent) {

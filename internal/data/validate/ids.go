@@ -6,29 +6,31 @@ import (
 	"strings"
 )
 
-// ids looks for ids that went through a spreadsheet. It keeps 15 digits of a number and fills the
-// rest with zeros, or saves what it shows, such as 4.82630E+15.
+// ids detects ids that a spreadsheet has corrupted. A spreadsheet keeps 15 digits of a number and
+// fills the rest with zeros, or saves the displayed text, such as 4.82630E+15.
 type ids struct {
-	exponent int      // first line with such a form
+	exponent int      // first line with an id in exponent notation
 	line     int      // first line with a long id
-	long     []string // different long ids, up to minZerosAfterKept
-	zeros    int      // their digits after the 15th
-	kept     bool     // whether one such digit is not 0
-	number   int      // first line with an id that is stored as a number, and looks rounded
-	float    bool     // whether the type of that number cannot hold its digits
+	long     []string // distinct long ids, up to minZerosAfterKept
+	zeros    int      // total number of their digits after the 15th
+	kept     bool     // some digit after the 15th is not 0
+	number   int      // first line with an id that is stored as a number and looks rounded
+	float    bool     // that number's type cannot hold all its digits
 }
 
 const (
 	keptDigits = 15
-	// minZeros is the number of last digits that are all 0 in one file of ten thousand by chance.
+	// minZeros is the number of trailing digits that must all be 0 to prove rounding. This happens
+	// by chance in one file in ten thousand.
 	minZeros = 4
-	// A table whose ids have kept their digits may get thousands of small batches, so it needs more:
-	// so many zeros in severalIDs different ids, or so many ids.
+	// A table whose ids were intact so far may receive thousands of small batches, so it needs
+	// stronger evidence: minZerosAfterKept zeros in severalIDs distinct ids, or minZerosAfterKept
+	// distinct ids.
 	minZerosAfterKept = 6
 	severalIDs        = 3
 
 	digitsKept = "kept"
-	digitsZero = "zero" // the owner has confirmed ids that look rounded
+	digitsZero = "zero" // the node owner has confirmed ids that look rounded
 )
 
 func (d *ids) observe(line int, text string) {
@@ -56,12 +58,13 @@ func (d *ids) observe(line int, text string) {
 	}
 }
 
-// Rounded takes the first line whose id is stored as a number that looks rounded, or 0. Only the
-// reader of a workbook or a Parquet file knows that. float says that its type is too short for it.
+// Rounded records the first line whose id is stored as a number that looks rounded; 0 means none.
+// Only workbook and Parquet readers can detect this. float is true if the number's type cannot hold
+// all digits of the id.
 func (c *Column) Rounded(line int, float bool) { c.ids.number, c.ids.float = line, float }
 
-// hasLossyExponent reports whether a text is a number with an exponent that stands for lost digits.
-// The sign of the exponent, or a point, tells it from a code such as 1E234.
+// hasLossyExponent reports whether text is a number in exponent notation that has lost digits. It
+// requires a plus sign or a decimal separator, to exclude codes such as 1E234.
 func hasLossyExponent(text string) bool {
 	at := strings.IndexAny(text, "Ee")
 	if at < 1 || !strings.ContainsAny(text, "+.,") {
@@ -72,20 +75,20 @@ func hasLossyExponent(text string) bool {
 	return err == nil && allDigits(decimals) && (power > len(decimals) || power >= keptDigits)
 }
 
-// check returns the warning about the ids, or nil. The note repeats what the past knows, since the
-// import that has shown it may be deleted or expire.
+// check returns a warning about rounded ids, or nil. It copies the state from past into note,
+// because the import that established that state may be deleted or expire.
 func (d *ids) check(past *History, asIs bool, note *Note) *Warning {
 	note.Digits = past.digits
-	found := &Warning{Kind: Rounded, Level: Certain, Hint: "different ids may have become one, " +
-		"so export them as texts, and do not save the file in a spreadsheet"}
+	found := &Warning{Kind: Rounded, Level: Certain, Hint: "different ids may have become " +
+		"identical; export ids as text, and do not save the file from a spreadsheet"}
 	switch {
-	case d.exponent > 0: // no later file may be like this one
+	case d.exponent > 0: // confirming this file does not allow such ids in later files
 		found.Line = d.exponent
-		found.Message = "this id is written with an exponent, and has lost its last digits"
+		found.Message = "this id is written in exponent notation and has lost its last digits"
 		return found
 	case d.number > 0:
 		found.Line, found.Message = d.number, "this number has lost its last digits"
-		found.Hint = "export long ids as texts"
+		found.Hint = "export long ids as text"
 	case d.kept:
 		note.Digits = digitsKept
 		return nil
@@ -93,7 +96,7 @@ func (d *ids) check(past *History, asIs bool, note *Note) *Warning {
 		return nil
 	default:
 		found.Line = d.line
-		found.Message = "all its ids of 16 or more digits end in 0, as when a spreadsheet has " +
+		found.Message = "all ids of 16 or more digits end in 0, which suggests that a spreadsheet has " +
 			"rounded them"
 	}
 	if past.digits == digitsZero {
@@ -111,7 +114,7 @@ func (d *ids) check(past *History, asIs bool, note *Note) *Warning {
 	return found
 }
 
-// isCertain reports whether chance cannot explain that the ids look rounded.
+// isCertain reports whether the evidence of rounding is too strong to be chance.
 func (d *ids) isCertain(past *History) bool {
 	switch {
 	case d.float:

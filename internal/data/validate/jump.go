@@ -9,27 +9,29 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// A mistake of units is a factor of 60, 100 or 1,000. Seasons, sales and inflation move a column by
-// a factor of two or three from one week to the next. The limits lie between those, in steps.
+// A wrong unit changes values by a factor of 60, 100 or 1,000. Seasons, sales and inflation change
+// them by a factor of two or three from week to week. These thresholds, in histogram steps,
+// separate the two cases.
 const (
-	jumpSteps  = 10 // a factor of 32: the least that counts as a jump
-	driftSteps = 3  // a factor of 3: ordinary change, which is granted before anything is compared
+	jumpSteps  = 10 // a factor of 32: the smallest change that counts as a jump
+	driftSteps = 3  // a factor of 3: normal variation, which every comparison tolerates
 )
 
-// minSurprise is the surprise, in nats, of a chance of one in a million. A table of thirty columns
-// is checked ten thousand times a year.
+// minSurprise is the significance threshold: -ln(p) for a probability of one in a million. It is
+// strict because a table of thirty columns is checked ten thousand times a year.
 const minSurprise = 13.8
 
 const (
-	scaleHint   = "if they are in another unit, such as cents or grams, convert them"
+	scaleHint   = "if the values are in a different unit, such as cents or grams, convert them"
 	earlierRows = "earlier rows"
-	someNumbers = "%d of its numbers, the first on this line, are"
-	allNumbers  = "its numbers are"
+	someNumbers = "%d numbers, the first on this line, are"
+	allNumbers  = "the numbers are"
 )
 
-// compare compares a file's numbers with earlier ones. It looks for the threshold beyond which the
-// file has most surprisingly many, which finds a jump of all its rows and one of a part alike.
-// Numbers that are usual in other pass too.
+// compare returns a warning if the scale of a file's numbers differs from past, and otherwise nil.
+// It searches for the threshold beyond which the file has the most significant excess of numbers,
+// which detects a jump in all rows as well as in some. Numbers that are common in other are
+// accepted too.
 func (s *histogram) compare(past, other *histogram) *Warning {
 	if s.n == 0 || past.n == 0 {
 		return nil
@@ -46,7 +48,7 @@ func (s *histogram) compare(past, other *histogram) *Warning {
 			continue
 		}
 		g, known := s.tail(step, sign), past.tail(step-sign*driftSteps, sign)
-		// In large files every small change is significant, so it must be large, too.
+		// In a large file even a small change is significant, so also require a large effect.
 		large := 50*g.n >= s.n && s.share(g) >= 4*past.share(known) &&
 			s.share(g) >= 4*other.share(other.tail(step-sign*driftSteps, sign))
 		if !large || sign*(g.median-typical.median) < jumpSteps || len(g.values) < minDistinct {
@@ -65,35 +67,37 @@ func (s *histogram) compare(past, other *histogram) *Warning {
 		return jumpWarning(Likely, file.line, allNumbers, steps,
 			earlierRows).withRows(cmp.Or(outliers.n, s.n))
 	case file.n >= minDistinct && len(file.values) == 1 && len(typical.values) > 1:
-		// one value for each file, such as the day's rain: the past has few of them, in many rows
+		// No warning: the column has one value per file, such as the day's rainfall, so the history
+		// has many rows but few independent values.
 	case past.n >= minHistory && math.Abs(steps) >= jumpSteps &&
 		(s.first > past.top()+driftSteps || s.top() < past.first-driftSteps):
-		// too few to tell from one large order, but like nothing before
+		// There are too few numbers to rule out one large order, but they are far outside the
+		// earlier range.
 		return jumpWarning(Possible, file.line, allNumbers, steps, earlierRows).withRows(s.n)
 	}
 	return nil
 }
 
-// compareRecent checks a few numbers together with those that came just before them.
+// compareRecent checks a small batch of numbers together with those that arrived just before it.
 func (s *histogram) compareRecent(recent []float64, past *histogram) *Warning {
 	var both histogram
 	file := s.all()
 	for _, x := range slices.Concat(recent, file.values) {
 		both.observe(file.line, x)
 	}
-	if math.Abs(file.mean-past.all().mean) < halfJumpSteps { // these are not among the odd ones
+	if math.Abs(file.mean-past.all().mean) < halfJumpSteps { // the batch itself is not unusual
 		return nil
 	}
 	w := both.compare(past, &histogram{})
 	if w == nil {
 		return nil
 	}
-	return jumpWarning(Possible, file.line, "its latest numbers are", both.tailDistance(past),
+	return jumpWarning(Possible, file.line, "the latest numbers are", both.tailDistance(past),
 		earlierRows).withRows(s.n)
 }
 
-// tailDistance returns by how many steps the numbers on the side of the last one differ from the
-// past.
+// tailDistance returns the distance, in steps, between the mean of past and the outliers in s. It
+// considers only outliers on the same side of past's median as the last number.
 func (s *histogram) tailDistance(past *histogram) float64 {
 	typical := past.all()
 	sign := signOf(stepOf(s.last) - typical.median)
@@ -104,8 +108,8 @@ func (s *histogram) tailDistance(past *histogram) float64 {
 	return g.mean - typical.mean
 }
 
-// isCounter reports whether a column is a counter, whose scale says only how long it has run: it is
-// in order, and starts again or goes on where it was.
+// isCounter reports whether a column is a counter, whose scale reflects only how long it has been
+// running. A counter is monotonic, and either restarts or continues from its previous value.
 func (s *histogram) isCounter(past *histogram, file, typical summary) bool {
 	if !s.isMonotonic() || 5*min(past.rises, past.falls) > past.rises+past.falls {
 		return false
@@ -114,7 +118,8 @@ func (s *histogram) isCounter(past *histogram, file, typical summary) bool {
 	return again || s.first >= past.top()-1 && s.first <= past.top()+1
 }
 
-// matchingShift returns the shift at the file's end that holds just these numbers, or nil.
+// matchingShift returns the shift at the end of the file that consists roughly of the given
+// outliers, or nil if there is none.
 func (s *histogram) matchingShift(outliers, typical summary) *cusum {
 	h := &s.up
 	if outliers.mean < typical.mean {
@@ -127,14 +132,15 @@ func (s *histogram) matchingShift(outliers, typical summary) *cusum {
 	return h
 }
 
-// partialJump describes a jump in some of a file's rows.
+// partialJump returns the warning about a jump that affects only some of a file's rows.
 func (s *histogram) partialJump(outliers, typical summary) *Warning {
 	if h := s.matchingShift(outliers, typical); h != nil {
-		return jumpWarning(Likely, h.line, "from this line on, its numbers are",
+		return jumpWarning(Likely, h.line, "from this line on, the numbers are",
 			float64(s.sum-h.sum)/float64(s.n-h.n)-typical.mean, earlierRows).withRows(outliers.n)
 	}
 	level := Likely
-	// Cents and grams are whole. A few large amounts with decimals are rather a costly new product.
+	// Amounts in cents or grams are integers. A few large amounts with decimals are more likely an
+	// expensive new product.
 	if 5*outliers.n < s.n && outliers.mean > typical.mean && 2*outliers.whole < outliers.n {
 		level = Possible
 	}
@@ -142,8 +148,8 @@ func (s *histogram) partialJump(outliers, typical summary) *Warning {
 		outliers.mean-typical.mean, earlierRows).withRows(outliers.n)
 }
 
-// sameDigits reports whether a column of few different values, such as rates of tax, has all its
-// earlier digits with the point moved by two or three places.
+// sameDigits reports whether a column with few distinct values, such as tax rates, contains only
+// earlier values with the decimal point moved by two or three places.
 func sameDigits(file, typical summary) bool {
 	if file.n < minDistinct || typical.n < 10 || len(typical.values) > 4*minDistinct ||
 		math.Abs(file.mean-typical.mean) < jumpSteps {
@@ -157,16 +163,17 @@ func sameDigits(file, typical summary) bool {
 	})
 }
 
-// findTwoScales looks for two scales in a file that has no past to be compared with.
+// findTwoScales looks for two different scales within a file, for tables that have too little
+// history to compare with.
 func (s *histogram) findTwoScales() *Warning {
-	const minNumbers = 5 // numbers of each scale
+	const minNumbers = 5 // minimum count for each scale
 	if s.n < 2*minNumbers || s.isMonotonic() {
 		return nil
 	}
 	file := s.all()
 	for _, h := range []*cusum{&s.up, &s.down} {
 		before, after := float64(h.n), float64(s.n-h.n)
-		// A file in groups, such as by product, has had other shifts.
+		// Skip files with other large shifts: they are probably grouped, for example by product.
 		if h.excess == 0 || min(before, after) < minNumbers ||
 			max(s.up.ended, s.down.ended) > h.excess/2 {
 			continue
@@ -178,15 +185,16 @@ func (s *histogram) findTwoScales() *Warning {
 		varied := min(len(s.tail(middle, 1).values), len(s.tail(middle, -1).values)) >= minDistinct
 		if varied && math.Abs(steps) >= max(jumpSteps, 2.5*spread) &&
 			math.Sqrt(between) >= 8*spread {
-			return jumpWarning(Likely, h.line, "from this line on, its numbers are", steps,
+			return jumpWarning(Likely, h.line, "from this line on, the numbers are", steps,
 				"the rows above").withRows(s.n - h.n)
 		}
 	}
 	return s.findBimodal(minNumbers)
 }
 
-// findBimodal divides the numbers where the halves are narrowest (Otsu, 1979). The halves of one
-// hump are at most 3.5 of their deviations apart, and by chance more in a small file.
+// findBimodal splits the numbers at the threshold that minimises the variance within the two groups
+// (Otsu, 1979), and warns if the groups are far apart. The halves of a unimodal distribution are at
+// most 3.5 standard deviations apart, or somewhat more in a small sample.
 func (s *histogram) findBimodal(minNumbers int) *Warning {
 	var low, high summary
 	narrowest := math.Inf(1)
@@ -201,7 +209,7 @@ func (s *histogram) findBimodal(minNumbers int) *Warning {
 		steps < (3.5+10/math.Sqrt(n))*math.Sqrt(narrowest/n) {
 		return nil
 	}
-	level := Possible // a shop may sell both socks and sofas, but writes their prices alike
+	level := Possible // a shop may sell both socks and sofas, but uses one price format
 	if high.whole == high.n && 2*low.whole < low.n {
 		level = Likely
 	}
@@ -213,7 +221,8 @@ func (s *histogram) findBimodal(minNumbers int) *Warning {
 		"the other rows").withRows(outliers.n)
 }
 
-// jumpWarning words a warning. Its factor is coarse, so that it tells nothing of a single row.
+// jumpWarning builds the warning about a jump. It rounds the factor coarsely, so that the message
+// reveals nothing about any single row.
 func jumpWarning(level Level, line int, subject string, steps float64, others string) *Warning {
 	digits := math.Abs(steps) / 2 * math.Log10(2)
 	factor := math.Pow(10, math.Round(digits))
@@ -229,8 +238,9 @@ func jumpWarning(level Level, line int, subject string, steps float64, others st
 		Message: fmt.Sprintf("%s about %.0f %s than in %s", subject, factor, than, others)}
 }
 
-// surprise is minus the logarithm of the chance that k of n new numbers are odd, and known of the
-// past ones, if both come from one source: the leading term of Fisher's exact test.
+// surprise returns -ln of the probability of seeing k outliers among n new numbers and known
+// outliers among past earlier numbers, if both samples come from the same distribution. This is the
+// leading term of Fisher's exact test.
 func surprise(k, n, known, past int) float64 {
 	return logChoose(n+past, k+known) - logChoose(n, k) - logChoose(past, known)
 }

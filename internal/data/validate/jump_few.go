@@ -5,14 +5,14 @@ import (
 	"math"
 )
 
-// minSurpriseFew is the surprise, in nats, of a chance of one in a thousand. It is enough for a
-// warning, since few numbers get as far as being tested.
+// minSurpriseFew is the significance threshold of checkFewRows: -ln(p) for a probability of one in
+// a thousand. That is strict enough for a warning, because few numbers reach this test.
 const minSurpriseFew = 6.9
 
-// checkFewRows looks for numbers in another unit where they are too few to prove it, as in one
-// channel of a small shop. A large order is as far from the usual, so they must also be written
-// differently, or lie far beyond all earlier numbers. Even so it may be an order, and the warning
-// is only a warning.
+// checkFewRows looks for numbers in a different unit when there are too few for the main test, as
+// in one sales channel of a small shop. A large order would be just as unusual, so the numbers must
+// also differ in format (integer or decimal) or lie far beyond all earlier numbers. They may still
+// be correct, so this warning never rejects a file.
 func (p *History) checkFewRows(s *histogram) *Warning {
 	past := &p.since
 	file, typical := s.all(), past.all()
@@ -29,7 +29,7 @@ func (p *History) checkFewRows(s *histogram) *Warning {
 		confirmed := func(other *histogram) bool {
 			return s.share(g) < 4*other.share(other.tail(step-sign*driftSteps, sign))
 		}
-		// One value in many rows is a costly product.
+		// One value repeated in many rows is probably an expensive product.
 		if g.n <= outliers.n || 50*g.n < s.n || g.n >= minDistinct*len(g.values) ||
 			sign*(g.median-typical.median) < jumpSteps || s.share(g) < 4*past.share(known) ||
 			confirmed(&p.before) || confirmed(&p.batches) {
@@ -53,9 +53,10 @@ func (p *History) checkFewRows(s *histogram) *Warning {
 		earlierRows).withRows(outliers.n)
 }
 
-// formSurprise returns the surprise that large numbers are all whole, as cents are among euros, or
-// with a sign of -1 that small ones all have decimals. It is 0 unless that is unusual, also among
-// the earlier numbers on their side: costly things often have round prices.
+// formSurprise returns -ln of the probability that the large outliers are all integers, like cents
+// among euros. If sign is -1, it tests whether the small outliers all have decimals. It returns 0
+// unless that format is rare both overall and among earlier numbers on the same side of the median,
+// because expensive items often have round prices.
 func (s *histogram) formSurprise(outliers, typical summary, sign int) float64 {
 	like := func(g summary) int {
 		if sign < 0 {

@@ -18,9 +18,9 @@ func allDigits(text string) bool {
 	return true
 }
 
-// parseLenient reads a cell whose column has no kind yet, fast and leniently: the value is only
-// compared, never stored. comma says that a lone comma or point is read as in 1.249,5. It also
-// returns the number of decimals.
+// parseLenient parses a cell whose column type is not known yet. It is fast and lenient, because
+// the value is only compared and never stored. If comma is true, a single comma or point is
+// interpreted as in 1.249,5. It also returns the number of decimal places.
 func parseLenient(text string, comma bool) (x float64, decimals int, ok bool) {
 	if text == "" {
 		return 0, 0, false
@@ -47,7 +47,7 @@ func parseLenient(text string, comma bool) (x float64, decimals int, ok bool) {
 			return 0, 0, false
 		}
 	}
-	if marks > 1 && !sure && decimals != 3 { // a date
+	if marks > 1 && !sure && decimals != 3 { // probably a date
 		return 0, 0, false
 	}
 	if marks == 0 || !sure && decimals == 3 && (marks > 1 || comma != (mark == ',')) {
@@ -56,8 +56,8 @@ func parseLenient(text string, comma bool) (x float64, decimals int, ok bool) {
 	return sign * float64(digits) / math.Pow10(decimals), decimals, true
 }
 
-// parseShort reads the numbers that most cells hold, which have one reading: digits, perhaps with a
-// decimal sign that cannot separate thousands. The last bit may be off.
+// parseShort is a fast path for common, unambiguous numbers: digits with an optional decimal
+// separator that cannot be a thousands separator. The last bit of the result may be inexact.
 func parseShort(text string) (x float64, ok bool) {
 	n, digits := len(text), int64(0)
 	if n == 0 || n > keptDigits {
@@ -79,7 +79,7 @@ func parseShort(text string) (x float64, ok bool) {
 var tenths = [16]float64{1, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9, 1e-10, 1e-11,
 	1e-12, 1e-13, 1e-14, 1e-15}
 
-// stripUnit returns an amount without blanks, sign and unit; empty if the text is no amount.
+// stripUnit removes spaces, sign and unit from an amount. It returns "" if text is not an amount.
 func stripUnit(text string) (digits string, sign float64) {
 	if len(text) > 40 {
 		return "", 0

@@ -2,31 +2,31 @@ package validate
 
 import "math"
 
-// Pending counts the stored numbers of a column that a warning is about, so that the warning can
-// end when they are corrected. It holds no value.
+// Pending counts the stored numbers that a warning refers to, so that the warning can be cleared
+// once they are corrected. It contains no row values.
 type Pending struct {
-	// the flagged numbers; 0 if the warning is not about numbers
+	// Rows is the count of flagged numbers. It is 0 if the warning is not about numbers.
 	Rows   int  `json:"rows"`
-	Small  bool `json:"small,omitempty"`  // they are too small or missing, and not too large
-	Mended int  `json:"mended,omitempty"` // those that were corrected since
+	Small  bool `json:"small,omitempty"`  // the numbers are too small or missing, not too large
+	Mended int  `json:"mended,omitempty"` // how many have been corrected so far
 }
 
-// Corrects reports whether a number that replaces another undoes the flagged jump. Prices move and
-// refunds are booked, but not by a factor of eight.
+// Corrects reports whether replacing before with after undoes the flagged jump. It requires a
+// factor of eight, which is more than price changes or refunds cause.
 func (p Pending) Corrects(before, after float64) bool {
 	const factor = 8
 	before, after = math.Abs(before), math.Abs(after)
 	if p.Small {
 		before, after = after, before
 	}
-	return p.Rows > 0 && before > 0 && !(factor*after > before) // after may be missing
+	return p.Rows > 0 && before > 0 && !(factor*after > before) // also true if after is NaN
 }
 
-// Ended reports whether the numbers are corrected. A tenth may stay: a large order among cents was
-// counted with them, and was right.
+// Ended reports whether at least 90% of the flagged numbers have been corrected. The rest may have
+// been correct all along, such as a large order among amounts in cents.
 func (p Pending) Ended() bool { return p.Rows > 0 && 10*p.Mended >= 9*p.Rows }
 
-// withRows notes how many numbers a warning is about.
+// withRows sets the count of numbers that the warning refers to, and returns w.
 func (w *Warning) withRows(rows int) *Warning {
 	w.Pending.Rows = rows
 	return w

@@ -1,13 +1,14 @@
 package validate
 
-// RateIncreased reports whether k of n new values are far more than known of the past ones were: at
-// least twice their share, and more than chance explains. It is the test by which a file's numbers
-// are compared with earlier rows, for any kind of odd value. Counts that cannot be give false.
+// RateIncreased reports whether the rate k/n among new values is far higher than the rate
+// known/past among earlier values: at least twice as high, and statistically significant. It
+// applies the test for jumps in scale to any kind of unusual value. It returns false for impossible
+// counts.
 func RateIncreased(k, n, known, past int64) bool {
 	if k < 1 || k > n || known < 0 || known >= past {
 		return false
 	}
-	// Rows are not independent, so a great many prove no more than these.
+	// Rows are not independent, so cap the effective sample size.
 	const limit = 1 << 20
 	fewer := func(part, all int64) (int, int) {
 		scale := min(1, limit/float64(all))

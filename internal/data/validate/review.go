@@ -1,13 +1,16 @@
-// Package validate checks the rows of a file beyond their syntax.
+// Package validate implements data validation for imported files, beyond syntax checks. File
+// readers call it while they parse.
 //
-// A row that cannot be used is a BadRow. BadRowLimit skips such rows, and Skipped reports them.
+// An unusable row is a BadRow. BadRowLimit skips such rows, and Skipped reports them.
 //
-// A file can also look wrong although each value is valid. A Checker observes every Column: the
-// scale of its numbers, their units, and ids that a spreadsheet has rounded. It compares them with
-// the column's History in the table. Totals finds rows of totals, and CheckHeader a missing header.
-// Each finding is a Warning, and a Review decides which warnings reject the file.
+// A file can also be wrong although each value is valid. For every Column, a Checker tracks the
+// scale of the numbers, their units, and ids that a spreadsheet has rounded, and compares them with
+// the column's History in the table. A "jump" is a sudden change of scale, such as cents instead of
+// euros. Totals detects rows of totals, and CheckHeader detects a missing header. Each finding is a
+// Warning, and a Review decides which warnings reject the file.
 //
-// Memory does not grow with the file. The package never changes a value, and a Warning holds none.
+// Memory use does not grow with the file. The package never changes a value, and a Warning contains
+// no row values.
 package validate
 
 import (
@@ -22,14 +25,14 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Warning is one thing that looks wrong.
+// Warning is a validation warning: one sign that a file may be wrong.
 type Warning struct {
 	Kind    Kind
 	Level   Level
-	Column  string // empty if it concerns whole rows
-	Part    string // the file of the line, if the rows come from several
-	Line    int    // where to look; 0 if it concerns all lines
-	Message string // holds no value of a row, because a table may keep it
+	Column  string // empty if the warning applies to whole rows
+	Part    string // the file that contains Line, if the input has several files
+	Line    int    // 0 if the warning applies to all lines
+	Message string // contains no row values, because a table may store it
 	Hint    string
 
 	Pending Pending // the numbers to correct
@@ -38,36 +41,36 @@ type Warning struct {
 	code    reasons.Code // the direction of a jump
 }
 
-// Kind is the subject of a warning.
+// Kind is the category of a warning.
 type Kind int
 
 // The kinds of warnings.
 const (
 	Scale     Kind = iota // numbers are far larger or smaller than others
-	Units                 // currencies or forms of percentages are mixed
+	Units                 // currencies or percentage formats are mixed
 	Rounded               // ids have lost their last digits
 	BadHeader             // the header is missing, or has two rows
 	Formulas              // a workbook's formulas were never calculated
-	Notation              // values may not mean what they were read as
-	Keys                  // equal keys may stand for different rows
-	Emptied               // a column has lost all its numbers
+	Notation              // values are ambiguous and may have been misread
+	Keys                  // different rows may share a key
+	Emptied               // all numbers of a column are now 0 or missing
 	Dates                 // day and month may be swapped
 )
 
-// Level says how strong the evidence is.
+// Level is the strength of the evidence for a warning.
 type Level int
 
 // The levels of warnings.
 const (
-	Possible Level = iota // only ever a warning
-	Likely                // statistical: it stops a file under a strict Review
-	Certain               // cells are misread: it stops every file
+	Possible Level = iota // never rejects a file
+	Likely                // statistical evidence; rejects the file if Review.Strict is set
+	Certain               // cells would be misread; always rejects the file
 )
 
 // ID identifies the warning independently of its text.
 func (w Warning) ID() reasons.Warning { return reasons.Warning{Code: w.code, Column: w.Column} }
 
-// Text describes the warning for a file of a name.
+// Text formats the warning, with its location in the named file and its hint.
 func (w Warning) Text(file string) string {
 	file = cmp.Or(w.Part, file)
 	if w.Line > 0 {
@@ -80,47 +83,50 @@ func (w Warning) Text(file string) string {
 }
 
 var (
-	// ErrRejected is wrapped by the error of a file that warnings have stopped.
-	ErrRejected = errors.New("the file looks wrong")
-	// ErrTotals is wrapped by the error of a row of totals, which can be left out like a bad row.
+	// ErrRejected is wrapped by the error for a file that was rejected because of validation
+	// warnings.
+	ErrRejected = errors.New("the file failed data validation")
+	// ErrTotals is wrapped by the error for a row of totals, which can be skipped like a bad row.
 	ErrTotals = errors.New("this looks like a row of totals")
 )
 
-// Review is the validation of one file. The zero value knows no earlier rows, and stops a file only
-// for Certain warnings.
+// Review holds the inputs and results of validating one file. The zero value has no history and
+// rejects a file only for Certain warnings.
 type Review struct {
-	Past   map[string]*History // by column; only read
-	Strict bool                // likely warnings stop the file too
-	// by column, the numbers that came just before; for rows that come a few at a time
+	Past   map[string]*History // history per column; read-only
+	Strict bool                // Likely warnings also reject the file
+	// Recent holds, per column, the numbers that arrived just before this file. It is used when
+	// rows arrive in small batches.
 	Recent map[string][]float64
-	Keyed  bool // jumps go to Held, until it is known which rows have changed
-	Open   int  // rows without an outcome
-	// the latest time in the table's last rows; zero if it is not known
+	Keyed  bool // defer jump warnings to Held until the changed rows are known
+	Open   int  // number of rows without a label
+	// Newest is the latest timestamp in the table's last rows, or zero if unknown.
 	Newest time.Time
-	Daily  bool // whether those rows are of several days within a few weeks, unlike monthly ones
+	Daily  bool // the last rows span several days within a few weeks, so they are not monthly
 
-	Notes  Notes     // result: what the table should remember
-	Warned []Warning // result: the warnings that did not stop the file
-	Totals int       // result: rows of totals that were left out
-	Held   []Warning // result: jumps that are not decided yet
+	Notes  Notes     // result: metadata that the table should store
+	Warned []Warning // result: warnings that did not reject the file
+	Totals int       // result: number of skipped rows of totals
+	Held   []Warning // result: jump warnings deferred because of Keyed
 
 	Sheet     string // result: the name of the sheet that was read, if the file is a workbook
 	OnlySheet bool   // result: no other sheet has values, not even a hidden one
 
-	confirmed []Warning // the jumps that the owner has called right
+	confirmed []Warning // jumps that the node owner has confirmed as correct
 }
 
-// Confirms reports whether the owner has just confirmed a jump in the column and the direction of a
-// stored warning.
+// Confirms reports whether the node owner confirmed, for this file, a jump with the same column and
+// direction as a stored warning.
 func (r *Review) Confirms(stored reasons.Warning) bool {
 	return slices.ContainsFunc(r.confirmed, func(w Warning) bool { return w.ID() == stored })
 }
 
-// maxListed bounds the warnings in an error or in warnings; a table may have thousands of columns.
+// maxListed limits how many warnings are listed, because a table may have thousands of columns.
 const maxListed = 8
 
-// Decide returns an error if findings reject a file, and otherwise their texts. asIs says that the
-// file is right: only warnings about notation remain, which say how it was read.
+// Decide returns an error if any warning rejects the file, and otherwise the texts of the warnings.
+// If asIs is true, the user has confirmed the file and only Notation warnings remain, because they
+// describe how values were interpreted.
 func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []string, err error) {
 	var stops []string
 	r.Warned = nil
@@ -145,5 +151,5 @@ func truncate(all []string, file string) []string {
 		return all
 	}
 	return append(slices.Clip(all[:maxListed]),
-		fmt.Sprintf("%s: and %d more doubts", file, len(all)-maxListed))
+		fmt.Sprintf("%s: and %d more validation warnings", file, len(all)-maxListed))
 }

@@ -2,30 +2,32 @@ package validate
 
 import "choir.example/internal/data/dialects"
 
-// Skipped describes the bad rows that were left out, and what else of a file was not read.
+// Skipped reports the rows and columns of a file that were not read, and any validation warnings.
 type Skipped struct {
-	Rows  int      `json:"rows"`            // their number
-	First []string `json:"first,omitempty"` // the first five: file, line, column and what is wrong
+	Rows  int      `json:"rows"`            // number of skipped bad rows
+	First []string `json:"first,omitempty"` // the first five errors, with file, line and column
 
-	// With Schema.Grow: the number of rows that were left out because they have no label yet, or
-	// no owner though one is required; the file's columns that the schema does not know; and the
-	// optional ones that the file lacks.
+	// These four fields are set only with Schema.Grow. NoOutcome and NoOwner count the rows skipped
+	// because they have no label yet or lack a required row owner. Further lists the file's columns
+	// that are not in the schema, and Absent lists the optional columns that the file lacks.
 	NoOutcome int      `json:"no_outcome,omitempty"`
 	NoOwner   int      `json:"no_owner,omitempty"`
 	Further   []string `json:"further_columns,omitempty"`
 	Absent    []string `json:"absent_columns,omitempty"`
 
-	// columns whose numbers may mean a thousand times as much
+	// Doubts holds warnings about columns whose decimal separator may be a thousands separator.
 	Doubts []string `json:"doubts,omitempty"`
-	// what looks wrong, and values that may not mean what they were read as
+	// Warnings holds validation warnings, including those about ambiguous values.
 	Warnings []string `json:"warnings,omitempty"`
-	// says that a boolean label has the same value in many rows, and never the other
+	// OneLabel holds a warning if a boolean label has only one of its two values, despite many
+	// rows.
 	OneLabel string `json:"one_label,omitempty"`
 
-	// With parse.Config.Earlier: what the table should remember now, and lines that say what is new
-	// in it.
+	// These two fields are set only with parse.Config.Earlier. Dialect holds the format options
+	// that the table should save, and Notes describes how they have changed.
 	Dialect *dialects.Dialect `json:"-"`
 	Notes   []string          `json:"notes,omitempty"`
-	// the zone that has replaced the schema's, by parse.Config.SetsZone; empty if none has
+	// Zone is the time zone that replaced the schema's because of parse.Config.SetsZone. It is
+	// empty if the zone was not replaced.
 	Zone string `json:"-"`
 }

@@ -10,44 +10,46 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Totals finds rows of totals among the rows of a table, as texts. A total is known by its sums, in
-// any language. Since small numbers add up by chance, it weighs the evidence, in decimal digits of
-// improbability: how many digits of how many rows agree, and what else sets the row apart.
+// Totals detects rows of totals among the unparsed rows of a table. It recognises them by their
+// sums, so it works in any language. Small numbers can add up by chance, so it scores the evidence
+// as -log10 of a probability, based on how many digits match, how many rows were summed, and how
+// else the row differs from the rest.
 type Totals struct {
 	names   []string
 	comma   bool
 	columns []columnSums
-	rows    int // that are no totals, up to studied
-	seen    int // all rows
-	last    int // number of the last row; 0 if unknown
+	rows    int // number of rows other than totals, capped at profiledRows
+	seen    int // number of rows seen
+	last    int // position of the last row; 0 if unknown
 	values  []float64
 
-	opening      error     // if the first row is a total
-	first        []string  // the first row, if only the end of the file can tell
-	wordIsCommon bool      // whether an ordinary row had a word for a total
-	found        int       // totals
-	subtotalBase []float64 // by column: the sum at the last total, for subtotals
+	opening      error     // set if the first row is a total
+	first        []string  // the first row, if it cannot be classified until End
+	wordIsCommon bool      // an ordinary row contained a word such as Total
+	found        int       // number of totals found
+	subtotalBase []float64 // per column, the sum at the last total; used for subtotals
 }
 
-// columnSums describe a column.
+// columnSums holds the running statistics of one column.
 type columnSums struct {
-	sum, size, largest float64 // size and largest are of absolute values
-	n                  int     // numbers but 0
-	filled, digits     int     // cells that are not empty; that begin with a digit
-	words              int     // cells that are no numbers
+	sum, size, largest float64 // size and largest are the sum and maximum of absolute values
+	n                  int     // count of non-zero numbers
+	filled, digits     int     // counts of non-empty cells and of cells that start with a digit
+	words              int     // count of non-numeric cells
 }
 
-// The evidence that a total needs, and what its marks count.
+// The score that a row needs to count as a total, and the score that each clue adds.
 const (
 	minEvidence      = 7
-	wordEvidence     = 5 // such as Total, alone in its cell; in Colgate Total it counts like a gap
-	gapEvidence      = 3 // a cell is empty or a word, where all other rows have a value or a number
+	wordEvidence     = 5 // a cell is just a word like Total; "Colgate Total" scores gapEvidence
+	gapEvidence      = 3 // a cell is empty or text, where all other rows have a value or a number
 	positionEvidence = 1.5
 )
 
-// NewTotals starts a table. ahead are its first rows that are not blank, and whole says that they
-// are all. comma says that numbers have a decimal comma. With eager, a first row counts as a total
-// if it exceeds the sum of many rows; otherwise End has to confirm that.
+// NewTotals returns a detector for a table with the given column names. ahead holds the first
+// non-blank rows, and whole is true if those are all the rows. comma is true if numbers use a
+// decimal comma. If eager is true, a first row counts as a total if it exceeds the sum of many
+// following rows; otherwise End must confirm it.
 func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) *Totals {
 	fresh := func() *Totals {
 		return &Totals{names: names, comma: comma, columns: make([]columnSums, len(names)),
@@ -62,7 +64,7 @@ func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) 
 	}
 	rest.last = max(0, t.last-1)
 	for _, row := range ahead[1:] {
-		_ = rest.Row(row) // totals among them are not added
+		_ = rest.Row(row) // rows of totals are left out of the sums
 	}
 	rest.read(ahead[0])
 	if whole {
@@ -78,7 +80,7 @@ func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) 
 	return t
 }
 
-// Row takes the next row that is not blank. It returns an error if that is a total.
+// Row processes the next non-blank row. It returns an error if the row is a total.
 func (t *Totals) Row(fields []string) error {
 	if t.seen++; t.seen == 1 && (t.opening != nil || t.first != nil) {
 		t.found += oneIf(t.opening != nil)
@@ -100,11 +102,12 @@ func (t *Totals) Row(fields []string) error {
 	return nil
 }
 
-// profiledRows is the number of rows that show what the cells of each column are like.
+// profiledRows is the number of initial rows used to learn what each column's cells look like.
 const profiledRows = 1000
 
-// skim adds a later row, and reports whether it could: not if that may be a total. It is what a
-// large file costs, so it reads only the columns of numbers.
+// skim is the fast path for rows after the first profiledRows. It adds the row to the sums and
+// returns true, or returns false if the row may be a total. It dominates the cost of large files,
+// so it parses only numeric columns.
 func (t *Totals) skim(fields []string) bool {
 	if len(fields) < len(t.columns) || t.seen == t.last {
 		return false
@@ -143,7 +146,7 @@ func (c *columnSums) add(x float64) {
 	}
 }
 
-// Found returns the number of totals so far; 0 if t is nil.
+// Found returns the number of totals found so far. It returns 0 if t is nil.
 func (t *Totals) Found() int {
 	if t == nil {
 		return 0
@@ -162,7 +165,8 @@ func (t *Totals) End() error {
 	return t.check(first, true, "below")
 }
 
-// read sets values, and reports whether one is near its column's sum.
+// read parses a row into t.values and reports whether any value may be its column's total or
+// subtotal.
 func (t *Totals) read(fields []string) (near bool) {
 	for k := range t.columns {
 		c := &t.columns[k]
@@ -197,11 +201,11 @@ func (t *Totals) add(fields []string) {
 	}
 }
 
-// check returns an error if the row that was read is a total. edge says that it is the first or the
-// last, and where the other rows stand.
+// check returns an error if the row in t.values is a total. edge is true for the first or last row.
+// where is the position of the summed rows, "above" or "below".
 func (t *Totals) check(fields []string, edge bool, where string) error {
 	best, evidence, others, large := -1, 0.0, 0.0, false
-	tried, agree := 0, 0 // columns
+	tried, agree := 0, 0 // column counts
 	for k := range t.columns {
 		c, x := &t.columns[k], t.values[k]
 		if math.IsNaN(x) || x == 0 || c.n < min(2, max(1, t.rows)) {
@@ -210,7 +214,7 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 		large = large ||
 			c.n >= minDistinct && math.Abs(x) > 1.5*c.largest && math.Abs(x) > .9*c.size
 		e := c.evidence(fields[k], t.comma, 0)
-		if t.found > 0 { // a subtotal
+		if t.found > 0 { // the row may be a subtotal
 			e = max(e, c.evidence(fields[k], t.comma, t.subtotalBase[k]))
 		}
 		tried, agree = tried+1, agree+oneIf(e > 0)
@@ -223,15 +227,15 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 		return nil
 	}
 	if share := float64(agree) / float64(tried); best >= 0 && share < .1 {
-		evidence, others = evidence+math.Log10(share), 0 // of many columns, some agree by chance
+		evidence, others = evidence+math.Log10(share), 0 // with many columns, some match by chance
 	}
 	word, gap := !t.wordIsCommon && hasTotalWord(fields), t.gap(fields)
 	alone := word && hasOnlyTotalWord(fields)
-	evidence += others/2 + // columns such as quantity and amount agree together
+	evidence += others/2 + // halved because columns such as quantity and amount are correlated
 		wordEvidence*float64(oneIf(alone)) + gapEvidence*float64(oneIf(gap || word && !alone)) +
 		positionEvidence*float64(oneIf(edge))
 	switch {
-	// one order of two pieces equals two orders of one, so few rows need a mark
+	// With few rows, sums match by chance (1 + 1 = 2), so also require a word or a gap.
 	case best >= 0 && evidence >= minEvidence &&
 		(word || gap && (edge || t.rows > 1) || t.rows > minDistinct):
 		return totalError(t.names[best], "is the sum of the rows "+where)
@@ -241,27 +245,28 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 	return nil
 }
 
-// evidence weighs that a cell is the column's sum since base. It is 0 if they differ.
+// evidence scores how strongly a cell matches the column's sum minus base. It returns 0 if they
+// differ.
 func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 	x, decimals, _ := parseLenient(text, comma)
 	sum, unit := c.sum-base, math.Pow10(-decimals)
 	room := unit / 2
-	if decimals > 0 { // the rows may show fewer digits than were added
+	if decimals > 0 { // the rows may have been rounded after they were summed
 		room *= math.Sqrt(float64(c.n))
 	}
 	room = max(room, 1e-9*math.Abs(x))
-	if math.Abs(x-sum) > room*(1+1e-6) || math.Abs(x) >= 1e15 { // or an id
+	if math.Abs(x-sum) > room*(1+1e-6) || math.Abs(x) >= 1e15 { // huge values are ids
 		return 0
 	}
-	rows := max(1, math.Abs(sum)/c.size*float64(c.n)) // fewer if signs cancel out
+	rows := max(1, math.Abs(sum)/c.size*float64(c.n)) // effective row count; lower if signs cancel out
 	digits := math.Log10(math.Abs(x) / (2 * room))
-	if c.n > 1 { // one large number explains its own digits, as when it occurs again
+	if c.n > 1 { // ignore digits explained by the largest value, which may simply recur
 		digits = min(digits, math.Log10((c.size-c.largest)/room))
 	}
 	for round := math.Abs(x); decimals == 0 && round >= 10 && math.Mod(round, 10) == 0; round /= 10 {
 		digits--
 	}
-	if c.size >= c.largest*float64(c.n)*(1-1e-9) { // all are equal, so only their number agrees
+	if c.size >= c.largest*float64(c.n)*(1-1e-9) { // all values are equal, so only the count matches
 		digits = min(digits, math.Log10(rows))
 	}
 	if base == 0 && c.n > 1 && math.Abs(x) <= c.largest {
@@ -270,7 +275,8 @@ func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 	return max(.5, digits+2*math.Log10(rows))
 }
 
-// exceeded returns a column in which the row that was read exceeds the sum of many others, or -1.
+// exceeded returns a column in which the row in t.values is at least the sum of 50 or more other
+// rows, or -1 if there is none.
 func (t *Totals) exceeded() int {
 	for k, c := range t.columns {
 		if c.n >= 50 && math.Abs(t.values[k]) >= c.size {
@@ -280,8 +286,8 @@ func (t *Totals) exceeded() int {
 	return -1
 }
 
-// gap reports whether a row lacks a value that all others have, or has a word among their numbers
-// or dates.
+// gap reports whether a row lacks a value that all other rows have, or has text in a column of
+// numbers or dates.
 func (t *Totals) gap(fields []string) bool {
 	for k, c := range t.columns {
 		text := ""
@@ -296,8 +302,9 @@ func (t *Totals) gap(fields []string) bool {
 	return false
 }
 
-// zeros reports whether the row that was read has no number but 0, unlike any others. Such are the
-// total of a day without rows, and one whose formulas were never calculated.
+// zeros reports whether the row in t.values has no non-zero number, while the other rows, if any,
+// do. This is typical of the total for a day without rows, and of a total whose formulas were never
+// calculated.
 func (t *Totals) zeros() bool {
 	return !slices.ContainsFunc(t.values, func(x float64) bool { return math.Abs(x) > 0 }) &&
 		(t.rows == 0 || slices.ContainsFunc(t.columns, func(c columnSums) bool { return c.n > 0 }))
@@ -307,21 +314,22 @@ func totalError(column, what string) error {
 	return usererr.WithKind(fmt.Errorf("%v: column %.60s %s", ErrTotals, column, what), ErrTotals)
 }
 
-// totalWords only add to the evidence of sums, where a file has few rows.
+// totalWords lists words for "total" in many languages. They only supplement the evidence from
+// sums, which matters in files with few rows.
 var totalWords = strings.Fields(`total totals totale totales totaal totalt totaux totali subtotal
 	sum summe summa suma soma somme gesamt gesamtsumme gesamtergebnis insgesamt zwischensumme razem
 	celkem összesen yhteensä toplam jumlah tổng итого всего разом σύνολο 合计 总计 小计 合計
 	總計 総計 小計 합계 총계 รวม कुल المجموع الإجمالي`)
 
-// qualifiers may stand beside a word for a total, as in Grand Total.
+// qualifiers lists words that may accompany a word for "total", as in Grand Total.
 var qualifiers = strings.Fields("grand sub sous overall general général generale geral complessivo")
 
-// hasTotalWord reports whether a cell is a word for a total, perhaps with one or two others.
+// hasTotalWord reports whether any cell contains a word for "total" and at most two other words.
 func hasTotalWord(fields []string) bool {
 	return slices.ContainsFunc(fields, func(text string) bool { return totalPhrase(text) != nil })
 }
 
-// hasOnlyTotalWord reports whether a cell says total, and names nothing else.
+// hasOnlyTotalWord reports whether any cell consists of a word for "total" and optional qualifiers.
 func hasOnlyTotalWord(fields []string) bool {
 	other := func(w string) bool { return !isTotalWord(w) && !slices.Contains(qualifiers, w) }
 	return slices.ContainsFunc(fields, func(text string) bool {
@@ -330,7 +338,8 @@ func hasOnlyTotalWord(fields []string) bool {
 	})
 }
 
-// totalPhrase returns the words of a cell, if they are at most three and one is for a total.
+// totalPhrase returns the words of a cell if there are at most three and one of them means "total".
+// Otherwise it returns nil.
 func totalPhrase(text string) []string {
 	if len(text) > 40 || len(text) < 3 || isDigit(text[0]) {
 		return nil

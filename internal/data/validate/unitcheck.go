@@ -2,17 +2,16 @@ package validate
 
 import "math"
 
-// TypicalRange is the size of other people's numbers, without zeros. Where that is uncertain, it
-// lies between Min and Max. An end that is 0 is unknown.
+// TypicalRange is the typical magnitude of a column's non-zero numbers on other nodes. If the
+// magnitude is uncertain, it lies between Min and Max. A bound of 0 is unknown.
 type TypicalRange struct {
-	Min float64 `json:"Least"` // nodes store these keys
+	Min float64 `json:"Least"` // nodes store these JSON keys on disk
 	Max float64 `json:"Most"`
 }
 
-// UnitCheck finds numbers in another unit than the usual ones, among all that a table has in a
-// column: most of them, those of some imports, or the newest. Give it the numbers in the order of
-// their arrival, and call EndImport between imports. A zero value with Typical set is ready for
-// use.
+// UnitCheck detects whether a table's column is in a different unit than Typical suggests. It finds
+// a difference in most rows, in some imports, or in the newest rows. Pass it the numbers in arrival
+// order, and call EndImport between imports. A zero value with Typical set is ready for use.
 type UnitCheck struct {
 	Typical TypicalRange
 
@@ -20,20 +19,22 @@ type UnitCheck struct {
 	up, down side
 }
 
-// side follows the numbers that are jumpSteps above the usual ones, or below them. Its segments are
-// those in which such numbers lead by most (Page's CUSUM, as in shift).
+// side tracks the outliers in one direction: numbers at least jumpSteps above, or below, the
+// typical range. It keeps the segments in which outliers most outnumber other values (Page's CUSUM,
+// as in cusum).
 type side struct {
-	all, current segment // of the table, and of the present import
-	newest       segment // up to the last number
-	imports      segment // up to the last import
-	best         segment // of whole imports
+	all, current segment // the whole table, and the current import
+	newest       segment // the segment that ends at the last number
+	imports      segment // the run of imports that ends at the last import
+	best         segment // the run of whole imports with the largest lead
 }
 
-// segment sums up neighbouring numbers.
+// segment summarises consecutive numbers.
 type segment struct {
 	n, outliers         int
 	steps, outlierSteps int
-	// odd numbers less the others; one that repeats the last counts for neither
+	// lead is the count of outliers minus the count of other numbers. A number that repeats the
+	// previous one is not counted.
 	lead         int
 	rises, falls int
 }
@@ -44,7 +45,7 @@ func (s *segment) add(o segment) {
 	s.lead, s.rises, s.falls = s.lead+o.lead, s.rises+o.rises, s.falls+o.falls
 }
 
-// extend is add for a segment that restarts when it has lost its lead.
+// extend is like add, but resets the segment when its lead is no longer positive.
 func (s *segment) extend(o segment) {
 	s.add(o)
 	if s.lead <= 0 {
@@ -52,7 +53,7 @@ func (s *segment) extend(o segment) {
 	}
 }
 
-// Number takes a value; NaN is a missing one.
+// Number records a value. NaN means a missing value.
 func (a *UnitCheck) Number(x float64) {
 	const factor = 1 << (jumpSteps / 2)
 	x = math.Abs(x)
@@ -76,7 +77,7 @@ func (s *side) observe(one segment, isOutlier bool) {
 	}
 }
 
-// EndImport ends the numbers of an import.
+// EndImport marks the end of an import's numbers.
 func (a *UnitCheck) EndImport() {
 	for _, s := range []*side{&a.up, &a.down} {
 		s.all.add(s.current)
@@ -88,7 +89,8 @@ func (a *UnitCheck) EndImport() {
 	}
 }
 
-// Check returns the warning after the last number, or nil. others says whose numbers are usual.
+// Check returns a warning, or nil. Call it after the last number. others names the source of the
+// typical range in the message.
 func (a *UnitCheck) Check(others string) *Warning {
 	a.EndImport()
 	if subject, outliers := a.up.check(); outliers.n > 0 {
@@ -102,12 +104,13 @@ func (a *UnitCheck) Check(others string) *Warning {
 
 func (s *side) check() (subject string, _ segment) {
 	n := float64(s.all.n)
-	// A file may end with its costliest goods, but then others do too, or it is sorted.
+	// Ignore a file that merely ends with its most expensive items: then earlier files have such
+	// outliers too, or the rows are sorted.
 	newest := 2*s.newest.outliers >= s.all.outliers &&
 		10*min(s.newest.rises, s.newest.falls) > s.newest.rises+s.newest.falls
 	switch {
 	case newest && s.isSignificant(s.newest):
-		return "its newest numbers are", s.newest
+		return "the newest numbers are", s.newest
 	case s.isSignificant(s.best):
 		return "the numbers of some imports are", s.best
 	case float64(2*s.all.outliers)-n >= max(8, 2*math.Sqrt(n)):
@@ -116,8 +119,9 @@ func (s *side) check() (subject string, _ segment) {
 	return "", segment{}
 }
 
-// isSignificant reports whether a part has more of a lead than chance gives to any, and has jumped
-// from the table's other numbers as well. So a good week in a costly shop does not.
+// isSignificant reports whether a segment's lead is too large to be chance, and its scale also
+// differs from the rest of the table. The second condition excludes a good week in an expensive
+// shop.
 func (s *side) isSignificant(part segment) bool {
 	rest := s.all.n - part.n
 	if rest < minHistory || float64(part.lead) < 8+2*math.Log(float64(s.all.n)) {
@@ -127,7 +131,7 @@ func (s *side) isSignificant(part segment) bool {
 	return math.Abs(steps) >= jumpSteps-driftSteps/2.
 }
 
-// stepsAbove returns by how many steps the odd numbers lie above a size.
+// stepsAbove returns how many steps the outliers lie above size, on average.
 func (s segment) stepsAbove(size float64) float64 {
 	return float64(s.outlierSteps)/float64(s.outliers) - float64(stepOf(size))
 }

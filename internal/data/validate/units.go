@@ -9,29 +9,32 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// units are the units in a column, with the first line of each.
+// units tracks the units found in a column, and the first line on which each appears.
 type units struct {
 	names    []string
 	lines    []int
-	fraction int  // first line with a number up to 1, but not 0, that has no unit
-	larger   bool // whether a larger number has none
-	marked   bool // whether the present number has a unit
+	fraction int  // first line with a non-zero number up to 1 that has no unit
+	larger   bool // some number above 1 has no unit
+	marked   bool // the current number has a unit
 
-	// Without earlier imports the first unit counts. lead is the number of its values, less those in
-	// others, which were left out; other is the last of these.
+	// If there are no earlier imports, the first unit in the file is the expected one. lead is the
+	// count of values in that unit minus the count of skipped values in other units. other is the
+	// unit of the last skipped value.
 	lead  int
 	other string
 }
 
 const (
 	percent = "%"
-	// fraction stands in a Note for numbers up to 1 without a unit, where percentages were seen.
+	// fraction is a pseudo-unit, used in a Note for numbers up to 1 without a unit in a column that
+	// has also contained percentages.
 	fraction = "1"
 	maxUnits = 8
 )
 
-// CheckUnit is that of the column of a name, for rows that can be left out. A value in another unit
-// than earlier imports, or else than the first value, is an error and is not noted.
+// CheckUnit is like Column.Amount, but also checks the unit so that a bad row can be skipped. It
+// returns an error, and does not record the value, if the unit differs from that of earlier imports
+// or, if they had none, from the first unit in the column.
 func (r *Review) CheckUnit(name string, c *Column, line int, text string) error {
 	u, n := &c.units, len(c.units.names)
 	c.Amount(line, text)
@@ -59,7 +62,7 @@ func (r *Review) CheckUnit(name string, c *Column, line int, text string) error 
 	return usererr.WithKind(fmt.Errorf("%s; %s", w.Message, w.Hint), ErrRejected)
 }
 
-// observeText takes an amount that does not both begin and end with a digit.
+// observeText records an amount that starts or ends with a character other than a digit.
 func (u *units) observeText(line int, text string) {
 	text = strings.TrimSpace(text)
 	if u.marked = u.repeats(text); u.marked {
@@ -72,7 +75,7 @@ func (u *units) observeText(line int, text string) {
 	}
 }
 
-// observeNumber takes the size of a number that is not 0.
+// observeNumber records the magnitude of a non-zero number.
 func (u *units) observeNumber(line int, x float64) {
 	switch {
 	case u.marked:
@@ -83,7 +86,7 @@ func (u *units) observeNumber(line int, x float64) {
 	}
 }
 
-// repeats is a fast test for an amount in the column's first unit.
+// repeats is a fast path that reports whether text is an amount in the column's first unit.
 func (u *units) repeats(text string) bool {
 	if len(u.names) == 0 {
 		return false
@@ -96,7 +99,7 @@ func (u *units) repeats(text string) bool {
 	return found && rest != "" && isDigit(rest[0]) && isDigit(rest[len(rest)-1])
 }
 
-// currencyAliases lists ways to write one currency. ¥ is both the yen and the yuan.
+// currencyAliases groups the notations of each currency. ¥ is both the yen and the yuan.
 var currencyAliases = [][]string{{"€", "EUR"}, {"$", "US$", "USD"}, {"£", "GBP"}, {"¥", "JPY", "円"},
 	{"¥", "CNY", "RMB", "元", "CN¥"}, {"₹", "INR", "Rs", "Rs."}, {"R$", "BRL"}, {"₩", "원"}}
 
@@ -109,8 +112,8 @@ func hasUnit(all []string, name string) bool {
 	return slices.ContainsFunc(all, func(other string) bool { return sameUnit(name, other) })
 }
 
-// check returns the warning about the units, or nil. Units that the past has pass, also several:
-// the owner has confirmed them.
+// check returns a warning about inconsistent units, or nil. It accepts the units of earlier
+// imports, even if there are several, because the node owner has confirmed them.
 func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	names, lines, known := slices.Clone(u.names), slices.Clone(u.lines), past.unitsFor(u)
 	stored := known
@@ -130,11 +133,11 @@ func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	switch {
 	case len(known) == 1 && len(names) == 1 && !sameUnit(known[0], names[0]):
 		note.Former = known[0]
-	case len(names) == 0 && u.fraction == 0: // this file shows neither
+	case len(names) == 0 && u.fraction == 0: // this file has no units, so keep the former unit
 		note.Former = past.former
 	}
 	if u.lead < 0 { // the first value was the outlier
-		w := unitWarning(u.names[0], "many others", u.other)
+		w := unitWarning(u.names[0], "many other values", u.other)
 		w.Line = u.lines[0]
 		return w
 	}
@@ -152,8 +155,8 @@ func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	return nil
 }
 
-// unitsFor returns the units that a file may have. A confirmed file may be an exception or the new
-// rule, so the next one may go back to the unit before it.
+// unitsFor returns the units that a file may use. A confirmed change of unit may be an exception or
+// the new norm, so the next file may return to the former unit.
 func (p *History) unitsFor(file *units) []string {
 	if len(file.names) > 0 && sameUnit(file.names[0], p.former) ||
 		len(file.names) == 0 && p.former == fraction && file.fraction > 0 && !file.larger {
@@ -162,8 +165,8 @@ func (p *History) unitsFor(file *units) []string {
 	return strings.Fields(p.units)
 }
 
-// unitsAfter returns the units that may follow a file. A single unit gives way to those of the
-// file. A confirmed mixture stays, since one day need not have all its units.
+// unitsAfter returns the units that later files may use. The file's units replace a single known
+// unit. A confirmed mixture of units is kept, because one day's file need not contain them all.
 func unitsAfter(known, file []string) []string {
 	if len(known) <= 1 && len(file) > 0 {
 		return file
@@ -178,17 +181,17 @@ func unitsAfter(known, file []string) []string {
 
 func unitWarning(name, others, typical string) *Warning {
 	w := &Warning{Kind: Units, Level: Certain, Hint: "convert them to one unit",
-		Message: fmt.Sprintf("this value is %s, and %s are %s", inUnit(name), others,
+		Message: fmt.Sprintf("this value is %s, but %s are %s", inUnit(name), others,
 			inUnit(typical))}
 	if name == fraction || typical == fraction {
-		w.Hint = "10% is read as 10, and 0.1 as 0.1, so write all in one form"
+		w.Hint = "10% is read as 10 and 0.1 as 0.1, so write all values in the same format"
 	}
 	return w
 }
 
 func inUnit(name string) string {
 	if name == fraction {
-		return "at most 1, without %"
+		return "at most 1, without a % sign"
 	}
 	return "in " + name
 }

@@ -9,23 +9,23 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// absentSets numbers the sets of columns that arriving rows do not have, because a replaced row
-// keeps its values there. A CSV file has one set; each JSON object may have its own. 0 is the empty
-// set.
+// absentSets assigns a number to each set of columns that incoming rows lack, so that a replaced
+// row can keep its stored values in those columns. A CSV file has one such set, while each JSON
+// object may have its own. Number 0 is the empty set.
 type absentSets struct {
 	shape   *engine.Shape
 	schema  *schemas.Schema
 	numbers map[string]uint16
-	sets    [][][2]int // by number, from 1: start and width of each column in a row
-	name    []byte     // buffers
+	sets    [][][2]int // indexed by number-1: offset and width of each column in a row
+	name    []byte     // name and row are scratch buffers
 	row     schemas.Row
 }
 
-// maxAbsentSets bounds memory. The last set has all columns, and stands for any further one: such a
-// row keeps every stored value that it lacks.
+// maxAbsentSets limits memory use. The last set contains all columns and is used for every further
+// set, so such a row keeps the stored value wherever its own value is missing.
 const maxAbsentSets = 1024
 
-// number returns the number of a set of columns.
+// number returns the number of a set of columns, assigning a new number if necessary.
 func (a *absentSets) number(columns []int) uint16 {
 	if len(columns) == 0 {
 		return 0
@@ -54,7 +54,8 @@ func (a *absentSets) number(columns []int) uint16 {
 	return uint16(len(a.sets))
 }
 
-// without returns a stored row as it would arrive without a set. It is valid until the next call.
+// without returns a stored row with the columns of a set cleared, as if they were absent. The
+// result is valid until the next call.
 func (a *absentSets) without(number uint16, stored schemas.Row) schemas.Row {
 	if number == 0 {
 		return stored
@@ -66,7 +67,7 @@ func (a *absentSets) without(number uint16, stored schemas.Row) schemas.Row {
 	return a.row
 }
 
-// fill gives an arriving row the stored values of the columns that it does not have.
+// fill copies the stored values of the absent columns into an incoming row.
 func (a *absentSets) fill(number uint16, row, stored schemas.Row) {
 	if number == 0 {
 		return

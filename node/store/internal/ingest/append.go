@@ -24,38 +24,43 @@ import (
 
 // Appended is the result of Append.
 type Appended struct {
-	Added     int              `json:"added"`     // rows
-	Replaced  int              `json:"replaced"`  // stored rows with the same key and other values
-	Unchanged int              `json:"unchanged"` // rows that the table has already
-	Already   bool             `json:"already"`   // the batch was stored before; nothing was done
-	Skipped   validate.Skipped `json:"skipped"`   // bad rows, which were left out, and warnings
+	Added int `json:"added"` // new rows
+	// stored rows that had the same key but different values
+	Replaced  int `json:"replaced"`
+	Unchanged int `json:"unchanged"` // rows that the table already had
+	// the batch was stored earlier, so this call was a retry
+	Already bool             `json:"already"`
+	Skipped validate.Skipped `json:"skipped"` // skipped bad rows, and validation warnings
 
-	Expired int `json:"expired,omitempty"` // rows left out: older than Keep allows
-	Blocked int `json:"blocked,omitempty"` // rows left out: their owner was erased
+	Expired int `json:"expired,omitempty"` // rows skipped because they are older than Keep
+	Blocked int `json:"blocked,omitempty"` // rows skipped because their row owner was erased
 
-	Grown growth.Grown `json:"grown,omitempty"` // what a schema with Grow has taken from the rows
+	Grown growth.Grown `json:"grown,omitempty"` // what the rows added to a schema with Grow
 
-	// the replaced rows as they were, and the replaced and added rows as they are
+	// Before holds the old values of the replaced rows. After holds the new values of the replaced
+	// and added rows.
 	Before, After []schemas.Row `json:"-"`
-	// the store's Revision before and after the batch
+	// From and To are the store's Revision before and after the batch.
 	From, To uint64          `json:"-"`
-	Schema   *schemas.Schema `json:"-"` // of Before and After
+	Schema   *schemas.Schema `json:"-"` // schema of Before and After
 }
 
-// ErrTokenReused says that Append had a token before, with other rows.
-var ErrTokenReused = errors.New("this idempotency key was used for other rows; " +
-	"give each batch a key of its own")
+// ErrTokenReused is returned by Append if the idempotency token was already used for different
+// rows.
+var ErrTokenReused = errors.New("this idempotency key was already used for different rows; use a " +
+	"unique key for each batch")
 
-// ErrTooManyRows says that a batch for Append would take too much memory.
+// ErrTooManyRows is returned by Append if a batch would use too much memory.
 var ErrTooManyRows = errors.New("the batch has too many rows")
 
-// A batch has at most so many rows, and so many values in all.
+// Limits on the number of rows and the total number of values in a batch.
 const (
 	maxBatchRows   = 10_000
 	maxBatchValues = 1 << 20
 )
 
-// Append adds a batch of rows as they happen: all of them, or none. See store.Store.Append.
+// Append atomically adds a batch of rows, for callers that send rows as they are produced. See
+// store.Store.Append.
 func (im *Importer) Append(
 	ctx context.Context, r io.Reader, src Source, token string,
 ) (Appended, error) {
@@ -65,7 +70,7 @@ func (im *Importer) Append(
 	if err == nil {
 		if err = b.store(ctx, im); err != nil && !errors.Is(err, ErrRepeatedKey) &&
 			!errors.Is(err, ErrTokenReused) {
-			err = usererr.WithKind(err, engine.ErrNotStored) // the rows are not to blame
+			err = usererr.WithKind(err, engine.ErrNotStored) // a storage failure, not invalid rows
 		}
 	}
 	if err != nil {
@@ -75,28 +80,29 @@ func (im *Importer) Append(
 	return b.Appended, nil
 }
 
-// batchWriter is a batch for Append.
+// batchWriter holds the state of one call to Append.
 type batchWriter struct {
 	Appended
 	history *batchHistory
 	src     *Source
 	token   string
 	shares  engine.Shares
-	growth  *growth.Growth // the rows fit its schema until they are admitted
+	growth  *growth.Growth // the rows use its schema until admit runs
 	digest  string
 	rows    []schemas.Row
 	lines   []int
-	absent  [][]int // the columns that each row does not have
+	absent  [][]int // per row, the absent columns
 
-	timings     []forget.Timing // of the rows as they were read
-	numbers     []int           // of the admitted rows among those, from 1
-	firstStored int64           // when the batch was stored, if Already
-	arrived     int64           // no row of it is stored with an earlier time
+	timings     []forget.Timing // per row, in input order, before admit filters the rows
+	numbers     []int           // per admitted row, its 1-based position in the input
+	firstStored int64           // when the batch was first stored, if Already is set
+	arrived     int64           // lower bound on the stored arrival times of the batch's rows
 
-	corrects bool // whether it has corrected numbers that had a warning
+	corrects bool // the batch corrected numbers that had a validation warning
 }
 
-// read reads the rows before the transaction starts, so that a slow sender holds up nobody.
+// read parses the rows before the transaction starts, so that a slow sender does not block other
+// writers.
 func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err error) {
 	schema := im.table.Schema()
 	if schema == nil {
@@ -112,7 +118,7 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 	b.Skipped, err = im.readRows(in, b.growth,
 		func(line int, row schemas.Row) error {
 			if len(b.rows) == limit {
-				return fmt.Errorf("%w: this table takes %d at once", ErrTooManyRows, limit)
+				return fmt.Errorf("%w: this table accepts at most %d per batch", ErrTooManyRows, limit)
 			}
 			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
 			b.timings = append(b.timings, b.src.timing())
@@ -185,11 +191,12 @@ func (b *batchWriter) store(ctx context.Context, im *Importer) error {
 	return tx.Commit()
 }
 
-// tokenLife is how long the idempotency token of a batch is remembered. Its entry in the token
-// index has a part of the batch's digest as its place.
+// tokenLife is how long the idempotency token of a batch is kept. In the token index, the entry's
+// Place field holds part of the batch's digest.
 const tokenLife = 7 * 24 * time.Hour
 
-// openTokens returns the index of tokens, nil if the batch needs none. It sets Already.
+// openTokens returns the index of idempotency tokens, or nil if the batch does not need it. It sets
+// Already if the batch was stored before.
 func (b *batchWriter) openTokens(tx *table.Tx) (*keyindex.Index, error) {
 	if b.token == "" && tx.Schema().Keyed() {
 		return nil, nil
@@ -208,8 +215,8 @@ func (b *batchWriter) openTokens(tx *table.Tx) (*keyindex.Index, error) {
 	return seen, err
 }
 
-// entry returns the batch's entry in the index of tokens. It names the import, so that the batches
-// of a deleted one can be sent again.
+// entry returns the batch's entry in the token index. The key includes the import's ID, so that
+// batches can be sent again after their import is deleted.
 func (b *batchWriter) entry(tx *table.Tx) keyindex.Entry {
 	id := ""
 	if r := b.findImport(tx); r != nil {
@@ -221,7 +228,7 @@ func (b *batchWriter) entry(tx *table.Tx) keyindex.Entry {
 		First: tx.Now().Unix()}
 }
 
-// findImport returns the import of the batch, nil if there is none yet.
+// findImport returns the import that the batch belongs to, or nil if it does not exist yet.
 func (b *batchWriter) findImport(tx *table.Tx) *engine.ImportRecord {
 	for _, r := range slices.Backward(tx.Imports()) {
 		if r.Open && r.File == b.importName() {
@@ -231,7 +238,8 @@ func (b *batchWriter) findImport(tx *table.Tx) *engine.ImportRecord {
 	return nil
 }
 
-// addAll adds rows without a key. Their parts are dealt like those of a file.
+// addAll appends the rows to a table without a key. It assigns splits in the same way as for a
+// file.
 func (b *batchWriter) addAll(tx *table.Tx) error {
 	a, err := tx.OpenImport(b.importName(), b.shares)
 	if err != nil {
@@ -247,16 +255,16 @@ func (b *batchWriter) addAll(tx *table.Tx) error {
 	return nil
 }
 
-// part returns the part of an admitted row without a key.
+// part returns the split of admitted row n, for a table without a key.
 func (b *batchWriter) part(n int) engine.Part {
 	return engine.PartOfRow(b.shares, b.digest+b.token, b.numbers[n])
 }
 
-// merge adds and replaces rows by their keys.
+// merge upserts the rows by key.
 func (b *batchWriter) merge(ctx context.Context, tx *table.Tx) error {
 	u := newUpsert(tx, b.src)
 	defer u.close()
-	u.onlyAdds = b.Already // later batches may have replaced its rows
+	u.onlyAdds = b.Already // on a retry, do not overwrite changes made by later batches
 	u.row = func(n int) (schemas.Row, error) { return b.rows[n], nil }
 	u.replaced = func(before, after schemas.Row, wasHidden bool) {
 		b.After = append(b.After, after)
@@ -290,7 +298,8 @@ func (b *batchWriter) merge(ctx context.Context, tx *table.Tx) error {
 	return u.appendNewRows(ctx, a)
 }
 
-// admit removes the rows from a batch that the gate refuses, and grows the schema for the others.
+// admit drops the rows that are expired or blocked by a tombstone, and extends the schema for the
+// remaining rows.
 func (b *batchWriter) admit(tx *table.Tx) (err error) {
 	tx.UseSchema(b.growth.Schema())
 	gate, kept := tx.NewGate(), 0

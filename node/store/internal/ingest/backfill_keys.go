@@ -15,9 +15,9 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// backfillKeys gives their keys to stored rows without one that equal arriving rows. It returns the
-// number of further such rows, which were stored twice and stay without a key. The file lacks the
-// absent columns.
+// backfillKeys assigns keys to stored rows that have none, by matching them with incoming rows that
+// have equal values. It returns the number of further matching rows, which are stored duplicates
+// and remain without a key. absent lists the columns that the file lacks.
 func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int, err error) {
 	var blocks []*engine.Block
 	feedback := u.tx.Base().Feedback()
@@ -51,14 +51,15 @@ func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int,
 	return copies, err
 }
 
-// fewerNames orders the results of missingIdentifiers, so that rows that say whose they are choose
-// first.
+// fewerNames orders results of missingIdentifiers by the number of missing columns, so that rows
+// that have a row owner are matched first.
 func fewerNames(a, b string) int {
 	return cmp.Or(strings.Count(a, "\n")-strings.Count(b, "\n"), strings.Compare(a, b))
 }
 
-// missingIdentifiers returns a function that names the keys and owners that a row without a whole
-// key lacks, each between line ends. Its result is valid until the next call.
+// missingIdentifiers returns a function that lists the key and owner columns that are missing in a
+// row, and reports whether any is a key column. Each name is enclosed in newlines. The list is
+// valid until the next call.
 func missingIdentifiers(schema *schemas.Schema) func(schemas.Row) (names []byte, keyless bool) {
 	var columns []*schemas.Column
 	var places []int
@@ -80,13 +81,14 @@ func missingIdentifiers(schema *schemas.Schema) func(schemas.Row) (names []byte,
 	}
 }
 
-// namedIn returns a test for the columns in a result of missingIdentifiers.
+// namedIn returns a function that reports whether a column is in names, a result of
+// missingIdentifiers.
 func namedIn(names string) func(*schemas.Column) bool {
 	return func(c *schemas.Column) bool { return strings.Contains(names, "\n"+c.Name+"\n") }
 }
 
-// backfillKeysOf is backfillKeys for the stored rows that lack the named columns. It leaves imports
-// alone whose rows may equal the arriving ones by chance.
+// backfillKeysOf runs backfillKeys for the stored rows that lack the named columns. It skips
+// imports whose rows may match the incoming rows only by chance.
 func (u *upsert) backfillKeysOf(
 	ctx context.Context, blocks []*engine.Block, names string, absent []string,
 	counts table.Predicate,
@@ -104,7 +106,7 @@ func (u *upsert) backfillKeysOf(
 	for k := range every {
 		every[k] = k
 	}
-	keep := u.absent.number(every) // it is the same row, so it loses no value
+	keep := u.absent.number(every) // the rows are the same, so keep every stored value
 	err = pairs.Each(func(r *sorter.Record) error {
 		u.setMatched(int(r[1]))
 		u.counts.recognised++
@@ -121,7 +123,7 @@ func (u *upsert) backfillKeysOf(
 	return m.copies, u.replace(true)
 }
 
-// eachNewRow yields the arriving rows that the table does not have.
+// eachNewRow calls each for every incoming row that the table does not have yet.
 func (u *upsert) eachNewRow(each func(n int, row schemas.Row) error) error {
 	for n := range u.byKey.Len() {
 		if u.isMatched(n) {

@@ -17,11 +17,11 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// No erasure finds a row that lacks its owner. There are two ways out: an import gives such rows
-// their owners, and the node's owner destroys the rest. In a table with a key, upsert does the
-// former.
+// An erasure cannot find a row that has no row owner. There are two remedies: an import backfills
+// the owners of such rows, and the node owner destroys the rows that remain. This file implements
+// the backfill for tables without a key; in tables with a key, upsert does it.
 
-// mayGainOwners reports whether reading the file of an import again may give its rows owners.
+// mayGainOwners reports whether importing the file of r again could backfill missing row owners.
 func (im *Importer) mayGainOwners(r *engine.Import) bool {
 	sn := im.table.Pin()
 	defer sn.Close()
@@ -33,12 +33,12 @@ func (im *Importer) mayGainOwners(r *engine.Import) bool {
 		func(row schemas.Row, _ *engine.Meta) bool { return owners.Lacks(row) })
 }
 
-// importHasRow reports whether an import has such a row, which may be hidden.
+// importHasRow reports whether any row of an import, including hidden rows, matches the predicate.
 func importHasRow(sn *engine.Snapshot, id string, such table.Predicate) bool {
 	var rows engine.Rows
 	for _, b := range sn.State().Blocks {
 		if b.ImportID != id || sn.ReadBlock(b, &rows) != nil {
-			continue // others report damage
+			continue // damaged blocks are reported elsewhere
 		}
 		for i := range rows.Len() {
 			if such(rows.Row(i), &rows.Meta[i]) {
@@ -49,17 +49,17 @@ func importHasRow(sn *engine.Snapshot, id string, such table.Predicate) bool {
 	return false
 }
 
-// ownerBackfill gives stored rows the owners of equal rows in a file. They keep their import, split
-// and arrival. Rows that are equal but for their owners are interchangeable, so any pairing will
-// do.
+// ownerBackfill copies row owners from a file to stored rows with equal values. The stored rows
+// keep their import, split and arrival time. Rows that differ only in their owner are
+// interchangeable, so any pairing is correct.
 type ownerBackfill struct {
 	tx   *table.Tx
 	file *stagedRows
-	// the earlier import of the same file, which alone is compared; may be nil
+	// old is the earlier import of the same file. If it is not nil, only that import is compared.
 	old    *engine.ImportRecord
 	owners forget.Owners
 	absent []string // the columns that the file lacks
-	paired bitset   // the rows of the file that stored rows stand for
+	paired bitset   // rows of the file that were matched with stored rows
 }
 
 func (f *fileWriter) newOwnerBackfill(old *engine.ImportRecord, absent []string) *ownerBackfill {
@@ -67,7 +67,8 @@ func (f *fileWriter) newOwnerBackfill(old *engine.ImportRecord, absent []string)
 		absent: absent, paired: bitset{}}
 }
 
-// run returns the number of stored rows that lacked an owner and now stand for rows of the file.
+// run performs the backfill and returns the number of stored rows that it matched with rows of the
+// file.
 func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 	if len(n.owners) == 0 {
 		return 0, nil
@@ -76,7 +77,8 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 		func(b *engine.Block) bool { return n.old != nil && b.ImportID != n.old.ID })
 	lacks, kinds := missingIdentifiers(n.tx.Schema()), map[string]bool{}
 	err = n.tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
-		// Rows with all their owners count only for the same file. Those of another one overlap.
+		// Rows that have all their owners are matched only if they came from the same file. Matches
+		// with another file are handled as an overlap.
 		if names, _ := lacks(rows.Row(i)); (n.old != nil || len(names) > 1) &&
 			!kinds[string(names)] {
 			kinds[string(names)] = true
@@ -99,8 +101,8 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 	return recognised, nil
 }
 
-// pair is run for the stored rows that lack the named columns. It leaves imports alone whose rows
-// may equal those of the file by chance, and recognises nothing unless some row gains an owner.
+// pair backfills the stored rows that lack the named columns. It skips imports whose rows may match
+// the file only by chance, and returns 0 unless at least one row gains an owner.
 func (n *ownerBackfill) pair(
 	ctx context.Context, blocks []*engine.Block, names string, counts table.Predicate,
 ) (int, error) {
@@ -128,7 +130,8 @@ func (n *ownerBackfill) pair(
 	return pairs.Len(), n.write(ctx, gains)
 }
 
-// collect adds to gains the stored row, the place in it and the value of each owner that it gets.
+// collect adds one record to gains for each owner to backfill: the stored row, the offset within
+// the row, and the owner's value.
 func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorter.Sorter) error {
 	var places []int
 	for k, name := range n.owners.Names() {
@@ -147,7 +150,7 @@ func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorte
 	})
 }
 
-// write rewrites each block once. There is at least one gain.
+// write applies gains, rewriting each block once. gains must not be empty.
 func (n *ownerBackfill) write(ctx context.Context, gains *sorter.Sorter) error {
 	var rows engine.Rows
 	err := gains.Each(func(r *sorter.Record) (err error) {

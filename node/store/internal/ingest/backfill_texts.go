@@ -15,21 +15,22 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Rows from before a column kept its texts have only hashes, which no encoder can read. An import
-// gives them their texts. In a table with a key, upsert does that.
+// Rows stored before a column started keeping raw text contain only hashes, which a text encoder
+// cannot read. Importing the rows again backfills the text. In a table with a key, upsert does
+// this.
 
-// hashedTextsValue holds the names of the columns that began to keep texts while the table had
-// rows.
+// hashedTextsValue is the name of the table value that lists the columns that started keeping raw
+// text when the table already had rows.
 const hashedTextsValue = "hashed texts"
 
-// hashedColumns are those columns.
+// hashedColumns lists the text columns in which older rows may have only hashes.
 type hashedColumns []hashedColumn
 
 type hashedColumn struct {
 	name     string
 	from, to int
-	terms    *schemas.Terms // from its values to their hashes
-	hashes   schemas.Row    // buffer
+	terms    *schemas.Terms // converts the column's values to hashes
+	hashes   schemas.Row    // scratch buffer
 }
 
 func hashedColumnsOf(
@@ -54,7 +55,7 @@ func hashedColumnsOf(
 	return all
 }
 
-// noteHashedColumns records the columns that begin to keep texts with the next schema.
+// noteHashedColumns records the columns that start keeping raw text in the schema next.
 func noteHashedColumns(tx *table.Tx, next *schemas.Schema) error {
 	if len(tx.Base().Imports) == 0 {
 		tx.RemoveValue(hashedTextsValue)
@@ -76,7 +77,7 @@ func noteHashedColumns(tx *table.Tx, next *schemas.Schema) error {
 	return tx.PutJSON(hashedTextsValue, names)
 }
 
-// lack reports whether a row has hashes in place of a text.
+// lack reports whether a row has hashes instead of text in any of the columns.
 func (all hashedColumns) lack(row schemas.Row, _ *engine.Meta) bool {
 	return slices.ContainsFunc(all, func(c hashedColumn) bool { return c.lacks(row) })
 }
@@ -85,7 +86,8 @@ func (c *hashedColumn) lacks(row schemas.Row) bool {
 	return textvalue.FormOf(row[c.from:c.to]) == textvalue.Hashes
 }
 
-// asHashes returns a row as it was stored before the columns kept texts. It may use a buffer.
+// asHashes converts a row to the form in which it was stored before the columns kept raw text. The
+// result may alias buffer.
 func (all hashedColumns) asHashes(row schemas.Row, buffer *schemas.Row) schemas.Row {
 	if len(all) == 0 {
 		return row
@@ -99,14 +101,14 @@ func (all hashedColumns) asHashes(row schemas.Row, buffer *schemas.Row) schemas.
 	return *buffer
 }
 
-// hashedCounts remembers how many rows of each block have hashes.
+// hashedCounts caches, per block, the number of rows that have hashes instead of text.
 type hashedCounts struct {
 	mu    sync.Mutex
-	known map[string]int // by the block's version
+	known map[string]int // keyed by the block's version tag
 }
 
-// HashedRows counts the rows that have only hashes in a column that keeps texts, and names these
-// columns.
+// HashedRows returns the number of rows that have only hashes in a column that now keeps raw text,
+// and the names of such columns.
 func (im *Importer) HashedRows() (n int, columns []string) {
 	sn := im.table.Pin()
 	defer sn.Close()
@@ -140,7 +142,7 @@ func (im *Importer) HashedRows() (n int, columns []string) {
 	return n, columns
 }
 
-// mayGainTexts reports whether reading the file of an import again may give its rows texts.
+// mayGainTexts reports whether importing the file of r again could backfill missing text.
 func (im *Importer) mayGainTexts(r *engine.Import) bool {
 	sn := im.table.Pin()
 	defer sn.Close()
@@ -148,10 +150,10 @@ func (im *Importer) mayGainTexts(r *engine.Import) bool {
 	return len(hashed) > 0 && importHasRow(sn, r.ID, hashed.lack)
 }
 
-// backfillTexts gives stored rows the texts of the file's rows that have the same hashes and
-// values. They keep their import, split and arrival. It marks those rows of the file, and returns
-// their number. If old is not nil, only that import is compared. Otherwise a few equal rows do not
-// count: a new row that is taken for a stored one is lost.
+// backfillTexts copies raw text from the file to stored rows with the same hashes and values. The
+// stored rows keep their import, split and arrival time. It adds the matched rows of the file to
+// paired and returns their number. If old is not nil, only that import is compared. Otherwise a few
+// matches are not enough, because a new row that is mistaken for a stored one would be lost.
 func (f *fileWriter) backfillTexts(
 	ctx context.Context, old *engine.ImportRecord, absent []string, paired bitset,
 ) (int, error) {

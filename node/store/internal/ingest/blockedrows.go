@@ -13,26 +13,28 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// blockedRows are the rows of a file that tombstones keep out. The table may hold copies of them
-// from before it had its owner column, which the erasure could not find. A blocked row cannot give
-// its copy an owner, so the import destroys the copy.
+// blockedRows holds the rows of a file that tombstones exclude. The table may contain copies of
+// them that were stored before it had an owner column, so the erasure could not find them. A
+// blocked row cannot backfill its copy's owner, so the import destroys the copy.
 //
-// A copy is a stored row that lacks an owner, and has the key of a blocked row. If it has no key,
-// it has the values of one, and belongs to an import of the same file, or to one that the file
-// overlaps and in which no row has an owner. In other imports a row without an owner is a guest's.
+// A copy is a stored row that has no row owner and has the key of a blocked row. A stored row
+// without a key is a copy if it has the values of a blocked row and belongs either to an import of
+// the same file, or to an import that overlaps the file and has no owners at all. In other imports,
+// a row without an owner belongs to a guest customer.
 type blockedRows struct {
 	tx   *table.Tx
 	keys map[keyindex.Key]bool
-	rows stagedRows // in an import that is never committed; rows.to is nil before the first row
+	rows stagedRows // staged but never committed; rows.to is nil until the first row
 
-	// Set by compare: the rows that equal a stored one, the blocks in which their copies may be,
-	// and the combinations of columns that possible copies lack, as missingIdentifiers names them.
+	// These fields are set by compare. stored holds the blocked rows that equal a stored row, and
+	// blocks holds the blocks that may contain their copies. kinds holds the sets of columns that
+	// possible copies lack, in the format of missingIdentifiers.
 	stored bitset
 	blocks []*engine.Block
 	kinds  map[string]bool
 }
 
-// noteBlocked remembers a row that a tombstone has kept out.
+// noteBlocked records a row that a tombstone has excluded.
 func (f *fileWriter) noteBlocked(row schemas.Row) error {
 	b := &f.blocked
 	if b.rows.to == nil {
@@ -44,16 +46,16 @@ func (f *fileWriter) noteBlocked(row schemas.Row) error {
 			b.keys[key] = true
 		}
 	}
-	if f.baseSchema.Check(row) != nil { // it has a new value, so no stored row equals it
+	if f.baseSchema.Check(row) != nil { // the row has a new value, so no stored row can equal it
 		return nil
 	}
 	return b.rows.add(row, engine.Held)
 }
 
-// compare finds the blocked rows that the table may hold without their keys. It must run before the
-// admitted rows are merged, because only the whole file shows an overlap. Admitted rows are paired
-// first, so that a blocked row never takes the equal row of a guest. old is the earlier import of
-// the same bytes, or nil. The transaction must hold the lock.
+// compare finds the blocked rows of which the table may hold copies without keys. It must run
+// before the admitted rows are merged, because detecting an overlap needs the whole file. Admitted
+// rows are matched first, so that a blocked row is never matched with a guest's equal row. old is
+// the earlier import of the same file content, or nil. The transaction must hold the lock.
 func (b *blockedRows) compare(
 	ctx context.Context, admitted *stagedRows, old *engine.ImportRecord, absent []string,
 ) error {
@@ -81,7 +83,7 @@ func (b *blockedRows) compare(
 			return m.Hidden&table.HiddenErased == 0
 		},
 		skips: func(c *schemas.Column) bool { return c.Owner || c.Kind == schemas.Key },
-		trusts: func(v overlap.Verdict) bool { // as in the backfills
+		trusts: func(v overlap.Verdict) bool { // same criteria as in the backfills
 			return sameFile || v.Overlaps ||
 				v.Distinct && (keyed || v.Equal == admitted.rows+b.rows.rows)
 		}}
@@ -99,15 +101,15 @@ func (b *blockedRows) compare(
 	return err
 }
 
-// findKinds notes which columns the stored rows lack that only their values can identify. It
-// returns the imports in which some row has its owners.
+// findKinds records in b.kinds which columns are missing from stored rows that can be identified
+// only by their values. It returns the set of imports in which at least one row has all its owners.
 func (b *blockedRows) findKinds(
 	ctx context.Context, blocks []*engine.Block,
 ) (map[string]bool, error) {
 	kindOf, owners := unidentified(b.tx.Schema()), forget.OwnersOf(b.tx.Schema())
 	owned := map[string]bool{}
 	b.kinds = map[string]bool{}
-	pass := b.tx.NewPass(ctx) // damage is a gap of its own, and stops no import
+	pass := b.tx.NewPass(ctx) // damaged blocks are reported separately and do not fail the import
 	return owned, pass.EachBlock(blocks, func(one *engine.Block, rows *engine.Rows) error {
 		for i := range rows.Len() {
 			if !owners.Lacks(rows.Row(i)) {
@@ -120,8 +122,8 @@ func (b *blockedRows) findKinds(
 	})
 }
 
-// unidentified returns a function that gives the result of missingIdentifiers for a row with
-// neither all its owners nor a key, and "" for any other row.
+// unidentified returns a function that returns the result of missingIdentifiers for a row that
+// lacks an owner and has no key, and "" for any other row.
 func unidentified(schema *schemas.Schema) func(schemas.Row) string {
 	owners, lacks, keyed := forget.OwnersOf(schema), missingIdentifiers(schema), schema.Keyed()
 	return func(row schemas.Row) string {
@@ -132,8 +134,8 @@ func unidentified(schema *schemas.Schema) func(schemas.Row) string {
 	}
 }
 
-// destroyCopies runs after compare and the merge. It drops the blocked rows, makes the commit
-// destroy their copies, and returns the number of these.
+// destroyCopies discards the blocked rows and marks their stored copies for destruction at commit.
+// It returns the number of copies. Call it after compare and the merge.
 func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, error) {
 	if b.rows.to == nil {
 		return 0, nil
@@ -161,8 +163,8 @@ func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, 
 	return found, b.tx.PruneVocabulary(ctx)
 }
 
-// equalRows pairs blocked rows with stored rows that the merge has left without an owner, and
-// returns the latter as place<<16|index.
+// equalRows matches blocked rows with stored rows that still have no owner after the merge. It
+// returns the stored rows, each encoded as place<<16|index.
 func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, error) {
 	copies, kindOf := bitset{}, unidentified(b.tx.Schema())
 	if len(b.stored) == 0 {
@@ -190,8 +192,8 @@ func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, e
 	return copies, nil
 }
 
-// hideCopies marks the equal rows as erased, and the rows that have a blocked key and lack an
-// owner. It returns their number.
+// hideCopies marks as erased the rows in equal, and the rows that have a blocked key and no owner.
+// It returns the number of marked rows.
 func (b *blockedRows) hideCopies(pass *table.RowPass, equal bitset) (found int, err error) {
 	owners, keys := forget.OwnersOf(b.tx.Schema()), schemas.NewKeys(b.tx.Schema())
 	hasBlockedKey := func(row schemas.Row) bool {
@@ -217,8 +219,8 @@ func (b *blockedRows) hideCopies(pass *table.RowPass, equal bitset) (found int, 
 	return found, err
 }
 
-// commitBlocked ends the import of a file of which no row was admitted. It returns the number of
-// copies that it has destroyed.
+// commitBlocked finishes the import of a file from which no row was admitted. It returns the number
+// of stored copies of blocked rows that it destroyed.
 func (f *fileWriter) commitBlocked(
 	ctx context.Context, digest string, absent []string,
 ) (int, error) {
@@ -229,7 +231,7 @@ func (f *fileWriter) commitBlocked(
 	if err := f.tx.Lock(ctx); err != nil {
 		return 0, err
 	}
-	f.tx.UseSchema(f.tx.Base().Schema) // blocked rows do not grow it
+	f.tx.UseSchema(f.tx.Base().Schema) // blocked rows must not extend the schema
 	f.tx.DropImport(f.file.to.Import.ID)
 	old := importOfFile(f.tx.Base(), digest, &f.src)
 	if err := f.blocked.compare(ctx, &f.file, old, absent); err != nil {

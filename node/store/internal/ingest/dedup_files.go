@@ -15,8 +15,9 @@ import (
 	"choir.example/node/store/internal/overlap"
 )
 
-// The same bytes are the same rows only if they are read in the same way. So a known file that
-// comes with other settings is read again, and compared with what its import has stored.
+// readSettings returns digests of the source's format options and sheet name. Identical files yield
+// identical rows only if they are parsed with the same options, so a known file with different
+// options is read again and compared with the rows of its earlier import.
 
 func (src *Source) readSettings() (w engine.ReadSettings) {
 	short := func(v any) string {
@@ -24,7 +25,7 @@ func (src *Source) readSettings() (w engine.ReadSettings) {
 		return fmt.Sprintf("%x", sum[:6])
 	}
 	how := &src.CSV
-	if src.Unrelated { // its settings are not the owner's
+	if src.Unrelated { // the node owner did not choose these options
 		return w
 	}
 	all := [...]string{how.Numbers, "", "", how.Dates, how.Zone, how.Missing, how.Positive,
@@ -47,14 +48,15 @@ func (src *Source) readSettings() (w engine.ReadSettings) {
 	return w
 }
 
-// hasNewSettings reports whether the source has settings that an import of the same bytes did not
-// have.
+// hasNewSettings reports whether the source has explicit format options that differ from those of
+// old, an import of the same file content.
 func (src *Source) hasNewSettings(old *engine.ImportRecord) bool {
 	settings := src.readSettings().Settings
 	return settings != "" && settings != old.Settings
 }
 
-// importOfFile returns the import of a file, or nil. Of a workbook it is that of the same sheet.
+// importOfFile returns the earlier import of the file with this digest, or nil. For a workbook, the
+// sheet must match too.
 func importOfFile(st *engine.State, digest string, src *Source) *engine.ImportRecord {
 	sheet := src.readSettings().Sheet
 	return st.FindImport(func(r *engine.ImportRecord) bool {
@@ -62,10 +64,11 @@ func importOfFile(st *engine.State, digest string, src *Source) *engine.ImportRe
 	})
 }
 
-// isComplete reports whether an import has got all rows of its file, and damage has taken none.
+// isComplete reports whether an import stored all rows of its file and has lost none to damage.
 func isComplete(r *engine.ImportRecord) bool { return r != nil && r.Lost == 0 && !r.Partial }
 
-// repeatedImport returns the import to which reading the source again would add nothing, or nil.
+// repeatedImport returns the earlier import of the source if reading the source again would add
+// nothing. Otherwise it returns nil.
 func repeatedImport(st *engine.State, digest string, src *Source) *engine.Import {
 	if r := importOfFile(st, digest, src); isComplete(r) && !src.hasNewSettings(r) {
 		return &r.Import
@@ -73,20 +76,20 @@ func repeatedImport(st *engine.State, digest string, src *Source) *engine.Import
 	return nil
 }
 
-// missesRowsOf reports whether an import has more rows than the file has found again or has left
-// out.
+// missesRowsOf reports whether old has rows that the file does not account for. The file accounts
+// for found matching rows, plus its expired and blocked rows.
 func (f *fileWriter) missesRowsOf(old *engine.ImportRecord, found int) bool {
 	return found+f.gate.Expired+f.gate.Blocked < old.Rows
 }
 
-// equalRows pairs the rows of a file without keys with equal rows of an import. It returns the
-// numbers of the former.
+// equalRows matches the rows of a file without keys with equal rows of the import old. It returns
+// the numbers of the matched rows in the file.
 func (f *fileWriter) equalRows(
 	ctx context.Context, file rowSource, old *engine.ImportRecord, absent []string,
 ) (pairs bitset, v overlap.Verdict, err error) {
 	tx := f.tx
 	blocks := tx.Base().BlocksOf(old.ID)
-	filled := make([]bool, tx.Shape().Width()) // the table may have gained columns since
+	filled := make([]bool, tx.Shape().Width()) // the table may have gained columns since that import
 	err = tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
 		for at, x := range rows.Row(i) {
 			filled[at] = filled[at] || !math.IsNaN(x)
@@ -115,8 +118,8 @@ func (f *fileWriter) equalRows(
 	return pairs, v, nil
 }
 
-// checkReimportedRows returns an error if the settings give a known file without keys other rows,
-// which cannot replace the stored ones. old may be nil.
+// checkReimportedRows returns an error if new format options produce different rows from an already
+// imported file. Without a key, those rows cannot replace the stored ones. old may be nil.
 func (f *fileWriter) checkReimportedRows(
 	ctx context.Context, old *engine.ImportRecord, read validate.Skipped,
 ) error {
@@ -131,16 +134,18 @@ func (f *fileWriter) checkReimportedRows(
 	return err
 }
 
-const noKeyToReplace = "other rows, and the table has no key by which to replace them"
+const noKeyToReplace = "different rows, and the table has no key by which to replace the " +
+	"stored ones"
 
-// checkReimportedKeys returns an error if the settings, or what the table remembers, give a known
-// file other keys, so that its rows would stand beside those that they are to correct.
+// checkReimportedKeys returns an error if new format options, whether explicit or saved by the
+// table, produce different keys from an already imported file. Its rows would then be added instead
+// of replacing the rows that they should correct.
 func (f *fileWriter) checkReimportedKeys(old *engine.ImportRecord, done *Imported) error {
 	if old == nil || !old.ByKey || !f.src.hasNewSettings(old) && !f.keysDependOnFormat() {
 		return nil
 	}
 	if done.Added > 0 && f.missesRowsOf(old, f.file.rows-done.Added) {
-		return f.reimportError(old, "other keys, so its rows would count twice")
+		return f.reimportError(old, "different keys, so its rows would be stored twice")
 	}
 	if f.src.hasNewSettings(old) {
 		f.tx.EditImport(old.ID).ReadSettings = f.src.readSettings()
@@ -151,9 +156,9 @@ func (f *fileWriter) checkReimportedKeys(old *engine.ImportRecord, done *Importe
 func (f *fileWriter) reimportError(old *engine.ImportRecord, how string) error {
 	why, again := "with these flags", " with these flags"
 	if !f.src.hasNewSettings(old) {
-		why, again = "as the table reads files now,", ""
+		why, again = "with the table's current format options", ""
 	}
-	err := fmt.Errorf("%s was imported before as %s; %s it has %s; run choir data delete %s, then "+
+	err := fmt.Errorf("%s was already imported as %s; %s it has %s; run choir data delete %s, then "+
 		"import it again%s", f.src.Name, old.File, why, how, old.ID, again)
 	return usererr.WithKind(err, importlog.ImportedBefore)
 }

@@ -15,24 +15,26 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Rows without a key can only be told by their values. An import into a table without a key says
-// when it repeats stored rows. After a key was added, an import gives its keys to such rows.
+// Rows without a key can be identified only by their values. An import into a table without a key
+// therefore reports when it duplicates stored rows. Once a key column has been added, an import
+// backfills the keys of such rows.
 
-// Overlap says what becomes of a file without keys that repeats the rows of an earlier import.
-// Empty leaves that to the node's policy; a store then allows it.
+// Overlap selects what happens if a file without keys duplicates rows of an earlier import. The
+// empty value leaves the choice to the node's policy; the store itself treats it as OverlapAllow.
 type Overlap string
 
-// What to do about an overlap.
+// The values of Overlap.
 const (
-	OverlapAllow  Overlap = "allow" // import the file, and say so in Imported.Overlap
+	OverlapAllow  Overlap = "allow" // import the file, with a warning in Imported.Overlap
 	OverlapRefuse Overlap = "refuse"
 )
 
-// ErrOverlap is wrapped by the error of an import that OverlapRefuse has stopped.
-var ErrOverlap = errors.New("the file repeats rows that the table has")
+// ErrOverlap is wrapped by the error for an import that was rejected because it may duplicate
+// stored rows.
+var ErrOverlap = errors.New("the file duplicates rows that are already in the table")
 
-// checkOverlap returns a warning if a file without keys repeats the rows of an earlier import. With
-// OverlapRefuse that is an error.
+// checkOverlap returns a warning if a file without keys duplicates rows of an earlier import. With
+// OverlapRefuse it returns an error instead.
 func checkOverlap(
 	ctx context.Context, tx *table.Tx, file *stagedRows, absent []string, src *Source,
 ) (string, error) {
@@ -62,18 +64,18 @@ func checkOverlap(
 	if len(others) == 0 {
 		return "", nil
 	}
-	text := fmt.Sprintf("%s overlaps %s: %d of its %s equal rows there", src.Name,
+	text := fmt.Sprintf("%s overlaps %s: %d of its %s match stored rows", src.Name,
 		nameImports(others), equal, format.Count(file.rows, "row"))
-	const hint = "; give the column that identifies a row key: true in the schema, " +
-		"or export only new rows"
+	const hint = "; set key: true in the schema for the column that identifies a row, or export " +
+		"only new rows"
 	if src.Overlap == OverlapRefuse {
-		text += ", and each copy of a row would cost privacy again"
+		text += ", and each duplicate would add to the row's privacy loss"
 		return "", usererr.WithKind(errors.New(text+hint), ErrOverlap)
 	}
-	return text + ", and count twice now" + hint, nil
+	return text + ", and are now stored twice" + hint, nil
 }
 
-// nameImports names the newest few of some imports, for a message.
+// nameImports formats the newest three of the given imports for a message, and counts the rest.
 func nameImports(all []*engine.ImportRecord) string {
 	const limit = 3
 	var names []string

@@ -16,27 +16,28 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// rowSource yields the rows of a file that are to be compared, with their numbers.
+// rowSource iterates over the rows of a file that are to be compared, with their row numbers.
 type rowSource func(each func(n int, row schemas.Row) error) error
 
 // rowMatcher pairs the rows of a file with stored rows that have the same values. A stored row may
-// have come without a gained column, so a missing value there equals any. Exact pairs come first.
+// predate a column, so a missing value in a column that was added later matches any value. Exact
+// matches are paired first.
 type rowMatcher struct {
 	tx       *table.Tx
 	file     rowSource
 	absent   []string // the columns that the file lacks
 	blocks   []*engine.Block
-	includes table.Predicate            // the stored rows that take part
-	skips    func(*schemas.Column) bool // further columns that do not count; may be nil
-	trusts   func(overlap.Verdict) bool // whether the equal rows of an import are the same rows
+	includes table.Predicate            // selects the stored rows to compare
+	skips    func(*schemas.Column) bool // selects further columns to ignore; may be nil
+	trusts   func(overlap.Verdict) bool // reports whether an import's matches are true duplicates
 
-	verdicts []overlap.Verdict // after run, for each import
-	copies   int               // after run: stored rows that equal a row of the file, but are left
+	verdicts []overlap.Verdict // set by run, one per import
+	copies   int               // set by run: stored rows that match but were left unpaired
 
-	paired [2]bitset // rows of the file, and stored rows; only if a further comparison follows
+	paired [2]bitset // paired file rows and stored rows; set only for multi-pass matching
 }
 
-// bitset is a set of numbers that lie close together.
+// bitset is a sparse set of integers, efficient if they are clustered.
 type bitset map[uint64]uint64
 
 func (m bitset) add(n uint64)      { m[n/64] |= 1 << (n % 64) }
@@ -55,7 +56,8 @@ func (m bitset) addAll(other bitset) {
 	}
 }
 
-// run calls do for each pair: the number of a row in the file, and place<<16|index of a stored one.
+// run calls do for each pair. It passes the row's number in the file, and the stored row encoded as
+// place<<16|index.
 func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (err error) {
 	added := m.addedColumns()
 	chosen := make([]bool, len(m.tx.Base().Imports))
@@ -82,7 +84,7 @@ func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (
 	return err
 }
 
-// addedColumns returns the gained columns that count.
+// addedColumns returns the compared columns that were added after the table was created.
 func (m *rowMatcher) addedColumns() (names []string) {
 	all := addedColumns(m.tx)
 	for i := range m.tx.Schema().Columns {
@@ -97,13 +99,14 @@ func (m *rowMatcher) compares(c *schemas.Column) bool {
 	return !isAmong(m.absent, c) && (m.skips == nil || !m.skips(c))
 }
 
-// isAmong reports whether a column has one of some names, or is a part of such a time.
+// isAmong reports whether a column is in names, or is derived from a time column in names.
 func isAmong(names []string, c *schemas.Column) bool {
 	return slices.Contains(names, c.Name) || c.Part != "" && slices.Contains(names, c.Of)
 }
 
-// pairByKind pairs equal rows, and then each kind of stored row without the columns that it lacks.
-// It returns the number of pairs for each import.
+// pairByKind first pairs exact matches. It then groups the remaining stored rows by the columns
+// that they lack, and pairs each group while ignoring those columns. It returns the number of pairs
+// for each import.
 func (m *rowMatcher) pairByKind(
 	ctx context.Context, added []string, chosen []bool, do func(n, stored uint64) error,
 ) (pairs []int, err error) {
@@ -141,8 +144,8 @@ func (m *rowMatcher) pairByKind(
 	return pairs, nil
 }
 
-// compare compares the rows that have no pair yet, without some columns. It adds the imports that
-// it trusts to chosen, and pairs the rows of all chosen ones.
+// compare compares the rows that are still unpaired, ignoring the columns in without. It sets
+// chosen for each import that trusts accepts, and then pairs the rows of all chosen imports.
 func (m *rowMatcher) compare(
 	ctx context.Context, without []string, counts table.Predicate, chosen []bool,
 	trusts func(overlap.Verdict) bool, do func(n, stored uint64) error,
@@ -187,18 +190,19 @@ func (m *rowMatcher) importNumbers() map[string]int {
 	return numbers
 }
 
-// rowKinds sorts stored rows by which of some columns they lack.
+// rowKinds groups stored rows by which of the given columns they lack. Each group is a "kind".
 type rowKinds struct {
 	shape   *engine.Shape
 	columns []string
 	seen    map[string]bool
 }
 
-// maxKinds bounds the number of comparisons. Rows of further kinds pair only exactly.
+// maxKinds limits the number of comparison passes. Rows of any further kind are paired only if they
+// match exactly.
 const maxKinds = 16
 
-// of returns the names of the columns that a row lacks, each with a line end. It returns none
-// for a row of a further kind.
+// of returns the names of the columns that a row lacks, each followed by a newline. It returns ""
+// if the row's kind would exceed maxKinds.
 func (k *rowKinds) of(row schemas.Row) (kind string) {
 	for _, name := range k.columns {
 		at := k.shape.Columns[name]
@@ -213,19 +217,19 @@ func (k *rowKinds) of(row schemas.Row) (kind string) {
 	return kind
 }
 
-// rowHasher hashes the values of rows, to compare them. Its hashes have random seeds, and are never
+// rowHasher hashes the values of rows for comparison. The hashes use random seeds and are never
 // stored. It is not safe for concurrent use.
 type rowHasher struct {
-	places []int // of the values that count
+	places []int // offsets of the hashed values in a row
 	seeds  [2]maphash.Seed
 	buffer []byte
 
-	hashed hashedColumns // their texts equal the hashes that older rows have
-	row    schemas.Row   // buffer
+	hashed hashedColumns // text is converted to hashes, to match older rows
+	row    schemas.Row   // scratch buffer
 }
 
-// newRowHasher returns a hash of the columns that count. Gathered histories never do: they follow
-// from the other rows of a file.
+// newRowHasher returns a hasher for the columns that counts selects. It always excludes history
+// columns that are derived from the file's other rows.
 func newRowHasher(schema *schemas.Schema, counts func(*schemas.Column) bool) *rowHasher {
 	h := &rowHasher{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
 	at := 0

@@ -18,23 +18,24 @@ import (
 	"choir.example/node/store/internal/overlap"
 )
 
-// Each sheet of a workbook is a file of its own, but sheets may share rows. So a sheet adds only
-// the rows that the workbook's other imports lack. An import of an earlier release does not say
-// which sheet it has read, so it may be that of any sheet.
+// Each sheet of a workbook is imported as a separate file, but sheets may share rows. A sheet
+// therefore adds only the rows that the workbook's other imports lack. Older versions of choir did
+// not record which sheet they imported, so such an import may be from any sheet.
 
-// isWorkbook reports whether a file is a zip archive, which may be in gzip. It reads its start.
+// isWorkbook reports whether a file is a zip archive, possibly gzip-compressed. It consumes the
+// start of the file.
 func isWorkbook(file io.Reader) bool {
 	plain, err := readers.Decompress(file)
 	if err != nil {
-		return false // reading the rows reports it
+		return false // the error is reported when the rows are read
 	}
 	head := make([]byte, 4)
 	_, _ = io.ReadFull(plain, head)
 	return bytes.Equal(head, []byte("PK\x03\x04"))
 }
 
-// workbookImports returns the imports of the same bytes: first those of the same sheet, then those
-// of an unknown sheet, then the others.
+// workbookImports returns the earlier imports of the same workbook: first those of the same sheet,
+// then those of an unknown sheet, then those of other sheets.
 func (f *fileWriter) workbookImports() []*engine.ImportRecord {
 	var same, unknown, others []*engine.ImportRecord
 	staged := f.file.to.Import
@@ -59,25 +60,26 @@ func sheetFormatOf(read validate.Skipped, schema *schemas.Schema) engine.SheetFo
 		Hours: hours}
 }
 
-// formatsDiffer reports whether one cell may have two values. Without a form, a sheet had no cell
-// for it.
+// formatsDiffer reports whether two sets of format options could parse the same cell differently.
+// An empty number or date format means that the sheet had no such cells.
 func formatsDiffer(a engine.SheetFormat, b engine.SheetFormat) bool {
 	other := func(a, b string) bool { return a != b && a != "" && b != "" }
 	return other(a.Numbers, b.Numbers) || other(a.Dates, b.Dates) || a.Zone != b.Zone ||
 		a.Hours != b.Hours
 }
 
-// sharedRows says which rows of a sheet the imports of its workbook have.
+// sharedRows describes the rows of a sheet that earlier imports of the same workbook already
+// contain.
 type sharedRows struct {
-	rows    bitset                 // by their numbers in the sheet
-	count   int                    // of rows
-	holders []*engine.ImportRecord // the imports that have them
+	rows    bitset                 // their row numbers in the sheet
+	count   int                    // size of rows
+	holders []*engine.ImportRecord // the imports that contain them
 
-	// of count, those in imports that are not known to be of this sheet
+	// foreign is the number of shared rows in imports that are not known to be from this sheet.
 	foreign  int
-	unsure   int                    // further rows that equal stored ones, perhaps by chance
-	disjoint []*engine.ImportRecord // the imports of which the sheet seems to lack rows
-	damaged  *engine.ImportRecord   // a holder that may be of this sheet, and has lost rows
+	unsure   int                    // other rows that match stored rows, possibly by chance
+	disjoint []*engine.ImportRecord // imports with rows that the sheet seems to lack
+	damaged  *engine.ImportRecord   // a holder that may be from this sheet and has lost rows
 }
 
 // findShared compares a sheet without keys with each import of its workbook. old is the import of
@@ -102,7 +104,7 @@ func (f *fileWriter) findShared(
 			continue
 		case mayBeSame && r.Lost > 0:
 			s.damaged = r
-		case f.missesRowsOf(r, v.Equal): // its other rows may be here too, read in another way
+		case f.missesRowsOf(r, v.Equal): // the sheet may also contain r's other rows, parsed differently
 			s.disjoint = append(s.disjoint, r)
 		}
 		s.rows.addAll(pairs)
@@ -114,8 +116,9 @@ func (f *fileWriter) findShared(
 	return s, nil
 }
 
-// shares reports whether the equal rows of another sheet's import are the same rows as those that
-// are left of this sheet: if chance does not explain them, or if that was found the first time.
+// shares reports whether the matches between another sheet's import and the remaining rows of this
+// sheet are true duplicates. They are if chance cannot explain them, or if this sheet's first
+// import already treated them as duplicates.
 func (f *fileWriter) shares(old, other *engine.ImportRecord, v overlap.Verdict, left int) bool {
 	if v.Equal == 0 || f.src.Overlap == OverlapAllow {
 		return false
@@ -124,7 +127,7 @@ func (f *fileWriter) shares(old, other *engine.ImportRecord, v overlap.Verdict, 
 	return v.Overlaps || v.Distinct && contained || old != nil && old.Partial
 }
 
-// mergeSheet is merge for a sheet without keys that has no whole import. old may be nil.
+// mergeSheet merges a sheet without keys that has no complete earlier import. old may be nil.
 func (f *fileWriter) mergeSheet(
 	ctx context.Context, old *engine.ImportRecord, done *Imported,
 ) (added, repeats *engine.ImportRecord, err error) {
@@ -166,15 +169,16 @@ func (f *fileWriter) mergeSheet(
 		added, err = f.mergeKeyless(ctx, nil, done)
 	}
 	if s.unsure > 0 && done.Overlap == "" {
-		done.Overlap = fmt.Sprintf("%s: other sheets have the values of %s of this one, perhaps "+
-			"by chance, and all are stored; %s", f.src.Name, format.Count(s.unsure, "row"),
+		done.Overlap = fmt.Sprintf("%s: the values of %s of this sheet also occur in other sheets, "+
+			"possibly by chance, and all rows were stored; %s", f.src.Name, format.Count(s.unsure, "row"),
 			sharedRowsHint)
 	}
 	return added, nil, err
 }
 
-// repeatsCommand reports whether a sheet comes without flags, and seems to be the one that an
-// earlier release has imported. That release did not fill merged cells, so some rows may differ.
+// repeatsCommand reports whether a sheet is imported without format options and seems to be the
+// sheet that an older version of choir imported. That version did not fill merged cells, so some
+// rows may differ.
 func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 	if f.src.readSettings().Settings != "" || s.damaged != nil || len(s.holders) != 1 ||
 		s.holders[0].Sheet != "" {
@@ -183,23 +187,23 @@ func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 	old := s.holders[0]
 	asLong := f.file.rows == old.Rows || f.file.rows == old.Rows+old.Skipped
 	if !asLong || done.Added > 0 && !f.missesRowsOf(old, s.count) ||
-		done.Added == 0 && f.src.CSV.Sheet != "" { // it may be another with the same values
+		done.Added == 0 && f.src.CSV.Sheet != "" { // it may be a different sheet with the same values
 		return false
 	}
 	if done.Added > 0 {
-		f.warnSheet("sheet %.40q has %s that import %s lacks, or has read in another way; to have "+
-			"them, %s", f.src.CSV.Review.Sheet, format.Count(done.Added, "row"), old.ID,
+		f.warnSheet("sheet %.40q has %s that import %s lacks or parsed differently; to import them, %s",
+			f.src.CSV.Review.Sheet, format.Count(done.Added, "row"), old.ID,
 			deleteFirstHint(old))
 	}
 	done.Added = 0
 	return true
 }
 
-const sharedRowsHint = "if the sheets share rows, these count twice: delete the workbook's " +
-	"imports with choir data delete, and import only sheets that share none"
+const sharedRowsHint = "if the sheets share rows, those rows are stored twice: delete the " +
+	"workbook's imports with choir data delete, then import only sheets that share no rows"
 
-// backfillSharedOwners gives the rows of some imports the owners that the sheet has for them. It
-// returns the number of these rows.
+// backfillSharedOwners copies row owners from the sheet to the matching rows of the given imports.
+// It returns the number of matched rows.
 func (f *fileWriter) backfillSharedOwners(
 	ctx context.Context, holders []*engine.ImportRecord, absent []string,
 ) (named int, err error) {
@@ -214,8 +218,8 @@ func (f *fileWriter) backfillSharedOwners(
 	return named, nil
 }
 
-// warnSharedRows says that rows are left out. Only equal values have shown them to be the same
-// rows.
+// warnSharedRows warns that rows were skipped as duplicates of another sheet. The only evidence is
+// that their values are equal, so they may be distinct rows.
 func (f *fileWriter) warnSharedRows(s *sharedRows) {
 	if s.foreign == 0 {
 		return
@@ -227,13 +231,13 @@ func (f *fileWriter) warnSharedRows(s *sharedRows) {
 	if others[0].Sheet == "" {
 		hint = deleteFirstHint(others[0]) + " and --allow-overlap"
 	}
-	f.warnSheet("left out %s of sheet %.40q that the table has from %s; if they are other rows "+
-		"with equal values, %s", format.Count(s.foreign, "row"), f.src.CSV.Review.Sheet,
+	f.warnSheet("skipped %s of sheet %.40q that the table already has from %s; if they are distinct "+
+		"rows with equal values, %s", format.Count(s.foreign, "row"), f.src.CSV.Review.Sheet,
 		nameImports(others), hint)
 }
 
-// checkKeyedSheet is checkDisjoint for a merged sheet with keys that has no import. It returns an
-// import of an unknown sheet that it may repeat, or nil.
+// checkKeyedSheet runs checkDisjoint for a newly merged sheet with keys that has no earlier import.
+// It returns an import of an unknown sheet that this sheet may duplicate, or nil.
 func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *engine.ImportRecord, err error) {
 	var apart []*engine.ImportRecord
 	for _, r := range f.workbookImports() {
@@ -248,23 +252,23 @@ func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *engine.ImportReco
 	return repeats, f.checkDisjoint(apart, f.src.readSettings().Settings != "")
 }
 
-// keysDependOnFormat reports whether a key has a time or a number, which can be read in several
-// ways.
+// keysDependOnFormat reports whether the key includes a time or numeric column, whose value depends
+// on the format options.
 func (f *fileWriter) keysDependOnFormat() bool {
 	return slices.ContainsFunc(f.tx.Schema().Columns, func(c schemas.Column) bool {
 		return c.Key && (c.Kind == schemas.Time || c.Kind == schemas.Numeric)
 	})
 }
 
-// checkDisjoint is given the imports whose rows a new sheet does not seem to have. It may still
-// have them, if it reads them in another way. With strict, an import of an unknown sheet is an
-// error.
+// checkDisjoint checks the imports in apart, whose rows a new sheet does not seem to contain. It
+// warns if the sheet could still contain those rows, parsed differently. If strict is true, an
+// import of an unknown sheet causes an error.
 func (f *fileWriter) checkDisjoint(apart []*engine.ImportRecord, strict bool) error {
 	for _, r := range apart {
 		if r.Sheet == "" && strict && f.src.Overlap != OverlapAllow {
-			return usererr.WithKind(fmt.Errorf("%s was imported before as %s, from a sheet that "+
-				"is not known; sheet %.40q has other rows, or reads those in another way, and "+
-				"then they would count twice; to be sure, %s", f.src.Name, r.File,
+			return usererr.WithKind(fmt.Errorf("%s was already imported as %s, from an unknown sheet; "+
+				"sheet %.40q has either different rows, or the same rows parsed differently, which would be "+
+				"stored twice; to be safe, %s", f.src.Name, r.File,
 				f.src.CSV.Review.Sheet, deleteFirstHint(r)),
 				ErrOverlap)
 		}
@@ -274,8 +278,8 @@ func (f *fileWriter) checkDisjoint(apart []*engine.ImportRecord, strict bool) er
 			formatsDiffer(r.Forms, f.file.to.Import.Forms)
 	})
 	if at >= 0 {
-		f.warnSheet("import %s may have read the workbook with other flags or in another zone, "+
-			"which can make equal rows differ; %s", apart[at].ID, sharedRowsHint)
+		f.warnSheet("import %s may have read the workbook with different flags or in a different time "+
+			"zone, so duplicate rows may not be detected; %s", apart[at].ID, sharedRowsHint)
 	}
 	return nil
 }

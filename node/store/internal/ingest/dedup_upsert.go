@@ -20,41 +20,45 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// ErrRepeatedKey is wrapped by the error about a file or batch in which two rows have one key.
+// ErrRepeatedKey is wrapped by the error about a file or batch in which two rows have the same key.
 var ErrRepeatedKey = errors.New("two rows have the same key")
 
-// upsert merges arriving rows into a table with a key. It sorts their keys to find them in the
-// index, and sorts the found ones by block to compare them with the stored rows. So it reads each
-// page of the index and each block once, whatever the order of the rows, and holds a bit for each.
+// upsert merges incoming rows into a table with a key. It sorts their keys to look them up in the
+// index, then sorts the matches by block to compare them with the stored rows. As a result it reads
+// each index page and each block once, whatever the order of the rows, and keeps one bit per row in
+// memory.
 //
-// A changed row is replaced where it is. It keeps its import, part and first period. It gets a new
-// arrival time; otherwise its newer time would seem to be in the future, and it would expire early.
+// A changed row is replaced in place. It keeps its import, its split and the period in which it was
+// first seen. It gets a new arrival time; otherwise its updated timestamp would appear to be in the
+// future, and the row would expire early.
 type upsert struct {
 	tx     *table.Tx
-	name   string // of the file, for errors
+	name   string // file name, for error messages
 	keys   *schemas.Keys
 	hasher *rowHasher
 	times  forget.Times
-	// Rows are stored without these. A copy in another row would outlive a replaced row.
+	// histories locates the derived history columns, which are cleared before a row is stored.
+	// Otherwise a replaced row's values would survive in other rows' histories.
 	histories   *forget.Histories
-	index       *table.KeyIndex // nil before match
+	index       *table.KeyIndex // nil until match runs
 	absent      absentSets
 	timeChanges timeChanges
 	changed     changedValues    // nil for a batch
-	review      *validate.Review // of the arriving rows; may be nil
+	review      *validate.Review // validation of the incoming rows; may be nil
 
-	corrections corrections // zero before match
+	corrections corrections // zero until match runs
 
-	// row returns an arriving row by its number from 0, valid until the next call. It is fast for
-	// rising numbers.
+	// row returns incoming row n, counting from 0. The result is valid until the next call. Access
+	// in ascending order is fast.
 	row      func(n int) (schemas.Row, error)
 	replaced func(before, after schemas.Row, wasHidden bool) // may be nil
 	place    *func(line int) (part string, own int)          // see readers.CSV; may be nil
-	onlyAdds bool                                            // stored rows count as unchanged
+	// never replace; count all matched rows as unchanged
+	onlyAdds bool
 
-	byKey     *sorter.Sorter // key and number, hash of the content, line, absent columns
-	matched   []uint64       // a bit for each arriving row that the table has
-	returning *sorter.Sorter // number, 0, first seen: the table had the key, but has lost the row
+	byKey     *sorter.Sorter // records: key and row number, content hash, line, absent set
+	matched   []uint64       // one bit per incoming row, set if the table has the row
+	returning *sorter.Sorter // records: row number, 0, first seen; for known keys whose row is gone
 	pending   []replacement
 	counts    struct{ replaced, unchanged, recognised int }
 }
@@ -77,8 +81,8 @@ func (u *upsert) close() {
 	}
 }
 
-// add notes the next row, empties its gathered histories, and returns its key. absent are the
-// columns that the row does not have.
+// add records the next row, clears its derived history columns, and returns its key. absent lists
+// the columns that the row lacks.
 func (u *upsert) add(line int, row schemas.Row, absent []int) (keyindex.Key, error) {
 	key, ok := table.RowKey(u.keys, row)
 	if !ok {
@@ -97,19 +101,20 @@ func (u *upsert) add(line int, row schemas.Row, absent []int) (keyindex.Key, err
 func (u *upsert) isMatched(n int) bool { return u.matched[n/64]>>(n%64)&1 != 0 }
 func (u *upsert) setMatched(n int)     { u.matched[n/64] |= 1 << (n % 64) }
 
-// newRows returns the number of arriving rows that the table does not have.
+// newRows returns the number of incoming rows that the table does not have yet.
 func (u *upsert) newRows() int {
 	return u.byKey.Len() - u.counts.replaced - u.counts.unchanged - u.counts.recognised
 }
 
-// match finds the arriving rows that the table has, and replaces the changed ones. The transaction
-// must hold the lock.
+// match finds the incoming rows that the table already has, and replaces those that changed. The
+// transaction must hold the lock.
 func (u *upsert) match(ctx context.Context) (err error) {
 	if u.index, err = u.tx.OpenKeyIndex(ctx); err != nil {
 		return err
 	}
 	u.corrections = newCorrections(u.tx)
-	// place, key and number, hash of the content, first seen and absent set
+	// Each record holds the block's place, the key and row number, the content hash, and the
+	// first-seen time with the absent set.
 	known := u.tx.NewSorter()
 	defer known.Close()
 	if err := u.lookUp(known); err != nil {
@@ -133,10 +138,11 @@ func (u *upsert) match(ctx context.Context) (err error) {
 	return u.replace(false)
 }
 
-// lookUp adds the rows whose keys the index has to known. It refuses keys that repeat.
+// lookUp adds to known the rows whose keys are in the index. It returns an error if the input has
+// duplicate keys.
 func (u *upsert) lookUp(known *sorter.Sorter) error {
 	var last sorter.Record
-	var lines [2]uint64 // of the first repeat in the file
+	var lines [2]uint64 // lines of the first duplicate pair in the file
 	seen, repeats := 0, 0
 	err := u.byKey.Each(func(r *sorter.Record) error {
 		key, _ := table.SplitKey(r[0], r[1])
@@ -159,23 +165,26 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 	if err != nil || repeats == 0 {
 		return err
 	}
-	return usererr.WithKind(fmt.Errorf("%s: %s have the same key (%s), and %s a key; %s", u.name,
+	return usererr.WithKind(fmt.Errorf("%s: %s have the same key (%s), and %s an earlier key; %s",
+		u.name,
 		twoLines(u.place, lines), strings.Join(u.index.Columns, ", "),
-		format.Plural(fmt.Sprint(repeats), "of its rows repeats", "of its rows repeat"),
+		format.Plural(fmt.Sprint(repeats), "row in total repeats", "rows in total repeat"),
 		u.repeatedKeyHint()), ErrRepeatedKey)
 }
 
-// repeatedKeyHint says what to do about keys that repeat. A further column would hide rounded ones.
+// repeatedKeyHint returns the hint for duplicate keys. If the keys look rounded it reports that
+// instead, because adding a key column would hide the rounding.
 func (u *upsert) repeatedKeyHint() string {
 	for _, d := range cmp.Or(u.review, &validate.Review{}).Warned {
 		if d.Kind == validate.Rounded && slices.Contains(u.index.Columns, d.Column) {
 			return fmt.Sprintf("column %s: %s; %s", d.Column, d.Message, d.Hint)
 		}
 	}
-	return "give key: true to a further column that tells such rows apart, or remove the copies"
+	return "set key: true on another column that distinguishes these rows, or remove the duplicates"
 }
 
-// compare compares arriving rows with the block that got their keys. They are sorted by key.
+// compare compares a group of incoming rows, sorted by key, with the block that the index lists for
+// their keys.
 func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 	place := group[0][0]
 	err := u.tx.Read(place, rows)
@@ -215,8 +224,9 @@ func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 	return u.replace(false)
 }
 
-// revives reports whether a stored row has expired by its arrival. Arriving again gives it a new
-// life, as it would once the row is destroyed.
+// revives reports whether a stored row has expired based on its arrival time rather than its own
+// timestamp. Importing such a row again restarts its retention period, just as if it had already
+// been destroyed.
 func (u *upsert) revives(rows *engine.Rows, i int) bool {
 	m := &rows.Meta[i]
 	if m.Hidden&table.HiddenExpired == 0 {
@@ -226,7 +236,7 @@ func (u *upsert) revives(rows *engine.Rows, i int) bool {
 	return !dated
 }
 
-// replacement says that arriving row n takes the place of row i of a block.
+// replacement records that incoming row n replaces row i of the block at place.
 type replacement struct {
 	place  uint64
 	i, n   int
@@ -234,10 +244,10 @@ type replacement struct {
 	absent uint16 // see absentSets
 }
 
-// full reports whether the rows of the pending replacements would take some 4 MiB.
+// full reports whether the rows of the pending replacements would use about 4 MiB or more.
 func (u *upsert) full() bool { return len(u.pending)*(u.tx.Shape().Width()+6) >= 1<<19 }
 
-// replace carries out the pending replacements. newKeys says that the stored rows had no keys.
+// replace applies the pending replacements. newKeys is true if the stored rows had no keys.
 func (u *upsert) replace(newKeys bool) error {
 	all, now := u.pending, u.tx.Now().Unix()
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.n, b.n) })
@@ -282,10 +292,10 @@ func (u *upsert) replace(newKeys bool) error {
 	return nil
 }
 
-// appendNewRows appends the rows that the table does not have, and completes the index.
+// appendNewRows appends the rows that the table does not have yet, and flushes the index.
 func (u *upsert) appendNewRows(ctx context.Context, a *engine.Appender) error {
 	next := 0
-	addUpTo := func(end int, first int64) error { // first is that of the last row
+	addUpTo := func(end int, first int64) error { // first is the first-seen time of row end
 		for ; next <= end; next++ {
 			if u.isMatched(next) {
 				continue
@@ -320,8 +330,8 @@ func onlyFor(wanted bool, x int64) int64 {
 	return 0
 }
 
-// mergeFile merges a staged file into the table. It returns the import of the rows that the table
-// did not have, nil if there are none. The transaction must hold the lock.
+// mergeFile merges a staged file into the table. It returns the import that holds the new rows, or
+// nil if there are none. The transaction must hold the lock.
 func (u *upsert) mergeFile(
 	ctx context.Context, file *stagedRows, done *Imported,
 ) (*engine.ImportRecord, error) {
@@ -337,8 +347,8 @@ func (u *upsert) mergeFile(
 	done.Added, done.Replaced, done.Unchanged, done.Recognised = u.newRows(), u.counts.replaced,
 		u.counts.unchanged, u.counts.recognised
 	if copies += u.index.Copies; copies > 0 {
-		done.Overlap = fmt.Sprintf("%s stored more than once before the table had the key %s, "+
-			"and the copies still count; delete the earlier imports, and import their files again",
+		done.Overlap = fmt.Sprintf("%s stored more than once before the table had the key %s, and the "+
+			"duplicates are still in use; delete the earlier imports, then import their files again",
 			format.Plural(fmt.Sprint(copies), "row was", "rows were"),
 			strings.Join(u.index.Columns, ", "))
 	}
@@ -352,7 +362,8 @@ func (u *upsert) mergeFile(
 	case u.newRows() == file.rows && u.returning.Len() == 0 && first == staged.Now:
 		return staged.Import, u.indexAll(file)
 	}
-	// A copy fills its blocks. Deleting the other rows could leave very many small ones.
+	// Copy the new rows into full blocks. Deleting the other rows from the staged blocks could
+	// leave very many small blocks.
 	own := *staged.Import
 	own.ID = tx.NewImportID()
 	a := tx.AddImport(own)
@@ -362,7 +373,7 @@ func (u *upsert) mergeFile(
 	return a.Import, err
 }
 
-// indexAll adds the keys of a file to the index, all of which are new.
+// indexAll adds all keys of a file to the index. The keys must all be new.
 func (u *upsert) indexAll(file *stagedRows) error {
 	return u.index.Add(file.rows, func(add func(keyindex.Entry) error) error {
 		return u.byKey.Each(func(r *sorter.Record) error {

@@ -16,7 +16,7 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Dialect returns how the table's earlier files were written.
+// Dialect returns the format options that the table has saved from earlier files.
 func (im *Importer) Dialect() (d dialects.Dialect, err error) {
 	b, err := im.table.Value(table.DialectValue)
 	if err != nil || b == nil {
@@ -25,7 +25,7 @@ func (im *Importer) Dialect() (d dialects.Dialect, err error) {
 	return d, json.Unmarshal(b, &d)
 }
 
-// SetDialect stores how the table's files are written.
+// SetDialect replaces the table's saved format options.
 func (im *Importer) SetDialect(ctx context.Context, to dialects.Dialect) error {
 	tx, err := im.table.Edit(ctx)
 	if err != nil {
@@ -38,9 +38,10 @@ func (im *Importer) SetDialect(ctx context.Context, to dialects.Dialect) error {
 	return tx.Commit()
 }
 
-// formatOptions adds to the settings of a source what the table remembers. A file may bring its
-// zone only to an empty table: stored rows, and requests to their models, have their hours in the
-// old one. While a release is served, only a zone that a person has named counts, and UTC does not.
+// formatOptions combines a source's format options with those that the table has saved. A file may
+// set the table's time zone only if the table is empty, because stored rows and prediction requests
+// derive their hours from the existing zone. If served is true, the node serves a release, and only
+// an explicit zone other than UTC may be set.
 func (im *Importer) formatOptions(src *Source, served bool) (readers.CSV, error) {
 	how := src.CSV
 	named := how.Zone != "" && !timezone.IsUTC(how.Zone)
@@ -57,8 +58,8 @@ func (im *Importer) takesFirstFile(src *Source) bool {
 	return !src.batch && isEmpty(im.table.State())
 }
 
-// hasFileImport reports whether a file was imported. Feedback and batches may have brought rows
-// before.
+// hasFileImport reports whether any file has been imported. Rows from feedback and batches do not
+// count.
 func hasFileImport(st *engine.State) bool {
 	return slices.ContainsFunc(st.Imports,
 		func(r *engine.ImportRecord) bool { return !r.Feedback && !r.Open })
@@ -68,26 +69,28 @@ func isEmpty(st *engine.State) bool {
 	return !slices.ContainsFunc(engine.Parts(), func(p engine.Part) bool { return st.Count(p) > 0 })
 }
 
-// zoneNotes says what has become of a file's zone.
+// zoneNotes returns notes for the user on how a file's time zone affected the table.
 func zoneNotes(schema *schemas.Schema, how readers.CSV, read validate.Skipped) []string {
 	switch {
 	case read.Zone != "":
-		return []string{"the table's zone is now " + read.Zone +
-			"; imports, requests and feedback take hours and days in it; " +
-			"a release takes them so outside a node only if the job's schema has that zone too"}
+		return []string{"the table's time zone is now " + read.Zone +
+			"; imports, requests and feedback compute hours and days in this zone; a release used outside " +
+			"a node does so only if the job's schema has the same zone"}
 	case schema.Zone() == "" && how.Zone != "" && how.Earlier != nil &&
 		how.Zone != how.Earlier.Zone && hasTimeParts(schema):
-		return []string{fmt.Sprintf("the table has no zone, and takes hours and days as they are "+
-			"written; choir data schema --zone %s gives it one, also for requests", how.Zone)}
+		return []string{fmt.Sprintf("the table has no time zone, so hours and days are used as "+
+			"written; to set one, which also applies to requests, run choir data schema --zone %s",
+			how.Zone)}
 	}
 	return nil
 }
 
-// saveDialect stores what a file has said about itself. The transaction holds the edit lock.
+// saveDialect stores the time zone and format options found while reading a file. The transaction
+// must hold the edit lock.
 func saveDialect(tx *table.Tx, read validate.Skipped) error {
 	if read.Zone != "" && tx.Schema().Zone() != read.Zone {
 		if !isEmpty(tx.Base()) {
-			return errors.New("the table has got its first rows in the meantime; try again")
+			return errors.New("the table received its first rows during this import; try again")
 		}
 		tx.SetSchema(tx.Schema().WithZone(read.Zone))
 	}
@@ -97,8 +100,8 @@ func saveDialect(tx *table.Tx, read validate.Skipped) error {
 	return editDialect(tx, func(d *dialects.Dialect) { *d = *read.Dialect })
 }
 
-// clearFileZone prepares a change of the schema. If that brings another zone, the one that earlier
-// files were said to be in no longer holds.
+// clearFileZone prepares for a schema change. If the new schema has a different time zone, it
+// clears the saved zone option if that equals the old schema's zone.
 func clearFileZone(tx *table.Tx, next *schemas.Schema) error {
 	if tx.Schema() == nil || next.Zone() == tx.Schema().Zone() {
 		return nil
@@ -110,8 +113,9 @@ func clearFileZone(tx *table.Tx, next *schemas.Schema) error {
 	})
 }
 
-// useArrowZones prepares a change of the schema. A table that starts without a zone takes the
-// hours of all Parquet files as a request would write them.
+// useArrowZones prepares for a schema change. If an empty table gets a schema without a time zone,
+// it sets ArrowZones, so that hours from Parquet files are local hours, like those in prediction
+// requests.
 func useArrowZones(tx *table.Tx, next *schemas.Schema) error {
 	if next.Zone() != "" || !hasTimeParts(next) || !isEmpty(tx.Base()) {
 		return nil

@@ -13,18 +13,19 @@ import (
 
 // dryRun marks an import that is never committed.
 type dryRun struct {
-	schema *schemas.Schema // the table would get it first; may be nil
+	schema *schemas.Schema // schema to apply before the import; may be nil
 }
 
-// identifies reports whether the schema has a key, an owner or texts, which a known file could
-// bring.
+// identifies reports whether the schema has a key, owner or raw text column. An already imported
+// file could backfill such a column.
 func (d *dryRun) identifies() bool {
 	return d != nil && d.schema != nil && slices.ContainsFunc(d.schema.Columns,
 		func(c schemas.Column) bool { return c.Key || c.Owner || c.KeepsText() })
 }
 
-// DryRun returns what SetSchema and then an import would do, and changes nothing. With a nil schema
-// the table keeps its own. With labels the file is that of ImportIDX.
+// DryRun returns the result that SetSchema followed by an import would have, without changing the
+// table. If schema is nil, it uses the table's current schema. If labels is not nil, the import is
+// done as in ImportIDX.
 func (im *Importer) DryRun(
 	ctx context.Context, schema *schemas.Schema, file, labels io.Reader, src Source,
 ) (done Imported, err error) {
@@ -40,7 +41,8 @@ func (im *Importer) DryRun(
 	return done, err
 }
 
-// beginFor starts the change of an import. A dry run sees the table as if it had got its schema.
+// beginFor starts the transaction for an import. In a dry run, the transaction sees the table as if
+// the new schema had been set.
 func (im *Importer) beginFor(dry *dryRun) (*table.Tx, error) {
 	if dry == nil {
 		return im.table.Begin(), nil

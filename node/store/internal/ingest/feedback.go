@@ -15,36 +15,41 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// ErrAnswered says that the store already has the outcome of a prediction.
+// ErrAnswered means that the store already has the outcome of a prediction.
 var ErrAnswered = errors.New("the outcome of this prediction is already known")
 
-// Outcome is what really happened for one row of a prediction.
+// Outcome is the ground truth for one row of a prediction request.
 type Outcome struct {
-	ID string // of the prediction and its row
-	// The row with its label. A basket has it once for each item; only the labels differ.
+	ID string // identifies the prediction and the row within it
+	// Rows holds the row with its label. For a basket it holds one copy per item, and only the
+	// labels differ.
 	Rows   []schemas.Row
-	Basket bool // further items may come later
-	// The row's time was filled in after the prediction, so a tombstone takes it as an earlier row.
+	Basket bool // the outcome is a set of items, and more may be added later
+	// Undated is true if the row's timestamp was filled in after the prediction. A tombstone then
+	// treats the row as older than the erasure.
 	Undated bool
-	// The row's time named no zone, so it may be a local time from before an erasure.
+	// Zoneless is true if the row's timestamp had no time zone, so it may be a local time from
+	// before an erasure.
 	Zoneless bool
 }
 
-// Taken says what GrowByOutcomes has changed.
+// Taken describes the changes made by GrowByOutcomes.
 type Taken struct {
-	Added     [][]schemas.Row // for each outcome, its new rows as they are stored
+	Added     [][]schemas.Row // per outcome, its new rows as stored
 	Given     [][]int         // for each row of Added, its index in the outcome's Rows
-	Corrected int             // number of rows that got another label or were removed
-	// all rows of the outcomes that changed, as they were and as they are
+	Corrected int             // number of rows that were relabelled or removed
+	// Before and After hold the old and new values of all rows of the outcomes that changed.
 	Before, After []schemas.Row
-	// rows that were left out: older than Keep allows, or of an erased owner
+	// Expired counts the rows skipped because they are older than Keep, and Blocked those skipped
+	// because their row owner was erased.
 	Expired, Blocked int
 
-	Grown  growth.Grown    // what the table has taken from the rows
-	Schema *schemas.Schema // of the rows above; nil unless they needed a growth
+	Grown  growth.Grown    // what the rows added to the table's schema
+	Schema *schemas.Schema // schema of the rows above; nil unless they extended the schema
 }
 
-// GrowByOutcomes is Store.AddOutcomes for rows of a growth of the table's schema, which may be nil.
+// GrowByOutcomes is like Store.AddOutcomes for rows that were read with g, and also extends the
+// table's schema for them. g may be nil.
 func (im *Importer) GrowByOutcomes(
 	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
@@ -71,7 +76,7 @@ func (im *Importer) GrowByOutcomes(
 	return plan.Taken, nil
 }
 
-// feedbackPlan is a change of the feedback.
+// feedbackPlan holds the planned changes to a table's feedback rows.
 type feedbackPlan struct {
 	Taken
 	schema  *schemas.Schema
@@ -81,16 +86,16 @@ type feedbackPlan struct {
 	removed []feedbackRow
 }
 
-// feedbackRow is a row of the feedback.
+// feedbackRow is a stored or planned feedback row.
 type feedbackRow struct {
 	key   engine.FeedbackKey
-	place uint64 // of its block; 0 for a new row
+	place uint64 // place of the row's block; 0 for a new row
 	row   schemas.Row
 	meta  engine.Meta
 }
 
-// itemKey is the key of row i of an outcome, from 0. Keys count the items instead of naming them,
-// because they are not encrypted.
+// itemKey returns the key of row i of an outcome, counting from 0. The key contains the item's
+// position rather than its name, because keys are not encrypted.
 func itemKey(id string, i int) engine.FeedbackKey {
 	if i > 0 {
 		id = fmt.Sprintf("%s#%d", id, i+1)
@@ -98,8 +103,9 @@ func itemKey(id string, i int) engine.FeedbackKey {
 	return engine.FeedbackKeyOf(id)
 }
 
-// admitOutcomes returns copies of the outcomes in the table's schema, which it grows for them. One
-// that the gate refuses has no rows.
+// admitOutcomes returns copies of the outcomes converted to the table's schema, and extends the
+// schema if necessary. An outcome that is expired or blocked by a tombstone is returned without
+// rows.
 func admitOutcomes(
 	tx *table.Tx, g *growth.Growth, outcomes []Outcome, t *Taken,
 ) (_ []Outcome, err error) {
@@ -128,7 +134,7 @@ func admitOutcomes(
 		t.Grown, err = growSchema(tx, g, rows)
 		t.Schema = tx.Schema()
 	} else if g != nil {
-		t.Grown = g.Grown() // values that count as unknown
+		t.Grown = g.Grown() // report values that were read as missing
 	}
 	return outcomes, err
 }
@@ -161,8 +167,8 @@ func planOutcomes(tx *table.Tx, plan *feedbackPlan, outcomes []Outcome, replace 
 	return nil
 }
 
-// noteGiven finds the rows that the last outcome has added among its admitted ones. Only these can
-// be compared: in the caller's rows, a label may have another number.
+// noteGiven appends to p.Given the indexes, within admitted, of the rows that the last outcome
+// added. It cannot use the caller's rows, in which a label may have a different category number.
 func (p *feedbackPlan) noteGiven(admitted []schemas.Row) {
 	var given []int
 	at := p.schema.LabelPlace()
@@ -173,7 +179,7 @@ func (p *feedbackPlan) noteGiven(admitted []schemas.Row) {
 	p.Given = append(p.Given, given)
 }
 
-// check returns an error for an outcome that cannot be stored. It adds its id to seen.
+// check returns an error if the outcome cannot be stored. It adds the outcome's ID to seen.
 func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 	switch {
 	case o.ID == "":
@@ -181,7 +187,7 @@ func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 	case seen[o.ID]:
 		return fmt.Errorf("two outcomes for %s", o.ID)
 	case len(o.Rows) == 0 || len(o.Rows) > 1 && !o.Basket:
-		return fmt.Errorf("%d rows for %s, want one, or a basket", len(o.Rows), o.ID)
+		return fmt.Errorf("%d rows for %s; expected one row, or a basket", len(o.Rows), o.ID)
 	}
 	seen[o.ID] = true
 	for _, row := range o.Rows {
@@ -192,7 +198,7 @@ func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 	return nil
 }
 
-// storedFeedback returns the stored rows of an outcome. rows keeps the last block between calls.
+// storedFeedback returns the stored rows of an outcome. rows caches the last block between calls.
 func storedFeedback(tx *table.Tx, id string, rows *engine.Rows) (known []feedbackRow, err error) {
 	for {
 		key := itemKey(id, len(known))
@@ -205,12 +211,13 @@ func storedFeedback(tx *table.Tx, id string, rows *engine.Rows) (known []feedbac
 	}
 }
 
-// add plans the way from the known rows of an outcome to the wanted ones.
+// add plans the writes and removals that turn known, the stored rows of an outcome, into the rows
+// of o.
 func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 	at, meta := p.schema.LabelPlace(), engine.Meta{}
 	var inputs schemas.Row
 	var labels []float64
-	if len(o.Rows) > 0 { // else other rows have their keys
+	if len(o.Rows) > 0 { // empty if the table already has other rows with these keys
 		inputs = o.Rows[0]
 	}
 	for _, a := range known {
@@ -254,11 +261,11 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 	return nil
 }
 
-// writeFeedback changes the feedback and commits.
+// writeFeedback applies the plan and commits.
 func writeFeedback(tx *table.Tx, p *feedbackPlan, at time.Time) error {
-	tx.UseReserve() // an outcome cannot be sent again later, and is small
+	tx.UseReserve() // outcomes are small and cannot be resent later
 	tx.AllowJournal(len(p.writes))
-	edits := map[uint64]map[engine.FeedbackKey]feedbackRow{} // by place; a nil row is removed
+	edits := map[uint64]map[engine.FeedbackKey]feedbackRow{} // by block place; a nil row means removal
 	for _, a := range p.removed {
 		a.row = nil
 		p.writes = append(p.writes, a)
@@ -294,8 +301,8 @@ func writeFeedback(tx *table.Tx, p *feedbackPlan, at time.Time) error {
 	return tx.Commit()
 }
 
-// write appends a row if it is new, and adds its key to the index. The key of a corrected row is
-// new if it includes the label.
+// write appends a row if it is new, and adds its key to the index. Corrected rows are indexed too,
+// because their key changes if it includes the label.
 func (p *feedbackPlan) write(to *engine.Appender, a feedbackRow) error {
 	if a.row == nil {
 		return nil
@@ -341,19 +348,19 @@ func (o *Outcome) timing() forget.Timing {
 	return forget.Exact
 }
 
-// admit reports whether an outcome may be stored. It gives the outcome copies of its rows, which
-// the gate may have edited.
+// admit reports whether an outcome may be stored. It replaces o.Rows with copies, because the gate
+// may modify them.
 func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
 	o.Rows = slices.Clone(o.Rows)
 	for i := range o.Rows {
 		o.Rows[i] = slices.Clone(o.Rows[i])
-		admitted = gate.Admit(o.Rows[i], o.timing()) // they differ only in their labels
+		admitted = gate.Admit(o.Rows[i], o.timing()) // same result for all rows, as only labels differ
 	}
 	return admitted
 }
 
-// feedbackAppender returns the appender for the import that holds feedback, which it makes if need
-// be.
+// feedbackAppender returns an appender for the import that holds feedback. It creates that import
+// if necessary.
 func feedbackAppender(tx *table.Tx) (a *engine.Appender) {
 	if r := tx.Base().Feedback(); r != nil {
 		a = tx.AppendTo(r.ID)
@@ -364,8 +371,8 @@ func feedbackAppender(tx *table.Tx) (a *engine.Appender) {
 	return a
 }
 
-// usualShares returns the shares by which most imports were split into rows to train on and rows to
-// validate on. Of equally many it takes the later ones.
+// usualShares returns the split proportions that most imports use, among the imports with both
+// training and validation rows. On a tie, the later proportions win.
 func usualShares(st *engine.State) engine.Shares {
 	usual, uses := engine.DefaultShares(), map[engine.Shares]int{}
 	for _, r := range st.Imports {
@@ -375,17 +382,18 @@ func usualShares(st *engine.State) engine.Shares {
 			if uses[s]++; uses[s] >= uses[usual] {
 				usual = s
 			}
-		case len(uses) == 0: // it remembers those of imports that are gone
+		case len(uses) == 0: // the feedback import keeps the proportions of deleted imports
 			usual = s
 		}
 	}
 	return usual
 }
 
-// partOf returns the part for a row of the outcome with an id. known are the outcome's stored rows,
-// and the row is to be number i among them. A stored label keeps its part, wherever a correction
-// moves it, and so does a stored row whose label is corrected. A new row is split by its key, as in
-// an import. Without one it follows the outcome's id, so a basket stays together.
+// partOf returns the split for row i of the outcome with the given id. known holds the outcome's
+// stored rows. A stored label keeps its split even if a correction moves it to another position,
+// and a stored row keeps its split if its label is corrected. A new row is assigned by its key, as
+// in an import. A row without a key is assigned by the outcome's id, so that a basket stays
+// together.
 func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []feedbackRow) engine.Part {
 	at := p.schema.LabelPlace()
 	k := slices.IndexFunc(known, func(a feedbackRow) bool { return a.row[at] == row[at] })

@@ -12,14 +12,14 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// feedbackKeys keeps feedback from adding a row whose key the table has. That row came from an
-// export, or from another prediction, and its label counts as the earlier outcome.
+// feedbackKeys prevents feedback from adding a row whose key is already in the table. The existing
+// row came from a file or another prediction, and its label is treated as the earlier outcome.
 type feedbackKeys struct {
 	tx     *table.Tx
-	keys   *schemas.Keys            // nil if the table has none
+	keys   *schemas.Keys            // nil if the table has no key
 	index  *table.KeyIndex          // nil until a row has a key
-	labels map[keyindex.Key]float64 // of the keys of this request
-	rows   engine.Rows              // the block that was read last, with its corrections
+	labels map[keyindex.Key]float64 // label for each key in this request
+	rows   engine.Rows              // the last block read, including corrections
 }
 
 func newFeedbackKeys(tx *table.Tx) *feedbackKeys {
@@ -30,7 +30,7 @@ func newFeedbackKeys(tx *table.Tx) *feedbackKeys {
 		labels: map[keyindex.Key]float64{}}
 }
 
-// keyOf returns the key of a row, if it has one, and opens the index for it.
+// keyOf returns the key of a row, if it has one. It opens the index on first use.
 func (f *feedbackKeys) keyOf(row schemas.Row) (key keyindex.Key, ok bool, err error) {
 	if f.keys == nil {
 		return key, false, nil
@@ -47,8 +47,9 @@ func (f *feedbackKeys) close() {
 	}
 }
 
-// others returns those rows of an outcome whose keys no other row has. known are the outcome's
-// stored rows. With replace, it corrects the labels of the other rows.
+// others returns the rows of an outcome whose keys are not used by any other row in the table.
+// known holds the outcome's stored rows. If replace is true, it corrects the labels of the rows
+// that do use those keys.
 func (f *feedbackKeys) others(
 	o Outcome, known []feedbackRow, replace bool, taken *Taken,
 ) (rows []schemas.Row, err error) {
@@ -57,7 +58,7 @@ func (f *feedbackKeys) others(
 	}
 	at := f.tx.Schema().LabelPlace()
 	for _, row := range o.Rows {
-		if len(known) > 0 { // it will get their inputs
+		if len(known) > 0 { // the row will be stored with the known rows' inputs
 			label := row[at]
 			row = slices.Clone(known[len(known)-1].row)
 			row[at] = label
@@ -65,7 +66,7 @@ func (f *feedbackKeys) others(
 		key, ok, err := f.keyOf(row)
 		label, twice := f.labels[key]
 		if ok && twice && label != row[at] {
-			err = fmt.Errorf("%w, and other outcomes", ErrRepeatedKey)
+			err = fmt.Errorf("%w but different outcomes", ErrRepeatedKey)
 		}
 		had := ok && twice && !f.among(known, key)
 		if ok && !twice {
@@ -82,7 +83,7 @@ func (f *feedbackKeys) others(
 	return rows, nil
 }
 
-// among reports whether one of some rows has a key.
+// among reports whether any row in known has the given key.
 func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 	return slices.ContainsFunc(known, func(a feedbackRow) bool {
 		own, ok := table.RowKey(f.keys, a.row)
@@ -90,7 +91,8 @@ func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 	})
 }
 
-// elsewhere reports whether a row other than the known ones has a key.
+// elsewhere reports whether a stored row that is not in known has the given key. If that row's
+// label differs, elsewhere corrects it if replace is true, and otherwise returns an error.
 func (f *feedbackKeys) elsewhere(
 	key keyindex.Key, label float64, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {
@@ -114,7 +116,8 @@ func (f *feedbackKeys) elsewhere(
 		case row[at] == label:
 			return true, nil
 		case !replace:
-			return true, fmt.Errorf("%w: a row with its key has another one", ErrAnswered)
+			return true, fmt.Errorf("%w: a stored row with the same key has a different outcome",
+				ErrAnswered)
 		}
 		taken.Before = append(taken.Before, slices.Clone(row))
 		row[at] = label
@@ -124,7 +127,8 @@ func (f *feedbackKeys) elsewhere(
 	return false, nil
 }
 
-// first returns when the key of a row was first seen; 0 if it is new, or the row has none.
+// first returns when a row's key was first seen. It returns 0 if the key is new or the row has no
+// key.
 func (f *feedbackKeys) first(row schemas.Row) (int64, error) {
 	key, ok, err := f.keyOf(row)
 	if !ok {
@@ -143,7 +147,7 @@ func (f *feedbackKeys) note(row schemas.Row, place uint64, first int64) error {
 	return f.index.Note(key, place, first)
 }
 
-// flush completes the index.
+// flush writes pending index entries.
 func (f *feedbackKeys) flush() error {
 	if f.index == nil {
 		return nil

@@ -13,12 +13,13 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Rows are read without the edit lock, into a growth.Growth of their own. Others may change the
-// table's words meanwhile, and the gate may drop rows. So under the lock the rows that are left are
-// rebased onto the table's schema, and what they need is committed with them.
+// Rows are read without the edit lock, using a private growth.Growth. In the meantime other writers
+// may change the table's vocabulary, and expired or blocked rows may be dropped. So once the lock
+// is held, the remaining rows are rebased onto the table's current schema, and the schema changes
+// that they need are committed with them.
 
-// growSchema converts admitted rows that g has read to the table's schema, in place, and makes the
-// transaction grow that schema for them. The transaction must hold the lock.
+// growSchema converts admitted rows that g has read to the table's schema, in place, and extends
+// that schema for them in the transaction. The transaction must hold the lock.
 func growSchema(tx *table.Tx, g *growth.Growth, rows []schemas.Row) (growth.Grown, error) {
 	return rebaseGrowth(tx, g, func(adopt func(schemas.Row) error) (err error) {
 		for i := 0; i < len(rows) && err == nil; i++ {
@@ -28,8 +29,8 @@ func growSchema(tx *table.Tx, g *growth.Growth, rows []schemas.Row) (growth.Grow
 	})
 }
 
-// rebaseGrowth is growSchema for rows that each passes to adopt. It is not called if they need
-// nothing new.
+// rebaseGrowth is like growSchema, but takes a function each that passes every row to adopt. It
+// does not call each if the rows need no conversion.
 func rebaseGrowth(
 	tx *table.Tx, g *growth.Growth, each func(adopt func(schemas.Row) error) error,
 ) (growth.Grown, error) {
@@ -44,19 +45,20 @@ func rebaseGrowth(
 	return applySchemaGrowth(tx, next)
 }
 
-// applySchemaGrowth makes a growth of the table's present schema part of the transaction.
+// applySchemaGrowth stages g's schema in the transaction. g must be based on the table's current
+// schema.
 func applySchemaGrowth(tx *table.Tx, g *growth.Growth) (growth.Grown, error) {
 	tx.UseSchema(tx.Base().Schema)
 	if g.Changed() {
 		if err := g.Schema().Validate(); err != nil {
-			return nil, fmt.Errorf("grow: %w", err)
+			return nil, fmt.Errorf("extend schema: %w", err)
 		}
 		tx.SetSchema(g.Schema())
 	}
 	return g.Grown(), nil
 }
 
-// grow makes the transaction grow the table's schema for the staged rows. It must hold the lock.
+// grow extends the table's schema for the staged rows. The transaction must hold the lock.
 func (f *fileWriter) grow(ctx context.Context) (grown growth.Grown, err error) {
 	tx, renumbered := f.tx, false
 	if tx.Base().Schema == f.baseSchema && f.gate.Expired+f.gate.Blocked == 0 {
@@ -76,7 +78,7 @@ func (f *fileWriter) grow(ctx context.Context) (grown growth.Grown, err error) {
 	return grown, err
 }
 
-// convert edits all staged rows, and reports whether that changed any.
+// convert applies edit to all staged rows and reports whether any row changed.
 func (f *stagedRows) convert(
 	ctx context.Context, edit func(schemas.Row) error,
 ) (changed bool, _ error) {
@@ -95,12 +97,12 @@ func (f *stagedRows) convert(
 			return false, err
 		}
 	}
-	f.batch = engine.Rows{} // it may be out of date
+	f.batch = engine.Rows{} // the cached block may be stale
 	return changed, nil
 }
 
-// rehash recomputes the hashes of the arriving rows. Their keys depend on words, not on their
-// numbers, so they stay.
+// rehash recomputes the content hashes of the incoming rows after their categories were renumbered.
+// The keys stay valid, because they depend on category names rather than numbers.
 func (u *upsert) rehash(file *stagedRows) error {
 	inOrder := u.tx.NewSorter()
 	defer inOrder.Close()

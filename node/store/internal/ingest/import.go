@@ -24,24 +24,27 @@ import (
 
 // Imported is the result of an import.
 type Imported struct {
-	Import  engine.Import    `json:"import"`  // as it is in the store; zero if no row was added
-	Added   int              `json:"added"`   // rows
-	Already bool             `json:"already"` // the same file was imported before; nothing was done
-	Skipped validate.Skipped `json:"skipped"` // bad rows, which were left out
+	Import  engine.Import    `json:"import"`  // the stored import; zero if no row was added
+	Added   int              `json:"added"`   // new rows
+	Already bool             `json:"already"` // the same file was imported before, so nothing was done
+	Skipped validate.Skipped `json:"skipped"` // skipped bad rows, and validation warnings
 
-	Replaced  int `json:"replaced"`  // stored rows with the same key and other values
-	Unchanged int `json:"unchanged"` // rows with a key that the table has already
-	// stored rows without a key that equal rows of the file, and have got their keys
+	Replaced  int `json:"replaced"`  // stored rows that had the same key but different values
+	Unchanged int `json:"unchanged"` // rows with a key that the table already had
+	// Recognised is the number of stored rows without a key that matched rows of the file and
+	// received their keys.
 	Recognised int `json:"recognised"`
-	// in a table without a key: the same for stored rows without an owner
+	// Named is the number of stored rows without a row owner that matched rows of the file and
+	// received their owners. It applies only to tables without a key.
 	Named   int `json:"named,omitempty"`
-	Expired int `json:"expired"` // rows left out, because they are older than Keep allows
-	Blocked int `json:"blocked"` // rows left out, because their owner was erased
-	// stored copies of the blocked rows, which lacked their owner and were destroyed
+	Expired int `json:"expired"` // rows skipped because they are older than Keep
+	Blocked int `json:"blocked"` // rows skipped because their row owner was erased
+	// Erased is the number of stored copies of blocked rows that were destroyed. The original
+	// erasure missed them because they had no row owner.
 	Erased int `json:"erased,omitempty"`
-	// a warning about rows that count twice, with a hint; mostly empty
+	// Overlap is a warning, with a hint, about rows that are stored twice. It is usually empty.
 	Overlap string `json:"overlap,omitempty"`
-	// what the schema has taken from the rows, if it has Grow
+	// Grown reports what the rows added to a schema with Grow.
 	Grown growth.Grown `json:"grown,omitempty"`
 }
 
@@ -59,20 +62,20 @@ func (i Imported) String() string {
 		text += fmt.Sprintf(", %d replaced, %d unchanged", i.Replaced, i.Unchanged)
 	}
 	if i.Recognised > 0 {
-		text += fmt.Sprintf(", %d recognised from before the key", i.Recognised)
+		text += fmt.Sprintf(", %d matched to stored rows without a key", i.Recognised)
 	}
 	if i.Named > 0 {
-		text += fmt.Sprintf(", %d recognised from before the owner column", i.Named)
+		text += fmt.Sprintf(", %d matched to stored rows without a customer", i.Named)
 	}
 	if i.Skipped.Rows > 0 {
-		text += fmt.Sprintf(", %s left out", format.Count(i.Skipped.Rows, "bad row"))
+		text += fmt.Sprintf(", %s skipped", format.Count(i.Skipped.Rows, "bad row"))
 	}
 	if i.Skipped.NoOutcome > 0 {
-		text += fmt.Sprintf(", %s without an outcome left out",
+		text += fmt.Sprintf(", %s without an outcome skipped",
 			format.Count(i.Skipped.NoOutcome, "row"))
 	}
 	if i.Skipped.NoOwner > 0 {
-		text += fmt.Sprintf(", %s without an owner left out",
+		text += fmt.Sprintf(", %s without a customer skipped",
 			format.Count(i.Skipped.NoOwner, "row"))
 	}
 	text += refusedRowsText(i.Expired, i.Blocked)
@@ -115,13 +118,13 @@ func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Im
 		func(g *growth.Growth, add rowAdder) (validate.Skipped, error) {
 			src.CSV.Review.Strict = g.Schema().Grow
 			skipped, err := im.readRows(in, g, add)
-			if err == nil { // the digest covers what follows the last row, too
+			if err == nil { // the digest must also cover any bytes after the last row
 				_, err = io.Copy(io.Discard, in)
 			}
 			return skipped, err
 		}, func() string { return in.digest() })
 	if err != nil && src.CSV.Review.Sheet != "" && !im.table.Schema().Keyed() {
-		// a workbook is read whole before any row
+		// The digest is complete, because a workbook is read in full before its first row.
 		old = repeatedImport(im.table.State(), in.digest(), &src)
 	}
 	noOwners := old != nil && errors.Is(err, validate.ErrMissingColumn)
@@ -131,7 +134,7 @@ func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Im
 	return done, err
 }
 
-// ImportIDX adds images and labels in the format of MNIST.
+// ImportIDX adds images and labels in the IDX format used by MNIST.
 func (im *Importer) ImportIDX(
 	ctx context.Context, images, labels io.Reader, src Source,
 ) (done Imported, err error) {
@@ -150,9 +153,9 @@ func (im *Importer) ImportIDX(
 	})
 }
 
-// importedBefore looks for a file in the store by its digest, if the file can be read twice. With
-// keys the digest says nothing: rows of the file may have been replaced or deleted since. Nor does
-// it say which sheet of a workbook is meant.
+// importedBefore looks up an earlier import of the file by its digest, if the file is seekable. It
+// returns nil for a table with a key, because the file's rows may have been replaced or deleted
+// since. It also returns nil for a workbook, because the digest does not identify the sheet.
 func (im *Importer) importedBefore(
 	ctx context.Context, r io.Reader, src *Source,
 ) (*engine.Import, error) {
@@ -162,7 +165,7 @@ func (im *Importer) importedBefore(
 	}
 	start, err := file.Seek(0, io.SeekCurrent)
 	if err != nil {
-		return nil, nil // a pipe has the type of a file, but cannot seek
+		return nil, nil // a pipe is an *os.File, but cannot seek
 	}
 	in := NewInput(ctx, file, &Source{CSV: src.CSV})
 	workbook := isWorkbook(in)
@@ -190,7 +193,7 @@ func (im *Importer) notImported(src Source, err error) error {
 	return usererr.WithKind(err, ErrNotImported)
 }
 
-// importRows writes rows in many transactions. The last one makes them visible.
+// importRows stages rows in several database transactions. The last one makes them visible.
 func (im *Importer) importRows(
 	ctx context.Context, src Source, read func(*growth.Growth, rowAdder) (validate.Skipped, error),
 	digest func() string,
@@ -202,7 +205,7 @@ func (im *Importer) importRows(
 	defer f.close()
 	skipped, err := read(f.growth, f.add)
 	var done Imported
-	admitted := f.file.rows // a merge drops those that the table has
+	admitted := f.file.rows // saved now, because the merge drops duplicates
 	err = errors.Join(err, ctx.Err())
 	if err == nil && admitted+f.gate.Expired+f.gate.Blocked == 0 {
 		err = noRows(f.baseSchema, src.Name, src.withoutTotals(skipped))
@@ -227,8 +230,8 @@ func (im *Importer) importRows(
 	return done, nil
 }
 
-// noRows explains why no row of a file was added. To a schema with Grow, a day without rows or
-// without outcomes is no error.
+// noRows returns the error for a file from which no row was added. For a schema with Grow, a file
+// without rows or without labels is not an error.
 func noRows(schema *schemas.Schema, name string, skipped validate.Skipped) error {
 	switch {
 	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome+skipped.NoOwner > 0):
@@ -237,13 +240,13 @@ func noRows(schema *schemas.Schema, name string, skipped validate.Skipped) error
 		err := usererr.WithKind(fmt.Errorf("%s has no rows", name), growth.ErrStrict)
 		return usererr.WithKind(err, importlog.NoRows)
 	}
-	err := fmt.Errorf("all rows of %s are bad: %d were left out, the first because %s", name,
+	err := fmt.Errorf("all rows of %s are bad and %d were skipped; the first error is: %s", name,
 		skipped.Rows, skipped.First[0])
 	return usererr.WithKind(err, importlog.BadRows)
 }
 
-// logRefusal records the outcome of an import that was not taken. The import's result does not
-// depend on it.
+// logRefusal records a rejected or repeated file in the import log. A failure to record it does not
+// affect the import's result.
 func (im *Importer) logRefusal(ctx context.Context, src Source, done Imported, err error) {
 	switch {
 	case src.dry != nil || ctx.Err() != nil || errors.Is(err, context.Canceled):
@@ -269,10 +272,11 @@ func refusalKind(err error) importlog.Kind {
 	return importlog.KindOf(err)
 }
 
-// refusedRowsText describes the rows that a gate has refused, as the end of a sentence.
+// refusedRowsText describes the expired and blocked rows, as a suffix for the import summary.
 func refusedRowsText(expired, blocked int) (text string) {
 	if expired > 0 {
-		text += fmt.Sprintf(", %s older than keep left out", format.Count(expired, "row"))
+		text += fmt.Sprintf(", %s older than the retention period (keep) skipped",
+			format.Count(expired, "row"))
 	}
 	if blocked > 0 {
 		text += fmt.Sprintf(", %s of erased customers blocked", format.Count(blocked, "row"))
@@ -280,5 +284,5 @@ func refusedRowsText(expired, blocked int) (text string) {
 	return text
 }
 
-// ErrNotImported matches every error of an import.
+// ErrNotImported is wrapped by every error that an import returns.
 var ErrNotImported = errors.New("nothing was imported")

@@ -1,21 +1,23 @@
-// Package ingest brings rows into a table: files, batches and feedback. It also changes the table's
-// schema, which decides what rows it takes.
+// Package ingest adds rows to a table from files, batches and prediction feedback. It also changes
+// the table's schema, which determines the rows that the table accepts. Package store uses it
+// through an Importer.
 //
 //	im := ingest.New(t, nil)
 //	err := im.SetSchema(schema)
 //	done, err := im.Import(ctx, file, ingest.Source{Name: "orders.csv"})
 //
-// A row of a file passes these steps. All of them are one transaction.
+// Each row of a file passes through these steps, all within one transaction:
 //
-//	read         source.go        parsed, and checked against the schema, by package readers
-//	validate     validate*.go     compared with earlier rows; warnings.go stores the result
-//	filter       importwriter.go  left out if it has expired, or its owner was erased
-//	stage        staged.go        written to blocks that nobody sees yet
-//	deduplicate  dedup_*.go       by its key (an upsert), by file digest, or by values
-//	backfill     backfill_*.go    gives an equal stored row the key, owner or text that it lacks
-//	commit       importwriter.go  made visible, with the growth of the schema
+//	read         source.go        parse, and check against the schema (package readers)
+//	validate     validate*.go     compare with earlier rows; warnings.go stores the result
+//	filter       importwriter.go  skip if expired, or if the row owner was erased
+//	stage        staged.go        write to blocks that readers cannot see yet
+//	deduplicate  dedup_*.go       by key (an upsert), by file digest, or by values
+//	backfill     backfill_*.go    fill in the key, owner or text of an equal stored row
+//	commit       importwriter.go  make visible, together with any schema growth
 //
-// append.go and feedback.go do the same for small batches, which are held in memory.
+// Rows that pass the filter are called admitted. append.go and feedback.go implement the same steps
+// for small batches, which are held in memory.
 package ingest
 
 import (
@@ -31,8 +33,8 @@ type Importer struct {
 	batchHistory batchHistory
 }
 
-// New returns the Importer of a table. served returns the schemas of the releases that the node
-// serves, whose time zone a new table takes. It may be nil.
+// New returns an Importer for a table. served, which may be nil, returns the schemas of the
+// releases that the node serves. A new table takes its time zone from them.
 func New(t *table.Table, served func() []*schemas.Schema) *Importer {
 	return &Importer{table: t, served: served}
 }

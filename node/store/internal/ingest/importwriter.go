@@ -15,25 +15,25 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// fileWriter writes the rows of a file.
+// fileWriter holds the state of one file import.
 type fileWriter struct {
 	tx      *table.Tx
 	history *batchHistory
 	src     Source
 	file    stagedRows
 	gate    *forget.Gate
-	part    engine.Part // of all rows; empty if keys or the file's digest deal them
-	upsert  *upsert     // nil without a key
+	part    engine.Part // split of all rows; empty if assigned by key or file digest
+	upsert  *upsert     // nil if the table has no key
 
 	blocked blockedRows
 
 	sheetWarnings []string // about rows that a sheet may share with others
 
-	baseSchema *schemas.Schema // the table's, when the import began
-	growth     *growth.Growth  // its schema is the transaction's until the lock is taken
+	baseSchema *schemas.Schema // the table's schema when the import started
+	growth     *growth.Growth  // the transaction uses its schema until the lock is taken
 }
 
-// beginImport starts a transaction for a new import. The caller must close it.
+// beginImport starts a transaction for a new import. The caller must close the returned writer.
 func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 	shares, err := src.shares()
 	if err != nil {
@@ -55,7 +55,7 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 	if tx.Schema().Keyed() {
 		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src), true
 		f.upsert.place, f.upsert.changed = src.CSV.Place, newChangedValues(tx.Schema(), tx.Shape())
-		earlier, _ := im.Dialect() // reading the file reports the error
+		earlier, _ := im.Dialect() // any error is reported when the file is read
 		f.upsert.timeChanges.explainBy(src.CSV, tx.Schema().Zone(), earlier.Zone)
 	}
 	return f, nil
@@ -68,7 +68,7 @@ func (f *fileWriter) close() {
 	f.tx.Abort()
 }
 
-// add adds one row.
+// add stages one row, unless it is expired or blocked by a tombstone.
 func (f *fileWriter) add(line int, row schemas.Row) error {
 	blocked := f.gate.Blocked
 	admitted := f.gate.Admit(row, f.src.timing())
@@ -89,7 +89,7 @@ func (f *fileWriter) add(line int, row schemas.Row) error {
 	return f.file.add(row, engine.PartOfHash(f.file.to.Import.Shares, key.High))
 }
 
-// commit makes the rows visible, unless the table has got them all meanwhile.
+// commit merges the staged rows and makes them visible, unless the table already has them all.
 func (f *fileWriter) commit(
 	ctx context.Context, digest string, skipped validate.Skipped,
 ) (Imported, error) {
@@ -124,13 +124,13 @@ func (f *fileWriter) commit(
 	case unchanged && old != nil:
 		done = Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}
 		done.Skipped.Warnings = f.sheetWarnings
-		// the rows are the same, but the settings hold for later files
+		// The rows are unchanged, but the new format options apply to later files.
 		if f.src.hasNewSettings(old) {
 			done.Skipped.Dialect, done.Skipped.Notes = skipped.Dialect, skipped.Notes
 		}
 		return done, nil
 	case unchanged && f.src.readSettings().Settings == "":
-		skipped.Dialect, done.Skipped.Notes = nil, nil // a repeated file is no second witness
+		skipped.Dialect, done.Skipped.Notes = nil, nil // a repeated file does not confirm a format
 	}
 	done.Skipped.Warnings = append(done.Skipped.Warnings, f.sheetWarnings...)
 	f.saveWarnings(r)
@@ -151,8 +151,8 @@ func (f *fileWriter) commit(
 	return done, nil
 }
 
-// merge merges the staged file into the table. It returns the import of the rows that it adds, and
-// the import that the file repeats. Either may be nil.
+// merge merges the staged file into the table. It returns the import that holds the added rows, and
+// the earlier import of the same file. Either may be nil.
 func (f *fileWriter) merge(
 	ctx context.Context, done *Imported,
 ) (added, old *engine.ImportRecord, err error) {
@@ -185,8 +185,8 @@ func (f *fileWriter) merge(
 }
 
 // mergeKeyless merges a staged file into a table without a key. old is the earlier import of the
-// same bytes, or nil. It returns the import of the rows that are new, nil if there are none. The
-// change must hold the lock.
+// same file content, or nil. It returns the import that holds the new rows, or nil if there are
+// none. The transaction must hold the lock.
 func (f *fileWriter) mergeKeyless(
 	ctx context.Context, old *engine.ImportRecord, done *Imported,
 ) (_ *engine.ImportRecord, err error) {
@@ -200,10 +200,9 @@ func (f *fileWriter) mergeKeyless(
 		return nil, err
 	}
 	if old == nil && filled > 0 {
-		done.Skipped.Warnings = append(done.Skipped.Warnings, fmt.Sprintf("stored rows with equal "+
-			"hashes and values got the texts of %s of %s; a new row that is equal by chance is "+
-			"among them, and was not added. Only a key, or the very file of the first import, "+
-			"tells them apart",
+		done.Skipped.Warnings = append(done.Skipped.Warnings, fmt.Sprintf("the texts of %s of %s were "+
+			"copied to stored rows with equal hashes and values; any new row that matched by coincidence "+
+			"was not added; only a key, or the exact file of the first import, can distinguish such rows",
 			format.Count(filled, "row"), f.src.Name))
 	}
 	staged, known := f.file.to.Import, n.paired.count()

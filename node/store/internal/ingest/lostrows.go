@@ -11,9 +11,9 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// restoreLostRows gives an import without keys the rows of its file back that a repair has dropped.
-// They get the part and the arrival that they had. It returns the import and the number of these
-// rows.
+// restoreLostRows restores, from the original file, the rows that a repair dropped from an import
+// without keys. The rows get their original split and arrival time. It returns the import and the
+// number of restored rows.
 func restoreLostRows(
 	ctx context.Context, tx *table.Tx, file *stagedRows, old *engine.ImportRecord,
 ) (_ *engine.ImportRecord, added int, err error) {
@@ -25,13 +25,14 @@ func restoreLostRows(
 	return r, added, err
 }
 
-// appendLostRows is restoreLostRows for the rows that the table lacks, of which there are so many.
+// appendLostRows appends to old the rows of the file for which has returns false. lacks is the
+// number of those rows.
 func appendLostRows(
 	tx *table.Tx, file *stagedRows, old *engine.ImportRecord, lacks int, has func(n int) bool,
 ) (*engine.ImportRecord, error) {
 	if lacks > old.Lost {
-		return nil, fmt.Errorf("import %s lost %s of this file, but %d differ from those that "+
-			"it has; import it with the options of the first time, or delete the import first",
+		return nil, fmt.Errorf("import %s lost %s of this file, but %d rows of the file are not in "+
+			"that import; import the file with its original options, or delete the import first",
 			old.ID, format.Count(old.Lost, "row"), lacks)
 	}
 	to := tx.AppendTo(old.ID)
@@ -49,8 +50,8 @@ func appendLostRows(
 	return to.Import, err
 }
 
-// findSurvivors reports which of so many arriving rows an import still has, and how many it lacks.
-// Only some of the stored rows count.
+// findSurvivors reports which incoming rows an import still has, and how many it lacks. rows is the
+// number of incoming rows, and counts selects the stored rows to compare.
 func findSurvivors(
 	ctx context.Context, tx *table.Tx, each rowSource, rows int, of *engine.ImportRecord,
 	counts table.Predicate,
@@ -66,8 +67,8 @@ func findSurvivors(
 	return had, lacks, err
 }
 
-// restoreLostRows stores those rows of a repeated batch that a repair has dropped. If there are
-// none, the batch stays one that was stored already.
+// restoreLostRows stores the rows of a retried batch that a repair has dropped. If there are none,
+// the batch is still reported as already stored.
 func (b *batchWriter) restoreLostRows(ctx context.Context, tx *table.Tx) (err error) {
 	if tx.Base().FindImport(func(r *engine.ImportRecord) bool { return r.Lost > 0 }) == nil {
 		return nil
@@ -90,8 +91,9 @@ func (b *batchWriter) restoreLostRows(ctx context.Context, tx *table.Tx) (err er
 	return tx.Commit()
 }
 
-// addLost is restoreLostRows without keys. The batch's rows are among those that arrived with its
-// token, which may have been noted a second later. They get the part and the arrival that they had.
+// addLost implements restoreLostRows for a table without a key. It identifies the batch's stored
+// rows by their arrival time, which is the time of the batch's token or one second earlier.
+// Restored rows get their original split and arrival time.
 func (b *batchWriter) addLost(ctx context.Context, tx *table.Tx) error {
 	own := b.findImport(tx)
 	if own == nil || own.Lost == 0 {

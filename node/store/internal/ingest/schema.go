@@ -16,7 +16,7 @@ func (im *Importer) SetSchema(schema *schemas.Schema) error {
 	if err := schema.Validate(); err != nil {
 		return err
 	}
-	if _, next, err := im.planSchema(schema); next == nil { // without waiting for the edit lock
+	if _, next, err := im.planSchema(schema); next == nil { // fast path that avoids the edit lock
 		return err
 	}
 	tx, err := im.table.Edit(context.Background())
@@ -39,8 +39,8 @@ func (im *Importer) SetSchema(schema *schemas.Schema) error {
 	})
 }
 
-// planSchema returns the table's schema, and what SetSchema would change now. next is nil if that
-// is nothing, or if given is nil.
+// planSchema returns the table's current schema, and the change that SetSchema would make. next is
+// nil if nothing would change or given is nil.
 func (im *Importer) planSchema(
 	given *schemas.Schema,
 ) (held *schemas.Schema, next *schemaChange, _ error) {
@@ -54,13 +54,14 @@ func (im *Importer) planSchema(
 	return held, next, err
 }
 
-// schemaChange is what SetSchema stores.
+// schemaChange holds the values that SetSchema will store.
 type schemaChange struct {
-	schema   *schemas.Schema // the store's own copy; nil if it has that schema already
-	declared *table.Declared // nil if the table needs no such record
+	schema   *schemas.Schema // a private copy; nil if the schema is unchanged
+	declared *table.Declared // nil if the table needs no Declared record
 }
 
-// nextSchema returns nil if there is nothing to change. It runs within HoldStaging.
+// nextSchema computes the change for the given schema, or returns nil if there is none. It must be
+// called within HoldStaging.
 func (im *Importer) nextSchema(given *schemas.Schema, importing bool) (_ *schemaChange, err error) {
 	given = table.WithoutDigests(given)
 	st, record := im.table.State(), im.table.Declared()
@@ -81,7 +82,7 @@ func (im *Importer) nextSchema(given *schemas.Schema, importing bool) (_ *schema
 			next.declared = next.declared.With(given)
 		}
 	}
-	own, err := schemas.ParseSchema(schema.Encode()) // a copy that the caller cannot change
+	own, err := schemas.ParseSchema(schema.Encode()) // a copy that the caller cannot modify
 	same := err == nil && held != nil && held.Digest() == own.Digest()
 	switch {
 	case err != nil, same && next.declared.Equal(record):
@@ -89,14 +90,15 @@ func (im *Importer) nextSchema(given *schemas.Schema, importing bool) (_ *schema
 	case same:
 		return next, nil
 	case importing:
-		return nil, fmt.Errorf("an import into %s is under way with the old schema; "+
-			"set the new one when it has finished", im.table.Path())
+		return nil, fmt.Errorf("an import into %s is in progress with the old schema; set the new "+
+			"schema when it has finished", im.table.Path())
 	}
 	next.schema = own
 	return next, nil
 }
 
-// successor returns the schema that a table with rows has after it was given one.
+// successor returns the schema that results from setting given on a non-empty table whose schema is
+// held. It returns an error if the stored rows would not fit.
 func (im *Importer) successor(
 	held, given *schemas.Schema, record *table.Declared,
 ) (*schemas.Schema, error) {
@@ -105,8 +107,8 @@ func (im *Importer) successor(
 		schema, older = given.Join(held)
 	}
 	if !schema.Covers(older) {
-		return nil, fmt.Errorf("store %s holds rows of schema %s, which differs from schema %s: "+
-			"%s; use the former, another directory, or delete all imports first",
+		return nil, fmt.Errorf("store %s holds rows of schema %s, which differs from schema %s: %s; "+
+			"use the stored schema, use another directory, or delete all imports first",
 			im.table.Path(), held.Name, schema.Name, table.SchemaDifference(schema, older, "store"))
 	}
 	return schema.After(older).WithZone(cmp.Or(given.Zone(), held.Zone())), nil
@@ -123,12 +125,14 @@ func stageSchema(tx *table.Tx, next *schemaChange) (err error) {
 	return err
 }
 
-// addedColumnsValue holds the names of the columns that a table gained while it had rows, but for
-// keys and owners, and of those that a file without keys lacked. A later export may have such a
-// column for rows that were stored without it.
+// addedColumnsValue is the name of the table value that lists the columns which some stored rows
+// may lack. These are the columns, other than keys and owners, that were added when the table
+// already had rows, and the columns that a file without keys lacked. A later file may have values
+// in such a column for rows that were stored without it.
 const addedColumnsValue = "gained columns"
 
-// addedColumns returns these names. Without a sound record all columns count as old.
+// addedColumns returns the column names stored in addedColumnsValue. It returns nil if that value
+// is missing or invalid.
 func addedColumns(tx *table.Tx) (names []string) {
 	if b, _ := tx.Value(addedColumnsValue); json.Unmarshal(b, &names) != nil {
 		return nil
@@ -136,7 +140,7 @@ func addedColumns(tx *table.Tx) (names []string) {
 	return names
 }
 
-// noteAddedColumns records the new columns of the next schema.
+// noteAddedColumns records the columns that the schema next adds.
 func noteAddedColumns(tx *table.Tx, next *schemas.Schema) error {
 	if len(tx.Base().Imports) == 0 {
 		tx.RemoveValue(addedColumnsValue)
@@ -152,7 +156,7 @@ func noteAddedColumns(tx *table.Tx, next *schemas.Schema) error {
 	return markColumnsAdded(tx, names)
 }
 
-// markColumnsAdded records columns that some stored rows came without.
+// markColumnsAdded records that some stored rows lack the named columns.
 func markColumnsAdded(tx *table.Tx, names []string) error {
 	if len(names) == 0 {
 		return nil

@@ -19,28 +19,30 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-// Source says what to import, and how.
+// Source describes a file to import and how to read it.
 type Source struct {
-	Name   string        // name of the file, for errors and the list
-	Labels string        // name of the label file of an IDX file, for errors
-	Part   engine.Part   // part for all rows; empty: divide them by Shares
-	Shares engine.Shares // zero: DefaultShares
-	Format data.Format   // of the file; empty: CSV
-	CSV    readers.CSV   // layout of a CSV file; SkipBad applies to every format
-	// label of an IDX file that counts as true, all others as false; 0: labels are 0 and 1
+	Name   string        // file name, shown in errors and in the list of imports
+	Labels string        // name of the IDX label file, for error messages
+	Part   engine.Part   // split for all rows; if empty, Shares applies
+	Shares engine.Shares // split proportions; zero means DefaultShares
+	Format data.Format   // file format; empty means CSV
+	CSV    readers.CSV   // CSV format options; SkipBad applies to every format
+	// Positive is the IDX label that means true; all other labels mean false. If it is 0, the
+	// labels for a boolean column must be 0 or 1.
 	Positive int
-	Size     int64                  // size of the file in bytes, for Progress; 0 if unknown
-	Progress func(done, size int64) // called now and then with the number of bytes read; may be nil
+	Size     int64                  // file size in bytes, for Progress; 0 if unknown
+	Progress func(done, size int64) // called periodically with the bytes read so far; may be nil
 
-	Overlap Overlap // for a table without a key
+	Overlap Overlap // how to handle duplicate rows in a table without a key
 
 	dry   *dryRun // nil for a real import
-	batch bool    // of Append, which reads the table's Dialect, but changes neither it nor the zone
-	// the rows are not written like the table's files, so its Dialect neither applies nor changes
+	batch bool    // set by Append, which uses the table's Dialect and zone but never changes them
+	// Unrelated is true if the rows are not in the format of the table's usual files. The table's
+	// Dialect is then neither used nor changed.
 	Unrelated bool
 }
 
-// shares returns how to divide the rows.
+// shares returns the proportions in which rows are assigned to splits.
 func (src *Source) shares() (engine.Shares, error) {
 	if src.Part != "" {
 		return engine.SharesOf(src.Part)
@@ -51,7 +53,8 @@ func (src *Source) shares() (engine.Shares, error) {
 	return src.Shares, src.Shares.Validate()
 }
 
-// watchZones makes the reader of a source tell which times name no zone, if a tombstone may ask.
+// watchZones makes the source's reader report which timestamps have no time zone. Only tombstones
+// need this, so it is enabled only if there are any.
 func (im *Importer) watchZones(src *Source) {
 	src.CSV.Zoneless = nil
 	if len(im.table.Policy().Tombstones()) > 0 {
@@ -59,7 +62,7 @@ func (im *Importer) watchZones(src *Source) {
 	}
 }
 
-// timing is that of the row which was read last.
+// timing reports whether the timestamp of the last row read is exact or may lack a time zone.
 func (src *Source) timing() forget.Timing {
 	if zoneless := src.CSV.Zoneless; zoneless != nil && !*zoneless {
 		return forget.Exact
@@ -67,8 +70,8 @@ func (src *Source) timing() forget.Timing {
 	return forget.Zoneless
 }
 
-// Input reads a file. It counts bytes, computes the digest, reports progress and stops when ctx
-// ends.
+// Input wraps the reader of a file. It counts bytes, computes the digest, reports progress, and
+// stops when its context is cancelled.
 type Input struct {
 	ctx      context.Context
 	r        io.Reader
@@ -78,12 +81,12 @@ type Input struct {
 	reported int64
 }
 
-// NewInput returns the reader for a source.
+// NewInput returns an Input that reads the source src from r.
 func NewInput(ctx context.Context, r io.Reader, src *Source) *Input {
 	return &Input{ctx: ctx, r: r, sum: sha256.New(), src: src}
 }
 
-// progressStep is the number of bytes between two reports of progress.
+// progressStep is the number of bytes between progress reports.
 const progressStep = 1 << 18
 
 // Read implements io.Reader.
@@ -102,16 +105,17 @@ func (in *Input) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// digest covers the filter too, because another filter selects other rows of the same bytes.
+// digest returns the digest of the bytes read so far and of the row filter. A different filter
+// selects different rows from the same file.
 func (in *Input) digest() string {
 	return in.src.CSV.Filter.Digest(hex.EncodeToString(in.sum.Sum(nil)))
 }
 
-// rowAdder takes a row of a file.
+// rowAdder is a callback that receives one row of a file.
 type rowAdder = func(line int, row schemas.Row) error
 
-// readRows reads the rows of a source. What a Parquet file or a workbook needs of the disk lies
-// beside the store, because a router's temporary directory is in its memory.
+// readRows reads the rows of a source. Temporary files for Parquet files and workbooks go in the
+// store's directory, because on devices such as routers the temporary directory is in memory.
 func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validate.Skipped, error) {
 	schema := g.Schema()
 	release, served := "", false
@@ -128,14 +132,14 @@ func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validat
 		how.Room = &readers.Room{Dir: filepath.Dir(im.table.Path()), Reserve: im.table.CheckSpace}
 	}
 	each := func(line int, row schemas.Row) error {
-		if err := in.ctx.Err(); err != nil { // such files are copied before their first row
+		if err := in.ctx.Err(); err != nil { // in.Read no longer checks ctx once a file is copied to disk
 			return err
 		}
 		return add(line, row)
 	}
 	read, err := in.src.Format.Read(in, in.src.Name, schema, how, each)
 	switch zone := cmp.Or(read.Zone, schema.Zone()); {
-	case in.src.batch: // one sender must not change how the nightly files are read
+	case in.src.batch: // a batch must not change how files are read
 		read.Dialect, read.Notes = nil, nil
 	case served && zone != release:
 		read.Notes = append([]string{zoneMismatchNote(zone, release)}, read.Notes...)
@@ -145,7 +149,8 @@ func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validat
 	return read, err
 }
 
-// twoLines names two lines of a file, or of the parts of a folder.
+// twoLines formats two line numbers for a message. If the input is a directory of files, it
+// includes the file names.
 func twoLines(place *func(line int) (part string, own int), lines [2]uint64) string {
 	if place == nil || *place == nil {
 		return fmt.Sprintf("lines %d and %d", lines[0], lines[1])

@@ -10,20 +10,20 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// stagedRows are the rows of a file, in the blocks of an import that is not committed yet.
+// stagedRows holds the rows of a file in the blocks of an uncommitted import.
 type stagedRows struct {
 	tx     *table.Tx
 	to     *engine.Appender
 	rows   int
-	places []uint64 // of the blocks
-	starts []int    // number of each block's first row, from 0
+	places []uint64 // place of each block
+	starts []int    // 0-based number of each block's first row
 	batch  engine.Rows
 
-	read     int      // rows of the file, with those that the gate has refused
-	admitted []uint64 // a bit for each of them
+	read     int      // number of rows read, including expired and blocked rows
+	admitted []uint64 // one bit per row read, set if the row was admitted
 }
 
-// count notes the next row of the file.
+// count records whether the next row of the file was admitted.
 func (f *stagedRows) count(admitted bool) {
 	if f.read%64 == 0 {
 		f.admitted = append(f.admitted, 0)
@@ -34,8 +34,9 @@ func (f *stagedRows) count(admitted bool) {
 	f.read++
 }
 
-// numbers returns a function that gives each staged row in turn its number in the file, from 1.
-// Refused rows count, so that an erasure or expiry does not change the part of any other row.
+// numbers returns a function that yields the 1-based position in the file of each staged row in
+// turn. Positions include expired and blocked rows, so that an erasure or expiry does not change
+// the split of any other row.
 func (f *stagedRows) numbers() func() int {
 	n := 0
 	return func() int {
@@ -56,7 +57,7 @@ func (f *stagedRows) add(row schemas.Row, part engine.Part) error {
 	return err
 }
 
-// find returns the block of row n, and the row's index there.
+// find returns the place of the block that holds row n, and the row's index in that block.
 func (f *stagedRows) find(n int) (place uint64, i int) {
 	at, first := slices.BinarySearch(f.starts, n)
 	if !first {
@@ -65,7 +66,7 @@ func (f *stagedRows) find(n int) (place uint64, i int) {
 	return f.places[at], n - f.starts[at]
 }
 
-// row returns row n, valid until the next call.
+// row returns row n. The result is valid until the next call.
 func (f *stagedRows) row(n int) (schemas.Row, error) {
 	place, i := f.find(n)
 	if f.batch.Place() != place {
@@ -89,7 +90,7 @@ func (f *stagedRows) each(each func(n int, row schemas.Row) error) error {
 	return nil
 }
 
-// without yields the rows that are not marked.
+// without returns an iterator over the rows that are not in marked.
 func (f *stagedRows) without(marked bitset) rowSource {
 	return func(each func(n int, row schemas.Row) error) error {
 		return f.each(func(n int, row schemas.Row) error {
@@ -122,8 +123,8 @@ func (f *stagedRows) drop(marked bitset) error {
 	return nil
 }
 
-// assignParts gives rows without a part the one that follows from the file's digest and their
-// number. No row can be added afterwards.
+// assignParts assigns a split to each row that has none, based on the file's digest and the row's
+// position. No rows can be added afterwards.
 func (f *stagedRows) assignParts(ctx context.Context) error {
 	if err := f.to.Close(); err != nil {
 		return err

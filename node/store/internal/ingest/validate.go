@@ -7,7 +7,7 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// fileValidator returns the review for a file.
+// fileValidator returns a Review for validating a file against the table's history.
 func (im *Importer) fileValidator() *validate.Review {
 	sn := im.table.Snapshot()
 	defer sn.Close()
@@ -17,7 +17,8 @@ func (im *Importer) fileValidator() *validate.Review {
 	return review
 }
 
-// withoutTotals returns the bad rows of a file but its totals: a day without rows has one too.
+// withoutTotals clears the bad rows in skipped if all of them are rows of totals. The export for a
+// day without rows may still contain a total.
 func (src *Source) withoutTotals(skipped validate.Skipped) validate.Skipped {
 	if review := src.CSV.Review; review != nil && review.Totals == skipped.Rows {
 		skipped.Rows, skipped.First = 0, nil
@@ -55,18 +56,18 @@ func (f *fileWriter) validateMerged(done *Imported) (err error) {
 	return err
 }
 
-// batchHistory is what the reviews of batches share, so that a single row reads no others. It is in
-// memory only, and ends with any erasure.
+// batchHistory caches the column history for validating batches, so that adding a single row does
+// not need to read stored rows. It is kept only in memory, and any erasure clears it.
 type batchHistory struct {
 	mu      sync.Mutex
 	past    map[string]*validate.History
-	recent  map[string][]float64 // replaced, never changed
-	imports int                  // number of them when past was read
-	left    int                  // rows until it is read again
-	stop    func() bool          // of waiting for an erasure
+	recent  map[string][]float64 // replaced as a whole, never modified
+	imports int                  // number of imports when past was read
+	left    int                  // rows to add before past is read again
+	stop    func() bool          // cancels the erasure callback
 }
 
-// batchValidator returns the review for a batch.
+// batchValidator returns a Review for validating a batch.
 func (im *Importer) batchValidator() *validate.Review {
 	sn, m := im.table.Snapshot(), &im.batchHistory
 	defer sn.Close()
@@ -84,7 +85,7 @@ func (im *Importer) batchValidator() *validate.Review {
 	return &validate.Review{Past: m.past, Recent: m.recent}
 }
 
-// invalidate makes the next batch read the past again.
+// invalidate makes the next batch reload the column history.
 func (m *batchHistory) invalidate() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -10,20 +10,21 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// A file is compared with a sample of the table's newest rows, which is read for the purpose. So
-// the table keeps no summary that could outlive a row, and one of an earlier release needs none.
+// A file is compared with a sample of the table's newest rows, which is read again for each file.
+// The table therefore stores no summary that could outlive a row, and tables from older versions
+// need no migration.
 const (
-	historyImports = 32     // about a month of nights
-	historyRows    = 12_000 // enough to know what one row in a thousand looks like
-	minHistoryRows = 1000   // older imports count too, until they have so many
-	recentRows     = 8      // single rows are validated together with this many before them
+	historyImports = 32     // about a month of nightly imports
+	historyRows    = 12_000 // enough to observe values that occur once in a thousand rows
+	minHistoryRows = 1000   // older imports are sampled too, until this many rows are reached
+	recentRows     = 8      // a single row is validated together with this many previous rows
 
-	// warningLife is how long a table shows a warning: long enough for a weekly check.
+	// warningLife is how long a table shows a validation warning. A weekly check will still see it.
 	warningLife = 7 * 24 * time.Hour
 )
 
-// columnHistory returns what the newest imports show of each column, and the number of rows that it
-// read.
+// columnHistory returns the history of each column, built from the newest imports, and the number
+// of rows that it read.
 func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read int) {
 	schema, all := sn.State().Schema, map[string]*validate.History{}
 	if schema == nil {
@@ -46,7 +47,7 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 			past.StartImport(r.Notes[name])
 		}
 		for _, b := range sample[r.ID] {
-			// damage must not stop an import
+			// A damaged block must not fail an import.
 			if len(numbers) == 0 || sn.ReadBlock(b, &rows) != nil {
 				continue
 			}
@@ -62,7 +63,7 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 	return all, read
 }
 
-// numberColumns returns the places of a schema's numbers in a row, by name.
+// numberColumns maps the names of a schema's numeric columns to their offsets in a row.
 func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	all := map[string]int{}
 	for k := range schema.Columns {
@@ -73,9 +74,10 @@ func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	return all
 }
 
-// sampleBlocks chooses blocks by import: of the newest imports, and spread over all their rows,
-// because a file may be sorted. Of an import that never ends, only the newest rows count. The
-// owner's last confirmed file is always among them.
+// sampleBlocks samples blocks from the newest imports and returns them by import ID. The sample is
+// spread over all rows of an import, because a file may be sorted. For batch and feedback imports,
+// which keep growing, only the newest rows are used. The last file that the node owner confirmed is
+// always included.
 func sampleBlocks(st *engine.State) map[string][]*engine.Block {
 	of := map[string][]*engine.Block{}
 	for _, b := range st.Blocks {
@@ -97,7 +99,8 @@ func sampleBlocks(st *engine.State) map[string][]*engine.Block {
 		}
 		newest = append(newest, r)
 	}
-	// wide rows have smaller blocks, and cost as much
+	// Also limit the number of blocks: blocks of wide rows hold fewer rows but cost as much to
+	// read.
 	every := max(1, rows/historyRows, blocks/(2*historyImports))
 	sample, n := map[string][]*engine.Block{}, 0
 	for _, r := range newest {
@@ -120,8 +123,9 @@ func isConfirmed(r *engine.ImportRecord) bool {
 	return false
 }
 
-// newestTime returns the latest time in the last block of rows; zero if there is none. daily says
-// that this block, or the last of one of the imports before, has another day within a few weeks.
+// newestTime returns the latest timestamp in the table's last block, or zero if there is none.
+// daily is true if that block, or the last block of a recent import, has a different day within a
+// few weeks of it.
 func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
 	blocks := sn.State().InOrder()
 	if len(blocks) == 0 {
@@ -133,13 +137,14 @@ func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
 		return newest, false
 	}
 	newest = slices.MaxFunc(times, time.Time.Compare)
-	const day, weeks = 23 * time.Hour, 20 * 24 * time.Hour // summer time begins with a short day
+	// a day has 23 hours when daylight saving time starts
+	const day, weeks = 23 * time.Hour, 20 * 24 * time.Hour
 	otherDay := func(t time.Time) bool {
 		apart := newest.Sub(t).Abs()
 		return apart >= day && apart < weeks
 	}
 	daily = slices.ContainsFunc(times, otherDay)
-	owner, left := last.ImportID, 25 // a day may come as a file for each hour
+	owner, left := last.ImportID, 25 // one day may arrive as 24 hourly files
 	for _, b := range slices.Backward(blocks) {
 		if daily || left == 0 {
 			break
@@ -152,7 +157,7 @@ func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
 	return newest, daily
 }
 
-// blockTimes returns the times of a block's visible rows.
+// blockTimes returns the timestamps of a block's visible rows.
 func blockTimes(sn *engine.Snapshot, b *engine.Block) (all []time.Time) {
 	schema := sn.State().Schema
 	if schema == nil {
@@ -161,7 +166,7 @@ func blockTimes(sn *engine.Snapshot, b *engine.Block) (all []time.Time) {
 	k := slices.IndexFunc(schema.Columns,
 		func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	var rows engine.Rows
-	if k < 0 || sn.ReadBlock(b, &rows) != nil { // damage must not stop an import
+	if k < 0 || sn.ReadBlock(b, &rows) != nil { // a damaged block must not fail an import
 		return nil
 	}
 	at := sn.State().Shape.Columns[schema.Columns[k].Name][0]

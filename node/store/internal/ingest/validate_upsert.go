@@ -19,15 +19,16 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// changedValues collects the numbers that a file adds and replaces in a table with a key, for
-// validation. Its lines are the numbers of arriving rows, from 1. A nil one collects nothing.
+// changedValues collects, for validation, the numbers that a file adds or replaces in a table with
+// a key. It uses 1-based row numbers in place of line numbers. A nil changedValues collects
+// nothing.
 type changedValues []changedColumn
 
 type changedColumn struct {
 	validate.Changes
 	name  string
-	at    int  // its place in a row
-	pixel bool // of an image
+	at    int  // offset in a row
+	pixel bool // the column is a pixel of an image
 }
 
 func newChangedValues(schema *schemas.Schema, sh *engine.Shape) (all changedValues) {
@@ -51,8 +52,8 @@ func (all changedValues) replace(n int, before, after schemas.Row) {
 	}
 }
 
-// validate returns the warnings about the changed numbers. As in a whole file, pixels count only if
-// most of them are outliers.
+// validate returns the warnings about the changed numbers. As for a whole file, pixel columns are
+// checked only if most of them have outliers.
 func (all changedValues) validate(review *validate.Review, asIs bool) (found []validate.Warning) {
 	checkPixels := len(review.Held) > 0 || all.mostPixelsAreOutliers(review.Past)
 	for i := range all {
@@ -83,7 +84,7 @@ func (all changedValues) mostPixelsAreOutliers(past map[string]*validate.History
 // suffices.
 func (u *upsert) mostlyNew() bool { return 2*u.newRows() > u.byKey.Len() }
 
-// findLines turns the row numbers in warnings about changed rows into lines of the file.
+// findLines converts the row numbers in the warnings to line numbers of the file.
 func (u *upsert) findLines(all []validate.Warning) error {
 	if len(all) == 0 {
 		return nil
@@ -100,18 +101,18 @@ func (u *upsert) findLines(all []validate.Warning) error {
 	})
 }
 
-// timeChanges counts the replaced rows that get another time. If most do, the key probably starts
-// again in each export, and the file would replace other rows.
+// timeChanges counts the replaced rows whose timestamp changes. If most do, the key probably
+// restarts in each export, and the file would overwrite unrelated rows.
 type timeChanges struct {
-	column string // empty if the schema has no time
-	at     int    // its place in a row
+	column string // name of the time column; empty if there is none
+	at     int    // the column's offset in a row
 	rows   int
-	first  int // number of the first such arriving row
+	first  int // number of the first incoming row with a changed timestamp
 
-	swapped int              // of rows: only day and month have changed places
-	dates   bool             // whether a setting names their order
-	zone    *time.Location   // that a setting names; may be nil
-	readIn  []*time.Location // the zones in which a time that named none may have been read
+	swapped int              // rows in which only day and month are swapped
+	dates   bool             // the user has set the order of day and month
+	zone    *time.Location   // the time zone that the user has set; may be nil
+	readIn  []*time.Location // zones that may have been applied to stored local times
 }
 
 func newTimeChanges(schema *schemas.Schema, sh *engine.Shape) (m timeChanges) {
@@ -123,8 +124,8 @@ func newTimeChanges(schema *schemas.Schema, sh *engine.Shape) (m timeChanges) {
 	return m
 }
 
-// explainBy takes the settings that correct how stored times were read, and the zones that the
-// table has used so far.
+// explainBy records the format options that can explain changed timestamps as deliberate
+// corrections, and the time zones that the table has used so far.
 func (m *timeChanges) explainBy(how readers.CSV, zones ...string) {
 	m.dates, m.readIn = how.Dates != "", []*time.Location{time.UTC}
 	if zone, err := timezone.Load(how.Zone); err == nil && how.Zone != "" {
@@ -137,8 +138,8 @@ func (m *timeChanges) explainBy(how readers.CSV, zones ...string) {
 	}
 }
 
-// sameClock reports whether a stored time was written like an arriving one on the clock of the
-// file's zone, or so but for the order of day and month.
+// sameClock reports whether a stored and an incoming timestamp may have been written as the same
+// local time. swapped is true if they are equal after swapping day and month.
 func (m *timeChanges) sameClock(before, after time.Time) (same, swapped bool) {
 	for _, zone := range m.readIn {
 		a, b := before.In(zone), after.In(cmp.Or(m.zone, zone))
@@ -152,7 +153,7 @@ func (m *timeChanges) sameClock(before, after time.Time) (same, swapped bool) {
 	return same, swapped
 }
 
-// observe notes that arriving row n replaces a stored one.
+// observe records that incoming row n replaces a stored row.
 func (m *timeChanges) observe(n int, before, after schemas.Row) {
 	if m.column == "" || math.IsNaN(before[m.at]) || math.IsNaN(after[m.at]) ||
 		schemas.StoredTime(before[m.at]).Equal(schemas.StoredTime(after[m.at])) {
@@ -170,8 +171,9 @@ func (m *timeChanges) observe(n int, before, after schemas.Row) {
 	}
 }
 
-// validateKey returns a warning if the file changes the time of most rows that it replaces. A file
-// that leaves more rows unchanged has a sound key, and only corrects some. Line is a row number.
+// validateKey returns a warning if the file changes the timestamp of most rows that it replaces. It
+// does not warn if at least as many rows are unchanged, because then the key works and the file
+// only corrects some rows. The warning's Line is a row number.
 func (u *upsert) validateKey() []validate.Warning {
 	m := &u.timeChanges
 	if 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {
@@ -182,7 +184,7 @@ func (u *upsert) validateKey() []validate.Warning {
 			Line: m.first + 1,
 			Message: fmt.Sprintf("the file swaps day and month in %s",
 				format.Count(m.rows, "stored row")),
-			Hint: "say with --dates how it is written"}}
+			Hint: "set the order of day and month with --dates"}}
 	}
 	key, have := strings.Join(u.index.Columns, ", "), "have"
 	if m.rows == 1 {
@@ -190,10 +192,10 @@ func (u *upsert) validateKey() []validate.Warning {
 	}
 	return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely, Column: m.column,
 		Line: m.first + 1,
-		Message: fmt.Sprintf("%d of the %s that the file replaces %s another time, so the key "+
-			"(%s) may be a row number", m.rows, format.Count(u.counts.replaced, "stored row"), have,
+		Message: fmt.Sprintf("%d of the %s that the file replaces %s a different time, so the key (%s) "+
+			"may be just a row number", m.rows, format.Count(u.counts.replaced, "stored row"), have,
 			key),
-		Hint: "if its times or the stored ones are local times that name no zone, say which with " +
-			"--zone; if its keys start again, give key: true to a further column, such as " +
+		Hint: "if the file's times or the stored times are local times without a zone, set the zone " +
+			"with --zone; if the keys restart in each file, set key: true on another column too, such as " +
 			m.column}}
 }

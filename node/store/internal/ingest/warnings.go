@@ -15,8 +15,8 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// splitWarnings returns the record's warnings that do not match, with their codes, and the codes
-// of those that do. numbers has the table's numeric columns.
+// splitWarnings partitions an import's warnings. It returns the texts and codes of the warnings
+// that do not match, and the codes of those that do. numbers holds the table's numeric columns.
 func splitWarnings(
 	r *engine.ImportRecord, numbers map[string]int, matches func(reasons.Warning) bool,
 ) (texts []string, codes, matched []reasons.Warning) {
@@ -41,8 +41,8 @@ func hasRecentWarnings(r *engine.ImportRecord, now time.Time) bool {
 	return now.Sub(time.Unix(r.WarnedAt, 0)) < warningLife
 }
 
-// saveWarnings writes the results of a file's review into its record. That is nil if the file has
-// only replaced rows; the newest import then stands for it.
+// saveWarnings stores the results of a file's validation in its import record r. If the file only
+// replaced rows, r is nil and the newest import is used instead.
 func (f *fileWriter) saveWarnings(r *engine.ImportRecord) {
 	tx, review := f.tx, f.src.CSV.Review
 	if review == nil || len(review.Notes)+len(review.Warned) == 0 {
@@ -69,7 +69,8 @@ func mergeNotes(old, later validate.Notes) validate.Notes {
 	return all
 }
 
-// confirmStoredWarnings confirms the stored jumps that are like those which a review has confirmed.
+// confirmStoredWarnings clears the stored warnings about jumps that match a jump confirmed in
+// review.
 func confirmStoredWarnings(tx *table.Tx, review *validate.Review) {
 	for _, r := range tx.Imports() {
 		if len(r.Warnings) == 0 {
@@ -97,20 +98,21 @@ func confirmStoredWarnings(tx *table.Tx, review *validate.Review) {
 	}
 }
 
-// replaceWarnings replaces the warnings of a record, if a review has any.
+// replaceWarnings replaces an import's stored warnings with those of the source's review, if there
+// are any.
 func replaceWarnings(r *engine.ImportRecord, src *Source, now time.Time) {
-	const limit = 3 // a record is written again with each single row
+	const limit = 3 // kept small, because each appended row rewrites the record
 	var kept []string
 	var codes []reasons.Warning
 	pending := map[string]validate.Pending{}
 	for _, d := range src.CSV.Review.Warned {
-		if d.Kind == validate.Notation || len(kept) == limit { // those quote values
+		if d.Kind == validate.Notation || len(kept) == limit { // Notation warnings quote row values
 			continue
 		}
 		d.Hint = ""
 		kept, codes = append(kept, d.Text(src.Name)), append(codes, d.ID())
 		if p, old := d.Pending, r.Pending[d.Column]; p.Rows > 0 {
-			// earlier batches are still wrong
+			// The numbers flagged in earlier batches still need correcting.
 			if hasRecentWarnings(r, now) && old.Small == p.Small {
 				p.Rows, p.Mended = p.Rows+old.Rows, old.Mended
 			}
@@ -141,7 +143,7 @@ func (im *Importer) confirmWarnings(ctx context.Context, id string) error {
 	return tx.Commit()
 }
 
-// Warnings returns the warnings with which rows were stored recently.
+// Warnings returns the validation warnings of recently stored rows.
 func (im *Importer) Warnings() (all []string) {
 	for _, r := range im.table.State().Imports {
 		at := time.Unix(r.WarnedAt, 0).UTC()
@@ -155,13 +157,15 @@ func (im *Importer) Warnings() (all []string) {
 	return all
 }
 
-// confirms reports whether a repeated batch confirms stored warnings. Lost rows come back first.
+// confirms reports whether a retried batch confirms the stored warnings of its import. It returns
+// false while the import has lost rows, which must be restored first.
 func (b *batchWriter) confirms(tx *table.Tx) bool {
 	r := b.findImport(tx)
 	return b.src.CSV.AsIs && r != nil && len(r.Warnings) > 0 && r.Lost == 0
 }
 
-// confirm clears the warnings about the batch's import, and lets later rows be like the batch.
+// confirm clears the warnings of the batch's import, so that later rows like those of the batch are
+// accepted without a warning.
 func (b *batchWriter) confirm(tx *table.Tx) error {
 	r, review := tx.EditImport(b.findImport(tx).ID), b.src.CSV.Review
 	r.ValidationResult = engine.ValidationResult{Notes: r.Notes.With(review.Notes,
@@ -173,13 +177,14 @@ func (b *batchWriter) confirm(tx *table.Tx) error {
 	return nil
 }
 
-// saveWarnings writes the results of a batch's review into its import, and notes its last rows.
+// saveWarnings stores the results of a batch's validation in its import, and caches the batch's
+// last values for validating the next batch.
 func (b *batchWriter) saveWarnings(tx *table.Tx) {
 	review, m := b.src.CSV.Review, b.history
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	confirmStoredWarnings(tx, review)
-	if b.corrects { // the sample of the past has the wrong numbers
+	if b.corrects { // the cached history still has the uncorrected numbers
 		m.left = 0
 	}
 	if r := b.findImport(tx); r != nil && len(b.After) > 0 {
@@ -207,15 +212,16 @@ func (b *batchWriter) saveWarnings(tx *table.Tx) {
 	m.recent, m.left = recent, m.left-len(b.After)
 }
 
-// corrections clears the warnings about stored rows that a transaction replaces by corrected ones.
+// corrections clears the warnings about stored rows when a transaction replaces those rows with
+// corrected ones.
 type corrections struct {
 	tx     *table.Tx
-	warned []string       // ids of the imports that show warnings about numbers, newest first
-	places map[string]int // of the numbers in a row
-	found  bool           // whether a number was corrected
+	warned []string       // IDs of imports with active warnings about numbers, newest first
+	places map[string]int // offset of each numeric column in a row
+	found  bool           // at least one number was corrected
 }
 
-// newCorrections needs a transaction that holds the lock.
+// newCorrections returns the corrections tracker for tx, which must hold the lock.
 func newCorrections(tx *table.Tx) corrections {
 	k := corrections{tx: tx}
 	for _, r := range slices.Backward(tx.Imports()) {
@@ -226,8 +232,9 @@ func newCorrections(tx *table.Tx) corrections {
 	return k
 }
 
-// observe takes a replaced row of the block at a place. The row counts for the warning of its own
-// import, or else for the newest one, since that file may have replaced the rows of other imports.
+// observe records a replaced row in the block at place. A correction is credited to the warning of
+// the row's own import, or else to the newest matching warning, because that file may have replaced
+// rows of other imports.
 func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	for name, at := range k.places {
 		if sameValue(before[at], after[at]) {
@@ -248,8 +255,8 @@ func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	}
 }
 
-// countCorrection counts a corrected number, and clears the column's warning after the last. Older
-// states share the maps and the list, so it replaces them.
+// countCorrection counts a corrected number, and clears the column's warning once enough numbers
+// are corrected. It copies the record's maps and slices, because older states share them.
 func countCorrection(r *engine.ImportRecord, column string, numbers map[string]int) {
 	r.Pending = maps.Clone(r.Pending)
 	p := r.Pending[column]

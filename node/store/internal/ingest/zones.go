@@ -9,11 +9,12 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// A node without a table predicts in the release's zone, and from then on in the table's. So a
-// table starts with the zone of the release, and gets another one only if a person names it.
+// A node without a table makes predictions in the release's time zone. Once it has a table, it uses
+// the table's zone. A new table therefore starts with the release's zone, and changes it only if a
+// user sets one explicitly.
 
-// servedZone returns the zone of the first served release that takes hours or days from the times
-// of a table. ok is false if there is no such release.
+// servedZone returns the time zone of the first served release that derives hours or days from the
+// named table's timestamps. ok is false if there is no such release.
 func (im *Importer) servedZone(name string) (zone string, ok bool) {
 	if im.served == nil {
 		return "", false
@@ -30,9 +31,10 @@ func hasTimeParts(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Part != "" })
 }
 
-// withDefaultZone returns the schema for a table without rows. If it names no zone, it gets the one
-// in which requests are read now. held is nil for a new table. That takes the zone of a served
-// release in place of UTC too, which a draft writes if it knows no other.
+// withDefaultZone returns the schema to store for an empty table. If given has no time zone, it
+// gets the zone currently used for prediction requests. held is the table's current schema, or nil
+// for a new table. For a new table, a served release's zone also overrides UTC, which schema
+// inference writes by default.
 func (im *Importer) withDefaultZone(held, given *schemas.Schema) *schemas.Schema {
 	switch named := given.Zone() != ""; {
 	case !hasTimeParts(given), named && (held != nil || !timezone.IsUTC(given.Zone())):
@@ -46,9 +48,11 @@ func (im *Importer) withDefaultZone(held, given *schemas.Schema) *schemas.Schema
 	return given
 }
 
-// zoneMismatchNote says that a table reads times otherwise than a release does by itself.
+// zoneMismatchNote returns the note for a table whose time zone differs from that of the served
+// release.
 func zoneMismatchNote(table, release string) string {
-	return fmt.Sprintf("answers move: requests take hours and days in the table's zone (%s), not "+
-		"in that of the release in use (%s); choir data schema --zone changes the table's",
+	return fmt.Sprintf("predictions may change: requests compute hours and days in the table's time "+
+		"zone (%s), not in the zone of the release in use (%s); to change the table's zone, run choir "+
+		"data schema --zone",
 		cmp.Or(table, "none"), cmp.Or(release, "none"))
 }

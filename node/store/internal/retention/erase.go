@@ -11,29 +11,30 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// An erasure has three steps. The order is a durable tombstone, which keeps all new rows of the
-// owner out. Hiding takes the stored rows out of use. Destroying removes them and their keys, and
-// then relaxes the tombstone to earlier rows. The last two steps can be repeated, and OpenTables
-// repeats them while there is an order.
+// An erasure has three steps. First, ordering stores a durable tombstone, which blocks all new rows
+// of the row owner. Second, hiding takes the stored rows out of use. Third, destroying removes
+// those rows and their encryption keys, and then relaxes the tombstone to block only older rows.
+// The last two steps are idempotent, and OpenTables repeats them while an erasure is unfinished.
 
-// OrderErasure stores the tombstone for an owner whom FindOwner has found.
+// OrderErasure starts an erasure by storing the tombstone for a row owner. o must come from
+// FindOwner.
 func (n Node) OrderErasure(o *Owned) error {
 	if o.who == nil {
-		return errors.New("the owner does not come from FindOwner")
+		return errors.New("the row owner was not returned by FindOwner")
 	}
 	return n.Policy.OrderErasure(o.who, o.latest)
 }
 
-// TombstoneOf returns the current tombstone of an owner, nil if there is none.
+// TombstoneOf returns the current tombstone of a row owner, or nil if there is none.
 func (n Node) TombstoneOf(o *Owned) *Tombstone { return n.tombstoneOf(o.who) }
 
 // FinishErasures hides and destroys the rows of unfinished erasures.
 func (n Node) FinishErasures(ctx context.Context, orders forget.Tombstones) error {
-	// if not, destroying may succeed, or names the cause
+	// Ignore an error from hiding: destroying either succeeds anyway or reports the cause.
 	hidden := n.hideOrdered(ctx, orders) == nil
 	if err := n.destroyOrdered(ctx, orders, hidden); err != nil {
-		return fmt.Errorf("the erasure is ordered but not finished; the node tries again at its "+
-			"start and every hour: %w", err)
+		return fmt.Errorf("the erasure is recorded but not finished; the node retries at startup and "+
+			"every hour: %w", err)
 	}
 	return nil
 }
@@ -45,8 +46,9 @@ func (n Node) hideOrdered(ctx context.Context, orders forget.Tombstones) error {
 		})
 }
 
-// destroyOrdered renews the keys of a table without such rows, too: it may have had some that were
-// replaced. hidden says that all rows of the orders are hidden, so the others need no test.
+// destroyOrdered destroys the rows of the given erasures. It rotates the encryption keys even of
+// tables with no such rows, because they may have had some that were replaced. If hidden is true,
+// all affected rows are already hidden, so other rows need not be tested.
 func (n Node) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidden bool) error {
 	err := n.withOrdered(ctx, orders, func(pass *table.RowPass, ordered table.Predicate) error {
 		_, err := pass.DestroyRows(func(row schemas.Row, m *engine.Meta) bool {
@@ -61,7 +63,8 @@ func (n Node) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidd
 		func(ts forget.Tombstones) forget.Tombstones { return ts.Finish(orders) })
 }
 
-// withOrdered calls f for each table with an owner column, with the rows of some orders.
+// withOrdered calls f for each table with an owner column, passing a predicate that selects the
+// rows of the given erasures.
 func (n Node) withOrdered(
 	ctx context.Context, orders forget.Tombstones, f func(*table.RowPass, table.Predicate) error,
 ) error {
@@ -71,7 +74,7 @@ func (n Node) withOrdered(
 	})
 }
 
-// passOwned calls f for each table with an owner column, also after one has failed.
+// passOwned calls f for each table with an owner column. It continues after an error.
 func (n Node) passOwned(ctx context.Context, f func(*table.RowPass) error) error {
 	tables, failed := n.open()
 	for _, t := range tables {
@@ -85,10 +88,11 @@ func (n Node) passOwned(ctx context.Context, f func(*table.RowPass) error) error
 	return failed
 }
 
-// ErrNotErased says that an id has no tombstone.
+// ErrNotErased means that an id has no tombstone.
 var ErrNotErased = errors.New("this id was not erased on this node")
 
-// Lift lets new rows of an erased owner in that have no time. With earlier, it lets all rows in.
+// Lift relaxes the tombstone of an erased row owner so that new rows without a timestamp are
+// accepted. If earlier is true, all rows are accepted, including those from before the erasure.
 func (n Node) Lift(id string, earlier bool) (*Tombstone, error) {
 	who, err := forget.Named(id)
 	if err != nil {
@@ -109,7 +113,7 @@ func (n Node) Lift(id string, earlier bool) (*Tombstone, error) {
 	return n.tombstoneOf(who), err
 }
 
-// EraseOwnerless destroys the rows that lack an owner.
+// EraseOwnerless destroys the rows that have no row owner, in tables with an owner column.
 func (n Node) EraseOwnerless(ctx context.Context) error {
 	return n.passOwned(ctx, func(pass *table.RowPass) error {
 		owners := forget.OwnersOf(pass.Schema())

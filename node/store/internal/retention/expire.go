@@ -15,31 +15,31 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Sweep says what Expire may do. The zero value only hides rows and shows them again.
+// Sweep holds the options of Expire. With the zero value, Expire only hides and unhides rows.
 type Sweep struct {
 	Ran     time.Duration // how long the node has run since the last sweep
 	Destroy bool          // destroy the rows whose expiry is confirmed
-	Confirm bool          // the owner confirms the time and Keep: destroy all expired rows
+	Confirm bool          // the node owner confirms the clock and Keep: destroy all expired rows
 }
 
-// Expiry is the result of a sweep for a table whose rows expire.
+// Expiry is the result of Expire for one table with a retention period.
 type Expiry struct {
 	Table  string    `json:"table"`
-	Before time.Time `json:"before"` // older rows have expired
-	Rows   int       `json:"rows"`   // that have not
-	Hidden int       `json:"hidden"` // expired rows that are not destroyed yet, and not used
-	// why they are not, and what to do
+	Before time.Time `json:"before"` // rows older than this have expired
+	Rows   int       `json:"rows"`   // rows that have not expired
+	Hidden int       `json:"hidden"` // expired rows that are out of use but not destroyed yet
+	// Why explains why the hidden rows have not been destroyed, and what to do.
 	Why       string `json:"why,omitempty"`
 	Destroyed int    `json:"destroyed"`
 
 	source   *table.Table
-	revision uint64 // of the store when its rows were counted
-	oldest   int64  // time of its oldest row
+	revision uint64 // the table's revision when its rows were counted
+	oldest   int64  // time of the table's oldest row
 }
 
-// Expire hides, shows and destroys rows by their age. It goes on after a table has failed. last is
-// the result of the previous call, which must have returned. exists reports whether the node has a
-// table of a name.
+// Expire hides, unhides and destroys rows according to their age. It continues with the other
+// tables after an error. last is the result of the previous call, which must have returned. exists
+// reports whether the node has a table with the given name.
 func (n Node) Expire(
 	ctx context.Context, how Sweep, last []Expiry, exists func(name string) bool,
 ) ([]Expiry, error) {
@@ -48,7 +48,7 @@ func (n Node) Expire(
 		m.Confirm()
 	}
 	state, all := &table.ExpiryState{Clock: m.Clock, Holds: map[string]forget.Hold{}}, []Expiry{}
-	tables, _ := n.open() // the others are reported as damaged
+	tables, _ := n.open() // tables that failed to open are reported elsewhere
 	var failed error
 	for _, t := range tables {
 		name := t.Schema().Name
@@ -68,8 +68,8 @@ func (n Node) Expire(
 	return all, errors.Join(failed, n.Policy.SaveExpiry(state))
 }
 
-// unknownKeepTable returns a name in Keep.Tables that no table has, if it may be a misspelling that
-// was meant to keep this table's rows for longer.
+// unknownKeepTable returns a name in Keep.Tables that matches no table and may be a misspelling
+// meant to give the swept table a longer retention period. It returns "" if there is none.
 func unknownKeepTable(k *table.Keep, of string, exists func(string) bool) string {
 	if _, own := k.Tables[of]; own {
 		return ""
@@ -82,7 +82,7 @@ func unknownKeepTable(k *table.Keep, of string, exists func(string) bool) string
 	return ""
 }
 
-// tableSweep is the sweep of one table.
+// tableSweep holds the state of Expire for one table.
 type tableSweep struct {
 	Expiry
 	table.Moment
@@ -90,8 +90,8 @@ type tableSweep struct {
 	hold         forget.Hold
 	unknownTable string
 
-	due       int  // rows that have expired by the confirmed time
-	misHidden bool // whether a row is hidden and should not be, or the reverse
+	due       int  // rows that have expired according to the confirmed time
+	misHidden bool // some row must be hidden or unhidden
 }
 
 func (e *tableSweep) run(ctx context.Context, last []Expiry) error {
@@ -127,7 +127,7 @@ func (e *tableSweep) run(ctx context.Context, last []Expiry) error {
 	return unread
 }
 
-// rowTime returns a function for the time from which a row's age counts.
+// rowTime returns a function that gives the time from which a row's age is measured.
 func (e *tableSweep) rowTime(pass *table.RowPass) func(schemas.Row, *engine.Meta) int64 {
 	times, since := forget.TimesOf(pass.Schema()), cmp.Or(e.Clock.Since, e.Node)
 	return func(row schemas.Row, m *engine.Meta) int64 { return times.Born(row, m.Arrived, since) }
@@ -138,7 +138,7 @@ func (e *tableSweep) older(pass *table.RowPass, cutoff int64) table.Predicate {
 	return func(row schemas.Row, m *engine.Meta) bool { return born(row, m) < cutoff }
 }
 
-// count finds out what there is to do.
+// count scans the table and counts the live, expired and destroyable rows.
 func (e *tableSweep) count(pass *table.RowPass) error {
 	hide, destroy := e.Cutoffs(e.Table)
 	if hide == forget.Never && !slices.ContainsFunc(pass.Blocks(), (*engine.Block).HasHidden) {
@@ -161,7 +161,8 @@ func (e *tableSweep) count(pass *table.RowPass) error {
 	})
 }
 
-// release updates the hold, and returns the time before which rows are destroyed now.
+// release updates the hold that delays suspiciously large deletions. It returns the cutoff before
+// which rows are destroyed now.
 func (e *tableSweep) release(cutoff int64) int64 {
 	if e.due == 0 || e.how.Confirm {
 		e.hold = (forget.Hold{})
@@ -181,36 +182,38 @@ func (e *tableSweep) release(cutoff int64) int64 {
 	return upTo
 }
 
-// why explains hidden rows.
+// why explains why expired rows are hidden but not destroyed yet.
 func (e *tableSweep) why() string {
-	const hint = "; if keep and the clock are right, choir data expire --yes destroys the rows " +
-		"now; otherwise correct them, and the rows come back"
-	wait := fmt.Sprintf("the node waits for %d more hours of running time",
+	const hint = "; if keep and the clock are correct, run choir data expire --yes to destroy the " +
+		"rows now; otherwise correct them, and the rows will be used again"
+	wait := fmt.Sprintf("the node waits until it has run for %d more hours",
 		max(forget.HoldTime-e.hold.Waited+3599, 0)/3600)
 	now := time.Unix(e.Node, 0).UTC().Format(time.RFC3339)
 	switch held := e.hold != (forget.Hold{}); {
 	case e.Hidden > e.due-e.Destroyed && !e.Shared():
 		return "this machine's clock does not confirm the node's time, " + now + hint
 	case e.Hidden > e.due-e.Destroyed:
-		return fmt.Sprintf("the clock jumped to %s, or the node was off; running time confirms "+
-			"only %s%s", now, time.Unix(e.Clock.Confirmed, 0).UTC().Format(time.RFC3339), hint)
+		return fmt.Sprintf("the clock jumped to %s, or the node was off; the node's uptime confirms "+
+			"the time only up to %s%s",
+			now, time.Unix(e.Clock.Confirmed, 0).UTC().Format(time.RFC3339), hint)
 	case held && e.unknownTable != "":
-		return fmt.Sprintf("keep_tables names %q, which is no table, so %s%s", e.unknownTable, wait,
+		return fmt.Sprintf("keep_tables lists %q, which is not a table, so %s%s", e.unknownTable, wait,
 			hint)
 	case held:
-		return "most of the table would go, so " + wait + hint
+		return "most of the table would be destroyed, so " + wait + hint
 	}
-	return "the running node destroys them at its next sweep; choir data expire --yes does so now"
+	return "a running node destroys the rows at its next expiry check; to destroy them now, run " +
+		"choir data expire --yes"
 }
 
-// RecoverClock replaces a lost confirmed time by that of the oldest import. Starting from scratch
-// would confirm the machine's clock, even if it has just jumped.
+// RecoverClock resets the confirmed time to the time of the oldest import, if the stored value was
+// lost. Starting from scratch would trust the machine's clock even if it had just jumped.
 func (n Node) RecoverClock() {
 	if !n.Policy.ClockLost() {
 		return
 	}
 	var oldest forget.Clock
-	tables, _ := n.open() // the others have no rows to destroy now
+	tables, _ := n.open() // tables that failed to open cannot lose rows now
 	for _, t := range tables {
 		for _, i := range t.List() {
 			at := forget.Clock{}.Confirm(i.Time.Unix())

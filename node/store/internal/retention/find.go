@@ -14,80 +14,87 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Owned is what a node holds about one owner of rows, such as a customer. It does not contain the
-// id that was asked for.
+// Owned describes the data that a node holds about one row owner, such as a customer. It does not
+// contain the id that was searched for.
 type Owned struct {
 	Tables []OwnedRows `json:"tables"` // all tables with an owner column, sorted by name
-	// names of the tables without an owner column, whose rows cannot be found
+	// Unowned lists the tables without an owner column, which cannot be searched.
 	Unowned []string `json:"tables_without_owner"`
-	// names of the tables with an owner column that is hashed to so few values that owners share
-	// them. That column is not searched
+	// Colliding lists the tables with an owner column that is hashed to so few values that
+	// different owners share a value. Such a column is not searched.
 	Colliding []string `json:"tables_with_colliding_owners,omitempty"`
-	// remembered rows of predictions that lack an owner
+	// OwnerlessPredictions is the number of stored prediction inputs that have no row owner.
 	OwnerlessPredictions int `json:"ownerless_predictions,omitempty"`
-	// the node's trainer may read data of its own, which nobody can search. The node fills it in
+	// TrainerData is true if the node's external trainer may read its own data, which choir cannot
+	// search. The node sets this field.
 	TrainerData bool `json:"trainer_data,omitempty"`
-	// it comes from FindOwnerless, so its rows are those that lack an owner
+	// Nobody is true for a result of FindOwnerless, which describes the rows that have no owner.
 	Nobody bool `json:"nobody,omitempty"`
-	// inputs of predictions that are remembered for feedback, by model
+	// Predictions holds, per model, the owner's prediction inputs that are stored for feedback.
 	Predictions []OwnedRows `json:"predictions"`
 	Tombstone   *Tombstone  `json:"tombstone,omitempty"` // nil if the owner was never erased
-	// the releases that have learnt from the node since it has the rows, oldest first. The node
-	// fills them in, or says why it cannot
+	// Releases lists, oldest first, the releases that were trained on this node since it received
+	// the rows. The node sets it, or sets ReleasesUnknown to the reason why it cannot.
 	Releases        []OwnedRelease `json:"releases,omitempty"`
 	ReleasesUnknown string         `json:"releases_unknown,omitempty"`
-	// releases that may have, since they may be copies of models whose weights the audit log lacks
+	// DoubtfulReleases lists the releases that may have been trained on the rows, because they may
+	// be copies of models whose weights are not recorded in the audit log.
 	DoubtfulReleases []OwnedRelease `json:"doubtful_releases,omitempty"`
-	// jobs with such models among those of their rounds that the coordinators keep
+	// Jobs lists the jobs for which the coordinators still keep round models trained on the rows.
 	Jobs []string `json:"jobs,omitempty"`
 
 	who       forget.Person
-	latest    int64 // the last time of the rows
+	latest    int64 // latest timestamp of the owner's rows
 	suspended bool
 }
 
-// OwnedRelease names a release that has learnt from an owner's rows.
+// OwnedRelease identifies a release that was trained on an owner's rows.
 type OwnedRelease struct {
 	Model   string `json:"model"`
 	Version uint64 `json:"version"`
 }
 
-// OwnedRows are an owner's rows in one table, or in the predictions of one model.
+// OwnedRows describes an owner's rows in one table, or in the stored predictions of one model.
 type OwnedRows struct {
-	Name    string   `json:"name"`    // of the table or model
-	Owners  []string `json:"owners"`  // the columns that were searched
+	Name    string   `json:"name"`    // name of the table or model
+	Owners  []string `json:"owners"`  // the owner columns that were searched
 	Columns []string `json:"columns"` // all columns, in order
 	Hashed  []string `json:"hashed"`  // columns that are stored only as hashes
-	Count   int      `json:"count"`   // of rows
-	// columns of which the table also caches vectors; these go with their rows
+	Count   int      `json:"count"`   // number of rows found
+	// Encoded lists the columns for which the table also caches embedding vectors. The vectors are
+	// destroyed with their rows.
 	Encoded []string `json:"encoded,omitempty"`
-	// when the table first had one of the rows that rounds read; zero if all are held out
+	// Since is when the table first received one of these rows for training or validation. It is
+	// zero if all the rows are in the test split.
 	Since time.Time `json:"since,omitzero"`
-	// rows of the table with an empty owner column, such as those from before it had an owner
-	// column
+	// Ownerless is the number of rows in the table whose owner column is empty, such as rows stored
+	// before that column was added.
 	Ownerless int        `json:"ownerless"`
 	Rows      []OwnedRow `json:"rows,omitempty"`  // empty after an erasure
 	Error     string     `json:"error,omitempty"` // why some or all of the table was not searched
 }
 
-// OwnedRow is a row with readable values.
+// OwnedRow is one row of an owner, with its values in readable form.
 type OwnedRow struct {
-	From    string      `json:"from"`           // a file's name, FeedbackID, or a prediction's id
-	Part    engine.Part `json:"part,omitempty"` // empty for a prediction
+	From    string      `json:"from"`           // file name, FeedbackID, or prediction id
+	Part    engine.Part `json:"part,omitempty"` // the row's split; empty for a prediction
 	Arrived time.Time   `json:"arrived"`
-	Hidden  bool        `json:"hidden,omitempty"` // it waits to be destroyed, and is not used
-	// by column: a number, text or boolean, a list of these, or nil for a missing value
+	// the row is out of use, for example until it is destroyed
+	Hidden bool `json:"hidden,omitempty"`
+	// Values maps each column to a number, string or boolean, a list of these, or nil for a missing
+	// value.
 	Values map[string]any `json:"values"`
 }
 
-// Tombstone says which rows of an erased owner are kept out.
+// Tombstone describes which rows of an erased row owner are blocked from being stored again.
 type Tombstone struct {
 	Erased time.Time `json:"erased"`
-	// some rows are not destroyed yet; all rows are kept out until they are
+	// Unfinished is true if some rows are not destroyed yet. Until they are, all of the owner's
+	// rows are blocked.
 	Unfinished bool      `json:"unfinished,omitempty"`
-	Until      time.Time `json:"until,omitzero"` // rows up to this time are; zero: none
-	Undated    bool      `json:"undated"`        // whether rows without a time are
-	// Until for times that name no zone, which may be local times
+	Until      time.Time `json:"until,omitzero"` // rows up to this time are blocked; zero means none
+	Undated    bool      `json:"undated"`        // rows without a timestamp are blocked
+	// UntilZoneless replaces Until for timestamps without a time zone, which may be local times.
 	UntilZoneless time.Time `json:"until_zoneless,omitzero"`
 }
 
@@ -99,7 +106,8 @@ func (o *Owned) Count() (n int) {
 	return n
 }
 
-// Err names the tables that were not searched completely.
+// Err returns an error that lists the tables that were not searched completely, or nil if there are
+// none.
 func (o *Owned) Err() (err error) {
 	for _, table := range o.Tables {
 		if table.Error != "" {
@@ -109,8 +117,8 @@ func (o *Owned) Err() (err error) {
 	return err
 }
 
-// Gaps returns the reasons why rows of the owner may be out of reach, as audit.Gaps names them.
-// They are the same for every owner.
+// Gaps returns the reasons why the search may have missed rows, using the names in audit.Gaps. The
+// result is the same for every owner.
 func (o *Owned) Gaps() []string {
 	ownerless := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool { return r.Ownerless > 0 })
 	found := map[string]bool{
@@ -124,13 +132,15 @@ func (o *Owned) Gaps() []string {
 	return slices.DeleteFunc(audit.Gaps(), func(gap string) bool { return !found[gap] })
 }
 
-// collidingOwners returns the owner columns of a schema that cannot tell owners apart.
+// collidingOwners returns the owner columns of a schema in which different owners may share a
+// hashed value.
 func collidingOwners(schema *schemas.Schema) []schemas.Column {
 	return slices.DeleteFunc(slices.Clone(schema.Columns),
 		func(c schemas.Column) bool { return !forget.Collides(&c) })
 }
 
-// CheckOwners refuses such a column, unless the table's schema, held, has it. held may be nil.
+// CheckOwners returns an error if schema has an owner column in which different owners may share a
+// hashed value, unless held, the table's current schema, already has that column. held may be nil.
 func CheckOwners(schema, held *schemas.Schema) error {
 	var had []schemas.Column
 	if held != nil {
@@ -138,8 +148,8 @@ func CheckOwners(schema, held *schemas.Schema) error {
 	}
 	for _, c := range collidingOwners(schema) {
 		if !slices.ContainsFunc(had, func(old schemas.Column) bool { return old.Name == c.Name }) {
-			return fmt.Errorf("owner column %s is hashed to the numbers %.0f to %.0f, so an "+
-				"erasure could not tell customers apart; remove its min and max from the schema",
+			return fmt.Errorf("owner column %s is hashed to the range %.0f to %.0f, so an erasure could "+
+				"not distinguish customers; remove the column's min and max from the schema",
 				table.ShortName(c.Name),
 				c.Min, c.Max)
 		}
@@ -147,7 +157,8 @@ func CheckOwners(schema, held *schemas.Schema) error {
 	return nil
 }
 
-// FindOwner searches all tables for the rows of an id, hidden ones too.
+// FindOwner searches all tables for the rows of the owner with the given id, including hidden rows.
+// If values is true, the result includes the rows' values.
 func (n Node) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	who, err := forget.Named(id)
 	if err != nil {
@@ -214,8 +225,8 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 	})
 }
 
-// wants reports whether a row is searched for. It counts every row that lacks an owner, so that the
-// count does not depend on who is asked for.
+// wants reports whether a row matches the search. It counts every row without an owner in
+// ownerless, so that the count does not depend on the id being searched for.
 func (o *Owned) wants(owners forget.Owners, row schemas.Row, ownerless *int) bool {
 	if o.Nobody {
 		return owners.Lacks(row)
@@ -226,7 +237,7 @@ func (o *Owned) wants(owners forget.Owners, row schemas.Row, ownerless *int) boo
 	return owners.Has(row, o.who)
 }
 
-// describe fills in what follows from the schema.
+// describe sets the fields of r that depend only on the schema.
 func (r *OwnedRows) describe(schema *schemas.Schema) *forget.Describer {
 	d := forget.NewDescriber(schema)
 	r.Owners, r.Columns = forget.OwnersOf(schema).Names(), d.Columns
@@ -234,9 +245,10 @@ func (r *OwnedRows) describe(schema *schemas.Schema) *forget.Describer {
 	return d
 }
 
-// InPredictions returns a function that adds a row of a model's prediction to Predictions if it is
-// the owner's. The function reports whether the row may tell something about the owner. That is
-// so for all rows if histories group rows by another column.
+// InPredictions returns a function that adds a row of a model's stored predictions to o.Predictions
+// if the row belongs to the owner. The function reports whether the row may reveal anything about
+// the owner. That is true of all rows if history columns group rows by a column other than the
+// owner.
 func (o *Owned) InPredictions(
 	model string, schema *schemas.Schema,
 ) func(id func() string, at time.Time, row schemas.Row) bool {
@@ -254,11 +266,11 @@ func (o *Owned) InPredictions(
 		}
 		found := &o.Predictions[i]
 		found.Count++
-		if o.Nobody { // there may be very many
+		if o.Nobody { // only count the rows, as there may be very many
 			return true
 		}
 		values := found.describe(schema).Values(row)
-		values[schema.Label] = nil // its place holds no value yet
+		values[schema.Label] = nil // a prediction has no label yet
 		found.Rows = append(found.Rows,
 			OwnedRow{From: id(), Arrived: at.UTC(), Hidden: o.suspended, Values: values})
 		return true

@@ -1,6 +1,6 @@
-// Package retention finds and removes rows in all tables of a node: erasure of an owner's rows,
-// suspension, and expiry. Package forget has the rules, and package table applies them to one
-// table.
+// Package retention finds and removes rows across all tables of a node. It implements the erasure
+// and suspension of a row owner's data, and the expiry of old rows. Package store calls it through
+// Node. Package forget defines the rules, and package table applies them to one table.
 //
 //	owned, err := node.FindOwner(ctx, "u247", false)
 //	err = node.OrderErasure(owned)
@@ -15,21 +15,21 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Node is the tables of a node at one moment. A caller that erases or suspends must keep tables
-// from being added meanwhile, since a restore could bring further rows of the owner.
+// Node is a snapshot of a node's list of tables. A caller that erases or suspends rows must prevent
+// tables from being added concurrently, because a restore could add more rows of the same owner.
 type Node struct {
 	Policy *table.Policy
 	Tables []NamedTable // sorted by name
 }
 
-// NamedTable is a table, which may be damaged.
+// NamedTable is a table, or the error that prevented it from being opened.
 type NamedTable struct {
 	Name  string
-	Table *table.Table // nil if it could not be opened
-	Err   error        // why not
+	Table *table.Table // nil if the table could not be opened
+	Err   error        // the error from opening the table
 }
 
-// open returns the open tables. The error names the others.
+// open returns the tables that are open, and an error that lists the rest.
 func (n Node) open() (open []*table.Table, err error) {
 	for _, t := range n.Tables {
 		if t.Table == nil {
@@ -41,8 +41,8 @@ func (n Node) open() (open []*table.Table, err error) {
 	return open, err
 }
 
-// Suspend hides the rows of some owners in all tables. Unless keep is set, it shows the rows of all
-// other owners again.
+// Suspend hides the rows of the given row owners in all tables. Unless keep is true, it ends the
+// suspension of all other owners.
 func (n Node) Suspend(ctx context.Context, ids []string, keep bool) (failed error) {
 	if err := n.Policy.Suspend(ids, keep); err != nil {
 		return err

@@ -10,19 +10,20 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// A table with Grow has values that no person has seen. So it keeps a record of what people have
-// set. The record stays if Grow is taken away.
+// The schema of a table with Grow contains values that no user has reviewed, so the table also
+// records the schemas that users have set. declaredName is the name of that record. The record is
+// kept if Grow is turned off.
 
 const declaredName = "declared schema"
 
-// Declared is what people have set as a table's schema.
+// Declared records the schemas that users have set on a table, without values added by growth.
 type Declared struct {
-	Schema  *schemas.Schema `json:"schema"`  // all of it together
-	Digests []string        `json:"digests"` // of each schema, as a job has it
+	Schema  *schemas.Schema `json:"schema"`  // the union of those schemas
+	Digests []string        `json:"digests"` // digest of each schema, in the form that a job uses
 }
 
-// Declared returns nil if the table has never had Grow, or the record is damaged. The next schema
-// that is set then starts a new one.
+// Declared returns the table's record of user-set schemas. It returns nil if the table has never
+// had Grow or the record is damaged; setting a schema then starts a new record.
 func (t *Table) Declared() *Declared {
 	d := &Declared{}
 	if b, _ := t.Value(declaredName); json.Unmarshal(b, d) != nil || d.Schema == nil {
@@ -31,7 +32,7 @@ func (t *Table) Declared() *Declared {
 	return d
 }
 
-// SetDeclared replaces the record. nil removes it.
+// SetDeclared replaces the table's Declared record, or removes it if d is nil.
 func (tx *Tx) SetDeclared(d *Declared) error {
 	if d == nil {
 		tx.RemoveValue(declaredName)
@@ -44,7 +45,7 @@ func jobDigest(schema *schemas.Schema) string {
 	return fmt.Sprintf("%x", WithoutDigests(schema).WithoutKeys().Digest())
 }
 
-// With returns the record with one more schema. d may be nil.
+// With returns a record that also includes schema. It does not modify d, which may be nil.
 func (d *Declared) With(schema *schemas.Schema) *Declared {
 	digest := jobDigest(schema)
 	switch {
@@ -57,13 +58,14 @@ func (d *Declared) With(schema *schemas.Schema) *Declared {
 	return &Declared{joined, append(slices.Clip(d.Digests), digest)}
 }
 
-// Equal reports whether two records, which may be nil, are of the same schemas.
+// Equal reports whether two records list the same schemas. Either may be nil.
 func (d *Declared) Equal(other *Declared) bool {
 	return d == other || d != nil && other != nil && slices.Equal(d.Digests, other.Digests)
 }
 
-// Declares reports whether a table that has grown has been given a job's schema by its owner, or
-// the job leaves out no row that fits what the owner has given, and needs no wider range of ids.
+// Declares reports whether the node owner has effectively approved a job's schema for a table that
+// has grown. That is the case if the owner set that schema on the table, or if the job excludes no
+// row that fits the declared schema and needs no wider range of ids.
 func (t *Table) Declares(job *schemas.Schema) bool {
 	own, d := t.Schema(), t.Declared()
 	switch {
@@ -76,8 +78,9 @@ func (t *Table) Declares(job *schemas.Schema) bool {
 	return own.Grow && schemas.NewTerms(d.Schema, job).Keep() && !widensIDs(job, d.Schema)
 }
 
-// widensIDs reports whether a job has a wider range for a numbered id that its rows need. A series
-// of such jobs would count the rows of each range that the table has grown by.
+// widensIDs reports whether a job's schema has a wider range than set for a required numeric id
+// column or label. A series of such jobs could count the rows in each range by which the table has
+// grown.
 func widensIDs(job, set *schemas.Schema) bool {
 	known := ColumnsByName(set)
 	return slices.ContainsFunc(job.Columns, func(c schemas.Column) bool {
@@ -87,7 +90,8 @@ func widensIDs(job, set *schemas.Schema) bool {
 	})
 }
 
-// DeclaredSchema returns the table's schema with only the words and ranges that people have set.
+// DeclaredSchema returns the table's schema with only the categories and ranges that users have
+// set.
 func (t *Table) DeclaredSchema() *schemas.Schema {
 	own, d := t.Schema(), t.Declared()
 	if own == nil || d == nil {
@@ -103,14 +107,15 @@ func (t *Table) DeclaredSchema() *schemas.Schema {
 	return &out
 }
 
-// wordsOf returns a table's schema without the words that came with rows.
+// wordsOf returns a table's schema without the categories that were added by growth.
 func (d *Declared) wordsOf(own *schemas.Schema) *schemas.Schema {
-	set, _ := infer.ToShare(own, d.Schema, func(func(schemas.Row)) error { return nil }) // no rows
+	// cannot fail without rows
+	set, _ := infer.ToShare(own, d.Schema, func(func(schemas.Row)) error { return nil })
 	return set
 }
 
-// SchemaToShare returns the table's schema without the rare and personal values that came with its
-// rows; see infer.ToShare.
+// SchemaToShare returns the table's schema without the rare or personal values that were added by
+// growth. See infer.ToShare.
 func (t *Table) SchemaToShare() (*schemas.Schema, error) {
 	sn := t.Pin()
 	defer sn.Close()
@@ -132,8 +137,9 @@ func (t *Table) SchemaToShare() (*schemas.Schema, error) {
 	return shared, nil
 }
 
-// WithoutDigests returns a schema as a table has it. A table names an encoder only as a hint. With
-// a digest it would take a vector in place of a text.
+// WithoutDigests returns the schema without text encoder digests, which is how a table stores it.
+// In a table, the encoder's name is only a hint. With a digest, the column would accept a vector
+// instead of text.
 func WithoutDigests(schema *schemas.Schema) *schemas.Schema {
 	if !engine.KeepsTexts(schema) {
 		return schema

@@ -1,7 +1,7 @@
-// Package table adds the rules of a table to the storage engine. Every write of the layers above
-// goes through its Tx, whose commit keeps erased owners out, hides suspended ones, and updates what
-// is derived from rows: the key index, cached vectors and the import log. It also reads rows in
-// terms of a job's schema.
+// Package table implements the rules of a single table on top of the storage engine. Packages
+// ingest, retention and store make every write through its Tx. A commit blocks rows of erased
+// owners, hides rows of suspended owners, and updates derived data: the key index, cached vectors
+// and the import log. The package also reads rows converted to a job's schema.
 //
 //	t := table.New(db, policy)
 //	err := t.Pass(ctx, func(pass *table.RowPass) error {
@@ -10,5 +10,5 @@
 //	})
 //	rows, err := t.Rows(engine.Train)
 //
-// It reads no files to import, and knows one table at a time. A Policy has what tables share.
+// It does not parse input files. State that all tables of a node share is kept in a Policy.
 package table

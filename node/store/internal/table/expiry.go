@@ -12,19 +12,20 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-// Keep says how long rows are kept, and by which clocks.
+// Keep holds the retention periods of rows, and the clocks that measure them.
 type Keep struct {
-	All    time.Duration            // 0: for ever
-	Tables map[string]time.Duration // by name, in place of All
-	// Now is the node's time, which others may have told it. It hides rows. Machine is the
-	// machine's own clock. Rows are destroyed only if it agrees, or by running time.
+	All    time.Duration            // default period; 0 means forever
+	Tables map[string]time.Duration // per table name; overrides All
+	// Now returns the node's time, which may come from other machines. It decides when rows are
+	// hidden. Machine returns the machine's own clock. Rows are destroyed only if Machine or the
+	// node's uptime confirms the time.
 	Now, Machine func() time.Time
 }
 
-// MinKeep is the shortest time for which rows can be kept.
+// MinKeep is the shortest allowed retention period.
 const MinKeep = time.Hour
 
-// of returns the seconds for which a table keeps rows; 0 is for ever.
+// of returns a table's retention period in seconds. 0 means forever.
 func (k *Keep) of(table string) int64 {
 	keep, own := k.Tables[table]
 	if !own {
@@ -33,7 +34,7 @@ func (k *Keep) of(table string) int64 {
 	return int64(keep / time.Second)
 }
 
-// shortest returns the fewest seconds for which any rows are kept; 0 if none expire.
+// shortest returns the shortest retention period in seconds, or 0 if no rows expire.
 func (k *Keep) shortest() (minimum int64) {
 	for _, d := range append(slices.Collect(maps.Values(k.Tables)), k.All) {
 		if keep := int64(d / time.Second); keep > 0 && (minimum == 0 || keep < minimum) {
@@ -47,25 +48,25 @@ func (k *Keep) shortest() (minimum int64) {
 func (p *Policy) SetKeep(k Keep) error {
 	for _, d := range append(slices.Collect(maps.Values(k.Tables)), k.All) {
 		if d != 0 && d < MinKeep {
-			return fmt.Errorf("keep is %v, want at least 1h, or 0 to keep rows for ever", d)
+			return fmt.Errorf("keep is %v; expected at least 1h, or 0 to keep rows forever", d)
 		}
 	}
 	if k.Now == nil || k.Machine == nil {
-		return errors.New("keep needs both clocks")
+		return errors.New("keep requires both the Now and Machine clocks")
 	}
 	k.Tables = maps.Clone(k.Tables)
 	p.keep.Store(&k)
 	return nil
 }
 
-// Moment is the time of a sweep or an import.
+// Moment is a snapshot of the clocks and retention periods, taken for one expiry check or import.
 type Moment struct {
 	forget.Reading
 	Keep  *Keep
 	Clock forget.Clock
 }
 
-// Moment reads the clocks. ran is the running time since the last sweep.
+// Moment reads the clocks. ran is how long the node has run since the last expiry check.
 func (p *Policy) Moment(ran time.Duration) Moment {
 	k := p.keep.Load()
 	m := Moment{Keep: k, Reading: forget.Reading{Node: k.Now().Unix(), Machine: k.Machine().Unix(),
@@ -76,7 +77,8 @@ func (p *Policy) Moment(ran time.Duration) Moment {
 	return m
 }
 
-// Cutoffs returns the times before which a table's rows are hidden, and may be destroyed.
+// Cutoffs returns two Unix times for a table. Rows older than hide are hidden, and rows older than
+// destroy may be destroyed.
 func (m Moment) Cutoffs(table string) (hide, destroy int64) {
 	keep := m.Keep.of(table)
 	if keep == 0 {
@@ -88,20 +90,21 @@ func (m Moment) Cutoffs(table string) (hide, destroy int64) {
 // Expires reports whether the rows of a table expire.
 func (m Moment) Expires(table string) bool { return m.Keep.of(table) > 0 }
 
-// Confirm takes the node's time as confirmed, if any rows expire.
+// Confirm marks the node's current time as confirmed. It does nothing if no rows expire.
 func (m *Moment) Confirm() {
 	if m.Keep.shortest() > 0 {
 		m.Clock = m.Clock.Confirm(m.Node)
 	}
 }
 
-// ExpiryState is the contents of ExpiryFileName.
+// ExpiryState is the content of the file ExpiryFileName.
 type ExpiryState struct {
 	Clock forget.Clock           `json:"clock"`
-	Holds map[string]forget.Hold `json:"holds,omitempty"` // by table
+	Holds map[string]forget.Hold `json:"holds,omitempty"` // by table name
 }
 
-// SaveExpiry removes the file if no rows expire: its time would look like a jump later.
+// SaveExpiry stores the state. If no rows expire it removes the file instead, because a stale time
+// would later look like a clock jump.
 func (p *Policy) SaveExpiry(state *ExpiryState) error {
 	p.expiry.Store(state)
 	if state.Clock == (forget.Clock{}) {
@@ -114,16 +117,17 @@ func (p *Policy) SaveExpiry(state *ExpiryState) error {
 	return p.write(ExpiryFileName, plain)
 }
 
-// Hold returns the hold of a table as of the last sweep.
+// Hold returns the delay on destroying a table's expired rows, as of the last expiry check.
 func (p *Policy) Hold(table string) forget.Hold { return p.expiry.Load().Holds[table] }
 
-// ClockLost reports whether Load found no sound copy of the confirmed time.
+// ClockLost reports whether Load found no intact copy of the confirmed time.
 func (p *Policy) ClockLost() bool { return p.lostExpiry }
 
-// ResetClock replaces a lost confirmed time by that of the oldest import, and tells the owner.
+// ResetClock replaces a lost confirmed time with the time of the oldest import, and records the
+// repair for the node owner.
 func (p *Policy) ResetClock(oldest forget.Clock) {
-	if p.SaveExpiry(&ExpiryState{Clock: oldest}) == nil { // otherwise the next sweep saves it
-		sealedfile.RecordRepair(p.dir, ExpiryFileName, "set back to the oldest import; expired "+
-			"rows stay hidden until running time or choir data expire --yes confirms the clock")
+	if p.SaveExpiry(&ExpiryState{Clock: oldest}) == nil { // on error, the next expiry check saves it
+		sealedfile.RecordRepair(p.dir, ExpiryFileName, "reset to the time of the oldest import; "+
+			"expired rows stay hidden until the node's uptime or choir data expire --yes confirms the clock")
 	}
 }

@@ -12,20 +12,23 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// The day on which a key was first seen decides whose privacy budget its row spends. A restore must
-// not give a row a second day, because that would be a second budget.
+// The day on which a key was first seen determines which period's privacy budget its row spends. A
+// restore must not assign a row a second day, because the row would then get a second budget.
 
 const (
-	// UnknownFirstSeen is when a key was first seen if nobody knows. No window of a job reaches it.
+	// UnknownFirstSeen is the first-seen time of a key whose real first-seen time is unknown. It is
+	// earlier than the window of any job.
 	UnknownFirstSeen = 1
-	// catchUpName holds until when new keys may be ones that the backup lacks. It is empty from a
-	// restore until the first new key, and missing in a table that was never restored.
+	// catchUpName is the name of the value that holds the end of the catch-up period after a
+	// restore. During that period, new keys may be old keys that the backup lacks. The value is
+	// empty from the restore until the first new key, and missing if the table was never restored.
 	catchUpName = engine.LocalPrefix + "keys/catch-up"
 	daySeconds  = 24 * 60 * 60
 )
 
-// FirstSeenOfNew returns when a key that the index lacks counts as first seen. After a restore the
-// owner imports again what came after the backup, so the new keys of one day count as unknown.
+// FirstSeenOfNew returns the first-seen time for a key that is not in the index. After a restore,
+// the node owner reimports the rows that the backup lacks, so for one day new keys get
+// UnknownFirstSeen.
 func (x *KeyIndex) FirstSeenOfNew(now int64) (int64, error) {
 	if x.unknownUntil == 0 {
 		until, err := x.tx.catchUpEnd(now)
@@ -40,7 +43,8 @@ func (x *KeyIndex) FirstSeenOfNew(now int64) (int64, error) {
 	return now, nil
 }
 
-// catchUpEnd returns when the day ends that begins with the first new key after a restore.
+// catchUpEnd returns the end of the 24-hour catch-up period, which starts with the first new key
+// after a restore.
 func (tx *Tx) catchUpEnd(now int64) (int64, error) {
 	b, err := tx.Value(catchUpName)
 	if err != nil {
@@ -52,21 +56,23 @@ func (tx *Tx) catchUpEnd(now int64) (int64, error) {
 	if len(b) == 8 {
 		return int64(binary.BigEndian.Uint64(b)), nil
 	}
-	tx.table.Log().Warn("rows with new keys may have been here before the restore, so jobs with "+
-		"a window leave out those of the next 24 hours; import now what the backup lacks", "table",
+	tx.table.Log().Warn("rows with new keys may have been stored before the restore, so jobs with a "+
+		"window exclude rows with new keys that arrive in the next 24 hours; import the rows that the "+
+		"backup lacks now", "table",
 		tx.Schema().Name)
 	until := now + daySeconds
 	return until, tx.PutValue(catchUpName, binary.BigEndian.AppendUint64(nil, uint64(until)))
 }
 
-// MarkKeysLost records that the index may lack keys. It is completed from the rows, and new keys
-// are treated as after a restore.
+// MarkKeysLost records that the index may lack keys. The index is then rebuilt from the stored
+// rows, and new keys are treated as they are after a restore.
 func (tx *Tx) MarkKeysLost() error {
 	return errors.Join(tx.PutValue(catchUpName, nil), tx.PutValue(keyCoverageName, nil))
 }
 
-// KeepFirstSeen completes the key index of a restore with that of the emptied table that it
-// replaces, which may be nil. The transaction holds the lock.
+// KeepFirstSeen merges the key index of emptied, the table that a restore replaces, into the
+// restored index, so that keys keep their first-seen times. emptied may be nil. The transaction
+// must hold the lock.
 func (tx *Tx) KeepFirstSeen(emptied *Table) error {
 	for _, name := range tx.Base().ValueNames(keyIndexName) {
 		inIndex := name == keyIndexName || strings.HasPrefix(name, keyIndexName+"/")
@@ -80,12 +86,13 @@ func (tx *Tx) KeepFirstSeen(emptied *Table) error {
 	before := emptied.Pin()
 	defer before.Close()
 	if err := tx.mergeKeys(readOnlyValues{before}); err != nil {
-		return fmt.Errorf("keep the days of the table's earlier keys: %w", err)
+		return fmt.Errorf("preserve the first-seen days of the table's earlier keys: %w", err)
 	}
 	return nil
 }
 
-// mergeKeys adds the keys that only an earlier index has. A key with another day in each gets none.
+// mergeKeys adds the keys that only an earlier index has. A key with different first-seen days in
+// the two indexes gets UnknownFirstSeen.
 func (tx *Tx) mergeKeys(values keyindex.Values) error {
 	earlier, err := keyindex.Open(values, keyIndexName)
 	if err != nil {
@@ -121,7 +128,8 @@ func (tx *Tx) mergeKeys(values keyindex.Values) error {
 	return tx.forgetFirstSeen(twice)
 }
 
-// forgetFirstSeen takes their day from some rows, which are given by place and key.
+// forgetFirstSeen sets the first-seen time of the given rows to UnknownFirstSeen. Each record holds
+// a block's place and a key.
 func (tx *Tx) forgetFirstSeen(rows *sorter.Sorter) error {
 	place, keys := uint64(0), map[keyindex.Key]bool{}
 	err := rows.Each(func(r *sorter.Record) (err error) {
@@ -155,7 +163,7 @@ func (tx *Tx) forgetFirstSeenIn(place uint64, keys map[keyindex.Key]bool) error 
 	return tx.Rewrite(&rows)
 }
 
-// readOnlyValues are the values of a snapshot, for an index that is only read.
+// readOnlyValues adapts a snapshot to keyindex.Values, for an index that is only read.
 type readOnlyValues struct{ sn *engine.Snapshot }
 
 func (v readOnlyValues) Get(_ []byte, name string) ([]byte, error) { return v.sn.Value(name) }

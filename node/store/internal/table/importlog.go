@@ -10,22 +10,24 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// importLogName is the value with the table's importlog.Record. It is small enough for the
-// directory, so reading it needs no disk, and writing it no free space beyond the reserve.
+// importLogName is the name of the value that holds the table's importlog.Record. The value is
+// small enough to be stored in the engine's block directory, so reading it needs no disk access,
+// and writing it needs no free space beyond the reserve.
 const importLogName = engine.LocalPrefix + "imports"
 
-// ImportLog says when the table took rows, and when it last refused a file. It reads only memory.
+// ImportLog returns the record of when the table received rows and when it last rejected a file. It
+// does not access the disk.
 func (t *Table) ImportLog() importlog.Record {
 	sn := t.Pin()
 	defer sn.Close()
-	encoded, _ := sn.Value(importLogName) // it is in the directory, so reading cannot fail
+	encoded, _ := sn.Value(importLogName) // the value is in memory, so reading cannot fail
 	return t.importLogFrom(encoded, sn.State())
 }
 
-// NoteRefusal records that a file for this table was refused before it reached Import.
+// NoteRefusal records in the import log that a file for this table was rejected.
 func (t *Table) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
 	if !kind.IsKnown() {
-		return errors.New("note a refused import: its kind is unknown")
+		return errors.New("record a rejected import: unknown kind")
 	}
 	if t.Schema() == nil {
 		return engine.ErrNoSchema
@@ -34,7 +36,8 @@ func (t *Table) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
 	return t.SaveImportLog(ctx, func(*Tx) {})
 }
 
-// importLogFrom returns the record in a value. Without one, the times of the imports make it.
+// importLogFrom decodes the import log. If encoded is missing or invalid, it rebuilds the log from
+// the times of the imports.
 func (t *Table) importLogFrom(encoded []byte, st *engine.State) (r importlog.Record) {
 	var err error
 	if encoded != nil {
@@ -63,13 +66,13 @@ func importLogOf(imports []*engine.ImportRecord) (r importlog.Record) {
 	return r
 }
 
-// markOf returns the first 16 bits of a digest in hex.
+// markOf returns the first 16 bits of a hex-encoded digest.
 func markOf(digest string) uint16 {
-	mark, _ := strconv.ParseUint(digest[:min(len(digest), 4)], 16, 16) // 0 without a digest
+	mark, _ := strconv.ParseUint(digest[:min(len(digest), 4)], 16, 16) // 0 if there is no digest
 	return uint16(mark)
 }
 
-// SaveImportLog commits a transaction that holds only the record.
+// SaveImportLog calls note in a new transaction and commits the import log if it has changed.
 func (t *Table) SaveImportLog(ctx context.Context, note func(*Tx)) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {
@@ -84,30 +87,32 @@ func (t *Table) SaveImportLog(ctx context.Context, note func(*Tx)) error {
 	return tx.Commit()
 }
 
-// editImportLog writes the record, if the edit or an unsaved refusal changes it. The transaction
-// holds the edit lock.
+// editImportLog applies edit to the import log, and writes the log if the edit or an unsaved
+// rejection changes it. The transaction must hold the edit lock.
 func (tx *Tx) editImportLog(edit func(*importlog.Record)) {
 	old, _ := tx.Value(importLogName)
 	r := tx.table.importLogFrom(old, tx.Base())
 	edit(&r)
 	if b := r.Encode(); old == nil || !slices.Equal(b, old) {
-		_ = tx.PutValue(importLogName, b) // a small value cannot fail
+		_ = tx.PutValue(importLogName, b) // writing a small value cannot fail
 	}
 }
 
-// keepImportLog writes the record as it is, unless the store has it.
+// keepImportLog writes the current import log, unless it is already stored.
 func (tx *Tx) keepImportLog() { tx.editImportLog(func(*importlog.Record) {}) }
 
-// LogRows records a batch or feedback, in the commit of its rows.
+// LogRows records in the import log that a batch or feedback arrived. Call it in the transaction
+// that stores the rows.
 func (tx *Tx) LogRows() { tx.editImportLog(func(r *importlog.Record) { r.Arrive(tx.table.Now()) }) }
 
-// LogFile records a file that is taken.
+// LogFile records in the import log that a file was imported.
 func (tx *Tx) LogFile(digest string) {
 	tx.editImportLog(func(r *importlog.Record) { r.TakeFile(tx.table.Now(), markOf(digest)) })
 }
 
-// LogIdleFile records a file that changes no row. If it has rows and is the last file again, it is
-// refused. No import may have its digest, because it only replaced rows, or because they expired.
+// LogIdleFile records a file that changed no rows. If the file has rows and is identical to the
+// previous file, it is logged as rejected with ImportedBefore. The check uses the log because the
+// previous file may have left no import, if it only replaced rows or its rows have expired.
 func (tx *Tx) LogIdleFile(digest string, hasRows bool) {
 	tx.editImportLog(func(r *importlog.Record) {
 		if hasRows && r.Imported != 0 && r.Mark == markOf(digest) && !tx.IsDryRun() {

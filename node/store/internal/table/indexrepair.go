@@ -12,15 +12,15 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// Sources of an entry while an index is rebuilt. They are added to its number, so that of the
-// entries of one key a row's comes first.
+// The source of an entry while an index is rebuilt. It is added to the entry's sequence number, so
+// that among entries with the same key, the one from a stored row sorts first.
 const (
 	fromRow   = 0
 	fromIndex = 1 << 31
 )
 
-// salvageIndex adds what can be read of an index to a sorter, and removes the index. ok is false if
-// the index is whole, and stays.
+// salvageIndex adds the readable entries of a damaged index to a sorter, and removes the index. If
+// the index is intact, it is kept and ok is false.
 func (tx *Tx) salvageIndex(name string, to *sorter.Sorter) (_ keyindex.Loss, ok bool, _ error) {
 	names := tx.Base().ValueNames(name)
 	if keyindex.IsWhole(indexValues{tx}, name, names) {
@@ -36,8 +36,8 @@ func addEntry(to *sorter.Sorter, e keyindex.Entry, source uint64) error {
 		uint64(e.First)})
 }
 
-// writeIndex makes an index of the first entry of each key. It returns the number of keys that came
-// only from rows.
+// writeIndex builds an index from the first entry of each key. It returns the number of keys that
+// were found only in rows, not in the old index.
 func (tx *Tx) writeIndex(name string, entries *sorter.Sorter) (recovered int, err error) {
 	index, err := keyindex.Open(indexValues{tx}, name)
 	if err != nil {
@@ -67,12 +67,13 @@ func (tx *Tx) writeIndex(name string, entries *sorter.Sorter) (recovered int, er
 
 // IndexRepair is the result of the repair of a damaged index.
 type IndexRepair struct {
-	Name  string  // of the index, for DescribeValue
+	Name  string  // name of the index, for DescribeValue
 	Lossy bool    // some entries are lost permanently
-	Share float64 // for the key index: the fraction of all keys that may be among those
+	Share float64 // key index only: the fraction of the key space with possible losses
 }
 
-// RepairTokenIndex rewrites a damaged index of tokens. It returns nil if the index is sound.
+// RepairTokenIndex rewrites a damaged index of idempotency tokens. It returns nil if the index is
+// intact.
 func (tx *Tx) RepairTokenIndex() (*IndexRepair, error) {
 	entries := tx.NewSorter()
 	defer entries.Close()
@@ -84,9 +85,9 @@ func (tx *Tx) RepairTokenIndex() (*IndexRepair, error) {
 	return &IndexRepair{Name: tokenIndexName, Lossy: loss.Entries > 0}, err
 }
 
-// RepairKeyIndex rebuilds a damaged key index from its sound pages and the rows, which know when
-// their key was first seen. If the rows do not account for all lost entries, it records the ranges
-// of those as gaps. It returns nil if the index is sound.
+// RepairKeyIndex rebuilds a damaged key index from its intact pages and from the rows, each of
+// which stores when its key was first seen. If the rows do not account for all lost entries, it
+// records the affected key ranges as gaps. It returns nil if the index is intact.
 func (tx *Tx) RepairKeyIndex(ctx context.Context) (*IndexRepair, error) {
 	entries := tx.NewSorter()
 	defer entries.Close()
@@ -95,7 +96,7 @@ func (tx *Tx) RepairKeyIndex(ctx context.Context) (*IndexRepair, error) {
 		return nil, err
 	}
 	var cover keyCoverage
-	b, _ := tx.Value(keyCoverageName) // RepairValue has removed a damaged one
+	b, _ := tx.Value(keyCoverageName) // RepairValue has already handled any damage to this value
 	covered := json.Unmarshal(b, &cover) == nil &&
 		slices.Equal(cover.Columns, KeyColumns(tx.Schema()))
 	if tx.Schema().Keyed() {

@@ -13,39 +13,41 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// The index of keys says for each key that the table ever had when it was first seen, and which
-// block got its row. Rows never leave their block, so the table has a key only if that block still
-// has it. Deleting, erasing and expiring rows therefore leave the index alone, and a key that comes
-// back keeps its first period. The index holds no other values of a row.
+// For every key that the table has ever had, the key index records when the key was first seen and
+// which block received its row. Rows never move between blocks, so the table has a key only if that
+// block still contains it. Deleting, erasing and expiring rows therefore do not change the index,
+// and a key that returns keeps its first period. The index holds no other row values.
 const (
 	keyIndexName = "keys"
-	// keyCoverageName holds a keyCoverage. It is missing or empty until the stored rows are in the
-	// index.
+	// keyCoverageName is the name of the value that holds a keyCoverage. The value is missing or
+	// empty until the stored rows have been indexed.
 	keyCoverageName = "keys/cover"
 )
 
-// keyCoverage says what the index covers.
+// keyCoverage describes which stored rows the key index covers.
 type keyCoverage struct {
-	Columns []string `json:"columns"` // of the key
-	// the last place with rows from before these columns that lack a key; 0 if there is none
+	Columns []string `json:"columns"` // the key columns
+	// Keyless is the place of the last block with rows that have no key because they predate the
+	// key columns. It is 0 if there is no such block.
 	Keyless uint64 `json:"keyless"`
-	// number of stored rows with the key of an earlier one, which alone is in the index
+	// Copies is the number of stored rows that have the same key as an earlier row. Only the
+	// earliest is indexed.
 	Copies int `json:"copies,omitempty"`
 }
 
-// KeyIndex is the index of keys within a transaction that holds the lock.
+// KeyIndex gives access to a table's key index within a transaction that holds the lock.
 type KeyIndex struct {
 	*keyindex.Index
 	keyCoverage
 	tx    *Tx
 	keys  *schemas.Keys
-	fresh *sorter.Sorter // entries for flush: key, place, first seen
+	fresh *sorter.Sorter // entries waiting for Flush: key, place, first seen
 
-	unknownUntil int64 // see FirstSeenOfNew; 0 until it is needed
+	unknownUntil int64 // end of the catch-up period; 0 until FirstSeenOfNew loads it
 	gaps         []keyindex.Gap
 }
 
-// indexValues are the values of a transaction, for package keyindex.
+// indexValues adapts a transaction to keyindex.Values.
 type indexValues struct{ tx *Tx }
 
 func (v indexValues) Get(room []byte, name string) ([]byte, error) {
@@ -55,12 +57,13 @@ func (v indexValues) Get(room []byte, name string) ([]byte, error) {
 func (v indexValues) Put(name string, b []byte) error { return v.tx.PutValue(name, b) }
 func (v indexValues) Remove(name string)              { v.tx.RemoveValue(name) }
 
-// KeyRecord returns a record that is sorted by a key, and then by a row's number.
+// KeyRecord returns a sorter record that sorts by key and then by row number n. a and b are its
+// payload.
 func KeyRecord(key keyindex.Key, n int, a, b uint64) sorter.Record {
 	return sorter.Record{key.High, uint64(key.Low)<<32 | uint64(n), a, b}
 }
 
-// SplitKey reverses the first two words of KeyRecord.
+// SplitKey decodes the key and row number from the first two fields of a KeyRecord.
 func SplitKey(high, rest uint64) (key keyindex.Key, n int) {
 	return keyindex.Key{High: high, Low: uint32(rest >> 32)}, int(uint32(rest))
 }
@@ -71,7 +74,8 @@ func RowKey(keys *schemas.Keys, row schemas.Row) (keyindex.Key, bool) {
 	return keyindex.KeyOf(hash[:]), ok
 }
 
-// KeyColumns returns the names of a schema's key. The schema may be nil.
+// KeyColumns returns the names of a schema's key columns. It returns nil if the schema is nil or
+// has no key.
 func KeyColumns(schema *schemas.Schema) []string {
 	if schema == nil || !schema.Keyed() {
 		return nil
@@ -79,7 +83,7 @@ func KeyColumns(schema *schemas.Schema) []string {
 	return schemas.NewKeys(schema).Columns()
 }
 
-// InvalidateKeyIndex notes that the index is out of date, if the next schema has another key.
+// InvalidateKeyIndex marks the key index as stale if the schema next has different key columns.
 func (tx *Tx) InvalidateKeyIndex(next *schemas.Schema) error {
 	if slices.Equal(KeyColumns(tx.Schema()), KeyColumns(next)) {
 		return nil
@@ -87,8 +91,9 @@ func (tx *Tx) InvalidateKeyIndex(next *schemas.Schema) error {
 	return tx.PutValue(keyCoverageName, nil)
 }
 
-// invalidateCopies notes that the index is out of date, if a destruction or a repair may leave only
-// such rows of a key as are not in it. A damaged cover must not keep rows from being destroyed.
+// invalidateCopies marks the key index as stale if a destruction or repair may remove the indexed
+// row of a key and leave its unindexed duplicates. It ignores a damaged keyCoverage, which must not
+// prevent rows from being destroyed.
 func (tx *Tx) invalidateCopies() error {
 	if !tx.Destroys() && !tx.Repairs() {
 		return nil
@@ -100,8 +105,8 @@ func (tx *Tx) invalidateCopies() error {
 	return tx.PutValue(keyCoverageName, nil)
 }
 
-// OpenKeyIndex opens the index of a table with a key. If the key is new, it first adds the stored
-// rows that have one. The index must be closed.
+// OpenKeyIndex opens the index of a table with a key. If the index is stale, for example because
+// the key columns are new, it first indexes the stored rows. The caller must close the index.
 func (tx *Tx) OpenKeyIndex(ctx context.Context) (*KeyIndex, error) {
 	index, err := keyindex.Open(indexValues{tx}, keyIndexName)
 	if err != nil {
@@ -128,8 +133,8 @@ func (tx *Tx) OpenKeyIndex(ctx context.Context) (*KeyIndex, error) {
 // Close releases the temporary files.
 func (x *KeyIndex) Close() { x.fresh.Close() }
 
-// Find returns the entry of a key. A key that the index may have forgotten counts as one whose row
-// is gone and whose first day is unknown.
+// Find returns the entry for a key. A key that may have been lost from a damaged index is reported
+// as found, with no row and with UnknownFirstSeen.
 func (x *KeyIndex) Find(key keyindex.Key) (keyindex.Entry, bool, error) {
 	e, found, err := x.Index.Find(key)
 	if !found && err == nil && slices.ContainsFunc(x.gaps, key.In) {
@@ -155,16 +160,18 @@ func (x *KeyIndex) indexStoredRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cover, _ := json.Marshal(x.keyCoverage) // strings and numbers always encode
+	cover, _ := json.Marshal(x.keyCoverage) // marshalling strings and numbers cannot fail
 	return x.tx.PutValue(keyCoverageName, cover)
 }
 
-// Note says that a block has got a key. Find sees it after flush.
+// Note records that the block at place received a row with the given key. Find sees the entry only
+// after Flush.
 func (x *KeyIndex) Note(key keyindex.Key, place uint64, first int64) error {
 	return x.fresh.Add(KeyRecord(key, x.fresh.Len(), place, uint64(first)))
 }
 
-// Flush adds the noted keys to the index. Of equal ones the first counts.
+// Flush adds the keys recorded by Note to the index. If a key was recorded more than once, the
+// first entry wins.
 func (x *KeyIndex) Flush() error {
 	defer x.fresh.Close()
 	return x.Add(x.fresh.Len(), func(add func(keyindex.Entry) error) error {
@@ -182,8 +189,8 @@ func (x *KeyIndex) Flush() error {
 	})
 }
 
-// Append appends a row with a key that the table does not have. m.FirstSeen is
-// 0 for a new key. Unless m names a part, it follows from the key.
+// Append appends a row whose key the table does not have. m.FirstSeen must be 0 for a key that was
+// never seen before. If m.Part is empty, the split is derived from the key.
 func (x *KeyIndex) Append(
 	a *engine.Appender, row schemas.Row, m engine.Meta,
 ) (place uint64, err error) {
@@ -202,8 +209,9 @@ func (x *KeyIndex) Append(
 	return place, x.Note(key, place, m.FirstSeen)
 }
 
-// keyGapsName holds the ranges in which the index may have forgotten keys whose rows are gone. Such
-// a key would get a second first day, and so a second privacy budget. See KeyIndex.Find.
+// keyGapsName is the name of the value that lists the key ranges in which the index may have lost
+// the keys of removed rows. Without it, such a key would get a second first-seen day, and so a
+// second privacy budget. See KeyIndex.Find.
 const keyGapsName = "key gaps"
 
 func (tx *Tx) keyGaps() (gaps []keyindex.Gap, err error) {
@@ -214,7 +222,7 @@ func (tx *Tx) keyGaps() (gaps []keyindex.Gap, err error) {
 	return gaps, json.Unmarshal(b, &gaps)
 }
 
-// withRepairHint adds the hint to an error about a damaged index.
+// withRepairHint adds a hint to run a repair if err is about a damaged index.
 func withRepairHint(err error) error {
 	if errors.Is(err, keyindex.ErrDamaged) {
 		return engine.AdviseRepair(err)

@@ -14,16 +14,16 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Files in the node's directory that all tables share. They outlive tables, so that an erasure
-// holds for a new or restored one.
+// Files in the node's directory that all tables share. They outlive the tables, so that an erasure
+// also applies to new and restored tables.
 const (
-	// ErasedFileName is the file of tombstones.
+	// ErasedFileName is the file that holds the tombstones.
 	ErasedFileName = "store.erased"
 	ExpiryFileName = "store.expiry"
 )
 
-// Policy is what the tables of a node know about rows that must go: tombstones of erased owners,
-// suspended owners and retention periods. It is safe for concurrent use.
+// Policy holds the data removal rules that all tables of a node share: the tombstones of erased row
+// owners, the suspended owners and the retention periods. It is safe for concurrent use.
 type Policy struct {
 	dir string
 	box *seal.Box
@@ -32,18 +32,20 @@ type Policy struct {
 	keep       atomic.Pointer[Keep]
 	expiry     atomic.Pointer[ExpiryState]
 
-	// suspended owners, as unfinished erasures that are never saved
+	// suspended holds the suspended owners, represented as unfinished erasures that are never
+	// saved.
 	suspended     atomic.Pointer[forget.Tombstones]
-	keepSuspended atomic.Bool // there may be further owners; see Suspend
+	keepSuspended atomic.Bool // keep other owners' rows suspended too; see Suspend
 
 	lostTombstones error // see LostTombstones
-	lostExpiry     bool  // Load found no sound copy of ExpiryFileName
+	lostExpiry     bool  // Load found no intact copy of ExpiryFileName
 
-	saving sync.Mutex // held while tombstones is replaced
+	saving sync.Mutex // serialises updates of tombstones
 
 }
 
-// NewPolicy returns the state of a node that keeps all rows. box is that of its stores.
+// NewPolicy returns a Policy that keeps all rows. dir is the node's directory, and box is the
+// encryption box of its stores.
 func NewPolicy(dir string, box *seal.Box) *Policy {
 	p := &Policy{dir: dir, box: box.Sub("forgetting")}
 	p.tombstones.Store(new(forget.Tombstones))
@@ -53,7 +55,7 @@ func NewPolicy(dir string, box *seal.Box) *Policy {
 	return p
 }
 
-// Load reads the files.
+// Load reads the tombstones and the expiry state from disk.
 func (p *Policy) Load() error {
 	plain, _, err := p.file(ErasedFileName).Read()
 	if errors.Is(err, sealedfile.ErrLost) {
@@ -64,7 +66,7 @@ func (p *Policy) Load() error {
 		stones, err = forget.Decode(plain)
 	}
 	if err != nil {
-		return fmt.Errorf("read the erased customers: %w", err)
+		return fmt.Errorf("read the list of erased customers: %w", err)
 	}
 	state := &ExpiryState{}
 	err = p.file(ExpiryFileName).ReadJSON(state)
@@ -88,10 +90,11 @@ func (p *Policy) write(name string, plain []byte) error {
 // Tombstones returns the current tombstones.
 func (p *Policy) Tombstones() forget.Tombstones { return *p.tombstones.Load() }
 
-// LostTombstones returns an error if Load found no sound copy of the tombstones.
+// LostTombstones returns an error if Load found no intact copy of the tombstones.
 func (p *Policy) LostTombstones() error { return p.lostTombstones }
 
-// UpdateTombstones makes a transaction durable, and then visible.
+// UpdateTombstones applies how to the tombstones. It writes the result to disk before it makes the
+// result visible.
 func (p *Policy) UpdateTombstones(how func(forget.Tombstones) forget.Tombstones) error {
 	if p.lostTombstones != nil {
 		return p.lostTombstones
@@ -106,19 +109,19 @@ func (p *Policy) UpdateTombstones(how func(forget.Tombstones) forget.Tombstones)
 	return nil
 }
 
-// OrderErasure stores a tombstone that keeps all rows of an owner out until the erasure is
-// finished. latest is the last time of the owner's rows.
+// OrderErasure stores a tombstone that blocks all rows of a row owner until the erasure is
+// finished. latest is the latest timestamp of the owner's rows.
 func (p *Policy) OrderErasure(who forget.Person, latest int64) error {
 	return p.UpdateTombstones(func(ts forget.Tombstones) forget.Tombstones {
 		return ts.Order(who, p.Now().Unix(), latest, p.box.NewKey())
 	})
 }
 
-// Now is the time at which rows arrive. It never precedes the confirmed time: rows that arrive
-// before a machine has set its clock must not look old afterwards.
+// Now returns the arrival time for new rows. It is never earlier than the confirmed time, so that
+// rows that arrive before the machine has set its clock do not look old afterwards.
 func (p *Policy) Now() time.Time { return p.Arrival(p.keep.Load().Now()) }
 
-// Arrival returns a time, or the confirmed time if that is later.
+// Arrival returns now, or the confirmed time if that is later.
 func (p *Policy) Arrival(now time.Time) time.Time {
 	if confirmed := p.expiry.Load().Clock.Confirmed; now.Unix() < confirmed {
 		return time.Unix(confirmed, 0)
@@ -127,7 +130,8 @@ func (p *Policy) Arrival(now time.Time) time.Time {
 }
 
 func tombstonesLost(err error, file sealedfile.Mirrored) error {
-	return usererr.WithKind(fmt.Errorf("%w, so the node does not know who was erased: it takes "+
-		"no rows and does not train; stop the node, remove %s, run choir data erase for each "+
-		"customer who was erased here, and start it", err, file.Paths()), engine.ErrNotStored)
+	return usererr.WithKind(fmt.Errorf("%w, so the node has lost its list of erased customers and "+
+		"will not accept rows or train; stop the node, remove %s, run choir data erase for each "+
+		"customer who was erased on this node, then start the node",
+		err, file.Paths()), engine.ErrNotStored)
 }

@@ -9,11 +9,11 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// ErrUnstableSplit says that an import was split by its file's digest, so that one row more would
-// change the part of every other row.
-var ErrUnstableSplit = errors.New("which of its rows are held back depends on all others; " +
-	"for a private job, delete it and import each part from a file of its own, with --part, " +
-	"or give the schema a key")
+// ErrUnstableSplit means that an import's rows were assigned to splits based on the file's digest,
+// so adding one row could change the split of every other row.
+var ErrUnstableSplit = errors.New("each row's split depends on all other rows; for a private " +
+	"job, delete the import and import each split from its own file with --part, or add a key to " +
+	"the schema")
 
 // CheckStableSplit returns ErrUnstableSplit if a private job cannot use the rows.
 func CheckStableSplit(st *engine.State) error {
@@ -25,12 +25,13 @@ func CheckStableSplit(st *engine.State) error {
 	return nil
 }
 
-// TrainsPrivately reports whether a private job trains on a block. It leaves out held rows.
+// TrainsPrivately reports whether a private job trains on a block. The job still skips the block's
+// rows in the test split.
 func TrainsPrivately(st *engine.State, b *engine.Block) bool {
 	return st.Import(b.ImportID).Shares.Train > 0
 }
 
-// PrivateRows returns the rows that a private job trains on, in terms of a schema.
+// PrivateRows returns the rows that a private job trains on, converted to the given schema.
 func (t *Table) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	sn := t.Pin()
 	defer sn.Close()

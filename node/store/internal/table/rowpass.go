@@ -11,29 +11,30 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-// Bits of Meta.Hidden.
+// The bits of Meta.Hidden, one for each reason why a row may be hidden.
 const (
 	HiddenExpired = 1 << iota
 	HiddenErased
 	HiddenSuspended
 )
 
-// Predicate selects rows.
+// Predicate reports whether a row is selected.
 type Predicate func(row schemas.Row, m *engine.Meta) bool
 
-// RowPass passes over the rows of a transaction, hidden ones too. It goes on behind a damaged
-// block, so that damage keeps no other row from being forgotten.
+// RowPass iterates over all rows of a transaction, including hidden rows. It continues after a
+// damaged block, so that damage does not prevent other rows from being erased or expired.
 type RowPass struct {
 	*Tx
 	ctx         context.Context
-	WholeOwners bool  // an owner's rows go all together, and their histories with them
-	unread      error // about the first block that could not be read
+	WholeOwners bool  // the pass affects all of an owner's rows at once, including their histories
+	unread      error // error for the first unreadable block
 }
 
 // NewPass returns a pass over the rows of the transaction.
 func (tx *Tx) NewPass(ctx context.Context) *RowPass { return &RowPass{Tx: tx, ctx: ctx} }
 
-// Pass calls f with a pass over all rows, while other writers wait. f commits what it wants to.
+// Pass calls f with a RowPass over the table while holding the edit lock. Changes are discarded
+// unless f commits them.
 func (t *Table) Pass(ctx context.Context, f func(*RowPass) error) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {
@@ -48,7 +49,7 @@ func (t *Table) Pass(ctx context.Context, f func(*RowPass) error) error {
 	return cmp.Or(f(pass), pass.unread)
 }
 
-// EachBlock calls f with each of some blocks and its rows.
+// EachBlock reads each of the given blocks and calls f with its rows. It skips unreadable blocks.
 func (pass *RowPass) EachBlock(
 	blocks []*engine.Block, f func(b *engine.Block, rows *engine.Rows) error,
 ) error {
@@ -76,7 +77,7 @@ func (pass *RowPass) Scan(f func(b *engine.Block, row schemas.Row, m *engine.Met
 	})
 }
 
-// historiesWith finds the histories that may hold some rows.
+// historiesWith finds the history columns that may contain values from the rows selected by gone.
 func (pass *RowPass) historiesWith(gone Predicate) (*forget.Histories, error) {
 	histories := forget.HistoriesOf(pass.Schema())
 	if !pass.Schema().Gathers() || pass.WholeOwners && !forget.SharesHistories(pass.Schema()) {
@@ -92,8 +93,8 @@ func (pass *RowPass) historiesWith(gone Predicate) (*forget.Histories, error) {
 	})
 }
 
-// blankHistories empties the histories of rows, except those with a bit of Meta.Hidden, and reports
-// whether it changed one.
+// blankHistories clears the affected histories in rows, and reports whether any changed. It skips
+// rows whose Meta.Hidden has one of the bits in except.
 func blankHistories(histories *forget.Histories, rows *engine.Rows, except uint8) (changed bool) {
 	for i := range rows.Len() {
 		changed = rows.Meta[i].Hidden&except == 0 && histories.Blank(rows.Row(i)) || changed
@@ -101,8 +102,8 @@ func blankHistories(histories *forget.Histories, rows *engine.Rows, except uint8
 	return changed
 }
 
-// setHidden sets a bit of Meta.Hidden in some rows, clears it in all others, and reports whether
-// that changed one.
+// setHidden sets a bit of Meta.Hidden in the rows selected by hidden and clears it in all other
+// rows. It reports whether any row changed.
 func setHidden(rows *engine.Rows, bit uint8, hidden Predicate) (flipped bool) {
 	for i := range rows.Meta {
 		if m := &rows.Meta[i]; hidden(rows.Row(i), m) != (m.Hidden&bit != 0) {
@@ -112,15 +113,16 @@ func setHidden(rows *engine.Rows, bit uint8, hidden Predicate) (flipped bool) {
 	return flipped
 }
 
-// HideOnly sets a bit of Meta.Hidden in some rows, clears it in all others, and commits. It leaves
-// the histories of feedback as they are: a caller may have sent them, and hiding must lose nothing.
+// HideOnly sets a bit of Meta.Hidden in the rows selected by hidden, clears it in all other rows,
+// and commits. It does not clear the histories of feedback rows, because a client may have supplied
+// them and hiding must be reversible.
 func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 	histories, err := pass.historiesWith(hidden)
 	if err != nil {
 		return err
 	}
 	changed, feedback := false, pass.Base().Feedback()
-	pass.UseReserve() // rows must go out of use on a full disk, too
+	pass.UseReserve() // hiding must work even on a full disk
 	err = pass.EachBlock(pass.Blocks(), func(b *engine.Block, rows *engine.Rows) error {
 		flipped := setHidden(rows, bit, hidden)
 		changed = changed || flipped
@@ -139,8 +141,9 @@ func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 	return pass.Commit()
 }
 
-// RemoveRows takes rows out of their blocks and out of histories, and returns their number. An
-// import goes with its last row, unless lost ones may come back.
+// RemoveRows removes the rows selected by gone from their blocks and from history columns, and
+// returns their number. An import that becomes empty is removed too, unless it has lost rows that
+// may be restored.
 func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 	histories, err := pass.historiesWith(gone)
 	if err != nil {
@@ -172,8 +175,9 @@ func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 	return removed, nil
 }
 
-// DestroyRows removes rows and the words that only they had, commits, and destroys the keys that
-// could open the rows in an older copy of the file.
+// DestroyRows removes the rows selected by gone and the vocabulary entries that only they used. It
+// then commits, and destroys the encryption keys that could decrypt those rows in an older copy of
+// the file.
 func (pass *RowPass) DestroyRows(gone Predicate) (int, error) {
 	pass.Destroy()
 	removed, err := pass.RemoveRows(gone)

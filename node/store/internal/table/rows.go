@@ -9,15 +9,16 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// Rows decrypts all rows of a part, in the order of import.
+// Rows decrypts and returns all rows of a split, in import order.
 func (t *Table) Rows(part engine.Part) ([]schemas.Row, error) {
 	sn := t.Pin()
 	defer sn.Close()
 	return t.rowsIn(sn, sn.State().Schema, nil, part)
 }
 
-// rowsIn returns the rows of a part in a schema; terms is nil for the store's own. It converts rows
-// before it gathers histories, so that these hold the newest known items, as in predictions.
+// rowsIn returns the rows of a split, converted to schema. terms is nil if schema is the table's
+// own. It converts rows before it builds their histories, so that the histories hold the newest
+// items in that schema, as they do for predictions.
 func (t *Table) rowsIn(
 	sn *engine.Snapshot, schema *schemas.Schema, terms *schemas.Terms, part engine.Part,
 ) ([]schemas.Row, error) {
@@ -53,7 +54,7 @@ func (t *Table) rowsIn(
 	return slices.Clip(kept), nil
 }
 
-// convert turns rows into those of another schema, in their own memory if that is large enough. It
+// convert converts rows to another schema, reusing each row's memory if it is large enough. It
 // calls invalid for each row that then lacks the label or a required value.
 func convert(rows []schemas.Row, terms *schemas.Terms, to *schemas.Schema, invalid func(i int)) {
 	out := make(schemas.Row, to.Values())
@@ -65,7 +66,7 @@ func convert(rows []schemas.Row, terms *schemas.Terms, to *schemas.Schema, inval
 	}
 }
 
-// copyRows returns copies of the wanted visible rows of the wanted blocks.
+// copyRows returns copies of the visible rows that both wantBlock and wantRow select.
 func copyRows(
 	sn *engine.Snapshot, wantBlock func(*engine.Block) bool, wantRow func(*engine.Meta) bool,
 ) ([]schemas.Row, error) {
@@ -86,7 +87,7 @@ func copyRows(
 	return rows, nil
 }
 
-// Count returns the number of rows in a part.
+// Count returns the number of rows in a split.
 func (t *Table) Count(part engine.Part) (n int, err error) {
 	if err := engine.CheckPart(part); err != nil {
 		return 0, fmt.Errorf("count %s rows of %s: %w", part, t.Path(), err)
@@ -98,10 +99,11 @@ func (t *Table) Count(part engine.Part) (n int, err error) {
 type rowCounts struct {
 	mu       sync.Mutex
 	revision uint64         // revision of the store when the rows were counted
-	known    map[string]int // by part and schema
+	known    map[string]int // keyed by split and schema digest
 }
 
-// terms translates the store's rows to another schema. It returns nil for the store's own schema.
+// terms returns the converter from the table's schema to another schema. It returns nil if the
+// schemas are the same.
 func (t *Table) terms(sn *engine.Snapshot, schema *schemas.Schema) (*schemas.Terms, error) {
 	own := sn.State().Schema
 	switch {
@@ -111,14 +113,14 @@ func (t *Table) terms(sn *engine.Snapshot, schema *schemas.Schema) (*schemas.Ter
 		return nil, nil
 	}
 	if why := Misfit(own, schema); why != "" {
-		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", t.Path(), schema.Name,
+		return nil, fmt.Errorf("%s holds rows that do not match schema %s: %s", t.Path(), schema.Name,
 			why)
 	}
 	return schemas.NewTerms(own, schema), nil
 }
 
-// RowsAs returns the rows of a part in terms of another schema, which the store's must fit; see
-// Misfit and schemas.Terms.
+// RowsAs returns the rows of a split, converted to another schema. The table's schema must be
+// compatible with it; see Misfit and schemas.Terms.
 func (t *Table) RowsAs(schema *schemas.Schema, part engine.Part) ([]schemas.Row, error) {
 	sn := t.Pin()
 	defer sn.Close()
@@ -166,7 +168,8 @@ func (t *Table) CountAs(schema *schemas.Schema, part engine.Part) (int, error) {
 	return n, nil
 }
 
-// NewestHoldings returns which items each owner has by the newest rows; a limit of 0 means all.
+// NewestHoldings returns the items that each row owner has, according to the newest limit rows. A
+// limit of 0 means all rows.
 func (t *Table) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Holdings, error) {
 	sn := t.Pin()
 	defer sn.Close()
@@ -185,7 +188,7 @@ func (t *Table) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Hold
 	}
 	if err := sn.Scan(func(row schemas.Row, _ *engine.Meta) error {
 		if skip--; skip < 0 {
-			terms.Into(converted, row) // a row that lacks other values still tells an item
+			terms.Into(converted, row) // the item is valid even if the row lacks other values
 			h.Add(converted)
 		}
 		return nil

@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// SchemaDifference describes the first difference between a node's schema and the one that a job or
-// store wants.
+// SchemaDifference describes the first difference between own, a node's schema, and want, the
+// schema that a job or store requires. who is "job" or "store".
 func SchemaDifference(own, want *schemas.Schema, who string) string {
 	held := ColumnsByName(own)
 	for i := range want.Columns {
@@ -28,11 +28,11 @@ func SchemaDifference(own, want *schemas.Schema, who string) string {
 	}
 	for i := range own.Columns {
 		if name := own.Columns[i].Name; held[name] != nil && !mayBeAdded(own, held[name]) {
-			return fmt.Sprintf("column %s is not among the %s's, and is not optional",
+			return fmt.Sprintf("column %s is not in the %s's schema and is not optional",
 				ShortName(name), who)
 		}
 	}
-	return cmp.Or(rowDifference(own, want, who), "its columns are in another order")
+	return cmp.Or(rowDifference(own, want, who), "the columns are in a different order")
 }
 
 // ColumnsByName returns a schema's columns by name.
@@ -44,38 +44,40 @@ func ColumnsByName(s *schemas.Schema) map[string]*schemas.Column {
 	return columns
 }
 
-// rowDifference describes a difference between schemas that is not in a column. It may be empty.
+// rowDifference describes a difference between two schemas outside their columns. It returns "" if
+// there is none.
 func rowDifference(own, want *schemas.Schema, who string) string {
 	switch {
 	case own.Label != want.Label:
-		return fmt.Sprintf("the label is %s, the %s wants %s", ShortName(own.Label), who,
+		return fmt.Sprintf("the label is %s, but the %s expects %s", ShortName(own.Label), who,
 			ShortName(want.Label))
 	case own.Name != want.Name:
-		return fmt.Sprintf("its name is %s, the %s wants %s", ShortName(own.Name), who,
+		return fmt.Sprintf("the schema's name is %s, but the %s expects %s", ShortName(own.Name), who,
 			ShortName(want.Name))
 	case own.Unit != want.Unit:
-		return fmt.Sprintf("a row is a %s, the %s wants a %s", ShortName(own.Unit), who,
+		return fmt.Sprintf("a row is a %s, but the %s expects a %s", ShortName(own.Unit), who,
 			ShortName(want.Unit))
 	case !slices.Equal(own.Image, want.Image):
-		return fmt.Sprintf("its images are %v, the %s wants %v", own.Image, who, want.Image)
+		return fmt.Sprintf("the image shape is %v, but the %s expects %v", own.Image, who, want.Image)
 	}
 	return ""
 }
 
-// mayBeAdded reports whether a schema may gain a column: an optional one, a key or an owner.
+// mayBeAdded reports whether a column may be added to a schema. It must be optional, a key or an
+// owner column.
 func mayBeAdded(s *schemas.Schema, c *schemas.Column) bool {
 	return c.Kind == schemas.Key || c.Owner || !c.Required && s.Image == nil
 }
 
-// columnDifference describes how a column differs from the wanted one, which it does not cover.
+// columnDifference describes why column own does not cover column want.
 func columnDifference(own, want *schemas.Column, who string) string {
 	if own.Kind != want.Kind {
-		return fmt.Sprintf("is %s, the %s wants %s", own.Kind, who, want.Kind)
+		return fmt.Sprintf("is %s, but the %s expects %s", own.Kind, who, want.Kind)
 	}
 	sorted := slices.Sorted(slices.Values(own.Categories))
 	for _, word := range want.Categories {
 		if _, has := slices.BinarySearch(sorted, word); !has {
-			return fmt.Sprintf("lacks %s, which the %s wants", ShortName(word), who)
+			return fmt.Sprintf("lacks the value %s, which the %s expects", ShortName(word), who)
 		}
 	}
 	a, b := reflect.ValueOf(own).Elem(), reflect.ValueOf(want).Elem()
@@ -84,17 +86,18 @@ func columnDifference(own, want *schemas.Column, who string) string {
 		mayGrow := key == "min" || key == "max" || key == "categories" || key == "key" && own.Key ||
 			key == "required" && own.Owner || key == "aliases" || key == "zone"
 		if !mayGrow && !reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()) {
-			return fmt.Sprintf("has %s %v, the %s wants %v", key, a.Field(i), who, b.Field(i))
+			return fmt.Sprintf("has %s %v, but the %s expects %v", key, a.Field(i), who, b.Field(i))
 		}
 	}
-	return fmt.Sprintf("goes from %v to %v, the %s wants %v to %v", own.Min, own.Max, who, want.Min,
+	return fmt.Sprintf("ranges from %v to %v, but the %s expects %v to %v",
+		own.Min, own.Max, who, want.Min,
 		want.Max)
 }
 
-// ShortName shortens a name that would fill the text.
+// ShortName truncates a name to 40 bytes, for use in a message.
 func ShortName(name string) string { return Shorten(name, 40) }
 
-// Shorten cuts a text to a number of bytes. It replaces what it cuts by dots.
+// Shorten truncates text to at most limit bytes. Truncated text ends in an ellipsis.
 func Shorten(text string, limit int) string {
 	if len(text) <= limit {
 		return text

@@ -7,7 +7,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Misfit says why a table's rows cannot serve a job or a model.
+// Misfit returns the reason why a table with schema own cannot be used for a job or model with
+// schema job. It returns "" if it can.
 func Misfit(own, job *schemas.Schema) string {
 	switch hashed := hashedWhereNeeded(own, job); {
 	case hashed != "":
@@ -43,8 +44,8 @@ func growingMisfit(own, job *schemas.Schema) string {
 	for _, c := range own.Columns {
 		if held[c.Name] != nil && c.Feature() && c.Of == "" &&
 			!slices.Contains(job.Ignore, c.Name) {
-			return fmt.Sprintf("column %s is missing, and the job does not know column %s; "+
-				"if they are not the same, add the first to the table", ShortName(absent),
+			return fmt.Sprintf("column %s is missing, and the job has no column %s; if they are different "+
+				"columns, add the first to the table", ShortName(absent),
 				ShortName(c.Name))
 		}
 	}
@@ -54,22 +55,23 @@ func growingMisfit(own, job *schemas.Schema) string {
 	return rowDifference(own, job, "job")
 }
 
-// mayBeAbsent reports whether a job can count a column as missing in all rows of a table. Ids and
-// times group and order rows, for histories and for privacy, so a table must have them.
+// mayBeAbsent reports whether a job can treat a column that a table lacks as missing in all rows. A
+// table must have the id and time columns, because they group and order rows for histories and for
+// privacy.
 func mayBeAbsent(c *schemas.Column) bool {
 	return !c.Required &&
 		slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Category, schemas.Boolean,
 			schemas.Text}, c.Kind)
 }
 
-// meaningDifference describes how a column differs from a job's that is not alike.
+// meaningDifference describes how a table's column differs from an incompatible column of a job.
 func meaningDifference(own, want schemas.Column) string {
 	switch {
 	case own.Kind != schemas.ID || want.Kind != schemas.ID || own.Hashed != want.Hashed:
 	case len(own.Categories) > 0 && len(want.Categories) == 0:
-		return "lists its ids, the job wants numbers"
+		return "has a list of ids, but the job expects numeric ids"
 	case len(own.Categories) == 0 && len(want.Categories) > 0:
-		return "has numbers, the job lists its ids"
+		return "has numeric ids, but the job has a list of ids"
 	}
 	own.Required, own.LongTail, own.Open, own.Length = want.Required, want.LongTail, want.Open,
 		want.Length
@@ -77,15 +79,16 @@ func meaningDifference(own, want schemas.Column) string {
 	return columnDifference(&own, &want, "job")
 }
 
-// hashedWhereNeeded says which column a job wants as texts, of which a table has only hashes.
+// hashedWhereNeeded returns a message about a column that the job needs as raw text but the table
+// stores only as hashes. It returns "" if there is none.
 func hashedWhereNeeded(own, job *schemas.Schema) string {
 	for i := range job.Columns {
 		want := &job.Columns[i]
 		if want.KeepsText() && slices.ContainsFunc(own.Columns, func(c schemas.Column) bool {
 			return c.Name == want.Name && c.Kind == schemas.Text && !c.KeepsText()
 		}) {
-			return "column " + ShortName(want.Name) + " has only hashes of its texts; give it " +
-				"keep: true with choir data schema, and import the files again"
+			return "column " + ShortName(want.Name) + " stores only hashes of its text; set keep: true on " +
+				"it with choir data schema, then import the files again"
 		}
 	}
 	return ""

@@ -10,8 +10,9 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-// Suspend replaces the suspended owners. With keep, rows that are hidden for other owners stay so.
-// New rows are hidden from now on; Table.ApplySuspensions updates the stored ones.
+// Suspend replaces the set of suspended row owners. If keep is true, rows already hidden for other
+// owners stay hidden. The change applies to new rows immediately; call Table.ApplySuspensions to
+// update the stored rows.
 func (p *Policy) Suspend(ids []string, keep bool) error {
 	owners, key := forget.Tombstones{}, p.box.NewKey()
 	for _, id := range ids {
@@ -32,12 +33,14 @@ func (p *Policy) IsSuspended(who forget.Person) bool {
 	return suspended
 }
 
-// ApplySuspensions hides the stored rows of suspended owners, and shows those of others again.
+// ApplySuspensions hides the stored rows of suspended owners, and unhides the rows of owners who
+// are no longer suspended.
 func (t *Table) ApplySuspensions(ctx context.Context) error {
 	return t.hideOwners(ctx, HiddenSuspended, *t.policy.suspended.Load())
 }
 
-// hideOwners sets a bit of Meta.Hidden in the rows of some owners, and clears it in all others.
+// hideOwners sets a bit of Meta.Hidden in the rows of the given owners, and clears it in all other
+// rows.
 func (t *Table) hideOwners(ctx context.Context, bit uint8, owners forget.Tombstones) error {
 	return t.Pass(ctx, func(pass *RowPass) error {
 		if len(owners) == 0 && !slices.ContainsFunc(pass.Blocks(), (*engine.Block).HasHidden) {
@@ -48,8 +51,8 @@ func (t *Table) hideOwners(ctx context.Context, bit uint8, owners forget.Tombsto
 	})
 }
 
-// orStillSuspended adds to a choice the rows that must stay suspended after Policy.Suspend with
-// keep.
+// orStillSuspended extends hidden to also select the rows that must stay suspended because
+// Policy.Suspend was called with keep.
 func (t *Table) orStillSuspended(bit uint8, hidden Predicate) Predicate {
 	if !t.policy.keepSuspended.Load() {
 		return hidden
@@ -59,7 +62,8 @@ func (t *Table) orStillSuspended(bit uint8, hidden Predicate) Predicate {
 	}
 }
 
-// Suspended returns a test for the rows of a schema whose owners store.Tables.Suspend hides now.
+// Suspended returns a function that reports whether a row of the given schema belongs to an owner
+// who is currently suspended by store.Tables.Suspend.
 func (t *Table) Suspended(schema *schemas.Schema) func(schemas.Row) bool {
 	if owners := *t.policy.suspended.Load(); len(owners) > 0 {
 		suspended := ErasedBy(schema, owners)
@@ -68,8 +72,8 @@ func (t *Table) Suspended(schema *schemas.Schema) func(schemas.Row) bool {
 	return func(schemas.Row) bool { return false }
 }
 
-// hideSuspended runs before a transaction commits, under the edit lock. It hides the new rows of
-// suspended owners, and shows those that were suspended only when their backup was made.
+// hideSuspended runs under the edit lock before a transaction commits. It hides the new rows of
+// suspended owners, and unhides restored rows whose suspension has ended since the backup.
 func (tx *Tx) hideSuspended() error {
 	owners := *tx.table.policy.suspended.Load()
 	if len(owners) == 0 && !tx.restore || tx.Schema() == nil {
@@ -89,8 +93,8 @@ func (tx *Tx) hideSuspended() error {
 	return errors.Join(err, pass.unread)
 }
 
-// HideErasedAndSuspended hides the rows of a table that was closed while owners were suspended or
-// erased.
+// HideErasedAndSuspended hides the rows of owners who were suspended or erased while the table was
+// closed.
 func (t *Table) HideErasedAndSuspended(ctx context.Context) (err error) {
 	if t.Schema() == nil || len(forget.OwnersOf(t.Schema())) == 0 {
 		return nil

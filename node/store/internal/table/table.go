@@ -11,8 +11,8 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// Table and Tx embed the engine's types under unexported names. The layers above get their methods,
-// but cannot reach the versions of Edit, Begin and Commit that skip the table's rules.
+// Table and Tx embed the engine's types under unexported names. Other packages can use the promoted
+// methods, but cannot reach the engine's Edit, Begin and Commit, which bypass the table's rules.
 type (
 	engineDB = engine.DB
 	engineTx = engine.Tx
@@ -23,13 +23,13 @@ type Table struct {
 	*engineDB
 	policy    *Policy
 	rowCounts rowCounts
-	refusal   atomic.Pointer[importlog.Refusal] // the latest, also if it could not be saved
+	refusal   atomic.Pointer[importlog.Refusal] // latest rejected file, even if it could not be saved
 }
 
-// New returns the table in an open DB.
+// New returns the Table stored in an open DB.
 func New(db *engine.DB, policy *Policy) *Table { return &Table{engineDB: db, policy: policy} }
 
-// Policy returns what the table shares with the others of its node.
+// Policy returns the Policy that all tables of the node share.
 func (t *Table) Policy() *Policy { return t.policy }
 
 // List returns all imports, oldest first.
@@ -41,10 +41,10 @@ func (t *Table) List() []engine.Import {
 	return all
 }
 
-// ErrNoImport says that the store does not have an import.
+// ErrNoImport means that the store has no import with the given ID.
 var ErrNoImport = errors.New("there is no such import")
 
-// Delete destroys an import: its rows, its record and their keys.
+// Delete destroys an import: its rows, its record and their encryption keys.
 func (t *Table) Delete(id string) (engine.Import, error) {
 	tx, err := t.Edit(context.Background())
 	if err != nil {
@@ -67,8 +67,8 @@ func (t *Table) Delete(id string) (engine.Import, error) {
 	return r.Public(), nil
 }
 
-// findImport returns an import by its id or a unique prefix of at least 4 characters, nil if there
-// is none.
+// findImport looks up an import by its ID, or by a unique prefix of at least 4 characters. It
+// returns nil if there is no match.
 func findImport(st *engine.State, id string) *engine.ImportRecord {
 	if id == engine.FeedbackID {
 		return st.Feedback()

@@ -10,29 +10,31 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-// Forgotten rows must not come back. New rows pass a gate, and every commit calls
-// enforceTombstones.
+// Erased and expired rows must not come back. New rows therefore pass through a forget.Gate, and
+// every commit calls enforceTombstones.
 
-// TombstonesValue is the name under which each table of a backup has the node's tombstones.
+// TombstonesValue is the name of the value in which each table of a backup stores the node's
+// tombstones.
 const TombstonesValue = "tombstones"
 
-// NewGate returns the gate for a transaction's new rows. Only the confirmed time makes a row too
-// old.
+// NewGate returns the filter that drops a transaction's new rows if they are expired or blocked by
+// a tombstone. It measures a row's age only against the confirmed time.
 func (tx *Tx) NewGate() *forget.Gate {
 	tx.gated = true
 	_, cutoff := tx.table.policy.Moment(0).Cutoffs(tx.Schema().Name)
 	return forget.NewGate(tx.Schema(), *tx.tombstones, tx.table.Now().Unix(), cutoff)
 }
 
-// ErasedBy selects the stored rows that some tombstones stand for.
+// ErasedBy returns a predicate that selects the stored rows covered by the given tombstones.
 func ErasedBy(schema *schemas.Schema, stones forget.Tombstones) Predicate {
 	matcher := forget.NewMatcher(schema, stones)
 	return func(row schemas.Row, m *engine.Meta) bool { return matcher.Erased(row, m.Arrived) }
 }
 
-// enforceTombstones runs before a transaction commits, under the edit lock. An erasure that is
-// ordered later waits for that lock. One that was ordered while the transaction ran without it may
-// have missed rows.
+// enforceTombstones runs under the edit lock before a transaction commits. An erasure that starts
+// later waits for that lock, so it will see the transaction's rows. An erasure that started while
+// the transaction was staging without the lock may have missed rows, in which case the commit
+// fails.
 func (tx *Tx) enforceTombstones() error {
 	now := tx.table.policy.tombstones.Load()
 	lost := tx.table.policy.lostTombstones
@@ -52,7 +54,7 @@ func (tx *Tx) enforceTombstones() error {
 		for i := range rows.Meta {
 			if m := &rows.Meta[i]; m.Hidden&HiddenErased == 0 && erased(rows.Row(i), m) {
 				return errors.New(
-					"a customer of these rows was erased in the meantime; import them again")
+					"a customer in these rows was erased during the import; import the rows again")
 			}
 		}
 		return nil
@@ -60,8 +62,8 @@ func (tx *Tx) enforceTombstones() error {
 	return errors.Join(err, pass.unread)
 }
 
-// restoreTombstones adds a backup's tombstones to the node's, and takes the rows out of the restore
-// that were erased since the backup was made.
+// restoreTombstones merges a backup's tombstones into the node's, and removes the restored rows
+// that were erased after the backup was made.
 func (tx *Tx) restoreTombstones(own forget.Tombstones) error {
 	encoded, err := tx.Value(TombstonesValue)
 	if err != nil {

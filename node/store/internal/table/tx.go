@@ -16,10 +16,10 @@ import (
 type Tx struct {
 	*engineTx
 	table      *Table
-	tombstones *forget.Tombstones // the node's, when the transaction began
-	staging    bool               // it began without the edit lock
-	restore    bool               // it restores a backup
-	gated      bool               // it adds new rows
+	tombstones *forget.Tombstones // the node's tombstones when the transaction started
+	staging    bool               // the transaction started without the edit lock
+	restore    bool               // the transaction restores a backup
+	gated      bool               // the transaction adds new rows through NewGate
 }
 
 // Edit starts a transaction that holds the edit lock until it ends.
@@ -71,11 +71,11 @@ func (tx *Tx) DropImport(id string) {
 	tx.engineTx.DropImport(id)
 }
 
-// Now returns the arrival time of a row that arrives now.
+// Now returns the arrival time for new rows.
 func (tx *Tx) Now() time.Time { return tx.table.Now() }
 
 // Dir returns the table's directory, for temporary files.
 func (tx *Tx) Dir() string { return filepath.Dir(tx.table.Path()) }
 
-// NewSorter returns an external sorter on the table's disk.
+// NewSorter returns an external sorter that keeps its temporary files in the table's directory.
 func (tx *Tx) NewSorter() *sorter.Sorter { return sorter.New(tx.Dir()) }

@@ -10,7 +10,7 @@ import (
 	"choir.example/node/store/internal/keyindex"
 )
 
-// DialectValue is the name of the value that says how the table's files are written.
+// DialectValue is the name of the value that holds the table's saved format options.
 const DialectValue = "dialect"
 
 // tokenIndexName is the name of the index of the idempotency tokens of recent batches.
@@ -21,22 +21,23 @@ func (tx *Tx) OpenTokenIndex() (*keyindex.Index, error) {
 	return keyindex.Open(indexValues{tx}, tokenIndexName)
 }
 
-// DescribeValue names a value for the report of a repair.
+// DescribeValue returns a readable description of the named value, for a repair report.
 func DescribeValue(name string) string {
 	switch {
 	case strings.HasPrefix(name, tokenIndexName):
 		return "the list of recent batches"
 	case strings.HasPrefix(name, VectorsPrefix) || name == encodingsName:
-		return "the cached vectors of its texts"
+		return "the cached text vectors"
 	case name == DialectValue:
-		return "the memory of how its files are written"
+		return "the saved format options"
 	case strings.HasPrefix(name, keyIndexName) || name == keyGapsName:
-		return "the index of keys"
+		return "the key index"
 	}
-	return fmt.Sprintf("its part %q", name)
+	return fmt.Sprintf("the internal value %q", name)
 }
 
-// RepairValue restores a damaged value in which one bit has flipped, and removes any other.
+// RepairValue corrects a damaged value if only one bit has flipped. Otherwise it removes the value,
+// or, for the list of key gaps, marks all keys as possibly lost.
 func (tx *Tx) RepairValue(name string) error {
 	sn := tx.table.Pin()
 	defer sn.Close()

@@ -16,16 +16,16 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// A text's vector reveals the text, so cached vectors lie in the store, and go with their rows.
-// Each block has a value for each encoding, in which the text's hash finds a vector. So a vector
-// outlasts changes of the other rows. Backups leave these values out.
+// An embedding vector reveals its text, so cached vectors are kept in the store and destroyed with
+// their rows. Each block has one value per encoding, which maps the hash of a text to its vector. A
+// vector therefore survives changes to other rows. Backups omit these values.
 //
-// The value's name is ~vectors/ENCODING/PLACE/VERSION/CUT. VERSION is that of the block whose texts
-// it has, all and no others, or else 0. CUT counts the rows with a text that was cut. So the
-// directory alone tells what is left to do.
+// A value is named ~vectors/ENCODING/PLACE/VERSION/CUT. VERSION is the block version if the value
+// has vectors for exactly that version's texts, and otherwise 0. CUT is the number of rows whose
+// text was truncated. The names alone therefore show which blocks still need encoding.
 const (
 	VectorsPrefix = engine.LocalPrefix + "vectors/"
-	encodingsName = engine.LocalPrefix + "encodings" // the list of those that have such values
+	encodingsName = engine.LocalPrefix + "encodings" // lists the encodings that have cached vectors
 )
 
 func encodingPrefix(e vectorcache.Encoding) string {
@@ -37,8 +37,8 @@ func placePrefix(encoding string, place uint64) string {
 	return encoding + strconv.FormatUint(place, 10) + "/"
 }
 
-// vectorsOf returns the name of the value with a block's vectors, or "". whole says that they are
-// up to date.
+// vectorsOf returns the name of the value that holds a block's vectors, or "" if there is none.
+// whole is true if the vectors are up to date, and cut is the number of truncated texts.
 func vectorsOf(
 	st *engine.State, encoding string, b *engine.Block,
 ) (name string, whole bool, cut int) {
@@ -52,13 +52,14 @@ func vectorsOf(
 	return names[0], version == b.VersionTag(), cut
 }
 
-// Encodings returns those for which the table caches vectors.
+// Encodings returns the text encodings for which the table caches vectors.
 func (t *Table) Encodings() []vectorcache.Encoding { return parseEncodings(t.Value(encodingsName)) }
 
-// Encodings returns those for which the table caches vectors, as the transaction has left them.
+// Encodings is like Table.Encodings, but includes the transaction's changes.
 func (tx *Tx) Encodings() []vectorcache.Encoding { return parseEncodings(tx.Value(encodingsName)) }
 
-// parseEncodings returns none for a damaged list. Their vectors are then recomputed.
+// parseEncodings decodes the list of encodings. It returns nil if the list is damaged, which causes
+// the vectors to be recomputed.
 func parseEncodings(b []byte, err error) (all []vectorcache.Encoding) {
 	if err != nil || json.Unmarshal(b, &all) != nil {
 		return nil
@@ -66,7 +67,8 @@ func parseEncodings(b []byte, err error) (all []vectorcache.Encoding) {
 	return all
 }
 
-// ChangeEncodings lets edit change the list of encodings. It drops the vectors of all others.
+// ChangeEncodings applies edit to the list of encodings, and removes the vectors of encodings that
+// are no longer listed.
 func (t *Table) ChangeEncodings(
 	ctx context.Context, edit func([]vectorcache.Encoding) []vectorcache.Encoding,
 ) error {
@@ -86,7 +88,7 @@ func (t *Table) ChangeEncodings(
 	return tx.Commit()
 }
 
-// keepVectors removes the vectors of all encodings but some.
+// keepVectors removes the vectors of all encodings except the given ones.
 func (tx *Tx) keepVectors(of []vectorcache.Encoding) {
 	var prefixes []string
 	for _, e := range of {
@@ -100,7 +102,7 @@ func (tx *Tx) keepVectors(of []vectorcache.Encoding) {
 	}
 }
 
-// Unencoded returns the blocks whose vectors are not up to date, and what that means in rows.
+// Unencoded returns the blocks whose vectors are not up to date, and the encoding progress in rows.
 func Unencoded(st *engine.State, e vectorcache.Encoding) (blocks []int, p vectorcache.Progress) {
 	prefix := encodingPrefix(e)
 	for i, b := range st.InOrder() {
@@ -115,7 +117,7 @@ func Unencoded(st *engine.State, e vectorcache.Encoding) (blocks []int, p vector
 	return blocks, p
 }
 
-// Vectors returns the current vectors at the place of a block. whole says that none are missing.
+// Vectors returns the vectors currently cached for a block. whole is true if none are missing.
 func (t *Table) Vectors(
 	of *engine.Block, e vectorcache.Encoding,
 ) (_ vectorcache.Block, whole bool) {
@@ -126,7 +128,8 @@ func (t *Table) Vectors(
 	return vectorcache.Decode(b, e.Dim), whole && err == nil
 }
 
-// SaveVectors adds vectors to those of the block at a place, if it still has their texts.
+// SaveVectors adds vectors to the cache of the block at place. It discards vectors whose texts are
+// no longer in the block.
 func (t *Table) SaveVectors(
 	ctx context.Context, place uint64, e vectorcache.Encoding, more vectorcache.Block,
 ) error {
@@ -145,18 +148,18 @@ func (t *Table) SaveVectors(
 	if err := tx.Commit(); err != nil {
 		return err
 	}
-	t.NotifyChanged() // a job may have waited for them
+	t.NotifyChanged() // a job may be waiting for these vectors
 	return nil
 }
 
-// putVectors rewrites a block's vectors: of the stored ones and some more, those of its texts.
-// After an error the block has none.
+// putVectors merges more into a block's cached vectors, and keeps only those whose texts are in the
+// block. After an error the block has no cached vectors.
 func (tx *Tx) putVectors(
 	e vectorcache.Encoding, b *engine.Block, more vectorcache.Block, rows *engine.Rows,
 ) error {
 	prefix := encodingPrefix(e)
 	old, _, _ := vectorsOf(tx.Base(), prefix, b)
-	stored, _ := tx.table.Value(old) // damaged vectors are computed again
+	stored, _ := tx.table.Value(old) // damaged vectors are recomputed
 	known := vectorcache.Decode(stored, e.Dim)
 	maps.Copy(known, more)
 	if old != "" {
@@ -187,10 +190,10 @@ func (tx *Tx) putVectors(
 		kept.Encode())
 }
 
-// pruneVectors runs before a transaction commits. It removes the vectors of blocks that are gone.
-// If the change destroys rows, it removes every vector whose text is gone, whichever transaction
-// took that. Vectors never keep rows from being destroyed: where it cannot prune them, it drops
-// them.
+// pruneVectors runs before a transaction commits. It removes the vectors of dropped blocks. If the
+// transaction destroys rows, it also removes every vector whose text is gone, even if an earlier
+// transaction removed the text. Vectors must never prevent rows from being destroyed, so if a
+// block's vectors cannot be pruned, they are all dropped.
 func (tx *Tx) pruneVectors() {
 	base, dropped := tx.Base(), tx.Dropped()
 	if !engine.KeepsTexts(base.Schema) || !tx.Destroys() && len(dropped) == 0 {
@@ -215,7 +218,7 @@ func (tx *Tx) pruneVectors() {
 			case whole:
 				sound[name] = true
 			case name != "" && tx.HasRoom():
-				_ = tx.putVectors(e, b, nil, rows) // see above
+				_ = tx.putVectors(e, b, nil, rows) // on error, the block's vectors are dropped
 			}
 		}
 	}

@@ -9,14 +9,14 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-// errAllUsed ends a search for unused words early.
-var errAllUsed = errors.New("all words are in use")
+// errAllUsed stops the search for unused vocabulary entries early.
+var errAllUsed = errors.New("all vocabulary entries are in use")
 
-// PruneVocabulary blanks those words of a growing schema that came with rows, and that no row of
-// the change has any more: one may be a person's name. No number gets another meaning, so no row
-// changes, and an older schema that a repair finds still reads the rows rightly. All words stay
-// while a block cannot be read. A table without Grow keeps its lists, because they decide which
-// files and jobs it takes.
+// PruneVocabulary replaces vocabulary entries with placeholders if they were added by growth and no
+// remaining row uses them, because an entry may be a person's name. Category numbers keep their
+// meaning, so no row changes, and an older schema recovered by a repair still reads the rows
+// correctly. Nothing is pruned if a block is unreadable. A table without Grow is never pruned,
+// because its vocabulary determines which files and jobs it accepts.
 func (tx *Tx) PruneVocabulary(ctx context.Context) error {
 	var d Declared
 	if b, _ := tx.Value(declaredName); !tx.Schema().Grow || json.Unmarshal(b, &d) != nil ||
@@ -46,8 +46,9 @@ func (tx *Tx) PruneVocabulary(ctx context.Context) error {
 	return nil
 }
 
-// pruneVocabularyIfRoom is PruneVocabulary for a transaction that must make room on a full disk.
-// The words then wait for the next one.
+// pruneVocabularyIfRoom calls PruneVocabulary only if there is enough disk space. It is for
+// transactions that must be able to free space on a full disk. A later transaction then prunes the
+// vocabulary.
 func (tx *Tx) pruneVocabularyIfRoom(ctx context.Context) error {
 	if tx.table.CheckSpace(engine.FlushBytes) != nil {
 		return nil
