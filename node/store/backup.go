@@ -17,9 +17,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Backup writes schema, imports, rows and feedback as one age file. It leaves out the node's
-// identity. An interrupted backup lacks its end, and Restore refuses it. progress may be nil; it
-// receives numbers of rows.
+// Backup writes the schema, imports, rows and feedback to w as one age-encrypted file. The node's
+// identity is not included. An interrupted backup is incomplete, and Restore rejects it. If
+// progress is not nil, it is called with the number of rows written and the total.
 func (s *Store) Backup(
 	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
 ) error {
@@ -28,9 +28,10 @@ func (s *Store) Backup(
 	return b.Write(ctx, w, lock, progress)
 }
 
-// Restore reads a backup into a store without rows. It restores everything, or nothing if the
-// backup is damaged, cut short or for another key, or if ctx ends. Imports get new keys and ids.
-// progress may be nil; it receives numbers of bytes. size is the size of the backup, 0 if unknown.
+// Restore reads a backup into a store that has no rows. It is atomic: nothing is restored if the
+// backup is damaged, truncated or encrypted for another key, or if ctx is cancelled. The restored
+// imports get new encryption keys and ids. size is the size of the backup in bytes, or 0 if
+// unknown. If progress is not nil, it is called with the number of bytes read and size.
 func (s *Store) Restore(
 	ctx context.Context, r io.Reader, unlock seal.Unlock, size int64,
 	progress func(done, size int64),
@@ -42,7 +43,8 @@ func (s *Store) Restore(
 	return s.List(), nil
 }
 
-// ledger returns the ledger of the store's Tables, or nil.
+// ledger returns the privacy ledger of the Tables that the store belongs to, or nil if there is no
+// ledger.
 func (s *Store) ledger() Ledger {
 	if s.tables == nil {
 		return nil
@@ -50,17 +52,18 @@ func (s *Store) ledger() Ledger {
 	return s.tables.ledger
 }
 
-// SetLedger makes all backups and restores of the tables carry a ledger. Call it before the first.
+// SetLedger sets the privacy ledger to include in all backups and restores of the tables. Call it
+// before the first backup or restore.
 func (t *Tables) SetLedger(l Ledger) { t.ledger = l }
 
-// Backup writes all tables as one age file, or only the named one. It refuses to leave out a table
-// that cannot be opened. See Store.Backup.
+// Backup writes all tables to w as one age-encrypted file, or only the named table if name is not
+// empty. It fails if one of these tables cannot be opened. See Store.Backup.
 func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal.Lock) error {
 	return t.backup(ctx, name, w, lock, func(*recovery.Backup) error { return nil })
 }
 
-// BackupSound is Backup without the damaged blocks. It first reads all rows, and calls lacks for
-// each import that has such blocks.
+// BackupSound is like Backup but skips damaged blocks. It first reads all rows, and calls lacks for
+// each import that has damaged blocks.
 func (t *Tables) BackupSound(
 	ctx context.Context, name string, w io.Writer, lock seal.Lock, lacks func(Loss),
 ) error {
@@ -73,7 +76,8 @@ func (t *Tables) BackupSound(
 	})
 }
 
-// backup calls prepare with the backup of each table before it writes.
+// backup implements Backup and BackupSound. It calls prepare for each table before writing
+// anything.
 func (t *Tables) backup(
 	ctx context.Context, name string, w io.Writer, lock seal.Lock,
 	prepare func(*recovery.Backup) error,
@@ -84,7 +88,8 @@ func (t *Tables) backup(
 		all = []*Store{nil}
 		all[0], err = t.Find(name)
 	} else if err != nil {
-		err = fmt.Errorf("repair or drop the damaged tables, or back up the others one by one: %w",
+		err = fmt.Errorf("repair or drop the damaged tables, or back up the other tables "+
+			"individually: %w",
 			err)
 	}
 	if err != nil {
@@ -108,9 +113,9 @@ func (t *Tables) backup(
 	return nil
 }
 
-// Restore restores all tables of a backup, or only the named one, and returns their imports. Here
-// these tables must have no rows; other tables stay as they are. It restores everything or nothing,
-// even if the process dies. See Store.Restore.
+// Restore restores all tables of a backup, or only the named table if name is not empty, and
+// returns the restored imports. Existing tables with the same names must be empty; other tables are
+// not changed. The restore is atomic, even if the process crashes. See Store.Restore.
 func (t *Tables) Restore(
 	ctx context.Context, name string, r io.Reader, unlock seal.Unlock,
 ) ([]Import, error) {
@@ -136,12 +141,13 @@ func (t *Tables) Restore(
 		b.Latest = wanted[0]
 	}
 	if empty && len(t.tables()) > 1 {
-		_ = t.setLatest(b.Latest) // without it, commands only need the name of a table
+		_ = t.setLatest(b.Latest) // if this fails, commands just need an explicit table name
 	}
 	return imports, nil
 }
 
-// wantedTables returns the names of all tables of a backup, or only one if that is not empty.
+// wantedTables returns the names of the tables to restore: the table named by only, or all tables
+// in the backup if only is empty.
 func wantedTables(b *recovery.Archive, only string) ([]string, error) {
 	switch {
 	case only == "":
@@ -149,13 +155,13 @@ func wantedTables(b *recovery.Archive, only string) ([]string, error) {
 	case slices.Contains(b.Names, only):
 		return []string{only}, nil
 	}
-	return nil, usererr.WithKind(fmt.Errorf("the backup has no table %q; it has: %s",
+	return nil, usererr.WithKind(fmt.Errorf("the backup has no table %q; its tables are: %s",
 		table.ShortName(only), strings.Join(b.Names, ", ")), ErrNoTable)
 }
 
-// restore restores the wanted tables. The caller holds mu.
+// restore restores the tables listed in wanted. The caller must hold t.mu.
 func (t *Tables) restore(b *recovery.Archive, wanted []string) error {
-	var empty []*slot // tables here with the wanted names
+	var empty []*slot // existing empty tables that the restore replaces
 	for _, name := range wanted {
 		switch s := cmp.Or(t.named(name), t.nameless()); {
 		case s == nil:
@@ -173,7 +179,7 @@ func (t *Tables) restore(b *recovery.Archive, wanted []string) error {
 	return t.restoreIntoNew(b, wanted, empty)
 }
 
-// restoreInPlace restores one table into a store that is in use.
+// restoreInPlace restores one table into the open store s.
 func (t *Tables) restoreInPlace(b *recovery.Archive, wanted []string, s *Store) error {
 	r, err := recovery.BeginRestore(s.table)
 	if err != nil {
@@ -189,15 +195,15 @@ func (t *Tables) restoreInPlace(b *recovery.Archive, wanted []string, s *Store) 
 	return r.Commit(s.table)
 }
 
-// restoreIntoNew restores tables into new stores, which then take the place of empty ones all at
-// once.
+// restoreIntoNew restores tables into new stores, and then atomically replaces the tables in empty
+// with them.
 func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*slot) (err error) {
 	fresh, err := t.beginTables()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, fresh.abort()) }()
-	var last *recovery.Restore // it has the latest ledger
+	var last *recovery.Restore // the last table restored, which has the newest ledger
 	err = b.Each(wanted, func(name string, plain io.Reader) error {
 		s, err := fresh.add(name)
 		if err != nil {
@@ -219,7 +225,7 @@ func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*s
 	if err != nil {
 		return err
 	}
-	for _, s := range empty { // no row may arrive there from now on
+	for _, s := range empty { // lock these tables so that no rows can be added
 		r, err := recovery.BeginRestore(s.table())
 		if err == nil {
 			defer r.Abort()

@@ -13,95 +13,109 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// SetSchema sets the schema of the store's rows. A store with rows accepts only the same schema or
-// one that has grown from it. Known categories then keep their numbers. A table with Grow also
-// accepts a schema that has less than the table, and keeps the rest; see schemas.Schema.Join. A
-// schema without a zone keeps that of the table, or takes that of a served release.
+// SetSchema sets the schema of the store's rows. If the store has rows, the schema must equal the
+// current schema or be a compatible extension of it; existing categories keep their numbers. If the
+// table's schema has Grow set, the new schema may also omit things that the table has, and the
+// table keeps them; see schemas.Schema.Join. A schema without a time zone inherits the zone of the
+// table, or of a release that the node serves.
 func (s *Store) SetSchema(schema *schemas.Schema) error { return s.importer.SetSchema(schema) }
 
-// Import adds the rows of a file in the source's format. It adds all of them, or none if one does
-// not fit the schema, the disk is full or ctx ends. Memory does not grow with the file, except for
-// a schema that gathers sequences.
+// Import adds the rows of a file in the format that src specifies, and returns a summary. It is
+// atomic: no rows are added if a row does not match the schema, the disk is full or ctx is
+// cancelled. Memory use is independent of the file size, unless the schema builds sequences from
+// earlier rows.
 //
-// If the schema has a key, Import skips the rows that the table has and replaces the changed ones.
-// Without a key all rows count, but Import does nothing if a file with the same bytes was imported
-// before, except to bring back rows that Repair has dropped; it is an error if other settings give
-// that file other rows. A sheet of a workbook adds the rows that it does not share with the sheets
-// that were imported. Stored rows that lack an owner get it from equal rows of the file, or are
-// destroyed if that owner was erased. A schema with Grow takes the new categories and ranges of the
-// rows that are stored, in the same commit. The result says what happened.
+// If the schema has a key, Import upserts: it skips unchanged rows and replaces changed rows.
+// Without a key, it adds all rows, with these exceptions:
+//
+//   - If a file with the same bytes was imported before, Import only restores the rows that Repair
+//     dropped. It returns an error if different settings would produce different rows from that
+//     file.
+//   - From a sheet of a workbook, Import adds only the rows that are not in the sheets already
+//     imported.
+//
+// A stored row without an owner gets the owner of an equal row in the file, or is destroyed if that
+// owner has been erased. If the schema has Grow set, it is extended with the new categories and
+// ranges of the stored rows in the same commit.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	return s.importer.Import(ctx, r, src)
 }
 
-// ImportIDX adds images and labels in the format of MNIST. Pixel k becomes the numeric column "pk",
-// the label becomes the schema's label.
+// ImportIDX adds images and labels in the IDX format used by MNIST. Pixel k is stored in the
+// numeric column "pk", and the label in the schema's label column.
 func (s *Store) ImportIDX(
 	ctx context.Context, images, labels io.Reader, src Source,
 ) (done Imported, err error) {
 	return s.importer.ImportIDX(ctx, images, labels, src)
 }
 
-// Append adds a batch of rows as they happen: all of them, or none. They are durable when it
-// returns. All batches with one Source.Name and the same shares make one import. The batch is held
-// in memory, so it may have 10,000 rows, or 2^20 values if that is less.
+// Append atomically adds a batch of streamed rows, which are durable when it returns. All batches
+// with the same Source.Name and split percentages belong to one import. The batch is held in
+// memory, so it is limited to 10,000 rows and 2^20 values.
 //
-// A caller may repeat itself. Keys work as in Import, except that rows from before the key are not
-// recognised. A batch is skipped if its token was used in the last seven days, except for rows that
-// Repair has dropped. In a table without a key, the batch's digest stands for an empty token.
+// Append is safe to retry. Row keys work as in Import, except that rows stored before the table had
+// a key are not matched. token is an idempotency token: if it was used in the last seven days, the
+// batch is skipped, except for rows that Repair has dropped. If token is empty and the table has no
+// key, the digest of the batch is used as the token.
 func (s *Store) Append(
 	ctx context.Context, r io.Reader, src Source, token string,
 ) (Appended, error) {
 	return s.importer.Append(ctx, r, src, token)
 }
 
-// AddExample stores the true outcome of a prediction as a row. All these rows belong to the import
-// FeedbackID. Each prediction id counts once; a second outcome gives ErrAnswered, even if it
+// AddExample stores the true outcome of a prediction as a row of the import FeedbackID. Only one
+// outcome is stored per prediction id; a second call returns ErrAnswered, even if its outcome
 // differs.
 func (s *Store) AddExample(id string, row schemas.Row, at time.Time) error {
 	_, err := s.AddOutcomes([]Outcome{{ID: id, Rows: []schemas.Row{row}}}, false, at)
 	return err
 }
 
-// AddOutcomes stores outcomes as rows of the import FeedbackID, all of them or none. They are split
-// by the shares of most imports. It skips those that it has already, so a caller may repeat itself.
-// Further items of a basket get the inputs of its first item, and its time of arrival.
+// AddOutcomes atomically stores outcomes as rows of the import FeedbackID. The rows are split using
+// the percentages that most imports use. Outcomes that are already stored are skipped, so the call
+// is safe to retry. Additional items of a basket get the inputs and the arrival time of the
+// basket's first item.
 //
-// Without replace, the error is ErrAnswered if nothing is new, or if an outcome that is no basket
-// contradicts an earlier one. With replace, each outcome takes the place of the earlier one. If
-// another row of the table has an outcome's key, its label counts as the earlier outcome.
+// If replace is false, AddOutcomes returns ErrAnswered if no outcome is new, or if an outcome other
+// than a basket contradicts an earlier outcome. If replace is true, each outcome replaces the
+// earlier one. If another row of the table has the same key as an outcome, that row's label is
+// treated as the earlier outcome.
 func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Taken, error) {
 	return s.GrowByOutcomes(nil, outcomes, replace, at)
 }
 
-// GrowByOutcomes is AddOutcomes for rows of a growth of the table's schema, which may be nil. The
-// table grows only if rows are stored, and not by those that are expired or blocked.
+// GrowByOutcomes is like AddOutcomes for rows that need the schema extension g, which may be nil.
+// The table's schema is extended only if rows are stored, and never for rows that have expired or
+// are blocked by a tombstone.
 func (s *Store) GrowByOutcomes(
 	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
 	return s.importer.GrowByOutcomes(g, outcomes, replace, at)
 }
 
-// Dialect returns how the table's earlier files were written.
+// Dialect returns the format options (CSV dialect, number format and date format) of the files
+// previously imported into the table.
 func (s *Store) Dialect() (d dialects.Dialect, err error) { return s.importer.Dialect() }
 
-// SetDialect stores how the table's files are written. It is for a file that was converted before
-// its import; see Source.Unrelated.
+// SetDialect stores the format options of the table's files. Use it for a file that was converted
+// before it was imported; see Source.Unrelated.
 func (s *Store) SetDialect(ctx context.Context, to dialects.Dialect) error {
 	return s.importer.SetDialect(ctx, to)
 }
 
-// ImportLog says when the table took rows, and when it last refused a file. It reads only memory.
+// ImportLog returns the record of when the table received rows and when it last rejected a file. It
+// does not access the disk.
 func (s *Store) ImportLog() importlog.Record { return s.table.ImportLog() }
 
-// NoteRefusal records that a file for this table was refused before it reached Import. A table that
-// cannot be written remembers it until it is closed.
+// NoteRefusal records that a file for this table was rejected before it reached Import. If the
+// table is not writable, the record is kept in memory until the table is closed.
 func (s *Store) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
 	return s.table.NoteRefusal(ctx, kind)
 }
 
-// DryRun returns what SetSchema and then an import would do, or why they would fail, and changes
-// nothing. With a nil schema the table keeps its own. With labels the file is that of ImportIDX.
+// DryRun returns the result or error that SetSchema followed by an import would produce, without
+// changing anything. If schema is nil, the table's current schema is used. If labels is not nil,
+// file and labels are read as in ImportIDX.
 func (t *Tables) DryRun(
 	ctx context.Context, name string, schema *schemas.Schema, file, labels io.Reader, src Source,
 ) (done Imported, err error) {
@@ -121,8 +135,9 @@ func (t *Tables) DryRun(
 	return done, err
 }
 
-// wouldSet returns the table that SetSchema would give a schema, and that schema. If there is none
-// yet, it calls load with a table that nobody else sees, and removes that again.
+// wouldSet returns the table that SetSchema would update, and the schema that it would set. If that
+// table does not exist yet, wouldSet instead calls load with a temporary table, removes it
+// afterwards, and returns nil for both.
 func (t *Tables) wouldSet(
 	name string, schema *schemas.Schema, load func(*Store, *schemas.Schema) error,
 ) (_ *Store, _ *schemas.Schema, err error) {
@@ -142,18 +157,18 @@ func (t *Tables) wouldSet(
 	}
 	table, err := fresh.add(schema.Name)
 	if err == nil {
-		t.mu.Unlock() // a pipe may be slow, and this table is never committed
+		t.mu.Unlock() // input may be slow, and this table is never committed
 		err = load(table, schema)
 		t.mu.Lock()
 	}
 	return nil, nil, errors.Join(err, fresh.abort())
 }
 
-// SetServed tells the tables where to find the schemas of the releases that the node serves. They
-// ask only until a table has its first file. Call it before the tables are used.
+// SetServed sets a callback that returns the schemas of the releases that the node serves. A table
+// uses the callback only until its first file is imported. Call SetServed before using the tables.
 func (t *Tables) SetServed(schemas func() []*schemas.Schema) { t.served = schemas }
 
-// servedSchemas returns the schemas of the served releases. t may be nil.
+// servedSchemas returns the schemas of the releases that the node serves. t may be nil.
 func (t *Tables) servedSchemas() []*schemas.Schema {
 	if t == nil || t.served == nil {
 		return nil

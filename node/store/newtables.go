@@ -11,12 +11,13 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// unfinishedFile, with an extension, says that the directories in TablesDir with that extension are
-// no tables yet. Removing the file makes them tables, all at once.
+// unfinishedFile is the name of a marker file in TablesDir, to which a random extension is added.
+// While the marker exists, directories with the same extension are not treated as tables. Removing
+// the marker commits all of them atomically.
 const unfinishedFile = ".unfinished"
 
-// newTables are tables that nobody sees yet. Their maker holds the lock of the Tables, and ends
-// with abort, also after commit.
+// newTables is a set of tables that have been created but not yet committed. The creator must hold
+// Tables.mu, and must always call abort, even after commit.
 type newTables struct {
 	t         *Tables
 	extension string
@@ -40,7 +41,7 @@ func (n *newTables) path(name string) string {
 	return filepath.Join(n.t.dir, TablesDir, name+n.extension)
 }
 
-// add makes an empty store for a table.
+// add creates an empty store for the named table.
 func (n *newTables) add(name string) (*Store, error) {
 	dir := n.path(pathName(name))
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -51,23 +52,24 @@ func (n *newTables) add(name string) (*Store, error) {
 	return s.store, errors.Join(s.err, osfile.SyncDir(filepath.Dir(dir)))
 }
 
-// commit puts the tables into use, in place of some without rows.
+// commit makes the new tables visible, replacing the tables in empty, which must have no rows.
 func (n *newTables) commit(empty ...*slot) error {
 	if err := os.Remove(n.path(unfinishedFile)); err != nil {
 		return err
 	}
 	if err := osfile.SyncDir(filepath.Join(n.t.dir, TablesDir)); err != nil {
-		return fmt.Errorf("make tables: %w", err)
+		return fmt.Errorf("create tables: %w", err)
 	}
 	n.t.replace(empty, n.slots...)
 	n.slots = nil
 	for _, s := range empty {
-		_ = n.t.destroy(s) // the next start tries again
+		_ = n.t.destroy(s) // on failure, the next start retries
 	}
 	return nil
 }
 
-// abort removes the tables, unless they were committed. If it fails, the next start does.
+// abort removes the new tables, unless they were committed. If it fails, the next start removes
+// them.
 func (n *newTables) abort() error {
 	for _, s := range n.slots {
 		if err := n.t.destroy(s); err != nil {

@@ -8,88 +8,96 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Rows decrypts all rows of a part, in the order of import. Histories are gathered from the rows of
-// all parts and imports. Its errors name rows by number and contain no values.
+// Rows decrypts and returns all rows of a split, in import order. History columns are built from
+// the rows of all splits and imports. Errors identify rows by number and never contain row values.
 func (s *Store) Rows(part Part) ([]schemas.Row, error) { return s.table.Rows(part) }
 
-// Count returns the number of rows in a part.
+// Count returns the number of rows in a split.
 func (s *Store) Count(part Part) (n int, err error) { return s.table.Count(part) }
 
-// RowsAs returns the rows of a part in terms of another schema, which the store's must fit; see
-// Misfit and data.Terms. Values that the other schema does not know are missing. Rows that would
-// then lack the label or a required value are left out.
+// RowsAs returns the rows of a split, converted to another schema, which must be compatible with
+// the store's schema; see Misfit. Values that the other schema does not allow become missing
+// values. Rows that would then lack the label or a required value are skipped.
 func (s *Store) RowsAs(schema *schemas.Schema, part Part) ([]schemas.Row, error) {
 	return s.table.RowsAs(schema, part)
 }
 
-// CountAs returns the number of rows that RowsAs returns. It reads the rows only if some may be
-// left out, and then once until they change.
+// CountAs returns the number of rows that RowsAs would return. It reads the rows only if some might
+// be skipped, and caches the result until the rows change.
 func (s *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 	return s.table.CountAs(schema, part)
 }
 
-// PrivateRows returns the rows that a private job trains on, in terms of a schema. Rows are split
-// by the digest of their file, so one row more would change the split of all others. An import with
-// training rows therefore counts whole, with its validation rows. Only keys can hold some of its
-// rows back.
+// PrivateRows returns the rows that a differentially private job trains on, converted to schema.
+// Without keys, rows are split by the digest of their file, so adding one row would change the
+// split of all other rows. An import that has training rows is therefore used with its validation
+// rows too. Some rows of such an import can be held out only if it was split by key; otherwise the
+// error is ErrUnstableSplit.
 func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	return s.table.PrivateRows(schema)
 }
 
-// CheckStableSplit returns ErrUnstableSplit if PrivateRows would.
+// CheckStableSplit returns ErrUnstableSplit if differentially private jobs cannot use the table;
+// see PrivateRows.
 func (s *Store) CheckStableSplit() error { return table.CheckStableSplit(s.table.State()) }
 
-// Holdings returns which items each owner has by the rows of all parts, in terms of a schema. It is
-// nil unless the schema is that of a recommender. An unrelated store has no owners.
+// Holdings returns the items that each row owner has, computed from the rows of all splits
+// converted to schema. It returns nil unless schema is a recommender's schema. If the store's
+// schema is unrelated to schema, the result is empty.
 func (s *Store) Holdings(schema *schemas.Schema) (*schemas.Holdings, error) {
 	return s.NewestHoldings(schema, 0)
 }
 
-// NewestHoldings is Holdings by the rows that arrived last, at most so many; 0 means all. It holds
-// one block of rows at a time.
+// NewestHoldings is like Holdings but uses at most the limit most recent rows; 0 means all rows. It
+// keeps only one block of rows in memory at a time.
 func (s *Store) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Holdings, error) {
 	return s.table.NewestHoldings(schema, limit)
 }
 
-// Declares reports whether a table that has grown has been given a job's schema by its owner, or
-// the job leaves out no row that fits what the owner has given, and needs no wider range of ids.
+// Declares reports whether the node owner's declared schema covers a job's schema, for a table
+// whose schema has been extended by its rows. This is the case if the owner has set the job's
+// schema, or if the job would skip no row that matches the declared schema and needs no wider id
+// range.
 func (s *Store) Declares(job *schemas.Schema) bool { return s.table.Declares(job) }
 
-// DeclaredSchema returns the table's schema with only the words and ranges that people have set. It
-// is nil if the store has no schema.
+// DeclaredSchema returns the table's schema with only the categories, ids and ranges that were set
+// explicitly, and not those added by imported rows. It returns nil if the store has no schema.
 func (s *Store) DeclaredSchema() *schemas.Schema { return s.table.DeclaredSchema() }
 
-// SchemaToShare returns the table's schema without the rare and personal values that came with its
-// rows; see data.ToShare. It is nil if the store has no schema.
+// SchemaToShare returns the table's schema without the rare and personal values that imported rows
+// added to it; see data.ToShare. It returns nil if the store has no schema.
 func (s *Store) SchemaToShare() (*schemas.Schema, error) { return s.table.SchemaToShare() }
 
-// HashedRows counts the rows that have only hashes in a column that keeps texts, and names these
-// columns. It leaves out damaged blocks.
+// HashedRows returns the number of rows that have only hashes in a column that should store
+// original text, and the names of those columns. It skips damaged blocks.
 func (s *Store) HashedRows() (n int, columns []string) { return s.importer.HashedRows() }
 
-// Encodings returns those for which the table caches vectors.
+// Encodings returns the text encodings for which the table caches vectors.
 func (s *Store) Encodings() []vectorcache.Encoding { return s.table.Encodings() }
 
-// ChangeEncodings lets edit change the list of encodings. It drops the vectors of all others.
+// ChangeEncodings replaces the list of text encodings with the result of edit. It drops the cached
+// vectors of encodings that are no longer listed.
 func (s *Store) ChangeEncodings(
 	ctx context.Context, edit func([]vectorcache.Encoding) []vectorcache.Encoding,
 ) error {
 	return s.table.ChangeEncodings(ctx, edit)
 }
 
-// Misfit says why a table's rows cannot serve a job or a model. It is empty if they can.
+// Misfit returns the reason why a table with the schema own cannot be used for a job or model with
+// the schema job. It returns "" if the schemas are compatible.
 //
-// A table without Grow must cover the job's schema. For a table with Grow, lists and ranges do not
-// matter, nor does the order of columns: data.Terms converts its rows. So no row can change the
-// result, and the text shows nothing that came with rows.
+// A table without Grow must cover the job's schema. For a table with Grow, category lists, ranges
+// and column order do not matter, because its rows are converted. No row can therefore affect the
+// result, and the text reveals nothing derived from rows.
 func Misfit(own, job *schemas.Schema) string { return table.Misfit(own, job) }
 
-// SchemaDifference describes the first difference between a node's schema and the one that a job or
-// store wants. Who is "job" or "store". Differences that come from growth do not count. The text
-// may tell about a single row, because schemas are often drafted from rows.
+// SchemaDifference describes the first difference between a node's schema, own, and the schema that
+// a job or store requires, want. who is "job" or "store". Differences caused by extending a schema
+// are ignored. The text may reveal information about a single row, because schemas are often
+// drafted from rows.
 func SchemaDifference(own, want *schemas.Schema, who string) string {
 	return table.SchemaDifference(own, want, who)
 }
 
-// Shorten cuts a text to a number of bytes. It replaces what it cuts by dots.
+// Shorten truncates text to limit bytes, replacing the removed part with an ellipsis.
 func Shorten(text string, limit int) string { return table.Shorten(text, limit) }

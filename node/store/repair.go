@@ -10,26 +10,27 @@ import (
 	"choir.example/node/store/internal/recovery"
 )
 
-// Scrub reads every row and page slowly, and remembers which are damaged. Other users of the store
-// wait for a few rows at most.
+// Scrub reads every row and page at a limited rate, and records any damage that it finds. It blocks
+// other users of the store only briefly.
 func (s *Store) Scrub(ctx context.Context) error { return recovery.Scrub(ctx, s.table) }
 
-// FileDamaged reports whether the file is known to be damaged. The store then takes no more rows.
+// FileDamaged reports whether the structure of the store's file is known to be damaged. If so, the
+// store rejects new rows.
 func (s *Store) FileDamaged() bool { return s.table.FileDamaged() }
 
-// DamagedRows returns the number of rows known to be damaged, without deleted ones. Damage affects
-// all rows of a block.
+// DamagedRows returns the number of rows that are known to be damaged, excluding deleted rows.
+// Damage to a block affects all of its rows.
 func (s *Store) DamagedRows() (n int) { return s.table.DamagedRows() }
 
-// Damage describes the known damage and how to repair it. It returns an empty string if there is
-// none.
+// Damage describes the known damage and how to repair it. It returns "" if no damage is known.
 func (s *Store) Damage() string { return s.table.Damage() }
 
-// Repair reads all tables, or only the named one. It drops the blocks of rows that are damaged, and
-// rewrites the other damaged parts. Sound rows stay as they are. Each table is repaired whole or
-// not at all, also if the process dies. With dryRun it only says what it would do.
+// Repair checks and repairs all tables, or only the named table if name is not empty. It drops
+// damaged blocks of rows and rewrites other damaged data; undamaged rows are not changed. The
+// repair of each table is atomic, even if the process crashes. If dryRun is true, Repair only
+// reports what it would do.
 //
-// If a table's file had to be rebuilt, calls of its former Store fail from then on.
+// If a table's file has to be rebuilt, later calls on its previous Store fail.
 func (t *Tables) Repair(ctx context.Context, name string, dryRun bool) ([]Repair, error) {
 	all, err := t.repair(ctx, name, dryRun)
 	if lost := t.LostTombstones(); lost != nil && err == nil {
@@ -43,7 +44,7 @@ func (t *Tables) Repair(ctx context.Context, name string, dryRun bool) ([]Repair
 	if err != nil || dryRun {
 		return all, err
 	}
-	_ = t.FinishErasures(ctx) // damage may have held them up; Erasing tells of a failure
+	_ = t.FinishErasures(ctx) // damage may have blocked them; Erasing reports a failure
 	return all, nil
 }
 
@@ -78,7 +79,7 @@ func (t *Tables) repair(ctx context.Context, name string, dryRun bool) ([]Repair
 	return all, nil
 }
 
-// rebuild repairs a table by way of a new file. The caller holds mu.
+// rebuild repairs a table by salvaging its data into a new file. The caller must hold t.mu.
 func (t *Tables) rebuild(ctx context.Context, s *slot, r *Repair, dryRun bool) error {
 	if s.store == nil && !errors.Is(s.err, engine.ErrDamaged) {
 		return s.err
@@ -88,10 +89,10 @@ func (t *Tables) rebuild(ctx context.Context, s *slot, r *Repair, dryRun bool) e
 		func(path string) error { return t.swap(ctx, s, path) })
 }
 
-// swap gives a table another file, and opens it again.
+// swap replaces a table's file with the file at path, and reopens the table.
 func (t *Tables) swap(ctx context.Context, s *slot, path string) error {
 	if s.store != nil {
-		_ = s.store.Close() // nothing in it is needed any more
+		_ = s.store.Close() // the old file is about to be replaced
 	}
 	err := osfile.Rename(path, filepath.Join(s.dir, FileName))
 	if err == nil {

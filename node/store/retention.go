@@ -9,7 +9,7 @@ import (
 	"choir.example/node/store/internal/retention"
 )
 
-// node returns the current tables for package retention.
+// node returns the current tables in the form that package retention uses.
 func (t *Tables) node() retention.Node {
 	n := retention.Node{Policy: t.policy}
 	for _, s := range t.tables() {
@@ -19,24 +19,26 @@ func (t *Tables) node() retention.Node {
 	return n
 }
 
-// FindOwner searches all tables for the rows of an id, hidden ones too. It returns their values
-// only if asked to. The result names what it could not search, damage included.
+// FindOwner searches all tables for the rows of the owner with the given id, including hidden rows.
+// The result includes the rows' values only if values is true. It also lists the data that could
+// not be searched, such as damaged rows.
 func (t *Tables) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	return t.node().FindOwner(ctx, id, values)
 }
 
-// FindOwnerless counts the rows that lack an owner, in the tables that have an owner column. Erase
-// destroys them.
+// FindOwnerless counts the rows that have no owner, in the tables that have an owner column. Pass
+// the result to Erase to destroy these rows.
 func (t *Tables) FindOwnerless(ctx context.Context) (*Owned, error) {
 	return t.node().FindOwnerless(ctx)
 }
 
-// Erase destroys the rows of an owner whom FindOwner has found, in all tables with an owner column,
-// and leaves a tombstone. No older copy of the tables' files opens them with the remaining keys. It
-// sets o.Tombstone; if that is unfinished, FinishErasures or the next OpenTables goes on. Models
-// that were trained on the rows do not change.
+// Erase destroys the rows of an owner found by FindOwner, in all tables that have an owner column,
+// and records a tombstone. Afterwards, the remaining keys cannot decrypt these rows in any older
+// copy of the tables' files. Erase sets o.Tombstone. If the erasure is unfinished, FinishErasures
+// or the next OpenTables resumes it. Models that were trained on the rows do not change.
 //
-// For the result of FindOwnerless it destroys those rows, and leaves no tombstone.
+// If o comes from FindOwnerless, Erase destroys the rows that have no owner, and records no
+// tombstone.
 func (t *Tables) Erase(ctx context.Context, o *Owned) error {
 	if o.Nobody {
 		t.mu.Lock()
@@ -51,7 +53,7 @@ func (t *Tables) Erase(ctx context.Context, o *Owned) error {
 	return err
 }
 
-// Erasing reports whether an erasure is unfinished.
+// Erasing reports whether any erasure is unfinished.
 func (t *Tables) Erasing() bool { return len(t.policy.Tombstones().Orders()) > 0 }
 
 // FinishErasures hides and destroys the rows of all unfinished erasures.
@@ -65,23 +67,27 @@ func (t *Tables) FinishErasures(ctx context.Context) error {
 	return t.node().FinishErasures(ctx, orders)
 }
 
-// Lift lets new rows of an erased owner in that have no time. With earlier, it lets all rows in.
+// Lift relaxes the tombstone of an erased owner, so that new rows without a time are accepted. If
+// earlier is true, all of the owner's rows are accepted, including those dated before the erasure.
 func (t *Tables) Lift(id string, earlier bool) (*Tombstone, error) {
 	return t.node().Lift(id, earlier)
 }
 
-// LostTombstones returns an error if neither the file of tombstones nor its spare is sound. Any new
-// row may then be an erased customer's, so the tables take none, and make no backup.
+// LostTombstones returns an error if both the tombstone file and its spare copy are damaged. Any
+// new row could then belong to an erased customer, so the tables reject new rows and cannot be
+// backed up.
 func (t *Tables) LostTombstones() error { return t.policy.LostTombstones() }
 
-// Suspend hides the rows of exactly these owners in all tables, and those that arrive later. Rows
-// that an earlier call hid come back if their owner is not named. Nothing is lost. The tables
-// remember the owners only while they are open, so call it after OpenTables, too.
+// Suspend hides the rows of the given owners in all tables, including rows that arrive later,
+// without destroying anything. The list replaces that of any earlier call, so the rows of owners
+// that are no longer listed become visible again. The list is not persisted, so call Suspend again
+// after OpenTables.
 func (t *Tables) Suspend(ctx context.Context, ids []string) error {
 	return t.suspend(ctx, ids, false)
 }
 
-// SuspendAlso is Suspend for a caller that may not know all owners: no suspended row comes back.
+// SuspendAlso is like Suspend but never makes suspended rows visible again. Use it when the list of
+// owners may be incomplete.
 func (t *Tables) SuspendAlso(ctx context.Context, ids []string) error {
 	return t.suspend(ctx, ids, true)
 }
@@ -92,18 +98,20 @@ func (t *Tables) suspend(ctx context.Context, ids []string, keep bool) error {
 	return t.node().Suspend(ctx, ids, keep)
 }
 
-// Suspended returns a test for the rows of a schema whose owners Tables.Suspend hides now.
+// Suspended returns a function that reports whether a row with the given schema belongs to an owner
+// who is currently suspended; see Tables.Suspend.
 func (s *Store) Suspended(schema *schemas.Schema) func(schemas.Row) bool {
 	return s.table.Suspended(schema)
 }
 
-// SetKeep sets the clocks, and keeps rows that are too old out of imports. Expire removes stored
-// ones.
+// SetKeep sets the retention periods and the clocks that measure them. Later imports skip rows that
+// have already expired. Use Expire to remove stored rows.
 func (t *Tables) SetKeep(k Keep) error { return t.policy.SetKeep(k) }
 
-// Expire hides the rows that are older than Keep allows, and shows those again that are not. It
-// destroys hidden rows, with their keys, as far as the sweep allows. It goes on after a table has
-// failed. docs/how-to/retention.md says what needs confirmation.
+// Expire hides the rows that are older than their retention period (see Keep), and unhides rows
+// that no longer are. It then destroys hidden rows and their encryption keys, as far as the Sweep
+// options allow. If one table fails, it continues with the others. See docs/how-to/retention.md
+// for the cases that need confirmation.
 func (t *Tables) Expire(ctx context.Context, how Sweep) ([]Expiry, error) {
 	t.sweeping.Lock()
 	defer t.sweeping.Unlock()
@@ -114,7 +122,8 @@ func (t *Tables) Expire(ctx context.Context, how Sweep) ([]Expiry, error) {
 	return slices.Clone(all), err
 }
 
-// Expiries returns the result of the last sweep. ok is false before the first.
+// Expiries returns the result of the last call to Expire. ok is false if Expire has not been
+// called.
 func (t *Tables) Expiries() (all []Expiry, ok bool) {
 	if last := t.swept.Load(); last != nil {
 		return slices.Clone(*last), true

@@ -11,93 +11,104 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Snapshot is the rows of a store at one moment, as a list of blocks. Rows that are added or
-// replaced later do not change it; destroying or hiding rows ends it with ErrErased. It reads each
-// block in a transaction of its own, so it can stay open for hours. It is safe for concurrent use.
+// Snapshot is a read-only view of a store's rows at one point in time, as a list of blocks. It is
+// not affected by rows that are added or replaced later. If rows are destroyed or hidden, it is
+// invalidated and its reads fail with ErrErased. It reads each block in a separate transaction, so
+// it can stay open for hours. It is safe for concurrent use.
 //
-// Its rows are in terms of Schema, and their histories are not gathered.
+// Its rows conform to Schema. Unlike Store.Rows, it returns history columns as stored, without
+// rebuilding them from earlier rows.
 type Snapshot struct {
 	base  *engine.Snapshot
 	table *table.Table
 }
 
-// Snapshot returns the store's present rows. It reads nothing. The caller must close it: until
-// then, replaced rows keep their disk space.
+// Snapshot returns a snapshot of the store's current rows, without reading from disk. The caller
+// must close it; until then, the disk space of replaced rows is not reclaimed.
 func (s *Store) Snapshot() *Snapshot { return &Snapshot{s.table.Snapshot(), s.table} }
 
-// Close ends the snapshot. Further calls do nothing.
+// Close releases the snapshot. It is idempotent.
 func (sn *Snapshot) Close() { sn.base.Close() }
 
-// Err returns ErrErased once rows were destroyed or hidden after the snapshot was taken, and
-// another error once the store is closed. Close does not affect it.
+// Err returns ErrErased if rows have been destroyed or hidden since the snapshot was taken, a
+// different error if the store has been closed, and nil otherwise. Closing the snapshot does not
+// affect the result.
 func (sn *Snapshot) Err() error { return sn.base.Err() }
 
-// Erased is like Err, but expiry does not count: it reports whether rows were erased or deleted
-// after the snapshot was taken, or the store was closed or dropped.
+// Erased reports whether rows have been erased or deleted since the snapshot was taken, or the
+// store has been closed or dropped. Unlike Err, it ignores expiry.
 func (sn *Snapshot) Erased() bool { return sn.base.Erased() }
 
-// AfterErase calls f in a goroutine of its own as soon as Err is not nil, also after Close. Whoever
-// keeps copies of rows drops them then. stop is that of context.AfterFunc.
+// AfterErase arranges to call f in its own goroutine as soon as Err becomes non-nil, even after
+// Close. Callers that keep copies of rows should discard them in f. stop works as in
+// context.AfterFunc.
 func (sn *Snapshot) AfterErase(f func()) (stop func() bool) { return sn.base.AfterErase(f) }
 
-// Box returns a key for what is derived from the snapshot's rows and kept outside the store. The
-// key goes with the first row that is destroyed, and with the table. purpose tells such keys apart.
+// Box returns an encryption key for data that is derived from the snapshot's rows and stored
+// outside the store. The key is destroyed as soon as any row is destroyed or the table is dropped.
+// Each purpose gives a different key.
 func (sn *Snapshot) Box(purpose string) (box *seal.Box, err error) { return sn.base.Box(purpose) }
 
-// Now returns the time that a row gets as Meta.Arrived if it arrives now.
+// Now returns the current time of the clock that sets Meta.Arrived.
 func (sn *Snapshot) Now() time.Time { return sn.table.Now() }
 
-// Schema returns the schema of the rows, nil if the store had none. Callers must not change it.
+// Schema returns the schema of the rows, or nil if the store had no schema. Callers must not modify
+// it.
 func (sn *Snapshot) Schema() *schemas.Schema { return sn.base.State().Schema }
 
 // Revision returns the store's Revision at the time of the snapshot.
 func (sn *Snapshot) Revision() uint64 { return sn.base.State().Revision }
 
-// Count returns the number of rows in a part.
+// Count returns the number of rows in a split.
 func (sn *Snapshot) Count(part Part) int { return sn.base.State().Count(part) }
 
-// Blocks returns the number of blocks. Their rows are in the order of Store.Rows.
+// Blocks returns the number of blocks. Reading them in order yields the rows in the same order as
+// Store.Rows.
 func (sn *Snapshot) Blocks() int { return len(sn.base.State().Blocks) }
 
 // Version returns the version of block i.
 func (sn *Snapshot) Version(i int) BlockVersion { return sn.block(i).Version() }
 
-// CountIn returns how many rows of block i are in a part.
+// CountIn returns the number of rows of block i that are in a split.
 func (sn *Snapshot) CountIn(i int, part Part) int { return sn.block(i).CountIn(part) }
 
-// IsFeedback reports whether block i belongs to the import FeedbackID. Readers ask for each row.
+// IsFeedback reports whether block i belongs to the import FeedbackID. It is cheap enough to call
+// for every row.
 func (sn *Snapshot) IsFeedback(i int) bool { return sn.base.State().IsFeedback(i) }
 
-// Read reads the rows of block i, of all parts. There are at most 1,024, and there may be none.
+// Read reads the rows of block i, from all splits. A block has between 0 and 1,024 rows.
 func (sn *Snapshot) Read(i int, into *Batch) error { return sn.base.Read(i, into) }
 
-// Scan calls each for every row, in order, until it returns an error. Both arguments are valid only
-// during the call.
+// Scan calls the given function for every row, in order, and stops at the first error. The row and
+// its metadata are valid only during that call.
 func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error {
 	return sn.base.Scan(each)
 }
 
-// CheckStableSplit returns ErrUnstableSplit if a private job cannot use the table.
+// CheckStableSplit returns ErrUnstableSplit if differentially private jobs cannot use the table.
 func (sn *Snapshot) CheckStableSplit() error { return table.CheckStableSplit(sn.base.State()) }
 
-// TrainsPrivately reports whether a private job trains on block i. It leaves out held rows.
+// TrainsPrivately reports whether a differentially private job trains on block i. Such a job still
+// skips the block's rows in the Held split.
 func (sn *Snapshot) TrainsPrivately(i int) bool {
 	return table.TrainsPrivately(sn.base.State(), sn.block(i))
 }
 
-// Unencoded returns the blocks whose vectors are not up to date, and what that means in rows.
+// Unencoded returns the indexes of the blocks whose cached text vectors for e are missing or
+// outdated, and the encoding progress in rows.
 func (sn *Snapshot) Unencoded(e vectorcache.Encoding) (blocks []int, p vectorcache.Progress) {
 	return table.Unencoded(sn.base.State(), e)
 }
 
-// Vectors returns the vectors that the store has now for the place of block i, also those that were
-// saved after the snapshot. Damaged ones are missing. whole says that there is nothing to save.
+// Vectors returns the text vectors that the store currently caches for block i, including those
+// saved after the snapshot was taken. Damaged vectors are omitted. whole is true if the cache is up
+// to date, so that nothing needs to be saved.
 func (sn *Snapshot) Vectors(i int, e vectorcache.Encoding) (_ vectorcache.Block, whole bool) {
 	return sn.table.Vectors(sn.block(i), e)
 }
 
-// SaveVectors adds vectors to those of block i. It stores only those whose texts the block still
-// has, and none of an encoding that the table does not list.
+// SaveVectors adds text vectors to the cache for block i. It stores only vectors whose texts are
+// still in the block, and stores nothing unless e is one of the table's Encodings.
 func (sn *Snapshot) SaveVectors(
 	ctx context.Context, i int, e vectorcache.Encoding, more vectorcache.Block,
 ) error {

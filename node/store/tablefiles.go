@@ -23,25 +23,27 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// The first table has its files in the node's directory. Each other one has a directory
-// tables/NAME.RANDOM. No path is used twice while Tables are open, so a call on a dropped table
-// cannot touch the files of a new one.
+// The files of the first table are in the node's directory. Every other table has its own
+// directory, tables/NAME.RANDOM. A path is never reused while the Tables are open, so a call on a
+// dropped table cannot affect the files of a new table.
 const (
-	// TablesDir is the directory of all tables but the first, in the node's directory.
-	TablesDir   = "tables"
-	latestFile  = "latest"              // in TablesDir, sealed; see Find
-	droppedFile = FileName + ".dropped" // what FileName is renamed to, which drops the table
+	// TablesDir is the subdirectory of the node's directory that holds every table except the
+	// first.
+	TablesDir = "tables"
+	// encrypted file in TablesDir that names the default table; see Find
+	latestFile  = "latest"
+	droppedFile = FileName + ".dropped" // renaming FileName to this drops the table
 )
 
-// OpenTables opens the tables in a node's directory under the node's data key, and finishes
-// interrupted work. List names the tables that cannot be opened. It fails if that is so for all,
-// and damage is not the cause.
+// OpenTables opens the tables in a node's directory with the node's data key, and completes
+// interrupted operations. Tables that cannot be opened are reported by List. OpenTables fails if no
+// table can be opened and the cause is not damage.
 func OpenTables(dir string, dataKey *seal.Box) (*Tables, error) {
 	return OpenTablesLogged(dir, dataKey, nil)
 }
 
-// OpenTablesLogged is OpenTables with a log, which may be nil. It tells of the progress when a
-// store of an earlier version is converted.
+// OpenTablesLogged is like OpenTables but logs progress while it migrates a store written by an
+// older version of choir. log may be nil.
 func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables, error) {
 	unlock, err := lockDir(dir)
 	if err != nil {
@@ -58,12 +60,13 @@ func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables,
 		return nil, errors.Join(err, t.Close())
 	}
 	t.node().RecoverClock()
-	_ = t.FinishErasures(context.Background()) // Erasing tells of a failure
+	_ = t.FinishErasures(context.Background()) // Erasing reports a failure
 	return t, nil
 }
 
-// lockDir keeps other processes out, also while no store in the directory is open. It waits as
-// long as bbolt does. Where a directory cannot be locked, the locks of the stores remain.
+// lockDir locks dir against other processes, even while no store in it is open. It waits for the
+// lock as long as bbolt does. On systems that cannot lock a directory, only the stores' own file
+// locks apply.
 func lockDir(dir string) (unlock func() error, err error) {
 	for range 20 {
 		release, err := lockdir.LockDir(dir)
@@ -99,7 +102,7 @@ func (t *Tables) openAll() error {
 			}
 		}
 	}
-	for _, e := range entries { // their directories are gone now
+	for _, e := range entries { // remove the markers; their directories were destroyed above
 		if strings.HasPrefix(e.Name(), unfinishedFile) {
 			_ = os.Remove(filepath.Join(t.dir, TablesDir, e.Name()))
 		}
@@ -112,7 +115,8 @@ func (t *Tables) openAll() error {
 	return nil
 }
 
-// openOther opens a table below TablesDir. It removes what interrupted work has left there.
+// openOther opens a table in a subdirectory of TablesDir. If the directory is left over from an
+// interrupted operation, it removes the directory instead.
 func (t *Tables) openOther(dir string) error {
 	has := func(path ...string) bool {
 		_, err := os.Lstat(filepath.Join(path...))
@@ -124,17 +128,17 @@ func (t *Tables) openOther(dir string) error {
 		return t.destroy(&slot{dir: dir})
 	case has(dir, FileName):
 		return t.take(t.openSlot(dir))
-	case has(dir, KeysFileName): // the file may come back, and then needs them
+	case has(dir, KeysFileName): // keep the keys in case the database file is put back
 		return t.take(&slot{dir: dir,
 			err: fmt.Errorf("%s is missing; put it back, or drop the table",
 				filepath.Join(dir, FileName))})
 	}
-	_ = os.Remove(dir) // only if it is empty
+	_ = os.Remove(dir) // succeeds only if the directory is empty
 	return nil
 }
 
-// take puts an opened table into use. Of two with one name, that without rows is what an
-// interrupted restore has replaced.
+// take adds an opened table to t. If two tables have the same name, it destroys the empty one,
+// which an interrupted restore was replacing.
 func (t *Tables) take(s *slot) error {
 	twin := t.named(s.name())
 	t.replace(nil, s)
@@ -147,7 +151,8 @@ func (t *Tables) take(s *slot) error {
 			return t.destroy(one)
 		}
 	}
-	return fmt.Errorf("open tables: %s and %s both have table %s; move one of them away",
+	return fmt.Errorf("open tables: %s and %s both contain table %s; move one of them out of the "+
+		"node's directory",
 		twin.store.table.Path(), s.store.table.Path(), table.ShortName(s.name()))
 }
 
@@ -157,8 +162,9 @@ func (t *Tables) openSlot(dir string) *slot {
 	return &slot{dir, dir == t.dir, s, err}
 }
 
-// pathName returns a name that is safe in a path. Names of up to 40 ASCII letters, digits, - and _
-// stay as they are. Others get a hash, so that they stay apart.
+// pathName converts a table name to a string that is safe in a path. Names of up to 40 ASCII
+// letters, digits, hyphens and underscores are unchanged. Other names are sanitised and get a hash
+// suffix to keep them distinct.
 func pathName(name string) string {
 	safe := strings.Map(func(r rune) rune {
 		if r == '-' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' {
@@ -173,7 +179,7 @@ func pathName(name string) string {
 	return safe + "-" + hex.EncodeToString(sum[:4])
 }
 
-// nameOfDir returns the name of a table whose schema cannot be read.
+// nameOfDir derives a name from the table's directory. It is used if the schema cannot be read.
 func (s *slot) nameOfDir() string {
 	if s.first {
 		return FileName
@@ -182,7 +188,7 @@ func (s *slot) nameOfDir() string {
 	return cmp.Or(name, filepath.Base(s.dir))
 }
 
-// markDropped drops the table in a directory at once. It needs no room on the disk.
+// markDropped atomically marks the table in dir as dropped. It works on a full disk.
 func markDropped(dir string) error {
 	dropped := filepath.Join(dir, droppedFile)
 	err := osfile.Rename(filepath.Join(dir, FileName), dropped)
@@ -192,17 +198,17 @@ func markDropped(dir string) error {
 	return errors.Join(err, osfile.SyncDir(dir))
 }
 
-// isDropped reports whether a directory has a dropped table, and no newer one.
+// isDropped reports whether dir contains a dropped table and no newer table.
 func isDropped(dir string) bool {
 	_, dropped := os.Lstat(filepath.Join(dir, droppedFile))
 	_, present := os.Lstat(filepath.Join(dir, FileName))
 	return dropped == nil && errors.Is(present, fs.ErrNotExist)
 }
 
-// destroy closes a store that is out of use, and removes its keys and files.
+// destroy closes a store that is no longer in use, and removes its keys and files.
 func (t *Tables) destroy(s *slot) error {
 	if s.store != nil {
-		_ = s.store.Close() // nothing in it is needed any more
+		_ = s.store.Close() // the files are about to be removed
 	}
 	if err := cmp.Or(markDropped(s.dir), finishDrop(s.dir)); err != nil || s.first {
 		return err
@@ -228,7 +234,8 @@ func (t *Tables) setLatest(name string) error {
 	return nil
 }
 
-// loadLatest ignores errors: without the file, commands only need the name of a table.
+// loadLatest reads the name of the default table. It ignores errors, because without the file,
+// commands just need an explicit table name.
 func (t *Tables) loadLatest() {
 	if name, found, _ := t.latestFile().Read(); found {
 		t.latest.Store(new(string(name)))
@@ -239,8 +246,8 @@ func (t *Tables) latestFile() sealedfile.File {
 	return sealedfile.In(filepath.Join(t.dir, TablesDir), latestFile, t.key.Sub("tables"))
 }
 
-// noteMissingFirst tells the owner if the first table is about to start empty, although its keys
-// show that there was one.
+// noteMissingFirst records a notice for the node owner if the first table's database file is
+// missing but its key file exists. The table is then about to be recreated empty.
 func noteMissingFirst(dir string) {
 	_, rows := os.Lstat(filepath.Join(dir, FileName))
 	_, keys := os.Lstat(filepath.Join(dir, KeysFileName))

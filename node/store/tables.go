@@ -21,9 +21,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Tables are all private rows of a node: a Store for each schema name. Each has files of its own,
-// so damage to one leaves the others in use. Tables are safe for concurrent use. Only one process
-// at a time may open them.
+// Tables holds all private rows of a node, in one Store per schema name. Each table has its own
+// files, so damage to one table does not affect the others. Tables is safe for concurrent use. Only
+// one process at a time may open a node's tables.
 //
 //	tables, err := store.OpenTables(dir, dataKey)
 //	visits, err := tables.SetSchema("", schema)
@@ -33,31 +33,31 @@ type Tables struct {
 	key     *seal.Box
 	log     *slog.Logger // may be nil
 	unlock  func() error
-	changed chan struct{}           // of all stores
-	slots   atomic.Pointer[[]*slot] // slices are replaced, not changed
-	first   atomic.Pointer[Store]   // in dir itself; nil if it could not be opened
-	latest  atomic.Pointer[string]  // see Find
+	changed chan struct{}           // shared by all stores
+	slots   atomic.Pointer[[]*slot] // copy-on-write
+	first   atomic.Pointer[Store]   // the table stored in dir itself; nil if it could not be opened
+	latest  atomic.Pointer[string]  // name of the default table; see Find
 
-	policy *table.Policy            // of all stores
+	policy *table.Policy            // shared by all stores
 	served func() []*schemas.Schema // see SetServed; may be nil
 	ledger Ledger                   // see SetLedger; may be nil
 
-	mu sync.Mutex // held while tables are made, dropped or restored, and while owners are erased
+	mu sync.Mutex // held while creating, dropping or restoring tables, and during erasure
 
 	sweeping sync.Mutex               // held by Expire
-	swept    atomic.Pointer[[]Expiry] // result of the last sweep; nil before the first
+	swept    atomic.Pointer[[]Expiry] // result of the last Expire; nil before the first
 }
 
-// slot is a directory with the files of one table.
+// slot represents a directory that holds the files of one table.
 type slot struct {
 	dir   string
-	first bool   // dir is the node's
+	first bool   // true if dir is the node's directory
 	store *Store // nil if it could not be opened
-	err   error  // why not
+	err   error  // the error from opening the store
 }
 
-// name is empty for a store without a schema, which is no table yet. A table that could not be
-// opened has the name of its directory.
+// name returns the table's name, or "" for a store that has no schema and is therefore not a table
+// yet. If the store could not be opened, the name is derived from its directory.
 func (s *slot) name() string {
 	if s.store == nil {
 		return s.nameOfDir()
@@ -68,14 +68,14 @@ func (s *slot) name() string {
 	return ""
 }
 
-// is reports whether the slot has the table of a name.
+// is reports whether the slot holds the named table.
 func (s *slot) is(name string) bool {
 	return name != "" && (s.name() == name || s.store == nil && s.name() == pathName(name))
 }
 
 func (s *slot) hasRows() bool { return s.store == nil || len(s.store.List()) > 0 }
 
-// table returns nil if the table could not be opened.
+// table returns the slot's table, or nil if it could not be opened.
 func (s *slot) table() *table.Table {
 	if s.store == nil {
 		return nil
@@ -83,7 +83,7 @@ func (s *slot) table() *table.Table {
 	return s.store.table
 }
 
-// open returns the store, or why there is none.
+// open returns the slot's store, or the error from opening it.
 func (s *slot) open() (*Store, error) {
 	if s.store == nil {
 		return nil, fmt.Errorf("table %s: %w", s.name(), s.err)
@@ -91,24 +91,25 @@ func (s *slot) open() (*Store, error) {
 	return s.store, nil
 }
 
-// Errors about the choice of a table. Their texts list the tables.
+// Errors about selecting a table. The returned errors that match these also list the relevant
+// tables.
 var (
 	ErrNoTable    = errors.New("there is no such table")
-	ErrWhichTable = errors.New("the table must be named")
+	ErrWhichTable = errors.New("a table name is required")
 )
 
-// Table describes a table.
+// Table is a summary of a table, as returned by Tables.List.
 type Table struct {
-	Name    string       `json:"name"`              // of its schema
-	Rows    map[Part]int `json:"rows"`              // by part
-	Damaged string       `json:"damaged,omitempty"` // its damage, and what to do
-	Doubts  []string     `json:"doubts,omitempty"`  // with which rows were stored in the last week
+	Name    string       `json:"name"`              // name of the table's schema
+	Rows    map[Part]int `json:"rows"`              // number of rows by split
+	Damaged string       `json:"damaged,omitempty"` // known damage, and how to repair it
+	Doubts  []string     `json:"doubts,omitempty"`  // validation warnings from the last week
 
-	Zone    string           `json:"zone,omitempty"`   // of its time column
-	Dialect dialects.Dialect `json:"dialect,omitzero"` // how its files are written
+	Zone    string           `json:"zone,omitempty"`   // time zone of the time column
+	Dialect dialects.Dialect `json:"dialect,omitzero"` // format options of imported files
 }
 
-// tables returns the slots that have a table, sorted by name.
+// tables returns the slots that hold a table, sorted by name.
 func (t *Tables) tables() []*slot {
 	all := slices.DeleteFunc(slices.Clone(*t.slots.Load()),
 		func(s *slot) bool { return s.name() == "" })
@@ -125,7 +126,7 @@ func (t *Tables) named(name string) *slot {
 	return nil
 }
 
-// namesOf lists tables for an error.
+// namesOf formats the names of the tables for an error message.
 func namesOf(slots []*slot) string {
 	var names []string
 	for _, s := range slots {
@@ -134,9 +135,9 @@ func namesOf(slots []*slot) string {
 	return cmp.Or(strings.Join(names, ", "), "none")
 }
 
-// Find returns a table by its name. An empty name stands for the only table; before there is one,
-// the error is ErrNoSchema. A schema that is set while no table has rows takes the place of earlier
-// ones in this, until one of those gets rows.
+// Find returns the named table. An empty name selects the default table, which is the node's only
+// table; if there is no table yet, the error is ErrNoSchema. If several schemas were set while no
+// table had rows, the last one is the default until another table gets rows.
 func (t *Tables) Find(name string) (*Store, error) {
 	s, err := t.find(name)
 	if err != nil {
@@ -152,7 +153,7 @@ func (t *Tables) find(name string) (*slot, error) {
 	all := t.tables()
 	switch latest := t.named(*t.latest.Load()); {
 	case name != "":
-		return nil, usererr.WithKind(fmt.Errorf("there is no table %q; the node has: %s",
+		return nil, usererr.WithKind(fmt.Errorf("there is no table %q; available tables: %s",
 			table.ShortName(name), namesOf(all)), ErrNoTable)
 	case len(all) == 0:
 		return nil, ErrNoSchema
@@ -166,8 +167,8 @@ func (t *Tables) find(name string) (*slot, error) {
 		ErrWhichTable)
 }
 
-// Main returns what Find does for an empty name, or else the store that Open would open. It is nil
-// if that could not be opened.
+// Main returns the default table (see Find) if there is one, and otherwise the store that Open
+// would open. It returns nil if that store could not be opened.
 func (t *Tables) Main() *Store {
 	if s, err := t.Find(""); err == nil {
 		return s
@@ -175,8 +176,9 @@ func (t *Tables) Main() *Store {
 	return t.first.Load()
 }
 
-// For returns the table with the name of a schema. The error matches ErrNoTable only if there
-// surely is none: the name of a damaged first table is unknown.
+// For returns the table that has the same name as schema. The error matches ErrNoTable only if the
+// table certainly does not exist. If the first table is too damaged to open, its name is unknown,
+// so its error is returned instead.
 func (t *Tables) For(schema *schemas.Schema) (*Store, error) {
 	if s := cmp.Or(t.named(schema.Name), t.nameless()); s != nil {
 		return s.open()
@@ -184,7 +186,8 @@ func (t *Tables) For(schema *schemas.Schema) (*Store, error) {
 	return t.Find(schema.Name)
 }
 
-// nameless returns the first table if it could not be opened.
+// nameless returns the slot of the first table if that table could not be opened, and nil
+// otherwise.
 func (t *Tables) nameless() *slot {
 	for _, s := range *t.slots.Load() {
 		if s.first && s.store == nil {
@@ -194,7 +197,7 @@ func (t *Tables) nameless() *slot {
 	return nil
 }
 
-// All returns the open tables, sorted by name. The error names those that could not be opened.
+// All returns the open tables, sorted by name. The error lists any tables that could not be opened.
 func (t *Tables) All() (open []*Store, err error) {
 	for _, s := range t.tables() {
 		if store, damage := s.open(); damage != nil {
@@ -206,7 +209,7 @@ func (t *Tables) All() (open []*Store, err error) {
 	return open, err
 }
 
-// List describes all tables, sorted by name.
+// List returns a summary of every table, sorted by name.
 func (t *Tables) List() []Table {
 	all := []Table{}
 	for _, s := range t.tables() {
@@ -222,9 +225,9 @@ func (s *slot) describe() Table {
 		return table
 	}
 	for _, part := range Parts() {
-		table.Rows[part], _ = s.store.Count(part) // it fails only for an unknown part
+		table.Rows[part], _ = s.store.Count(part) // fails only for an unknown split
 	}
-	table.Dialect, _ = s.store.Dialect() // Damage tells
+	table.Dialect, _ = s.store.Dialect() // Damage reports any error
 	if schema := s.store.Schema(); schema != nil {
 		table.Zone = schema.Zone()
 	}
@@ -232,8 +235,8 @@ func (s *slot) describe() Table {
 	return table
 }
 
-// Damage describes the known damage of all tables and how to repair it. It is empty if there is
-// none.
+// Damage describes the known damage in all tables and how to repair it. It returns "" if no damage
+// is known.
 func (t *Tables) Damage() string {
 	var texts []string
 	all := t.List()
@@ -247,7 +250,7 @@ func (t *Tables) Damage() string {
 	return strings.Join(texts, "; ")
 }
 
-// Ready returns an error if the disk is full, or if all tables are broken.
+// Ready returns an error if the disk is full or no table is usable.
 func (t *Tables) Ready() (err error) {
 	slots := t.tables()
 	if len(slots) == 0 {
@@ -265,21 +268,23 @@ func (t *Tables) Ready() (err error) {
 	return err
 }
 
-// Changes returns a channel that receives a value after a table changed, came or went. Only one
-// goroutine may receive, from here or from any of the stores.
+// Changes returns a channel that is signalled when a table is changed, created or dropped. The
+// stores share this channel, and only one goroutine may receive from it.
 func (t *Tables) Changes() <-chan struct{} { return t.changed }
 
 func (t *Tables) noteChange() {
 	select {
 	case t.changed <- struct{}{}:
-	default: // an earlier signal is still unread
+	default: // a signal is already pending
 	}
 }
 
-// SetSchema sets the schema of a table as Store.SetSchema does, and makes the table if it is new.
-// The schema takes the table's name. Without a name it keeps its own; it then starts no table with
-// the columns of another one, because tomorrow's draft of an export has another name than today's.
-// The error is ErrWhichTable in that case.
+// SetSchema sets the schema of the named table as Store.SetSchema does, creating the table if
+// necessary. The schema is renamed to name.
+//
+// If name is empty, the schema's own name is used. In that case SetSchema returns ErrWhichTable
+// rather than create a table with the same columns as an existing table. This prevents accidental
+// duplicates, because schemas drafted from daily exports have a different name each day.
 func (t *Tables) SetSchema(name string, schema *schemas.Schema) (*Store, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -295,8 +300,8 @@ func (t *Tables) SetSchema(name string, schema *schemas.Schema) (*Store, error) 
 	return s, err
 }
 
-// target returns the table that a schema is for, nil if it would be new, and the schema under that
-// table's name. The caller holds mu.
+// target returns the slot of the table that schema belongs to, or nil if that table does not exist
+// yet, and a copy of schema with the table's name. The caller must hold t.mu.
 func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Schema, error) {
 	renamed := *schema
 	renamed.Name = cmp.Or(name, schema.Name)
@@ -314,17 +319,19 @@ func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Sc
 	empty := !slices.ContainsFunc(all, (*slot).hasRows)
 	if twins := twinsOf(schema, all); known == nil && name == "" && !empty && len(twins) > 0 {
 		return nil, nil, usererr.WithKind(fmt.Errorf(
-			"schema %s would start a new table with the columns of table %s",
+			"schema %s would create a new table with the same columns as table %s",
 			table.ShortName(schema.Name),
 			namesOf(twins)), ErrWhichTable)
 	}
 	return known, &renamed, nil
 }
 
-// set sets the schema of a table. It makes one if known is nil. The caller holds mu.
+// set sets the schema of the table in known, or creates a table if known is nil. The caller must
+// hold t.mu.
 func (t *Tables) set(known *slot, schema *schemas.Schema) (*Store, error) {
 	if s := t.nameless(); known == nil && s != nil {
-		return nil, fmt.Errorf("make table %s: %s may have this name; repair or drop it first: %w",
+		return nil, fmt.Errorf("create table %s: the unreadable table in %s may have the same name; "+
+			"repair or drop it first: %w",
 			table.ShortName(schema.Name), s.name(), s.err)
 	}
 	if known = cmp.Or(known, t.unused()); known != nil {
@@ -336,7 +343,7 @@ func (t *Tables) set(known *slot, schema *schemas.Schema) (*Store, error) {
 	}
 	s, err := t.make(schema)
 	if err != nil {
-		return nil, fmt.Errorf("make table %s: %w", table.ShortName(schema.Name), err)
+		return nil, fmt.Errorf("create table %s: %w", table.ShortName(schema.Name), err)
 	}
 	return s, nil
 }
@@ -357,7 +364,7 @@ func (t *Tables) make(schema *schemas.Schema) (_ *Store, err error) {
 	return s, fresh.commit()
 }
 
-// unused returns the slot of the first table if it has no schema yet.
+// unused returns the slot of the first table if it has no schema yet, and nil otherwise.
 func (t *Tables) unused() *slot {
 	for _, s := range *t.slots.Load() {
 		if s.first && s.name() == "" {
@@ -367,7 +374,7 @@ func (t *Tables) unused() *slot {
 	return nil
 }
 
-// twinsOf returns the tables that read files with the same columns as a schema.
+// twinsOf returns the tables whose files have the same columns as the files that schema describes.
 func twinsOf(schema *schemas.Schema, all []*slot) (twins []*slot) {
 	for _, s := range all {
 		if s.store != nil && SameColumns(s.store.Schema(), schema) {
@@ -377,8 +384,8 @@ func twinsOf(schema *schemas.Schema, all []*slot) (twins []*slot) {
 	return twins
 }
 
-// SameColumns reports whether two schemas describe files with the same columns, whether they read
-// or ignore them.
+// SameColumns reports whether two schemas describe files with the same columns, counting ignored
+// columns too.
 func SameColumns(a, b *schemas.Schema) bool { return maps.Equal(fileColumns(a), fileColumns(b)) }
 
 func fileColumns(schema *schemas.Schema) map[string]bool {
@@ -387,14 +394,15 @@ func fileColumns(schema *schemas.Schema) map[string]bool {
 		names[strings.ToLower(name)] = true
 	}
 	for _, c := range schema.Columns {
-		if c.Of == "" { // others are derived
+		if c.Of == "" { // derived columns are not in the file
 			names[strings.ToLower(c.Name)] = true
 		}
 	}
 	return names
 }
 
-// replace takes some slots out of use and others into use, at once. The caller holds mu.
+// replace atomically removes the slots in old and adds the slots in fresh. The caller must hold
+// t.mu.
 func (t *Tables) replace(old []*slot, fresh ...*slot) {
 	next := slices.DeleteFunc(slices.Clone(*t.slots.Load()),
 		func(s *slot) bool { return slices.Contains(old, s) })
@@ -403,8 +411,8 @@ func (t *Tables) replace(old []*slot, fresh ...*slot) {
 	t.noteChange()
 }
 
-// Drop destroys a table, also a damaged one: its schema, its rows and their keys. It returns what
-// the table had. Calls of its Store fail from then on.
+// Drop destroys a table, even if it is damaged: its schema, its rows and their encryption keys. It
+// returns a summary of the dropped table. Later calls on the table's Store fail.
 func (t *Tables) Drop(name string) (Table, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -415,7 +423,7 @@ func (t *Tables) Drop(name string) (Table, error) {
 	return t.drop(s)
 }
 
-// DropEmpty is Drop for a table without imports. For another one the error is ErrHoldsRows.
+// DropEmpty is like Drop but returns ErrHoldsRows if the table has any imports.
 func (t *Tables) DropEmpty(ctx context.Context, name string) (Table, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -423,13 +431,13 @@ func (t *Tables) DropEmpty(ctx context.Context, name string) (Table, error) {
 	if err != nil {
 		return Table{}, err
 	}
-	tx, err := s.table.Edit(ctx) // no row may arrive from now on
+	tx, err := s.table.Edit(ctx) // the edit lock prevents rows from being added
 	if err != nil {
 		return Table{}, err
 	}
 	defer tx.Abort()
 	if len(tx.Imports()) > 0 {
-		return Table{}, usererr.WithKind(fmt.Errorf("table %s holds rows",
+		return Table{}, usererr.WithKind(fmt.Errorf("table %s is not empty",
 			table.ShortName(tx.Schema().Name)), ErrHoldsRows)
 	}
 	return t.drop(t.named(tx.Schema().Name))
@@ -442,13 +450,14 @@ func (t *Tables) drop(s *slot) (Table, error) {
 	}
 	t.replace([]*slot{s})
 	if err := t.destroy(s); err != nil {
-		return gone, fmt.Errorf("table %s is dropped; the next start removes its files: %w",
+		return gone, fmt.Errorf("table %s was dropped, but its files will not be removed until the "+
+			"next start: %w",
 			gone.Name, err)
 	}
 	return gone, nil
 }
 
-// Close releases all files.
+// Close closes all tables and unlocks the node's directory.
 func (t *Tables) Close() (err error) {
 	for _, s := range *t.slots.Load() {
 		if s.store != nil {
@@ -458,7 +467,8 @@ func (t *Tables) Close() (err error) {
 	return errors.Join(err, t.unlock())
 }
 
-// ReadAs returns the settings with which the table reads a file: how, and what it remembers.
+// ReadAs returns the settings with which the table would read a file: the given settings, combined
+// with the format options saved from earlier imports.
 func (t Table) ReadAs(how readers.CSV) readers.CSV {
 	how.Earlier = &t.Dialect
 	return how

@@ -10,24 +10,23 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Appender adds rows to the end of an import, as a part of a transaction. It fills the import's
-// last block before it starts another, so that many small commits make no more blocks than a large
-// one.
+// Appender appends rows to an import within a transaction. It fills the import's last block before
+// starting a new block, so many small commits create no more blocks than one large commit.
 type Appender struct {
 	tx     *Tx
-	Import *ImportRecord // the transaction's own; commit sets Order and the numbers of rows
-	Now    int64         // arrival of rows that name none
-	place  uint64        // of the import's last block; 0 if there is none
-	rows   Rows          // that block with the new rows, if open
+	Import *ImportRecord // the transaction's copy; Commit sets Order and the row counts
+	Now    int64         // default arrival time of rows, in Unix seconds
+	place  uint64        // Block.Place of the import's last block, or 0 if it has no blocks
+	rows   Rows          // the last block's rows plus the new rows; valid if open is true
 	open   bool
-	err    error // of flush; the next Add or the commit returns it
+	err    error // error from flush, returned by the next Add or by Commit
 }
 
-// feedbackRows is the number of rows that fill a block of feedback. Outcomes come one by one, and
-// each writes the last block again.
+// feedbackRows is the maximum number of rows in a block of feedback. It is small because outcomes
+// arrive one at a time, and each outcome rewrites the last block.
 const feedbackRows = 256
 
-// NewImport adds an import without rows. The store must have a schema.
+// NewImport adds an empty import and returns its appender. The store must have a schema.
 func (tx *Tx) NewImport(name string, shares Shares) *Appender {
 	digest := tx.schema.Digest()
 	return tx.AddImport(ImportRecord{Shares: shares,
@@ -35,18 +34,18 @@ func (tx *Tx) NewImport(name string, shares Shares) *Appender {
 			Schema: hex.EncodeToString(digest[:]), Time: tx.db.now().UTC().Truncate(time.Second)}})
 }
 
-// AddImport adds an import with a given record, and without rows.
+// AddImport adds an empty import with the record r and returns its appender.
 func (tx *Tx) AddImport(r ImportRecord) *Appender {
 	r.clearCounts()
 	tx.imports[r.ID], tx.added = &r, append(tx.added, &r)
 	return tx.AppendTo(r.ID)
 }
 
-// OpenImport returns an appender for the import of a name that takes rows as they happen. It makes
-// the import if there is none. The transaction must hold the lock.
+// OpenImport returns an appender for the open (streaming) import with the given name, creating the
+// import if necessary. The transaction must hold the edit lock.
 func (tx *Tx) OpenImport(name string, shares Shares) (*Appender, error) {
 	if tx.schema == nil {
-		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
+		return nil, fmt.Errorf("%w; set a schema first", ErrNoSchema)
 	}
 	for _, r := range tx.Imports() {
 		if r.Open && r.File == name {
@@ -80,7 +79,7 @@ func (tx *Tx) AppendTo(id string) *Appender {
 	return a
 }
 
-// NewImportID returns a random id that no import has.
+// NewImportID returns a random, unused import id.
 func (tx *Tx) NewImportID() string {
 	for {
 		id := hex.EncodeToString(tx.db.box.NewKey()[:4])
@@ -90,8 +89,9 @@ func (tx *Tx) NewImportID() string {
 	}
 }
 
-// Add appends a copy of a row that fits the schema, and returns the place of its block. If
-// m.Arrived is 0 it is now; if m.FirstSeen is 0 it is the arrival.
+// Add validates row against the schema, appends a copy, and returns the Block.Place of the block
+// that holds it. If m.Arrived is 0, it defaults to a.Now. If m.FirstSeen is 0, it defaults to
+// m.Arrived.
 func (a *Appender) Add(row schemas.Row, m Meta) (place uint64, err error) {
 	if err := a.tx.schema.Check(row); err != nil {
 		return 0, err
@@ -99,7 +99,7 @@ func (a *Appender) Add(row schemas.Row, m Meta) (place uint64, err error) {
 	return a.AddUnchecked(row, m)
 }
 
-// AddUnchecked is Add for a row that was checked before.
+// AddUnchecked is like Add but does not validate the row, which the caller must have done.
 func (a *Appender) AddUnchecked(row schemas.Row, m Meta) (place uint64, err error) {
 	if !a.open && a.err == nil {
 		a.err = a.start()
@@ -116,7 +116,7 @@ func (a *Appender) AddUnchecked(row schemas.Row, m Meta) (place uint64, err erro
 	return a.place, a.err
 }
 
-// AddFeedback is AddUnchecked for a row of feedback, which it also adds to the feedback index.
+// AddFeedback is like AddUnchecked for a feedback row, and also adds the row to the feedback index.
 func (a *Appender) AddFeedback(row schemas.Row, m Meta, key FeedbackKey) (place uint64, err error) {
 	if place, err = a.AddUnchecked(row, WithFeedbackKey(m, key)); err == nil {
 		a.tx.hints[key] = place
@@ -124,14 +124,14 @@ func (a *Appender) AddFeedback(row schemas.Row, m Meta, key FeedbackKey) (place 
 	return place, err
 }
 
-// WithFeedbackKey returns m with a key, for bulk loads. Such rows are indexed after the commit.
+// WithFeedbackKey returns a copy of m with the given feedback key. It is meant for bulk loads,
+// whose rows are added to the feedback index after the commit.
 func WithFeedbackKey(m Meta, key FeedbackKey) Meta {
 	m.feedbackKey = key
 	return m
 }
 
-// Close writes the last block, so that the transaction need not keep the appender's memory. No row
-// may be added afterwards.
+// Close writes the last block and releases the appender's memory. No rows may be added afterwards.
 func (a *Appender) Close() error {
 	a.flush()
 	a.tx.appenders = slices.DeleteFunc(a.tx.appenders,
@@ -139,7 +139,7 @@ func (a *Appender) Close() error {
 	return a.err
 }
 
-// limit returns the number of rows that fill a block.
+// limit returns the maximum number of rows in a block of this import.
 func (a *Appender) limit() int {
 	n := rowsInBlock(a.tx.shape.Width())
 	if a.Import.Feedback {
@@ -148,7 +148,8 @@ func (a *Appender) limit() int {
 	return n
 }
 
-// start opens the last block if it has room and is not damaged, else a new one.
+// start opens the import's last block for appending. If that block is full, damaged or absent, it
+// starts a new block.
 func (a *Appender) start() error {
 	if last := a.tx.Block(a.place); last != nil && last.Len() < a.limit() {
 		err := a.tx.Read(a.place, &a.rows)
@@ -163,7 +164,7 @@ func (a *Appender) start() error {
 	return nil
 }
 
-// flush makes the open rows a block of the transaction.
+// flush writes the buffered rows to the transaction as a block.
 func (a *Appender) flush() {
 	if a.open {
 		a.open = false
@@ -171,7 +172,7 @@ func (a *Appender) flush() {
 	}
 }
 
-// addDamaged adds a block of one row that cannot be read.
+// addDamaged adds an unreadable block as a placeholder for one damaged row.
 func (a *Appender) addDamaged(m Meta) error {
 	a.flush()
 	if a.err != nil {

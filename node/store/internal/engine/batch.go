@@ -6,30 +6,30 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Meta is what the store knows about a row, apart from its values.
+// Meta holds the metadata of a row.
 type Meta struct {
 	Part      Part
-	Arrived   int64 // when the store got the row, in seconds since 1970
-	FirstSeen int64 // when it first got a row with this key; without a key, Arrived
-	Hidden    uint8 // a bit for each reason to hide the row; a Snapshot shows no such row
+	Arrived   int64 // when the row was stored, in Unix seconds
+	FirstSeen int64 // when a row with this key was first stored; Arrived if there is no key
+	Hidden    uint8 // bit set of reasons for hiding the row; a Snapshot omits hidden rows
 
 	feedbackKey FeedbackKey // zero unless the row is feedback
 }
 
-// Batch holds the rows of one block. The zero value is ready for use. A read reuses its memory, so
-// callers copy the rows that they keep.
+// Batch holds the rows of one block. The zero value is ready for use. Each read reuses the Batch's
+// memory, so callers must copy any rows that they keep.
 type Batch struct {
-	Meta []Meta // one for each row
+	Meta []Meta // metadata of each row
 
-	values      []float64     // row after row
-	width       int           // values in a row
-	place       uint64        // of the block that was read
-	blob        uint64        // that block's version
-	removedKeys []FeedbackKey // of the rows that deleteFunc has removed
+	values      []float64     // in row-major order
+	width       int           // number of values per row
+	place       uint64        // Block.Place of the block that was read
+	blob        uint64        // blob id of that block, which identifies its version
+	removedKeys []FeedbackKey // feedback keys of the rows that deleteFunc removed
 
-	plain    []byte // buffers
+	plain    []byte // plain and column are scratch buffers
 	column   []float64
-	widening widening // the last one that was needed
+	widening widening // cached conversion from the older row layout that was last read
 }
 
 // Len returns the number of rows.
@@ -40,7 +40,7 @@ func (b *Batch) Row(i int) schemas.Row {
 	return b.values[i*b.width : (i+1)*b.width : (i+1)*b.width]
 }
 
-// resize makes room for rows, whose contents are then undefined.
+// resize sets the number and width of the rows. Their contents are undefined afterwards.
 func (b *Batch) resize(rows, width int) {
 	b.Meta = slices.Grow(b.Meta[:0], rows)[:rows]
 	b.values = slices.Grow(b.values[:0], rows*width)[:rows*width]
@@ -70,22 +70,23 @@ func (b *Batch) deleteFunc(del func(i int) bool) {
 	b.Meta, b.values = b.Meta[:kept], b.values[:kept*b.width]
 }
 
-// Rows is a Batch that was read with its hidden rows. The caller may edit it, and store the result
-// with Tx.Rewrite or Tx.Hide. It is a type of its own because Batch is public.
+// Rows is a Batch that includes hidden rows. The caller may edit it and store the result with
+// Tx.Rewrite or Tx.Hide. It is a separate type to keep these methods out of the public API, which
+// includes Batch.
 type Rows struct{ Batch }
 
-// Place returns the place of the block that was read, 0 before the first read.
+// Place returns the Block.Place of the block that was read, or 0 before the first read.
 func (r *Rows) Place() uint64 { return r.place }
 
-// Values returns the values of all rows, row after row.
+// Values returns the values of all rows in row-major order.
 func (r *Rows) Values() []float64 { return r.values }
 
 // StoredSize returns the size of the encoded block in bytes.
 func (r *Rows) StoredSize() int { return len(r.plain) }
 
-// DeleteFunc removes the rows for which del returns true, and keeps the order of the others. It
-// calls del once for each row, in order; del may look at row i and at no earlier one.
+// DeleteFunc removes the rows for which del returns true, preserving the order of the remaining
+// rows. It calls del once for each row, in order. del may read row i, but not earlier rows.
 func (r *Rows) DeleteFunc(del func(i int) bool) { r.deleteFunc(del) }
 
-// FeedbackKey returns the key of row i, which is zero unless the row is feedback.
+// FeedbackKey returns the feedback key of row i, or the zero value if the row is not feedback.
 func (r *Rows) FeedbackKey(i int) FeedbackKey { return r.Meta[i].feedbackKey }

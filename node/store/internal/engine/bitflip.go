@@ -8,12 +8,12 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// maxFlippedBytes is the length of the longest bytes in which a flipped bit is searched for. The
-// time grows with its square: a page of the index of keys has 16 kB, and takes a second.
+// maxFlippedBytes is the size of the largest ciphertext that is searched for a flipped bit. The
+// search time is quadratic in the size: a 16 kB page of the key index takes about a second.
 const maxFlippedBytes = 64 << 10
 
-// flipBack flips each bit of b in turn until sound returns true, and reports whether it did.
-// Otherwise b is as before.
+// flipBack tries to correct a single-bit error in b. It flips each bit in turn until sound returns
+// true, and reports whether it succeeded. On failure, b is unchanged.
 func flipBack(b []byte, sound func() bool) bool {
 	for i := range b {
 		for bit := range 8 {
@@ -27,10 +27,11 @@ func flipBack(b []byte, sound func() bool) bool {
 	return false
 }
 
-// openFlipped opens sealed bytes in which one bit has flipped. The seal tells which one. It is for
-// the small parts on which many rows depend.
+// openFlipped decrypts a ciphertext that has a single-bit error. It finds the bit by trying each
+// one until authentication succeeds. It is meant for small records on which many rows depend.
 func openFlipped(box *seal.Box, place, sealed []byte) (plain []byte, ok bool) {
-	if len(sealed) > maxFlippedBytes || bytes.Contains(sealed, make([]byte, 16)) { // wiped
+	// a run of zeros means that the data was wiped
+	if len(sealed) > maxFlippedBytes || bytes.Contains(sealed, make([]byte, 16)) {
 		return nil, false
 	}
 	sealed, room := bytes.Clone(sealed), make([]byte, 0, len(sealed))
@@ -50,7 +51,7 @@ func openMaybeFlipped(box *seal.Box, place, sealed []byte, flipped bool) ([]byte
 	return plain, err == nil
 }
 
-// readFlipped is readBlob for a blob in which a bit has flipped.
+// readFlipped is like readBlob but tries to correct a single-bit error.
 func (db *DB) readFlipped(dst []byte, b blob) ([]byte, error) {
 	var sealed []byte
 	err := db.view(func(btx *bbolt.Tx) error {

@@ -13,23 +13,24 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// blob names some bytes that are sealed under a key of their own: the rows of a block, or a value.
-// Only the directory has that key. A blob is written once, and deleted when nobody needs it.
+// blob refers to the rows of a block, or to a value, encrypted under its own key. That key is
+// stored only in the table's directory of entries. A blob is immutable, and is deleted when it is
+// no longer referenced.
 //
-// Each blob has a bucket of its own. Values that share a bucket share pages, so bbolt would copy a
-// blob's neighbours whenever one is added or deleted.
+// Each blob has its own bucket. Values in the same bucket share pages, so bbolt would otherwise
+// copy the neighbouring blobs whenever a blob is added or deleted.
 type blob struct {
-	id   uint64 // 0: none
+	id   uint64 // 0 means no blob
 	key  [keyBytes]byte
-	born uint64 // version of the first state that has it; not stored
+	born uint64 // version of the first State that contains the blob; not persisted
 }
 
-// blobKey is the only key in the bucket of a blob.
+// blobKey is the only bbolt key in a blob's bucket.
 var blobKey = []byte{0}
 
 func numberKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
-// blobPlace binds sealed bytes to their blob.
+// blobPlace returns the associated data that binds a ciphertext to its blob id.
 func blobPlace(id uint64) []byte { return binary.BigEndian.AppendUint64([]byte("blob|"), id) }
 
 func (b blob) encode(w *canon.Writer) {
@@ -43,7 +44,7 @@ func decodeBlob(r *canon.Reader) blob {
 	return b
 }
 
-// sealBlob seals bytes under a new key.
+// sealBlob encrypts plain under a new key, and returns the new blob and its ciphertext.
 func (db *DB) sealBlob(plain []byte) (blob, []byte, error) {
 	b := blob{id: db.lastBlob.Add(1), key: [keyBytes]byte(db.box.NewKey())}
 	box, err := db.box.Under(b.key[:])
@@ -62,7 +63,8 @@ func (db *DB) unsealBlob(dst []byte, b blob, sealed []byte) ([]byte, error) {
 	return box.AppendOpen(dst, blobPlace(b.id), sealed)
 }
 
-// mappedBytes is how much of the file readers keep in resident memory.
+// mappedBytes is the number of bytes that may be read from the memory-mapped file before its
+// resident pages are released.
 const mappedBytes = 4 << 20
 
 // readBlob appends the plaintext of a blob to dst. If the blob is damaged or missing, the error is
@@ -86,7 +88,7 @@ func (db *DB) readBlob(dst []byte, b blob) (plain []byte, err error) {
 	return plain, err
 }
 
-// releasePages is releaseMapping outside of a bbolt transaction.
+// releasePages calls releaseMapping in a new bbolt read transaction.
 func (db *DB) releasePages() {
 	_ = db.view(func(btx *bbolt.Tx) error {
 		releaseMapping(btx)
@@ -104,7 +106,7 @@ func putBlob(btx *bbolt.Tx, id uint64, sealed []byte) error {
 	return in.Put(blobKey, sealed)
 }
 
-// deleteBlobs deletes blobs from the file. It ignores missing ones.
+// deleteBlobs deletes blobs from the file, ignoring any that do not exist.
 func deleteBlobs(btx *bbolt.Tx, ids []uint64) error {
 	const faultAround = 64 << 10 // bytes that Linux maps when bbolt reads a blob's first page
 	for i, id := range ids {
@@ -119,19 +121,20 @@ func deleteBlobs(btx *bbolt.Tx, ids []uint64) error {
 	return nil
 }
 
-// retiredBlob is a blob that the states from version born up to, but without, version died have.
+// retiredBlob is a blob that awaits deletion. It is referenced by the states whose version is in
+// the range [born, died).
 type retiredBlob struct{ id, born, died uint64 }
 
-// retire lists blobs for deletion.
+// retire queues blobs for deletion.
 func (db *DB) retire(blobs ...retiredBlob) {
 	db.pins.Lock()
 	defer db.pins.Unlock()
 	db.retired = append(db.retired, blobs...)
 }
 
-// takeGarbage takes at most n blobs off the list of retired ones that neither a snapshot nor the
-// file's own state needs. The caller deletes them, or calls retireUnused. It drops such blobs that
-// are only in memory.
+// takeGarbage dequeues and returns at most n retired blobs that are referenced neither by a
+// snapshot nor by the state saved in the file. The caller must delete them or requeue them with
+// retireUnused. Unreferenced blobs that exist only in memory are discarded rather than returned.
 func (db *DB) takeGarbage(n int) (ids []uint64) {
 	db.pins.Lock()
 	defer db.pins.Unlock()
@@ -155,21 +158,21 @@ func (db *DB) takeGarbage(n int) (ids []uint64) {
 	return ids
 }
 
-// retireUnused lists blobs for deletion that no snapshot has.
+// retireUnused queues blobs for deletion. No snapshot may reference them.
 func (db *DB) retireUnused(ids []uint64) {
 	for _, id := range ids {
 		db.retire(retiredBlob{id: id})
 	}
 }
 
-// Numbers of blobs that one bbolt transaction deletes.
+// Maximum numbers of blobs to delete in one bbolt transaction.
 const (
-	fewBlobs  = 8 // along with other work, to save a bbolt transaction
+	fewBlobs  = 8 // in a transaction that also does other work
 	manyBlobs = 1024
 )
 
-// collect deletes the blobs that nobody needs, if there are at least so many, and gives disk space
-// back. What does not fit on a full disk is left for later.
+// collect deletes unreferenced blobs, if there are at least minimum of them, and then shrinks the
+// file. If the disk is too full for the deletion, the remaining blobs stay queued.
 func (db *DB) collect(minimum int) error {
 	ids := db.takeGarbage(manyBlobs)
 	if len(ids) < minimum {
@@ -186,8 +189,8 @@ func (db *DB) collect(minimum int) error {
 	return db.shrink()
 }
 
-// checkBlobs returns an error if a blob of a state is missing, and retires all other blobs: an
-// interruption left them.
+// checkBlobs returns an error if a blob that st references is missing. It queues all unreferenced
+// blobs for deletion; they are left over from an interrupted operation.
 func (db *DB) checkBlobs(btx *bbolt.Tx, st *State) error {
 	var needed, unused []uint64
 	for e := range st.entries() {

@@ -9,27 +9,28 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Block is the directory's entry for some rows of one import. It never changes: a change of the
-// rows makes another block with the same place.
+// Block is the directory entry for a group of rows from one import. It is immutable: changing the
+// rows creates a new Block with the same Place.
 type Block struct {
-	// Names the block for as long as it has rows, also in a restored store. The blocks of an import
-	// are in the order of their places.
+	// Place is the block's sequence number. It identifies the block for as long as the block has
+	// rows, even across a backup and restore. The blocks of an import are ordered by Place.
 	Place    uint64
 	ImportID string // id of the import
 	body     blob
 	ShapeID  uint64
 
-	size    int32    // rows
-	counts  [3]int32 // visible rows, by the code of their part
-	hidden  int32    // rows
-	marks   []byte   // Meta.Hidden of the rows, as pairs of a count and a mark; nil if all are 0
-	hintSum uint64   // sum of hintSum over the rows of feedback
+	size    int32    // number of rows
+	counts  [3]int32 // number of visible rows in each split, indexed by Part.code
+	hidden  int32    // number of hidden rows
+	marks   []byte   // Meta.Hidden of the rows, run-length encoded; nil if all are 0
+	hintSum uint64   // sum of hintSum over the feedback rows
 }
 
-// Len returns the number of rows, with hidden ones.
+// Len returns the number of rows, including hidden rows.
 func (b *Block) Len() int { return int(b.size) }
 
-// summarize fills in what the directory says about the rows.
+// summarize computes the block's row counts, hidden marks and feedback checksum from the rows'
+// metadata.
 func (b *Block) summarize(meta []Meta) {
 	b.size, b.counts, b.hidden, b.hintSum = int32(len(meta)), [3]int32{}, 0, 0
 	b.marks = marksOf(meta)
@@ -47,10 +48,10 @@ func (b *Block) summarize(meta []Meta) {
 	}
 }
 
-// Visible returns the number of rows that are in a part and not hidden.
+// Visible returns the number of rows that are assigned to a split and are not hidden.
 func (b *Block) Visible() int { return int(b.counts[0] + b.counts[1] + b.counts[2]) }
 
-// CountIn returns the number of visible rows in a part, 0 for an unknown part.
+// CountIn returns the number of visible rows in a split, or 0 if the split is unknown.
 func (b *Block) CountIn(part Part) int {
 	if CheckPart(part) != nil {
 		return 0
@@ -58,10 +59,12 @@ func (b *Block) CountIn(part Part) int {
 	return int(b.counts[part.code()])
 }
 
-// AllAssigned reports whether all visible rows have a part. Commit requires that.
+// AllAssigned reports whether every row that is not hidden is assigned to a split, as Commit
+// requires.
 func (b *Block) AllAssigned() bool { return b.Visible()+int(b.hidden) == b.Len() }
 
-// marksOf encodes which rows are hidden. Appending visible rows does not change the result.
+// marksOf run-length encodes the Hidden field of the rows. Appending visible rows does not change
+// the result.
 func marksOf(meta []Meta) (marks []byte) {
 	for start, end := 0, 0; start < len(meta); start = end {
 		for end < len(meta) && meta[end].Hidden == meta[start].Hidden {
@@ -74,13 +77,13 @@ func marksOf(meta []Meta) (marks []byte) {
 	return marks
 }
 
-// applyMarks reverses marksOf.
+// applyMarks decodes the result of marksOf into the Hidden fields of meta.
 func applyMarks(marks []byte, meta []Meta) error {
 	r := canon.NewReader(marks)
 	for r.More() {
 		n, mark := r.Uint(), r.Fixed(1)
 		if r.Err() != nil || n > uint64(len(meta)) {
-			r.Fail("marks for too many rows")
+			r.Fail("hidden-row marks for more rows than the block has")
 			break
 		}
 		for i := range meta[:n] {
@@ -121,10 +124,10 @@ func decodeBlock(place uint64, plain []byte) (*Block, error) {
 // HasHidden reports whether some rows are hidden.
 func (b *Block) HasHidden() bool { return b.hidden > 0 }
 
-// BlockVersion is equal for two blocks of an open store only if they show the same rows, as long as
-// none are erased.
+// BlockVersion identifies the contents of a block. Within one open store, equal versions imply the
+// same visible rows, provided that no rows have been erased in between.
 type BlockVersion struct {
-	Place uint64 // lasts when the block's rows change; later blocks have higher ones
+	Place uint64 // stable when the block's rows change; higher for later blocks
 
 	blob   uint64
 	hidden int32
@@ -133,7 +136,8 @@ type BlockVersion struct {
 // Version returns the version of the block.
 func (b *Block) Version() BlockVersion { return BlockVersion{b.Place, b.body.id, b.hidden} }
 
-// VersionTag differs for two blocks with other rows, or other hidden ones.
+// VersionTag returns a string that changes when the block's rows change, or when different rows are
+// hidden.
 func (b *Block) VersionTag() string {
 	if b.hidden == 0 {
 		return strconv.FormatUint(b.body.id, 10)

@@ -1,13 +1,14 @@
 package engine
 
-// BlockData is the portable form of a block, as backups hold it.
+// BlockData is the portable representation of a block that is used in backups.
 type BlockData struct {
 	Place uint64
 	Marks []byte // which rows are hidden
-	Plain []byte // the encoded rows, in the shape of the table's schema
+	Plain []byte // the encoded rows, in the row layout of the table's current schema
 }
 
-// ExportBlock reads a block. The result is valid until buffer is used again.
+// ExportBlock reads a block and returns its portable representation. The result is valid until
+// buffer is used again.
 func (sn *Snapshot) ExportBlock(b *Block, buffer *Rows) (BlockData, error) {
 	if err := sn.ReadBlock(b, buffer); err != nil {
 		return BlockData{}, err
@@ -18,7 +19,7 @@ func (sn *Snapshot) ExportBlock(b *Block, buffer *Rows) (BlockData, error) {
 	return BlockData{b.Place, b.marks, buffer.plain}, nil
 }
 
-// Decode reads the rows, which have a shape. Its errors contain no values.
+// Decode decodes the rows, which have the layout sh. Its errors never contain row values.
 func (d BlockData) Decode(sh *Shape, into *Rows) error {
 	if err := into.decode(d.Plain, sh.Width(), nil); err != nil {
 		return err
@@ -27,7 +28,8 @@ func (d BlockData) Decode(sh *Shape, into *Rows) error {
 	return applyMarks(d.Marks, into.Meta)
 }
 
-// RestoreBlock adds rows from BlockData.Decode to an import, as the block at their original place.
+// RestoreBlock adds rows from BlockData.Decode to an import, as a block that keeps its original
+// Block.Place.
 func (tx *Tx) RestoreBlock(importID string, rows *Rows) error {
 	for last := tx.db.lastPlace.Load(); last < rows.place; last = tx.db.lastPlace.Load() {
 		tx.db.lastPlace.CompareAndSwap(last, rows.place)

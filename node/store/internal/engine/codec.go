@@ -10,35 +10,37 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// The plaintext of a block is the number of its rows and then its columns: part, arrival, first
-// seen, feedback keys and one for each value of a row. A column of numbers starts with its form,
-// the narrowest that keeps every bit. Each form is also the number of bytes that it takes for a
-// row. Images and kept texts have forms of their own, formPixels and formTexts.
+// The plaintext of a block is the number of rows followed by the columns: split, arrival time,
+// first-seen time, feedback keys, and one column for each value of a row. A numeric column starts
+// with one of the constants below, which selects the narrowest lossless encoding. Each constant is
+// also the number of bytes per row. Images and stored texts use the encodings formPixels and
+// formTexts.
 const (
 	formConstant = 0 // one float64 for all rows
-	formByte     = 1 // whole numbers; the largest stands for a missing value
-	formShort    = 2 // the same
+	formByte     = 1 // unsigned integers; the maximum represents a missing value
+	formShort    = 2 // like formByte, with two bytes
 	formFloat32  = 4
 	formFloat64  = 8
 )
 
-// Limits of a block. They keep a Batch in the processor's cache, and bound the cost of changing one
-// row. A row that is wider has a block of its own.
+// Size limits of a block. They keep a Batch within the CPU cache, and bound the cost of changing
+// one row. A row with more than maxBlockValues values gets its own block.
 const (
 	MaxBlockRows   = 1024
 	maxBlockValues = 16 << 10
 )
 
-// rowsInBlock returns how many rows of a width fill a block.
+// rowsInBlock returns the maximum number of rows in a block whose rows have width values each.
 func rowsInBlock(width int) int { return max(1, min(MaxBlockRows, maxBlockValues/width)) }
 
-// partCodes lists the parts by their codes. The last is for rows that await their file's digest.
+// partCodes lists the splits, indexed by their stored codes. The empty split is for rows that
+// cannot be assigned until the digest of their file is known.
 var partCodes = [...]Part{Train, Validation, Held, ""}
 
-// code returns the index of a part in partCodes, -1 for an unknown one.
+// code returns the index of p in partCodes, or -1 if p is unknown.
 func (p Part) code() int { return slices.Index(partCodes[:], p) }
 
-// encode returns the plaintext of a block with the rows, which is valid until b is used again.
+// encode encodes the rows as the plaintext of a block. The result is valid until b is used again.
 func (b *Batch) encode(sh *Shape) []byte {
 	out := binary.AppendUvarint(b.plain[:0], uint64(b.Len()))
 	b.column = slices.Grow(b.column[:0], b.Len())[:b.Len()]
@@ -64,7 +66,7 @@ func (b *Batch) encode(sh *Shape) []byte {
 		}
 		for i := range b.column {
 			if b.column[i] = b.values[i*b.width+k]; math.IsNaN(b.column[i]) {
-				b.column[i] = math.NaN() // one bit pattern for all
+				b.column[i] = math.NaN() // canonicalise NaN
 			}
 		}
 		out = appendColumn(out, b.column)
@@ -73,7 +75,8 @@ func (b *Batch) encode(sh *Shape) []byte {
 	return out
 }
 
-// appendFeedbackKeys appends whether any row is feedback, and if so the keys of all rows.
+// appendFeedbackKeys appends a flag that is 1 if any row is feedback. In that case, it also appends
+// the feedback keys of all rows.
 func appendFeedbackKeys(out []byte, meta []Meta) []byte {
 	if !slices.ContainsFunc(meta, func(m Meta) bool { return m.feedbackKey != FeedbackKey{} }) {
 		return append(out, 0)
@@ -85,7 +88,7 @@ func appendFeedbackKeys(out []byte, meta []Meta) []byte {
 	return out
 }
 
-// formOf returns the narrowest form for a column, which is not empty.
+// formOf returns the narrowest lossless encoding of column, which must not be empty.
 func formOf(column []float64) byte {
 	first := math.Float64bits(column[0])
 	if !slices.ContainsFunc(column, func(x float64) bool { return math.Float64bits(x) != first }) {
@@ -132,7 +135,8 @@ func appendColumn(out []byte, column []float64) []byte {
 	return out
 }
 
-// decode reads the plaintext of a block into rows of a width. Its errors contain no values.
+// decode decodes the plaintext of a block into rows of width values each. If w is not nil, it
+// converts the rows from an older layout. Its errors never contain row values.
 func (b *Batch) decode(plain []byte, width int, w *widening) error {
 	r := canon.NewReader(plain)
 	rows := r.Uint()
@@ -157,8 +161,8 @@ func (b *Batch) decode(plain []byte, width int, w *widening) error {
 	return r.Close()
 }
 
-// readValues reads the next column or image into the rows at a place. It returns the number of
-// values that each row got, 1 to limit.
+// readValues decodes the next column, image or text into each row, starting at index place. It
+// returns the number of values set per row, between 1 and limit.
 func (b *Batch) readValues(r *canon.Reader, place, limit int) int {
 	form := r.Uint()
 	switch form {
@@ -180,7 +184,7 @@ func (b *Batch) decodeMeta(r *canon.Reader) {
 	for i := range b.Meta {
 		code := b.column[i]
 		if !(code >= 0 && code < float64(len(partCodes))) {
-			r.Fail("an unknown part")
+			r.Fail("an unknown split")
 			return
 		}
 		b.Meta[i] = Meta{Part: partCodes[int(code)], Arrived: int64(b.column[n+i]),
@@ -193,11 +197,11 @@ func (b *Batch) decodeMeta(r *canon.Reader) {
 	}
 }
 
-// readColumn reads n numbers of a form into every step-th place of into.
+// readColumn decodes n numbers in the encoding form, and stores them in into with a stride of step.
 func readColumn(r *canon.Reader, form uint64, into []float64, n, step int) {
 	if !slices.Contains([]uint64{formConstant, formByte, formShort, formFloat32, formFloat64},
 		form) {
-		r.Fail("an unknown form of a column")
+		r.Fail("an unknown column encoding")
 	}
 	size := n * int(form&0xf)
 	if form == formConstant {
@@ -240,7 +244,7 @@ func whole(x, missing uint16) float64 {
 	return float64(x)
 }
 
-// orMissing gives every missing value the same bits.
+// orMissing returns x, replacing any NaN with the canonical NaN that represents a missing value.
 func orMissing(x float64) float64 {
 	if math.IsNaN(x) {
 		return math.NaN()
@@ -248,11 +252,11 @@ func orMissing(x float64) float64 {
 	return x
 }
 
-// formPixels stands for all columns of an image at once. Their number follows, and then the pixels
-// of each row, a byte for each.
+// formPixels is the encoding that covers all columns of an image. It is followed by the number of
+// columns, and then by the pixels of each row, one byte per pixel.
 const formPixels = imagefile.Packed
 
-// appendPixels appends the values from:to of all rows, which are packed pixels.
+// appendPixels appends the values [from:to] of each row, which hold packed pixels.
 func (b *Batch) appendPixels(out []byte, from, to int) []byte {
 	out = binary.AppendUvarint(append(out, formPixels), uint64(to-from))
 	for i := range b.Meta {
@@ -263,12 +267,12 @@ func (b *Batch) appendPixels(out []byte, from, to int) []byte {
 	return out
 }
 
-// readPixels reads what follows formPixels into the rows, from a value on. It returns the number of
-// values in each, which must be 1 to limit.
+// readPixels decodes an image in the formPixels encoding into each row, starting at index from. It
+// returns the number of values set per row, which must be between 1 and limit.
 func (b *Batch) readPixels(r *canon.Reader, from, limit int) int {
 	n := int(min(r.Uint(), math.MaxInt32))
 	if n < 1 || n > limit || n > b.width-from {
-		r.Fail("an image does not fit its rows")
+		r.Fail("an image whose size does not match the row layout")
 		return limit
 	}
 	for i := 0; i < b.Len() && r.Err() == nil; i++ {
@@ -280,11 +284,12 @@ func (b *Batch) readPixels(r *canon.Reader, from, limit int) int {
 	return n
 }
 
-// formTexts stands for all values of a column that keeps its texts. Their number follows. Each row
-// then has twice the number of its hashed n-grams, or one more than twice the bytes of its text.
+// formTexts is the encoding that covers all values of a text column that stores its original text.
+// It is followed by the number of values. Each row then starts with a varint: 2n if n hashed
+// n-grams follow, or 2n+1 if n bytes of text follow.
 const formTexts = 7
 
-// appendTexts appends the values from:to of all rows.
+// appendTexts appends the values [from:to] of each row in the formTexts encoding.
 func (b *Batch) appendTexts(out []byte, from, to int) []byte {
 	out = binary.AppendUvarint(append(out, formTexts), uint64(to-from))
 	for i := range b.Meta {
@@ -304,11 +309,11 @@ func (b *Batch) appendTexts(out []byte, from, to int) []byte {
 	return out
 }
 
-// readTexts is readPixels for what follows formTexts.
+// readTexts is like readPixels for the formTexts encoding.
 func (b *Batch) readTexts(r *canon.Reader, from, limit int) int {
 	n := int(min(r.Uint(), math.MaxInt32))
 	if n < textvalue.Values || n > limit || n > b.width-from {
-		r.Fail("a text does not fit its rows")
+		r.Fail("a text column whose size does not match the row layout")
 		return limit
 	}
 	for i := 0; i < b.Len() && r.Err() == nil; i++ {
@@ -322,7 +327,7 @@ func (b *Batch) readTexts(r *canon.Reader, from, limit int) int {
 				values[k] = float64(r.Uint())
 			}
 		default:
-			r.Fail("a text is too long")
+			r.Fail("a text that is too long")
 		}
 	}
 	return n

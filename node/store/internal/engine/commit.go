@@ -14,12 +14,13 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// ErrKeyRemains matches the error of a commit that is durable, but could not destroy the old key.
-var ErrKeyRemains = errors.New("the rows are removed; their key still exists, and the next start " +
-	"destroys it")
+// ErrKeyRemains is wrapped by the error of a commit that is durable but failed to destroy the old
+// wrapping key.
+var ErrKeyRemains = errors.New("the rows were removed, but their encryption key still exists; it " +
+	"will be destroyed at the next start")
 
-// Commit makes the transaction visible and durable, and ends it. After an error other than
-// ErrKeyRemains nothing has changed.
+// Commit makes the transaction's changes visible and durable, and ends the transaction. If it
+// returns an error other than ErrKeyRemains, nothing has changed.
 func (tx *Tx) Commit() error {
 	defer tx.Abort()
 	if err := tx.Lock(context.Background()); err != nil || tx.dry != nil {
@@ -38,18 +39,18 @@ func (tx *Tx) Commit() error {
 		return err
 	}
 	tx.publish(next, added, removed)
-	if tx.replayed { // Open goes on
+	if tx.replayed { // journal replay; Open does the remaining steps
 		tx.end()
 		return nil
 	}
 	if err = tx.db.finishDestruction(); err != nil {
 		err = onlyIf(tx.destroys, fmt.Errorf("%w: %w", ErrKeyRemains, err))
 	}
-	if tx.withCommit != nil { // a step of a conversion; Open tidies up after the last
+	if tx.withCommit != nil { // a migration step; Open cleans up after the last step
 		tx.end()
 		return err
 	}
-	_ = tx.db.repairFeedbackIndex() // the next feedback tries again, and reports the error
+	_ = tx.db.repairFeedbackIndex() // the next feedback write retries and reports the error
 	tx.end()
 	if tx.destroys {
 		tx.db.collectQuietly(1)
@@ -59,7 +60,8 @@ func (tx *Tx) Commit() error {
 	return err
 }
 
-// wrappingKey returns the box for the directory of the next state, and names its key there.
+// wrappingKey returns the box that encrypts the directory entries of next. If the transaction
+// destroys data, it first creates a new wrapping key and records the key's name in next.
 func (tx *Tx) wrappingKey(next *State) (*seal.Box, error) {
 	if KeepsTexts(next.Schema) && !tx.db.keys.texts {
 		if err := tx.db.exclusively(tx.db.keys.markTexts); err != nil {
@@ -81,7 +83,8 @@ func (db *DB) finishDestruction() error {
 	return db.exclusively(func() error { return db.keys.finish(db.state.Load().key) })
 }
 
-// nextState returns the state after the transaction. The root's sum is still the old one.
+// nextState returns the state that results from the transaction. The checksum in its root is not
+// updated yet; persist does that.
 func (tx *Tx) nextState() (*State, error) {
 	for _, a := range tx.appenders {
 		a.flush()
@@ -122,7 +125,8 @@ func (tx *Tx) nextState() (*State, error) {
 	return next, nil
 }
 
-// recount brings the records of imports up to date with their blocks, and numbers new imports.
+// recount updates the row counts of import records from the changed blocks, and assigns an Order to
+// each new import.
 func (tx *Tx) recount() error {
 	base := tx.base.state
 	for place, b := range tx.written {
@@ -136,7 +140,7 @@ func (tx *Tx) recount() error {
 		}
 		r := tx.EditImport(b.ImportID)
 		if r == nil || !b.AllAssigned() {
-			return errors.New("some rows have no import or no part")
+			return errors.New("some rows are not assigned to an import or to a split")
 		}
 		r.addRows(b, 1)
 		if old := base.Block(place); old != nil && b.hidden > 0 &&
@@ -155,8 +159,8 @@ func (tx *Tx) recount() error {
 	return nil
 }
 
-// merge returns a sorted list with changes, of which nil removes. It shares no memory with the list
-// unless there are none.
+// merge returns the result of applying changes to a sorted list. A nil change removes the element.
+// The result is a new slice unless changes is empty.
 func merge[K cmp.Ordered, E any](list []*E, changes map[K]*E, compare func(*E, K) int) []*E {
 	if len(changes) == 0 {
 		return list
@@ -176,8 +180,8 @@ func merge[K cmp.Ordered, E any](list []*E, changes map[K]*E, compare func(*E, K
 	return append(merged, list...)
 }
 
-// diff returns the entries that the transaction adds to the directory, and those that it removes.
-// An entry that is replaced is in both.
+// diff returns the directory entries that the transaction adds and removes. A replaced entry
+// appears in both lists.
 func (tx *Tx) diff() (added, removed []entry) {
 	base := tx.base.state
 	added, removed = differ(added, removed, tx.written, base.Block)
@@ -190,7 +194,7 @@ func differ[K cmp.Ordered, E interface {
 	entry
 }](added, removed []entry, changes map[K]E, before func(K) E) (_, _ []entry) {
 	var none E
-	for _, key := range slices.Sorted(maps.Keys(changes)) { // bbolt inserts fastest in order
+	for _, key := range slices.Sorted(maps.Keys(changes)) { // bbolt is fastest with sorted inserts
 		if old := before(key); old != none {
 			removed = append(removed, old)
 		}
@@ -201,7 +205,8 @@ func differ[K cmp.Ordered, E interface {
 	return added, removed
 }
 
-// persist makes the next state durable: in the journal, or else in the store's file.
+// persist makes the next state durable by writing it to the journal if possible, and otherwise to
+// the bbolt file.
 func (tx *Tx) persist(next *State, wrap *seal.Box, added, removed []entry) error {
 	drift, err := tx.hintDrift()
 	if err != nil {
@@ -224,8 +229,8 @@ func (tx *Tx) persist(next *State, wrap *seal.Box, added, removed []entry) error
 	return nil
 }
 
-// checkpoint writes what the journal has, the last blobs and the directory of the next state in one
-// bbolt transaction.
+// checkpoint writes the journalled changes, the remaining staged blobs and the directory entries of
+// next in one bbolt transaction.
 func (tx *Tx) checkpoint(next *State, wrap *seal.Box, added, removed []entry) error {
 	toSeal, root, keep := slices.Values(added), tx.db.sealRoot(next.root), tx.keepsJournal()
 	if tx.destroys {
@@ -276,8 +281,9 @@ func (tx *Tx) putMeta(btx *bbolt.Tx, root []byte) error {
 	return err
 }
 
-// breakIfStored stops all use of the file if it has the root of a commit that reported an error, as
-// after a failed sync. The state in memory is then wrong, and abort would delete rows.
+// breakIfStored marks the database as broken if a commit that returned an error nevertheless stored
+// its root, as can happen after a failed sync. The in-memory state is then stale, and Abort would
+// delete committed rows.
 func (db *DB) breakIfStored(root []byte) {
 	_ = db.view(func(btx *bbolt.Tx) error {
 		if bytes.Equal(btx.Bucket(bucketMeta).Get(metaRoot), root) {
@@ -287,12 +293,13 @@ func (db *DB) breakIfStored(root []byte) {
 	})
 }
 
-// publish shows the next state to readers, and retires the blobs that it lacks.
+// publish makes next visible to readers, and queues the blobs that it no longer references for
+// deletion.
 func (tx *Tx) publish(next *State, added, removed []entry) {
 	db, kept := tx.db, map[uint64]bool{}
 	for _, e := range added {
 		if id := e.content().id; !tx.ownBlobs[id] {
-			kept[id] = true // only its marks have changed
+			kept[id] = true // the blob is reused; only the hidden marks changed
 		}
 	}
 	db.pins.Lock()

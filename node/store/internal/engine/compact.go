@@ -14,11 +14,11 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A bbolt file never shrinks: it keeps the space of deleted rows for later ones. An import of
-// gigabytes that fails at its last row would cost gigabytes forever. shrink copies the remaining
-// data to a new file if that is worth it, and replaces the old file. Readers continue meanwhile;
-// the caller and writers wait. If there is no room for the copy, the space stays in the file
-// for later rows.
+// shrink compacts the file if enough of it is unused, by copying the live data to a new file that
+// replaces it. bbolt never shrinks a file, so an import of several gigabytes that fails at its last
+// row would otherwise occupy that space permanently. Readers continue during the copy; the caller
+// and writers wait. If there is not enough disk space for the copy, the unused space stays in the
+// file for later rows.
 func (db *DB) shrink() error {
 	if !osfile.CanReplaceMapped {
 		return nil // see shrinkClosed
@@ -32,16 +32,16 @@ func (db *DB) shrink() error {
 	case diskspace.IsFull(err) || isTooLarge(err):
 		return nil
 	case err != nil:
-		return fmt.Errorf("free disk space of %s: %w", db.path, err)
+		return fmt.Errorf("compact %s: %w", db.path, err)
 	case old == nil:
 		return nil
 	}
-	return old.Close() // waits for its readers
+	return old.Close() // waits for readers of the old file
 }
 
-// shrinkClosed is shrink for Windows, which cannot replace a mapped file. It closes the file for a
-// moment, so it runs when the store is opened and has no readers yet. If the copy cannot be made
-// or renamed, the old file stays in use.
+// shrinkClosed is the variant of shrink for Windows, which cannot replace a memory-mapped file. It
+// closes the file briefly, so it runs only while the store is being opened and has no readers. If
+// the copy cannot be created or renamed, the old file stays in use.
 func (db *DB) shrinkClosed() error {
 	old := db.bolt.Load()
 	if db.damage.writable() != nil {
@@ -61,13 +61,15 @@ func (db *DB) shrinkClosed() error {
 	return db.open(false)
 }
 
-// Copying costs time in proportion to the remaining data, so it must free a good part of the file.
+// Minimum amounts of free space that make compaction worthwhile. Its cost is proportional to the
+// live data, so it must reclaim a substantial fraction of the file.
 const (
 	shrinkBytes = 8 << 20
 	shrinkPart  = 4 // at least a quarter of the file
 )
 
-// replaceByCompacted returns the old file, nil if it did not replace it.
+// replaceByCompacted replaces the file with a compacted copy if that is worthwhile. It returns the
+// old database, which the caller must close, or nil if the file was not replaced.
 func (db *DB) replaceByCompacted() (*bbolt.DB, error) {
 	if db.damage.writable() != nil {
 		return nil, nil
@@ -85,16 +87,16 @@ func (db *DB) replaceByCompacted() (*bbolt.DB, error) {
 	}
 	db.bolt.Store(next)
 	if err := osfile.SyncDir(filepath.Dir(db.path)); err != nil {
-		db.broken.Store(true) // a power cut might bring the old file back, without later rows
+		db.broken.Store(true) // a power failure could undo the rename and lose later writes
 		return nil, errors.Join(err, old.Close())
 	}
 	return old, nil
 }
 
-// worthShrinking reports whether much of a file is unused. Nobody may write meanwhile. If there is
-// no room for the copy, it returns the error for a full disk.
+// worthShrinking reports whether enough of the file is unused to justify compaction. There must be
+// no concurrent writes. It returns a disk-full error if there is not enough space for the copy.
 func (db *DB) worthShrinking(bolt *bbolt.DB) (bool, error) {
-	btx, err := bolt.Begin(true) // its end updates the statistics
+	btx, err := bolt.Begin(true) // ending a write transaction updates the statistics
 	if err != nil {
 		return false, err
 	}
@@ -107,13 +109,14 @@ func (db *DB) worthShrinking(bolt *bbolt.DB) (bool, error) {
 	if free < shrinkBytes || free < size/shrinkPart {
 		return false, nil
 	}
-	return true, db.CheckSpace(int(size-free) / 2) // CheckSpace doubles what it is given
+	return true, db.CheckSpace(int(size-free) / 2) // CheckSpace doubles its argument
 }
 
-// newPath is the path of the smaller file while it is written. Open removes one that a crash left.
+// newPath returns the temporary path of the compacted copy. Open removes a file left there by a
+// crash.
 func (db *DB) newPath() string { return db.path + ".new" }
 
-// compact copies the data of a file to a new one and syncs it.
+// compact copies the data of old to a new file and syncs that file.
 func (db *DB) compact(old *bbolt.DB) (*bbolt.DB, error) {
 	if err := RemoveIfExists(db.newPath()); err != nil {
 		return nil, err
@@ -133,7 +136,7 @@ func (db *DB) compact(old *bbolt.DB) (*bbolt.DB, error) {
 	return next, nil
 }
 
-// copyStore copies everything, in many bbolt transactions.
+// copyStore copies all buckets from old to next, using several write transactions.
 func copyStore(next, old *bbolt.DB) error {
 	return old.View(func(from *bbolt.Tx) (err error) {
 		c := &copier{bolt: next}
@@ -154,10 +157,10 @@ func copyStore(next, old *bbolt.DB) error {
 type copier struct {
 	bolt  *bbolt.DB
 	btx   *bbolt.Tx
-	bytes int // in tx
+	bytes int // bytes written in btx
 }
 
-// bucket copies a bucket and the buckets in it.
+// bucket copies a bucket recursively.
 func (c *copier) bucket(path [][]byte, from *bbolt.Bucket) error {
 	if _, err := c.at(path); err != nil {
 		return err
@@ -177,7 +180,7 @@ func (c *copier) bucket(path [][]byte, from *bbolt.Bucket) error {
 	})
 }
 
-// at returns the bucket with a path in the new file.
+// at returns the bucket at path in the new file, creating it if necessary.
 func (c *copier) at(path [][]byte) (b *bbolt.Bucket, err error) {
 	b, err = c.btx.CreateBucketIfNotExists(path[0])
 	for _, name := range path[1:] {
@@ -191,7 +194,7 @@ func (c *copier) at(path [][]byte) (b *bbolt.Bucket, err error) {
 	return b, err
 }
 
-// next starts another bbolt transaction.
+// next commits the current bbolt transaction and starts a new one.
 func (c *copier) next() error {
 	if err := c.btx.Commit(); err != nil {
 		return err

@@ -12,14 +12,14 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// knownDamage is the known damage of an open store. The rest of the store can be used.
+// knownDamage records the damage found so far in an open store. Undamaged blocks remain readable.
 type knownDamage struct {
 	mu    sync.Mutex      // guards the fields below
-	blobs map[uint64]bool // of damaged blocks
-	pages error           // damage of the file's pages or directory; stops all writing
+	blobs map[uint64]bool // blob ids of damaged blocks
+	pages error           // damage to the file's pages or directory entries; blocks all writes
 }
 
-// set remembers whether a block is damaged.
+// set records whether b is damaged.
 func (d *knownDamage) set(b *Block, damaged bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -33,11 +33,10 @@ func (d *knownDamage) set(b *Block, damaged bool) {
 	d.blobs[b.body.id] = true
 }
 
-// damagedRows is the damage of one import: the number of its first damaged row, and how many there
-// are.
+// damagedRows holds the number of an import's first damaged row, and its count of damaged rows.
 type damagedRows struct{ first, count int }
 
-// in returns the known damage of a state, by import.
+// in returns the rows of st that are known to be damaged, by import id.
 func (d *knownDamage) in(st *State) map[string]damagedRows {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -56,24 +55,26 @@ func (d *knownDamage) in(st *State) map[string]damagedRows {
 	return found
 }
 
-// writable returns an error if pages are damaged: writing might overwrite rows.
+// writable returns an error if the file's pages are damaged, because a write could then overwrite
+// rows.
 func (d *knownDamage) writable() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.pages
 }
 
-// StopWrites records damage of the file. All further writes fail with that error.
+// StopWrites marks the file as damaged. All later writes fail with the error why.
 func (db *DB) StopWrites(why error) {
 	db.damage.mu.Lock()
 	defer db.damage.mu.Unlock()
 	db.damage.pages = why
 }
 
-// Broken reports whether an access has failed so badly that all further ones fail.
+// Broken reports whether the database has had a fatal error, after which every access fails.
 func (db *DB) Broken() bool { return db.broken.Load() }
 
-// FileDamaged reports whether the file is known to be damaged outside of blocks.
+// FileDamaged reports whether the structure of the file, rather than an individual block, is known
+// to be damaged.
 func (db *DB) FileDamaged() bool { return db.broken.Load() || db.damage.writable() != nil }
 
 // DamagedRows returns the number of rows in blocks that are known to be damaged.
@@ -84,13 +85,13 @@ func (db *DB) DamagedRows() (n int) {
 	return n
 }
 
-// Damage describes the known damage and how to repair it. It is empty if there is none.
+// Damage describes the known damage and how to repair it. It returns "" if no damage is known.
 func (db *DB) Damage() string {
 	if db.broken.Load() {
 		return "the store is damaged; " + RepairHint
 	}
 	if err := db.damage.writable(); err != nil {
-		return fmt.Sprintf("the store takes no more rows: %v", withRepairHint(err))
+		return fmt.Sprintf("the store cannot accept new rows: %v", withRepairHint(err))
 	}
 	st := db.state.Load()
 	found := db.damage.in(st)
@@ -101,7 +102,7 @@ func (db *DB) Damage() string {
 				r.Public().ID))
 		} else if bad.count > 1 {
 			texts = append(texts,
-				fmt.Sprintf("%d rows of import %s are damaged, the first is row %d",
+				fmt.Sprintf("%d rows of import %s are damaged, starting at row %d",
 					bad.count, r.Public().ID, bad.first))
 		}
 	}
@@ -111,7 +112,8 @@ func (db *DB) Damage() string {
 	return strings.Join(texts, "; ") + "; " + RepairHint
 }
 
-// VerifyBlock reads the block that is now at a place, if any, and records whether it is damaged.
+// VerifyBlock reads the current block with the given Block.Place, if there is one, and records
+// whether it is damaged.
 func (db *DB) VerifyBlock(place uint64, rows *Rows) error {
 	sn := db.Pin()
 	defer sn.Close()
@@ -126,7 +128,8 @@ func (db *DB) VerifyBlock(place uint64, rows *Rows) error {
 	return onlyIf(!IsBlockError(err), err)
 }
 
-// VerifyDirectory checks the keys and the directory, which the next Open needs.
+// VerifyDirectory checks that the key file and the directory entries, which the next Open needs,
+// are intact.
 func (db *DB) VerifyDirectory(ctx context.Context) error {
 	if err := db.lockEdits(ctx); err != nil {
 		return err
@@ -135,7 +138,7 @@ func (db *DB) VerifyDirectory(ctx context.Context) error {
 	return db.checkDirectory()
 }
 
-// checkDirectory is VerifyDirectory for a caller that holds the edit lock.
+// checkDirectory is like VerifyDirectory, but the caller must hold the edit lock.
 func (db *DB) checkDirectory() error {
 	if err := db.keys.check(); err != nil {
 		return err
@@ -146,7 +149,7 @@ func (db *DB) checkDirectory() error {
 		}
 		found := string(btx.Bucket(bucketMeta).Get(metaLayout))
 		if found != layout && found != journalLayout {
-			return damagef("its layout is %q, want %q", found, layout)
+			return damagef("the format version is %q; expected %q", found, layout)
 		}
 		st := &State{}
 		if err := db.loadSchema(btx, st); err != nil {
@@ -168,9 +171,9 @@ func (db *DB) checkDirectory() error {
 	})
 }
 
-// VerifyPages checks the file's pages as Open does, through a reader that may limit the rate. A
-// page that is written meanwhile may look damaged, so on damage it checks again while nobody can
-// write.
+// VerifyPages checks the file's pages as Open does. It wraps the file with through, which may limit
+// the read rate. A page that is written concurrently can appear damaged, so a failed check is
+// repeated with writes blocked.
 func (db *DB) VerifyPages(ctx context.Context, through func(io.ReaderAt) io.ReaderAt) error {
 	if checkPagesBy(db.path, through) == nil || ctx.Err() != nil {
 		return nil
@@ -180,7 +183,8 @@ func (db *DB) VerifyPages(ctx context.Context, through func(io.ReaderAt) io.Read
 	return checkPages(db.path)
 }
 
-// VerifyFile returns an error if the file is damaged outside the blobs, and then stops all writing.
+// VerifyFile checks everything in the file except the contents of blobs. If it finds damage, it
+// blocks all further writes and returns an error.
 func (db *DB) VerifyFile(ctx context.Context) error {
 	if db.FileDamaged() {
 		return ErrDamaged
@@ -197,5 +201,5 @@ func (db *DB) VerifyFile(ctx context.Context) error {
 		db.StopWrites(err)
 		return err
 	}
-	return nil // the repair meets any other error again
+	return nil // any other error will recur during the repair
 }

@@ -15,54 +15,55 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// DB is the open files of one table. It is safe for concurrent use. Only one process at a time may
-// open it.
+// DB is the open database of one table. It is safe for concurrent use. Only one process at a time
+// may open it.
 type DB struct {
 	path     string
-	maxSize  int64                    // size in bytes up to which it takes rows
-	bolt     atomic.Pointer[bbolt.DB] // shrink replaces it
-	writes   sync.Mutex               // held while writing to bolt or the keys, or replacing bolt
+	maxSize  int64                    // file size in bytes above which new rows are rejected
+	bolt     atomic.Pointer[bbolt.DB] // replaced by shrink
+	writes   sync.Mutex               // held while writing to bolt or the key file, or replacing bolt
 	closed   bool                     // guarded by writes
 	box      *seal.Box
 	now      func() time.Time
 	erasures atomic.Uint64 // see Snapshot.Erased
 	log      *slog.Logger
-	changed  chan struct{} // holds a value after rows or schema changed
+	changed  chan struct{} // signalled when the rows or the schema change
 
 	beforeWrite func() error // see Config
-	// bbolt panicked and may still hold its locks, or the file is not what state says
+	// broken is true if bbolt panicked and may still hold its locks, or if the file no longer
+	// matches state.
 	broken atomic.Bool
 	damage knownDamage
 
 	state               atomic.Pointer[State]
-	lastBlob, lastPlace atomic.Uint64 // the highest numbers given out
-	mapped              atomic.Int64  // bytes read from the file since releaseMapping
+	lastBlob, lastPlace atomic.Uint64 // highest blob id and Block.Place allocated so far
+	mapped              atomic.Int64  // bytes read since the last releaseMapping
 
-	edits     chan struct{} // the edit lock: holds a value while a transaction may commit
+	edits     chan struct{} // the edit lock, held by the transaction that may commit
 	keys      *keyFile      // guarded by edits
 	hintDrift uint64        // guarded by edits; see feedbackindex.go
 
 	journal journal // guarded by edits
 
-	mu      sync.Mutex // guards staging; locked after edits
-	staging int        // number of open transactions from Begin
+	mu      sync.Mutex // guards staging; acquire after edits
+	staging int        // number of open transactions started by Begin
 
-	pins      sync.Mutex // guards the fields below, and is held to replace state
+	pins      sync.Mutex // guards the fields below; also held when replacing state
 	snapshots map[*Snapshot]struct{}
 	epoch     epoch
 	retired   []retiredBlob
-	saved     uint64            // version of the state that the file has; see journal.go
-	unsaved   map[uint64][]byte // sealed blobs of later states
+	saved     uint64            // version of the state saved in the bbolt file; see journal.go
+	unsaved   map[uint64][]byte // encrypted blobs that no checkpoint has saved yet, by id
 }
 
-// Files of the store, in the node's directory.
+// Names of the store's files in the node's directory.
 const (
 	FileName     = "store.db"
 	KeysFileName = "store.keys"
 )
 
-// layout is the version of the buckets and their contents. A later one must differ from it in more
-// than one bit, or it is taken for damage.
+// layout is the version of the file format. A future version must differ from it in more than one
+// bit, or it will be mistaken for a bit flip.
 const layout = "3"
 
 var (
@@ -74,11 +75,11 @@ var (
 	buckets = [][]byte{bucketMeta, bucketDirectory, bucketBlobs, bucketFeedback}
 )
 
-// catchDamage turns bbolt's panics and memory faults into errors. They happen if the file changes
-// while it is open, or if the disk fails. From then on every call fails.
+// catchDamage calls f and converts bbolt panics and memory faults into errors. These occur if the
+// file is modified while it is open, or if the disk fails. After the first one, every call fails.
 func (db *DB) catchDamage(f func() error) (err error) {
 	if db.broken.Load() {
-		return withRepairHint(damagef("an earlier access failed"))
+		return withRepairHint(damagef("an earlier read or write failed"))
 	}
 	panicOnFault := debug.SetPanicOnFault(true)
 	defer func() {
@@ -101,7 +102,8 @@ func (db *DB) view(f func(btx *bbolt.Tx) error) error {
 	})
 }
 
-// beginView starts a read bbolt transaction in the current file.
+// beginView starts a read-only bbolt transaction, retrying if shrink replaces the file
+// concurrently.
 func (db *DB) beginView() (*bbolt.Tx, error) {
 	for {
 		bolt := db.bolt.Load()
@@ -126,8 +128,8 @@ func (db *DB) update(f func(btx *bbolt.Tx) error) error {
 	})
 }
 
-// exclusively calls f while nobody else writes or closes the store. It refuses a closed store,
-// whose files may belong to another process by now.
+// exclusively calls f while blocking other writes and Close. It fails if the store is closed,
+// because another process may have opened the files since.
 func (db *DB) exclusively(f func() error) error {
 	return db.catchDamage(func() error {
 		db.writes.Lock()
@@ -139,11 +141,11 @@ func (db *DB) exclusively(f func() error) error {
 	})
 }
 
-// Close saves the journal, unless a transaction is under way, and releases the files. It leaves a
-// broken store open: closing would wait forever for the locks that bbolt still holds.
+// Close checkpoints the journal, unless a transaction is in progress, and closes the files. It
+// leaves a broken store open, because closing would deadlock on the locks that bbolt still holds.
 func (db *DB) Close() error {
 	if tx := db.tryEdit(); tx != nil {
-		_ = tx.EndJournal() // otherwise the next Open does
+		_ = tx.EndJournal() // on failure, the next Open replays the journal
 		tx.Abort()
 	}
 	db.pins.Lock()
@@ -160,26 +162,26 @@ func (db *DB) Close() error {
 	return db.bolt.Load().Close()
 }
 
-// Schema returns the store's schema, nil before SetSchema. Callers must not change it.
+// Schema returns the store's schema, or nil if none has been set. Callers must not modify it.
 func (db *DB) Schema() *schemas.Schema { return db.state.Load().Schema }
 
-// State returns the current contents. Use a Snapshot to read its blocks.
+// State returns the most recently committed state. Use a Snapshot to read its blocks.
 func (db *DB) State() *State { return db.state.Load() }
 
 // Path returns the path of the bbolt file.
 func (db *DB) Path() string { return db.path }
 
-// Now returns the arrival time of a row that arrives now.
+// Now returns the current time of the clock that provides the arrival times of rows.
 func (db *DB) Now() time.Time { return db.now() }
 
-// Log returns the logger of Config.
+// Log returns the logger that was set in Config.
 func (db *DB) Log() *slog.Logger { return db.log }
 
-// Changes returns a channel that receives a value after rows or schema changed. Only one goroutine
-// may receive.
+// Changes returns a channel that is signalled when the rows or the schema change. Only one
+// goroutine may receive from it.
 func (db *DB) Changes() <-chan struct{} { return db.changed }
 
-// NotifyChanged sends a value to Changes, unless one is still unread.
+// NotifyChanged signals the Changes channel, unless a signal is already pending.
 func (db *DB) NotifyChanged() {
 	select {
 	case db.changed <- struct{}{}:

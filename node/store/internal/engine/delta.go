@@ -12,25 +12,27 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// delta is a small transaction as the journal has it: whole records and values, and of each block
-// only the rows that differ.
+// delta is the journal record of a small transaction. It holds the changed import records and
+// values in full, but only the changed rows of each block.
 type delta struct {
-	imports []*ImportRecord // as they are afterwards
+	imports []*ImportRecord // changed records, in their new state
 	blocks  []blockDelta
-	values  map[string][]byte // nil for a removed one
+	values  map[string][]byte // nil for a removed value
 	hints   map[FeedbackKey]uint64
-	growth  []byte // JSON of []columnDelta; nil if the schema stays
+	growth  []byte // JSON of []columnDelta; nil if the schema is unchanged
 }
 
-// blockDelta leads from one version of a block to the next.
+// blockDelta is the difference between two consecutive versions of a block.
 type blockDelta struct {
-	*Block       // afterwards
-	at     []int // indexes of the rows that differ
+	*Block       // the new version
+	at     []int // indexes of the changed rows
 	plain  []byte
 }
 
-// delta describes a transaction whose state is counted. ok is false if it removes a block or an
-// import, changes only marks, or changes the schema by more than growth.
+// delta returns the journal record of the transaction, whose row counts must be up to date. ok is
+// false if the journal cannot represent the transaction: if it removes a block or an import,
+// changes none of a written block's rows, or changes the schema other than by adding categories or
+// changing ranges.
 func (tx *Tx) delta() (d *delta, ok bool) {
 	d = &delta{values: map[string][]byte{}, hints: tx.hints}
 	if tx.newSchema {
@@ -38,7 +40,7 @@ func (tx *Tx) delta() (d *delta, ok bool) {
 		if !ok {
 			return nil, false
 		}
-		d.growth, _ = json.Marshal(grown) // the numbers of a valid schema always encode
+		d.growth, _ = json.Marshal(grown) // cannot fail for a valid schema
 	}
 	for _, r := range tx.Imports() {
 		if tx.imports[r.ID] != nil {
@@ -161,7 +163,7 @@ func decodeDelta(encoded []byte) (d *delta, err error) {
 	return d, errors.Join(err, r.Close())
 }
 
-// apply makes a delta a part of a transaction.
+// apply applies the changes in d to the transaction.
 func (tx *Tx) apply(d *delta) error {
 	if d.growth != nil {
 		if err := tx.applyGrowth(d.growth); err != nil {
@@ -171,7 +173,7 @@ func (tx *Tx) apply(d *delta) error {
 	for _, r := range d.imports {
 		if own := tx.EditImport(r.ID); own == nil {
 			tx.AddImport(*r)
-		} else { // the commit counts the rows
+		} else { // keep the row counts, which Commit updates
 			counted := *own
 			*own = *r
 			own.Rows, own.Hidden = counted.Rows, counted.Hidden
@@ -196,7 +198,8 @@ func (tx *Tx) apply(d *delta) error {
 	return nil
 }
 
-// applyBlock changes the rows of a block. A damaged block stays one, and counts the new rows.
+// applyBlock applies the changed rows in d to their block. A damaged block remains damaged, but its
+// row counts are updated.
 func (tx *Tx) applyBlock(d blockDelta) error {
 	tx.db.lastPlace.Store(max(tx.db.lastPlace.Load(), d.Place))
 	var before, differ Rows
@@ -232,7 +235,8 @@ func (tx *Tx) applyBlock(d blockDelta) error {
 	return tx.write(d.ImportID, &after)
 }
 
-// loseBlock makes a damaged block in place of one whose earlier rows the directory has lost.
+// loseBlock adds the block of d as a damaged block. It is used when the block's earlier rows are
+// missing from the directory.
 func (tx *Tx) loseBlock(d blockDelta) (err error) {
 	damaged := *d.Block
 	damaged.body, err = tx.stage(nil)
@@ -240,17 +244,18 @@ func (tx *Tx) loseBlock(d blockDelta) (err error) {
 	return err
 }
 
-// columnDelta is how a column has grown, for the journal. A single row may bring a new item, and a
-// whole catalogue fills hundreds of pages.
+// columnDelta records in the journal how a column of the schema was extended. The journal stores
+// only the difference, because a single row can add an item to a catalogue that fills hundreds of
+// pages.
 type columnDelta struct {
 	At       int      // index of the column
-	Words    []string // appended to its categories
+	Words    []string // categories appended to the column
 	Min, Max float64
 	LongTail bool
 }
 
-// schemaDelta returns what leads from one schema to the next. ok is false if that is more than
-// growth.
+// schemaDelta returns the difference between two schemas. ok is false if a list of columnDelta
+// cannot express it.
 func schemaDelta(before, after *schemas.Schema) (grown []columnDelta, ok bool) {
 	if before == nil || len(before.Columns) != len(after.Columns) {
 		return nil, false
@@ -265,7 +270,7 @@ func schemaDelta(before, after *schemas.Schema) (grown []columnDelta, ok bool) {
 	return grown, reflect.DeepEqual(grownBy(before, grown), after)
 }
 
-// grownBy returns a copy of a schema with the growth of some of its columns.
+// grownBy returns a copy of before with the column extensions in grown applied.
 func grownBy(before *schemas.Schema, grown []columnDelta) *schemas.Schema {
 	after := *before
 	after.Columns = slices.Clone(before.Columns)
@@ -277,7 +282,7 @@ func grownBy(before *schemas.Schema, grown []columnDelta) *schemas.Schema {
 	return &after
 }
 
-// applyGrowth makes the encoded growth of a delta a part of a transaction.
+// applyGrowth decodes the schema extensions of a delta and applies them to the transaction.
 func (tx *Tx) applyGrowth(encoded []byte) error {
 	var grown []columnDelta
 	if err := json.Unmarshal(encoded, &grown); err != nil {
@@ -285,7 +290,7 @@ func (tx *Tx) applyGrowth(encoded []byte) error {
 	}
 	if tx.schema == nil || slices.ContainsFunc(grown,
 		func(d columnDelta) bool { return d.At < 0 || d.At >= len(tx.schema.Columns) }) {
-		return errors.New("it grows a column that the schema does not have")
+		return errors.New("a journal record extends a column that is not in the schema")
 	}
 	tx.SetSchema(grownBy(tx.schema, grown))
 	return nil

@@ -15,15 +15,15 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// entry is a block, an import's record or a value. The directory has each in a slot, sealed under
-// the wrapping key.
+// entry is an item in the table's directory: a block, an import record or a value. Each entry is
+// stored under a bbolt key called its slot, and is encrypted with the wrapping key.
 type entry interface {
 	slot() string
 	encode() []byte
-	content() blob // zero if the entry holds all itself
+	content() blob // the zero blob if all data is stored inline
 }
 
-// The first byte of a slot says what it holds.
+// The first byte of a slot identifies the kind of entry.
 const (
 	slotBlock  = 'b'
 	slotImport = 'i'
@@ -34,16 +34,16 @@ func numberedSlot(kind byte, n uint64) string {
 	return string(binary.BigEndian.AppendUint64([]byte{kind}, n))
 }
 
-// entryPlace binds a sealed entry to its slot.
+// entryPlace returns the associated data that binds an encrypted entry to its slot.
 func entryPlace(slot string) []byte { return []byte("entry|" + slot) }
 
-// entrySum is an entry's share of root.sum.
+// entrySum returns an entry's contribution to the checksum root.sum.
 func entrySum(e entry) uint64 {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64([]byte(e.slot()), e.content().id))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// entriesSum returns what root.sum must be.
+// entriesSum computes the checksum of all entries, which must equal root.sum.
 func (st *State) entriesSum() (sum uint64) {
 	for e := range st.entries() {
 		sum += entrySum(e)
@@ -51,12 +51,12 @@ func (st *State) entriesSum() (sum uint64) {
 	return sum
 }
 
-// root says which key opens the directory, and what the directory must hold. It is sealed under the
-// data key.
+// root identifies the wrapping key that decrypts the directory, and holds the directory's checksum.
+// It is encrypted with the data key.
 type root struct {
 	key                 keyName
-	sum                 uint64 // of entrySum over all entries, so that a missing one is noticed
-	lastBlob, lastPlace uint64 // the highest numbers given out
+	sum                 uint64 // sum of entrySum over all entries; detects missing entries
+	lastBlob, lastPlace uint64 // highest blob id and Block.Place allocated so far
 }
 
 var (
@@ -65,7 +65,8 @@ var (
 	metaSchema = []byte("schema")
 )
 
-// metaPlace binds a sealed value of the bucket meta to its key.
+// metaPlace returns the associated data that binds an encrypted value in the meta bucket to its
+// bbolt key.
 func metaPlace(key []byte) []byte { return append([]byte("meta|"), key...) }
 
 func (db *DB) sealRoot(r root) []byte {
@@ -80,7 +81,7 @@ func (db *DB) sealRoot(r root) []byte {
 func (db *DB) loadRoot(btx *bbolt.Tx) (root, error) {
 	plain, err := db.box.Open(metaPlace(metaRoot), btx.Bucket(bucketMeta).Get(metaRoot))
 	if err != nil {
-		return root{}, damagef("the root of its directory: %v", err)
+		return root{}, damagef("cannot decrypt the root record: %v", err)
 	}
 	return decodeRoot(plain)
 }
@@ -98,8 +99,8 @@ func (db *DB) loadSchema(btx *bbolt.Tx, st *State) error {
 	}
 	b, err := db.box.Open(metaPlace(metaSchema), sealed)
 	if err != nil {
-		return usererr.WithKind(fmt.Errorf("schema: %w: it is damaged, or was sealed under other "+
-			"keys than those beside the store", err), ErrDamaged)
+		return usererr.WithKind(fmt.Errorf("schema: %w: the schema is damaged, or was encrypted with "+
+			"keys other than those in the node's directory", err), ErrDamaged)
 	}
 	if st.Schema, err = schemas.ParseSchema(b); err != nil {
 		return err
@@ -108,12 +109,12 @@ func (db *DB) loadSchema(btx *bbolt.Tx, st *State) error {
 	return nil
 }
 
-// loadDirectory reads the entries into a state that has its root and schema, and checks that
-// nothing is missing.
+// loadDirectory reads the directory entries into st, and checks that none is missing. The root and
+// schema of st must already be loaded.
 func (db *DB) loadDirectory(btx *bbolt.Tx, st *State) error {
 	wrap, err := db.keys.open(st.key.String())
 	if wrap == nil {
-		return cmp.Or(err, damagef("its directory names an unknown key"))
+		return cmp.Or(err, damagef("the root record refers to an unknown encryption key"))
 	}
 	var plain []byte
 	err = btx.Bucket(bucketDirectory).ForEach(func(k, sealed []byte) (err error) {
@@ -122,7 +123,7 @@ func (db *DB) loadDirectory(btx *bbolt.Tx, st *State) error {
 			err = st.load(slot, plain)
 		}
 		if err != nil {
-			return damagef("an entry of its directory: %v", err)
+			return damagef("cannot read an index entry: %v", err)
 		}
 		return nil
 	})
@@ -131,22 +132,23 @@ func (db *DB) loadDirectory(btx *bbolt.Tx, st *State) error {
 	}
 	switch {
 	case st.entriesSum() != st.sum:
-		return damagef("an import or some of its rows are missing, or there are extra ones")
+		return damagef("checksum mismatch: imports or rows are missing, or there are unexpected ones")
 	case st.Schema == nil && len(st.Imports) > 0:
-		return damagef("its schema is missing")
+		return damagef("the schema is missing")
 	}
 	st.sort()
 	return nil
 }
 
-// sort orders the imports and values of a state that is not yet in use.
+// sort sorts the imports and values of st, which must not be published yet.
 func (st *State) sort() {
 	slices.SortFunc(st.Imports,
 		func(a, b *ImportRecord) int { return cmp.Compare(a.Order, b.Order) })
 	slices.SortFunc(st.values, func(a, b *value) int { return compareName(a, b.name) })
 }
 
-// load adds an entry to a state that is not yet in use. Blocks come in the order of their places.
+// load decodes an entry and adds it to st, which must not be published yet. Blocks must be loaded
+// in order of Block.Place.
 func (st *State) load(slot string, plain []byte) error {
 	if slot[0] == slotImport {
 		r := &ImportRecord{}
@@ -164,5 +166,5 @@ func (st *State) load(slot string, plain []byte) error {
 		st.values = append(st.values, v)
 		return err
 	}
-	return fmt.Errorf("unknown kind %q", slot[0])
+	return fmt.Errorf("unknown entry kind %q", slot[0])
 }

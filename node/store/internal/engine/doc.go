@@ -1,6 +1,7 @@
 // Package engine is the storage engine of one table: an encrypted, transactional store of row
-// blocks in a bbolt file. It is the only package that knows the file formats, the encryption keys
-// and the locks. It knows nothing of files to import, of erasure rules or of other tables.
+// blocks in a bbolt file. It is the only package that deals with the file formats, the encryption
+// keys and the locks. Parsing imported files, erasure rules and managing several tables are left to
+// the packages built on it.
 //
 //	db, err := engine.Open(dir, engine.Config{Key: key})
 //	tx, err := db.Edit(ctx)
@@ -10,16 +11,19 @@
 //	_, err = to.Add(row, engine.Meta{Part: engine.Train})
 //	err = tx.Commit()
 //
-// Rows are stored in blocks, each sealed under a random key. A directory lists the blocks with
-// their keys, the imports and the named values, and is sealed under a wrapping key. That key is in
-// a second file, sealed under the node's data key. Destroying rows replaces the wrapping key, so
-// older copies of the first file can no longer be decrypted.
+// Rows are stored in blocks, each encrypted with its own random key and identified by a sequence
+// number called its place. An index called the directory lists the blocks with their keys, the
+// imports and the named values. The directory is encrypted with a wrapping key, which is kept in a
+// separate key file that is encrypted with the node's data key. Destroying rows replaces the
+// wrapping key, so older copies of the bbolt file can no longer be decrypted.
 //
-//	buckets  meta       "layout"; "schema" and "root", sealed under the data key
-//	         directory  slot → block, import or value, sealed under the wrapping key
-//	         blobs      number → rows of a block, or a large value, sealed under a key of its own
-//	         answered   FeedbackKey → place of the block with that row
+// The bbolt file has these buckets:
 //
-// Migrating an older layout and salvaging a damaged file need these formats, so they are here too.
-// Package recovery decides when to salvage, and reports the result.
+//	meta       "layout" (format version); "schema" and "root", encrypted with the data key
+//	directory  slot → block, import or value, encrypted with the wrapping key
+//	blobs      id → rows of a block, or a large value, encrypted with its own key
+//	answered   FeedbackKey → place of the block that holds the feedback row
+//
+// This package also migrates older file formats and salvages damaged files, because both depend on
+// these formats. Package recovery decides when to salvage, and reports the result.
 package engine

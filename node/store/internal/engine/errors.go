@@ -13,14 +13,14 @@ import (
 
 // Errors that callers check for.
 var (
-	ErrDiskFull  = errors.New("the disk is full; make room and try again")
+	ErrDiskFull  = errors.New("the disk is full; free some disk space and try again")
 	ErrNoSchema  = errors.New("the store has no schema yet")
-	ErrHoldsRows = errors.New("it holds rows; restore into an empty store")
-	// ErrNotStored matches the errors of a transaction that could not write.
+	ErrHoldsRows = errors.New("the table already has rows; restore into an empty store")
+	// ErrNotStored matches the error of a transaction that failed to write to disk.
 	ErrNotStored = errors.New("the store could not be written")
-	// ErrDamaged matches every error about a damaged file.
+	// ErrDamaged matches every error that is caused by a damaged file.
 	ErrDamaged = errors.New("the file is damaged")
-	// ErrLocked says that another process has the file open.
+	// ErrLocked is returned if another process has the file open.
 	ErrLocked = berrors.ErrTimeout
 )
 
@@ -28,9 +28,9 @@ func damagef(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
 }
 
-// blockError says which rows cannot be read: those of one block.
+// blockError reports that the rows of one block cannot be read.
 type blockError struct {
-	id           string // of their import
+	id           string // id of the block's import
 	first, count int
 	err          error
 }
@@ -44,22 +44,23 @@ func (e *blockError) Error() string {
 }
 func (e *blockError) Unwrap() error { return e.err }
 
-// IsBlockError reports whether an error is about one damaged block. Other blocks can still be read.
+// IsBlockError reports whether err was caused by a single damaged block, in which case other blocks
+// can still be read.
 func IsBlockError(err error) bool { return errors.As(err, new(*blockError)) }
 
-// What to do about a damaged store, about an older copy of one, and about one of a later
-// version.
+// Hints appended to errors about a damaged store, an outdated copy of a store, and a store written
+// by a newer version of choir.
 const (
-	RepairHint       = "choir data repair keeps what is sound"
-	olderCopyHint    = "remove it, and restore a backup or import the data again"
-	newerVersionHint = "a newer choir wrote it; use that one, or restore a backup that this " +
-		"one made"
+	RepairHint       = "run choir data repair to recover the undamaged rows"
+	olderCopyHint    = "remove the file, then restore a backup or import the data again"
+	newerVersionHint = "the file was written by a newer version of choir; use that version, or " +
+		"restore a backup created by this version"
 )
 
-// errRepairAdvised marks an error to which AdviseRepair has added its advice.
+// errRepairAdvised marks an error to which AdviseRepair has already appended RepairHint.
 var errRepairAdvised = errors.New("a repair was advised")
 
-// AdviseRepair appends RepairHint to an error, unless it has the hint already.
+// AdviseRepair appends RepairHint to err, unless err already includes it.
 func AdviseRepair(err error) error {
 	if errors.Is(err, errRepairAdvised) || IsBlockError(err) {
 		return err
@@ -67,7 +68,8 @@ func AdviseRepair(err error) error {
 	return usererr.WithKind(fmt.Errorf("%w; %s", err, RepairHint), errRepairAdvised)
 }
 
-// withRepairHint applies AdviseRepair to an error about damage, and returns any other as it is.
+// withRepairHint applies AdviseRepair if err matches ErrDamaged, and otherwise returns err
+// unchanged.
 func withRepairHint(err error) error {
 	if errors.Is(err, ErrDamaged) {
 		return AdviseRepair(err)
@@ -75,7 +77,8 @@ func withRepairHint(err error) error {
 	return err
 }
 
-// DiskError turns the system's errors for a lack of room into ErrDiskFull and ErrTooLarge.
+// DiskError wraps system errors for a full disk in ErrDiskFull, and those for a file that is too
+// large to map into memory in ErrTooLarge. It returns other errors unchanged.
 func DiskError(err error) error {
 	if isTooLarge(err) && !errors.Is(err, ErrTooLarge) {
 		return fmt.Errorf("%w: %w", ErrTooLarge, err)
@@ -88,7 +91,7 @@ func DiskError(err error) error {
 
 func isCorrupt(err error) bool { return errors.Is(err, seal.ErrSealed) }
 
-// onlyIf returns err if yes, else nil.
+// onlyIf returns err if yes is true, and nil otherwise.
 func onlyIf(yes bool, err error) error {
 	if yes {
 		return err

@@ -11,28 +11,30 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A row of feedback carries the key of its prediction. The feedback index maps that key to the
-// row's block. Its entries are only hints: a prediction has an outcome if the block has the row.
-// So the index may lag behind a large transaction, and can be rebuilt.
+// Each feedback row stores the FeedbackKey of its prediction. The feedback index maps that key to
+// the block that holds the row. Its entries are only hints: a prediction has an outcome only if the
+// block really contains the row. The index can therefore lag behind a large transaction, and can be
+// rebuilt.
 //
-// DB.hintDrift is the sum of hintSum over the bucket, less that over all rows. It is 0 when the two
-// agree.
+// DB.hintDrift is the sum of hintSum over the index, minus the same sum over all feedback rows. It
+// is 0 when the index matches the rows.
 
-// FeedbackKey is the digest of a prediction's id, row and place in a basket.
+// FeedbackKey identifies a feedback row. It is a digest of the prediction id, the row within the
+// prediction, and the item's position in a basket.
 type FeedbackKey = [16]byte
 
-// FeedbackKeyOf returns the digest of a prediction's id.
+// FeedbackKeyOf returns the FeedbackKey for a prediction id.
 func FeedbackKeyOf(id string) FeedbackKey {
 	h := sha256.Sum256([]byte("choir/feedback/v1|" + id))
 	return FeedbackKey(h[:])
 }
 
-// hintSum mixes a digest with a place.
+// hintSum hashes a feedback key and a Block.Place into a term of the feedback index's checksum.
 func hintSum(d FeedbackKey, place uint64) uint64 {
 	return (binary.BigEndian.Uint64(d[:]) ^ place) * (binary.BigEndian.Uint64(d[8:])<<1 | 1)
 }
 
-// hintSumOf returns the sum of hintSum over the rows of an entry.
+// hintSumOf returns the sum of hintSum over the rows of e, or 0 if e is not a block.
 func hintSumOf(e entry) uint64 {
 	if b, is := e.(*Block); is {
 		return b.hintSum
@@ -40,7 +42,8 @@ func hintSumOf(e entry) uint64 {
 	return 0
 }
 
-// placeOf returns the place in a hint, 0 for a missing or malformed one.
+// placeOf decodes the Block.Place in a value of the feedback index. It returns 0 if the value is
+// missing or malformed.
 func placeOf(hint []byte) uint64 {
 	if len(hint) != 8 {
 		return 0
@@ -48,8 +51,8 @@ func placeOf(hint []byte) uint64 {
 	return binary.BigEndian.Uint64(hint)
 }
 
-// hintFor returns the place of the block that may have a key, 0 if there is none. The caller
-// holds the edit lock.
+// hintFor looks up d in the feedback index, and returns the place of the block that may hold its
+// row, or 0 if d is not indexed. The caller must hold the edit lock.
 func (db *DB) hintFor(d FeedbackKey) (place uint64, err error) {
 	if place, unsaved := db.journal.hints[d]; unsaved {
 		return place, nil
@@ -61,8 +64,9 @@ func (db *DB) hintFor(d FeedbackKey) (place uint64, err error) {
 	return place, err
 }
 
-// FindFeedback returns the index of the stored row with a key in rows, or -1 if there is none. It
-// reads the row's block unless rows holds it already. Call RepairFeedbackIndex first.
+// FindFeedback loads the block that holds the feedback row with the given key into rows, unless it
+// is already loaded. It returns the row's index in rows, or -1 if there is no such row. Call
+// RepairFeedbackIndex first.
 func (tx *Tx) FindFeedback(key FeedbackKey, rows *Rows) (int, error) {
 	place, err := tx.db.hintFor(key)
 	if err != nil || tx.Block(place) == nil {
@@ -76,15 +80,16 @@ func (tx *Tx) FindFeedback(key FeedbackKey, rows *Rows) (int, error) {
 	return slices.IndexFunc(rows.Meta, func(m Meta) bool { return m.feedbackKey == key }), nil
 }
 
-// RepairFeedbackIndex updates an index that lags behind the rows. The Tx must hold the lock.
+// RepairFeedbackIndex brings the feedback index up to date with the rows. The transaction must hold
+// the edit lock.
 func (tx *Tx) RepairFeedbackIndex() error { return tx.db.repairFeedbackIndex() }
 
-// maxDroppedHints is the number of hints that one bbolt transaction removes. Each may cost a page
-// of memory.
+// maxDroppedHints is the maximum number of feedback index entries that one commit removes. Each
+// removal can cost a page of memory.
 const maxDroppedHints = 512
 
-// dropHints removes hints with the commit, unless they are many: repairFeedbackIndex removes the
-// rest.
+// dropHints marks keys for removal from the feedback index at commit, up to maxDroppedHints.
+// repairFeedbackIndex removes the rest later.
 func (tx *Tx) dropHints(answers ...FeedbackKey) {
 	for _, d := range answers {
 		if _, changed := tx.hints[d]; changed || len(tx.hints) < maxDroppedHints {
@@ -93,7 +98,7 @@ func (tx *Tx) dropHints(answers ...FeedbackKey) {
 	}
 }
 
-// dropHintsOf is dropHints for the rows of a block.
+// dropHintsOf calls dropHints for the rows of b.
 func (tx *Tx) dropHintsOf(b *Block) {
 	var rows Rows
 	if b.hintSum != 0 && len(tx.hints) < maxDroppedHints && tx.Read(b.Place, &rows) == nil {
@@ -103,7 +108,8 @@ func (tx *Tx) dropHintsOf(b *Block) {
 	}
 }
 
-// hintDrift returns what the transaction's hints add to drift.
+// hintDrift returns the amount by which the transaction's feedback index updates change
+// DB.hintDrift.
 func (tx *Tx) hintDrift() (drift uint64, err error) {
 	for d, place := range tx.hints {
 		old, err := tx.db.hintFor(d)
@@ -120,7 +126,7 @@ func (tx *Tx) hintDrift() (drift uint64, err error) {
 	return drift, nil
 }
 
-// putHints writes hints, of which 0 removes.
+// putHints writes entries to the feedback index. A place of 0 deletes the entry.
 func putHints(btx *bbolt.Tx, hints map[FeedbackKey]uint64) (err error) {
 	all := btx.Bucket(bucketFeedback)
 	for d, place := range hints {
@@ -136,7 +142,7 @@ func putHints(btx *bbolt.Tx, hints map[FeedbackKey]uint64) (err error) {
 	return nil
 }
 
-// loadHintDrift compares the feedback index with a state.
+// loadHintDrift recomputes db.hintDrift by comparing the stored feedback index with st.
 func (db *DB) loadHintDrift(btx *bbolt.Tx, st *State) error {
 	db.hintDrift = 0
 	for _, b := range st.Blocks {
@@ -156,14 +162,15 @@ type hint struct {
 	place uint64
 }
 
-// Bounds of the memory that repairFeedbackIndex takes.
+// Limits on the memory use of repairFeedbackIndex.
 const (
-	hintsPerPass  = 1 << 17 // hints in memory
-	hintsPerWrite = 1 << 14 // neighbouring hints that one bbolt transaction looks at
+	hintsPerPass  = 1 << 17 // index entries held in memory
+	hintsPerWrite = 1 << 14 // consecutive index entries processed in one bbolt transaction
 )
 
-// repairFeedbackIndex makes the feedback index agree with the rows, if it does not. It reads the
-// feedback once for each range of digests. The caller holds the edit lock.
+// repairFeedbackIndex updates the feedback index if it does not match the rows. To bound memory
+// use, it reads the feedback rows in several passes, one for each range of keys. The caller must
+// hold the edit lock.
 func (db *DB) repairFeedbackIndex() error {
 	if db.hintDrift == 0 {
 		return nil
@@ -189,15 +196,15 @@ func (db *DB) repairFeedbackIndex() error {
 	return nil
 }
 
-// hintRepair is a pass of repairFeedbackIndex.
+// hintRepair holds the state of one pass of repairFeedbackIndex.
 type hintRepair struct {
-	from    []byte // the first digest that is left to do; nil when done
-	end     int    // digests of this pass start with a lower byte
-	want    []hint // sorted, from `from` on
+	from    []byte // next key to process; nil when the pass is done
+	end     int    // exclusive upper bound on the first byte of this pass's keys
+	want    []hint // correct entries that remain to be checked, sorted by key
 	damaged map[uint64]bool
 }
 
-// gather reads the keys in the range of the pass.
+// gather collects the feedback keys in this pass's range from the rows.
 func (m *hintRepair) gather(sn *Snapshot) error {
 	var rows Rows
 	m.damaged = map[uint64]bool{}
@@ -222,7 +229,7 @@ func (m *hintRepair) gather(sn *Snapshot) error {
 	return nil
 }
 
-// write repairs the next hints. Those of damaged blocks stay.
+// write repairs the next batch of index entries. It keeps entries that point to damaged blocks.
 func (m *hintRepair) write(btx *bbolt.Tx) (err error) {
 	all := btx.Bucket(bucketFeedback)
 	var stale [][]byte
@@ -233,7 +240,7 @@ func (m *hintRepair) write(btx *bbolt.Tx) (err error) {
 		if k != nil && int(k[0]) >= m.end {
 			k = nil
 		}
-		order := -1 // of the bucket's hint and the wanted one
+		order := -1 // stored key compared with the next wanted key
 		m.from = k
 		if len(m.want) > 0 {
 			if order = bytes.Compare(k, m.want[0].key[:]); k == nil || order > 0 {
@@ -266,7 +273,8 @@ func (m *hintRepair) write(btx *bbolt.Tx) (err error) {
 	return err
 }
 
-// RecheckFeedbackIndex repairs the feedback index, if it has changed since the store was opened.
+// RecheckFeedbackIndex rereads the feedback index from the file, and repairs it if it does not
+// match the rows. This catches damage that occurred after the store was opened.
 func (db *DB) RecheckFeedbackIndex(ctx context.Context) error {
 	if err := db.lockEdits(ctx); err != nil {
 		return err

@@ -12,72 +12,78 @@ import (
 // FeedbackID is the id of the import that holds all feedback.
 const FeedbackID = "feedback"
 
-// RecoveredFile is the file of an import whose record was lost.
+// RecoveredFile is the file name given to a salvaged import whose record was lost.
 const RecoveredFile = "recovered"
 
-// Import describes an imported file, or all feedback.
+// Import describes an imported file, or the import that holds all feedback.
 type Import struct {
-	ID     string `json:"id"`     // for Delete
+	ID     string `json:"id"`     // identifies the import, for example in Delete
 	File   string `json:"file"`   // name of the file
-	Digest string `json:"sha256"` // of the file's bytes and its filter, in hex; empty for feedback
-	Schema string `json:"schema"` // digest of the schema, in hex
-	// of the import; for feedback, of the newest example
+	Digest string `json:"sha256"` // hex digest of the file's bytes and row filter; empty for feedback
+	Schema string `json:"schema"` // hex digest of the schema
+	// Time is the time of the import. For feedback, it is the time of the newest row.
 	Time       time.Time `json:"time"`
-	Rows       int       `json:"rows"`              // in the store
-	Train      int       `json:"train"`             // of Rows
-	Validation int       `json:"validation"`        // of Rows
-	Held       int       `json:"held"`              // of Rows
-	Skipped    int       `json:"skipped,omitempty"` // bad rows, which were left out
+	Rows       int       `json:"rows"`              // number of rows in the store
+	Train      int       `json:"train"`             // rows in the training split
+	Validation int       `json:"validation"`        // rows in the validation split
+	Held       int       `json:"held"`              // rows in the held-out test split
+	Skipped    int       `json:"skipped,omitempty"` // invalid rows that were skipped
 }
 
-// ImportRecord is the directory's entry for an import.
+// ImportRecord is the directory entry for an import.
 type ImportRecord struct {
 	Import
 	Shares Shares `json:"shares"`
-	// counts imports from 1; rows are read in this order
+	// Order is the import's sequence number, starting at 1. Rows are read in this order.
 	Order    uint64 `json:"order"`
-	Feedback bool   `json:"feedback,omitempty"` // the import that holds outcomes of predictions
-	Open     bool   `json:"open,omitempty"`     // it takes rows as they happen
-	Hidden   int    `json:"hidden,omitempty"`   // rows, besides Rows
-	// the part of each row follows from its key alone, or in feedback from its prediction
+	Feedback bool   `json:"feedback,omitempty"` // true for the import that holds prediction outcomes
+	Open     bool   `json:"open,omitempty"`     // true for a streaming import; see OpenImport
+	Hidden   int    `json:"hidden,omitempty"`   // number of hidden rows, not included in Rows
+	// ByKey is true if each row's split depends only on its key or, for feedback, on its
+	// prediction.
 	ByKey bool `json:"by_key,omitempty"`
-	// Rows that damage took. The record stays even without rows: it gives those that come back
-	// their first day, and so keeps them from a second privacy budget.
+	// Lost is the number of rows lost to file damage. The record is kept even if no rows remain, so
+	// that reimported rows keep their original arrival day and do not get a second privacy budget.
 	Lost int `json:"lost,omitempty"`
-	// it lacks rows of its sheet, because other imports of the workbook had them
+	// Partial is true if some rows of the sheet were skipped because other imports of the same
+	// workbook contained them.
 	Partial bool `json:"partial,omitempty"`
-	// only of a workbook with several sheets
+	// Forms is set only for a workbook with several sheets.
 	Forms SheetFormat `json:"forms,omitzero"`
 	ValidationResult
 	ReadSettings
 }
 
-// ValidationResult is what a record keeps of the review of its file. It holds no value of a row.
+// ValidationResult holds the result of data validation for an imported file. It contains no row
+// values.
 type ValidationResult struct {
 	Notes    validate.Notes `json:"notes,omitempty"`
-	Warnings []string       `json:"doubts,omitempty"`  // those with which its rows were stored
-	WarnedAt int64          `json:"doubted,omitempty"` // when, in seconds since 1970
+	Warnings []string       `json:"doubts,omitempty"`  // warnings raised when the rows were stored
+	WarnedAt int64          `json:"doubted,omitempty"` // time of the warnings, in Unix seconds
 
-	// what would end Warnings, by column
+	// Pending holds, for each column, the corrections that would clear its warnings.
 	Pending map[string]validate.Pending `json:"pending,omitempty"`
-	// one for each of Warnings; versions before protocol 5 store none
+	// Codes holds the code of each element of Warnings. Versions before protocol 5 do not store it.
 	Codes []reasons.Warning `json:"doubt_codes,omitempty"`
 }
 
-// ReadSettings says with which settings a file was read. It is zero without any, and for the
-// imports of earlier releases. The sheet is known only once the file is open.
+// ReadSettings identifies the settings with which a file was read. It is zero if there were no
+// settings, and for imports made by older versions of choir. Sheet is known only after the file has
+// been opened.
 type ReadSettings struct {
-	Settings string `json:"settings,omitempty"` // a digest, because they may name values
-	// a digest of the name of the sheet, if the file is a workbook with several
+	// stored as a digest, because settings may contain row values
+	Settings string `json:"settings,omitempty"`
+	// Sheet is a digest of the sheet's name, if the file is a workbook with several sheets.
 	Sheet string `json:"sheet,omitempty"`
 }
 
-// SheetFormat says how a sheet was read. Unlike flags, it includes what the table remembered then.
+// SheetFormat holds the format options with which a sheet was read. These include the options that
+// the table had stored at the time, as well as those given as flags.
 type SheetFormat struct {
 	Numbers string `json:"numbers,omitempty"`
 	Dates   string `json:"dates,omitempty"`
-	Zone    string `json:"zone,omitempty"`  // of times that name none
-	Hours   string `json:"hours,omitempty"` // the table's zone
+	Zone    string `json:"zone,omitempty"`  // time zone assumed for times without one
+	Hours   string `json:"hours,omitempty"` // the table's time zone
 }
 
 func (r *ImportRecord) slot() string  { return string(slotImport) + r.ID }
@@ -88,17 +94,17 @@ func (r *ImportRecord) encode() []byte { return r.Encode() }
 // Encode returns the record as JSON.
 func (r *ImportRecord) Encode() []byte {
 	c := *r
-	if c.Time = c.Time.UTC(); c.Time.Year() < 0 || c.Time.Year() > 9999 { // JSON has no such times
+	if c.Time = c.Time.UTC(); c.Time.Year() < 0 || c.Time.Year() > 9999 { // JSON encoding would fail
 		c.Time = time.Time{}
 	}
 	b, err := json.Marshal(c)
 	if err != nil {
-		panic(err) // only the time can fail
+		panic(err) // unreachable: only an out-of-range time can fail
 	}
 	return b
 }
 
-// addRows adds the rows of a block to the counts, or with a sign of -1 takes them away.
+// addRows adds the rows of b to the record's counts if sign is 1, and subtracts them if sign is -1.
 func (r *ImportRecord) addRows(b *Block, sign int) {
 	r.Train += sign * int(b.counts[Train.code()])
 	r.Validation += sign * int(b.counts[Validation.code()])
@@ -106,15 +112,15 @@ func (r *ImportRecord) addRows(b *Block, sign int) {
 	r.Rows, r.Hidden = r.Rows+sign*b.Visible(), r.Hidden+sign*int(b.hidden)
 }
 
-// clearCounts makes the record one without rows.
+// clearCounts sets all row counts to zero.
 func (r *ImportRecord) clearCounts() {
 	r.Rows, r.Train, r.Validation, r.Held, r.Hidden = 0, 0, 0, 0, 0
 }
 
-// PartOf returns the part of row n of the file, counted from 1.
+// PartOf returns the split of row n of the file, counting from 1.
 func (r *ImportRecord) PartOf(n int) Part { return PartOfRow(r.Shares, r.Digest, n) }
 
-// in returns the number of rows in a part.
+// in returns the number of rows in a split.
 func (r *ImportRecord) in(part Part) int {
 	switch part {
 	case Train:
@@ -127,7 +133,7 @@ func (r *ImportRecord) in(part Part) int {
 	return 0
 }
 
-// Public returns the description for the owner.
+// Public returns the description of the import that is shown to the node owner.
 func (r *ImportRecord) Public() Import {
 	i := r.Import
 	if r.Feedback {
@@ -136,8 +142,8 @@ func (r *ImportRecord) Public() Import {
 	return i
 }
 
-// EditImport returns the transaction's copy of a record, which the caller may edit; nil if there is
-// none.
+// EditImport returns the transaction's copy of an import record, which the caller may modify. It
+// returns nil if there is no such import.
 func (tx *Tx) EditImport(id string) *ImportRecord {
 	if r, changed := tx.imports[id]; changed {
 		return r
@@ -151,8 +157,8 @@ func (tx *Tx) EditImport(id string) *ImportRecord {
 	return &own
 }
 
-// Imports returns the imports as the transaction has left them, oldest first. Their counts are
-// those before the transaction.
+// Imports returns the imports, oldest first, including the transaction's changes. Their row counts
+// are not updated until the commit.
 func (tx *Tx) Imports() []*ImportRecord {
 	all := make([]*ImportRecord, 0, len(tx.base.state.Imports)+len(tx.added))
 	for _, r := range tx.base.state.Imports {
@@ -166,7 +172,7 @@ func (tx *Tx) Imports() []*ImportRecord {
 	return append(all, tx.added...)
 }
 
-// DropImport removes an import with its rows.
+// DropImport removes an import and its rows.
 func (tx *Tx) DropImport(id string) {
 	for _, b := range tx.Blocks() {
 		if b.ImportID == id {

@@ -18,51 +18,56 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A bbolt transaction writes a whole block again, and a dozen pages of bbolt's own. For rows that
-// come one at a time, that wears out flash. So a small transaction writes only what it changed, as
-// one page of a journal, and its blobs and entries stay in memory. The next ordinary commit is a
-// checkpoint: it saves them, and the journal starts again. After a crash, Open replays the journal.
+// The journal is a write-ahead log for small transactions. A bbolt transaction rewrites a whole
+// block and about a dozen of bbolt's own pages, which wears out flash storage when rows arrive one
+// at a time. A small transaction therefore writes only its changes, usually as one journal page,
+// and keeps its blobs and directory entries in memory. The next ordinary commit is a checkpoint: it
+// saves them to the bbolt file and restarts the journal. After a crash, Open replays the journal.
 //
-// The journal's key follows from the wrapping key and from the root of the last checkpoint. Pages
-// from before that do not open, and a destruction reaches old copies of the journal, too.
+// The journal's key is derived from the wrapping key and the root of the last checkpoint. Pages
+// written before that checkpoint cannot be decrypted, and destroying rows also makes old copies of
+// the journal unreadable.
 const (
 	journalSuffix = ".journal"
-	// journalLayout stands for layout while the journal may have rows, so that a program that would
-	// miss them refuses the store. Close puts layout back.
+	// journalLayout replaces layout as the format version while the journal may hold rows. Versions
+	// of choir without journal support then reject the store instead of missing those rows. Close
+	// restores layout.
 	journalLayout = layout + "+journal"
 
 	JournalPages = 128
 	pageBytes    = 4096
-	pageRoom     = pageBytes - seal.Overhead - 8 // for a piece of a delta, after three numbers
+	// payload bytes per page, after a header of three numbers
+	pageRoom = pageBytes - seal.Overhead - 8
 
-	// Limits of a small transaction.
+	// Maximum numbers of rows and of journal pages in a small transaction.
 	smallRows  = 64
 	smallPages = 8
-	// unsavedBytes bounds the blobs that wait in memory for a checkpoint.
+	// unsavedBytes is the maximum total size of the blobs held in memory until a checkpoint.
 	unsavedBytes = 1 << 20
 )
 
-// journal is what a store has committed since its last checkpoint. The edit lock guards it.
+// journal holds the changes committed since the last checkpoint. It is guarded by the edit lock.
 type journal struct {
-	marked bool      // the store's file has journalLayout
-	file   *os.File  // nil until the first small transaction; replaced under DB.writes, too
+	marked bool      // true if the bbolt file's format version is journalLayout
+	file   *os.File  // nil until the first small transaction; also hold DB.writes to replace it
 	box    *seal.Box // nil if the next commit must be a checkpoint
-	next   int       // page
+	next   int       // index of the next page to write
 
-	entries map[string]entry // by slot; nil for a removed one
+	entries map[string]entry // by slot; nil for a removed entry
 	hints   map[FeedbackKey]uint64
-	grown   bool // the schema is newer than the file's
+	grown   bool // true if the schema is newer than the one in the bbolt file
 }
 
 func (db *DB) journalPath() string { return db.path + journalSuffix }
 
-// journalBox returns the box for the journal that follows a sealed root.
+// journalBox derives the box that encrypts the journal from the wrapping key and the encrypted root
+// of the last checkpoint.
 func journalBox(wrap *seal.Box, root []byte) *seal.Box {
 	return wrap.Sub(fmt.Sprintf("journal %x", sha256.Sum256(root)))
 }
 
-// openJournal makes the journal's file in its full size, so that later writes change nothing but
-// their own pages. Without the file, all commits are ordinary ones.
+// openJournal creates the journal file at its full size, so that later writes modify only their own
+// pages. If it fails, all commits go directly to the bbolt file.
 func (db *DB) openJournal() error {
 	f, err := osfile.OpenFile(db.journalPath(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
@@ -70,7 +75,8 @@ func (db *DB) openJournal() error {
 	}
 	blank := blankPage()
 	for page := 0; page < JournalPages && err == nil; page++ {
-		// Linux caches a large write in large pieces, and writes a piece whole when it changes.
+		// Write one page at a time. Linux caches a large write in large chunks, and rewrites a
+		// whole chunk when any part of it changes.
 		_, err = f.Write(blank)
 	}
 	if err := errors.Join(err, f.Sync(), osfile.SyncDir(filepath.Dir(db.path))); err != nil {
@@ -80,12 +86,13 @@ func (db *DB) openJournal() error {
 	return nil
 }
 
-// blankPage is a page that was never used. So no page of a sound journal is ever wiped, and a write
-// that is cut leaves only earlier bytes.
+// blankPage returns the filler for unused journal pages. Because of the filler, an intact journal
+// never has a page that looks wiped (see hasWipedPage), even after an interrupted write.
 func blankPage() []byte { return bytes.Repeat([]byte("unused \n"), pageBytes/8) }
 
-// hasWipedPage reports whether one of the first two pages of some bytes has only one value, as the
-// zeros of a lost extent or the ones of erased flash. Wiping may begin in the middle of the first.
+// hasWipedPage reports whether either of the first two pages of b consists of one repeated byte,
+// such as the zeros of a lost extent or the 0xff of erased flash. It checks two pages because the
+// wiped region may start in the middle of the first.
 func hasWipedPage(b []byte) bool {
 	for page := range slices.Chunk(b[:min(len(b), 2*pageBytes)], pageBytes) {
 		if bytes.Count(page, page[:1]) == pageBytes {
@@ -95,15 +102,15 @@ func hasWipedPage(b []byte) bool {
 	return false
 }
 
-// closeJournal closes the journal's file. The caller holds writes.
+// closeJournal closes the journal file. The caller must hold db.writes.
 func (db *DB) closeJournal() {
 	if db.journal.file != nil {
-		_ = db.journal.file.Close() // every write was synced
+		_ = db.journal.file.Close() // all writes are already synced
 	}
 }
 
-// keepsJournal reports whether there is a journal after the transaction's checkpoint. It starts one
-// for a small transaction.
+// keepsJournal reports whether the journal remains in use after the transaction's checkpoint. For a
+// small transaction, it creates the journal file if necessary.
 func (tx *Tx) keepsJournal() bool {
 	j := &tx.db.journal
 	if tx.small && j.file == nil && !j.marked {
@@ -112,7 +119,8 @@ func (tx *Tx) keepsJournal() bool {
 	return j.file != nil && !tx.endsJournal
 }
 
-// writeJournal makes a small transaction durable in the journal, and reports whether it could.
+// writeJournal tries to make a small transaction durable by writing it to the journal, and reports
+// whether it succeeded.
 func (tx *Tx) writeJournal() bool {
 	j := &tx.db.journal
 	if !tx.small || j.box == nil || tx.destroys || len(tx.garbage) > 0 ||
@@ -137,7 +145,7 @@ func (tx *Tx) writeJournal() bool {
 		}
 		return syncData(j.file)
 	})
-	if err != nil { // the checkpoint works, or says why not
+	if err != nil { // fall back to a checkpoint, which reports any persistent error
 		j.box = nil
 		return false
 	}
@@ -145,7 +153,8 @@ func (tx *Tx) writeJournal() bool {
 	return true
 }
 
-// seal returns the next pages for an encoded delta. Each names the first and the last of them.
+// seal splits an encoded delta into encrypted journal pages. Each page records the indexes of the
+// delta's first and last pages.
 func (j *journal) seal(encoded []byte) (pages []byte) {
 	page, last := j.next, j.next+(len(encoded)-1)/pageRoom
 	for piece := range slices.Chunk(encoded, pageRoom) {
@@ -160,7 +169,7 @@ func (j *journal) seal(encoded []byte) (pages []byte) {
 	return pages
 }
 
-// keepInMemory keeps a transaction that the journal has in memory until the next checkpoint.
+// keepInMemory holds the changes of a journalled transaction in memory until the next checkpoint.
 func (tx *Tx) keepInMemory(added, removed []entry) {
 	j := &tx.db.journal
 	if j.entries == nil {
@@ -179,14 +188,15 @@ func (tx *Tx) keepInMemory(added, removed []entry) {
 	maps.Copy(tx.db.unsaved, tx.pending)
 }
 
-// unsavedBlob returns a sealed blob that is only in memory, nil for any other.
+// unsavedBlob returns the ciphertext of a blob that has not been checkpointed yet, or nil for any
+// other blob.
 func (db *DB) unsavedBlob(id uint64) []byte {
 	db.pins.Lock()
 	defer db.pins.Unlock()
 	return db.unsaved[id]
 }
 
-// unsavedSize returns the bytes of the blobs that the next checkpoint writes.
+// unsavedSize returns the total size in bytes of the blobs that the next checkpoint will write.
 func (db *DB) unsavedSize() (n int) {
 	for _, e := range db.journal.entries {
 		if e != nil {
@@ -196,7 +206,8 @@ func (db *DB) unsavedSize() (n int) {
 	return n
 }
 
-// saveJournal writes what the journal has to the store's file. keep says whether it goes on.
+// saveJournal writes the journalled changes to the bbolt file. keep is true if the journal remains
+// in use afterwards.
 func (db *DB) saveJournal(btx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) {
 	j := &db.journal
 	for _, slot := range slices.Sorted(maps.Keys(j.entries)) {
@@ -218,8 +229,8 @@ func (db *DB) saveJournal(btx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) 
 		btx.Bucket(bucketMeta).Put(metaLayout, []byte(now)))
 }
 
-// restartJournal follows a checkpoint, which has saved the state of a version. box is that of the
-// next pages, nil if the journal ends.
+// restartJournal resets the journal after a checkpoint has saved the state with the given version.
+// box encrypts future pages; if it is nil, the journal is removed.
 func (db *DB) restartJournal(version uint64, box *seal.Box) {
 	j := &db.journal
 	db.pins.Lock()
@@ -231,7 +242,7 @@ func (db *DB) restartJournal(version uint64, box *seal.Box) {
 	}
 	db.pins.Unlock()
 	if box == nil && (j.marked || j.file != nil) {
-		_ = db.exclusively(func() error { // Open removes a file that stays
+		_ = db.exclusively(func() error { // on failure, the next Open removes the file
 			db.closeJournal()
 			j.file = nil
 			return os.Remove(db.journalPath())
@@ -241,7 +252,7 @@ func (db *DB) restartJournal(version uint64, box *seal.Box) {
 	j.grown = false
 }
 
-// endJournal makes a checkpoint and removes the journal, if there is one.
+// endJournal writes a checkpoint and removes the journal, if there is one.
 func (db *DB) endJournal() error {
 	tx, err := db.Edit(context.Background())
 	if err != nil {
@@ -251,7 +262,8 @@ func (db *DB) endJournal() error {
 	return tx.EndJournal()
 }
 
-// EndJournal commits with a checkpoint and removes the journal. Without a journal it does nothing.
+// EndJournal commits the transaction as a checkpoint and removes the journal. It does nothing if
+// there is no journal.
 func (tx *Tx) EndJournal() error {
 	if j := &tx.db.journal; !j.marked && j.file == nil {
 		return nil
@@ -260,7 +272,7 @@ func (tx *Tx) EndJournal() error {
 	return tx.Commit()
 }
 
-// replayJournal follows the loading of the first state.
+// replayJournal applies the journal, if any, to the state that Open has just loaded.
 func (db *DB) replayJournal() error {
 	var root []byte
 	err := db.view(func(btx *bbolt.Tx) error {
@@ -273,7 +285,7 @@ func (db *DB) replayJournal() error {
 		return err
 	}
 	if !db.journal.marked {
-		_ = os.Remove(db.journalPath()) // nothing in it opens any more
+		_ = os.Remove(db.journalPath()) // any leftover journal is obsolete
 		return nil
 	}
 	found, err := db.readJournal(db.journalPath(), root)
@@ -281,20 +293,22 @@ func (db *DB) replayJournal() error {
 		return err
 	}
 	if found.damaged {
-		return damagef("its newest rows are in %s, which is damaged or missing", db.journalPath())
+		return damagef("the newest rows are in the journal %s, which is damaged or missing",
+			db.journalPath())
 	}
 	return db.replay(found.sound)
 }
 
-// journalContents is what a journal's file has.
+// journalContents is the result of reading a journal file.
 type journalContents struct {
 	sound   []*delta
-	damaged bool     // later ones are lost
-	later   []*delta // those of the lost ones that can be read
+	damaged bool     // true if deltas after those in sound were lost
+	later   []*delta // readable deltas that follow the damage
 }
 
-// readJournal reads the journal that follows a sealed root. It ends at the first page that does not
-// open, as after a write that was cut. A later delta or a wiped page shows that it is damaged.
+// readJournal reads the journal of the checkpoint that has the given encrypted root. The journal
+// ends at the first page that cannot be decrypted, which is normal after an interrupted write. It
+// counts as damaged if that page is wiped or is followed by another delta.
 func (db *DB) readJournal(path string, root []byte) (found journalContents, err error) {
 	all, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -306,8 +320,8 @@ func (db *DB) readJournal(path string, root []byte) (found journalContents, err 
 	}
 	box, cut := journalBox(wrap, root), false
 	var encoded []byte
-	var from, pieces uint64 // of the delta that is being read
-	var end uint64          // the page after the last sound delta
+	var from, pieces uint64 // first page of the current delta, and its pages read so far
+	var end uint64          // index of the page after the last intact delta
 	for page := range uint64(len(all) / pageBytes) {
 		sealed := all[page*pageBytes:][:pageBytes]
 		plain, err := box.Open(numberKey(page), sealed)
@@ -343,7 +357,7 @@ func (db *DB) readJournal(path string, root []byte) (found journalContents, err 
 	return found, nil
 }
 
-// replay commits deltas again, in memory. So a store opens on a full disk, too.
+// replay reapplies deltas in memory only, so that a store can be opened even on a full disk.
 func (db *DB) replay(deltas []*delta) error {
 	tx, err := db.Edit(context.Background())
 	if err != nil {

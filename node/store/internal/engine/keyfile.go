@@ -19,41 +19,41 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// keyFile holds the wrapping key in a file beside the store, sealed under the node's data key.
-// Every change writes a new file and then overwrites the old one in place, so that a removed key
-// exists nowhere. (Some disks write to other blocks than asked, and may keep the old ones for a
-// while.) Its user holds the edit lock.
+// keyFile manages the file next to the store that holds the wrapping key, encrypted with the node's
+// data key. Every change writes a new file and then overwrites the old file in place, so that no
+// copy of a removed key remains. (Some disks remap writes, and may keep the old blocks for a
+// while.) Callers must hold the edit lock.
 //
-// The file also has a spare wrapping key, so that rows can be removed while it cannot be written.
-// Until the next destruction it keeps keys that it does not know: their store may only have been
-// put away.
+// The file also holds a spare wrapping key, so that rows can be removed even when the key file
+// cannot be written. Unrecognised keys are kept until rows are next destroyed, because their store
+// may just have been moved away temporarily.
 type keyFile struct {
 	path        string
 	box         *seal.Box
-	keys        map[string][]byte // by name; in layout 2, by the id of an import
-	texts       bool              // it has the version keysOfTexts
+	keys        map[string][]byte // by key name; in layout 2, by import id
+	texts       bool              // true if the file's version is keysOfTexts
 	beforeWrite func() error
 }
 
-// keyName names a wrapping key.
+// keyName identifies a wrapping key.
 type keyName struct {
-	store      string // random, so that a recreated store has other names
-	generation uint64 // counts destructions, from 1
+	store      string // random, so that a recreated store has different key names
+	generation uint64 // starts at 1; incremented each time rows are destroyed
 }
 
 func (n keyName) String() string { return fmt.Sprintf("%s.%d", n.store, n.generation) }
 func (n keyName) next() keyName  { return keyName{n.store, n.generation + 1} }
 
-// Versions of the file of keys. Programs that know only layout 2 read this file first, and refuse
-// the store at an unknown version.
+// Versions of the key file. Versions of choir that support only layout 2 read this file first, and
+// reject the store if its version is unknown.
 const (
 	keysOfLayout2 = 1
 	keysOfLayout3 = 3
-	keysOfTexts   = 4 // layout 3, of a table that keeps texts
+	keysOfTexts   = 4 // layout 3, for a table that stores original texts
 )
 
-// openKeyFile reads the keys. If the error is fs.ErrNotExist or ErrDamaged, it returns an empty
-// keyFile that can be used.
+// openKeyFile reads the key file. If the error matches fs.ErrNotExist or ErrDamaged, it also
+// returns an empty, usable keyFile.
 func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 	k := &keyFile{path: path, box: box.Sub("import keys"), keys: map[string][]byte{},
 		beforeWrite: func() error { return nil }}
@@ -62,28 +62,28 @@ func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 	}
 	sealed, err := seal.ReadPrivate(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return k, fmt.Errorf("the keys of its imports are missing: %w; "+
-			"put %s back, or restore a backup", err, path)
+		return k, fmt.Errorf("the key file is missing: %w; put %s back, or restore a backup", err, path)
 	}
 	if err != nil {
 		return nil, err
 	}
 	plain, err := k.box.Open([]byte("keys"), sealed)
 	if err != nil {
-		return k, usererr.WithKind(fmt.Errorf("%s: %w: it is damaged, or was sealed under other "+
-			"keys than those beside it", path, err), ErrDamaged)
+		return k, usererr.WithKind(fmt.Errorf("%s: %w: the key file is damaged, or was encrypted with "+
+			"keys other than those in the node's directory", path, err), ErrDamaged)
 	}
 	return k, k.decode(plain)
 }
 
-// openFlipped reads a file that openKeyFile has found damaged, and reports whether it could.
+// openFlipped tries to read a damaged key file by correcting a single-bit error, and reports
+// whether it succeeded.
 func (k *keyFile) openFlipped() bool {
 	sealed, _ := seal.ReadPrivate(k.path)
 	plain, ok := openFlipped(k.box, []byte("keys"), sealed)
 	return ok && k.decode(plain) == nil
 }
 
-// check returns an error if the file is not the one that was read or written last.
+// check returns an error if the key file on disk is missing or cannot be decrypted.
 func (k *keyFile) check() error {
 	sealed, err := seal.ReadPrivate(k.path)
 	if err == nil {
@@ -112,10 +112,10 @@ func (k *keyFile) decode(plain []byte) error {
 	return nil
 }
 
-// keyBytes is the length of a key.
+// keyBytes is the length of an encryption key in bytes.
 const keyBytes = 32
 
-// open returns the box of a key, nil if there is no such key.
+// open returns the box for the named key, or nil if there is no such key.
 func (k *keyFile) open(name string) (*seal.Box, error) {
 	if key, ok := k.keys[name]; ok {
 		return k.box.Under(key)
@@ -123,7 +123,7 @@ func (k *keyFile) open(name string) (*seal.Box, error) {
 	return nil, nil
 }
 
-// hasLater reports whether the file has a successor of a wrapping key.
+// hasLater reports whether the file has a later generation of the given wrapping key.
 func (k *keyFile) hasLater(than keyName) bool {
 	for name := range k.keys {
 		store, generation, _ := strings.Cut(name, ".")
@@ -135,15 +135,16 @@ func (k *keyFile) hasLater(than keyName) bool {
 	return false
 }
 
-// add makes a wrapping key and a spare one for its successor.
+// add creates the named wrapping key, and a spare key for the next generation.
 func (k *keyFile) add(name keyName) error {
 	keys := maps.Clone(k.keys)
 	keys[name.String()], keys[name.next().String()] = k.box.NewKey(), k.box.NewKey()
 	return k.write(keys)
 }
 
-// renew makes the wrapping key for a destruction. It uses the spare key only on a full disk: older
-// copies of the file have that key, and an interrupted destruction may have sealed pages with it.
+// renew creates the new wrapping key for a commit that destroys rows. It falls back to the spare
+// key only if the disk is full, because older copies of the key file contain the spare key, and an
+// interrupted commit may have encrypted pages with it.
 func (k *keyFile) renew(name keyName) error {
 	keys := maps.Clone(k.keys)
 	keys[name.String()] = k.box.NewKey()
@@ -151,14 +152,14 @@ func (k *keyFile) renew(name keyName) error {
 	switch asBefore := errors.Is(err, errKeysUnchanged); {
 	case asBefore && diskspace.IsFull(err) && k.keys[name.String()] != nil:
 		return nil
-	case err != nil && !asBefore: // the file may have lost the spare key, so nothing may use it
+	case err != nil && !asBefore: // the spare key may be gone from the file, so do not use it
 		delete(k.keys, name.String())
 	}
 	return err
 }
 
-// finish completes a destruction, if the key before the current one still exists: it destroys all
-// keys but the current one, and makes a spare one.
+// finish completes the destruction of rows if the previous wrapping key still exists. It destroys
+// all keys except current, and creates a new spare key.
 func (k *keyFile) finish(current keyName) error {
 	if k.keys[keyName{current.store, current.generation - 1}.String()] == nil {
 		return nil
@@ -167,7 +168,8 @@ func (k *keyFile) finish(current keyName) error {
 		current.next().String(): k.box.NewKey()})
 }
 
-// markTexts makes programs that cannot read kept texts refuse the store.
+// markTexts sets the file's version to keysOfTexts, so that versions of choir that cannot read
+// stored texts reject the store.
 func (k *keyFile) markTexts() error {
 	k.texts = true
 	err := k.write(k.keys)
@@ -175,14 +177,15 @@ func (k *keyFile) markTexts() error {
 	return err
 }
 
-// newPath is the path of the next file while it is written. Open destroys one that a crash left,
-// because it has keys that a later destruction would miss.
+// newPath returns the temporary path of the next key file. Open shreds a file left there by a
+// crash, because it holds keys that would otherwise survive their destruction.
 func (k *keyFile) newPath() string { return k.path + ".new" }
 
-// errKeysUnchanged matches the errors of write that leave the old file in place.
-var errKeysUnchanged = errors.New("the keys were not written")
+// errKeysUnchanged matches errors from write after which the old key file is still in place.
+var errKeysUnchanged = errors.New("the key file was not written")
 
-// write replaces the file and overwrites the old one.
+// write replaces the key file with one that holds keys, and then overwrites the contents of the old
+// file.
 func (k *keyFile) write(keys map[string][]byte) error {
 	var w canon.Writer
 	if k.texts {

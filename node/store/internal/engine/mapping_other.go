@@ -4,5 +4,5 @@ package engine
 
 import "go.etcd.io/bbolt"
 
-// releaseMapping leaves the file's pages to the system.
+// releaseMapping does nothing on this platform; the operating system manages the mapped pages.
 func releaseMapping(*bbolt.Tx) {}

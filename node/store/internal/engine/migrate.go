@@ -17,23 +17,24 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Layout 2 gave each import a key, and sealed its record and each of its rows under it.
+// oldLayout is the previous version of the file format. In layout 2, each import had its own key,
+// which encrypted the import's record and each of its rows. The buckets were:
 //
-//	buckets  meta     "layout"; "schema" and "index", sealed under the data key
-//	         imports  id → record
-//	         rows     id → bucket of row number → row
-//	         answers  digest of a prediction's id → number of its row
-//	         erased   ids whose keys must not exist any more
+//	meta     "layout"; "schema" and "index", encrypted with the data key
+//	imports  id → record
+//	rows     id → bucket of row number → row
+//	answers  digest of a prediction id → number of its row
+//	erased   ids whose keys must be destroyed
 //
-// Open converts such a store in place, so it needs no room for a second copy:
+// Open migrates such a store in place, so it needs no disk space for a second copy:
 //
-//  1. The file of keys gains a wrapping key and a new version, at which older programs stop.
-//  2. One bbolt transaction adds the buckets of layout 3.
-//  3. Each further one moves some rows into blocks. Later blocks use the pages that it frees.
-//  4. The last one removes the old buckets, and destroys the old keys as a deletion does.
+//  1. Add a wrapping key and a new version to the key file; older versions of choir reject it.
+//  2. Add the buckets of layout 3 in one bbolt transaction.
+//  3. Move the rows into blocks in a series of transactions, reusing the freed pages.
+//  4. Remove the old buckets and destroy the old keys in a final transaction.
 //
-// After every bbolt transaction each row is in exactly one of the layouts, and the next start goes
-// on.
+// After every bbolt transaction each row is in exactly one layout, so the next Open can resume an
+// interrupted migration.
 const oldLayout = "2"
 
 var (
@@ -46,13 +47,13 @@ var (
 	oldBuckets = [][]byte{oldImports, oldRows, oldAnswers, oldErased}
 )
 
-// oldImport is an import of layout 2.
+// oldImport is an import stored in layout 2.
 type oldImport struct {
 	ImportRecord
 	box *seal.Box
 }
 
-// migration converts a DB from layout 2.
+// migration migrates a DB from layout 2 to the current layout.
 type migration struct{ *DB }
 
 func oldRecordPlace(id string) []byte { return []byte("import|" + id) }
@@ -61,8 +62,9 @@ func oldRowPlace(id string, n int) []byte {
 	return binary.BigEndian.AppendUint64([]byte("row|"+id+"|"), uint64(n))
 }
 
-// checkOld refuses a store that the programs of layout 2 would refuse, before anything is written.
-// missing is the error of a missing file of keys.
+// checkOld validates a layout 2 store before anything is written. It rejects any store that
+// versions of choir using layout 2 would reject. missing is the error from openKeyFile if the key
+// file does not exist, and otherwise nil.
 func (db migration) checkOld(btx *bbolt.Tx, missing error) error {
 	if err := checkBuckets(btx, oldBuckets); err != nil {
 		return err
@@ -76,7 +78,7 @@ func (db migration) checkOld(btx *bbolt.Tx, missing error) error {
 	}
 	imports, err := db.oldImportsIn(btx)
 	if err == nil && st.Schema == nil && len(imports) > 0 {
-		return damagef("its schema is missing")
+		return damagef("the schema is missing")
 	}
 	for _, h := range imports {
 		err = cmp.Or(err, h.checkRows(btx))
@@ -84,12 +86,12 @@ func (db migration) checkOld(btx *bbolt.Tx, missing error) error {
 	return err
 }
 
-// oldImportsIn returns the imports of layout 2, oldest first.
+// oldImportsIn returns the imports stored in layout 2, oldest first.
 func (db migration) oldImportsIn(btx *bbolt.Tx) (imports []*oldImport, err error) {
 	var index []byte
 	if sealed := btx.Bucket(bucketMeta).Get(oldIndex); sealed != nil {
 		if index, err = db.box.Open(metaPlace(oldIndex), sealed); err != nil {
-			return nil, damagef("list of imports: %v", err)
+			return nil, damagef("cannot decrypt the list of imports: %v", err)
 		}
 	}
 	var ids canon.Writer
@@ -103,7 +105,7 @@ func (db migration) oldImportsIn(btx *bbolt.Tx) (imports []*oldImport, err error
 		return nil, err
 	}
 	if !bytes.Equal(index, ids.Buf) {
-		return nil, damagef("an import is missing, or there is an extra one")
+		return nil, damagef("an import is missing, or there is an unexpected import")
 	}
 	slices.SortFunc(imports, func(a, b *oldImport) int { return cmp.Compare(a.Order, b.Order) })
 	return imports, nil
@@ -112,8 +114,8 @@ func (db migration) oldImportsIn(btx *bbolt.Tx) (imports []*oldImport, err error
 func (db migration) openOld(id string, sealed []byte) (*oldImport, error) {
 	box, err := db.keys.open(id)
 	if box == nil {
-		return nil, cmp.Or(err, fmt.Errorf("the key of import %s was destroyed, but this file "+
-			"still has the import: it is an older copy; %s", id, olderCopyHint))
+		return nil, cmp.Or(err, fmt.Errorf("the file is an outdated copy: it still contains "+
+			"import %s, whose key was destroyed; %s", id, olderCopyHint))
 	}
 	plain, err := box.Open(oldRecordPlace(id), sealed)
 	if err != nil {
@@ -121,12 +123,12 @@ func (db migration) openOld(id string, sealed []byte) (*oldImport, error) {
 	}
 	h := &oldImport{box: box}
 	if err := json.Unmarshal(plain, &h.ImportRecord); err != nil {
-		return nil, damagef("import %s: its record is malformed", id)
+		return nil, damagef("the record of import %s is malformed", id)
 	}
 	return h, nil
 }
 
-// checkRows checks that the rows have the keys 1, 2, 3 and so on, up to the number of rows.
+// checkRows checks that the import's rows are numbered consecutively from 1 to h.Rows.
 func (h *oldImport) checkRows(btx *bbolt.Tx) error {
 	b := btx.Bucket(oldRows).Bucket([]byte(h.ID))
 	if b == nil {
@@ -140,7 +142,7 @@ func (h *oldImport) checkRows(btx *bbolt.Tx) error {
 		return nil
 	})
 	if err == nil && n != h.Rows {
-		return damagef("import %s has %d rows, want %d", h.ID, n, h.Rows)
+		return damagef("import %s has %d rows; expected %d", h.ID, n, h.Rows)
 	}
 	return err
 }
@@ -149,14 +151,15 @@ func migrationError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("convert it to the layout of this version, which the next start resumes: %w",
+	return fmt.Errorf("migration to the current file format failed, and will resume at the next "+
+		"start: %w",
 		err)
 }
 
-// migrationReports is the time between two reports of progress.
+// migrationReports is the interval between progress messages during a migration.
 const migrationReports = 5 * time.Second
 
-// run does steps 3 and 4, if they are still to do.
+// run performs steps 3 and 4 of the migration (see oldLayout), if they are still pending.
 func (db migration) run() error {
 	var imports []*oldImport
 	pending := false
@@ -176,7 +179,8 @@ func (db migration) run() error {
 	for _, h := range imports {
 		all += h.Rows
 	}
-	db.log.Info("converting the store; older versions cannot open it afterwards", "file", db.path,
+	db.log.Info("migrating the store to the current format; older versions of choir will not be "+
+		"able to open it", "file", db.path,
 		"rows", all)
 	done := 0
 	for _, h := range imports {
@@ -186,7 +190,7 @@ func (db migration) run() error {
 				return migrationError(err)
 			}
 			if db.now().Sub(reported) >= migrationReports {
-				db.log.Info("converting the store", "done", done+m.done, "rows", all)
+				db.log.Info("migrating the store", "done", done+m.done, "rows", all)
 				reported = db.now()
 			}
 		}
@@ -195,11 +199,11 @@ func (db migration) run() error {
 	if err := db.dropOld(); err != nil {
 		return migrationError(err)
 	}
-	db.log.Info("store converted", "rows", all)
+	db.log.Info("store migrated", "rows", all)
 	return nil
 }
 
-// movedRows returns how many rows of an import are in blocks already.
+// movedRows returns the number of an import's rows that have already been moved into blocks.
 func (db migration) movedRows(h *oldImport) int {
 	if r := db.state.Load().Import(h.ID); r != nil {
 		return r.Rows
@@ -211,18 +215,19 @@ func (db migration) movedRows(h *oldImport) int {
 type importMigration struct {
 	*oldImport
 	db   *DB
-	done int // rows
+	done int // number of rows moved so far
 
-	keys      []FeedbackKey // of some rows of feedback
-	keysStart int           // rows before those
+	keys      []FeedbackKey // feedback keys of a range of rows
+	keysStart int           // number of rows before that range
 }
 
-// moveBytes is how much of the old rows one bbolt transaction moves. It bounds the free disk space
-// that a conversion needs.
+// moveBytes is the approximate size of the rows that one bbolt transaction moves. It bounds the
+// free disk space that a migration needs.
 const moveBytes = 1 << 20
 
-// step moves the next rows in one bbolt transaction. They keep their order, their part and their
-// import's id. Their arrival is the import's time, which for feedback is that of the newest row.
+// step moves the next batch of rows in one bbolt transaction. The rows keep their order, split and
+// import id. Their arrival time is set to the import's time, which for feedback is the time of the
+// newest row.
 func (m *importMigration) step() error {
 	tx, err := m.db.Edit(context.Background())
 	if err != nil {
@@ -260,7 +265,7 @@ func (m *importMigration) step() error {
 	return nil
 }
 
-// read returns the sealed rows up to a number, and loads their feedback keys.
+// read returns the encrypted rows from m.done+1 to last, and loads their feedback keys.
 func (m *importMigration) read(last int) (sealed [][]byte, err error) {
 	err = m.db.view(func(btx *bbolt.Tx) error {
 		rows := btx.Bucket(oldRows).Bucket([]byte(m.ID))
@@ -290,7 +295,8 @@ func (m *importMigration) read(last int) (sealed [][]byte, err error) {
 	return sealed, err
 }
 
-// add adds row n. A damaged row stays one: the owner is told of it as before.
+// add decrypts row n and appends it. A damaged row is stored as a damaged block, so that it is
+// still reported to the node owner.
 func (m *importMigration) add(to *Appender, n int, sealed []byte) error {
 	meta := Meta{Part: m.PartOf(n)}
 	plain, err := m.box.OpenInPlace(oldRowPlace(m.ID, n), sealed)
@@ -303,7 +309,7 @@ func (m *importMigration) add(to *Appender, n int, sealed []byte) error {
 	}
 	if m.Feedback {
 		if meta.feedbackKey = m.keys[n-1-m.keysStart]; meta.feedbackKey == (FeedbackKey{}) {
-			// it is lost; no prediction has this one
+			// The feedback key was lost; use a random key that matches no prediction.
 			meta.feedbackKey = FeedbackKey(m.db.box.NewKey())
 		}
 	}
@@ -311,7 +317,7 @@ func (m *importMigration) add(to *Appender, n int, sealed []byte) error {
 	return err
 }
 
-// dropOld removes what is left of layout 2, and destroys its keys.
+// dropOld removes the remaining buckets of layout 2 and destroys their encryption keys.
 func (db migration) dropOld() error {
 	tx, err := db.Edit(context.Background())
 	if err != nil {
@@ -326,7 +332,7 @@ func (db migration) dropOld() error {
 		}
 		return err
 	}
-	if err := tx.Commit(); !errors.Is(err, ErrKeyRemains) { // prepare tries that again
+	if err := tx.Commit(); !errors.Is(err, ErrKeyRemains) { // prepare retries destroying the keys
 		return err
 	}
 	return nil

@@ -28,14 +28,15 @@ import (
 type Config struct {
 	Key     *seal.Box
 	Log     *slog.Logger
-	Now     func() time.Time // the arrival time of rows; default: time.Now
-	Changes chan struct{}    // for DB.Changes, with a buffer of one; tables may share it
-	// BeforeWrite is called before each durable write, and can make it fail. It is for tests.
+	Now     func() time.Time // clock for the arrival times of rows; default time.Now
+	Changes chan struct{}    // returned by DB.Changes; capacity 1; tables may share it
+	// BeforeWrite is a test hook that is called before each durable write. If it returns an error,
+	// the write fails.
 	BeforeWrite func() error
 }
 
-// Open opens the table in a directory, or creates one. It refuses a damaged file, migrates an older
-// layout, replays the journal and finishes interrupted work.
+// Open opens the table in dir, creating it if necessary. It rejects a damaged file, migrates an
+// older file format, replays the journal and completes interrupted operations.
 func Open(dir string, cfg Config) (*DB, error) {
 	db := newDB(filepath.Join(dir, FileName), cfg)
 	if err := db.start(); err != nil {
@@ -59,7 +60,7 @@ func newDB(path string, cfg Config) *DB {
 	return db
 }
 
-// start opens the files.
+// start verifies and opens the database files, and loads their state.
 func (db *DB) start() error {
 	_, missing := os.Lstat(db.path)
 	err := db.verify()
@@ -79,20 +80,20 @@ func (db *DB) start() error {
 	return nil
 }
 
-// OpenError explains why the file at a path could not be opened.
+// OpenError wraps an error from opening the store at path, adding a hint if the cause is known.
 func OpenError(path string, err error) error {
 	switch {
 	case errors.Is(err, ErrLocked):
-		return usererr.WithKind(fmt.Errorf("open store %s: another process uses this directory; "+
-			"stop that process, or use another directory", path), ErrLocked)
+		return usererr.WithKind(fmt.Errorf("open store %s: another process is using this directory; "+
+			"stop that process, or use a different directory", path), ErrLocked)
 	case isTooLarge(err):
 		return fmt.Errorf("open store %s: %w; %s", path, DiskError(err), tooLargeHint)
 	}
 	return fmt.Errorf("open store %s: %w", path, withRepairHint(DiskError(err)))
 }
 
-// verify checks the pages of an existing store. The lock keeps other processes from writing
-// meanwhile.
+// verify checks the pages of the store's file, if it exists. It holds the file lock so that other
+// processes cannot write during the check.
 func (db *DB) verify() error {
 	info, err := os.Stat(db.path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -103,11 +104,11 @@ func (db *DB) verify() error {
 	}
 	switch {
 	case !info.Mode().IsRegular():
-		return errors.New("it is not a file")
+		return errors.New("not a regular file")
 	case info.Size() == 0:
-		return damagef("it is empty")
-	case info.Size() > math.MaxInt: // bbolt keeps the size in an int
-		return fmt.Errorf("%w: it has %d MiB", ErrTooLarge, info.Size()>>20)
+		return damagef("its size is 0 bytes")
+	case info.Size() > math.MaxInt: // bbolt stores the size in an int
+		return fmt.Errorf("%w: the file size is %d MiB", ErrTooLarge, info.Size()>>20)
 	}
 	file, err := db.openFile(true)
 	if err != nil {
@@ -117,7 +118,7 @@ func (db *DB) verify() error {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	err = checkPages(db.path)
-	lockdir.Release(file) // bbolt only closes a file that it has opened for reading
+	lockdir.Release(file) // bbolt closes a read-only file without unlocking it
 	return errors.Join(err, db.bolt.Load().Close())
 }
 
@@ -137,7 +138,7 @@ func (db *DB) openFile(readOnly bool) (file *os.File, err error) {
 		if err != nil {
 			return err
 		}
-		// another process replaced the file while this one waited for the lock
+		// Another process may have replaced the file while we waited for the lock.
 		if !isAt(file, db.path) {
 			return errors.Join(ErrLocked, bolt.Close())
 		}
@@ -147,7 +148,7 @@ func (db *DB) openFile(readOnly bool) (file *os.File, err error) {
 	return file, err
 }
 
-// isAt reports whether path still names the open file.
+// isAt reports whether path still refers to the open file f.
 func isAt(f *os.File, path string) bool {
 	opened, err := f.Stat()
 	if err != nil {
@@ -157,8 +158,8 @@ func isAt(f *os.File, path string) bool {
 	return err == nil && os.SameFile(opened, found)
 }
 
-// prepare completes a new store, loads the directory, and finishes interrupted work. A store of
-// this layout opens even if the disk is too full for that.
+// prepare initialises a new store or loads an existing one, and completes interrupted operations. A
+// store in the current layout opens even if the disk is too full to complete them.
 func (db *DB) prepare(fresh bool) error {
 	var missing error
 	db.keys, missing = openKeyFile(filepath.Join(filepath.Dir(db.path), KeysFileName), db.box)
@@ -171,7 +172,7 @@ func (db *DB) prepare(fresh bool) error {
 	if err != nil && !diskspace.IsFull(err) {
 		return err
 	}
-	// Without the keys, making the store may have been interrupted.
+	// A missing key file can mean that the creation of the store was interrupted.
 	if err := db.upgradeLayout(fresh || missing != nil, missing); err != nil {
 		return err
 	}
@@ -179,7 +180,7 @@ func (db *DB) prepare(fresh bool) error {
 		return err
 	}
 	if err := db.replayJournal(); err != nil {
-		db.state.Store(nil) // Close must not end the journal
+		db.state.Store(nil) // prevents Close from removing the journal
 		return err
 	}
 	if err := (migration{db}).run(); err != nil {
@@ -195,19 +196,19 @@ func (db *DB) prepare(fresh bool) error {
 	return nil
 }
 
-// upgradeLayout makes the buckets of this layout in a new store and in one of layout 2. It refuses
-// a store with missing buckets or of another version. missing is the error of a missing file of
-// keys.
+// upgradeLayout creates the buckets of the current layout in a new store or a layout 2 store. It
+// rejects a store that has missing buckets or an unsupported layout. missing is the error from
+// openKeyFile if the key file does not exist, and otherwise nil.
 func (db *DB) upgradeLayout(fresh bool, missing error) error {
 	found := ""
 	err := db.view(func(btx *bbolt.Tx) error {
 		meta := btx.Bucket(bucketMeta)
 		if meta == nil {
-			return onlyIf(!fresh, damagef("its part %q is missing", bucketMeta))
+			return onlyIf(!fresh, damagef("the %q section is missing", bucketMeta))
 		}
 		found = string(meta.Get(metaLayout))
 		if btx.Bucket(bucketDirectory) != nil && (!isLayout(found) || isFlippedLayout(found)) {
-			return damagef("its layout is %q, want %q", found, layout)
+			return damagef("the format version is %q; expected %q", found, layout)
 		}
 		switch found {
 		case layout, journalLayout:
@@ -216,32 +217,32 @@ func (db *DB) upgradeLayout(fresh bool, missing error) error {
 		case oldLayout:
 			return migration{db}.checkOld(btx, missing)
 		case "", "1":
-			return fmt.Errorf("its layout is %q, want %q: another version of choir made it; "+
-				"remove it and import the data again", found, layout)
+			return fmt.Errorf("the format version is %q; expected %q: the file was written by an "+
+				"incompatible version of choir; remove it and import the data again", found, layout)
 		}
-		return fmt.Errorf("its layout is %q, want %q: %s", found, layout, newerVersionHint)
+		return fmt.Errorf("the format version is %q; expected %q: %s", found, layout, newerVersionHint)
 	})
 	if err != nil || found == layout {
 		return err
 	}
 	key := keyName{hex.EncodeToString(db.box.NewKey()[:8]), 1}
-	if found == oldLayout { // the keys come first: from then on older programs refuse the store
+	if found == oldLayout { // write the key file first, to lock out older versions of choir
 		if err := db.keys.add(key); err != nil {
 			return migrationError(err)
 		}
 		return migrationError(db.makeBuckets(key))
 	}
-	return db.makeBuckets(key) // its keys follow, because keys without buckets mean damage
+	return db.makeBuckets(key) // write the key file later; keys without buckets count as damage
 }
 
-// isLayout reports whether a text can name the layout of some version.
+// isLayout reports whether text is a well-formed layout version.
 func isLayout(text string) bool {
 	number, _, _ := strings.Cut(text, "+")
 	_, err := strconv.Atoi(number)
 	return err == nil
 }
 
-// isFlippedLayout reports whether a text is one of this version's layouts with a flipped bit.
+// isFlippedLayout reports whether text differs from layout or journalLayout by exactly one bit.
 func isFlippedLayout(text string) bool {
 	b := []byte(text)
 	return flipBack(b, func() bool { return string(b) == layout || string(b) == journalLayout })
@@ -250,13 +251,13 @@ func isFlippedLayout(text string) bool {
 func checkBuckets(btx *bbolt.Tx, names [][]byte) error {
 	for _, name := range names {
 		if btx.Bucket(name) == nil {
-			return damagef("its part %q is missing", name)
+			return damagef("the %q section is missing", name)
 		}
 	}
 	return nil
 }
 
-// makeBuckets makes an empty directory.
+// makeBuckets creates the buckets and the root record of an empty store.
 func (db *DB) makeBuckets(key keyName) error {
 	return db.update(func(btx *bbolt.Tx) error {
 		for _, name := range buckets {
@@ -270,7 +271,8 @@ func (db *DB) makeBuckets(key keyName) error {
 	})
 }
 
-// loadState reads the first state. missing is the error of a missing file of keys.
+// loadState loads the initial state from the file. missing is the error from openKeyFile if the key
+// file does not exist, and otherwise nil.
 func (db *DB) loadState(btx *bbolt.Tx, missing error) (err error) {
 	st := &State{}
 	if err := db.loadSchema(btx, st); err != nil {
@@ -283,11 +285,11 @@ func (db *DB) loadState(btx *bbolt.Tx, missing error) (err error) {
 		switch {
 		case db.keys.hasLater(st.key):
 			return errors.New(
-				"rows were deleted, but this file still has them: it is an older copy; " +
+				"the file is an outdated copy: it still contains rows that were deleted; " +
 					olderCopyHint)
 		case st.sum != 0 || btx.Bucket(oldImports) != nil:
-			return usererr.WithKind(cmp.Or(missing, fmt.Errorf("%s lacks its key: put back the "+
-				"file that belongs to it", KeysFileName)), ErrDamaged)
+			return usererr.WithKind(cmp.Or(missing, fmt.Errorf("%s does not contain the key for this "+
+				"store; put back the matching key file", KeysFileName)), ErrDamaged)
 		}
 		if err := db.keys.add(st.key); err != nil {
 			return err
@@ -302,8 +304,8 @@ func (db *DB) loadState(btx *bbolt.Tx, missing error) (err error) {
 	return errors.Join(db.checkBlobs(btx, st), db.loadHintDrift(btx, st))
 }
 
-// RemoveSideFiles overwrites the keys of the closed table in a directory, and removes its journal
-// and temporary files. The caller removes FileName.
+// RemoveSideFiles shreds the key file of the closed table in dir, and removes its journal and
+// temporary files. The caller must remove the main file, FileName.
 func RemoveSideFiles(dir string) error {
 	path, keys := filepath.Join(dir, FileName), filepath.Join(dir, KeysFileName)
 	return errors.Join(shred.Sweep(keys), shred.File(keys), shred.File(keys+".new"),
@@ -311,7 +313,7 @@ func RemoveSideFiles(dir string) error {
 		RemoveIfExists(path+rebuiltSuffix))
 }
 
-// RemoveIfExists is os.Remove, but a missing file is no error.
+// RemoveIfExists is like os.Remove but returns nil if the file does not exist.
 func RemoveIfExists(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

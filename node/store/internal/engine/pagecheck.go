@@ -10,15 +10,16 @@ import (
 	"os"
 )
 
-// bbolt maps its file into memory and trusts it. A flipped bit in a page's header or in the list of
-// free pages can crash the process, make it loop forever or let the next import overwrite rows.
-// checkPages reads the file in bbolt's layout, checks every bound, and refuses a damaged file
-// before bbolt opens it. It does not look at values: each is sealed and verified when it is read.
+// checkPages validates the page structure of a bbolt file before bbolt opens it. bbolt maps the
+// file into memory without validation, so a flipped bit in a page header or in the free list can
+// crash the process, cause an infinite loop or let the next import overwrite rows. checkPages
+// parses the file itself and checks every bound. It does not check values, which are authenticated
+// when they are decrypted.
 func checkPages(path string) error {
 	return checkPagesBy(path, func(f io.ReaderAt) io.ReaderAt { return f })
 }
 
-// checkPagesBy is checkPages with another reader for the file.
+// checkPagesBy is like checkPages but reads the file through the reader that through returns.
 func checkPagesBy(path string, through func(io.ReaderAt) io.ReaderAt) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -50,9 +51,9 @@ func checkPagesBy(path string, through func(io.ReaderAt) io.ReaderAt) error {
 	return nil
 }
 
-// Layout of a bbolt file (version 2), in the machine's byte order.
+// Constants of the bbolt file format, version 2. Numbers are stored in native byte order.
 const (
-	pageHeader  = 16 // id 8, flags 2, count 2, overflow 4
+	pageHeader  = 16 // bytes: id 8, flags 2, count 2, overflow 4
 	pageElement = 16
 	flagBranch  = 0x01
 	flagLeaf    = 0x02
@@ -63,16 +64,17 @@ const (
 
 type pageChecker struct {
 	f    io.ReaderAt
-	size uint64 // of a page
-	seen []bool // by page
-	// damage that the meta page shows. With a flipped bit there, bbolt would use the other one, and
-	// silently lose the last bbolt transaction.
+	size uint64 // page size in bytes
+	seen []bool // indexed by page id
+	// metaDamage is damage detected from the newest meta page. If that page has a flipped bit,
+	// bbolt would fall back to the older meta page and silently lose the last transaction.
 	metaDamage error
-	// bits by which the id in a page's header may be wrong
+	// tolerance is the number of bit errors allowed in the page id of a header.
 	tolerance int
 }
 
-// newestMeta reads both meta pages and uses the one that bbolt would use.
+// newestMeta reads both meta pages, and returns a checker and the ids of the root and free list
+// pages from the newer one.
 func newestMeta(f io.ReaderAt, length uint64) (c *pageChecker, root, free uint64, err error) {
 	var newest uint64
 	for _, size := range []uint64{1 << 12, 1 << 13, 1 << 14, 1 << 15, 1 << 16} {
@@ -99,25 +101,25 @@ func newestMeta(f io.ReaderAt, length uint64) (c *pageChecker, root, free uint64
 			c = &pageChecker{f: f, size: size, seen: make([]bool, max(2, min(high, length/size)))}
 			root, free, newest = number(16), number(32), tx
 			if high < 3 || high > length/size {
-				c.metaDamage = damagef("it has %d bytes, want %d pages of %d; its end is missing",
+				c.metaDamage = damagef("it is truncated to %d bytes; expected %d pages of %d bytes",
 					length, high, size)
 			} else if flipped {
-				c.metaDamage = damagef("a bit has flipped in page %d", at/size)
+				c.metaDamage = damagef("page %d has a flipped bit", at/size)
 			}
 			c.seen[0], c.seen[1] = true, true
 		}
 	}
 	if c == nil {
-		return nil, 0, 0, damagef("neither of its first two pages is valid")
+		return nil, 0, 0, damagef("neither of the two header pages is valid")
 	}
 	return c, root, free, nil
 }
 
-// page reads a page and its overflow. It refuses one that was read before.
+// page reads a page and its overflow pages. It returns an error if any of them was already visited.
 func (c *pageChecker) page(id uint64) ([]byte, error) {
 	high := uint64(len(c.seen))
 	if id >= high {
-		return nil, damagef("there is a reference to page %d of %d", id, high)
+		return nil, damagef("page %d is referenced, but there are only %d pages", id, high)
 	}
 	p := make([]byte, c.size)
 	if _, err := c.f.ReadAt(p, int64(id*c.size)); err != nil {
@@ -125,7 +127,7 @@ func (c *pageChecker) page(id uint64) ([]byte, error) {
 	}
 	more := uint64(binary.NativeEndian.Uint32(p[12:]))
 	if bits.OnesCount64(binary.NativeEndian.Uint64(p)^id) > c.tolerance || more >= high-id {
-		return nil, damagef("page %d has a wrong header", id)
+		return nil, damagef("page %d has an invalid header", id)
 	}
 	for i := id; i <= id+more; i++ {
 		if c.seen[i] {
@@ -146,14 +148,14 @@ func (c *pageChecker) page(id uint64) ([]byte, error) {
 func flags(page []byte) uint16 { return binary.NativeEndian.Uint16(page[8:]) }
 func count(page []byte) int    { return int(binary.NativeEndian.Uint16(page[10:])) }
 
-// bucket checks a tree from its root page.
+// bucket checks the B+tree of a bucket, given its root page.
 func (c *pageChecker) bucket(root uint64) error {
 	var last []byte
 	return c.tree(root, nil, &last)
 }
 
-// tree checks a page and the pages below it. Keys must not be below low, and must be above last,
-// the largest key so far, which is nil before the first.
+// tree checks a page and its descendants. Every key must be at least low and greater than *last,
+// which is the largest key seen so far, or nil at the start.
 func (c *pageChecker) tree(id uint64, low []byte, last *[]byte) error {
 	p, err := c.page(id)
 	if err != nil {
@@ -184,7 +186,7 @@ func (c *pageChecker) tree(id uint64, low []byte, last *[]byte) error {
 	return nil
 }
 
-// leaf checks a leaf page. The page of a small bucket is a value in its parent.
+// leaf checks a leaf page, which may be that of an inline bucket stored as a value in its parent.
 func (c *pageChecker) leaf(p, low []byte, last *[]byte) error {
 	for i := range count(p) {
 		key, err := keyOf(p, i, 4)
@@ -212,28 +214,28 @@ func (c *pageChecker) leaf(p, low []byte, last *[]byte) error {
 	return nil
 }
 
-// nested checks the bucket that a value describes.
+// nested checks the nested bucket that value describes.
 func (c *pageChecker) nested(value []byte) error {
 	if len(value) < 16 {
-		return damagef("a bucket is cut")
+		return damagef("a bucket is truncated")
 	}
 	if root := binary.NativeEndian.Uint64(value); root != 0 {
 		return c.bucket(root)
 	}
 	p := value[16:]
 	if len(p) < pageHeader || flags(p) != flagLeaf {
-		return damagef("a bucket is cut")
+		return damagef("a bucket is truncated")
 	}
 	var last []byte
 	return c.leaf(p, nil, &last)
 }
 
-// keyOf returns the key of element i. Its position and length are side by side, at an offset in the
-// element.
+// keyOf returns the key of element i of page p. offset is where the element stores the key's
+// position, followed by its length.
 func keyOf(p []byte, i, offset int) ([]byte, error) {
 	e := pageHeader + pageElement*i
 	if e+pageElement > len(p) {
-		return nil, damagef("the end of a page is missing")
+		return nil, damagef("a page is truncated")
 	}
 	at := uint64(e) + uint64(binary.NativeEndian.Uint32(p[e+offset:]))
 	end := at + uint64(binary.NativeEndian.Uint32(p[e+offset+4:]))
@@ -243,7 +245,7 @@ func keyOf(p []byte, i, offset int) ([]byte, error) {
 	return p[at:end], nil
 }
 
-// valueOf returns what follows the key in a leaf.
+// valueOf returns the value of element i of leaf page p. key is the length of the element's key.
 func valueOf(p []byte, i, key int) ([]byte, error) {
 	e := pageHeader + pageElement*i
 	at := uint64(e) + uint64(binary.NativeEndian.Uint32(p[e+4:])) + uint64(key)
@@ -254,18 +256,18 @@ func valueOf(p []byte, i, key int) ([]byte, error) {
 	return p[at:end], nil
 }
 
-// freelist checks that no page in the list of free pages is used.
+// freelist checks that no page in the free list is in use.
 func (c *pageChecker) freelist(id uint64) error {
 	p, err := c.page(id)
 	if err != nil {
 		return err
 	}
 	ids, n := p[pageHeader:], uint64(count(p))
-	if n == 0xFFFF { // the count did not fit
+	if n == 0xFFFF { // the count overflowed, and is stored in the first element
 		n, ids = binary.NativeEndian.Uint64(ids), ids[8:]
 	}
 	if flags(p) != flagFree || n > uint64(len(ids)/8) {
-		return damagef("the end of the list of free pages is missing")
+		return damagef("the list of free pages is truncated")
 	}
 	for i := range n {
 		free := binary.NativeEndian.Uint64(ids[8*i:])

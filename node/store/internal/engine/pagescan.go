@@ -15,32 +15,34 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// damagedFile is a store's file that bbolt must not open. Its leaf pages are read one by one,
-// without the tree above them. What they hold is known by its form, and proven by its seal.
+// damagedFile is a store file that is too damaged for bbolt to open safely. Its leaf pages are
+// scanned individually, without relying on the branch pages. Each element is recognised by the
+// sizes of its key and value, and verified by authenticated decryption.
 type damagedFile struct {
 	f     *os.File
-	size  int64 // of the file
-	page  int64 // size of a page
+	size  int64 // file size in bytes
+	page  int64 // page size in bytes
 	box   *seal.Box
-	wraps map[string]*seal.Box // by the name of their key
+	wraps map[string]*seal.Box // boxes of the wrapping keys, by key name
 
-	blobs map[uint64][]span // where each may be, the likeliest first
+	blobs map[uint64][]span // candidate locations by blob id, most likely first
 }
 
-// span is some bytes of a file.
+// span is a range of n bytes in a file, starting at offset at.
 type span struct{ at, n int64 }
 
-// maxSpan bounds what a damaged length can make the scan read. No blob is larger.
+// maxSpan limits how many bytes the scan reads for a corrupt length field. No blob is larger than
+// this.
 const maxSpan = 64 << 20
 
-// scanResult is what some pages of a damaged file hold.
+// scanResult holds the records found by scanning the pages of a damaged file.
 type scanResult struct {
 	root    root
-	sealed  []byte // that root; nil if none was found
+	sealed  []byte // encrypted root; nil if no root was found
 	schema  []byte
 	layout  string
-	old     bool                         // it has buckets of layout 2
-	entries map[string]map[string][]byte // by the name of their key, and by slot
+	old     bool                         // true if buckets of layout 2 were found
+	entries map[string]map[string][]byte // by wrapping key name, then by slot
 }
 
 func openDamagedFile(path string, box *seal.Box, keys *keyFile) (_ *damagedFile, err error) {
@@ -60,7 +62,7 @@ func openDamagedFile(path string, box *seal.Box, keys *keyFile) (_ *damagedFile,
 	return w, nil
 }
 
-// read returns some bytes, nil if the file lacks them or the disk cannot read them.
+// read returns the bytes of s, or nil if s is out of range or cannot be read.
 func (w *damagedFile) read(s span) []byte {
 	if s.at < 0 || s.n > maxSpan || s.at+s.n > w.size {
 		return nil
@@ -72,8 +74,9 @@ func (w *damagedFile) read(s span) []byte {
 	return b
 }
 
-// livePages returns what the file still says about which pages are in use: those of the
-// tree, and those that are not free. Free pages hold earlier versions.
+// livePages returns up to two estimates of which pages are in use: the pages reachable from the
+// root, and the pages that are not in the free list. The distinction matters because free pages
+// hold outdated data.
 func (w *damagedFile) livePages() (candidates [][]bool) {
 	c, root, free, err := newestMeta(w.f, uint64(w.size))
 	if err != nil {
@@ -93,7 +96,8 @@ func (w *damagedFile) livePages() (candidates [][]bool) {
 	return candidates
 }
 
-// salvage returns the best of the file. whole says that the directory is as its root says.
+// salvage returns the most complete scan of the file, and the state built from it. whole is true if
+// the directory matches the checksum in its root.
 func (w *damagedFile) salvage() (best *scanResult, st *State, whole bool) {
 	var first *scanResult
 	for _, live := range w.livePages() {
@@ -106,7 +110,7 @@ func (w *damagedFile) salvage() (best *scanResult, st *State, whole bool) {
 		}
 	}
 	best = w.scan(nil)
-	if first != nil { // free pages give only the root and the schema, if those are lost
+	if first != nil { // use free pages only to replace a lost root or schema
 		if first.sealed == nil {
 			first.root, first.sealed, first.layout = best.root, best.sealed, journalLayout
 		}
@@ -126,16 +130,16 @@ func (r *scanResult) count() (n int) {
 	return n
 }
 
-// state returns the directory that was found, nil without a root.
+// state builds a State from the entries that were found. It returns nil if no root was found.
 func (r *scanResult) state() *State {
 	if r.sealed == nil {
 		return nil
 	}
 	st, entries := &State{root: r.root}, r.entries[r.root.key.String()]
 	for _, slot := range slices.Sorted(maps.Keys(entries)) {
-		_ = st.load(slot, entries[slot]) // this program has sealed it
+		_ = st.load(slot, entries[slot]) // authenticated, so it is well-formed
 	}
-	slices.Reverse(st.values) // of two with one name, the later one counts
+	slices.Reverse(st.values) // if two values have the same name, keep the later one
 	slices.SortStableFunc(st.values, func(a, b *value) int { return compareName(a, b.name) })
 	st.values = slices.CompactFunc(st.values, func(a, b *value) bool { return a.name == b.name })
 	st.sort()
@@ -145,18 +149,19 @@ func (r *scanResult) state() *State {
 	return st
 }
 
-// pageScanner reads the leaves among some pages.
+// pageScanner collects the records in the leaf pages of a damaged file.
 type pageScanner struct {
 	*damagedFile
 	scanResult
-	// whether it searches for flipped bits; free pages have too much that is outdated
+	// fixesBits enables the correction of single-bit errors. It is off when free pages are scanned,
+	// because they hold too much outdated data.
 	fixesBits bool
 
-	newRoot    bool // the leaf that is being read has the newest root so far
+	newRoot    bool // true if the current leaf holds the newest root so far
 	leafSchema []byte
 }
 
-// scan reads the live pages, or all if live is nil.
+// scan scans the pages marked in live, or all pages if live is nil.
 func (w *damagedFile) scan(live []bool) *scanResult {
 	s := &pageScanner{damagedFile: w, fixesBits: live != nil}
 	s.entries = map[string]map[string][]byte{}
@@ -174,15 +179,16 @@ func (w *damagedFile) scan(live []bool) *scanResult {
 	return &s.scanResult
 }
 
-// isLeaf reports whether the header of a leaf with an id starts at a place, but for one bit.
+// isLeaf reports whether the header of the leaf page with the given id starts at offset at. It
+// tolerates one flipped bit.
 func (w *damagedFile) isLeaf(at int64, id uint64) bool {
 	p := w.read(span{at, pageHeader})
 	return p != nil && (count(p) > 0 || flags(p) == flagLeaf) &&
 		bits.OnesCount64(binary.NativeEndian.Uint64(p)^id)+bits.OnesCount16(flags(p)^flagLeaf) <= 1
 }
 
-// leaf reads the elements of a leaf. Their data follow the last of them, so the first one tells
-// their number, too.
+// leaf reads the elements of the leaf page at offset at. The keys and values follow the last
+// element, so the first element's key offset gives a second estimate of the element count.
 func (s *pageScanner) leaf(at int64) {
 	head := s.read(span{at, pageHeader + pageElement})
 	if head == nil {
@@ -192,7 +198,7 @@ func (s *pageScanner) leaf(at int64) {
 	if bits.OnesCount(uint(n^byFirst)) == 1 {
 		n = min(max(n, byFirst), int(s.page)/pageElement)
 	}
-	next := at + pageHeader + int64(count(head))*pageElement // where the next key belongs
+	next := at + pageHeader + int64(count(head))*pageElement // expected offset of the next key
 	for i := range int64(n) {
 		from := at + pageHeader + i*pageElement
 		e := s.read(span{from, pageElement})
@@ -204,11 +210,12 @@ func (s *pageScanner) leaf(at int64) {
 			switch {
 			case key.n == 0 || key.n > int64(len(FeedbackKey{})):
 				return false
-			case key.at != next && s.fixesBits && !flipped: // it may point to an earlier version
+			case key.at != next && s.fixesBits && !flipped: // the element may point to outdated data
 				return false
 			case binary.NativeEndian.Uint32(e) == 1:
 				return s.takeBucket(s.read(key), value, flipped)
-			case n == 1 && bytes.Equal(s.read(key), blobKey): // among others, any zero would pass
+			// a blob; in a larger leaf, any stray zero byte would match
+			case n == 1 && bytes.Equal(s.read(key), blobKey):
 				return true
 			}
 			return s.take(s.read(key), value, flipped)
@@ -221,19 +228,20 @@ func (s *pageScanner) leaf(at int64) {
 	}
 }
 
-// spansOf returns where the key and the value of a leaf's element are.
+// spansOf returns the locations of the key and the value of the leaf element at offset at.
 func spansOf(at int64, element []byte) (key, value span) {
 	number := func(i int) int64 { return int64(binary.NativeEndian.Uint32(element[i:])) }
 	key = span{at + number(4), number(8)}
 	return key, span{key.at + key.n, number(12)}
 }
 
-// bucketHeader is the size of the value that describes a bucket. A small bucket's leaf follows.
+// bucketHeader is the size of a bbolt bucket header. In an inline bucket, the leaf page follows the
+// header.
 const bucketHeader = 16
 
-// takeBucket notes an element that describes a bucket, and reports whether it is one. A wrong
-// element may point to another bucket's leaf, so the leaf must fill the value, unless flipped says
-// that a bit of it may have flipped.
+// takeBucket records an element that describes a bucket, and reports whether the element is a valid
+// bucket. A corrupt element may point to another bucket's leaf, so an inline leaf must fill the
+// value exactly, unless flipped is true to allow for a bit error.
 func (s *pageScanner) takeBucket(key []byte, value span, flipped bool) bool {
 	leaf := value.at + bucketHeader
 	inline := value.n >= bucketHeader+pageHeader && s.isLeaf(leaf, 0) &&
@@ -241,7 +249,8 @@ func (s *pageScanner) takeBucket(key []byte, value span, flipped bool) bool {
 	if value.n != bucketHeader && !inline {
 		return false
 	}
-	// Only an inline bucket has no root page. A flipped bit can cut its length to the header's.
+	// A root page of 0 indicates an inline bucket, whose length a flipped bit has reduced to the
+	// size of the header.
 	if !inline && !flipped && s.isLeaf(leaf, 0) &&
 		bytes.Equal(s.read(span{value.at, 8}), make([]byte, 8)) {
 		return false
@@ -256,7 +265,8 @@ func (s *pageScanner) takeBucket(key []byte, value span, flipped bool) bool {
 	return true
 }
 
-// endOfLeaf returns where the last value of a leaf ends, 0 if that cannot be read.
+// endOfLeaf returns the offset at which the last value of a leaf ends, or 0 if the leaf cannot be
+// read.
 func (w *damagedFile) endOfLeaf(at int64) int64 {
 	head := w.read(span{at, pageHeader})
 	if head == nil {
@@ -274,18 +284,19 @@ func (w *damagedFile) endOfLeaf(at int64) int64 {
 	return value.at + value.n
 }
 
-// take notes any other element, and reports whether it is one that a store has. flipped says that
-// a bit of its key or value may have flipped.
+// take records an element that is not a bucket, and reports whether it is a valid record of a
+// store. If flipped is true, it tries to correct a single-bit error in the key or value.
 func (s *pageScanner) take(key []byte, value span, flipped bool) bool {
 	switch {
 	case len(key) == len(FeedbackKey{}):
-		return value.n == 8 // a hint, which follows from the rows
+		return value.n == 8 // a feedback index entry, which can be rebuilt from the rows
 	case len(key) == len(metaLayout) && value.n < seal.Overhead:
 		text := string(s.read(value))
 		if bytes.Equal(key, metaLayout) || flipped {
 			s.layout = cmp.Or(s.layout, text)
-			// A damaged header can make a free page with an earlier layout look live. If two
-			// pages disagree, expect a journal, so that its loss is reported.
+			// A damaged header can make a free page with an outdated layout value appear to be in
+			// use. If two pages disagree, assume that there is a journal, so that a missing journal
+			// is reported.
 			if s.fixesBits && s.layout == layout && text == journalLayout {
 				s.layout = text
 			}
@@ -319,7 +330,7 @@ func (s *pageScanner) takeRoot(sealed []byte, flipped bool) bool {
 		if err != nil {
 			return false
 		}
-		r, _ := decodeRoot(plain) // this program has sealed it
+		r, _ := decodeRoot(plain) // authenticated, so it is well-formed
 		if s.sealed == nil || cmp.Or(cmp.Compare(r.key.generation, s.root.key.generation),
 			cmp.Compare(r.lastBlob, s.root.lastBlob)) > 0 {
 			s.root, s.sealed, s.newRoot = r, sealed, true
@@ -347,7 +358,7 @@ func (s *pageScanner) takeEntry(key, sealed []byte, flipped bool) bool {
 	return false
 }
 
-// isLaterBlock reports whether an entry is a later version of a block than another one.
+// isLaterBlock reports whether the entry plain is a newer version of a block than the entry than.
 func isLaterBlock(slot string, plain, than []byte) bool {
 	if slot[0] != slotBlock {
 		return false
@@ -357,7 +368,7 @@ func isLaterBlock(slot string, plain, than []byte) bool {
 	return a.body.id > b.body.id
 }
 
-// noteBlob notes where the bucket of a blob has its only value.
+// noteBlob records a candidate location of a blob's data, given the location of its bucket.
 func (s *pageScanner) noteBlob(id uint64, bucket span) {
 	leaf := bucket.at + bucketHeader
 	if header := s.read(span{bucket.at, 8}); bucket.n == bucketHeader && header != nil {
@@ -372,7 +383,8 @@ func (s *pageScanner) noteBlob(id uint64, bucket span) {
 	}
 }
 
-// blob returns the sealed bytes of a blob. If none verify, it returns the likeliest, or nil.
+// blob returns the ciphertext of b. If no candidate location passes authentication, it returns the
+// most likely candidate, or nil.
 func (w *damagedFile) blob(b blob) (likeliest []byte) {
 	box, err := w.box.Under(b.key[:])
 	if err != nil {
@@ -390,8 +402,8 @@ func (w *damagedFile) blob(b blob) (likeliest []byte) {
 	return likeliest
 }
 
-// findBlob looks for a blob whose bucket is lost, among the pages that hold one value. It returns
-// the sealed bytes, or nil.
+// findBlob searches orphans for the data of a blob whose bucket was lost. It returns the
+// ciphertext, or nil if there is no match.
 func (w *damagedFile) findBlob(b blob, orphans []span) []byte {
 	box, err := w.box.Under(b.key[:])
 	if err != nil {
@@ -406,8 +418,8 @@ func (w *damagedFile) findBlob(b blob, orphans []span) []byte {
 	return nil
 }
 
-// orphans returns the values of the pages that look like the bucket of a blob, and belong to none
-// of some blobs.
+// orphans returns the locations of values in pages that look like a blob's bucket, excluding those
+// of the blobs in taken.
 func (w *damagedFile) orphans(taken map[uint64]bool) (found []span) {
 	known := map[span]bool{}
 	for id := range taken {

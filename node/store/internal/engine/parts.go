@@ -6,53 +6,54 @@ import (
 	"fmt"
 )
 
-// Part is one of the disjoint parts into which a node's examples are divided.
+// Part names a split: one of the disjoint sets into which a node's rows are divided.
 type Part string
 
-// Parts: Train is trained on, Validation measures models in rounds, Held is for the owner's own
-// tests.
+// The splits. Train is used for training, Validation for evaluating models during rounds, and Held
+// is a test split for the node owner.
 const (
 	Train      Part = "train"
 	Validation Part = "validation"
 	Held       Part = "held"
 )
 
-// Parts returns all parts.
+// Parts returns all splits.
 func Parts() []Part { return []Part{Train, Validation, Held} }
 
-// Shares says how many percent of an import's rows go to each part.
+// Shares holds the percentage of an import's rows that goes to each split.
 type Shares struct {
-	Train      int `json:"train"`      // in [0, 100]; all three add up to 100
-	Validation int `json:"validation"` // the same
-	Held       int `json:"held"`       // the same
+	Train      int `json:"train"`      // 0 to 100; the three fields must add up to 100
+	Validation int `json:"validation"` // 0 to 100
+	Held       int `json:"held"`       // 0 to 100
 }
 
-// DefaultShares are the shares of a deployed node: rows to train on, and rows to measure models
-// with.
+// DefaultShares returns the default split percentages of a node: 80% training and 20% validation.
 func DefaultShares() Shares { return Shares{Train: 80, Validation: 20} }
 
-// ParseShares reads shares such as "70/20/10".
+// ParseShares parses split percentages in the form train/validation/held, such as "70/20/10".
 func ParseShares(text string) (s Shares, err error) {
 	var rest string
 	n, _ := fmt.Sscanf(text, "%d/%d/%d%s", &s.Train, &s.Validation, &s.Held, &rest)
 	if n != 3 {
-		return Shares{}, fmt.Errorf("shares %q, want train/validation/held such as 80/20/0", text)
+		return Shares{}, fmt.Errorf("invalid shares %q; expected percentages for "+
+			"train/validation/held, such as 80/20/0", text)
 	}
 	return s, s.Validate()
 }
 
-// Validate returns an error if the shares are out of range.
+// Validate returns an error unless each percentage is between 0 and 100 and they add up to 100.
 func (s Shares) Validate() error {
 	if s.Train < 0 || s.Validation < 0 || s.Held < 0 || s.Train > 100 || s.Validation > 100 ||
 		s.Held > 100 ||
 		s.Train+s.Validation+s.Held != 100 {
-		return fmt.Errorf("shares %d/%d/%d, want three that add up to 100", s.Train, s.Validation,
+		return fmt.Errorf("invalid shares %d/%d/%d; expected three percentages that add up to 100",
+			s.Train, s.Validation,
 			s.Held)
 	}
 	return nil
 }
 
-// SharesOf returns shares that give every row to one part.
+// SharesOf returns the percentages that assign every row to the split p.
 func SharesOf(p Part) (Shares, error) {
 	switch p {
 	case Train:
@@ -65,7 +66,7 @@ func SharesOf(p Part) (Shares, error) {
 	return Shares{}, CheckPart(p)
 }
 
-// OnlyPart returns the part that gets every row, "" if there is none.
+// OnlyPart returns the split to which s assigns all rows, or "" if s uses several splits.
 func OnlyPart(s Shares) Part {
 	for _, p := range Parts() {
 		if all, _ := SharesOf(p); all == s {
@@ -75,26 +76,27 @@ func OnlyPart(s Shares) Part {
 	return ""
 }
 
-// CheckPart refuses an unknown part.
+// CheckPart returns an error if p is not a known split.
 func CheckPart(p Part) error {
 	switch p {
 	case Train, Validation, Held:
 		return nil
 	}
-	return fmt.Errorf("part %q, want train, validation or held", p)
+	return fmt.Errorf("unknown split %q; expected train, validation or held", p)
 }
 
-// PartOfRow returns the part for row n of a file, counted from 1. It depends only on the file's
-// digest, n and the shares. So a file is always divided in the same way, and a row's values have no
-// influence.
+// PartOfRow returns the split of row n of a file, counting from 1. The result depends only on s, n
+// and the file's digest, so a file is always split in the same way, and the row's values are not
+// consulted.
 func PartOfRow(s Shares, digest string, n int) Part {
-	text := append(make([]byte, 0, 128), "choir/split/v1|"...) // on the stack: it runs for each row
+	// stack-allocated, because this runs for every row
+	text := append(make([]byte, 0, 128), "choir/split/v1|"...)
 	text = append(append(text, digest...), '|')
 	h := sha256.Sum256(binary.BigEndian.AppendUint64(text, uint64(n)))
 	return PartOfHash(s, binary.BigEndian.Uint64(h[:]))
 }
 
-// PartOfHash returns the part for a uniform hash.
+// PartOfHash maps a uniformly distributed hash to a split, with the probabilities in s.
 func PartOfHash(s Shares, hash uint64) Part {
 	switch x := int(hash % 100); {
 	case x < s.Train:

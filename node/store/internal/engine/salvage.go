@@ -14,50 +14,52 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A file with damaged pages or a damaged directory is not written to. What can be read of it is
-// copied to a new file, where lost rows are damaged blocks. That file is repaired like any other,
-// and then takes the place of the old one in one step.
+// A file with damaged pages or a damaged directory is never modified. Instead, its readable
+// contents are copied to a new file, in which lost rows appear as damaged blocks. The new file is
+// repaired in the usual way, and then atomically replaces the old file.
 
-// rebuiltSuffix names the new file until then. Open removes one that a crash left.
+// rebuiltSuffix is the suffix of the salvaged file until it replaces the damaged file. Open removes
+// such a file if a crash left it behind.
 const rebuiltSuffix = ".rebuilt"
 
 var errNewer = errors.New(newerVersionHint)
 
-// ErrUnsalvageable matches the errors of Salvage about a table of which too little is left.
+// ErrUnsalvageable matches the error that Salvage returns if too little of a table is readable.
 var ErrUnsalvageable = errors.New("the table cannot be salvaged")
 
-// Salvaged is a new file with what could be read of a damaged one. The caller repairs DB, calls
-// Finish, and renames the file at DB.Path to FileName. It calls Discard in any case.
+// Salvaged is a new file that holds the readable contents of a damaged file. The caller repairs DB,
+// calls Finish, and renames the file at DB.Path to FileName. The caller must always call Discard.
 type Salvaged struct {
 	DB *DB
 
-	Table          string     // name of the schema that was found; empty if the table was open
-	Incomplete     bool       // a part of the directory is lost, so Lost may be too low
-	JournalDamaged bool       // the newest small transactions are lost
-	Recreated      []string   // ids of the imports whose record was lost
-	Lost           []LostRows // rows without a block; damaged blocks are still in DB
+	Table          string     // name of the recovered schema; empty if the table was open
+	Incomplete     bool       // some directory entries were lost, so Lost may be too low
+	JournalDamaged bool       // the newest journalled transactions were lost
+	Recreated      []string   // ids of the imports whose lost record was recreated
+	Lost           []LostRows // rows whose block is missing; damaged blocks remain in DB
 
-	path   string // of the damaged file
-	live   *DB    // nil if the table could not be opened; otherwise its memory has the directory
+	path   string // path of the damaged file
+	live   *DB    // the open table, whose in-memory state is used; nil if closed
 	keys   *keyFile
 	file   *damagedFile
 	state  *State
-	root   []byte // sealed, if the journal must be replayed
-	isOpen bool   // whether DB is
+	root   []byte // encrypted root; set if the journal must be replayed
+	isOpen bool   // true while DB is open
 }
 
-// LostRows is a number of rows that an import has lost.
+// LostRows is the number of rows that were lost from one import.
 type LostRows struct {
 	Import *ImportRecord
 	Rows   int
 }
 
-// Salvage copies what can be read of the closed table in a directory to a new file.
+// Salvage copies the readable contents of the closed table in dir to a new file.
 func Salvage(ctx context.Context, dir string, cfg Config) (*Salvaged, error) {
 	return salvage(ctx, dir, cfg, nil)
 }
 
-// Salvage is for a table that is open in dir. The caller holds the edit lock until Discard.
+// Salvage is like the function Salvage for a table that is open. The caller must hold the edit lock
+// until it calls Discard.
 func (db *DB) Salvage(ctx context.Context, dir string, cfg Config) (*Salvaged, error) {
 	cfg.BeforeWrite = db.beforeWrite
 	return salvage(ctx, dir, cfg, db)
@@ -72,7 +74,7 @@ func salvage(ctx context.Context, dir string, cfg Config, live *DB) (*Salvaged, 
 	return s, nil
 }
 
-// Finish syncs and closes the new file, and rewrites the key file if that is damaged.
+// Finish syncs and closes the new file. It also rewrites the key file if the key file is damaged.
 func (s *Salvaged) Finish() error {
 	s.isOpen = false
 	if err := errors.Join(s.DB.bolt.Load().Sync(), s.DB.Close()); err != nil {
@@ -94,7 +96,7 @@ func (s *Salvaged) Discard() (err error) {
 	return errors.Join(err, RemoveIfExists(s.DB.path))
 }
 
-// build writes the new file, and opens it.
+// build creates the new file, copies the readable contents into it and leaves it open.
 func (s *Salvaged) build(ctx context.Context) (err error) {
 	next := s.DB
 	if err := s.openKeys(); err != nil {
@@ -137,15 +139,15 @@ func (s *Salvaged) openKeys() (err error) {
 	case errors.Is(err, ErrDamaged) && s.keys.openFlipped():
 		return nil
 	case errors.Is(err, ErrDamaged), errors.Is(err, os.ErrNotExist):
-		return usererr.WithKind(fmt.Errorf("%s is damaged or missing, and only a copy of it "+
-			"opens the rows", s.keys.path), ErrUnsalvageable)
+		return usererr.WithKind(fmt.Errorf("the key file %s is damaged or missing, and the rows "+
+			"cannot be decrypted without a copy of it", s.keys.path), ErrUnsalvageable)
 	}
 	return err
 }
 
-var errEarlierSchema = errors.New("only an earlier schema is left")
+var errEarlierSchema = errors.New("only an outdated version of the schema could be recovered")
 
-// findState finds the directory, and where the blobs are.
+// findState scans the damaged file for its directory entries and the locations of its blobs.
 func (s *Salvaged) findState() error {
 	found, st, whole := s.file.salvage()
 	if s.live != nil {
@@ -156,14 +158,15 @@ func (s *Salvaged) findState() error {
 	}
 	switch {
 	case found.old:
-		return errors.New("an earlier version wrote it, and it was damaged before its conversion")
+		return errors.New("the file was written by an older version of choir, and was damaged before " +
+			"it was migrated to the current format")
 	case isLayout(found.layout) && found.layout != layout && found.layout != journalLayout &&
 		!isFlippedLayout(found.layout):
 		return errNewer
 	case st == nil || st.Schema == nil && (!whole || len(st.Imports) > 0):
-		return errors.New("its schema or the root of its directory is lost")
+		return errors.New("the schema or the root record could not be recovered")
 	case s.keys.keys[st.key.String()] == nil:
-		return errors.New("its key no longer exists")
+		return errors.New("the table's encryption key no longer exists")
 	case !st.fitsItsSchema():
 		return errEarlierSchema
 	}
@@ -179,7 +182,8 @@ func (s *Salvaged) findState() error {
 	return nil
 }
 
-// fitsItsSchema reports whether the schema has the columns of all blocks whose shape is known.
+// fitsItsSchema reports whether the schema includes the columns of every block whose row layout is
+// known.
 func (st *State) fitsItsSchema() bool {
 	return !slices.ContainsFunc(st.Blocks, func(b *Block) bool {
 		older := st.value(shapeName(b.ShapeID))
@@ -191,7 +195,8 @@ func (st *State) fitsItsSchema() bool {
 	})
 }
 
-// recount makes the records agree with the blocks that were found. Blocks without a record get one.
+// recount recomputes the row counts of the import records from the recovered blocks. It creates a
+// record for blocks whose import record was lost.
 func (s *Salvaged) recount() {
 	st, had := s.state, map[string]int{}
 	for _, r := range st.Imports {
@@ -212,7 +217,7 @@ func (s *Salvaged) recount() {
 	}
 	for _, r := range st.Imports {
 		before, known := had[r.ID]
-		if !known { // private jobs ask only which parts an import has
+		if !known { // approximate shares; private jobs only check which splits are used
 			r.Shares = Shares{min(r.Train, 1), 0, min(r.Held, 1)}
 			r.Shares.Validation, r.ByKey = 100-r.Shares.Train-r.Shares.Held, r.Feedback
 		}
@@ -223,7 +228,7 @@ func (s *Salvaged) recount() {
 	}
 }
 
-// copyTo writes the state and its blobs to the empty file of a store.
+// copyTo writes the recovered state and its blobs to the empty database next.
 func (s *Salvaged) copyTo(ctx context.Context, next *DB) error {
 	st := s.state
 	if err := next.makeBuckets(st.key); err != nil {
@@ -302,7 +307,7 @@ func (s *Salvaged) putDirectory(btx *bbolt.Tx, next *DB) error {
 	return tx.putMeta(btx, next.sealRoot(st.root))
 }
 
-// replay adds the sound part of the journal, and counts the rows of the rest.
+// replay applies the intact part of the journal, and counts the rows in the remainder as lost.
 func (s *Salvaged) replay() error {
 	if s.root == nil {
 		return nil
@@ -319,7 +324,7 @@ func (s *Salvaged) replay() error {
 }
 
 // AdoptSchema returns an error if the salvaged schema is older than the rows. Otherwise it stores
-// the schema's shape, whose entry may be lost. tx is a transaction of s.DB.
+// the schema's row layout, whose entry may have been lost. tx must be a transaction of s.DB.
 func (tx *Tx) AdoptSchema(s *Salvaged) error {
 	if s.live == nil && tx.outgrowsSchema() {
 		return errEarlierSchema
@@ -330,7 +335,7 @@ func (tx *Tx) AdoptSchema(s *Salvaged) error {
 	return tx.PutValue(shapeName(tx.shape.ID), tx.shape.encoded)
 }
 
-// countLost counts the rows of the deltas behind the damage in a journal.
+// countLost adds the rows of the deltas that follow the damaged part of the journal to s.Lost.
 func (s *Salvaged) countLost(st *State, later []*delta) {
 	var counted []string
 	for _, d := range slices.Backward(later) {
@@ -347,15 +352,15 @@ func (s *Salvaged) countLost(st *State, later []*delta) {
 	}
 }
 
-// outgrowsSchema reports whether a sound block has a value that the schema does not know. A rebuild
-// may have found only a schema from before the table grew.
+// outgrowsSchema reports whether an intact block has a value that the schema does not allow. This
+// happens if the salvage found only a version of the schema from before it was extended.
 func (tx *Tx) outgrowsSchema() bool {
 	if tx.schema == nil || !tx.schema.Grow {
 		return false
 	}
 	lenient := grownBy(tx.schema, nil)
 	for k := range lenient.Columns {
-		lenient.Columns[k].Required = false // rows may be older than a column
+		lenient.Columns[k].Required = false // a row may predate the column
 	}
 	var rows Rows
 	for _, b := range tx.Blocks() {

@@ -11,23 +11,23 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Shape says where the rows of a schema have each column. A block names the shape in which it was
-// written, so a schema can gain columns without a rewrite.
+// Shape is the row layout of a schema: the position and width of each column. Each block records
+// the Shape in which it was written, so columns can be added to a schema without rewriting blocks.
 type Shape struct {
-	ID      uint64            // a hash of encoded
-	encoded []byte            // name and width of each column
-	Columns map[string][2]int // start and width, by name
-	Blank   schemas.Row       // a row whose values are all missing
+	ID      uint64            // hash of the field encoded
+	encoded []byte            // serialised name and width of each column
+	Columns map[string][2]int // start index and width of each column, by name
+	Blank   schemas.Row       // a row in which every value is missing
 	image   [2]int            // start and end of the packed pixels; zero if there are none
-	texts   map[int]int       // the end of each column that keeps texts, by its start
+	texts   map[int]int       // start index → end index of each column that stores original text
 }
 
-// shapePrefix starts the names of the values that hold shapes.
+// shapePrefix is the name prefix of the stored values that hold row layouts.
 const shapePrefix = "shape/"
 
 func shapeName(id uint64) string { return fmt.Sprintf("%s%016x", shapePrefix, id) }
 
-// ShapeOf returns the shape of the rows of a schema.
+// ShapeOf returns the row layout of schema.
 func ShapeOf(schema *schemas.Schema) *Shape {
 	sh := &Shape{Columns: map[string][2]int{}, texts: map[int]int{}}
 	var w canon.Writer
@@ -61,22 +61,22 @@ func ShapeOf(schema *schemas.Schema) *Shape {
 // Width returns the number of values in a row.
 func (sh *Shape) Width() int { return len(sh.Blank) }
 
-// widening puts the values of an older shape into rows of a newer one.
+// widening converts rows from an older Shape to a newer Shape.
 type widening struct {
 	from, to uint64      // ids of the shapes
-	places   []int       // for each older value, its index in the newer row
-	blank    schemas.Row // of the newer shape
+	places   []int       // index in the new row of each value of the old row
+	blank    schemas.Row // Shape.Blank of the newer shape
 }
 
-// widen returns the widening from an older shape, given with its encoding.
+// widen returns the conversion to sh from an older Shape, given that Shape's id and encoding.
 func (sh *Shape) widen(from uint64, encoded []byte) (widening, error) {
 	w := widening{from: from, to: sh.ID, blank: sh.Blank}
 	r := canon.NewReader(encoded)
 	for r.More() {
 		column, width := sh.Columns[r.String()], r.Uint()
-		_, keepsText := sh.texts[column[0]] // it was narrower while it held only hashes
+		_, keepsText := sh.texts[column[0]] // may have been narrower when it stored only hashes
 		if width == 0 || width > uint64(column[1]) || width < uint64(column[1]) && !keepsText {
-			r.Fail("a column is gone or has another width")
+			r.Fail("a stored column is not in the schema, or has a different width")
 			break
 		}
 		for k := range int(width) {
@@ -87,7 +87,7 @@ func (sh *Shape) widen(from uint64, encoded []byte) (widening, error) {
 	return w, r.Close()
 }
 
-// KeepsTexts reports whether some column of a schema does. The schema may be nil.
+// KeepsTexts reports whether any column of schema stores its original text. schema may be nil.
 func KeepsTexts(schema *schemas.Schema) bool {
 	return schema != nil &&
 		slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.KeepsText() })

@@ -13,22 +13,24 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// ErrErased says that a Snapshot has ended because rows were destroyed or hidden. The reader takes
-// a new one and starts again.
-var ErrErased = errors.New("rows were deleted in the meantime")
+// ErrErased is returned by a Snapshot that has been invalidated because rows were destroyed or
+// hidden. The reader should take a new snapshot and start again.
+var ErrErased = errors.New("rows were deleted while they were being read")
 
-// Snapshot keeps the blocks of a State readable until it is closed. It reads each block in a bbolt
-// transaction of its own, so it can stay open for hours. It is safe for concurrent use.
+// Snapshot is a read-only view of a State, whose blocks stay readable until it is closed. It reads
+// each block in a separate bbolt transaction, so it can stay open for hours. It is safe for
+// concurrent use.
 type Snapshot struct {
 	db       *DB
 	state    *State
 	epoch    epoch
-	lasting  bool // it can be read after its epoch
+	lasting  bool // true if it stays readable after its epoch ends
 	closed   atomic.Bool
-	erasures uint64 // the store's at that moment
+	erasures uint64 // value of db.erasures when the snapshot was taken
 }
 
-// epoch is the time from one erasure to the next, or until the store is closed.
+// epoch is a period in which snapshots stay valid. It ends when rows are destroyed or hidden, or
+// when the store is closed.
 type epoch struct {
 	ended context.Context
 	end   context.CancelCauseFunc
@@ -39,16 +41,19 @@ func newEpoch() (e epoch) {
 	return e
 }
 
-// endEpoch ends the snapshots, and releases their blobs. The caller holds pins.
+// endEpoch invalidates all snapshots except those from Pin, and releases their blobs. The caller
+// must hold db.pins.
 func (db *DB) endEpoch(why error) {
 	db.epoch.end(why)
 	maps.DeleteFunc(db.snapshots, func(sn *Snapshot, _ struct{}) bool { return !sn.lasting })
 }
 
-// Snapshot returns the current rows. Destroying or hiding rows ends it with ErrErased.
+// Snapshot returns a snapshot of the current state. If rows are later destroyed or hidden, its
+// reads fail with ErrErased.
 func (db *DB) Snapshot() *Snapshot { return db.snapshot(false) }
 
-// Pin is Snapshot for a short read, which goes on even if rows are destroyed or hidden meanwhile.
+// Pin is like Snapshot, but the result stays readable even if rows are destroyed or hidden. Use it
+// only for short reads.
 func (db *DB) Pin() *Snapshot { return db.snapshot(true) }
 
 func (db *DB) snapshot(lasting bool) *Snapshot {
@@ -60,7 +65,7 @@ func (db *DB) snapshot(lasting bool) *Snapshot {
 	return sn
 }
 
-// Close ends the snapshot. Further calls do nothing.
+// Close releases the snapshot. It is idempotent.
 func (sn *Snapshot) Close() {
 	sn.db.pins.Lock()
 	defer sn.db.pins.Unlock()
@@ -68,18 +73,21 @@ func (sn *Snapshot) Close() {
 	delete(sn.db.snapshots, sn)
 }
 
-// Err returns ErrErased once rows were destroyed or hidden, or another error once the DB is closed.
+// Err returns ErrErased if rows have been destroyed or hidden since the snapshot was taken, a
+// different error if the DB has been closed, and nil otherwise.
 func (sn *Snapshot) Err() error { return context.Cause(sn.epoch.ended) }
 
-// Erased reports whether an erasure was committed since the snapshot, or the DB was closed.
+// Erased reports whether an erasure has been committed, or the DB has been closed, since the
+// snapshot was taken.
 func (sn *Snapshot) Erased() bool { return sn.db.erasures.Load() != sn.erasures }
 
-// AfterErase is context.AfterFunc for the moment at which Err stops being nil.
+// AfterErase arranges to call f when Err becomes non-nil, in the manner of context.AfterFunc.
 func (sn *Snapshot) AfterErase(f func()) (stop func() bool) {
 	return context.AfterFunc(sn.epoch.ended, f)
 }
 
-// Box derives a key from the wrapping key, so the next destruction destroys it too.
+// Box derives an encryption key for the given purpose from the wrapping key. The derived key is
+// therefore destroyed the next time rows are destroyed.
 func (sn *Snapshot) Box(purpose string) (box *seal.Box, err error) {
 	err = sn.db.exclusively(func() (err error) {
 		box, err = sn.db.keys.open(sn.state.key.String())
@@ -91,10 +99,10 @@ func (sn *Snapshot) Box(purpose string) (box *seal.Box, err error) {
 	return box.Sub("derived " + purpose), err
 }
 
-// State returns the contents at the time of the snapshot.
+// State returns the state of the table when the snapshot was taken.
 func (sn *Snapshot) State() *State { return sn.state }
 
-// Read reads the visible rows of block i of State.InOrder.
+// Read reads the visible rows of the block at index i in State.InOrder.
 func (sn *Snapshot) Read(i int, into *Batch) error {
 	b := sn.state.InOrder()[i]
 	if b.Visible() == 0 {
@@ -110,7 +118,7 @@ func (sn *Snapshot) Read(i int, into *Batch) error {
 	return nil
 }
 
-// Scan calls each for every visible row, in order, until it returns an error.
+// Scan calls the given function for every visible row, in order, and stops at the first error.
 func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error {
 	var rows Batch
 	for i := range sn.state.Blocks {
@@ -126,7 +134,7 @@ func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error {
 	return nil
 }
 
-// ReadBlock reads a block with its hidden rows.
+// ReadBlock reads all rows of b, including hidden rows.
 func (sn *Snapshot) ReadBlock(b *Block, into *Rows) error {
 	return sn.readFrom(sn.readBlob, sn.state.Shape, b, &into.Batch)
 }
@@ -136,7 +144,7 @@ type blobReader func(dst []byte, b blob) ([]byte, error)
 
 func (sn *Snapshot) readBlob(dst []byte, b blob) ([]byte, error) {
 	plain, err := sn.db.readBlob(dst, b)
-	switch { // checked last: the blob may have gone during the read
+	switch { // check after the read, because the blob may have been deleted during it
 	case !sn.lasting && sn.Err() != nil:
 		return nil, sn.Err()
 	case sn.closed.Load():
@@ -145,7 +153,8 @@ func (sn *Snapshot) readBlob(dst []byte, b blob) ([]byte, error) {
 	return plain, err
 }
 
-// readFrom reads a block into rows of a shape, and remembers if it is damaged.
+// readFrom reads block b into rows with the layout sh. If the block is damaged, it records that in
+// the DB.
 func (sn *Snapshot) readFrom(from blobReader, sh *Shape, b *Block, into *Batch) error {
 	plain, err := from(into.plain[:0], b.body)
 	if err != nil && !isCorrupt(err) {
@@ -156,20 +165,20 @@ func (sn *Snapshot) readFrom(from blobReader, sh *Shape, b *Block, into *Batch) 
 		if sn.decode(sh, b, into) == nil {
 			return nil
 		}
-		err = errors.New("the data do not fit the schema")
+		err = errors.New("the stored rows do not match the schema")
 	}
 	sn.db.damage.set(b, true)
 	return &blockError{b.ImportID, sn.state.firstRow(b), b.Len(), err}
 }
 
-// decode turns the plaintext in a batch into its rows.
+// decode decodes into.plain into rows with the layout sh.
 func (sn *Snapshot) decode(sh *Shape, b *Block, into *Batch) (err error) {
 	var w *widening
 	if b.ShapeID != sh.ID {
 		if w = &into.widening; w.from != b.ShapeID || w.to != sh.ID {
 			older := sn.state.value(shapeName(b.ShapeID))
 			if older == nil {
-				return errors.New("unknown shape")
+				return errors.New("unknown row layout")
 			}
 			if *w, err = sh.widen(b.ShapeID, older.inline); err != nil {
 				*w = widening{}
@@ -181,7 +190,7 @@ func (sn *Snapshot) decode(sh *Shape, b *Block, into *Batch) (err error) {
 		return err
 	}
 	if into.Len() != b.Len() {
-		return fmt.Errorf("%d rows, want %d", into.Len(), b.Len())
+		return fmt.Errorf("the block has %d rows; expected %d", into.Len(), b.Len())
 	}
 	return applyMarks(b.marks, into.Meta)
 }
@@ -200,7 +209,8 @@ func (sn *Snapshot) DamagedBlocks(ctx context.Context) (damaged []*Block, err er
 	return damaged, nil
 }
 
-// Omit takes damaged blocks out of a snapshot that nobody else reads. Their rows count as lost.
+// Omit removes damaged blocks from the snapshot, and counts their rows as lost. The snapshot must
+// not be in concurrent use.
 func (sn *Snapshot) Omit(damaged []*Block) {
 	st := sn.state
 	sound := &State{version: st.version, Schema: st.Schema, Shape: st.Shape, values: st.values,

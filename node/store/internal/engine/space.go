@@ -16,7 +16,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// Ready returns an error if the store is broken or the disk is full.
+// Ready returns an error if the store has had a fatal error (see Broken) or the disk is full.
 func (db *DB) Ready() error {
 	if db.broken.Load() {
 		return errors.New("the store is damaged; " + RepairHint)
@@ -24,26 +24,28 @@ func (db *DB) Ready() error {
 	return db.CheckSpace(0)
 }
 
-// CheckSpace refuses a write that would use some of the reserved space. The error matches
-// ErrDiskFull and syscall.ENOSPC, as if it came from the disk.
+// CheckSpace returns an error if writing the given number of bytes would use reserved disk space.
+// The error matches ErrDiskFull and syscall.ENOSPC, like a real disk-full error.
 func (db *DB) CheckSpace(bytes int) error {
-	// bbolt writes new pages beside the old ones
+	// bbolt is copy-on-write, so allow for twice the size.
 	if err := diskspace.Check(filepath.Dir(db.path), 2*uint64(bytes)); err != nil {
 		return usererr.WithKind(err, ErrDiskFull)
 	}
 	return nil
 }
 
-// ErrTooLarge says that this machine cannot map the store into memory. That is no damage.
+// ErrTooLarge is returned if this machine cannot map the store into memory. It does not mean that
+// the file is damaged.
 var ErrTooLarge = errors.New("the store is too large for this machine")
 
-// tooLargeHint tells the owner of such a store what to do.
-const tooLargeHint = "keep the file; use a 64-bit choir without a limit on virtual memory, " +
-	"or delete imports with one until the store is below 1 GiB"
+// tooLargeHint is the advice that is appended to ErrTooLarge when a store cannot be opened.
+const tooLargeHint = "keep the file, and open it with a 64-bit build of choir that has no " +
+	"virtual memory limit; to use it here again, delete imports with that build until the store is " +
+	"below 1 GiB"
 
-// maxStoreSize returns the size in bytes up to which a store takes rows. bbolt maps the file in one
-// piece, whose size doubles, and 32 bits rarely have a free piece of 2 GiB. The rest of the first
-// GiB is for deleting.
+// maxStoreSize returns the size in bytes above which a store rejects new rows. bbolt maps the file
+// as one contiguous region whose size doubles, and a 32-bit address space rarely has 2 GiB free.
+// The limit is below 1 GiB to leave space for deletions.
 func maxStoreSize() int64 {
 	if bits.UintSize == 32 {
 		return 960 << 20
@@ -51,24 +53,27 @@ func maxStoreSize() int64 {
 	return math.MaxInt64
 }
 
-// checkGrowth refuses rows of so many bytes if the store would pass its largest size.
+// checkGrowth returns ErrTooLarge if adding the given number of bytes would exceed the store's
+// maximum size.
 func (db *DB) checkGrowth(btx *bbolt.Tx, bytes int) error {
 	if btx.Size()-int64(btx.DB().Stats().FreeAlloc)+int64(bytes) > db.maxSize {
-		return fmt.Errorf("with these rows %w: a 32-bit program holds %d MiB", ErrTooLarge,
+		return fmt.Errorf("with these rows, %w: a 32-bit build of choir can store at most %d MiB",
+			ErrTooLarge,
 			db.maxSize>>20)
 	}
 	return nil
 }
 
-// isTooLarge reports whether the file could not be mapped. bbolt has only texts for some cases.
+// isTooLarge reports whether err means that the file could not be mapped into memory. Some of these
+// bbolt errors can be recognised only by their text.
 func isTooLarge(err error) bool {
 	return err != nil && (errors.Is(err, ErrTooLarge) || errors.Is(err, syscall.ENOMEM) ||
 		strings.Contains(err.Error(), "mmap too large") ||
 		strings.Contains(err.Error(), "mmap allocate error"))
 }
 
-// isSystemError reports whether an error of bbolt.Open comes from the machine, not from the file's
-// bytes.
+// isSystemError reports whether an error from bbolt.Open was caused by the system rather than by
+// the file's contents.
 func isSystemError(err error) bool {
 	return errors.As(err, new(syscall.Errno)) || errors.Is(err, berrors.ErrTimeout) ||
 		isTooLarge(err)

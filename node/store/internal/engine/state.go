@@ -10,27 +10,27 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// State is the contents of a table at one moment. It is immutable: a commit makes the next one, and
-// callers must not change anything that it refers to.
+// State is the contents of a table at one point in time. It is immutable: each commit creates a new
+// State, and callers must not modify anything that it refers to.
 type State struct {
 	root
-	version  uint64 // counts commits since the store was opened
-	Revision uint64 // counts those that changed rows or schema
-	restores int    // counts restores
+	version  uint64 // number of commits since the store was opened
+	Revision uint64 // number of those commits that changed rows or the schema
+	restores int    // number of restores from a backup
 
 	Schema  *schemas.Schema // nil until set
-	Shape   *Shape          // of schema
+	Shape   *Shape          // row layout of Schema
 	Imports []*ImportRecord // oldest first
-	Blocks  []*Block        // by place
-	values  []*value        // by name
+	Blocks  []*Block        // sorted by Block.Place
+	values  []*value        // sorted by name
 
 	once    sync.Once
-	ordered []*Block // see InOrder
-	// the id of the import that holds feedback, if there is one; InOrder sets it
+	ordered []*Block // cached result of InOrder
+	// feedbackID is the id of the feedback import, if there is one. It is set by InOrder.
 	feedbackID string
 }
 
-// entries yields all that the directory holds.
+// entries iterates over all directory entries: blocks, imports and values.
 func (st *State) entries() iter.Seq[entry] {
 	return func(yield func(entry) bool) {
 		_ = yieldAll(st.Blocks, yield) && yieldAll(st.Imports, yield) && yieldAll(st.values, yield)
@@ -41,7 +41,7 @@ func yieldAll[E entry](all []E, yield func(entry) bool) bool {
 	return !slices.ContainsFunc(all, func(e E) bool { return !yield(e) })
 }
 
-// InOrder returns the blocks in the order of their rows: import by import.
+// InOrder returns the blocks in row order: grouped by import, oldest import first.
 func (st *State) InOrder() []*Block {
 	st.once.Do(func() {
 		st.ordered = byImport(st.Blocks, st.Imports)
@@ -52,7 +52,8 @@ func (st *State) InOrder() []*Block {
 	return st.ordered
 }
 
-// byImport returns blocks in the order of their imports. Those of one import keep their order.
+// byImport groups blocks by import, in the order of imports. Blocks of the same import keep their
+// relative order.
 func byImport(blocks []*Block, imports []*ImportRecord) []*Block {
 	of := make(map[string][]*Block, len(imports))
 	for _, b := range blocks {
@@ -68,7 +69,7 @@ func byImport(blocks []*Block, imports []*ImportRecord) []*Block {
 func comparePlace(b *Block, place uint64) int { return cmp.Compare(b.Place, place) }
 func compareName(v *value, name string) int   { return strings.Compare(v.name, name) }
 
-// Block returns the block at a place, nil if there is none.
+// Block returns the block with the given Block.Place, or nil if there is none.
 func (st *State) Block(place uint64) *Block {
 	if i, found := slices.BinarySearchFunc(st.Blocks, place, comparePlace); found {
 		return st.Blocks[i]
@@ -76,7 +77,7 @@ func (st *State) Block(place uint64) *Block {
 	return nil
 }
 
-// value returns the value of a name, nil if there is none.
+// value returns the named value, or nil if there is none.
 func (st *State) value(name string) *value {
 	if i, found := slices.BinarySearchFunc(st.values, name, compareName); found {
 		return st.values[i]
@@ -84,7 +85,7 @@ func (st *State) value(name string) *value {
 	return nil
 }
 
-// FindImport returns the oldest import that matches, nil if there is none.
+// FindImport returns the oldest import for which match returns true, or nil if there is none.
 func (st *State) FindImport(match func(*ImportRecord) bool) *ImportRecord {
 	if i := slices.IndexFunc(st.Imports, match); i >= 0 {
 		return st.Imports[i]
@@ -92,17 +93,18 @@ func (st *State) FindImport(match func(*ImportRecord) bool) *ImportRecord {
 	return nil
 }
 
-// Import returns the import with an id, nil if there is none.
+// Import returns the import with the given id, or nil if there is none.
 func (st *State) Import(id string) *ImportRecord {
 	return st.FindImport(func(r *ImportRecord) bool { return r.ID == id })
 }
 
-// Feedback returns the import that holds feedback, nil before the first.
+// Feedback returns the import that holds feedback, or nil if no feedback has been stored.
 func (st *State) Feedback() *ImportRecord {
 	return st.FindImport(func(r *ImportRecord) bool { return r.Feedback })
 }
 
-// IsFeedback reports whether block i of InOrder holds feedback. It is cheap enough for each row.
+// IsFeedback reports whether the block at index i in InOrder holds feedback. It is cheap enough to
+// call for every row.
 func (st *State) IsFeedback(i int) bool {
 	blocks := st.InOrder()
 	return blocks[i].ImportID == st.feedbackID
@@ -116,13 +118,13 @@ func (st *State) Len() (n int64) {
 	return n
 }
 
-// BlocksOf returns the blocks of an import, in the order of their rows.
+// BlocksOf returns the blocks of an import in row order.
 func (st *State) BlocksOf(importID string) []*Block {
 	return slices.DeleteFunc(slices.Clone(st.Blocks),
 		func(b *Block) bool { return b.ImportID != importID })
 }
 
-// Count returns the number of visible rows in a part.
+// Count returns the number of visible rows in a split.
 func (st *State) Count(part Part) (n int) {
 	for _, r := range st.Imports {
 		n += r.in(part)
@@ -130,7 +132,7 @@ func (st *State) Count(part Part) (n int) {
 	return n
 }
 
-// firstRow returns the number of a block's first row in its import, counted from 1.
+// firstRow returns the position of a block's first row within its import, counting from 1.
 func (st *State) firstRow(of *Block) int {
 	n := 1
 	for _, b := range st.Blocks {
@@ -141,7 +143,7 @@ func (st *State) firstRow(of *Block) int {
 	return n
 }
 
-// ValueNames returns the sorted names of values that have a prefix.
+// ValueNames returns the names of the values that start with prefix, in sorted order.
 func (st *State) ValueNames(prefix string) (names []string) {
 	i, _ := slices.BinarySearchFunc(st.values, prefix, compareName)
 	for ; i < len(st.values) && strings.HasPrefix(st.values[i].name, prefix); i++ {

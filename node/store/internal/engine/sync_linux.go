@@ -5,6 +5,6 @@ import (
 	"syscall"
 )
 
-// syncData makes the bytes of a file durable. It leaves out the time of the transaction, for which
-// the file system would write several pages more.
+// syncData flushes the contents of f to disk. It uses fdatasync, because also syncing the
+// modification time would make the file system write several more pages.
 func syncData(f *os.File) error { return syscall.Fdatasync(int(f.Fd())) }

@@ -4,5 +4,5 @@ package engine
 
 import "os"
 
-// syncData makes the bytes of a file durable.
+// syncData flushes the contents of f to disk.
 func syncData(f *os.File) error { return f.Sync() }

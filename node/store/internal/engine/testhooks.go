@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// TestHooks lets the tests of the layers above inject faults into an idle DB, and look inside it.
-// No product code uses it.
+// TestHooks lets tests in other packages inject faults into an idle DB and inspect its internals.
+// It is not used in production code.
 type TestHooks struct{ *DB }
 
 // TestHooks returns the test hooks of the DB.
@@ -24,12 +24,13 @@ func (db TestHooks) SetBeforeWrite(f func() error) { db.beforeWrite = f }
 // SetNow replaces Config.Now.
 func (db TestHooks) SetNow(now func() time.Time) { db.now = now }
 
-// CorruptBlock lets edit change the sealed bytes of a block in the file.
+// CorruptBlock calls edit to modify the ciphertext of a block in the file.
 func (db TestHooks) CorruptBlock(b *Block, edit func([]byte)) error {
 	return db.corrupt(b.body, edit)
 }
 
-// CorruptValue is CorruptBlock for a value. It ignores one that is stored in the directory.
+// CorruptValue is like CorruptBlock for a named value. It does nothing if the value is stored
+// inline in its directory entry.
 func (db TestHooks) CorruptValue(name string, edit func([]byte)) error {
 	body := db.State().value(name).body
 	if body.id == 0 {
@@ -54,28 +55,28 @@ func (db TestHooks) CorruptEntry(e entry) error {
 	})
 }
 
-// Stats has counters.
+// Stats holds internal counters of a DB, for tests.
 type Stats struct {
-	Commits      int      // since Open
-	BoltPages    int      // that bbolt has allocated since Open
-	JournalPages int      // in use
-	UnsavedBlobs int      // in memory until the next checkpoint
+	Commits      int      // commits since Open
+	BoltPages    int      // pages that bbolt has allocated since Open
+	JournalPages int      // journal pages in use
+	UnsavedBlobs int      // blobs held in memory until the next checkpoint
 	Key          string   // name of the wrapping key
 	Keys         []string // names of all keys in the key file
 }
 
-// Stats returns the counters.
+// Stats returns the DB's internal counters.
 func (db TestHooks) Stats() Stats {
 	st, bolt := db.State(), db.bolt.Load().Stats()
 	return Stats{int(st.version), int(bolt.TxStats.GetPageCount()), db.journal.next,
 		len(db.unsaved), st.key.String(), slices.Collect(maps.Keys(db.keys.keys))}
 }
 
-// CollectGarbage deletes the blobs that no state needs, without waiting for more to pile up.
+// CollectGarbage deletes all unreferenced blobs immediately, however few there are.
 func (db TestHooks) CollectGarbage() error { return db.collect(1) }
 
-// CheckLeaks collects garbage. It returns an error if a blob is left that no entry
-// needs, a snapshot is open, or there are other keys than the wrapping key and the spare one.
+// CheckLeaks collects garbage, and then returns an error if an unreferenced blob remains, a
+// snapshot is open, or the key file holds anything but the wrapping key and its spare.
 func (db TestHooks) CheckLeaks() error {
 	unused := 0
 	for e := range db.State().entries() {

@@ -14,54 +14,56 @@ import (
 )
 
 // Tx is a write transaction, and the only way to write to a DB. It adds, replaces and drops blocks,
-// imports and values. It writes their blobs in as many bbolt transactions as it takes, invisibly;
-// Commit makes all of it visible in one more. One goroutine uses a Tx, and ends it with Abort, also
-// after Commit. After an error it can only be aborted.
+// imports and values. It stages their blobs in as many bbolt transactions as necessary, unseen by
+// readers; Commit then publishes all changes in one final bbolt transaction.
+//
+// A Tx is not safe for concurrent use. Always call Abort when done, even after Commit. After an
+// error, only Abort may be called.
 type Tx struct {
 	db     *DB
-	base   *Snapshot       // the state that it changes
-	schema *schemas.Schema // nil if the table has none
+	base   *Snapshot       // the state on which the changes are based
+	schema *schemas.Schema // nil if the table has no schema
 	shape  *Shape
 
-	// What differs from base; nil for what was removed.
-	written map[uint64]*Block        // by place
+	// Changes relative to base. A nil element marks a removal.
+	written map[uint64]*Block        // by Block.Place
 	imports map[string]*ImportRecord // by id
 	values  map[string]*value        // by name
 
 	added     []*ImportRecord // new imports, in order
 	appenders []*Appender
-	hints     map[FeedbackKey]uint64 // changes of the feedback index
+	hints     map[FeedbackKey]uint64 // changes to the feedback index
 
-	ownBlobs map[uint64]bool   // the blobs that it has made and still needs
-	pending  map[uint64][]byte // those of them that are not in the file yet
-	bytes    int               // in pending
-	garbage  []uint64          // blobs that it has written to the file and no longer needs
+	ownBlobs map[uint64]bool   // blobs that this transaction created and still uses
+	pending  map[uint64][]byte // the subset of ownBlobs not yet written to the file
+	bytes    int               // total size of pending
+	garbage  []uint64          // blobs written to the file but no longer needed
 
-	locked          bool // it holds the edit lock
-	staging         bool // it comes from Begin
+	locked          bool // true if the transaction holds the edit lock
+	staging         bool // true if started by Begin
 	newSchema       bool
 	restore         bool
 	repairs         bool
 	destroys, hides bool
 	erases          bool                      // see SetErasure
 	usesReserve     bool                      // see UseReserve
-	withCommit      func(btx *bbolt.Tx) error // a migration's work in the last bbolt transaction
+	withCommit      func(btx *bbolt.Tx) error // migration work for the final bbolt transaction
 	done            bool
-	dry             *dryRun // nil unless it is a dry run
+	dry             *dryRun // nil except in a dry run
 
-	small       bool // it may go into the journal
-	replayed    bool // it comes from the journal
+	small       bool // true if the commit may use the journal
+	replayed    bool // true when replaying the journal
 	endsJournal bool
 }
 
-// FlushBytes is how much data goes into one bbolt transaction.
+// FlushBytes is the approximate number of bytes written in one bbolt transaction.
 const FlushBytes = 1 << 20
 
-// ErrNoBlock says that there is no block at a place.
+// ErrNoBlock is returned if no block has the requested Block.Place.
 var ErrNoBlock = errors.New("there is no such block")
 
-// Edit starts a transaction that holds the edit lock until it ends. Other transactions wait to
-// commit; readers do not wait.
+// Edit starts a transaction that holds the edit lock until it ends. The lock blocks the commits of
+// other transactions, but not readers.
 func (db *DB) Edit(ctx context.Context) (*Tx, error) {
 	if err := db.lockEdits(ctx); err != nil {
 		return nil, err
@@ -71,7 +73,8 @@ func (db *DB) Edit(ctx context.Context) (*Tx, error) {
 	return tx, nil
 }
 
-// tryEdit is Edit without waiting. It returns nil if the lock is taken, or there is no state.
+// tryEdit is a non-blocking Edit. It returns nil if the edit lock is held or no state has been
+// loaded.
 func (db *DB) tryEdit() *Tx {
 	if db.state.Load() == nil {
 		return nil
@@ -86,8 +89,9 @@ func (db *DB) tryEdit() *Tx {
 	return tx
 }
 
-// Begin starts a transaction that lets others commit meanwhile. Until Lock it may only add imports
-// and rewrite their blocks. The schema can only grow while it is under way.
+// Begin starts a transaction without taking the edit lock, so other transactions can commit
+// concurrently. Until Lock is called, it may only add imports and rewrite their blocks. While it is
+// open, the table's schema can only be extended.
 func (db *DB) Begin() *Tx {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -97,8 +101,8 @@ func (db *DB) Begin() *Tx {
 	return tx
 }
 
-// BeginRestore is Begin for a transaction that fills an empty table from a backup. Transactions
-// that began before its commit fail.
+// BeginRestore is like Begin for a transaction that fills an empty table from a backup. Once it
+// commits, all transactions that started earlier fail.
 func (db *DB) BeginRestore() (*Tx, error) {
 	tx := db.Begin()
 	db.mu.Lock()
@@ -112,8 +116,8 @@ func (db *DB) BeginRestore() (*Tx, error) {
 	return tx, nil
 }
 
-// HoldStaging calls f while no transaction from Begin starts or ends, and tells it whether any is
-// open. f must not wait for the edit lock.
+// HoldStaging calls f while preventing transactions created by Begin from starting or ending. open
+// is true if any such transaction is in progress. f must not wait for the edit lock.
 func (db *DB) HoldStaging(f func(open bool) error) error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -137,10 +141,11 @@ func (db *DB) lockEdits(ctx context.Context) error {
 	}
 }
 
-// Lock takes the edit lock, unless the transaction has it. From then on it sees the present state.
+// Lock acquires the edit lock, unless the transaction already holds it, and rebases the transaction
+// on the current state.
 func (tx *Tx) Lock(ctx context.Context) error {
 	if tx.done {
-		return errors.New("the change has ended")
+		return errors.New("the transaction has already ended")
 	}
 	if tx.locked {
 		return nil
@@ -152,30 +157,32 @@ func (tx *Tx) Lock(ctx context.Context) error {
 	tx.locked, tx.base = true, tx.db.Pin()
 	before.Close()
 	if before.state.restores != tx.base.state.restores {
-		return errors.New("a backup was restored in the meantime; try again")
+		return errors.New("a backup was restored during this operation; try again")
 	}
 	return tx.assumeSchema()
 }
 
-// Base returns the state that the transaction changes. Lock updates it.
+// Base returns the state on which the transaction is based. Lock updates it.
 func (tx *Tx) Base() *State { return tx.base.state }
 
-// Schema returns the schema of the transaction's rows, nil if the table has none.
+// Schema returns the schema of the transaction's rows, or nil if the table has no schema.
 func (tx *Tx) Schema() *schemas.Schema { return tx.schema }
 
-// Shape returns the shape of Schema.
+// Shape returns the row layout of the transaction's schema.
 func (tx *Tx) Shape() *Shape { return tx.shape }
 
-// SetSchema replaces the schema. It must have every column of the blocks that stay.
+// SetSchema replaces the schema. The new schema must include every column of the remaining blocks.
 func (tx *Tx) SetSchema(schema *schemas.Schema) {
 	tx.schema, tx.shape, tx.newSchema = schema, ShapeOf(schema), true
 }
 
-// UseSchema makes the transaction check rows against another schema of the same shape, without
-// storing it. Before Commit, call SetSchema or go back to the schema of Base.
+// UseSchema makes the transaction validate rows against a different schema with the same row
+// layout, without storing that schema. Before Commit, either call SetSchema or switch back to the
+// schema of Base.
 func (tx *Tx) UseSchema(schema *schemas.Schema) { tx.schema = schema }
 
-// Block returns the block at a place as the transaction has left it, nil if there is none.
+// Block returns the block with the given Block.Place, including the transaction's changes. It
+// returns nil if there is no such block.
 func (tx *Tx) Block(place uint64) *Block {
 	for _, a := range tx.appenders {
 		if a.place == place {
@@ -188,7 +195,7 @@ func (tx *Tx) Block(place uint64) *Block {
 	return tx.base.state.Block(place)
 }
 
-// Blocks returns all blocks as the transaction has left them, in the order of their rows.
+// Blocks returns all blocks in row order, including the transaction's changes.
 func (tx *Tx) Blocks() []*Block {
 	for _, a := range tx.appenders {
 		a.flush()
@@ -196,16 +203,17 @@ func (tx *Tx) Blocks() []*Block {
 	return byImport(merge(tx.base.state.Blocks, tx.written, comparePlace), tx.Imports())
 }
 
-// Changed reports whether the transaction has written, hidden or dropped the block at a place.
+// Changed reports whether the transaction has written, dropped or hidden rows of the block with the
+// given Block.Place.
 func (tx *Tx) Changed(place uint64) bool {
 	_, changed := tx.written[place]
 	return changed
 }
 
-// Wrote reports whether the transaction has written the rows of a block.
+// Wrote reports whether the rows of b were written by this transaction.
 func (tx *Tx) Wrote(b *Block) bool { return tx.ownBlobs[b.body.id] }
 
-// Dropped returns the places of the blocks that the transaction has dropped.
+// Dropped returns the Block.Place of each block that the transaction has dropped.
 func (tx *Tx) Dropped() (places []uint64) {
 	for place, b := range tx.written {
 		if b == nil {
@@ -218,7 +226,7 @@ func (tx *Tx) Dropped() (places []uint64) {
 // HasWrites reports whether the transaction has changed a block or a value.
 func (tx *Tx) HasWrites() bool { return len(tx.written)+len(tx.values) > 0 }
 
-// Read reads the block at a place, with its hidden rows.
+// Read reads all rows, including hidden rows, of the block with the given Block.Place.
 func (tx *Tx) Read(place uint64, into *Rows) error {
 	b := tx.Block(place)
 	if b == nil {
@@ -227,17 +235,18 @@ func (tx *Tx) Read(place uint64, into *Rows) error {
 	return tx.base.readFrom(tx.readBlob, tx.shape, b, &into.Batch)
 }
 
-// sourceOf returns the block from which rows were read.
+// sourceOf returns the block that rows were read from. It returns an error if that block has
+// changed since.
 func (tx *Tx) sourceOf(rows *Rows) (*Block, error) {
 	b := tx.Block(rows.place)
 	if b == nil || b.body.id != rows.blob {
-		return nil, errors.New("rewrite rows: their block has changed since they were read")
+		return nil, errors.New("rewrite rows: the block has changed since the rows were read")
 	}
 	return b, nil
 }
 
-// Rewrite replaces a block by the rows that were read from it and then edited. It does not check
-// them against the schema. Without rows it drops the block.
+// Rewrite stores edited rows in place of the block from which they were read. It does not validate
+// them against the schema. If no rows remain, it drops the block.
 func (tx *Tx) Rewrite(rows *Rows) error {
 	old, err := tx.sourceOf(rows)
 	if err != nil {
@@ -252,15 +261,16 @@ func (tx *Tx) Rewrite(rows *Rows) error {
 	return tx.write(old.ImportID, &rows.Batch)
 }
 
-// Hide stores which rows of a block are hidden, and no other edit. It rewrites no blob.
-// Snapshots end, unless the block has no hidden rows afterwards.
+// Hide stores the Meta.Hidden flags of rows, without rewriting the block's data; other edits to
+// rows are not saved. The commit invalidates snapshots, unless the block has no hidden rows
+// afterwards.
 func (tx *Tx) Hide(rows *Rows) error {
 	old, err := tx.sourceOf(rows)
 	if err != nil {
 		return err
 	}
 	if rows.Len() != old.Len() {
-		return errors.New("hide rows: some of their block are missing")
+		return errors.New("hide rows: some rows of the block are missing")
 	}
 	b := *old
 	b.summarize(rows.Meta)
@@ -268,7 +278,7 @@ func (tx *Tx) Hide(rows *Rows) error {
 	return nil
 }
 
-// DropBlock removes a block, even a damaged one.
+// DropBlock removes a block, even if it is damaged.
 func (tx *Tx) DropBlock(place uint64) {
 	b := tx.Block(place)
 	if b == nil {
@@ -278,7 +288,7 @@ func (tx *Tx) DropBlock(place uint64) {
 	tx.setBlock(place, nil)
 }
 
-// write makes rows the block at their place.
+// write stores rows as the block at rows.place, in the import whose id is owner.
 func (tx *Tx) write(owner string, rows *Batch) error {
 	body, err := tx.stage(rows.encode(tx.shape))
 	if err != nil {
@@ -298,7 +308,8 @@ func (tx *Tx) setBlock(place uint64, b *Block) {
 	tx.written[place] = b
 }
 
-// stage makes a blob. It first writes the earlier ones if they fill a bbolt transaction.
+// stage encrypts plain as a new pending blob. It first flushes the earlier pending blobs if they
+// have reached FlushBytes.
 func (tx *Tx) stage(plain []byte) (blob, error) {
 	if tx.bytes >= FlushBytes && !tx.replayed {
 		if err := tx.flush(nil); err != nil {
@@ -313,7 +324,7 @@ func (tx *Tx) stage(plain []byte) (blob, error) {
 	return b, nil
 }
 
-// unstage gives up a blob, if it is the transaction's own.
+// unstage discards b if this transaction created it.
 func (tx *Tx) unstage(b blob) {
 	if sealed, is := tx.pending[b.id]; is {
 		delete(tx.pending, b.id)
@@ -331,7 +342,8 @@ func (tx *Tx) readBlob(dst []byte, b blob) ([]byte, error) {
 	return tx.db.readBlob(dst, b)
 }
 
-// flush writes the pending blobs. If then is not nil, it runs in the same bbolt transaction.
+// flush writes the pending blobs to the file. If the callback then is not nil, flush calls it in
+// the same bbolt transaction.
 func (tx *Tx) flush(then func(btx *bbolt.Tx) error) error {
 	if tx.bytes > 0 && !tx.usesReserve {
 		if err := tx.db.CheckSpace(tx.bytes); err != nil {
@@ -340,7 +352,8 @@ func (tx *Tx) flush(then func(btx *bbolt.Tx) error) error {
 	}
 	tx.garbage = append(tx.garbage, tx.db.takeGarbage(fewBlobs)...)
 	err := tx.db.update(func(btx *bbolt.Tx) error {
-		if tx.bytes > 0 && !tx.destroys && tx.withCommit == nil { // those two make room in the end
+		// deletions and migrations end up freeing space
+		if tx.bytes > 0 && !tx.destroys && tx.withCommit == nil {
 			if err := tx.db.checkGrowth(btx, tx.bytes); err != nil {
 				return err
 			}
@@ -363,8 +376,8 @@ func (tx *Tx) flush(then func(btx *bbolt.Tx) error) error {
 	return nil
 }
 
-// Abort ends the transaction, and removes what it has written unless it was committed. If that
-// fails, as on a full disk, a later transaction or the next start removes it.
+// Abort ends the transaction and, unless it was committed, removes the blobs that it wrote. If the
+// removal fails, for example on a full disk, a later transaction or the next Open retries it.
 func (tx *Tx) Abort() {
 	if tx.done {
 		return
@@ -381,7 +394,7 @@ func (tx *Tx) Abort() {
 	}
 }
 
-// end releases what the transaction holds.
+// end releases the transaction's snapshot and locks.
 func (tx *Tx) end() {
 	tx.done = true
 	tx.base.Close()
@@ -395,14 +408,15 @@ func (tx *Tx) end() {
 	}
 }
 
-// collectQuietly is collect after a transaction, whose outcome does not depend on it.
+// collectQuietly calls collect and only logs any error, because garbage collection does not affect
+// the result of the preceding transaction.
 func (db *DB) collectQuietly(minimum int) {
 	if err := db.collect(minimum); err != nil {
-		db.log.Warn("disk space was not freed", "err", fmt.Errorf("%s: %w", db.path, err))
+		db.log.Warn("could not reclaim unused disk space", "err", fmt.Errorf("%s: %w", db.path, err))
 	}
 }
 
-// EachRow calls do for the rows of some blocks, hidden ones too.
+// EachRow calls do for every row of the given blocks, including hidden rows.
 func (tx *Tx) EachRow(
 	ctx context.Context, blocks []*Block, do func(b *Block, rows *Rows, i int) error,
 ) error {

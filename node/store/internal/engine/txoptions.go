@@ -6,37 +6,40 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Destroy makes the commit cryptographically erase all data that the table no longer has, whichever
-// transaction removed it: the directory gets a new wrapping key, and the old one is overwritten.
-// Snapshots end. It implies UseReserve.
+// Destroy makes the commit cryptographically erase all data that has been removed from the table,
+// by this or any earlier transaction: the directory is re-encrypted with a new wrapping key, and
+// the old key is overwritten. The commit invalidates snapshots. Destroy implies UseReserve.
 func (tx *Tx) Destroy() { tx.destroys, tx.usesReserve = true, true }
 
 // Destroys reports whether Destroy was called.
 func (tx *Tx) Destroys() bool { return tx.destroys }
 
-// SetErasure says whether destroyed or hidden rows count for Snapshot.Erased. Expired ones do not.
+// SetErasure sets whether the rows that the transaction destroys or hides count as an erasure for
+// Snapshot.Erased. Expiry does not count as an erasure.
 func (tx *Tx) SetErasure(erases bool) { tx.erases = erases }
 
-// MarkRepair makes the commit end all snapshots, and the journal, whose pages may be damaged.
+// MarkRepair marks the transaction as a repair. Its commit invalidates all snapshots and removes
+// the journal, whose pages may be damaged.
 func (tx *Tx) MarkRepair() { tx.repairs, tx.endsJournal = true, true }
 
 // Repairs reports whether MarkRepair was called.
 func (tx *Tx) Repairs() bool { return tx.repairs }
 
-// UseReserve lets the transaction write into the reserved disk space.
+// UseReserve allows the transaction to use the reserved disk space.
 func (tx *Tx) UseReserve() { tx.usesReserve = true }
 
-// HasRoom reports whether the disk has room for further writes outside the reserve.
+// HasRoom reports whether there is enough disk space for more writes without using the reserve.
 func (tx *Tx) HasRoom() bool { return tx.db.CheckSpace(tx.bytes+FlushBytes) == nil }
 
-// AllowJournal lets the commit go to the journal if the number of written rows is small.
+// AllowJournal allows the commit to use the journal if rows, the number of rows written, is small
+// enough.
 func (tx *Tx) AllowJournal(rows int) { tx.small = rows <= smallRows }
 
-// dryRun has the arguments of Tx.DryRun.
+// dryRun holds the arguments of Tx.DryRun.
 type dryRun struct{ from, to *schemas.Schema }
 
-// DryRun makes Commit discard the transaction. If to is not nil, Base appears to have that schema
-// in place of from, and Lock fails if the table no longer has from.
+// DryRun makes Commit discard the transaction's changes. If to is not nil, Base reports the schema
+// to instead of from, and Lock fails if the table's schema is no longer from.
 func (tx *Tx) DryRun(from, to *schemas.Schema) error {
 	tx.dry = &dryRun{from, to}
 	return tx.assumeSchema()
@@ -45,14 +48,14 @@ func (tx *Tx) DryRun(from, to *schemas.Schema) error {
 // IsDryRun reports whether DryRun was called.
 func (tx *Tx) IsDryRun() bool { return tx.dry != nil }
 
-// assumeSchema gives the base of a dry run the schema that the table would have.
+// assumeSchema substitutes the dry run's schema into the base state.
 func (tx *Tx) assumeSchema() error {
 	if tx.dry == nil || tx.dry.to == nil {
 		return nil
 	}
 	st := tx.base.state
 	if st.Schema != tx.dry.from {
-		return errors.New("the table's schema has changed in the meantime; try again")
+		return errors.New("the table's schema changed during this operation; try again")
 	}
 	tx.db.pins.Lock()
 	defer tx.db.pins.Unlock()

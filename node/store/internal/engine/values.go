@@ -9,20 +9,20 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// value is some bytes that the store keeps under a name, beside its rows. A transaction writes
-// values and rows together. Backups carry all values, also those that this version does not know,
-// except those whose name starts with LocalPrefix.
+// value is a named byte string that the store keeps alongside its rows. A transaction writes values
+// and rows atomically. Backups include all values, even those unknown to this version of choir,
+// except the ones that InBackups excludes.
 type value struct {
 	name   string
-	id     uint64 // of its slot, which must not show the name
-	inline []byte // a small value; others have a body
+	id     uint64 // number of its slot; the name is not used, because slots are not encrypted
+	inline []byte // the data of a small value; larger values use body
 	body   blob
 }
 
 const (
 	LocalPrefix = "~"
 	inlineBytes = 128
-	maxValue    = 32 << 20 // fits a frame of a backup
+	maxValue    = 32 << 20 // small enough for one frame of a backup
 )
 
 func (v *value) slot() string  { return numberedSlot(slotValue, v.id) }
@@ -51,7 +51,7 @@ func decodeValue(id uint64, plain []byte) (*value, error) {
 	return v, r.Close()
 }
 
-// read returns a copy of the bytes. It is nil only if v is.
+// read returns a copy of the value's data. The result is nil only if v is nil.
 func (v *value) read(dst []byte, from blobReader) ([]byte, error) {
 	switch {
 	case v == nil:
@@ -61,37 +61,38 @@ func (v *value) read(dst []byte, from blobReader) ([]byte, error) {
 	}
 	b, err := from(dst, v.body)
 	if isCorrupt(err) {
-		return nil, withRepairHint(damagef("its part %q: %v", v.name, err))
+		return nil, withRepairHint(damagef("cannot read the record %q: %v", v.name, err))
 	}
 	return b, err
 }
 
-// Value returns the value of a name, nil if there is none.
+// Value returns the named value, or nil if there is none.
 func (db *DB) Value(name string) ([]byte, error) {
 	sn := db.Pin()
 	defer sn.Close()
 	return sn.Value(name)
 }
 
-// Value returns the value of a name, nil if there is none.
+// Value returns the named value, or nil if there is none.
 func (sn *Snapshot) Value(name string) ([]byte, error) {
 	return sn.state.value(name).read(nil, sn.readBlob)
 }
 
-// RecoverValue is Value, but corrects a single flipped bit.
+// RecoverValue is like Value but corrects a single-bit error.
 func (sn *Snapshot) RecoverValue(name string) ([]byte, error) {
 	return sn.state.value(name).read(nil, sn.db.readFlipped)
 }
 
-// Value returns the value of a name as the transaction has left it, nil if there is none.
+// Value returns the named value, including the transaction's changes. It returns nil if there is no
+// such value.
 func (tx *Tx) Value(name string) ([]byte, error) { return tx.ValueInto(nil, name) }
 
-// ValueInto is Value with a buffer that it may use for the result.
+// ValueInto is like Value but may reuse buffer for the result.
 func (tx *Tx) ValueInto(buffer []byte, name string) ([]byte, error) {
 	return tx.findValue(name).read(buffer[:0], tx.readBlob)
 }
 
-// ValueChanged reports whether the transaction has set or removed a value.
+// ValueChanged reports whether the transaction has set or removed the named value.
 func (tx *Tx) ValueChanged(name string) bool {
 	_, changed := tx.values[name]
 	return changed
@@ -104,14 +105,15 @@ func (tx *Tx) findValue(name string) *value {
 	return tx.base.state.value(name)
 }
 
-// PutValue sets a value to a copy of b.
+// PutValue sets the named value to a copy of b.
 func (tx *Tx) PutValue(name string, b []byte) (err error) {
 	if len(b) > maxValue {
-		return fmt.Errorf("part %q of the store has %d bytes, want at most %d", name, len(b),
+		return fmt.Errorf("record %q of the store has %d bytes; the maximum is %d", name, len(b),
 			maxValue)
 	}
 	v := &value{name: name, id: tx.db.lastBlob.Add(1)}
-	if len(b) <= inlineBytes || strings.HasPrefix(name, shapePrefix) { // reading rows needs shapes
+	// row layouts are always inline, since every read may need them
+	if len(b) <= inlineBytes || strings.HasPrefix(name, shapePrefix) {
 		v.inline = bytes.Clone(b)
 	} else if v.body, err = tx.stage(b); err != nil {
 		return err
@@ -121,7 +123,7 @@ func (tx *Tx) PutValue(name string, b []byte) (err error) {
 	return nil
 }
 
-// RemoveValue removes a value, if there is one.
+// RemoveValue removes the named value, if it exists.
 func (tx *Tx) RemoveValue(name string) {
 	if v := tx.values[name]; v != nil {
 		tx.unstage(v.body)
@@ -129,7 +131,7 @@ func (tx *Tx) RemoveValue(name string) {
 	tx.values[name] = nil
 }
 
-// PutJSON sets a value to the JSON of v.
+// PutJSON sets the named value to the JSON encoding of v.
 func (tx *Tx) PutJSON(name string, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -138,7 +140,7 @@ func (tx *Tx) PutJSON(name string, v any) error {
 	return tx.PutValue(name, b)
 }
 
-// InBackups reports whether backups include the value of a name.
+// InBackups reports whether backups include the named value.
 func InBackups(name string) bool {
 	return !strings.HasPrefix(name, LocalPrefix) && !strings.HasPrefix(name, shapePrefix)
 }

@@ -9,33 +9,34 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Times in this package are seconds since 1970.
+// All times in this package are Unix times, and all durations are in seconds.
 const (
-	// earliest is 1 January 2002. Earlier values are counters, or come from clocks that were never
-	// set: these start in 1970, 1980, 2000 or 2001.
+	// earliest is the earliest plausible time, 1 January 2002. Smaller values are counters, or come
+	// from clocks that were never set, which start in 1970, 1980, 2000 or 2001.
 	earliest = 1_009_843_200
-	// ahead is how far a row's time may follow its arrival. It covers local times in any zone.
+	// ahead is the maximum by which a plausible row time can be later than the row's arrival. It
+	// allows for local times in any time zone.
 	ahead = day
-	// eastmost is how far a local time can be ahead of UTC.
+	// eastmost is the maximum offset by which a local time can be ahead of UTC.
 	eastmost = 14 * 60 * 60
 
 	day  = 24 * 60 * 60
 	year = 366 * day
 )
 
-// Never is a cutoff that no row precedes.
+// Never is a cutoff that is earlier than every row, so no rows expire.
 const Never = math.MinInt64
 
-// Times reads the time column of a schema.
+// Times reads the value of a schema's time column from rows.
 type Times []placed
 
-// TimesOf returns nothing for a schema without a time column.
+// TimesOf returns the Times for s. The result is empty if s has no time column.
 func TimesOf(s *schemas.Schema) Times {
 	return place(s, func(c *schemas.Column) bool { return c.Kind == schemas.Time })
 }
 
-// Of returns the time of a row that arrived at some time. ok is false if the row has no time, or an
-// implausible one.
+// Of returns the value of the row's time column. ok is false if the row has no time, or if the time
+// is implausible given the row's arrival time.
 func (t Times) Of(row schemas.Row, arrived int64) (at int64, ok bool) {
 	if len(t) == 0 {
 		return 0, false
@@ -44,18 +45,19 @@ func (t Times) Of(row schemas.Row, arrived int64) (at int64, ok bool) {
 	return at, at >= earliest && at <= arrived+ahead
 }
 
-// Timing says how well a row's time tells when the row came to be.
+// Timing describes how reliable a row's timestamp is.
 type Timing uint8
 
-// Timings, from the best to the worst.
+// Timing values, from most to least reliable.
 const (
 	Exact    Timing = iota
-	Zoneless        // it may be a local time
-	Undated         // there is none, or it is a guess
+	Zoneless        // has no time zone, so it may be a local time
+	Undated         // missing, implausible or guessed
 )
 
-// timing returns a row's time, and worsens the timing that its source claims by what the value
-// shows. The digits of a date, such as 202003041630, name no zone.
+// timing returns a row's time and its reliability. It starts from the Timing that the source
+// claims, and downgrades it based on the value. For example, a date written as digits, such as
+// 202003041630, has no time zone.
 func (t Times) timing(row schemas.Row, arrived int64, claimed Timing) (int64, Timing) {
 	at, ok := t.Of(row, arrived)
 	if !ok {
@@ -68,8 +70,9 @@ func (t Times) timing(row schemas.Row, arrived int64, claimed Timing) (int64, Ti
 	return at, claimed
 }
 
-// Born returns the time from which a row's age counts: its own if that is plausible, else its
-// arrival. If the clock was not set at the arrival, the row counts as having arrived at since.
+// Born returns the time from which a row's age is measured: the row's own time if that is
+// plausible, and otherwise its arrival time. If the clock was not set when the row arrived, since
+// is used as the arrival time.
 func (t Times) Born(row schemas.Row, arrived, since int64) int64 {
 	if arrived < earliest {
 		arrived = since
@@ -80,8 +83,8 @@ func (t Times) Born(row schemas.Row, arrived, since int64) int64 {
 	return arrived
 }
 
-// Latest returns the last of an erased row's arrival and time. Its tombstone must reach that far,
-// although the clock or the file's zone may have been wrong.
+// Latest returns the later of an erased row's arrival time and its own time. The tombstone must
+// cover that time, even if the clock or the file's time zone was wrong.
 func (t Times) Latest(row schemas.Row, arrived, now int64) int64 {
 	if at, ok := t.Of(row, max(arrived, now)+year); ok {
 		return max(at, arrived)

@@ -2,37 +2,40 @@ package forget
 
 import "cmp"
 
-// Clock follows the node's time, and knows how much of it is confirmed. Rows are hidden by the
-// node's time, and destroyed only by the confirmed one. The zero value has seen no time yet.
+// Clock tracks the node's time and how much of it is confirmed, so that a wrong clock cannot
+// destroy rows. Expired rows are hidden according to the node's time, but destroyed only according
+// to the confirmed time. The zero value has not seen any reading yet.
 //
-// Running time confirms itself. So do small steps of the machine's own clock, such as a night in
-// which it was off. A larger step is confirmed when the node has run for as long again. A time that
-// the machine does not share, such as the coordinators', is never confirmed by waiting.
+// Time during which the node runs is confirmed immediately, and so are small jumps of the machine's
+// clock, such as an overnight shutdown. A larger jump is confirmed once the node has run for as
+// long as the jump. A time that the machine's clock has not reached, such as one taken from the
+// coordinators, is never confirmed by waiting.
 type Clock struct {
 	Since     int64 `json:"since"`     // the first confirmed time
-	Seen      int64 `json:"seen"`      // the last one, and at least Confirmed
-	Confirmed int64 `json:"confirmed"` // goes back only after a day behind it
-	Waited    int64 `json:"waited"`    // running time since the last large step
+	Seen      int64 `json:"seen"`      // the last time seen; never before Confirmed
+	Confirmed int64 `json:"confirmed"` // moves back only after the clock has been behind it for a day
+	Waited    int64 `json:"waited"`    // running time since the last large jump
 }
 
-// Reading is a look at the clocks.
+// Reading is one sample of the node's clocks.
 type Reading struct {
-	Node    int64 // the node's time, which may be borrowed
+	Node    int64 // the node's time, which may come from the coordinators
 	Machine int64 // the machine's clock
-	Ran     int64 // running time since the last reading
+	Ran     int64 // running time since the previous reading
 }
 
 // Shared reports whether the machine's clock has reached the node's time.
 func (r Reading) Shared() bool { return r.Machine >= r.Node-agree }
 
-// agree is how far the machine's clock may be behind the node's time and still share it.
+// agree is the number of seconds by which the machine's clock may lag the node's time and still
+// count as agreeing with it.
 const agree = 120
 
-// Tolerance returns the largest step that needs no confirmation, for the shortest time that rows
-// are kept. Three days cover a weekend.
+// Tolerance returns the largest clock jump that needs no confirmation, given keep, the shortest
+// retention period. The cap of three days allows for a weekend shutdown.
 func Tolerance(keep int64) int64 { return min(3*day, keep/10) }
 
-// After returns the clock after a reading.
+// After returns c updated with the reading r.
 func (c Clock) After(r Reading, tolerance int64) Clock {
 	own, step, gain := r.Shared(), r.Node-c.Seen, r.Ran
 	if c.Since == 0 {
@@ -42,7 +45,8 @@ func (c Clock) After(r Reading, tolerance int64) Clock {
 		return c
 	}
 	switch {
-	case own && r.Node < c.Confirmed-tolerance: // it may be a clock that is about to be set
+	// the clock went back, and may just not have been set yet
+	case own && r.Node < c.Confirmed-tolerance:
 		if c.Waited += r.Ran; c.Waited >= day {
 			return c.Confirm(r.Node)
 		}
@@ -61,7 +65,7 @@ func (c Clock) After(r Reading, tolerance int64) Clock {
 	return c
 }
 
-// Confirm returns the clock after somebody has confirmed a time.
+// Confirm returns c with now as its confirmed time. It ignores a time before 2002.
 func (c Clock) Confirm(now int64) Clock {
 	if now < earliest {
 		return c
@@ -69,22 +73,25 @@ func (c Clock) Confirm(now int64) Clock {
 	return Clock{Since: cmp.Or(c.Since, now), Seen: now, Confirmed: now}
 }
 
-// HoldTime is the running time after which a hold confirms itself.
+// HoldTime is the running time, in seconds, after which a Hold is released automatically.
 const HoldTime = 7 * day
 
-// Hold delays the destruction of a suspicious share of a table. The zero value holds nothing.
+// Hold delays the destruction of expired rows when it looks like a mistake, for example when most
+// of a table expires at once. The zero value means that there is no hold.
 type Hold struct {
-	Cutoff int64 `json:"cutoff"` // rows before it were due when the hold began
-	Waited int64 `json:"waited"` // running time since then
+	Cutoff int64 `json:"cutoff"` // the expiry cutoff when the hold started
+	Waited int64 `json:"waited"` // running time since the hold started
 }
 
-// Release decides about a table whose rows before cutoff are due by the confirmed time. Rows before
-// upTo may be destroyed. suspicious says whether these rows need confirmation.
+// Release determines which expired rows of a table may be destroyed. Rows before cutoff have
+// expired according to the confirmed time, and suspicious is true if destroying them needs
+// confirmation. Release returns the updated hold and upTo; rows before upTo may be destroyed.
 //
-// A hold confirms only what was due when it began, and what running time has added. So it does not
-// cover a keep that was shortened on its last day.
+// When a hold ends, it releases only the rows that had expired when it started, plus those that
+// expired in the running time since. Shortening the retention period near the end of a hold
+// therefore does not release more rows.
 func (h Hold) Release(cutoff int64, suspicious bool) (next Hold, upTo int64) {
-	if cutoff < h.Cutoff { // keep or the clock was corrected
+	if cutoff < h.Cutoff { // the retention period or the clock was corrected
 		h = Hold{}
 	}
 	switch {

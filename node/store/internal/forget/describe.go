@@ -13,16 +13,16 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// Describer turns stored rows into values that a person can read.
+// Describer converts stored rows to human-readable values.
 type Describer struct {
-	Columns []string // in the schema's order
-	Hashed  []string // columns that hold only hashes
+	Columns []string // column names, in schema order
+	Hashed  []string // names of the columns that hold only hashes
 
 	all []placed
-	ids []*schemas.Column // by column: whose ids a gathered sequence holds; otherwise nil
+	ids []*schemas.Column // by column: the id column that a history is built from, or nil
 }
 
-// NewDescriber returns the describer of a schema's rows.
+// NewDescriber returns a Describer for rows of the schema s.
 func NewDescriber(s *schemas.Schema) *Describer {
 	d := &Describer{all: place(s, func(*schemas.Column) bool { return true })}
 	for _, c := range d.all {
@@ -39,8 +39,8 @@ func NewDescriber(s *schemas.Schema) *Describer {
 	return d
 }
 
-// Values returns a row's values by column: a json.Number, string or bool, a list of these, or nil
-// for a missing one.
+// Values returns a row's values by column name. Each value is a json.Number, a string, a bool, a
+// list of these, or nil if it is missing.
 func (d *Describer) Values(row schemas.Row) map[string]any {
 	values := make(map[string]any, len(d.all))
 	for i, c := range d.all {
@@ -69,7 +69,8 @@ func (d *Describer) Values(row schemas.Row) map[string]any {
 	return values
 }
 
-// readable returns one value of a column. c is nil for a plain number.
+// readable converts the stored value x of column c to a human-readable value. If c is nil, x is
+// treated as a plain number.
 func readable(c *schemas.Column, x float64) any {
 	switch {
 	case math.IsNaN(x):

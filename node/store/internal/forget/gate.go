@@ -6,11 +6,11 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Matcher finds the tombstones of a schema's rows. It is not safe for concurrent use.
+// Matcher finds the tombstones that apply to rows of a schema. It is not safe for concurrent use.
 type Matcher struct {
 	owners Owners
 	times  Times
-	sets   []markedSet // none if no row can match
+	sets   []markedSet // empty if no row can match
 }
 
 type markedSet struct {
@@ -18,7 +18,7 @@ type markedSet struct {
 	stones map[mark]Tombstone
 }
 
-// NewMatcher returns the matcher of some tombstones.
+// NewMatcher returns a Matcher that checks rows of the schema s against ts.
 func NewMatcher(s *schemas.Schema, ts Tombstones) *Matcher {
 	m := &Matcher{owners: OwnersOf(s), times: TimesOf(s)}
 	if len(m.owners) == 0 {
@@ -35,10 +35,11 @@ func NewMatcher(s *schemas.Schema, ts Tombstones) *Matcher {
 	return m
 }
 
-// Idle reports whether no row can match.
+// Idle reports whether no row can match, because there are no active tombstones or no owner
+// columns.
 func (m *Matcher) Idle() bool { return len(m.sets) == 0 }
 
-// of yields the tombstones of a row's owners, except lifted ones.
+// of iterates over the tombstones of a row's owners, skipping lifted tombstones.
 func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 	return func(yield func(Tombstone) bool) {
 		for _, set := range m.sets {
@@ -51,8 +52,9 @@ func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 	}
 }
 
-// Erased reports whether a stored row must go: it had arrived before an erasure, or would be
-// blocked if it arrived now. A stored row does not say whether its time named a zone.
+// Erased reports whether a stored row must be destroyed, because it arrived before its owner was
+// erased or would be blocked if it arrived now. Stored rows do not record whether their time had a
+// time zone, so it is treated as Zoneless.
 func (m *Matcher) Erased(row schemas.Row, arrived int64) bool {
 	for t := range m.of(row) {
 		if arrived <= t.Erased || t.blocks(m.times.timing(row, arrived, Zoneless)) {
@@ -62,23 +64,25 @@ func (m *Matcher) Erased(row schemas.Row, arrived int64) bool {
 	return false
 }
 
-// Gate decides about the rows of one import, in their order. It is not safe for concurrent use.
+// Gate filters expired rows and rows of erased owners out of one import. Rows must be passed to it
+// in order. It is not safe for concurrent use.
 type Gate struct {
-	Expired int // rows that were too old
-	Blocked int // rows of erased owners
+	Expired int // number of rows rejected as too old
+	Blocked int // number of rows rejected because their owner was erased
 
 	matcher     *Matcher
 	histories   *Histories
 	now, cutoff int64
 }
 
-// NewGate returns a gate that refuses rows before cutoff, and those that tombstones block.
+// NewGate returns a Gate that rejects rows dated before cutoff, and rows that a tombstone in ts
+// blocks.
 func NewGate(s *schemas.Schema, ts Tombstones, now, cutoff int64) *Gate {
 	return &Gate{matcher: NewMatcher(s, ts), histories: HistoriesOf(s), now: now, cutoff: cutoff}
 }
 
-// Admit reports whether a row may be stored. It blanks histories that may hold refused or erased
-// rows.
+// Admit reports whether row may be stored. It clears any history in row that may include a rejected
+// or erased row.
 func (g *Gate) Admit(row schemas.Row, timing Timing) bool {
 	if g.matcher.Idle() && g.cutoff == Never {
 		return true

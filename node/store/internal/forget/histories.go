@@ -7,19 +7,19 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Histories finds the copies of forgotten rows in other rows. A stored row has the history that its
-// file or its prediction gave it. Blanking that loses nothing that the store still holds, because
-// readers gather histories anew from the remaining rows.
+// Histories clears copies of removed rows from the history columns of other rows. A history is a
+// sequence of ids from earlier rows, stored as it came from the row's file or prediction. Clearing
+// it loses no remaining data, because readers rebuild histories from the remaining rows.
 type Histories struct{ columns []history }
 
-// history is a gathered column.
+// history is a sequence column that is built from earlier rows.
 type history struct {
 	placed
-	by    int              // place of the id that groups rows
-	noted map[float64]bool // groups that have lost a row
+	by    int              // row index of the id by which rows are grouped
+	noted map[float64]bool // groups from which a row was removed
 }
 
-// HistoriesOf returns the gathered columns of a schema, with nothing noted.
+// HistoriesOf returns the Histories for the history columns of s, with no removed rows recorded.
 func HistoriesOf(s *schemas.Schema) *Histories {
 	h := &Histories{}
 	for _, c := range place(s, func(c *schemas.Column) bool { return c.Kind == schemas.Sequence }) {
@@ -30,14 +30,14 @@ func HistoriesOf(s *schemas.Schema) *Histories {
 	return h
 }
 
-// SharesHistories reports whether a row's history may hold rows of another owner.
+// SharesHistories reports whether a row's history can include rows of a different owner.
 func SharesHistories(s *schemas.Schema) bool {
 	owners := OwnersOf(s)
 	return slices.ContainsFunc(s.Columns,
 		func(c schemas.Column) bool { return c.By != "" && (len(owners) != 1 || c.By != owners[0].Name) })
 }
 
-// Note remembers that a row is forgotten.
+// Note records that row is being removed.
 func (h *Histories) Note(row schemas.Row) {
 	for _, c := range h.columns {
 		if !math.IsNaN(row[c.by]) {
@@ -46,15 +46,15 @@ func (h *Histories) Note(row schemas.Row) {
 	}
 }
 
-// Empty empties all histories of a row.
+// Empty clears all histories in row.
 func (h *Histories) Empty(row schemas.Row) {
 	for _, c := range h.columns {
 		clear(row[c.from:c.to])
 	}
 }
 
-// Blank empties the histories of a row that may hold a noted row, and reports whether it changed
-// the row.
+// Blank clears each history in row that may include a row passed to Note. It reports whether it
+// changed row.
 func (h *Histories) Blank(row schemas.Row) (changed bool) {
 	for _, c := range h.columns {
 		if row[c.to-1] != 0 && c.noted[row[c.by]] {

@@ -1,9 +1,9 @@
-// Package forget has the rules by which a store forgets rows: whose a row is, which rows a
-// tombstone blocks, how old a row is, and how far a clock can be trusted. It touches no file and
-// reads no clock; package store does that.
+// Package forget implements the rules for erasing and expiring rows: who owns a row, which rows a
+// tombstone blocks, how old a row is, and how far the clock can be trusted. It does not access
+// files or read the clock; package store and its other internal packages do that.
 //
 //	who, err := forget.Named("u247")
-//	stones = stones.Order(who, now, newest, key)   // durable before any row goes
+//	stones = stones.Order(who, now, newest, key)   // persist before removing rows
 //	gate := forget.NewGate(schema, stones, now, cutoff)
 //	if gate.Admit(row, forget.Exact) { … }
 package forget
@@ -20,17 +20,19 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Person is an owner of rows: the hashes of the spellings of an id, and its number. Every owner
-// column of OwnersOf yields one of these for the id, so one Person serves all tables.
+// Person identifies a row owner. It holds the hashes of the equivalent ways to write the owner's id
+// and, if the id is an integer, a code for its numeric value. Every column that OwnersOf returns
+// represents the id as one of these, so one Person works for all tables.
 type Person []float64
 
-// wholeNumber matches 77, and 77.0 as pandas writes it beside a missing value.
+// wholeNumber matches an integer such as 77, and also 77.0, which pandas writes if the column has
+// missing values.
 var wholeNumber = regexp.MustCompile(`^(-?\d+)(\.0+)?$`)
 
-// Named returns the person with an id. Its error does not contain the id.
+// Named returns the Person with the given id. Its error never contains the id.
 func Named(id string) (Person, error) {
 	if id = strings.TrimSpace(id); id == "" {
-		return nil, errors.New("the owner's id is empty")
+		return nil, errors.New("the customer id is empty")
 	}
 	who := Person{schemas.HashOwner(id)}
 	if m := wholeNumber.FindStringSubmatch(id); m != nil {
@@ -43,11 +45,11 @@ func Named(id string) (Person, error) {
 	return slices.Compact(who), nil
 }
 
-// numbered stands for an id in a column of numbers, which reads 0077 as 77. It equals no hash: in
-// other columns these are two owners.
+// numbered returns the code for an id in a numeric id column, where 0077 and 77 are the same id.
+// The code never equals a hash, because in other columns these are two different owners.
 func numbered(id float64) float64 { return schemas.OwnerHashes + 1 + id }
 
-// placed is a column with the place of its values in a row.
+// placed is a column and the index range [from, to) of its values in a row.
 type placed struct {
 	*schemas.Column
 	from, to int
@@ -64,10 +66,11 @@ func place(s *schemas.Schema, want func(*schemas.Column) bool) (found []placed) 
 	return found
 }
 
-// Owners are the owner columns of a schema.
+// Owners lists the owner columns of a schema.
 type Owners []placed
 
-// OwnersOf returns the owner columns that tell owners apart. There may be none.
+// OwnersOf returns the owner columns of s that identify owners uniquely (see Collides). The result
+// may be empty.
 func OwnersOf(s *schemas.Schema) Owners {
 	return place(s, func(c *schemas.Column) bool { return c.Owner && !Collides(c) })
 }
@@ -80,12 +83,13 @@ func (o Owners) Names() (names []string) {
 	return names
 }
 
-// Collides reports whether a column hashes owners to so few values that some would share one.
+// Collides reports whether c is an owner column whose hash range is so small that different owners
+// could get the same value.
 func Collides(c *schemas.Column) bool {
 	return c.Owner && c.Hashed && (c.Min != 1 || c.Max != schemas.OwnerHashes)
 }
 
-// of yields the hash of each owner of a row.
+// of iterates over the hashes of a row's owners.
 func (o Owners) of(row schemas.Row) iter.Seq[float64] {
 	return func(yield func(float64) bool) {
 		for _, c := range o {
@@ -105,7 +109,7 @@ func (o Owners) of(row schemas.Row) iter.Seq[float64] {
 	}
 }
 
-// Has reports whether a row is a person's.
+// Has reports whether row belongs to who.
 func (o Owners) Has(row schemas.Row, who Person) bool {
 	for hash := range o.of(row) {
 		if slices.Contains(who, hash) {
@@ -115,14 +119,14 @@ func (o Owners) Has(row schemas.Row, who Person) bool {
 	return false
 }
 
-// Lacks reports whether a row may have an owner whom it does not name: one of the columns is empty,
-// or there is none.
+// Lacks reports whether row may have an unidentified owner, because an owner column is empty or the
+// schema has no owner column.
 func (o Owners) Lacks(row schemas.Row) bool {
 	return len(o) == 0 ||
 		slices.ContainsFunc(o, func(c placed) bool { return math.IsNaN(row[c.from]) })
 }
 
-// Places returns where a row has the columns' values.
+// Places returns the row indexes of the owner columns.
 func (o Owners) Places() (places []int) {
 	for _, c := range o {
 		places = append(places, c.from)

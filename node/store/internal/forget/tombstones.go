@@ -12,29 +12,29 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// State says what a tombstone blocks.
+// State is the state of a tombstone, which determines the rows that it blocks.
 type State uint8
 
 // States of a tombstone.
 const (
-	Ordered State = iota // all rows: the erasure is not finished
-	Blocks               // earlier rows, and rows without a time
-	Dated                // earlier rows only
-	Lifted               // nothing; it stays so that an older backup cannot bring it back
+	Ordered State = iota // blocks all rows; the erasure is still in progress
+	Blocks               // blocks rows from before the erasure, and rows without a time
+	Dated                // blocks only rows from before the erasure
+	Lifted               // blocks nothing; kept so that an older backup cannot undo the lift
 )
 
-// Tombstone remembers that a person was erased.
+// Tombstone records that a row owner was erased.
 type Tombstone struct {
 	State  State
-	Erased int64  // time of the order
-	Until  int64  // rows up to this time are earlier
-	Orders uint64 // how often the person was erased; between two orders State only grows
+	Erased int64  // when the erasure was ordered
+	Until  int64  // rows up to this time count as being from before the erasure
+	Orders uint64 // number of erasures of this owner; State only increases between them
 }
 
-// UntilZoneless is Until for times that name no zone.
+// UntilZoneless returns the equivalent of Until for row times that have no time zone.
 func (t Tombstone) UntilZoneless() int64 { return max(t.Until, t.Erased+eastmost) }
 
-// blocks decides about a row of the tombstone's person.
+// blocks reports whether t blocks a row of its owner that has the time at.
 func (t Tombstone) blocks(at int64, timing Timing) bool {
 	switch {
 	case t.State == Ordered || t.State == Lifted:
@@ -49,14 +49,15 @@ func (t Tombstone) blocks(at int64, timing Timing) bool {
 
 type (
 	secret [32]byte
-	mark   [16]byte // HMAC of a person's hash under a secret
+	mark   [16]byte // HMAC of an owner's hash, keyed with a secret
 )
 
-// Tombstones are all tombstones of a node, by secret and mark. A node has one secret, and those of
-// the backups that it restored. Methods return changed copies, so readers need no lock.
+// Tombstones holds all tombstones of a node, indexed by HMAC secret and then by the HMAC of the
+// owner. A node has its own secret, plus the secrets of any backups that it restored. Methods
+// return modified copies, so readers need no lock.
 type Tombstones map[secret]map[mark]Tombstone
 
-// marker computes marks under one secret. It is not safe for concurrent use.
+// marker computes the HMACs of owners with one secret. It is not safe for concurrent use.
 type marker struct {
 	mac hash.Hash
 	buf [sha256.Size]byte
@@ -85,7 +86,7 @@ func (ts Tombstones) put(s secret, m mark, t Tombstone) {
 	ts[s][m] = t
 }
 
-// Find returns the strictest tombstone of a person.
+// Find returns the strictest tombstone for who. ok is false if there is none.
 func (ts Tombstones) Find(who Person) (found Tombstone, ok bool) {
 	for s, stones := range ts {
 		marks := newMarker(s)
@@ -99,8 +100,9 @@ func (ts Tombstones) Find(who Person) (found Tombstone, ok bool) {
 	return found, ok
 }
 
-// Order begins an erasure. latest is the last time of the person's rows. random has 32 bytes, and
-// becomes the secret if there is none yet.
+// Order starts an erasure by returning a copy of ts in which who has a tombstone in the state
+// Ordered. latest is the latest time of that owner's rows. random must be 32 random bytes, which
+// become the secret if ts has none yet.
 func (ts Tombstones) Order(who Person, now, latest int64, random []byte) Tombstones {
 	next := ts.clone()
 	if len(next) == 0 {
@@ -117,7 +119,8 @@ func (ts Tombstones) Order(who Person, now, latest int64, random []byte) Tombsto
 	return next
 }
 
-// Lift relaxes a person's tombstones to Dated or Lifted. It leaves an unfinished erasure as it is.
+// Lift returns a copy of ts in which the owner's tombstones are relaxed to the given state, Dated
+// or Lifted. Tombstones of unfinished erasures are not changed.
 func (ts Tombstones) Lift(who Person, to State) Tombstones {
 	next := ts.clone()
 	for s, stones := range next {
@@ -151,7 +154,8 @@ func (ts Tombstones) Orders() Tombstones {
 	return ts.where(func(_ secret, _ mark, t Tombstone) bool { return t.State == Ordered })
 }
 
-// Finish notes that no row of some orders is left. An order that was given again since stays.
+// Finish returns a copy of ts in which the erasures in orders are marked as complete. An erasure
+// that has been ordered again in the meantime stays unfinished.
 func (ts Tombstones) Finish(orders Tombstones) Tombstones {
 	next := ts.clone()
 	for s, stones := range orders {
@@ -165,7 +169,8 @@ func (ts Tombstones) Finish(orders Tombstones) Tombstones {
 	return next
 }
 
-// Merge adds the tombstones of a backup. Of two copies the newer one wins.
+// Merge returns the union of ts and the tombstones of a backup. If a tombstone is in both, the
+// newer version is kept.
 func (ts Tombstones) Merge(backup Tombstones) Tombstones {
 	next := ts.clone()
 	for s, stones := range backup {
@@ -178,8 +183,9 @@ func (ts Tombstones) Merge(backup Tombstones) Tombstones {
 	return next
 }
 
-// NotAppliedTo returns the tombstones whose erasures were not finished when a backup with its own
-// tombstones was made. The other ones have been applied to the backup's rows already.
+// NotAppliedTo returns the tombstones in ts that still have to be applied to the rows of a backup,
+// given the backup's own tombstones. These belong to erasures that had not finished when the backup
+// was made.
 func (ts Tombstones) NotAppliedTo(backup Tombstones) Tombstones {
 	return ts.where(func(s secret, m mark, t Tombstone) bool {
 		then := backup[s][m]
@@ -187,7 +193,7 @@ func (ts Tombstones) NotAppliedTo(backup Tombstones) Tombstones {
 	})
 }
 
-// Encode returns the tombstones as bytes, equal ones for equal tombstones.
+// Encode serialises the tombstones deterministically.
 func (ts Tombstones) Encode() []byte {
 	var w canon.Writer
 	w.Uint(version)
@@ -210,7 +216,7 @@ func (ts Tombstones) Encode() []byte {
 
 const version = 1
 
-// Decode reads what Encode wrote. No bytes are no tombstones.
+// Decode parses the output of Encode. Empty input yields an empty set.
 func Decode(b []byte) (Tombstones, error) {
 	ts := Tombstones{}
 	if len(b) == 0 {
@@ -218,7 +224,8 @@ func Decode(b []byte) (Tombstones, error) {
 	}
 	r := canon.NewReader(b)
 	if v := r.Uint(); r.Err() == nil && v != version {
-		return nil, fmt.Errorf("tombstones of version %d, which a newer choir wrote", v)
+		return nil, fmt.Errorf("the tombstones have format version %d, and were written by a newer "+
+			"version of choir", v)
 	}
 	for range r.Len(len(secret{})) {
 		var s secret

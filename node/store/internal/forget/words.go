@@ -6,23 +6,24 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Words finds the categories and listed ids of a schema that no row has.
+// Words finds the unused entries in a schema's vocabulary: the categories and listed ids that occur
+// in no row.
 type Words struct {
 	schema *schemas.Schema
 	lists  []*list
 	unused int
 }
 
-// list is a column with words that may go.
+// list is a column that has vocabulary entries which may be removed.
 type list struct {
 	column int
-	first  float64 // the value of its first word
-	places []int   // in a row: its own, and those of its histories
-	used   []bool  // by word; true for those that stay anyway
+	first  float64 // stored value of the first entry
+	places []int   // row indexes of the column and of the histories built from it
+	used   []bool  // by entry; true if it occurs in a row or must be kept
 }
 
-// WordsBeyond starts a search for the words of a schema that another one with the same columns
-// lacks. The other words always stay.
+// WordsBeyond starts a search for unused vocabulary entries of s. Entries that are also in kept, a
+// schema with the same columns, are never removed.
 func WordsBeyond(s, kept *schemas.Schema) *Words {
 	w := &Words{schema: s}
 	for k, c := range s.Columns {
@@ -57,7 +58,7 @@ func isHistory(c *schemas.Column, of string) bool {
 	return c.Kind == schemas.Sequence && c.Of == of
 }
 
-// Note keeps the words of a row.
+// Note marks the vocabulary entries that occur in row as used.
 func (w *Words) Note(row schemas.Row) {
 	for _, l := range w.lists {
 		for _, at := range l.places {
@@ -69,11 +70,11 @@ func (w *Words) Note(row schemas.Row) {
 	}
 }
 
-// AllUsed reports whether there is no word to blank.
+// AllUsed reports whether no vocabulary entry can be removed.
 func (w *Words) AllUsed() bool { return w.unused == 0 }
 
-// Blanked returns the schema with a placeholder for each word that no noted row has. All other
-// words keep their numbers.
+// Blanked returns a copy of the schema in which each unused vocabulary entry is replaced with a
+// placeholder. The other entries keep their numbers.
 func (w *Words) Blanked() *schemas.Schema {
 	out := *w.schema
 	out.Columns = slices.Clone(out.Columns)
@@ -85,7 +86,7 @@ func (w *Words) Blanked() *schemas.Schema {
 }
 
 func (l *list) blanked(words []string) []string {
-	taken := map[string]bool{} // the words of a list must be distinct
+	taken := map[string]bool{} // placeholders must be unique within a list
 	for _, word := range words {
 		if schemas.IsPlaceholder(word) {
 			taken[word] = true

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Add adds about n entries, which each passes to add in the order of their keys, no key twice. They
-// take the place of earlier entries with the same keys. After an error the index and its values
-// must be discarded.
+// Add inserts approximately n entries, replacing existing entries with the same keys. The callback
+// each must pass the entries to add in strictly increasing key order. After an error, the index and
+// its values must be discarded.
 func (x *Index) Add(n int, each func(add func(Entry) error) error) error {
 	if n == 0 {
 		return nil
@@ -44,23 +44,23 @@ func (x *Index) Add(n int, each func(add func(Entry) error) error) error {
 	return x.values.Put(x.name, list)
 }
 
-// writer merges new entries and some runs into one run.
+// writer merges new entries and existing runs into a single run.
 type writer struct {
 	*Index
-	older []*reader // that have entries left, newest first
+	older []*reader // runs being merged that still have entries, newest first
 	run   *run
 	page  []byte
-	last  Key // written
+	last  Key // last key written
 }
 
-// reader reads a run from start to end, and removes it.
+// reader reads a run sequentially, removing each page after it is read.
 type reader struct {
 	*run
-	left []byte // of the present page
+	left []byte // unread entries of the current page
 	next int
 }
 
-// fill reads a run's next page. left stays empty at its end.
+// fill loads the next page of r into r.left, which stays empty at the end of the run.
 func (w *writer) fill(r *reader) (err error) {
 	if r.next == r.pages() {
 		w.values.Remove(w.fencesName(r.run))
@@ -77,12 +77,13 @@ func (w *writer) add(e Entry) error {
 		return err
 	}
 	if w.run.entries > 0 && e.compare(w.last) <= 0 {
-		return errors.New("keys are added out of order")
+		return errors.New("keys were added out of order")
 	}
 	return w.write(e)
 }
 
-// copyBelow copies the older entries with lower keys; all if end is nil.
+// copyBelow copies the entries of the older runs whose keys are less than end, or all remaining
+// entries if end is nil.
 func (w *writer) copyBelow(end *Key) error {
 	for len(w.older) > 0 {
 		at, key := 0, KeyOf(w.older[0].left)

@@ -1,12 +1,12 @@
-// Package keyindex maps keys to a place and to the time at which they were first seen. It is a
-// log-structured merge tree (O'Neil et al., 1996): a few sorted runs, each at least four times as
-// large as the next. A lookup reads one page of each run. New keys become a new run, so nothing is
-// written at random, and memory does not grow with the keys but for 12 bytes a page.
+// Package keyindex maps row keys to the block that holds the row and the time at which the key was
+// first seen. It is a log-structured merge tree (O'Neil et al., 1996): a few sorted runs, each at
+// least four times as large as the next. A lookup reads one page of each run. New keys are written
+// as a new run, so there are no random writes, and memory use grows by only 12 bytes per page.
 //
-// The index lives in named values that its caller seals and commits together. It has no state of
-// its own.
+// The index has no storage of its own. It is stored in named values, which the caller encrypts and
+// commits atomically:
 //
-//	NAME              the runs, oldest first: number and count of entries
+//	NAME              the runs, oldest first: run number and entry count
 //	NAME/RUN          the last key of each page
 //	NAME/RUN/PAGE     entries, sorted by key
 package keyindex
@@ -20,23 +20,23 @@ import (
 	"sort"
 )
 
-// Values holds named values.
+// Values is the key-value storage that holds an index.
 type Values interface {
-	// Get returns nil if there is no such value. It may overwrite room, and return it. The caller
-	// may keep the result.
+	// Get returns the named value, or nil if there is none. It may reuse the buffer room for the
+	// result. The caller may keep the result.
 	Get(room []byte, name string) ([]byte, error)
-	// Put may keep the value.
+	// Put stores a value. It may retain the slice.
 	Put(name string, value []byte) error
 	Remove(name string)
 }
 
-// Key is 96 bits of a hash.
+// Key is a hash truncated to 96 bits.
 type Key struct {
 	High uint64
 	Low  uint32
 }
 
-// KeyOf returns the key for a hash of at least 12 bytes.
+// KeyOf returns the Key made of the first 12 bytes of the hash b.
 func KeyOf(b []byte) Key { return Key{binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:])} }
 
 func (k Key) append(b []byte) []byte {
@@ -50,17 +50,17 @@ func (k Key) compare(other Key) int {
 	return cmp.Compare(k.Low, other.Low)
 }
 
-// Entry is what the index knows of a key.
+// Entry is the record that the index stores for a key.
 type Entry struct {
 	Key
-	Place uint64 // below 2^48
-	First int64  // seconds since 1970, within ±2^47
+	Place uint64 // identifies the row's block; less than 2^48
+	First int64  // when the key was first seen, in Unix seconds; within ±2^47
 }
 
 const (
 	keyBytes    = 12
 	entryBytes  = keyBytes + 12
-	pageEntries = 670 // a sealed page then fills four pages of 4 KiB
+	pageEntries = 670 // so that an encrypted index page fills four 4 KiB disk pages
 	ratio       = 4
 )
 
@@ -75,24 +75,25 @@ func entryOf(b []byte) Entry {
 		int64(both) >> 16}
 }
 
-// ErrDamaged says that a value of the index is missing or malformed.
-var ErrDamaged = errors.New("the index of keys is damaged")
+// ErrDamaged is returned if a stored value of the index is missing or malformed.
+var ErrDamaged = errors.New("the key index is damaged")
 
 // Index is an open index. It is not safe for concurrent use.
 type Index struct {
 	values Values
 	name   string
 	runs   []*run // oldest first
-	// Since makes merges drop the entries that were first seen before it. It is 0 to keep all.
+	// Since is a Unix time; merges drop entries that were first seen before it. If it is 0, all
+	// entries are kept.
 	Since int64
 }
 
-// run is a sorted run, with the page that was read last.
+// run is a sorted run of entries. It caches the page that was read last.
 type run struct {
 	number, entries uint64
-	fences          []byte // nil until they are read
+	fences          []byte // last key of each page; nil until loaded
 	page            []byte
-	at              int // number of that page
+	at              int // index of the cached page
 }
 
 func (r *run) pages() int { return int((r.entries + pageEntries - 1) / pageEntries) }
@@ -103,7 +104,7 @@ func (x *Index) pageName(r *run, page int) string {
 	return fmt.Sprintf("%s/%d/%d", x.name, r.number, page)
 }
 
-// Open opens the index of this name. It is empty if there is none.
+// Open opens the named index. If the index does not exist, the result is an empty index.
 func Open(values Values, name string) (*Index, error) {
 	b, err := values.Get(nil, name)
 	if err != nil {
@@ -123,7 +124,8 @@ func Open(values Values, name string) (*Index, error) {
 	return x, nil
 }
 
-// Find returns the newest entry of a key. Finding keys in their order reads each page once.
+// Find returns the newest entry for key. Looking up keys in sorted order reads each page at most
+// once.
 func (x *Index) Find(key Key) (_ Entry, found bool, err error) {
 	for i := len(x.runs) - 1; i >= 0; i-- {
 		r := x.runs[i]
@@ -138,7 +140,8 @@ func (x *Index) Find(key Key) (_ Entry, found bool, err error) {
 	return Entry{}, false, nil
 }
 
-// Each calls do for all entries, newest run first. A key that changed its place may come twice.
+// Each calls do for every entry, newest run first. A key whose Place has changed may be visited
+// more than once.
 func (x *Index) Each(do func(Entry) error) (err error) {
 	var page []byte
 	for _, r := range slices.Backward(x.runs) {
@@ -156,12 +159,13 @@ func (x *Index) Each(do func(Entry) error) (err error) {
 	return nil
 }
 
-// search returns the number of the first element of b whose key is not below key.
+// search returns the index of the first element of b whose key is at least key. Each element has
+// size bytes.
 func search(b []byte, size int, key Key) int {
 	return sort.Search(len(b)/size, func(i int) bool { return KeyOf(b[i*size:]).compare(key) >= 0 })
 }
 
-// turnTo reads the only page of a run that can have the key.
+// turnTo loads the one page of r that can contain key.
 func (x *Index) turnTo(r *run, key Key) (err error) {
 	if r.fences == nil {
 		if r.fences, err = x.get(nil, x.fencesName(r), keyBytes*r.pages()); err != nil {
@@ -171,7 +175,7 @@ func (x *Index) turnTo(r *run, key Key) (err error) {
 	at := min(search(r.fences, keyBytes, key), r.pages()-1)
 	if r.page == nil || r.at != at {
 		r.at = at
-		r.page, err = x.page(r.page, r, at) // a batch would otherwise leave megabytes of garbage
+		r.page, err = x.page(r.page, r, at) // reuse the buffer to avoid megabytes of garbage per batch
 	}
 	return err
 }
@@ -181,11 +185,12 @@ func (x *Index) page(room []byte, r *run, page int) ([]byte, error) {
 	return x.get(room, x.pageName(r, page), entryBytes*int(entries))
 }
 
-// get returns a value that must have this length.
+// get returns the named value, or an error matching ErrDamaged if it does not have the given
+// length.
 func (x *Index) get(room []byte, name string, length int) ([]byte, error) {
 	b, err := x.values.Get(room, name)
 	if err == nil && len(b) != length {
-		return nil, fmt.Errorf("%w: %s has %d bytes, want %d", ErrDamaged, name, len(b), length)
+		return nil, fmt.Errorf("%w: %s has %d bytes; expected %d", ErrDamaged, name, len(b), length)
 	}
 	return b, err
 }

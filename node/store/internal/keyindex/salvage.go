@@ -8,22 +8,23 @@ import (
 	"strings"
 )
 
-// Gap is a range of Key.High, with both ends, in which an index has lost entries.
+// Gap is an inclusive range of Key.High values in which an index has lost entries.
 type Gap struct {
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
 }
 
-// In reports whether a key lies in a gap.
+// In reports whether k is in the range g.
 func (k Key) In(g Gap) bool { return g.From <= k.High && k.High <= g.To }
 
-// Loss is what Salvage could not read.
+// Loss describes the entries that Salvage could not read.
 type Loss struct {
-	Entries int // math.MaxInt if the number is unknown
+	Entries int // number of lost entries; math.MaxInt if unknown
 	Gaps    []Gap
 }
 
-// IsWhole reports whether all values of an index can be read.
+// IsWhole reports whether the named index is intact. names must list the stored values whose names
+// start with name.
 func IsWhole(values Values, name string, names []string) bool {
 	x, err := Open(values, name)
 	if err != nil || len(x.runs) == 0 && len(runsAmong(name, names)) > 0 {
@@ -37,8 +38,8 @@ func IsWhole(values Values, name string, names []string) bool {
 	return x.Each(func(Entry) error { return nil }) == nil
 }
 
-// Salvage calls do for the entries of all pages that can be read, newest run first, and removes the
-// index. names are those of the values that start with its name.
+// Salvage calls do for each entry in the readable pages of the named index, newest run first, and
+// then removes the index. names must list the stored values whose names start with name.
 func Salvage(values Values, name string, names []string, do func(Entry) error) (Loss, error) {
 	x, err := Open(values, name)
 	listed := err == nil && len(x.runs) > 0
@@ -48,7 +49,7 @@ func Salvage(values Values, name string, names []string, do func(Entry) error) (
 	var loss Loss
 	for _, r := range slices.Backward(x.runs) {
 		var last uint64 // the highest key so far
-		open := false   // whether the newest gap still lacks its end
+		open := false   // true while the end of the last gap is unknown
 		for n := range r.pages() {
 			page, err := values.Get(nil, x.pageName(r, n))
 			values.Remove(x.pageName(r, n))
@@ -78,8 +79,8 @@ func Salvage(values Values, name string, names []string, do func(Entry) error) (
 	return loss, nil
 }
 
-// runsAmong returns the runs whose pages are among some names, oldest first. It takes all pages for
-// full ones.
+// runsAmong reconstructs the list of runs, oldest first, from the page names in names. It assumes
+// that every page is full.
 func runsAmong(name string, names []string) (runs []*run) {
 	entries := map[uint64]uint64{}
 	for _, one := range names {

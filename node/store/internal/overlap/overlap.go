@@ -1,10 +1,12 @@
-// Package overlap finds out whether a file repeats the rows of earlier imports, if rows have no
-// keys. Equal rows alone prove nothing: a table of a few categories has them all the time.
+// Package overlap detects whether a file duplicates rows of earlier imports, for tables whose rows
+// have no keys. Equal rows alone are not evidence, because they are common in a table with only a
+// few categorical columns.
 //
-// If a file and an import are different samples of one population, a row is as likely to have its
-// twin in its own file as in the other. So among the rows that occur exactly twice, the share with
-// one copy on each side is known, and a far larger share shows an overlap. Where all rows occur
-// often, the order tells: long stretches of varied rows do not recur by chance.
+// It uses a statistical test instead. If a file and an import are independent samples of one
+// population, a row's duplicate is as likely to be any row on its own side as any row on the other.
+// Among the rows that occur exactly twice, the expected fraction with one copy on each side is
+// therefore known, and a much larger fraction indicates an overlap. If all rows are frequent, the
+// test uses row order, because long sequences of varied rows do not recur by chance.
 package overlap
 
 import (
@@ -14,44 +16,46 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// Hash stands for the values of a row. It must be uniform.
+// Hash is a hash of a row's values. It must be uniformly distributed.
 type Hash [2]uint64
 
-// Finder compares one file with some imports. Its memory does not grow with the rows.
+// Finder compares one file with earlier imports. It sorts on disk, so it can handle more rows than
+// fit in memory.
 type Finder struct {
 	rows, stretches *sorter.Sorter
 	sides           []side // the file, then the imports
 }
 
-// side is the file or an import.
+// side holds the state of one side of the comparison: the file or an import.
 type side struct {
 	rows   uint64
 	window *window
 }
 
-// Words of a record. Rows with one hash are sorted by side.
+// Indexes of the words in a sorter.Record. Rows with the same hash are sorted by side.
 const (
 	wordHash = 0
-	wordRest = 1 // 32 bits more of the hash, and the side
+	wordRest = 1 // 32 more bits of the hash, followed by the side's index
 	wordRef  = 2
 )
 
-// New returns a finder for so many imports, which may use the disk of a directory. It must be
-// closed.
+// New returns a Finder for the given number of imports. It may create temporary files in dir. The
+// caller must close it.
 func New(dir string, imports int) *Finder {
 	return &Finder{sorter.New(dir), sorter.New(dir), make([]side, 1+imports)}
 }
 
-// Close gives memory and disk back.
+// Close releases the Finder's memory and temporary files.
 func (f *Finder) Close() {
 	f.rows.Close()
 	f.stretches.Close()
 }
 
-// File is the number of the file for Add. Imports count from 0.
+// File identifies the file in calls to Add. Imports are identified by their index, starting at 0.
 const File = -1
 
-// Add adds the next row of the file or of an import. Pairs reports it by ref.
+// Add adds the next row of the file or of an import. The first argument is File or the import's
+// index. ref is the reference by which Pairs reports the row.
 func (f *Finder) Add(of int, h Hash, ref uint64) error {
 	s, number := &f.sides[of+1], uint64(of+1)
 	s.rows++
@@ -66,15 +70,15 @@ func (f *Finder) Add(of int, h Hash, ref uint64) error {
 	return f.rows.Add(sorter.Record{h[0], h[1]<<32 | number, ref})
 }
 
-// Verdict says how the file relates to an import.
+// Verdict is the result of comparing the file with one import.
 type Verdict struct {
-	Equal    int  // rows of the file that have an equal row of their own in the import
-	Overlaps bool // whether chance does not explain that
-	Distinct bool // whether neither side has a row twice
-	Majority bool // whether the equal rows are at least half of the smaller side
+	Equal    int  // number of file rows that pair up with an equal row of the import
+	Overlaps bool // true if chance cannot explain the equal rows
+	Distinct bool // true if neither side contains duplicate rows
+	Majority bool // true if Equal is at least half the rows of the smaller side
 }
 
-// Judge returns a verdict for each import.
+// Judge compares the file with each import, and returns one Verdict per import.
 func (f *Finder) Judge() ([]Verdict, error) {
 	rows, err := f.count(f.rows)
 	if err != nil {
@@ -90,21 +94,23 @@ func (f *Finder) Judge() ([]Verdict, error) {
 		if t.equal == 0 {
 			continue
 		}
-		share := 2 * n * m / ((n + m) * (n + m - 1)) // of all pairs, those with a row on each side
+		// fraction of all row pairs with one row on each side
+		share := 2 * n * m / ((n + m) * (n + m - 1))
 		v := Verdict{Equal: int(t.equal), Distinct: t.repeated+rows[0].repeated == 0,
 			Majority: t.equal >= min(n, m)/2}
 		luck, long := chance(t.across, t.within+rows[0].within, share), stretches[i+1]
 		v.Overlaps = luck < 1e-6 ||
-			v.Distinct && (luck < .01 || t.equal >= max(2, min(n, m)/2)) || // few rows
-			t.equal == n && n == m && t.values >= 8 || // the same rows in another order
+			v.Distinct && (luck < .01 || t.equal >= max(2, min(n, m)/2)) || // small inputs
+			t.equal == n && n == m && t.values >= 8 || // same rows, reordered
 			long.across*(1-share) > 8*(long.within+stretches[0].within)*share
 		verdicts[i] = v
 	}
 	return verdicts, nil
 }
 
-// chance bounds the probability that so many pairs or more lie across, if each does with this
-// probability (Chernoff's bound for the binomial distribution).
+// chance returns an upper bound on the probability of seeing this many or more pairs with one row
+// on each side (across), if each pair is of that kind with probability share. It uses the Chernoff
+// bound for the binomial distribution.
 func chance(across, within, share float64) float64 {
 	all := across + within
 	if across <= share*all {
@@ -117,22 +123,22 @@ func chance(across, within, share float64) float64 {
 	return math.Exp(-surprise)
 }
 
-// tally counts values by how often the file and one import have them.
+// tally counts distinct values by how often they occur in the file and in one import.
 type tally struct {
-	across float64 // once on each side
-	// Twice on this side, and not on the other. The file's count disregards the other side, and each
-	// import's count makes up for that.
+	across float64 // values that occur exactly once on each side
+	// within counts values that occur twice on this side and not on the other. The file's tally
+	// ignores the other side, and each import's tally corrects for that.
 	within   float64
-	repeated float64 // more than once on this side
-	values   float64 // on both sides
-	equal    float64 // sum of the lower of both counts
+	repeated float64 // values that occur more than once on this side
+	values   float64 // values that occur on both sides
+	equal    float64 // sum over values of the smaller of the two counts
 }
 
 // count returns a tally for each side.
 func (f *Finder) count(records *sorter.Sorter) ([]tally, error) {
 	tallies := make([]tally, len(f.sides))
 	var last sorter.Record
-	var n, inFile float64 // records like the last; records of its value in the file
+	var n, inFile float64 // occurrences of the current value on this side, and in the file
 	end := func() {
 		side := uint32(last[wordRest])
 		t := &tallies[side]
@@ -174,10 +180,12 @@ func sameValue(a, b *sorter.Record) bool {
 	return a[wordHash] == b[wordHash] && a[wordRest]>>32 == b[wordRest]>>32
 }
 
-// Pairs calls do for rows of the file and equal rows of the chosen imports, earlier imports first.
-// Each row is in at most one pair, and of equal rows of the file those with lower references are
-// paired first. It returns the number of imported rows that equal a row of the file and are left
-// over. It holds the references of one value's rows in memory.
+// Pairs matches rows of the file with equal rows of the chosen imports, earlier imports first, and
+// calls do with the refs of each pair. Each row is in at most one pair. Among equal rows of the
+// file, those with lower refs are paired first.
+//
+// It returns the number of imported rows that equal a row of the file but remain unpaired. It holds
+// the refs of one group of equal rows in memory at a time.
 func (f *Finder) Pairs(chosen []bool, do func(file, imported uint64) error) (left int, err error) {
 	var last sorter.Record
 	var waiting []uint64

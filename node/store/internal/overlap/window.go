@@ -3,24 +3,24 @@ package overlap
 import "math/bits"
 
 const (
-	stretch = 64 // rows
-	// A stretch tells something if so many of its rows differ from the one before. There are 2^57
-	// ways to choose them.
+	stretch = 64 // window length in rows
+	// A window is informative if at least this many of its rows differ from the preceding row.
+	// There are about 2^57 ways to choose such rows.
 	varied = 24
 	base   = 0x9e3779b97f4a7c15
 )
 
-// window hashes the last rows of a file (Karp and Rabin, 1987).
+// window is a rolling hash of the most recent rows of a file (Karp and Rabin, 1987).
 type window struct {
 	rows    [stretch]uint64
 	n       uint64
 	hash    uint64
-	leaving uint64 // factor of the row that leaves next
-	changes uint64 // a bit for each row that differs from the one before
+	leaving uint64 // multiplier of the oldest row in the hash
+	changes uint64 // one bit per row; set if it differs from the preceding row
 }
 
-// add moves the window on by a row, and returns its hash. That is telling for one in four of the
-// varied stretches, and for the same ones in every file.
+// add advances the window by one row and returns the window's hash. telling is true for a quarter
+// of the informative windows. They are selected by hash, so every file selects the same windows.
 func (w *window) add(row uint64) (hash uint64, telling bool) {
 	if w.n == 0 {
 		w.leaving = 1

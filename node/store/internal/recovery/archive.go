@@ -17,21 +17,27 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// The plaintext of a backup of several tables is tablesMagic and then frames: the name of each
-// table; named sections about the whole node; frameEnd; and for each table the plaintext of its own
-// backup, in pieces of which the last is empty. A restore refuses a section that it does not know.
-// A backup of one table is that of its Store.
+// The plaintext of a multi-table backup is tablesMagic followed by these frames:
+//
+//   - one frameTable with the name of each table;
+//   - named sections that apply to the whole node, which a restore rejects if it does not know
+//     them;
+//   - frameEnd;
+//   - for each table, the plaintext of its own backup, split into pieces and ended by an empty
+//     piece.
+//
+// A backup of a single table uses the format of Store.Backup instead.
 const (
 	tablesMagic  = "choir tables 1\n"
 	frameTable   = 'T'
-	frameSection = 'N' // name and bytes
+	frameSection = 'N' // the section's name and data
 	framePiece   = 'P'
 
 	sectionLatest = "latest" // see WriteArchive
 )
 
-// WriteArchive writes the backups of several tables as one age file. latest is the name of the
-// table whose schema was set last.
+// WriteArchive writes the backups of several tables as one age-encrypted file. latest is the name
+// of the table whose schema was set most recently.
 func WriteArchive(
 	ctx context.Context, w io.Writer, lock seal.Lock, backups []*Backup, latest string,
 ) error {
@@ -56,7 +62,7 @@ func WriteArchive(
 		}
 		out.write(framePiece)
 	}
-	for _, b := range backups { // no table may keep a customer whom a later one has lost
+	for _, b := range backups { // fail if a customer was erased during the backup
 		if err := b.sn.Err(); err != nil {
 			return fmt.Errorf("table %s: %w; start the backup again", table.ShortName(b.name()),
 				err)
@@ -73,7 +79,7 @@ func WriteArchive(
 
 func (b *Backup) name() string { return b.sn.State().Schema.Name }
 
-// pieceWriter writes the pieces of a table.
+// pieceWriter writes a table's backup as framePiece frames.
 type pieceWriter struct{ out *frameWriter }
 
 func (p pieceWriter) Write(b []byte) (int, error) {
@@ -83,15 +89,15 @@ func (p pieceWriter) Write(b []byte) (int, error) {
 	return len(b), p.out.err
 }
 
-// Archive is a backup whose tables have not been read yet.
+// Archive is an opened backup whose table names have been read, but not its tables.
 type Archive struct {
 	in     *bufio.Reader
-	Names  []string  // of its tables
+	Names  []string  // names of the tables in the backup
 	Latest string    // see WriteArchive
-	single io.Reader // the plaintext, if it is the backup of a Store
+	single io.Reader // the plaintext, if this is a single-table backup
 }
 
-// OpenArchive decrypts a backup of one or several tables, and reads their names.
+// OpenArchive opens an encrypted backup of one or more tables, and reads the table names.
 func OpenArchive(r io.Reader, unlock seal.Unlock) (*Archive, error) {
 	plain, err := seal.OpenStream(r, unlock)
 	if err != nil {
@@ -109,7 +115,7 @@ func OpenArchive(r io.Reader, unlock seal.Unlock) (*Archive, error) {
 	return nil, noBackupError(err)
 }
 
-// readSchema finds the name of the only table.
+// readSchema reads the table name from the schema of a single-table backup.
 func (b *Archive) readSchema(magic string) error {
 	var body []byte
 	kind, err := readFrame(b.in, &body)
@@ -127,7 +133,8 @@ func (b *Archive) readSchema(magic string) error {
 	return again.w.Flush()
 }
 
-// malformed returns the error about a frame that could not be read, or is not the expected one.
+// malformed returns the error to report for an unreadable frame, or for an unexpected frame if err
+// is nil.
 func malformed(err error) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return ErrDamagedBackup
@@ -135,7 +142,7 @@ func malformed(err error) error {
 	return backupError(err)
 }
 
-// readHead reads the names of the tables, and the sections.
+// readHead reads the table names and the sections at the start of a multi-table backup.
 func (b *Archive) readHead() error {
 	var body []byte
 	for {
@@ -147,7 +154,8 @@ func (b *Archive) readHead() error {
 		case kind == frameSection:
 			r := canon.NewReader(body)
 			if name := r.String(); name != sectionLatest {
-				return fmt.Errorf("the backup has a section %q; use the newer choir that made it",
+				return fmt.Errorf("the backup has the unknown section %q; restore it with the newer "+
+					"version of choir that created it",
 					table.ShortName(name))
 			}
 			b.Latest = r.String()
@@ -159,7 +167,7 @@ func (b *Archive) readHead() error {
 	}
 }
 
-// Each calls read with the plaintext of each wanted table. It reads the whole backup.
+// Each calls read with the plaintext of each table in wanted. It consumes the whole backup.
 func (b *Archive) Each(wanted []string, read func(name string, plain io.Reader) error) error {
 	if b.single != nil {
 		return read(b.Names[0], b.single)
@@ -179,10 +187,10 @@ func (b *Archive) Each(wanted []string, read func(name string, plain io.Reader) 
 	return nil
 }
 
-// pieceReader reads the pieces of a table.
+// pieceReader reads a table's backup from framePiece frames.
 type pieceReader struct {
 	in         *bufio.Reader
-	last, done bool // of the backup's tables; it has read the empty piece
+	last, done bool // last: this is the last table; done: its empty piece was read
 	piece, buf []byte
 	err        error
 }

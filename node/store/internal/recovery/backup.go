@@ -14,22 +14,25 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// A backup is one age file. Its plaintext is backupMagic and then the stream of a table, which is
-// frames. A frame is a letter, the length of its body as a uvarint, and the body. The frames are
-// the schema; the named values; for each import its record and blocks; and last the number of rows.
-// A later version adds to a backup by values, which this one keeps unread. A backup has none of the
-// keys that seal the store: a restored store gets new ones.
+// A backup is one age-encrypted file. Its plaintext is backupMagic followed by a table stream,
+// which is a sequence of frames. A frame consists of a letter, the length of its body as a uvarint,
+// and the body. The frames hold, in order: the schema; the named values; the record and blocks of
+// each import; and the total number of rows.
+//
+// Future versions can extend the format by adding values, which this version restores without
+// interpreting them. A backup contains none of the store's encryption keys; a restored store gets
+// new keys.
 const (
 	backupMagic = "choir backup 2\n"
 	frameSchema = 'S'
-	frameValue  = 'V' // name and bytes
+	frameValue  = 'V' // the value's name and data
 	frameImport = 'I'
-	frameBlock  = 'B' // place, marks and plaintext, in the shape of the schema
+	frameBlock  = 'B' // place, hidden marks, and rows in the schema's row layout
 	frameEnd    = 'E'
 	maxFrame    = 64 << 20
 )
 
-// Backup is a snapshot of a table that is about to be backed up.
+// Backup holds a snapshot of a table from which a backup is written.
 type Backup struct {
 	table  *table.Table
 	sn     *engine.Snapshot
@@ -42,7 +45,8 @@ func NewBackup(t *table.Table, ledger Ledger) *Backup { return &Backup{t, t.Snap
 // Close releases the snapshot.
 func (b *Backup) Close() { b.sn.Close() }
 
-// SkipDamaged reads all rows, leaves the damaged blocks out of the backup, and returns the losses.
+// SkipDamaged reads all rows, excludes the damaged blocks from the backup, and returns the number
+// of rows excluded from each import.
 func (b *Backup) SkipDamaged(ctx context.Context) ([]Loss, error) {
 	damaged, err := b.sn.DamagedBlocks(ctx)
 	if err != nil || len(damaged) == 0 {
@@ -57,7 +61,8 @@ func (b *Backup) SkipDamaged(ctx context.Context) ([]Loss, error) {
 	return r.Lost, nil
 }
 
-// Write writes the backup as one age file. progress may be nil; it receives numbers of rows.
+// Write writes the backup to w as one age-encrypted file. If progress is not nil, it is called with
+// the number of rows written and the total.
 func (b *Backup) Write(
 	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
 ) (err error) {
@@ -67,7 +72,7 @@ func (b *Backup) Write(
 		}
 	}()
 	if b.sn.State().Schema == nil {
-		return fmt.Errorf("%w, and no rows", engine.ErrNoSchema)
+		return fmt.Errorf("%w, and has no rows", engine.ErrNoSchema)
 	}
 	sealed, err := seal.SealStream(w, lock)
 	if err != nil {
@@ -95,10 +100,11 @@ func (b *Backup) writePlain(
 	})
 }
 
-// writeTable writes the stream of a table. It tells progress how many rows each block has added.
+// writeTable writes the table stream. After each block, it calls progress with the number of rows
+// in that block.
 func (b *Backup) writeTable(ctx context.Context, w io.Writer, progress func(rows int64)) error {
 	if b.sn.State().Schema == nil {
-		return fmt.Errorf("%w, and no rows", engine.ErrNoSchema)
+		return fmt.Errorf("%w, and has no rows", engine.ErrNoSchema)
 	}
 	out := newFrameWriter(w)
 	out.write(frameSchema, b.sn.State().Schema.Encode())
@@ -110,7 +116,7 @@ func (b *Backup) writeTable(ctx context.Context, w io.Writer, progress func(rows
 		return fmt.Errorf("%w; start the backup again", err)
 	}
 	if engine.IsBlockError(err) {
-		return fmt.Errorf("%w, and a backup with --skip-damaged leaves the rest out", err)
+		return fmt.Errorf("%w, or back up with --skip-damaged to omit the damaged rows", err)
 	}
 	if err != nil {
 		return err
@@ -124,7 +130,8 @@ func (b *Backup) writeValues(out *frameWriter) error {
 	if err := policy.LostTombstones(); err != nil {
 		return err
 	}
-	// An erasure that finished after the snapshot was taken has ended it.
+	// These tombstones are consistent with the rows: an erasure that finished after the snapshot
+	// was taken would have invalidated the snapshot.
 	if stones := policy.Tombstones(); len(stones) > 0 {
 		out.writeValue(table.TombstonesValue, stones.Encode())
 	}
@@ -173,7 +180,7 @@ func (b *Backup) writeImports(
 	return nil
 }
 
-// blockHead returns what precedes the rows in a frameBlock.
+// blockHead returns the header that precedes the rows in a frameBlock.
 func blockHead(block engine.BlockData) []byte {
 	var head canon.Writer
 	head.Uint(block.Place)
@@ -181,7 +188,8 @@ func blockHead(block engine.BlockData) []byte {
 	return head.Buf
 }
 
-// frameWriter writes a backup. It keeps the first error.
+// frameWriter writes the frames of a backup. After the first error, which is saved in err, writes
+// do nothing.
 type frameWriter struct {
 	w   *bufio.Writer
 	err error
@@ -203,7 +211,7 @@ func (f *frameWriter) writeValue(name string, b []byte) {
 	f.write(frameValue, head.Buf, b)
 }
 
-// write writes a frame whose body is the parts.
+// write writes a frame whose body is the concatenation of parts.
 func (f *frameWriter) write(kind byte, parts ...[]byte) {
 	size := 0
 	for _, part := range parts {
@@ -217,14 +225,17 @@ func (f *frameWriter) write(kind byte, parts ...[]byte) {
 	}
 }
 
-// A Ledger has what private jobs have spent on a node's rows. It travels with backups.
+// A Ledger records the privacy budget that differentially private jobs have spent on a node's rows.
+// It is included in backups.
 type Ledger interface {
-	// Export returns the ledger for a backup.
+	// Export serialises the ledger for a backup.
 	Export() ([]byte, error)
-	// Inherit receives what a backup has, nil if nothing, when that has been read whole. The rows
-	// are restored only afterwards, and not at all if it fails.
+	// Inherit receives the ledger from a backup, or nil if the backup has none. It is called after
+	// the whole backup has been read and before the rows are committed. If it fails, nothing is
+	// restored.
 	Inherit(exported []byte) error
 }
 
-// ledgerValue names the ledger in the stream of each table. No store keeps it.
+// ledgerValue is the name of the value that holds the ledger in each table stream. This value
+// exists only in backups.
 const ledgerValue = "node/ledger"

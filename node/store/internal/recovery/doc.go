@@ -1,11 +1,13 @@
-// Package recovery finds damage in a table, repairs it, and makes and restores backups.
+// Package recovery detects and repairs damage in a table, and creates and restores backups. It is
+// used by package store.
 //
-//	scrub.go    reads everything slowly, to find damage early
+//	scrub.go    reads all data at a limited rate, to detect damage early
 //	repair.go   drops damaged blocks, and rewrites damaged values and indexes
-//	rebuild.go  replaces a file with damaged pages by what can be salvaged from it
-//	backup.go   writes the stream of one table; restore.go reads it
-//	archive.go  holds the streams of several tables in one file
+//	rebuild.go  replaces a file that has damaged pages with a salvaged copy
+//	backup.go   writes the backup of one table; restore.go reads it
+//	archive.go  combines the backups of several tables in one file
 //
-// It works through the methods of packages table and engine. The engine has the two parts that
-// must know the stored bytes: reading damaged pages, and migrating an older layout at Open.
+// It accesses data only through packages table and engine. Two related tasks depend on the file
+// format and are therefore in package engine: reading damaged pages, and migrating an older format
+// in Open.
 package recovery

@@ -11,15 +11,16 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Rebuild repairs a table whose file has damaged pages or a damaged directory. It salvages what can
-// be read into a new file, repairs that like any other, and passes its path to install, which puts
-// it in the place of the old one. live is the open table, or nil if it could not be opened.
+// Rebuild repairs a table whose file has damaged pages or damaged directory entries. It salvages
+// the readable data into a new file, runs RepairTable on that file, and passes its path to install,
+// which must replace the old file with it. live is the open table, or nil if the table could not be
+// opened.
 func Rebuild(
 	ctx context.Context, dir string, cfg engine.Config, policy *table.Policy, live *table.Table,
 	r *Repair, dryRun bool, install func(path string) error,
 ) (err error) {
 	salvage := engine.Salvage
-	if live != nil { // a transaction that began before the damage was known ends first
+	if live != nil { // wait for any transaction that started before the damage was found
 		tx, err := live.Edit(ctx)
 		if err != nil {
 			return err
@@ -29,7 +30,7 @@ func Rebuild(
 	}
 	salvaged, err := salvage(ctx, dir, cfg)
 	if errors.Is(err, engine.ErrUnsalvageable) {
-		return fmt.Errorf("%s is beyond repair: %w; run choir data drop %s --yes, and restore a "+
+		return fmt.Errorf("%s cannot be repaired: %w; run choir data drop %s --yes, then restore a "+
 			"backup or import the data again", filepath.Join(dir, engine.FileName), err, r.Table)
 	} else if err != nil {
 		return err
@@ -49,28 +50,28 @@ func Rebuild(
 	return install(next.Path())
 }
 
-// noteSalvage adds what a salvage has found to the report.
+// noteSalvage adds the findings of a salvage to the report.
 func (r *Repair) noteSalvage(s *engine.Salvaged) {
 	r.Table = cmp.Or(s.Table, r.Table)
 	for _, id := range s.Recreated {
 		r.noteRepaired("the record of import " + id)
 	}
-	r.noteRepaired("its file")
+	r.noteRepaired("the table's file")
 	for _, lost := range s.Lost {
 		r.noteLost(lost.Import, lost.Rows)
 	}
 	if s.Incomplete {
-		r.Warnings = append(r.Warnings, "a part of the directory is lost, so more rows may be "+
-			"gone than are counted here")
+		r.Warnings = append(r.Warnings, "part of the table's index was lost, so more rows may be "+
+			"missing than are reported here")
 	}
 	if s.JournalDamaged {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("the journal is damaged: up to %d of the "+
-			"newest batches and outcomes are lost; send them again", engine.JournalPages))
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the journal is damaged: up to %d of the newest "+
+			"batches and outcomes were lost; send them again", engine.JournalPages))
 	}
 }
 
-// adoptSalvaged checks the schema of a salvaged table, and resets its key index if keys may be
-// lost.
+// adoptSalvaged checks the schema of a salvaged table, and resets its key index if row keys may
+// have been lost.
 func adoptSalvaged(ctx context.Context, t *table.Table, s *engine.Salvaged, r *Repair) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {
@@ -81,8 +82,9 @@ func adoptSalvaged(ctx context.Context, t *table.Table, s *engine.Salvaged, r *R
 		return err
 	}
 	if (s.Incomplete || s.JournalDamaged) && table.KeyColumns(tx.Schema()) != nil {
-		r.Warnings = append(r.Warnings, "keys may be lost: as after a restore, jobs with a window "+
-			"leave out the new keys of one day; import the lost rows first")
+		r.Warnings = append(r.Warnings, "some row keys may have been lost. As after a restore, "+
+			"private jobs with a window will skip rows with new keys that arrive during one "+
+			"24-hour period; import the lost rows first")
 		if err := tx.MarkKeysLost(); err != nil {
 			return err
 		}

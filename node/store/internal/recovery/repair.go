@@ -10,23 +10,24 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Repair says what a repair did to a table, or would do.
+// Repair reports what a repair did to a table or, in a dry run, what it would do.
 type Repair struct {
 	Table string `json:"table"`
-	Rows  int    `json:"rows"` // that stay
+	Rows  int    `json:"rows"` // number of rows that remain
 	Lost  []Loss `json:"lost,omitempty"`
-	// the parts besides rows that were damaged, and are rewritten
+	// Mended describes the damaged parts, other than rows, that the repair rewrites.
 	Mended   []string `json:"mended,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
-	Failed   string   `json:"failed,omitempty"` // why the table is as before, and what to do
-	// damage elsewhere that keeps the table from taking rows and is beyond a repair, and what to do
+	Failed   string   `json:"failed,omitempty"` // why the table was not repaired, and what to do
+	// Blocked describes damage outside the table that prevents it from accepting rows and that a
+	// repair cannot fix, and what to do about it.
 	Blocked string `json:"blocked,omitempty"`
 }
 
-// Loss is the rows that damage has taken from an import.
+// Loss reports how many rows of an import were lost to damage.
 type Loss struct {
 	Table  string `json:"table"`
-	Import string `json:"import"` // its id
+	Import string `json:"import"` // the import's id
 	File   string `json:"file"`
 	Rows   int    `json:"rows"`
 }
@@ -34,7 +35,7 @@ type Loss struct {
 // Sound reports whether the table needed no repair.
 func (r *Repair) Sound() bool { return len(r.Lost)+len(r.Mended) == 0 && r.Failed == "" }
 
-// noteLost adds rows to the loss of an import.
+// noteLost adds rows to the number of rows that an import has lost.
 func (r *Repair) noteLost(of *engine.ImportRecord, rows int) {
 	id := of.Public().ID
 	i := slices.IndexFunc(r.Lost, func(l Loss) bool { return l.Import == id })
@@ -44,7 +45,8 @@ func (r *Repair) noteLost(of *engine.ImportRecord, rows int) {
 	r.Lost[i].Rows += rows
 }
 
-// RepairTable drops damaged blocks and repairs the values of a table whose file is sound otherwise.
+// RepairTable drops the damaged blocks and repairs the damaged values of a table whose file
+// structure is intact. It records the result in r. If dryRun is true, it commits nothing.
 func RepairTable(ctx context.Context, t *table.Table, r *Repair, dryRun bool) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {
@@ -71,7 +73,7 @@ func RepairTable(ctx context.Context, t *table.Table, r *Repair, dryRun bool) er
 		tx.MarkRepair()
 		err = tx.Commit()
 	} else {
-		err = tx.EndJournal() // its pages may be damaged
+		err = tx.EndJournal() // the journal's pages may be damaged
 	}
 	tx.Abort()
 	if err != nil {
@@ -86,8 +88,8 @@ func damagedBlocks(ctx context.Context, t *table.Table) ([]*engine.Block, error)
 	return sn.DamagedBlocks(ctx)
 }
 
-// repairValues rewrites the damaged values. Those of the indexes follow from the rows and the
-// other pages, unless only a bit has flipped.
+// repairValues corrects single-bit errors in damaged values, and removes the values that cannot be
+// corrected. It then rebuilds damaged indexes from the rows and the remaining index pages.
 func repairValues(ctx context.Context, t *table.Table, tx *table.Tx, r *Repair) error {
 	for _, name := range tx.Base().ValueNames("") {
 		_, err := tx.Value(name)
@@ -111,19 +113,19 @@ func repairIndexes(ctx context.Context, tx *table.Tx, r *Repair) error {
 		return err
 	}
 	if keys != nil {
-		r.noteIndex(keys, fmt.Sprintf("the index has forgotten keys of rows that are gone. So "+
-			"that none gets a second privacy budget, jobs with a window leave out %.3g %% of "+
-			"new keys from now on; a new table does not", 100*keys.Share))
+		r.noteIndex(keys, fmt.Sprintf("the key index lost the keys of rows that are no longer "+
+			"stored. To prevent these rows from getting a second privacy budget, private jobs with a "+
+			"window will skip %.3g %% of new keys from now on; a new table would not be affected", 100*keys.Share))
 	}
 	tokens, err := tx.RepairTokenIndex()
 	if tokens != nil {
-		r.noteIndex(tokens, "a batch of the last seven days may count twice if it is sent again, "+
-			"unless its rows have keys")
+		r.noteIndex(tokens, "a batch from the last seven days may be stored twice if it is sent "+
+			"again, unless its rows have keys")
 	}
 	return err
 }
 
-// noteIndex reports a repaired index, with a warning if it has lost entries.
+// noteIndex adds a repaired index to the report, and adds warning if the index lost entries.
 func (r *Repair) noteIndex(index *table.IndexRepair, warning string) {
 	r.noteRepaired(table.DescribeValue(index.Name))
 	if index.Lossy {

@@ -18,22 +18,22 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Backups of earlier versions have a frame for each row in place of blocks, and no values. Each row
-// of feedback is followed by the digest of its prediction's id.
+// Version 1 backups have one frame per row instead of one per block, and no values. Each feedback
+// row is followed by a frame with the digest of its prediction id.
 const (
 	oldBackupMagic   = "choir backup 1\n"
 	frameRow         = 'R'
 	frameFeedbackKey = 'A'
 )
 
-// Errors about a backup that cannot be read.
+// Errors returned for a backup that cannot be read.
 var (
-	ErrDamagedBackup = errors.New("the backup is damaged or incomplete, or this is not a backup")
+	ErrDamagedBackup = errors.New("the backup is damaged or incomplete, or the file is not a backup")
 	ErrNoBackup      = errors.New(
-		"this is not a backup of a store, or another version of choir made it")
+		"the file is not a backup of a node's data, or was created by an incompatible version of choir")
 )
 
-// RestoreTable restores the encrypted backup of one table into an empty one. ledger may be nil.
+// RestoreTable restores an encrypted single-table backup into the empty table t. ledger may be nil.
 func RestoreTable(t *table.Table, r io.Reader, unlock seal.Unlock, ledger Ledger) error {
 	re, err := BeginRestore(t)
 	if err != nil {
@@ -56,10 +56,10 @@ func RestoreTable(t *table.Table, r io.Reader, unlock seal.Unlock, ledger Ledger
 // Restore is a transaction that fills an empty table from a backup.
 type Restore struct {
 	tx     *table.Tx
-	ledger []byte // of the backup; nil if it has none
+	ledger []byte // the ledger in the backup; nil if there is none
 }
 
-// BeginRestore starts a restore. The caller must abort it, also after Commit.
+// BeginRestore starts a restore into t. The caller must always call Abort, even after Commit.
 func BeginRestore(t *table.Table) (*Restore, error) {
 	tx, err := t.BeginRestore()
 	if err != nil {
@@ -71,7 +71,8 @@ func BeginRestore(t *table.Table) (*Restore, error) {
 // Abort ends the restore. Unless it was committed, nothing is restored.
 func (r *Restore) Abort() { r.tx.Abort() }
 
-// Read reads the plaintext of the named table, as Archive.Each gives it, and takes the edit lock.
+// Read reads the plaintext of the named table, as provided by Archive.Each, and then acquires the
+// edit lock.
 func (r *Restore) Read(name string, plain io.Reader) error {
 	if err := r.read(plain); err != nil {
 		return err
@@ -82,8 +83,8 @@ func (r *Restore) Read(name string, plain io.Reader) error {
 	return nil
 }
 
-// PassLedger gives the backup's ledger to that of the node, which may be nil. The rows must not be
-// put into use before.
+// PassLedger passes the backup's ledger to the node's ledger, unless that is nil. Call it before
+// the restored rows become available for use.
 func (r *Restore) PassLedger(to Ledger) error {
 	if to == nil {
 		return nil
@@ -91,8 +92,8 @@ func (r *Restore) PassLedger(to Ledger) error {
 	return to.Inherit(r.ledger)
 }
 
-// Commit stores what was read. emptied is the table that this one replaces, and may be nil: its
-// keys keep the day on which they were first seen.
+// Commit commits the restored data. emptied is the empty table that is being replaced, or nil. Row
+// keys known to emptied keep the day on which they were first seen.
 func (r *Restore) Commit(emptied *table.Table) error {
 	if err := r.tx.KeepFirstSeen(emptied); err != nil {
 		return err
@@ -100,7 +101,8 @@ func (r *Restore) Commit(emptied *table.Table) error {
 	return r.tx.Commit()
 }
 
-// noBackupError explains why the start of a backup was not found.
+// noBackupError returns the error for input that does not start like a backup. err is the read
+// error, if any.
 func noBackupError(err error) error {
 	if errors.Is(err, seal.ErrSealed) {
 		return errors.Join(ErrNoBackup, backupError(err))
@@ -108,19 +110,19 @@ func noBackupError(err error) error {
 	return ErrNoBackup
 }
 
-// backupError explains why a backup cannot be opened.
+// backupError adds an explanation to an error from decrypting a backup.
 func backupError(err error) error {
 	switch {
 	case errors.Is(err, seal.ErrRecipient):
-		return fmt.Errorf("the backup is for another key or passphrase: %w", err)
+		return fmt.Errorf("the backup was encrypted with a different key or passphrase: %w", err)
 	case errors.Is(err, seal.ErrSealed):
 		return fmt.Errorf("%w: %w", ErrDamagedBackup, err)
 	}
 	return err
 }
 
-// read reads the plaintext of a backup of either version, up to io.EOF. Afterwards the transaction
-// holds the lock, and is ready to commit.
+// read reads the plaintext of a version 1 or version 2 backup, up to io.EOF. On success, the
+// transaction holds the edit lock and is ready to commit.
 func (r *Restore) read(plain io.Reader) error {
 	in := bufio.NewReaderSize(plain, 1<<16)
 	magic := make([]byte, len(backupMagic))
@@ -133,41 +135,42 @@ func (r *Restore) read(plain io.Reader) error {
 		return err
 	}
 	if _, err := in.ReadByte(); !errors.Is(err, io.EOF) {
-		return errors.Join(errors.New("there is data after the end of the backup"),
+		return errors.Join(errors.New("there is unexpected data after the end of the backup"),
 			backupError(err))
 	}
 	return r.Lock()
 }
 
-// Lock takes the edit lock, so that no row arrives from now on. It fails if one has.
+// Lock acquires the edit lock, so that no rows can be added to the table. It fails if rows have
+// been added since the restore started.
 func (r *Restore) Lock() error {
 	if err := r.tx.Lock(context.Background()); err != nil {
 		return err
 	}
 	if len(r.tx.Base().Imports) > 0 {
-		return errors.New("rows were added in the meantime; restore into an empty store")
+		return errors.New("rows were added during the restore; restore into an empty store")
 	}
 	return nil
 }
 
-// streamReader reads the stream of a table.
+// streamReader reads the table stream of a backup.
 type streamReader struct {
 	*Restore
-	old bool // the stream is of the first version
-	// the backup's, without required values: rows may be older than a column
+	old bool // true for a version 1 backup
+	// lenient is the backup's schema with no column required, because a row may predate a column.
 	lenient      *schemas.Schema
-	imports      []*engine.ImportRecord // so far
-	to           *engine.Appender       // the import to which rows belong
-	want         int                    // its number of rows, by its record
-	got          int                    // its rows so far
-	last         uint64                 // place of its last block
-	feedbackRows int                    // its rows that have a feedback key
-	rows         uint64                 // of all imports
+	imports      []*engine.ImportRecord // imports read so far
+	to           *engine.Appender       // appender of the current import
+	want         int                    // row count in the current import's record
+	got          int                    // rows of the current import read so far
+	last         uint64                 // Block.Place of the current import's last block
+	feedbackRows int                    // rows of the current import that have a feedback key
+	rows         uint64                 // rows read so far, over all imports
 	batch        engine.Rows
-	row          schemas.Row // an old row of feedback that awaits its key
+	row          schemas.Row // version 1 feedback row whose key frame comes next
 }
 
-// readTable reads the stream of a table, and no byte more.
+// readTable reads one table stream, and stops right after its last frame.
 func (r *Restore) readTable(in *bufio.Reader, old bool) error {
 	re := &streamReader{Restore: r, old: old}
 	var body []byte
@@ -185,7 +188,7 @@ func (r *Restore) readTable(in *bufio.Reader, old bool) error {
 	}
 }
 
-// readFrame reads the next frame into a buffer, and returns its kind.
+// readFrame reads the body of the next frame into *body, and returns the frame's kind.
 func readFrame(in *bufio.Reader, body *[]byte) (byte, error) {
 	kind, err := in.ReadByte()
 	if err != nil {
@@ -196,7 +199,8 @@ func readFrame(in *bufio.Reader, body *[]byte) (byte, error) {
 		return 0, err
 	}
 	if n > maxFrame {
-		return 0, fmt.Errorf("the backup has a part of %d bytes, which is too long", n)
+		return 0, fmt.Errorf("the backup contains a record of %d bytes, which exceeds the maximum size",
+			n)
 	}
 	*body = slices.Grow((*body)[:0], int(n))[:n]
 	_, err = io.ReadFull(in, *body)
@@ -227,7 +231,7 @@ func (re *streamReader) take(kind byte, body []byte) error {
 		re.feedbackRows++
 		return re.addOld(engine.FeedbackKey(body))
 	}
-	return fmt.Errorf("the backup has a part %q in the wrong place", kind)
+	return fmt.Errorf("the backup contains an unexpected record of type %q", kind)
 }
 
 func (re *streamReader) takeSchema(body []byte) error {
@@ -245,7 +249,7 @@ func (re *streamReader) takeSchema(body []byte) error {
 	return nil
 }
 
-// takeImport ends an import and starts the next.
+// takeImport finishes the current import and starts the next one.
 func (re *streamReader) takeImport(body []byte) error {
 	if err := re.checkImport(); err != nil {
 		return err
@@ -254,12 +258,12 @@ func (re *streamReader) takeImport(body []byte) error {
 	err := json.Unmarshal(body, &r)
 	if err == nil && r.Feedback && slices.ContainsFunc(re.imports,
 		func(r *engine.ImportRecord) bool { return r.Feedback }) {
-		err = errors.New("it is feedback, as an earlier one is")
+		err = errors.New("there is more than one feedback import")
 	}
 	if err != nil {
 		return fmt.Errorf("import %d of the backup: %w", len(re.imports)+1, err)
 	}
-	if re.to != nil { // only the newest import needs an appender, and its memory
+	if re.to != nil { // release the memory of the previous import's appender
 		if err := re.to.Close(); err != nil {
 			return err
 		}
@@ -295,7 +299,7 @@ func (re *streamReader) takeBlock(body []byte) error {
 }
 
 func (re *streamReader) unfit() error {
-	return fmt.Errorf("row %d of import %s does not fit the schema", re.got, re.to.Import.File)
+	return fmt.Errorf("row %d of import %s does not match the schema", re.got, re.to.Import.File)
 }
 
 func (re *streamReader) takeRow(body []byte) (err error) {
@@ -310,7 +314,7 @@ func (re *streamReader) takeRow(body []byte) (err error) {
 	return re.addOld(engine.FeedbackKey{})
 }
 
-// addOld adds the row that was read last.
+// addOld adds the most recently read row of a version 1 backup.
 func (re *streamReader) addOld(key engine.FeedbackKey) error {
 	meta := engine.WithFeedbackKey(engine.Meta{Part: re.to.Import.PartOf(re.got)}, key)
 	_, err := re.to.AddUnchecked(re.row, meta)
@@ -318,18 +322,19 @@ func (re *streamReader) addOld(key engine.FeedbackKey) error {
 	return err
 }
 
-// checkImport checks that the newest import is complete.
+// checkImport checks that the current import is complete.
 func (re *streamReader) checkImport() error {
 	switch {
 	case re.to == nil:
 	case re.got != re.want:
-		return fmt.Errorf("import %s has %d rows in the backup, want %d", re.to.Import.File, re.got,
+		return fmt.Errorf("import %s has %d rows in the backup; expected %d", re.to.Import.File, re.got,
 			re.want)
 	case re.to.Import.Feedback && re.feedbackRows != re.got:
-		return fmt.Errorf("the backup has %d rows of feedback for %d predictions", re.got,
+		return fmt.Errorf("the backup has %d feedback rows, but %d prediction ids", re.got,
 			re.feedbackRows)
 	case !re.to.Import.Feedback && re.feedbackRows > 0:
-		return fmt.Errorf("import %s answers predictions, but is no feedback", re.to.Import.File)
+		return fmt.Errorf("import %s contains prediction outcomes, but is not marked as feedback",
+			re.to.Import.File)
 	}
 	return nil
 }
@@ -337,7 +342,7 @@ func (re *streamReader) checkImport() error {
 // checkEnd checks that the stream is complete.
 func (re *streamReader) checkEnd(body []byte) error {
 	if n, k := binary.Uvarint(body); k != len(body) || n != re.rows {
-		return fmt.Errorf("the backup should have %d rows and has %d", n, re.rows)
+		return fmt.Errorf("the backup should have %d rows, but has %d", n, re.rows)
 	}
 	if re.lenient == nil {
 		return errors.New("the backup has no schema")

@@ -13,11 +13,11 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// scrubRate is how many bytes a second Scrub reads.
+// scrubRate is the read rate limit of Scrub, in bytes per second.
 const scrubRate = 4 << 20
 
-// Scrub reads every row and page slowly, and remembers which are damaged. Other users of the store
-// wait for a few rows at most.
+// Scrub reads every row and page at a limited rate, and records any damage that it finds. It blocks
+// other users of the store only briefly.
 func Scrub(ctx context.Context, t *table.Table) error {
 	var rows engine.Rows
 	pace := &slowReader{ctx: ctx}
@@ -41,11 +41,12 @@ func Scrub(ctx context.Context, t *table.Table) error {
 	return ctx.Err()
 }
 
-// scrubDirectory reads the values, and what the next start will need.
+// scrubDirectory checks the named values, and the key file and directory entries that the next Open
+// needs.
 func scrubDirectory(t *table.Table, pace *slowReader) error {
 	for _, name := range t.State().ValueNames("") {
 		b, err := t.Value(name)
-		// they come back
+		// Cached text vectors can be recomputed, so just drop damaged ones.
 		if errors.Is(err, engine.ErrDamaged) && strings.HasPrefix(name, table.VectorsPrefix) {
 			err = dropValue(pace.ctx, t, name)
 		}
@@ -56,7 +57,7 @@ func scrubDirectory(t *table.Table, pace *slowReader) error {
 	return t.VerifyDirectory(pace.ctx)
 }
 
-// dropValue removes a value, in a transaction of its own.
+// dropValue removes the named value in a separate transaction.
 func dropValue(ctx context.Context, t *table.Table, name string) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {
@@ -67,11 +68,11 @@ func dropValue(ctx context.Context, t *table.Table, name string) error {
 	return tx.Commit()
 }
 
-// slowReader reads at most scrubRate bytes a second.
+// slowReader limits reads to scrubRate bytes per second.
 type slowReader struct {
 	ctx  context.Context
 	f    io.ReaderAt
-	read int // bytes since the last pause
+	read int // bytes read since the last pause
 }
 
 func (r *slowReader) ReadAt(b []byte, at int64) (int, error) {
@@ -81,7 +82,7 @@ func (r *slowReader) ReadAt(b []byte, at int64) (int, error) {
 	return r.f.ReadAt(b, at)
 }
 
-// wait counts bytes, and pauses now and then.
+// wait records that bytes were read, and sleeps as necessary to stay within scrubRate.
 func (r *slowReader) wait(bytes int) error {
 	if r.read += bytes; r.read < scrubRate/8 {
 		return r.ctx.Err()

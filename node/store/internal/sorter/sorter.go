@@ -1,6 +1,6 @@
-// Package sorter sorts more records than fit into memory, by external merge sort (Knuth, The Art of
-// Computer Programming, 5.4). What it writes to disk is encrypted under a key that exists only in
-// memory, in a file without a name, so nothing outlives the process.
+// Package sorter sorts more records than fit in memory, using external merge sort (Knuth, The Art
+// of Computer Programming, 5.4). Records are spilled to an unnamed temporary file and encrypted
+// with a key that exists only in memory, so no data outlives the process.
 package sorter
 
 import (
@@ -16,7 +16,8 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// Record is sorted by its first two words. Records that are equal in these have no fixed order.
+// Record is the unit of sorting. Records are ordered by their first two words; the sort is not
+// stable.
 type Record [5]uint64
 
 func compare(a, b *Record) int {
@@ -27,34 +28,34 @@ func compare(a, b *Record) int {
 }
 
 const (
-	runRecords  = 1 << 16 // sorted in memory at a time: 2.5 MiB
-	pageRecords = 256     // read from a run at a time
+	runRecords  = 1 << 16 // records sorted in memory at a time (2.5 MiB)
+	pageRecords = 256     // records read from a run at a time
 	recordBytes = 8 * len(Record{})
-	pageBytes   = pageRecords*recordBytes + 16 // with the cipher's tag
+	pageBytes   = pageRecords*recordBytes + 16 // including the GCM authentication tag
 )
 
-// Sorter collects records. It needs 2.5 MiB, and 20 KiB for each 65,536 records while they are
-// read. It is not safe for concurrent use.
+// Sorter collects records and returns them in sorted order. It uses 2.5 MiB of memory, plus 20 KiB
+// per 65,536 records while they are being read. It is not safe for concurrent use.
 type Sorter struct {
 	dir    string
 	run    int      // records in each run on disk, a multiple of pageRecords
-	held   []Record // those after the runs
-	sorted bool     // whether held is
+	held   []Record // records not yet spilled to disk
+	sorted bool     // true if held is sorted
 	runs   int
-	file   *os.File // nil before the first run
+	file   *os.File // nil until the first run is spilled
 	cipher cipher.AEAD
 }
 
-// New returns a sorter that may use the disk of a directory. It must be closed.
+// New returns a Sorter that may create a temporary file in dir. The caller must close it.
 func New(dir string) *Sorter { return &Sorter{dir: dir, run: runRecords} }
 
 // Len returns the number of records.
 func (s *Sorter) Len() int { return s.runs*s.run + len(s.held) }
 
-// Close gives memory and disk back.
+// Close releases the Sorter's memory and temporary file.
 func (s *Sorter) Close() {
 	if s.file != nil {
-		_ = s.file.Close() // nothing will read it
+		_ = s.file.Close() // the contents are no longer needed
 	}
 	*s = Sorter{dir: s.dir, run: s.run}
 }
@@ -77,7 +78,7 @@ func (s *Sorter) sort() {
 	s.sorted = true
 }
 
-// spill writes the held records as a run.
+// spill sorts the records in memory and writes them to disk as a run.
 func (s *Sorter) spill() error {
 	if s.file == nil {
 		if err := s.create(); err != nil {
@@ -105,7 +106,7 @@ func (s *Sorter) spill() error {
 
 func (s *Sorter) create() error {
 	key := make([]byte, 32)
-	_, _ = rand.Read(key) // it never fails
+	_, _ = rand.Read(key) // crypto/rand.Read never fails
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		return err
@@ -121,8 +122,8 @@ func nonce(page int64) []byte {
 	return binary.LittleEndian.AppendUint64(make([]byte, 4, 12), uint64(page))
 }
 
-// Each calls do for all records in order, until it returns an error. The record is valid during the
-// call. Each may be called again.
+// Each calls do for every record in sorted order, and stops at the first error. The record is valid
+// only during the call. Each may be called more than once.
 func (s *Sorter) Each(do func(*Record) error) error {
 	m, err := s.merge()
 	for err == nil && len(m.runs) > 0 {
@@ -133,17 +134,17 @@ func (s *Sorter) Each(do func(*Record) error) error {
 	return err
 }
 
-// merging is a heap of the runs that have records left.
+// merging is a min-heap of the runs that still have records.
 type merging struct {
 	*Sorter
 	runs []*run
 	page []byte
 }
 
-// run is what is left of a run.
+// run is the unread part of a sorted run.
 type run struct {
-	records   []Record // in memory
-	next, end int64    // pages on disk
+	records   []Record // unread records in memory
+	next, end int64    // range of unread pages on disk
 	buffer    []Record
 }
 
@@ -183,7 +184,7 @@ func (m *merging) fill(r *run) error {
 	return nil
 }
 
-// advance drops the least record.
+// advance removes the smallest record from the heap.
 func (m *merging) advance() error {
 	r := m.runs[0]
 	switch r.records = r.records[1:]; {
