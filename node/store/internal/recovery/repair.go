@@ -115,7 +115,8 @@ func repairIndexes(ctx context.Context, tx *table.Tx, r *Repair) error {
 	if keys != nil {
 		r.noteIndex(keys, fmt.Sprintf("the key index lost the keys of rows that are no longer "+
 			"stored. To prevent these rows from getting a second privacy budget, private jobs with a "+
-			"window will skip %.3g %% of new keys from now on; a new table would not be affected", 100*keys.Share))
+			"window will skip %.3g %% of new keys from now on; a new table would not be affected",
+			100*keys.Share))
 	}
 	tokens, err := tx.RepairTokenIndex()
 	if tokens != nil {
