@@ -2,27 +2,29 @@ package dp
 
 import "slices"
 
-// An Account is what the rows of one node have paid. A row belongs to one period, and has paid the
-// base and the charges of that day: rows of different days are disjoint, so their prices do not
-// add up (McSherry 2009, "Privacy Integrated Queries", Theorem 4).
+// An Account records the privacy budget that the rows of one node have spent. Each row belongs to
+// one day, and its spending is Base plus the charges for that day. The rows of different days are
+// disjoint, so by parallel composition their costs do not add up (McSherry 2009, "Privacy
+// Integrated Queries", Theorem 4).
 //
-// It computes with integers only. Only Debit changes it; other changes return a new one. The zero
-// value has paid nothing.
+// Charges and budget checks use only integer arithmetic. Debit modifies an Account in place; all
+// other methods leave it unchanged. The zero value is an account with no spending.
 type Account struct {
-	Base  Price    `json:"base,omitzero"`   // paid by the rows of all days, also of future ones
-	Daily []Charge `json:"daily,omitempty"` // each price once, in the order of first use
-	// First is the most that the first job could cost a row. It fixes the order of Affords.
+	Base  Price    `json:"base,omitzero"`   // charged to the rows of all days, including future days
+	Daily []Charge `json:"daily,omitempty"` // one entry per distinct price, in order of first use
+	// First is the maximum total cost of the first job per row. It fixes the Rényi order that
+	// Affords uses.
 	First Price `json:"first,omitzero"`
 }
 
-// A Charge says how often the rows of each day have paid a price.
+// A Charge records how many times a price was charged to the rows of each day.
 type Charge struct {
 	Price Price  `json:"price"`
 	Times Counts `json:"times"`
 }
 
-// Begin notes the most that a job can cost a row over its life, if it is the account's first job.
-// Call it before Affords and Pay.
+// Begin returns the account with First set to whole, a job's maximum lifetime cost per row, unless
+// First is already set. Call it before Affords and Pay.
 func (a Account) Begin(whole Price) Account {
 	if a.First == (Price{}) {
 		a.First = whole
@@ -30,15 +32,16 @@ func (a Account) Begin(whole Price) Account {
 	return a
 }
 
-// Pay charges a price n times to each day of a window; with the zero Window, to the base. The
-// account grows with the number of different prices, so pass a round's price and not a sum.
+// Pay returns a copy of the account with the price p charged n times to each day of w. If w is the
+// zero Window, it charges Base. The account grows with the number of distinct prices, so pass the
+// price of one round rather than a sum.
 func (a Account) Pay(w Window, p Price, n int64) Account {
 	a = a.Clone()
 	a.Debit(w, &p, n)
 	return a
 }
 
-// Clone returns a copy that shares no memory.
+// Clone returns a deep copy of the account.
 func (a Account) Clone() Account {
 	a.Daily = slices.Clone(a.Daily)
 	for i := range a.Daily {
@@ -47,7 +50,8 @@ func (a Account) Clone() Account {
 	return a
 }
 
-// Debit is Pay in place. It spoils all copies of the account that Clone has not made.
+// Debit is like Pay but modifies the account in place. Copies that were not made with Clone become
+// invalid.
 func (a *Account) Debit(w Window, p *Price, n int64) {
 	switch {
 	case w.All():
@@ -59,7 +63,7 @@ func (a *Account) Debit(w Window, p *Price, n int64) {
 	}
 }
 
-// countsOf returns the counts of a price, which it adds if it is new.
+// countsOf returns the per-day counts of a price, adding an entry for the price if it is new.
 func (a *Account) countsOf(p *Price) *Counts {
 	i := 0
 	for i < len(a.Daily) && a.Daily[i].Price != *p {
@@ -71,13 +75,14 @@ func (a *Account) countsOf(p *Price) *Counts {
 	return &a.Daily[i].Times
 }
 
-// Add returns the account of rows that have paid both accounts.
+// Add returns the sum of two accounts, for rows that were charged in both.
 func (a Account) Add(b Account) Account {
 	a.Base = a.Base.Add(b.Base)
 	return a.merge(b, func(m, n int64) int64 { return m + n })
 }
 
-// Max returns the later of two states of one account. For any two, it is at least each of them.
+// Max returns an account whose spending is at least that of both a and b. If they are two states of
+// the same account, the result is the later state.
 func (a Account) Max(b Account) Account {
 	a.Base, b.Base = a.Base.Add(Price{}), b.Base.Add(Price{}) // invalid entries become Infinite
 	for i := range a.Base {
@@ -95,7 +100,7 @@ func (a Account) merge(b Account, by func(m, n int64) int64) Account {
 	return a.Begin(b.First)
 }
 
-// On returns what a row of one day has paid.
+// On returns the total cost charged to each row of day d.
 func (a Account) On(d Day) Price {
 	sum := a.Base
 	for i := range a.Daily {
@@ -107,7 +112,7 @@ func (a Account) On(d Day) Price {
 	return sum
 }
 
-// Most returns, at each order, the most that the rows of any day have paid.
+// Most returns, for each Rényi order, the highest total cost charged to any day.
 func (a Account) Most() Price {
 	highest := a.Base
 	if len(a.Daily) == 0 {
@@ -121,7 +126,7 @@ func (a Account) Most() Price {
 	return highest
 }
 
-// cost is n times the price at one order, and Infinite if the count has saturated.
+// cost returns n times the price at one Rényi order, or Infinite if the count has saturated.
 func (c *Charge) cost(order int, n int64) int64 {
 	if n == MostCount {
 		return Infinite
@@ -129,8 +134,8 @@ func (c *Charge) cost(order int, n int64) int64 {
 	return times(c.Price[order], n)
 }
 
-// changeDays returns the first day of a window, and those on which the spending differs from the
-// day before, in ascending order.
+// changeDays returns the first day of a window, followed by the days whose spending differs from
+// that of the previous day, in ascending order.
 func (a *Account) changeDays(w Window) []Day {
 	from, _ := w.bounds()
 	days := []Day{from}
@@ -141,22 +146,22 @@ func (a *Account) changeDays(w Window) []Day {
 	return slices.Compact(days)
 }
 
-// Affords reports whether each day of a window can pay a further price and keep a limit, which
-// comes from Budget. It judges at one order, which follows from the limit and First, so the limit
-// holds even if each job is chosen in view of earlier results.
+// Affords reports whether every day of w stays within limit if it is also charged p. The limit
+// comes from Budget. Affords checks a single Rényi order, which is determined by the limit and
+// First, so the limit holds even if jobs are chosen adaptively, based on earlier results.
 func (a Account) Affords(w Window, p, limit Price) bool {
 	f := NewFilter(&limit)
 	return f.Admits(&a, w, &p)
 }
 
-// Admits is Affords for the filter's limit.
+// Admits is like Account.Affords, using the filter's limit.
 func (f Filter) Admits(a *Account, w Window, p *Price) bool {
 	i := f.order(&a.First)
 	fits := func(daily int64) bool {
 		sum := add(add(a.Base[i], p[i]), daily)
 		return bounded(sum) && sum <= f.limit[i]
 	}
-	var peaks int64 // at least what any day has paid; it mostly settles the question
+	var peaks int64 // upper bound on any day's spending; usually enough to decide
 	for j := range a.Daily {
 		peaks = add(peaks, a.Daily[j].cost(i, a.Daily[j].Times.Most(w)))
 	}
@@ -169,14 +174,14 @@ func (f Filter) Admits(a *Account, w Window, p *Price) bool {
 	})
 }
 
-// A Period is a run of days whose rows have all spent the same epsilon.
+// A Period is a range of consecutive days whose rows have all spent the same epsilon.
 type Period struct {
 	Window
 	Epsilon float64
 }
 
-// Periods returns the epsilon of the days that have paid more than the base, the base included, in
-// ascending order. Each has its best order, as in Price.Epsilon.
+// Periods returns the ranges of days that have spent more than Base, in chronological order. Each
+// epsilon includes Base, and uses the best Rényi order for its period, as in Price.Epsilon.
 func (a Account) Periods(delta float64) (periods []Period) {
 	if len(a.Daily) == 0 {
 		return nil
@@ -194,8 +199,9 @@ func (a Account) Periods(delta float64) (periods []Period) {
 	return periods
 }
 
-// Epsilon returns the most that any row has spent. It is a figure for people: only a limit that
-// Affords kept holds for jobs that were chosen in view of earlier results.
+// Epsilon returns the highest epsilon that any row has spent. It is for display only: if jobs were
+// chosen adaptively, based on earlier results, only a limit enforced with Affords is a valid
+// guarantee.
 func (a Account) Epsilon(delta float64) float64 {
 	highest := a.Base.Epsilon(delta)
 	for _, p := range a.Periods(delta) {

@@ -2,10 +2,12 @@ package dp
 
 import "math"
 
-// AuditBound returns a lower bound on epsilon that holds with the given confidence, such as .95.
-// Each of the canaries was included by a fair coin; an attack guessed the coin for some of them,
-// and some guesses were right. The number of guesses must be chosen without looking at the coins.
-// The bound is 0 if the result proves nothing or the arguments are impossible.
+// AuditBound returns an empirical lower bound on epsilon that holds with the given confidence, such
+// as 0.95. In the audit, each of the canary examples was included in training with probability 1/2.
+// An attack then guessed, for some canaries, whether they were included; guesses is the number of
+// guesses, and right is the number of correct ones. The number of guesses must be chosen without
+// knowing which canaries were included. AuditBound returns 0 if the result proves nothing or the
+// arguments are invalid.
 //
 // See Steinke, Nasr and Jagielski 2023, "Privacy Auditing with One (1) Training Run", §5.
 func AuditBound(canaries, guesses, right int, delta, confidence float64) float64 {
@@ -25,14 +27,15 @@ func AuditBound(canaries, guesses, right int, delta, confidence float64) float64
 	return refuted
 }
 
-// pValue bounds the probability of so many right guesses under (epsilon, delta):
+// pValue bounds the probability of at least the given number of correct guesses under (epsilon,
+// delta)-differential privacy:
 //
 //	P[B >= right] + 2 canaries delta max_i P[right > B >= right-i] / i
 //
-// where B is binomial with the success probability 1/(1+exp(-epsilon)).
+// where B is binomial with success probability 1/(1+exp(-epsilon)).
 func pValue(canaries, guesses, right, epsilon, delta float64) float64 {
 	logRight := -math.Log1p(math.Exp(-epsilon))
-	// By Hoeffding's inequality B is outside this reach with a probability below 1e-21.
+	// By Hoeffding's inequality, B is outside mean ± reach with probability below 1e-21.
 	mean, reach := guesses*math.Exp(logRight), 5*math.Sqrt(guesses)
 	var tail, below, steepest float64
 	for k := min(guesses, math.Ceil(mean+reach)); k >= max(0, mean-reach); k-- {

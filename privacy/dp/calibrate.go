@@ -5,11 +5,12 @@ import (
 	"math"
 )
 
-// Calibrate returns the least multiple of .00001 that keeps epsilon as a noise multiplier.
-// The function account returns the epsilon of a multiplier, and must fall as that grows.
+// Calibrate returns the smallest noise multiplier, in multiples of 0.00001, whose privacy loss is
+// at most epsilon. The function account returns the epsilon for a noise multiplier, and must
+// decrease as the multiplier grows.
 func Calibrate(epsilon float64, account func(float64) (float64, error)) (float64, error) {
 	if !(epsilon > 0) || math.IsInf(epsilon, 1) {
-		return 0, fmt.Errorf("epsilon is %v; want a finite number above 0", epsilon)
+		return 0, fmt.Errorf("epsilon is %v; expected a finite number greater than 0", epsilon)
 	}
 	const scale, maxSigma = 1e5, 1e6
 	minEpsilon, err := account(maxSigma)
@@ -17,8 +18,8 @@ func Calibrate(epsilon float64, account func(float64) (float64, error)) (float64
 		return 0, err
 	}
 	if minEpsilon > epsilon {
-		return 0, fmt.Errorf("no noise multiplier up to a million keeps epsilon %v; "+
-			"the nearest that can be kept is %v", epsilon, math.Ceil(minEpsilon*1e4)/1e4)
+		return 0, fmt.Errorf("no noise multiplier up to one million achieves epsilon %v; the smallest "+
+			"achievable epsilon is %v", epsilon, math.Ceil(minEpsilon*1e4)/1e4)
 	}
 	low, high := 0.0, maxSigma*scale
 	for high-low > 1 {

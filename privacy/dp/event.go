@@ -5,31 +5,33 @@ import (
 	"math"
 )
 
-// An Event is a run of equal steps. Each step samples units and adds Gaussian noise to their sum.
+// An Event is a sequence of identical steps of the subsampled Gaussian mechanism. Each step samples
+// units (rows or users) and adds Gaussian noise to their sum.
 type Event struct {
-	Multiplier float64 // deviation of the noise divided by the L2 sensitivity
+	Multiplier float64 // standard deviation of the noise divided by the L2 sensitivity
 	Rate       float64 // probability that a step samples a unit; 1 means no sampling
 	Steps      int
 }
 
-// maxMultiplier keeps squares finite. More noise is accounted as this much.
+// maxMultiplier keeps the square of a noise multiplier finite. Larger multipliers are accounted as
+// maxMultiplier.
 const maxMultiplier = 1e9
 
 func (e Event) check() error {
 	switch {
 	case !(e.Multiplier > 0) || math.IsInf(e.Multiplier, 1):
-		return fmt.Errorf("noise multiplier is %v; want a finite number above 0", e.Multiplier)
+		return fmt.Errorf("noise multiplier is %v; expected a finite number greater than 0", e.Multiplier)
 	case !(e.Rate > 0 && e.Rate <= 1):
-		return fmt.Errorf("sample rate is %v; want above 0 and at most 1", e.Rate)
+		return fmt.Errorf("sample rate is %v; expected a number greater than 0 and at most 1", e.Rate)
 	case e.Steps < 1:
-		return fmt.Errorf("steps is %d; want at least 1", e.Steps)
+		return fmt.Errorf("the number of steps is %d; expected at least 1", e.Steps)
 	}
 	return nil
 }
 
 func checkDelta(delta float64) error {
 	if !(delta > 0 && delta < 1) {
-		return fmt.Errorf("delta is %v; want above 0 and below 1", delta)
+		return fmt.Errorf("delta is %v; expected a number greater than 0 and less than 1", delta)
 	}
 	return nil
 }

@@ -7,18 +7,19 @@ import (
 	"slices"
 )
 
-// fft convolves by radix-2 Fourier transforms. The zero value is ready for use.
+// fft computes convolutions with radix-2 fast Fourier transforms. The zero value is ready for use.
 type fft struct {
 	roots   [][]complex128 // roots[l][k] is exp(-πik/2^l)
 	scratch []complex128
 }
 
 // convolve returns the convolution of two non-negative vectors, and a bound on the sum of its
-// absolute errors. It squares z = a+ib, which has twice the result as its imaginary part.
+// absolute errors. It convolves z = a+ib with itself; the imaginary part is then twice the result.
 //
-// A transform errs in the L2 norm by less than 10 * 2^-53 of that norm at each level (Higham 2002,
-// "Accuracy and Stability of Numerical Algorithms", §24.1). The spectrum of z is at most the total
-// mass. The forward error counts with that factor in the result, and the inverse with half of it.
+// Each level of a transform adds a relative L2 error of less than 10 * 2^-53 (Higham 2002,
+// "Accuracy and Stability of Numerical Algorithms", §24.1). The spectrum of z is bounded by the
+// total mass. The error of the forward transform therefore enters the result multiplied by the
+// total mass, and the error of the inverse transform multiplied by half of it.
 func (f *fft) convolve(a, b []float64) (c []float64, slack float64) {
 	c = make([]float64, len(a)+len(b)-1)
 	levels := max(bits.Len(uint(len(c)-1)), 1)
@@ -40,8 +41,9 @@ func (f *fft) convolve(a, b []float64) (c []float64, slack float64) {
 	return c, 15 * 0x1p-53 * total * float64(levels+1) * math.Sqrt(squares*float64(len(c)))
 }
 
-// convolvePeaked is convolve for probability vectors. If narrow peaks hold most of the mass, as
-// at small rates, it multiplies them directly. That is slower, but has only a relative error.
+// convolvePeaked is like convolve, for probability vectors. If narrow peaks hold most of the mass,
+// as at small sample rates, it convolves the peaks directly. That is slower than the FFT, but its
+// error is only relative.
 func (f *fft) convolvePeaked(a, b []float64) (c []float64, slack float64) {
 	startA, peakA, restA := splitPeak(a)
 	startB, peakB, restB := splitPeak(b)
@@ -51,7 +53,8 @@ func (f *fft) convolvePeaked(a, b []float64) (c []float64, slack float64) {
 	return c, slack
 }
 
-// splitPeak separates the points around the largest mass from the rest, if they outweigh it.
+// splitPeak separates the points around the largest mass from the rest, provided that they hold at
+// least half of the probability. Otherwise peak is nil.
 func splitPeak(mass []float64) (start int, peak, rest []float64) {
 	const width = 32
 	start = max(slices.Index(mass, slices.Max(mass))-width/2, 0)
@@ -77,7 +80,8 @@ func addConvolution(sum, short, long []float64) {
 	}
 }
 
-// prepare computes the roots for 2^levels points and returns that many zeros.
+// prepare computes the roots of unity for 2^levels points, and returns a zeroed buffer of that
+// length.
 func (f *fft) prepare(levels int) []complex128 {
 	for len(f.roots) < levels {
 		roots := make([]complex128, 1<<len(f.roots))
@@ -91,8 +95,9 @@ func (f *fft) prepare(levels int) []complex128 {
 	return f.scratch
 }
 
-// square replaces z by len(z) times its cyclic convolution with itself. It transforms on the way
-// down and inverts on the way up, so the spectrum never needs to be put in order.
+// square replaces z by len(z) times its cyclic convolution with itself. It applies the forward
+// transform before each recursive call and the inverse transform after it, so no bit-reversal
+// permutation is needed.
 func (f *fft) square(z []complex128, level int) {
 	if level == 0 {
 		sum, difference := z[0]+z[1], z[0]-z[1]

@@ -1,26 +1,30 @@
 package dp
 
-// A Filter keeps a limit over several jobs at one order. It serves any number of accounts.
+// A Filter is a Rényi filter: it enforces a limit over several jobs at a single Rényi order. One
+// Filter can check any number of accounts.
 //
-// Price.Within takes whichever order fits, which is sound only for prices that were fixed in
-// advance. If later jobs depend on earlier results, stopping before the sum passes a limit is sound
-// at an order that was fixed before the spending (Feldman and Zrnic 2021, "Individual Privacy
-// Accounting via a Rényi Filter").
+// Price.Within accepts any order that fits, which is sound only for prices that were fixed in
+// advance. If later jobs depend on earlier results, stopping before the sum exceeds a limit is
+// sound only at an order that was fixed before any spending (Feldman and Zrnic 2021, "Individual
+// Privacy Accounting via a Rényi Filter").
 //
-// The order is the one at which the limit admits the most Gaussian noise, whose divergence is
-// proportional to the order. If the whole price of the first job fits only at other orders, it is
-// the nearest of those: that price is also known before anything is spent, and a job whose epsilon
-// equals the limit can then run to its end. It uses only integers.
+// The filter uses the order at which the limit allows the most Gaussian mechanisms, whose
+// divergence is proportional to the order. If the total price of the first job fits only at other
+// orders, the filter uses the nearest of those. That price is also known before any spending, and
+// this rule lets a job whose epsilon equals the limit run to completion. A Filter uses only integer
+// arithmetic.
 type Filter struct {
 	limit *Price
-	best  int // index of the order that admits most
+	best  int // index of the order at which the limit allows the most spending
 }
 
-// NewFilter returns the filter of a limit, which comes from Budget and must not change.
+// NewFilter returns the filter for a limit. The limit comes from Budget and must not be modified
+// afterwards.
 func NewFilter(limit *Price) Filter {
 	best, highest, of := 0, int64(0), int64(1)
 	for i := range limit {
-		// room/order > most/of, without a division; 2^53 units are an epsilon of two million
+		// Compare room/order with highest/of without dividing. The cap of 2^53 units is an epsilon
+		// of two million.
 		if room := min(max(limit[i], 0), 1<<53); room*of > highest*tenths(i) {
 			best, highest, of = i, room, tenths(i)
 		}
@@ -28,7 +32,8 @@ func NewFilter(limit *Price) Filter {
 	return Filter{limit, best}
 }
 
-// order returns the index of the order for an account with that first job.
+// order returns the index of the Rényi order to use for an account whose first job has the given
+// price.
 func (f Filter) order(first *Price) int {
 	limit, best := f.limit, f.best
 	for distance := range Orders {

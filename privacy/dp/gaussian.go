@@ -6,19 +6,20 @@ import (
 	"math/bits"
 )
 
-// MaxDeviation is the largest deviation that AddGaussian takes.
+// MaxDeviation is the largest standard deviation that AddGaussian accepts.
 const MaxDeviation int64 = 1 << 31
 
 // AddGaussian adds independent noise to each element of v. The probability of the integer x is
-// exactly proportional to exp(-x²/(2 deviation²)), with no cut in the tails: the discrete Gaussian
-// of Canonne, Kamath and Steinke (2020). The algorithm is not theirs; see cover.
+// exactly proportional to exp(-x²/(2 deviation²)), and the tails are not truncated. This is the
+// discrete Gaussian of Canonne, Kamath and Steinke (2020), but the sampling algorithm differs from
+// theirs; see the type cover.
 //
-// The draws do not depend on v. Their time depends on their values, so do not let anybody time
-// single draws. The caller must keep the deviation from 1 to MaxDeviation: AddGaussian panics
-// rather than add other noise than was paid for.
+// The samples do not depend on v. The time to draw a sample depends on its value, so do not let an
+// adversary time individual samples. deviation must be between 1 and MaxDeviation. Otherwise
+// AddGaussian panics, rather than add noise that differs from what was accounted for.
 func (s *Source) AddGaussian(v []int64, deviation int64) {
 	if deviation < 1 || deviation > MaxDeviation {
-		panic(fmt.Sprintf("dp: deviation %d is not from 1 to 2^31", deviation))
+		panic(fmt.Sprintf("dp: deviation is %d; expected 1 to 2^31", deviation))
 	}
 	if s.cover == nil || s.cover.curve != gaussianCurve(deviation) {
 		s.cover = newCover(gaussianCurve(deviation))
@@ -35,30 +36,32 @@ func (s *Source) AddGaussian(v []int64, deviation int64) {
 const (
 	cellBits  = 15
 	cells     = 1 << cellBits
-	blockBits = 7 // a block of 2^7 columns is wider than one deviation
-	tailStart = 6 // deviations
+	blockBits = 7 // a block of 2^7 columns is wider than one standard deviation
+	tailStart = 6 // in standard deviations
 )
 
-// A cover is a set of disjoint cells of equal area that contains everything under the right half
-// of a bell. Rejection sampling picks a uniform point in a uniform cell and keeps its x if the
-// point is under the curve. The probability of x is then proportional to the curve's height.
+// A cover is a set of disjoint cells of equal area that covers the region under the right half of a
+// Gaussian curve. Rejection sampling picks a uniform point in a uniformly chosen cell, and accepts
+// its x if the point is under the curve. The probability of x is then proportional to the curve's
+// height.
 //
 // Cells are stacked in columns, and numbered in this order:
 //
 //   - Inner cells, about 97 %, lie wholly under the curve and need no test.
 //   - Edge cells may be crossed by the curve.
-//   - One tail cell covers everything right of the columns. It is an endless row of blocks, each
-//     half as high as the one before. The first is at least 2^-(cellBits+blockBits+1) = 2^-23
-//     high, where the curve is below exp(-18) < 2^-25, and the curve falls faster than the blocks.
-//   - The remaining numbers are rejected.
+//   - One tail cell covers everything to the right of the columns. It is an infinite row of blocks,
+//     each half as high as the previous one. The first block is at least 2^-(cellBits+blockBits+1)
+//     = 2^-23 high, where the curve is below exp(-18) < 2^-25, and the curve falls faster than the
+//     blocks.
+//   - The remaining cell numbers are rejected.
 type cover struct {
 	curve     gaussianCurve
 	widthBits int           // a column holds 2^widthBits integers
 	columns   uint64        // number of columns
-	levels    uint64        // a cell is 1/levels high; fewer than cells
+	levels    uint64        // a cell is 1/levels high; levels < cells
 	inner     uint64        // number of inner cells
-	column    [cells]uint16 // of each inner and edge cell
-	level     []uint16      // of each edge cell, from the bottom
+	column    [cells]uint16 // column of each inner and edge cell
+	level     []uint16      // level of each edge cell, counted from the bottom
 }
 
 func newCover(curve gaussianCurve) *cover {
@@ -71,7 +74,7 @@ func newCover(curve gaussianCurve) *cover {
 		low[i], _ = curve.bounds((i+1)<<c.widthBits - 1)
 		area += high[i]
 	}
-	// Rounding up costs each column at most one cell, and the tail needs one.
+	// Rounding up adds at most one cell per column, and the tail needs one more cell.
 	c.levels = (cells - c.columns - 1) << heightBits / area
 	for i := range c.columns {
 		for range low[i] * c.levels >> heightBits {
@@ -88,8 +91,8 @@ func newCover(curve gaussianCurve) *cover {
 	return c
 }
 
-// try makes one attempt. A word gives the cell in its lowest bits, the position in the column in
-// the next, and the sign in its highest.
+// try makes one attempt at rejection sampling. The lowest bits of a random word select the cell,
+// the next bits select the position in the column, and the highest bit is the sign.
 func (c *cover) try(s *Source) (noise int64, ok bool) {
 	w := s.word()
 	cell, tail := w%cells, c.inner+uint64(len(c.level))
@@ -104,7 +107,7 @@ func (c *cover) try(s *Source) (noise int64, ok bool) {
 		x, ok = c.tryTail(offset, s)
 	}
 	if int64(w) < 0 {
-		return -int64(x), ok && x != 0 // zero belongs to only one half
+		return -int64(x), ok && x != 0 // reject -0, or zero would be twice as likely
 	}
 	return int64(x), ok
 }
@@ -119,8 +122,9 @@ func (c *cover) tryTail(offset uint64, s *Source) (x uint64, ok bool) {
 	return x, c.curve.above(x, s.height(0, c.levels, uint(block)+blockBits+1), s)
 }
 
-// addInner is the fast path of try. It adds one draw for each word of random until a word needs a
-// test, and returns the number of draws.
+// addInner is the fast path of try. It uses one word of random for each element of v, and stops at
+// the first word that needs a rejection test. It returns the number of elements to which it added
+// noise.
 func (c *cover) addInner(v []int64, random []byte) int {
 	v = v[:min(len(v), len(random)/8)]
 	inner, width := c.inner, uint64(1)<<c.widthBits

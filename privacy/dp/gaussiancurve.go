@@ -5,10 +5,11 @@ import (
 	"math/bits"
 )
 
-// A gaussianCurve is the curve exp(-x²/(2b²)) of the deviation b. Its methods use no floats.
+// A gaussianCurve b represents the curve exp(-x²/(2b²)). Its methods use no floating-point
+// arithmetic.
 type gaussianCurve uint64
 
-// heightBits is the number of binary places of a height.
+// heightBits is the number of fractional bits in a height.
 const heightBits = 48
 
 // A height is the real number (digits+u) / (levels * 2^(heightBits+halvings)). The remainder u is
@@ -18,12 +19,13 @@ type height struct {
 	halvings       uint
 }
 
-// height draws a uniform height from level/levels to (level+1)/levels, divided by 2^halvings.
+// height draws a uniform height between level/levels and (level+1)/levels, and divides it by
+// 2^halvings.
 func (s *Source) height(level, levels uint64, halvings uint) height {
 	return height{level<<heightBits | s.word()>>(64-heightBits), levels, halvings}
 }
 
-// above reports exactly whether the curve at x is above y.
+// above reports whether the curve at x is above y. The comparison is exact.
 func (b gaussianCurve) above(x uint64, y height, s *Source) bool {
 	low, high := b.bounds(x)
 	switch scaled := y.digits >> y.halvings; {
@@ -35,11 +37,11 @@ func (b gaussianCurve) above(x uint64, y height, s *Source) bool {
 	return b.aboveBySeries(x, y, s)
 }
 
-// bounds encloses the curve at x, in units of 2^-heightBits.
+// bounds returns a lower and an upper bound on the curve at x, in units of 2^-heightBits.
 //
-// It computes exp(-t)^256 for t = x²/(512b²) < 1/8 with 63 binary places. The Taylor polynomial
-// of degree 8 is off by less than 8^-9/9! < 2^-45, and truncation adds less than 2^-59. Each of
-// the eight squarings at most doubles the error and adds 2^-63, so it stays below 2^-36.
+// It computes exp(-t)^256 for t = x²/(512b²) < 1/8 with 63 fractional bits. The error of the Taylor
+// polynomial of degree 8 is less than 8^-9/9! < 2^-45, and truncation adds less than 2^-59. Each of
+// the eight squarings at most doubles the error and adds 2^-63, so the error stays below 2^-36.
 func (b gaussianCurve) bounds(x uint64) (low, high uint64) {
 	const one, margin = 1 << 63, 1 << (heightBits - 35)
 	if x >= 8*uint64(b) {
@@ -61,17 +63,18 @@ func (b gaussianCurve) bounds(x uint64) (low, high uint64) {
 	return max(y, margin) - margin, y + margin
 }
 
-// farBelow reports whether binary exponents alone show that the curve at x is below y. It keeps
-// the far tail from the series, which would take minutes there. It uses exp(-z²/2) <= 2^(-.7z²).
+// farBelow reports whether the binary exponents alone show that the curve at x is below y. This
+// avoids evaluating the Taylor series in the far tail, where it would take minutes. It uses
+// exp(-z²/2) <= 2^(-0.7z²).
 func (b gaussianCurve) farBelow(x uint64, y height) bool {
 	z := x / uint64(b)
 	return y.digits > 0 &&
 		z*z*7/10+uint64(bits.Len64(y.digits)) > cellBits+heightBits+uint64(y.halvings)
 }
 
-// aboveBySeries decides what bounds cannot, for about one draw in a billion. Two successive
-// Taylor polynomials of exp(-t) enclose it for every t >= 0. The loop narrows that interval and
-// the interval of y until they are disjoint.
+// aboveBySeries decides the comparisons for which bounds is too imprecise, about one in a billion.
+// For every t >= 0, exp(-t) lies between two successive Taylor polynomials. The loop narrows that
+// interval and the interval of y until they are disjoint.
 func (b gaussianCurve) aboveBySeries(x uint64, y height, s *Source) bool {
 	t := new(big.Rat).SetFrac64(int64(x), int64(b))
 	t.Mul(t, t).Mul(t, big.NewRat(1, 2))

@@ -6,21 +6,21 @@ import "math"
 //
 //	mass[i] * exp(logScale - tilt*loss(i))
 //
-// An FFT errs relative to the largest mass, which would drown a tail as small as delta. The tilt
-// makes the masses near epsilon large, and commutes with convolution.
+// The error of an FFT is relative to the largest mass, and would swamp a tail as small as delta.
+// Exponential tilting makes the masses near epsilon large, and commutes with convolution.
 //
-// Methods return new values and leave mass alone, except normalised.
+// All methods except normalised return a new value and do not modify mass.
 type lossDistribution struct {
 	first, grid    float64 // grid is a power of two and divides first, so losses are exact
 	mass           []float64
 	tilt, logScale float64
-	slack          float64 // bounds the sum of what round-off and trimming took from mass
+	slack          float64 // upper bound on the total mass lost to round-off and trimming
 	steps          float64 // number of steps composed
 }
 
 func (d lossDistribution) loss(i int) float64 { return d.first + float64(i)*d.grid }
 
-// logMoment bounds log E[exp(tilt*loss)] of a distribution that is not tilted yet.
+// logMoment returns an upper bound on log E[exp(tilt*loss)]. d must not be tilted yet.
 func (d lossDistribution) logMoment(tilt float64) float64 {
 	sum, shrink := 0.0, math.Exp(-tilt*d.grid)
 	for _, m := range d.mass {
@@ -29,7 +29,7 @@ func (d lossDistribution) logMoment(tilt float64) float64 {
 	return math.Log(sum) + tilt*d.loss(len(d.mass)-1) + float64(len(d.mass))*0x1p-51
 }
 
-// tilted tilts a distribution that is not tilted yet.
+// tilted returns d with exponential tilting applied. d must not be tilted yet.
 func (d lossDistribution) tilted(tilt float64) lossDistribution {
 	d.tilt, d.logScale, d.slack = tilt, d.logMoment(tilt), roundOffMargin
 	mass := make([]float64, len(d.mass))
@@ -40,7 +40,8 @@ func (d lossDistribution) tilted(tilt float64) lossDistribution {
 	return d.trimmed()
 }
 
-// trimmed moves both tails into slack, as far as they are small beside it.
+// trimmed removes both tails, as long as their mass is small compared with slack, and adds that
+// mass to slack.
 func (d lossDistribution) trimmed() lossDistribution {
 	limit := min(d.slack/64, 1e-6)
 	var left, right float64
@@ -56,8 +57,8 @@ func (d lossDistribution) trimmed() lossDistribution {
 	return d.normalised()
 }
 
-// normalised scales mass in place to a sum of 1. It also rounds the scale up, which covers the
-// relative errors of the operation before it.
+// normalised scales mass in place so that it sums to 1. It also rounds the scale up, to cover the
+// relative errors of the preceding operation.
 func (d lossDistribution) normalised() lossDistribution {
 	var sum float64
 	for _, m := range d.mass {
@@ -71,8 +72,9 @@ func (d lossDistribution) normalised() lossDistribution {
 	return d
 }
 
-// onGrid doubles the spacing until it is at least grid. Each point that goes is split among its
-// neighbours so that both P and Q keep their mass, as in dominatingPair.discretise.
+// onGrid doubles the grid spacing until it is at least grid. The mass of each removed point is
+// split between its neighbours so that both P and Q keep their total mass, as in
+// dominatingPair.discretise.
 func (d lossDistribution) onGrid(grid float64) lossDistribution {
 	for d.grid < grid {
 		up := math.Exp(d.tilt*d.grid) / (1 + math.Exp(-d.grid))
@@ -94,7 +96,8 @@ func (d lossDistribution) onGrid(grid float64) lossDistribution {
 	return d
 }
 
-// delta bounds E[max(0, 1-exp(epsilon-loss))]. It puts the slack where it weighs most.
+// delta returns an upper bound on E[max(0, 1-exp(epsilon-loss))]. It assumes that the slack lies
+// where it contributes most.
 func (d lossDistribution) delta(epsilon float64) float64 {
 	start := int(min(max(math.Ceil((epsilon-d.first)/d.grid), 0), float64(len(d.mass))))
 	excess := max(d.loss(start)-epsilon, 0)

@@ -2,7 +2,8 @@ package dp
 
 import "math"
 
-// farTail is the number of deviations from which logScaledTail is exact to the last bits.
+// farTail is the number of standard deviations beyond which logScaledTail is accurate to nearly
+// full precision.
 const farTail = 8
 
 // normalTail returns the probability that a standard normal variable exceeds z.
@@ -18,10 +19,10 @@ func logScaledTail(z float64) float64 {
 	return -math.Log(fraction * math.Sqrt2 * math.SqrtPi)
 }
 
-// logAdd returns log(exp(a) + exp(b)). One of them must be finite.
+// logAdd returns log(exp(a) + exp(b)). At least one of a and b must be finite.
 func logAdd(a, b float64) float64 { return max(a, b) + math.Log1p(math.Exp(-math.Abs(a-b))) }
 
-// log is math.Log, except that it is also right for subnormal numbers on amd64.
+// log is like math.Log, but is also correct for subnormal numbers on amd64.
 func log(x float64) float64 {
 	if x < 0x1p-1022 {
 		return math.Log(x*0x1p64) - 64*math.Ln2
@@ -29,7 +30,7 @@ func log(x float64) float64 {
 	return math.Log(x)
 }
 
-// normalTailQuantile returns a z >= 0 with normalTail(z) <= tail, close to the least.
+// normalTailQuantile returns approximately the smallest z >= 0 with normalTail(z) <= tail.
 func normalTailQuantile(tail float64) (z float64) {
 	for normalTail(z) > tail {
 		z += 1.0 / 16
@@ -37,7 +38,8 @@ func normalTailQuantile(tail float64) (z float64) {
 	return z
 }
 
-// tails holds the mass on each side of a point. The smaller one has full relative precision.
+// tails holds the probability mass on each side of a point. The smaller of the two has full
+// relative precision.
 type tails struct{ below, above float64 }
 
 func normalTails(z float64) tails {
@@ -48,7 +50,8 @@ func normalTails(z float64) tails {
 	return tails{1 - small, small}
 }
 
-// until returns the mass up to a later point, and an allowance for its round-off.
+// until returns the probability mass between t and the later point next, and a bound on its
+// round-off error.
 func (t tails) until(next tails) (mass, allowance float64) {
 	if next.below < t.above && t.below < t.above {
 		return max(next.below-t.below, 0), next.below * roundOffMargin

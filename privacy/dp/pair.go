@@ -3,13 +3,13 @@ package dp
 import "math"
 
 // A dominatingPair holds the distributions P and Q of one step's output on two neighbouring data
-// sets. In deviations of the noise, the output is N(0, 1) without the unit. With it, the mean is
-// 1/Multiplier with probability Rate. This pair is the worst case in any dimension (Zhu, Dong and
-// Wang 2022, "Optimal Accounting of Differential Privacy via Characteristic Function").
-// The privacy loss is log(P/Q) of an output drawn from P.
+// sets. Measured in standard deviations of the noise, the output is N(0, 1) without the unit. With
+// the unit, the mean is 1/Multiplier with probability Rate. This pair is the worst case in any
+// dimension (Zhu, Dong and Wang 2022, "Optimal Accounting of Differential Privacy via
+// Characteristic Function"). The privacy loss is log(P/Q) of an output drawn from P.
 type dominatingPair struct {
 	Event
-	adding    bool    // P is the distribution without the unit
+	adding    bool    // true if P is the distribution without the unit
 	low, high float64 // range of the losses on the grid
 }
 
@@ -30,15 +30,18 @@ func newPair(e Event, adding bool, tail float64) dominatingPair {
 	return dominatingPair{e, false, logRatio(left), logRatio(right) + roundOffMargin}
 }
 
-// grid returns the least power of two that covers the range with so many points.
+// grid returns the smallest power-of-two spacing at which the given number of points covers the
+// range of losses.
 func (p dominatingPair) grid(points int) float64 {
 	return math.Ldexp(2, math.Ilogb(max((p.high-p.low)/float64(points-3), 1e-10)))
 }
 
-// discretise splits the mass between two grid points among them so that both P and Q keep it.
-// The true pair is a post-processing of the result, which therefore can only reveal more
-// (Doroshenko et al. 2022, "Connect the Dots: Tighter Discrete Approximations of Privacy Loss
-// Distributions"). Losses below the grid are rounded up. The caller pays for those above it.
+// discretise returns the pair's privacy loss distribution on a grid. The mass between two grid
+// points is split between them so that both P and Q keep their total mass. The true pair is a
+// post-processing of the result, so the result can only overstate the privacy loss (Doroshenko et
+// al. 2022, "Connect the Dots: Tighter Discrete Approximations of Privacy Loss Distributions").
+// Losses below the grid are rounded up. The caller must subtract the probability of losses above
+// the grid from delta.
 func (p dominatingPair) discretise(grid float64) lossDistribution {
 	d := lossDistribution{first: math.Floor(p.low/grid) * grid, grid: grid, steps: 1}
 	d.mass = make([]float64, int(math.Ceil((p.high-d.first)/grid))+1)
@@ -58,8 +61,8 @@ func (p dominatingPair) discretise(grid float64) lossDistribution {
 	return d
 }
 
-// tails returns the masses on each side of a loss. Those of Q are multiplied by exp(loss), which
-// keeps the upper one from underflowing.
+// tails returns the masses of P and Q on each side of a loss. The masses of Q are multiplied by
+// exp(loss), so that its upper tail does not underflow.
 func (p dominatingPair) tails(loss float64) (ofP, ofQ tails) {
 	logRatio := loss
 	if p.adding {
@@ -81,7 +84,8 @@ func (p dominatingPair) tails(loss float64) (ofP, ofQ tails) {
 	return with, tails{without.below * scale, without.above * scale}
 }
 
-// output returns where the densities with and without the unit have the given log ratio.
+// output returns the output value at which the densities with and without the unit have the given
+// log ratio.
 func (p dominatingPair) output(logRatio float64) float64 {
 	excess := logRatio - math.Log1p(-p.Rate)
 	if excess <= 0 {

@@ -10,31 +10,32 @@ import (
 	"time"
 )
 
-// A Day is a period: a UTC day, counted from 1 January 1970.
+// A Day is a UTC day, counted from 1 January 1970. Privacy budgets are tracked per Day.
 type Day int32
 
 const daySeconds = 24 * 60 * 60
 
-// DayOf returns the day of a time after 1970.
+// DayOf returns the UTC day that contains t. Times before 1970 map to day 0.
 func DayOf(t time.Time) Day { return Day(min(max(t.Unix()/daySeconds, 0), math.MaxInt32)) }
 
-// Start returns the day's first moment.
+// Start returns midnight UTC at the start of the day.
 func (d Day) Start() time.Time { return time.Unix(int64(d)*daySeconds, 0).UTC() }
 
 // String returns the date, such as 2026-12-31.
 func (d Day) String() string { return d.Start().Format(time.DateOnly) }
 
-// A Window is the days from From up to, but without, To. The zero Window is all days, for ever.
+// A Window is the half-open range of days [From, To). The zero Window means all days, past and
+// future.
 type Window struct{ From, To Day }
 
-// All reports whether the window stands for all days.
+// All reports whether w is the zero Window, which means all days.
 func (w Window) All() bool { return w == Window{} }
 
 // Holds reports whether a day is in the window.
 func (w Window) Holds(d Day) bool { return w.All() || w.From <= d && d < w.To }
 
-// bounds returns the window with explicit ends. A window without days is invalid, and counts as
-// all days, so that it cannot make anything free.
+// bounds returns the window's explicit start and end. An empty window is invalid and counts as all
+// days, so that it cannot be used to avoid a charge.
 func (w Window) bounds() (from, to Day) {
 	if w.From < 0 || w.From >= w.To {
 		return 0, math.MaxInt32
@@ -42,21 +43,21 @@ func (w Window) bounds() (from, to Day) {
 	return w.From, w.To
 }
 
-// Counts has a number for each day, at first 0. It stores only the days on which the number
-// changes, so a job that runs daily for years takes no more room than after two windows. Only
-// Raise changes it; other changes return a new one. Numbers saturate at MostCount.
+// Counts holds a count for each day, initially 0. It stores only the days on which the count
+// changes, so a job that runs daily for years needs no more memory than it did after two windows.
+// Raise modifies a Counts in place; Add and Max return a new one. Counts saturate at MostCount.
 type Counts struct{ steps []step }
 
-// A step gives the number from its day until the next step. The last step's number is 0.
+// A step gives the count from its day until the next step. The last step's count is 0.
 type step struct {
 	day Day
 	n   int32
 }
 
-// MostCount is the largest number in Counts. An Account takes it as Infinite.
+// MostCount is the value at which Counts saturate. An Account treats it as Infinite.
 const MostCount = math.MaxInt32
 
-// IsZero reports whether all numbers are 0.
+// IsZero reports whether all counts are 0.
 func (c Counts) IsZero() bool { return len(c.steps) == 0 }
 
 // after returns the index of the first step after a day.
@@ -64,7 +65,7 @@ func (c Counts) after(d Day) int {
 	return sort.Search(len(c.steps), func(i int) bool { return c.steps[i].day > d })
 }
 
-// On returns the number of a day.
+// On returns the count for day d.
 func (c Counts) On(d Day) int64 {
 	if i := c.after(d); i > 0 {
 		return int64(c.steps[i-1].n)
@@ -72,7 +73,7 @@ func (c Counts) On(d Day) int64 {
 	return 0
 }
 
-// Most returns the largest number in a window.
+// Most returns the largest count of any day in w.
 func (c Counts) Most(w Window) int64 {
 	from, to := w.bounds()
 	highest := c.On(from)
@@ -82,7 +83,8 @@ func (c Counts) Most(w Window) int64 {
 	return highest
 }
 
-// Runs yields the runs of days in a window that have the same number, with that number.
+// Runs iterates over the ranges of consecutive days in w that have the same count, yielding each
+// range and its count.
 func (c Counts) Runs(w Window) iter.Seq2[Window, int64] {
 	return func(yield func(Window, int64) bool) {
 		from, end := w.bounds()
@@ -95,25 +97,26 @@ func (c Counts) Runs(w Window) iter.Seq2[Window, int64] {
 	}
 }
 
-// Clone returns a copy that shares no memory.
+// Clone returns a deep copy of c.
 func (c Counts) Clone() Counts { return Counts{slices.Clone(c.steps)} }
 
-// Add adds n to each day of a window. A negative n is invalid and counts as MostCount.
+// Add returns a copy of c with n added to each day of w. A negative n is invalid and is treated as
+// MostCount.
 func (c Counts) Add(w Window, n int64) Counts {
 	c = c.Clone()
 	c.Raise(w, n)
 	return c
 }
 
-// Raise is Add in place, so the days before the window cost no time. It spoils all copies of the
-// counts that Clone has not made.
+// Raise is like Add but modifies c in place, so it spends no time copying the days before the
+// window. Copies that were not made with Clone become invalid.
 func (c *Counts) Raise(w Window, n int64) {
 	if n < 0 || n > MostCount {
 		n = MostCount
 	}
 	first, end := w.bounds()
 	i, j := c.after(first-1), c.after(end)
-	before := max(i-1, 0) // set compares with the step before
+	before := max(i-1, 0) // include the previous step, which set compares with
 	part := Counts{append(make([]step, 0, j-before+2), c.steps[before:i]...)}
 	part.set(first, c.On(first)+n)
 	for _, s := range c.steps[c.after(first):c.after(end-1)] {
@@ -126,7 +129,7 @@ func (c *Counts) Raise(w Window, n int64) {
 	}
 }
 
-// set appends a step, unless the number stays the same.
+// set appends a step, unless the count is unchanged.
 func (c *Counts) set(d Day, n int64) {
 	last, now := int32(0), int32(min(n, MostCount))
 	if len(c.steps) > 0 {
@@ -137,7 +140,7 @@ func (c *Counts) set(d Day, n int64) {
 	}
 }
 
-// changes appends the days in a window, after its first, on which the number changes.
+// changes appends to days each day of w, other than the first, on which the count changes.
 func (c Counts) changes(days []Day, w Window) []Day {
 	from, to := w.bounds()
 	for _, s := range c.steps[c.after(from):c.after(to-1)] {
@@ -146,7 +149,7 @@ func (c Counts) changes(days []Day, w Window) []Day {
 	return days
 }
 
-// Max returns the larger number of each day.
+// Max returns the day-by-day maximum of c and d.
 func (c Counts) Max(d Counts) Counts {
 	return c.merge(d, func(m, n int64) int64 { return max(m, n) })
 }
@@ -164,7 +167,8 @@ func (c Counts) merge(d Counts, by func(a, b int64) int64) (both Counts) {
 	return both
 }
 
-// MarshalJSON writes two numbers for each change: the days since the last one, and the new number.
+// MarshalJSON encodes c as an array with two numbers for each change: the days since the previous
+// change, and the new count.
 func (c Counts) MarshalJSON() ([]byte, error) {
 	flat, last := make([]int32, 0, 2*len(c.steps)), Day(0)
 	for _, s := range c.steps {
@@ -189,7 +193,7 @@ func (c *Counts) UnmarshalJSON(text []byte) error {
 		read.set(Day(day), int64(flat[i+1]))
 	}
 	if 2*len(read.steps) != len(flat) || read.On(math.MaxInt32) != 0 {
-		return errors.New("counts by day are damaged")
+		return errors.New("the per-day counts are damaged")
 	}
 	*c = read
 	return nil

@@ -7,21 +7,22 @@ import (
 )
 
 const (
-	// gridError is about how much the grids may add to epsilon, unless they would be too long.
+	// gridError is the approximate amount that discretisation may add to epsilon. It can be
+	// exceeded if the grids would otherwise be too long.
 	gridError = 5e-4
 	// maxPoints limits the length of a distribution, and so time and memory.
 	maxPoints = 1 << 18
-	// tailShare is the share of delta that pays for the losses beyond the grids.
+	// tailShare is the fraction of delta that is reserved for losses beyond the grids.
 	tailShare = 2e-5
 )
 
-// PLD returns an upper bound on the epsilon of all events together, by composing their privacy
-// loss distributions (Koskela, Jälkö and Honkela 2020, "Computing Tight Differential Privacy
-// Guarantees Using FFT"). Grids, cut tails and round-off all count against privacy.
+// PLD returns an upper bound on the total epsilon of the events, by composing their privacy loss
+// distributions (Koskela, Jälkö and Honkela 2020, "Computing Tight Differential Privacy Guarantees
+// Using FFT"). Discretisation, truncated tails and round-off can only increase the bound.
 //
-// The result is usually less than .001 above the true epsilon, and never above that of RDP. It is
-// that of RDP where float64 does not suffice: beyond an epsilon or a number of steps of 1e9, and
-// below a delta or a rate of 1e-200.
+// The result is usually less than 0.001 above the true epsilon, and is never above the result of
+// RDP. PLD falls back to RDP where float64 is not precise enough: if epsilon or the number of steps
+// exceeds 1e9, or if delta or a sample rate is below 1e-200.
 func PLD(delta float64, events ...Event) (float64, error) {
 	limit, err := RDP(delta, events...)
 	extreme := func(e Event) bool { return e.Steps > 1e9 || e.Rate < 1e-200 }
@@ -47,7 +48,8 @@ func PLD(delta float64, events ...Event) (float64, error) {
 	return epsilon, nil
 }
 
-// merge joins equal events, and replaces all those without sampling by one equivalent step.
+// merge combines events with equal parameters, and replaces all events without sampling by one
+// equivalent step.
 func merge(events []Event) (merged []Event) {
 	var precision float64
 	for _, e := range events {
@@ -70,17 +72,17 @@ func merge(events []Event) (merged []Event) {
 	return merged
 }
 
-// A composition accounts for one direction: a unit is removed, or it is added. Its choice of tilt
-// and grids affects only how tight the bound is.
+// A composition computes epsilon for one direction of the neighbouring relation: removing a unit,
+// or adding one. Its choice of tilt and grids affects only how tight the bound is.
 type composition struct {
 	pairs []dominatingPair
 	delta float64
-	steps float64 // of all pairs
+	steps float64 // total over all pairs
 	tilt  float64
 	fft   fft
 }
 
-// epsilon returns the least epsilon from low to high that it can prove, or else high.
+// epsilon returns the smallest epsilon in [low, high] that it can prove, or high if there is none.
 func (c *composition) epsilon(low, high float64) float64 {
 	singles, chernoff := c.discretise()
 	if chernoff < low*(1-1e-6) {
@@ -115,8 +117,9 @@ func (c *composition) epsilon(low, high float64) float64 {
 	return high
 }
 
-// discretise returns one step of each pair, and the Chernoff bound on epsilon. Grid and tilt
-// depend on each other, so it starts with coarse grids and refines them until they fit.
+// discretise returns the loss distribution of one step of each pair, and the Chernoff bound on
+// epsilon. The grid and the tilt depend on each other, so it starts with coarse grids and refines
+// them until both are stable.
 func (c *composition) discretise() (singles []lossDistribution, chernoff float64) {
 	for _, p := range c.pairs {
 		singles = append(singles, p.discretise(p.grid(1024)))
@@ -160,17 +163,17 @@ func (c *composition) bestTilt(singles []lossDistribution) (tilt, epsilon float6
 	return math.Exp(best), epsilon
 }
 
-// grid returns the spacing for a distribution of so many steps. A spacing h adds a variance of
-// about h²/6 each time that distribution is used, and a variance v adds v(1+tilt)/2 to epsilon.
-// Each doubling of the steps gets the same share of gridError.
+// grid returns the spacing for a distribution that composes the given number of steps. A spacing h
+// adds a variance of about h²/6 each time that distribution is used, and a variance v adds
+// v(1+tilt)/2 to epsilon. Each doubling of the steps gets an equal share of gridError.
 func (c *composition) grid(steps float64) float64 {
 	shares := math.Log2(c.steps) + float64(len(c.pairs))
 	last := min(math.Sqrt(12*gridError/(shares*(1+c.tilt))), .05/c.tilt)
 	return math.Ldexp(1, math.Ilogb(last*math.Sqrt(steps/c.steps)))
 }
 
-// points limits the length of a distribution of so many steps. One that is used more often gets
-// more points, because its error counts each time.
+// points returns the maximum length of a distribution that composes the given number of steps. A
+// distribution that is used more often gets more points, because its error counts each time.
 func (c *composition) points(steps float64) int {
 	switch uses := c.steps / steps; {
 	case uses > 1<<17:

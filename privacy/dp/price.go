@@ -9,24 +9,26 @@ import (
 )
 
 const (
-	// Orders is the number of Rényi orders: 1.1 to 10.9 in steps of .1, then 12 to 63.
+	// Orders is the number of Rényi orders: 1.1 to 10.9 in steps of 0.1, then 12 to 63.
 	Orders = 151
-	// Infinite is a divergence without a bound. No budget allows it.
+	// Infinite represents an unbounded divergence. It exceeds every budget.
 	Infinite int64 = math.MaxInt64
 
 	unit = 0x1p-32
 )
 
-// A Price bounds the Rényi divergence of a release at each order, in units of 2^-32. Prices of
-// several releases add up (Mironov 2017, "Rényi Differential Privacy", Proposition 1). A negative
-// entry is invalid and counts as Infinite, so that it cannot refund anything.
+// A Price is the privacy cost of a noised computation: an upper bound on its Rényi divergence at
+// each order, in units of 2^-32. The prices of several computations add up (Mironov 2017, "Rényi
+// Differential Privacy", Proposition 1). A negative entry is invalid and counts as Infinite, so
+// that it cannot refund budget.
 //
-// Add, Times and Within use only integers. Gaussian, Budget and Epsilon use floats, whose last
-// bits differ between processors: replicas must be given their results.
+// Add, Times and Within use only integers. Gaussian, Budget and Epsilon use floating point, whose
+// last bits differ between processors, so replicas must be sent their results rather than recompute
+// them.
 type Price [Orders]int64
 
-// Gaussian returns the price, rounded up, of one step that samples each unit with probability
-// rate and adds Gaussian noise. It is Infinite unless the multiplier is positive and finite and
+// Gaussian returns the price, rounded up, of one step that samples each unit with probability rate
+// and adds Gaussian noise. The price is Infinite unless the multiplier is positive and finite and
 // the rate is in (0, 1].
 func Gaussian(multiplier, rate float64) Price {
 	valid := Event{multiplier, rate, 1}.check() == nil
@@ -43,8 +45,9 @@ func Gaussian(multiplier, rate float64) Price {
 	return p
 }
 
-// Budget returns the largest divergence at each order that keeps (epsilon, delta), rounded down.
-// It is negative at orders that cannot keep it, and at all orders if an argument is invalid.
+// Budget returns, for each Rényi order, the largest divergence that still guarantees (epsilon,
+// delta), rounded down. An entry is negative if its order cannot give that guarantee. All entries
+// are negative if an argument is invalid.
 func Budget(epsilon, delta float64) Price {
 	valid := epsilon > 0 && checkDelta(delta) == nil
 	var budget Price
@@ -58,7 +61,7 @@ func Budget(epsilon, delta float64) Price {
 	return budget
 }
 
-// Add returns the price of both releases. It saturates at Infinite.
+// Add returns the sum of two prices. It saturates at Infinite.
 func (p Price) Add(q Price) Price {
 	for i := range p {
 		p[i] = add(p[i], q[i])
@@ -67,13 +70,14 @@ func (p Price) Add(q Price) Price {
 }
 
 func add(a, b int64) int64 {
-	if a|b|(a+b) < 0 { // invalid, or the sum overflows
+	if a|b|(a+b) < 0 { // an operand is invalid, or the sum overflows
 		return Infinite
 	}
 	return a + b
 }
 
-// Times returns the price of n such releases. It saturates at Infinite, also for a negative n.
+// Times returns n times the price. It saturates at Infinite, and also returns Infinite if n is
+// negative.
 func (p Price) Times(n int64) Price {
 	for i := range p {
 		p[i] = times(p[i], n)
@@ -89,7 +93,7 @@ func times(units, n int64) int64 {
 	return int64(low)
 }
 
-// Within reports whether the price keeps the budget at some order.
+// Within reports whether the price is within the budget for at least one Rényi order.
 func (p Price) Within(budget Price) bool {
 	for i := range p {
 		if bounded(p[i]) && p[i] <= budget[i] {
@@ -99,8 +103,9 @@ func (p Price) Within(budget Price) bool {
 	return false
 }
 
-// Epsilon returns the least epsilon that any order proves. It is 0 for the zero price, and +Inf
-// for an Infinite price or a delta outside (0, 1).
+// Epsilon converts the price to an epsilon at the given delta, using the Rényi order that gives the
+// smallest result. It returns 0 for the zero price, and +Inf for an Infinite price or a delta
+// outside (0, 1).
 func (p Price) Epsilon(delta float64) float64 {
 	if p == (Price{}) {
 		return 0
@@ -108,7 +113,8 @@ func (p Price) Epsilon(delta float64) float64 {
 	return converter(delta)(&p)
 }
 
-// converter returns Epsilon for prices other than zero. It computes the logarithms only once.
+// converter returns a function that computes Epsilon for non-zero prices, with the logarithms
+// precomputed.
 func converter(delta float64) func(*Price) float64 {
 	var conversions [Orders]float64
 	valid := checkDelta(delta) == nil
@@ -133,7 +139,7 @@ func bounded(units int64) bool { return units >= 0 && units != Infinite }
 
 func order(i int) float64 { return float64(tenths(i)) / 10 }
 
-// tenths returns ten times the order with an index.
+// tenths returns ten times the Rényi order at index i.
 func tenths(i int) int64 {
 	const fractions = 99
 	if i < fractions {
@@ -142,27 +148,28 @@ func tenths(i int) int64 {
 	return int64(12+i-fractions) * 10
 }
 
-// Prices returns what a node pays in a job with these settings, a fedavg.Privacy: once for its
-// noised count and statistics, and for each training round. Audits recompute them, so they must
-// never rise for the same settings. With shared noise they hold only if peers are honest.
+// Prices returns a node's privacy costs in a job with the settings p (a fedavg.Privacy). entry is
+// charged once, for the noised row count and statistics; round is charged for each training round.
+// Audits recompute these prices, so they must never increase for the same settings. With shared
+// noise, they are valid only if the node's peers are honest.
 func Prices(p mechanism.Privacy) (entry, round Price) {
 	round = Gaussian(p.NoiseMultiplier, p.SampleRate).Times(int64(p.Steps))
-	if p.Window > 0 { // its rows change, so each round counts them
+	if p.Window > 0 { // the window's rows change, so each round counts them again
 		round = round.Add(Gaussian(p.CountNoise, 1))
 	}
 	return Gaussian(mechanism.CountNoise, 1).Add(Gaussian(p.StatisticsNoise, 1)), round
 }
 
-// Charges returns a job's prices that hold against everybody, and the most that a node may pay in
-// the job. With shared noise they count only the node's own share, and the budget pays for as many
-// rounds as keep the job's epsilon among honest peers.
+// Charges returns a job's worst-case prices, which trust no other party, and the maximum that a
+// node may spend in the job. With shared noise, the prices count only the node's own share of the
+// noise, and the budget covers as many rounds as the job's epsilon allows when peers are honest.
 func Charges(p mechanism.Privacy) (entry, round, budget Price) {
 	entry, round = Prices(p)
 	budget = Budget(p.Epsilon, p.Delta)
 	if !mechanism.SharesNoise(p) {
 		return entry, round, budget
 	}
-	const maxRounds = 1 << 21 // more than any job has
+	const maxRounds = 1 << 21 // more rounds than any job has
 	rounds := sort.Search(maxRounds, func(n int) bool {
 		return !entry.Add(round.Times(int64(n) + 1)).Within(budget)
 	})

@@ -8,8 +8,8 @@ import (
 // roundOffMargin is a relative allowance for the error of a few hundred float64 operations.
 const roundOffMargin = 1e-13
 
-// RDP returns the epsilon of all events together by the Rényi accountant. It uses the orders of a
-// Price but does not round to its units, so a ledger shows up to 2^-32 more for each step.
+// RDP returns the total epsilon of the events according to the Rényi accountant. It uses the same
+// orders as Price but does not round to its units, so a ledger can show up to 2^-32 more per step.
 func RDP(delta float64, events ...Event) (float64, error) {
 	if err := checkDelta(delta); err != nil || len(events) == 0 {
 		return 0, err
@@ -33,16 +33,17 @@ func RDP(delta float64, events ...Event) (float64, error) {
 	return max(epsilon, 0), nil
 }
 
-// conversion returns what epsilon exceeds the divergence of order alpha by (Balle et al. 2020,
-// "Hypothesis Testing Interpretations and Rényi Differential Privacy", Theorem 21).
+// conversion returns the amount to add to a Rényi divergence of order alpha to obtain epsilon
+// (Balle et al. 2020, "Hypothesis Testing Interpretations and Rényi Differential Privacy", Theorem
+// 21).
 func conversion(alpha, delta float64) float64 {
 	c := math.Log1p(-1/alpha) - (log(delta)+math.Log(alpha))/(alpha-1)
 	return c + roundOffMargin*(1+math.Abs(c))
 }
 
-// divergence bounds the Rényi divergence of order alpha of one step with multiplier sigma and
-// rate q (Mironov, Talwar and Zhang 2019, "Rényi Differential Privacy of the Sampled Gaussian
-// Mechanism", §3.3). The moment is the paper's A.
+// divergence returns an upper bound on the Rényi divergence of order alpha for one step with noise
+// multiplier sigma and sample rate q (Mironov, Talwar and Zhang 2019, "Rényi Differential Privacy
+// of the Sampled Gaussian Mechanism", §3.3). logMoment is log A in the paper's notation.
 func divergence(sigma, q, alpha float64) float64 {
 	sigma = min(sigma, maxMultiplier)
 	unsampled := alpha / (2 * sigma * sigma) * (1 + roundOffMargin)
@@ -55,7 +56,8 @@ func divergence(sigma, q, alpha float64) float64 {
 	default:
 		logMoment = logMomentFraction(sigma, q, alpha)
 	}
-	// The moment is often close to 1, where its logarithm has an absolute error.
+	// The moment is often close to 1, where the error of its logarithm is absolute rather than
+	// relative, so add both kinds of margin.
 	logMoment = max(logMoment, 0)*(1+roundOffMargin) + alpha*4e-15
 	return min(logMoment/(alpha-1), unsampled)
 }
@@ -70,17 +72,18 @@ func logMomentInteger(sigma, q, alpha float64) float64 {
 	return sum
 }
 
-// logMomentFraction sums the paper's two binomial series, one on each side of the point where
-// both parts of the mixture have the same density.
+// logMomentFraction computes the log moment for a non-integer alpha. It sums the two binomial
+// series of Mironov, Talwar and Zhang, one on each side of the point where both components of the
+// mixture have the same density.
 //
-// Beyond alpha the terms alternate and may shrink slowly. Their sizes are completely monotone, so
-// Algorithm 1 of Cohen, Rodriguez Villegas and Zagier (2000, "Convergence Acceleration of
-// Alternating Series") sums them from n terms with a relative error of 2/5.8^n.
+// Beyond alpha, the terms alternate in sign and may shrink slowly. Their magnitudes are completely
+// monotone, so Algorithm 1 of Cohen, Rodriguez Villegas and Zagier (2000, "Convergence Acceleration
+// of Alternating Series") sums them from n terms with a relative error of 2/5.8^n.
 func logMomentFraction(sigma, q, alpha float64) float64 {
 	in, out := log(q), math.Log1p(-q)
 	split := sigma*sigma*(out-in) + .5
 	side := func(k, z float64) float64 {
-		if z < -farTail { // cancel the two large exponents by hand
+		if z < -farTail { // cancel the two large exponents analytically
 			return alpha*out - split*split/(2*sigma*sigma) + logScaledTail(-z)
 		}
 		return k*in + (alpha-k)*out + k*(k-1)/(2*sigma*sigma) + math.Log(normalTail(-z))

@@ -8,24 +8,25 @@ import (
 	"encoding/binary"
 )
 
-// A Source draws samples and noise from an AES-256-CTR key stream. Make one with Secret or Seeded.
-// It is not for concurrent use.
+// A Source draws samples and noise from an AES-256-CTR key stream. Create one with Secret or
+// Seeded. It is not safe for concurrent use.
 type Source struct {
 	stream cipher.Stream
 	buffer [4096]byte
-	unread []byte // the end of buffer
-	cover  *cover // for the last deviation
+	unread []byte // the unused tail of buffer
+	cover  *cover // cached for the most recent standard deviation
 }
 
-// Secret returns a source keyed by the operating system.
+// Secret returns a Source whose key comes from the operating system's secure random number
+// generator.
 func Secret() *Source {
 	var key [32]byte
 	rand.Read(key[:])
 	return newSource(key)
 }
 
-// Seeded returns a source that draws the same numbers on every machine. It gives no privacy and
-// is only for simulations and tests.
+// Seeded returns a deterministic Source, which draws the same numbers on every machine. It provides
+// no privacy and is only for simulations and tests.
 func Seeded(seed uint64) *Source {
 	return newSource(sha256.Sum256(binary.LittleEndian.AppendUint64([]byte("choir dp"), seed)))
 }
@@ -33,14 +34,15 @@ func Seeded(seed uint64) *Source {
 func newSource(key [32]byte) *Source {
 	block, err := aes.NewCipher(key[:])
 	if err != nil {
-		panic(err) // the key has a valid size
+		panic(err) // unreachable: the key has a valid size
 	}
 	return &Source{stream: cipher.NewCTR(block, make([]byte, aes.BlockSize))}
 }
 
-// Poisson samples each of 0 to n-1 independently and returns the sample in ascending order. It
-// overwrites into, which may be nil. The probability is rate, rounded down to a multiple of 2^-63.
-// Each unit takes one word of the stream, whatever the rate.
+// Poisson selects each index from 0 to n-1 independently, and returns the selected indices in
+// ascending order. It reuses the slice into, which may be nil. The selection probability is rate,
+// rounded down to a multiple of 2^-63. Each index consumes one word of the stream, regardless of
+// the rate.
 func (s *Source) Poisson(n int, rate float64, into []int32) []int32 {
 	var threshold uint64
 	if rate > 0 {
@@ -55,7 +57,7 @@ func (s *Source) Poisson(n int, rate float64, into []int32) []int32 {
 	return into
 }
 
-// word returns 64 uniform bits.
+// word returns 64 uniformly random bits.
 func (s *Source) word() uint64 {
 	if len(s.unread) < 8 {
 		clear(s.buffer[:])

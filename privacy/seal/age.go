@@ -10,17 +10,17 @@ import (
 	"filippo.io/age"
 )
 
-// SealTo encrypts bytes to age recipients.
+// SealTo encrypts plain to the given recipients, which are X25519 public keys in the age format.
 func SealTo(plain []byte, recipients []string) ([]byte, error) { return sealTo(recipients, plain) }
 
 func parseRecipients(recipients []string) (to []age.Recipient, err error) {
 	if len(recipients) == 0 {
-		return nil, fmt.Errorf("seal: no recipients")
+		return nil, fmt.Errorf("encrypt: no recipients")
 	}
 	for _, text := range recipients {
 		r, err := age.ParseX25519Recipient(text)
 		if err != nil {
-			return nil, fmt.Errorf("seal to %q: %w", text, err)
+			return nil, fmt.Errorf("encrypt to %q: %w", text, err)
 		}
 		to = append(to, r)
 	}
@@ -39,40 +39,40 @@ func sealTo(recipients []string, parts ...[]byte) ([]byte, error) {
 	out := bytes.NewBuffer(memory.Buffer(size))
 	w, err := age.Encrypt(out, to...)
 	if err != nil {
-		return nil, fmt.Errorf("seal: %w", err)
+		return nil, fmt.Errorf("encrypt: %w", err)
 	}
 	for _, p := range parts {
 		if _, err := w.Write(p); err != nil {
-			return nil, fmt.Errorf("seal: %w", err)
+			return nil, fmt.Errorf("encrypt: %w", err)
 		}
 	}
 	if err := w.Close(); err != nil {
-		return nil, fmt.Errorf("seal: %w", err)
+		return nil, fmt.Errorf("encrypt: %w", err)
 	}
 	return out.Bytes(), nil
 }
 
-// maxHeader is the largest header that OpenFrom reads, in bytes: enough for more than a hundred
-// X25519 recipients. Opening costs one X25519 operation for each recipient, so a file with a huge
-// header would otherwise keep its reader busy for seconds.
+// maxHeader is the maximum size in bytes of an age header that OpenFrom accepts, enough for more
+// than a hundred X25519 recipients. Decryption costs one X25519 operation per recipient, so a huge
+// header could otherwise keep the reader busy for seconds.
 const maxHeader = 16 << 10
 
-// OpenFrom decrypts what was sealed to an epoch key. Errors wrap ErrRecipient if it is sealed only
-// to others, and ErrSealed if it is damaged.
+// OpenFrom decrypts data that was encrypted to an epoch key. The error wraps ErrRecipient if key is
+// not among the recipients, and ErrSealed if the data is damaged.
 func OpenFrom(sealed []byte, key *EpochKey) ([]byte, error) {
 	if !bytes.Contains(sealed[:min(len(sealed), maxHeader)], []byte("\n--- ")) {
-		return nil, fmt.Errorf("open: no age header in the first %d bytes: %w", maxHeader, ErrSealed)
+		return nil, fmt.Errorf("decrypt: no age header in the first %d bytes: %w", maxHeader, ErrSealed)
 	}
 	r, err := age.Decrypt(bytes.NewReader(sealed), key.id)
 	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
-		return nil, fmt.Errorf("open: %w", ErrRecipient)
+		return nil, fmt.Errorf("decrypt: %w", ErrRecipient)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open: %w: %v", ErrSealed, err)
+		return nil, fmt.Errorf("decrypt: %w: %v", ErrSealed, err)
 	}
 	plain := bytes.NewBuffer(make([]byte, 0, len(sealed)+bytes.MinRead))
 	if _, err := plain.ReadFrom(r); err != nil {
-		return nil, fmt.Errorf("open: %w: %v", ErrSealed, err)
+		return nil, fmt.Errorf("decrypt: %w: %v", ErrSealed, err)
 	}
 	return plain.Bytes(), nil
 }

@@ -15,9 +15,9 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// issuerExtension marks an issuing certificate, which may only certify nodes. It is critical, so
-// that software which does not know the constraint rejects the certificate. (The arc 2.25 needs no
-// registration.)
+// issuerExtension marks an issuing certificate, which may certify only nodes. The extension is
+// critical, so software that does not know this constraint rejects the certificate. (OIDs under the
+// arc 2.25 need no registration.)
 var issuerExtension = asn1.ObjectIdentifier{2, 25, 1737461, 9281, 1}
 
 // Root is a federation's root key and its certificate.
@@ -26,16 +26,16 @@ type Root struct {
 	cert *x509.Certificate
 }
 
-// rootLifetime is how long a root is valid.
+// rootLifetime is how long a root certificate is valid.
 const rootLifetime = 20 * 365 * 24 * time.Hour
 
-// clockSkew is the time by which certificates are backdated, for clocks that are late.
+// clockSkew is how far certificates are backdated, to tolerate clocks that are behind.
 const clockSkew = 5 * time.Minute
 
-// NewRoot creates the root of a new federation.
+// NewRoot creates the root key and certificate of a new federation.
 func NewRoot(cluster string, now time.Time, rand io.Reader) (*Root, error) {
 	if err := checkNames(cluster, RoleCoordinator, "root"); err != nil {
-		return nil, fmt.Errorf("make root: %w", err)
+		return nil, fmt.Errorf("create root certificate: %w", err)
 	}
 	key, err := NewKey(rand)
 	if err != nil {
@@ -48,7 +48,7 @@ func NewRoot(cluster string, now time.Time, rand io.Reader) (*Root, error) {
 	}
 	cert, err := certify(t, t, key.Public().(ed25519.PublicKey), key)
 	if err != nil {
-		return nil, fmt.Errorf("make root of %s: %w", cluster, err)
+		return nil, fmt.Errorf("create root certificate of %s: %w", cluster, err)
 	}
 	return &Root{key, cert}, nil
 }
@@ -56,16 +56,17 @@ func NewRoot(cluster string, now time.Time, rand io.Reader) (*Root, error) {
 // Certificate returns the root's self-signed certificate. Its subject is the federation's name.
 func (r *Root) Certificate() *x509.Certificate { return r.cert }
 
-// Fingerprint is the root certificate's fingerprint.
+// Fingerprint returns the root certificate's fingerprint.
 func (r *Root) Fingerprint() string { return Fingerprint(r.cert.Raw) }
 
-// Certify returns the certificate chain of a coordinator, operator, officer or auditor, leaf first
-// and without the root. Nodes are certified by issuers.
+// Certify issues a certificate to a coordinator, operator, officer or auditor. It returns the
+// certificate chain, leaf first and without the root. Nodes are certified by an Issuer instead.
 func (r *Root) Certify(
 	role Role, name string, key ed25519.PublicKey, now time.Time, life time.Duration,
 ) ([][]byte, error) {
 	if role == RoleNode {
-		return nil, fmt.Errorf("certify %s: the root does not certify nodes; a coordinator's issuer does: %w", name, ErrRole)
+		return nil, fmt.Errorf("certify %s: nodes are certified by a coordinator's issuer, not by the "+
+			"root: %w", name, ErrRole)
 	}
 	leaf, err := leafTemplate(r.cert.Subject.CommonName, role, name, now, life)
 	if err != nil {
@@ -78,7 +79,8 @@ func (r *Root) Certify(
 	return [][]byte{cert.Raw}, nil
 }
 
-// CertifyIssuer returns the constrained issuing certificate of a coordinator, for a separate key.
+// CertifyIssuer returns a coordinator's issuing certificate, which may certify only nodes. key must
+// be separate from the coordinator's identity key.
 func (r *Root) CertifyIssuer(
 	name string, key ed25519.PublicKey, now time.Time, life time.Duration,
 ) ([]byte, error) {
@@ -99,13 +101,14 @@ func (r *Root) CertifyIssuer(
 	return cert.Raw, nil
 }
 
-// Issuer is a coordinator's constrained issuing key.
+// Issuer is the key and certificate with which a coordinator certifies nodes.
 type Issuer struct {
-	Certificate []byte // made by CertifyIssuer, DER
+	Certificate []byte // in DER form, from Root.CertifyIssuer
 	Key         ed25519.PrivateKey
 }
 
-// CertifyNode returns a node's certificate, followed by the issuing certificate.
+// CertifyNode issues a certificate to a node. It returns that certificate followed by the issuing
+// certificate.
 func (i *Issuer) CertifyNode(
 	name string, key ed25519.PublicKey, now time.Time, life time.Duration,
 ) ([][]byte, error) {
@@ -138,7 +141,7 @@ func leafTemplate(
 	}, nil
 }
 
-// serial returns a serial number that differs between an issuer's certificates.
+// serial derives a serial number that is unique among an issuer's certificates.
 func serial(t *x509.Certificate, key ed25519.PublicKey) *big.Int {
 	var w canon.Writer
 	w.String(t.Subject.CommonName)
@@ -149,7 +152,7 @@ func serial(t *x509.Certificate, key ed25519.PublicKey) *big.Int {
 	w.Int(t.NotBefore.UnixNano())
 	w.Int(t.NotAfter.UnixNano())
 	sum := sha256.Sum256(w.Buf)
-	sum[0] = sum[0]&0x3f | 0x40 // positive, and of one length
+	sum[0] = sum[0]&0x3f | 0x40 // make it positive and of fixed length
 	return new(big.Int).SetBytes(sum[:16])
 }
 
@@ -157,10 +160,10 @@ func certify(
 	t, parent *x509.Certificate, key ed25519.PublicKey, by ed25519.PrivateKey,
 ) (*x509.Certificate, error) {
 	if len(key) != ed25519.PublicKeySize {
-		return nil, fmt.Errorf("public key of %d bytes", len(key))
+		return nil, fmt.Errorf("public key has %d bytes; expected 32", len(key))
 	}
 	t.SerialNumber = serial(t, key)
-	// Ed25519 signatures need no randomness
+	// The random source is nil, because Ed25519 signatures are deterministic.
 	der, err := x509.CreateCertificate(nil, t, parent, key, by)
 	if err != nil {
 		return nil, err

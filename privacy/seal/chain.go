@@ -10,12 +10,14 @@ import (
 	"time"
 )
 
-// VerifyChain checks a chain, leaf first, and returns its holder's identity. People and
-// coordinators are certified directly by a root, and nodes by an issuer, which may certify nothing
-// else and has no identity itself. Cross certificates may follow, for verifiers that only know an
-// earlier root. The root and all certificates that are used must be valid at the time now. The
-// standard library's verifier knows neither roles nor our constraints, so the few rules are written
-// out here. Errors wrap ErrForeign, ErrExpired or ErrRole.
+// VerifyChain verifies a certificate chain, leaf first, and returns the identity of its holder.
+// People and coordinators are certified directly by a root. Nodes are certified by an issuer, which
+// may certify only nodes and has no identity of its own. Cross certificates may follow, for
+// verifiers that know only an earlier root. The root and all certificates that are used must be
+// valid at the time now. Errors wrap ErrForeign, ErrExpired or ErrRole.
+//
+// The rules are implemented here because the standard library's verifier knows neither roles nor
+// the issuer constraint.
 func VerifyChain(chain [][]byte, root *x509.Certificate, now time.Time) (Identity, error) {
 	certs, err := parseAll(chain)
 	if err != nil {
@@ -57,7 +59,7 @@ func verifyChain(
 		return Identity{}, err
 	}
 	if len(holder[0].UnhandledCriticalExtensions) > 0 {
-		return Identity{}, fmt.Errorf("critical extension that no identity has: %w", ErrRole)
+		return Identity{}, fmt.Errorf("the certificate has an unexpected critical extension: %w", ErrRole)
 	}
 	id, err := identity(holder[0], root.Subject.CommonName)
 	if err != nil {
@@ -65,7 +67,8 @@ func verifyChain(
 	}
 	if (id.Role == RoleNode) != (len(holder) == 2) {
 		return Identity{},
-			fmt.Errorf("%s %s is not certified by who may do that: %w", id.Role, id.Name, ErrRole)
+			fmt.Errorf("%s %s was certified by an authority that may not certify this role: %w",
+				id.Role, id.Name, ErrRole)
 	}
 	id.Root = Fingerprint(root.Raw)
 	if by != root {
@@ -74,8 +77,8 @@ func verifyChain(
 	return id, nil
 }
 
-// splitChain divides a chain into the holder's certificate, with the issuing one if present, and
-// the cross certificates.
+// splitChain splits a chain into the holder's certificates (the leaf, and the issuing certificate
+// if there is one) and the cross certificates.
 func splitChain(certs []*x509.Certificate) (holder, crosses []*x509.Certificate, err error) {
 	for i, c := range certs {
 		_, cross := successor(c)
@@ -85,18 +88,20 @@ func splitChain(certs []*x509.Certificate) (holder, crosses []*x509.Certificate,
 		case len(holder) == i:
 			holder = append(holder, c)
 		default:
-			return nil, nil, fmt.Errorf("chain of %d certificates, of which number %d is out of place: %w",
+			return nil, nil, fmt.Errorf("in a chain of %d certificates, certificate %d is out of order: %w",
 				len(certs), i+1, ErrForeign)
 		}
 	}
 	if len(holder) < 1 || len(holder) > 2 || len(crosses) > maxLinks {
-		return nil, nil, fmt.Errorf("chain of %d certificates: %w", len(certs), ErrForeign)
+		return nil, nil, fmt.Errorf("a chain of %d certificates has an invalid structure: %w",
+			len(certs), ErrForeign)
 	}
 	return holder, crosses, nil
 }
 
-// authority returns the certificate that certified cert: the known root, or a later one that cross
-// certificates lead to. If there is none it returns the root, and the caller's check then fails.
+// authority returns the certificate that signed cert: either the known root, or the cross
+// certificate of a later root. If there is none, it returns root, so that the caller's signature
+// check fails.
 func authority(
 	cert *x509.Certificate, crosses []*x509.Certificate, root *x509.Certificate, now time.Time,
 ) *x509.Certificate {
@@ -115,8 +120,8 @@ func authority(
 	return root
 }
 
-// VerifyIssuer checks a coordinator's issuing certificate, which must be valid at the time now, and
-// returns its public key. Errors wrap ErrForeign, ErrExpired or ErrRole.
+// VerifyIssuer verifies a coordinator's issuing certificate, which must be valid at the time now,
+// and returns its public key. Errors wrap ErrForeign, ErrExpired or ErrRole.
 func VerifyIssuer(der []byte, root *x509.Certificate, now time.Time) (ed25519.PublicKey, error) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
@@ -132,7 +137,7 @@ func VerifyIssuer(der []byte, root *x509.Certificate, now time.Time) (ed25519.Pu
 	return key, nil
 }
 
-// verifyIssuer checks that the root made the certificate an issuer for nodes.
+// verifyIssuer checks that root signed cert as an issuing certificate that is restricted to nodes.
 func verifyIssuer(cert, root *x509.Certificate, now time.Time) error {
 	if err := verifyLink(cert, root, now); err != nil {
 		return err
@@ -144,12 +149,13 @@ func verifyIssuer(cert, root *x509.Certificate, now time.Time) error {
 			role == string(RoleNode)
 	})
 	if !constrained || !cert.IsCA || len(cert.UnhandledCriticalExtensions) != 1 {
-		return fmt.Errorf("%s is not an issuer with its constraint: %w", cert.Subject.CommonName, ErrRole)
+		return fmt.Errorf("%s is not an issuing certificate restricted to nodes: %w",
+			cert.Subject.CommonName, ErrRole)
 	}
 	return nil
 }
 
-// verifyLink checks one certificate against its parent and the time.
+// verifyLink checks that parent signed cert, and that cert is valid at the time now.
 func verifyLink(cert, parent *x509.Certificate, now time.Time) error {
 	if err := cert.CheckSignatureFrom(parent); err != nil {
 		return fmt.Errorf("%w: %v", ErrForeign, err)

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Known caches the identities of certificate chains, so that signatures are checked only once for a
-// chain that is presented repeatedly. An entry is valid for the roots that the chain was verified
-// with, as long as all its certificates and these roots are valid. Otherwise the chain is verified
-// again. The zero value is an empty cache, and a nil one never stores anything. It is safe for
+// Known caches the identities of verified certificate chains, so that the signatures of a chain are
+// checked only once. A cache entry applies only to the roots with which the chain was verified, and
+// only while those roots and all certificates in the chain are valid. Otherwise the chain is
+// verified again. The zero value is an empty cache, and a nil *Known caches nothing. It is safe for
 // concurrent use.
 type Known struct {
 	mu     sync.Mutex // guards chains
@@ -23,10 +23,10 @@ type cachedChain struct {
 	from, to time.Time
 }
 
-// maxCachedChains is the largest number of chains in the cache. Beyond it the cache is cleared.
+// maxCachedChains is the capacity of the cache. A full cache is cleared.
 const maxCachedChains = 4096
 
-// PeerIdentity is PeerIdentity with the cache.
+// PeerIdentity is like the function PeerIdentity, but uses the cache.
 func (k *Known) PeerIdentity(
 	cs tls.ConnectionState, roots Lineage, now time.Time,
 ) (Identity, error) {
@@ -39,7 +39,7 @@ func (k *Known) PeerIdentity(
 		func(certs []*x509.Certificate) (Identity, error) { return PeerIdentity(cs, roots, now) })
 }
 
-// VerifyChain is VerifyChain with the cache.
+// VerifyChain is like the function VerifyChain, but uses the cache.
 func (k *Known) VerifyChain(
 	chain [][]byte, root *x509.Certificate, now time.Time,
 ) (Identity, error) {
@@ -91,11 +91,11 @@ func (k *Known) verify(chain [][]byte, parse func() ([]*x509.Certificate, error)
 	return id, nil
 }
 
-// chainKey is the digest of a chain and the roots it is verified with.
+// chainKey returns the cache key: a digest of a chain and the roots with which it is verified.
 func chainKey(chain [][]byte, roots []*x509.Certificate) [32]byte {
 	h := sha256.New()
 	part := func(b []byte) {
-		sum := sha256.Sum256(b) // equal lengths, so that different lists have different encodings
+		sum := sha256.Sum256(b) // fixed-length parts make the encoding unambiguous
 		h.Write(sum[:])
 	}
 	for _, der := range chain {

@@ -22,25 +22,26 @@ func (c *Credential) tls(extra ...[]byte) tls.Certificate {
 		PrivateKey: c.Key}
 }
 
-// check returns an error if the key and the certificate do not belong together.
+// check returns an error if the private key does not match the leaf certificate.
 func (c *Credential) check() error {
 	if len(c.Key) != ed25519.PrivateKeySize || len(c.Chain) == 0 {
-		return errors.New("credential without key or certificate")
+		return errors.New("the credential has no key or no certificate")
 	}
 	leaf, err := x509.ParseCertificate(c.Chain[0])
 	if err != nil {
 		return err
 	}
 	if !c.Key.Public().(ed25519.PublicKey).Equal(leaf.PublicKey) {
-		return errors.New("the certificate is of another key")
+		return errors.New("the certificate does not match the private key")
 	}
 	return nil
 }
 
-// credentialFile is the name of a credential's file, and the place that it is sealed for.
+// credentialFile is the name of a credential's file. It is also the key purpose and the
+// authenticated data with which the file is encrypted.
 const credentialFile = "credential"
 
-// Save writes the credential to a directory, sealed, in a file of mode 0600.
+// Save encrypts the credential with box, and writes it to a file with mode 0600 in dir.
 func (c *Credential) Save(dir string, box *Box) error {
 	if err := c.check(); err != nil {
 		return fmt.Errorf("save credential: %w", err)
@@ -55,8 +56,8 @@ func (c *Credential) Save(dir string, box *Box) error {
 		box.Sub(credentialFile).Seal([]byte(credentialFile), w.Buf))
 }
 
-// LoadCredential reads what Save wrote. The error is os.ErrNotExist if there is none. It does not
-// check the validity period; VerifyChain does.
+// LoadCredential reads a credential that Save wrote. The error wraps os.ErrNotExist if there is
+// none. It does not check the validity period; VerifyChain does.
 func LoadCredential(dir string, box *Box) (*Credential, error) {
 	path := filepath.Join(dir, credentialFile)
 	sealed, err := ReadPrivate(path)

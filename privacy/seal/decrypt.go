@@ -10,26 +10,27 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// After its header an age file has a nonce, and then chunks with a tag each. Only the last chunk
-// may be short, and it is empty only if it is the first (the age specification, "Payload").
+// After its header, an age file has a nonce, followed by chunks that each have an authentication
+// tag. Only the last chunk may be short, and it may be empty only if it is the only chunk (see
+// "Payload" in the age specification).
 const (
 	ageNonce = 16
 	ageChunk = 64 << 10
 	ageTag   = chacha20poly1305.Overhead
 )
 
-// Opened reads what was sealed to an epoch key, in pieces. Read returns only authentic bytes, but
-// they are complete only if Close returns nil.
+// Opened is a streaming reader for data that was encrypted to an epoch key. Read returns only
+// authenticated bytes, but the data is known to be complete only if Close returns nil.
 type Opened struct {
-	Size   int64 // of the plain text
+	Size   int64 // length of the plaintext in bytes
 	opener *EpochKey
 	plain  io.Reader
-	left   int64 // plain bytes that are not read yet
-	err    error // the first, also io.EOF
+	left   int64 // plaintext bytes not read yet
+	err    error // the first error, including io.EOF
 }
 
-// OpenPieces is OpenFrom in pieces, for size sealed bytes and the first of the keys that fits. It
-// never reads more than size bytes.
+// OpenPieces is the streaming form of OpenFrom. It decrypts size bytes from sealed, using the first
+// of the keys that is a recipient. It never reads more than size bytes.
 func OpenPieces(sealed io.Reader, size int64, keys ...*EpochKey) (*Opened, error) {
 	start := make([]byte, min(max(size, 0), maxHeader))
 	if _, err := io.ReadFull(sealed, start); err != nil {
@@ -38,7 +39,7 @@ func OpenPieces(sealed io.Reader, size int64, keys ...*EpochKey) (*Opened, error
 	_, last, found := bytes.Cut(start, []byte("\n--- "))
 	_, after, ended := bytes.Cut(last, []byte("\n"))
 	if !found || !ended {
-		return nil, fmt.Errorf("open: no age header in the first %d bytes: %w", maxHeader, ErrSealed)
+		return nil, fmt.Errorf("decrypt: no age header in the first %d bytes: %w", maxHeader, ErrSealed)
 	}
 	header := start[:len(start)-len(after)]
 	o := &Opened{}
@@ -57,9 +58,9 @@ func OpenPieces(sealed io.Reader, size int64, keys ...*EpochKey) (*Opened, error
 	return o, nil
 }
 
-func damaged(err error) error { return fmt.Errorf("open: %w: %w", ErrSealed, err) }
+func damaged(err error) error { return fmt.Errorf("decrypt: %w: %w", ErrSealed, err) }
 
-// openHeader returns the file key.
+// openHeader decrypts the age header with the first matching key, and returns the file key.
 func (o *Opened) openHeader(header []byte, keys []*EpochKey) ([]byte, error) {
 	for _, o.opener = range keys {
 		fileKey, err := age.DecryptHeader(header, o.opener.id)
@@ -71,14 +72,14 @@ func (o *Opened) openHeader(header []byte, keys []*EpochKey) ([]byte, error) {
 		}
 		return fileKey, nil
 	}
-	return nil, fmt.Errorf("open: %w", ErrRecipient)
+	return nil, fmt.Errorf("decrypt: %w", ErrRecipient)
 }
 
-// plainSize returns the size of the plain text in so many bytes of chunks.
+// plainSize returns the length of the plaintext, given the total length of the encrypted chunks.
 func plainSize(chunks int64) (int64, error) {
 	const whole = ageChunk + ageTag
 	if last := (chunks-1)%whole + 1; last < ageTag || last == ageTag && chunks > ageTag {
-		return 0, errors.New("its last chunk is cut off")
+		return 0, errors.New("the last chunk is truncated")
 	}
 	return chunks - ageTag*((chunks+whole-1)/whole), nil
 }
@@ -92,16 +93,16 @@ func (o *Opened) Read(b []byte) (n int, err error) {
 	o.left -= int64(n)
 	switch {
 	case err == io.EOF && o.left > 0:
-		o.err = damaged(fmt.Errorf("it ends %d bytes early", o.left))
+		o.err = damaged(fmt.Errorf("the data ends %d bytes too early", o.left))
 	case err == io.EOF:
 		o.err = io.EOF
-	case err != nil: // with %w it could pass for an end of file
-		o.err = damaged(fmt.Errorf("a chunk is missing or is not authentic: %v", err))
+	case err != nil: // use %v: with %w, the error could be mistaken for end of file
+		o.err = damaged(fmt.Errorf("a chunk is missing or failed authentication: %v", err))
 	}
 	return n, o.err
 }
 
-// Close reads the rest, and returns an error if anything was damaged.
+// Close reads the remaining data, and returns an error if any of the data was damaged.
 func (o *Opened) Close() error {
 	_, err := io.Copy(io.Discard, o)
 	return err

@@ -11,31 +11,33 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// ErrRecipient is returned if an envelope is not for the key that should open it, or was sealed to
-// others than its signature says.
-var ErrRecipient = errors.New("envelope is not for this recipient")
+// ErrRecipient is returned if an envelope was not encrypted to the key that tries to open it, or if
+// that key is not among the recipients that the sender signed.
+var ErrRecipient = errors.New("the data was not encrypted to this key")
 
 const (
 	domainUpdate   = "choir/update/v1"
 	domainEnvelope = "choir/envelope/v1"
 )
 
-// UpdateDigest identifies an update: SHA-256 over a domain string and the signed payload. It does
-// not cover the recipients, so an update can be sealed again when the coordinators change.
+// UpdateDigest returns the digest that identifies an update: SHA-256 over a domain string and the
+// signed payload. The digest does not cover the recipients, so an update can be encrypted again
+// when the coordinators change.
 func UpdateDigest(payload []byte) [32]byte {
 	h := UpdateHash()
 	h.Write(payload)
 	return [32]byte(h.Sum(nil))
 }
 
-// UpdateHash returns the hash that gives the UpdateDigest of what is written to it.
+// UpdateHash returns a hash that computes the UpdateDigest of the data written to it.
 func UpdateHash() hash.Hash {
 	h := sha256.New()
 	h.Write([]byte(domainUpdate))
 	return h
 }
 
-// envelopeMessage binds an update to the recipients it is sealed to, sorted.
+// envelopeMessage returns the signed message that binds an update to its recipients, which must be
+// sorted.
 func envelopeMessage(digest [32]byte, recipients []string) []byte {
 	var w canon.Writer
 	w.Fixed(digest[:])
@@ -46,17 +48,19 @@ func envelopeMessage(digest [32]byte, recipients []string) []byte {
 	return w.Buf
 }
 
-// envelopeVersion is the first number inside an envelope.
+// envelopeVersion is the format version at the start of an envelope's plaintext.
 const envelopeVersion = 1
 
-// SealUpdate signs a payload, signs its digest again together with the recipients, and encrypts
-// everything to them, without duplicates. The returned digest is the payload's UpdateDigest.
-// payload is not kept.
+// SealUpdate signs and encrypts an update. It signs the payload's digest, signs the digest again
+// together with the deduplicated recipients, and encrypts the payload and both signatures to those
+// recipients. The returned digest is the payload's UpdateDigest. SealUpdate does not retain
+// payload.
 func SealUpdate(
 	payload []byte, key ed25519.PrivateKey, recipients []string,
 ) (envelope []byte, digest [32]byte, err error) {
 	if len(key) != ed25519.PrivateKeySize {
-		return nil, digest, fmt.Errorf("seal update: signing key of %d bytes", len(key))
+		return nil, digest, fmt.Errorf("encrypt update: the signing key has %d bytes; expected 64",
+			len(key))
 	}
 	recipients = slices.Compact(slices.Sorted(slices.Values(recipients)))
 	digest = UpdateDigest(payload)
@@ -66,7 +70,7 @@ func SealUpdate(
 	return envelope, digest, err
 }
 
-// envelopeHead is the part before the payload inside an envelope.
+// envelopeHead encodes the part of an envelope's plaintext that precedes the payload.
 func envelopeHead(recipients []string, signature, envelope []byte, payload int) []byte {
 	var w canon.Writer
 	w.Buf = make([]byte, 0, 256+128*len(recipients))
@@ -81,19 +85,19 @@ func envelopeHead(recipients []string, signature, envelope []byte, payload int) 
 	return w.Buf
 }
 
-// SignedUpdate is an opened envelope whose signatures are not checked yet, as the payload says who
-// signed it.
+// SignedUpdate is a decrypted envelope whose signatures have not been verified yet. The payload
+// names the signer, so the caller decodes the payload first and then calls Verify.
 type SignedUpdate struct {
-	Payload    []byte   // belongs to the holder of the SignedUpdate
+	Payload    []byte   // owned by the holder of the SignedUpdate
 	Digest     [32]byte // UpdateDigest of Payload
 	recipients []string // sorted, without duplicates
-	signature  []byte   // over the digest
-	envelope   []byte   // over the digest and the recipients
-	opener     string   // recipient whose key opened it
+	signature  []byte   // signature over the digest
+	envelope   []byte   // signature over the digest and the recipients
+	opener     string   // the recipient whose key decrypted the envelope
 }
 
-// DecryptUpdate opens an envelope with an epoch key. Errors wrap ErrRecipient if it is sealed to
-// others, and ErrSealed if it was changed.
+// DecryptUpdate decrypts an envelope with an epoch key. The error wraps ErrRecipient if key is not
+// among the recipients, and ErrSealed if the envelope was modified.
 func DecryptUpdate(envelope []byte, key *EpochKey) (*SignedUpdate, error) {
 	plain, err := OpenFrom(envelope, key)
 	if err != nil {
@@ -107,8 +111,8 @@ func DecryptUpdate(envelope []byte, key *EpochKey) (*SignedUpdate, error) {
 	return u, nil
 }
 
-// decodeEnvelope reads the content of an envelope, without the opener. The result shares its
-// memory.
+// decodeEnvelope decodes the plaintext of an envelope. It does not set opener. The result shares
+// memory with plain.
 func decodeEnvelope(plain []byte) (*SignedUpdate, error) {
 	r := canon.NewReader(plain)
 	u, err := readEnvelopeHead(r)
@@ -123,10 +127,10 @@ func decodeEnvelope(plain []byte) (*SignedUpdate, error) {
 	return u, nil
 }
 
-// readEnvelopeHead reads what an envelope has before the length of its payload.
+// readEnvelopeHead reads the fields of an envelope that precede the payload's length.
 func readEnvelopeHead(r *canon.Reader) (*SignedUpdate, error) {
 	if v := r.Uint(); r.Err() == nil && v != envelopeVersion {
-		return nil, fmt.Errorf("version %d is not known", v)
+		return nil, fmt.Errorf("unknown envelope version %d", v)
 	}
 	u := &SignedUpdate{}
 	for n := r.Len(1); len(u.recipients) < n && r.Err() == nil; {
@@ -139,14 +143,14 @@ func readEnvelopeHead(r *canon.Reader) (*SignedUpdate, error) {
 	return u, r.Err()
 }
 
-// SealedTo reports whether the node sealed the update to all of these recipients.
+// SealedTo reports whether the envelope's list of recipients includes all of the given recipients.
 func (u *SignedUpdate) SealedTo(recipients []string) bool {
 	return !slices.ContainsFunc(recipients,
 		func(r string) bool { return !slices.Contains(u.recipients, r) })
 }
 
-// Verify checks both signatures with the enrolled key of the node that the payload names, and that
-// the recipient who opened the envelope is among the signed ones.
+// Verify checks both signatures, and that the recipient who decrypted the envelope is in the signed
+// list of recipients. key must be the enrolled key of the node that the payload names.
 func (u *SignedUpdate) Verify(key ed25519.PublicKey) error {
 	if !Verify(key, domainUpdate, u.Digest[:], u.signature) {
 		return fmt.Errorf("update: %w", ErrSignature)
@@ -155,7 +159,7 @@ func (u *SignedUpdate) Verify(key ed25519.PublicKey) error {
 		return fmt.Errorf("envelope: %w", ErrSignature)
 	}
 	if !slices.Contains(u.recipients, u.opener) {
-		return fmt.Errorf("the node did not seal it to %s: %w", u.opener, ErrRecipient)
+		return fmt.Errorf("the node did not encrypt the update to %s: %w", u.opener, ErrRecipient)
 	}
 	return nil
 }

@@ -9,23 +9,23 @@ import (
 	"filippo.io/age"
 )
 
-// EpochKey is a coordinator's decryption key for one epoch. Once it is destroyed, nothing that was
-// sealed to it can be opened again.
+// EpochKey is a coordinator's short-lived decryption key for one epoch. Once the key is destroyed,
+// data that was encrypted to it can no longer be decrypted with it.
 type EpochKey struct {
 	Epoch uint64
 	id    *age.X25519Identity
 }
 
-// NewEpochKey returns a new key, which age draws from the operating system.
+// NewEpochKey generates a key from the operating system's secure random number generator.
 func NewEpochKey(epoch uint64) (*EpochKey, error) {
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
-		return nil, fmt.Errorf("make epoch key: %w", err)
+		return nil, fmt.Errorf("generate epoch key: %w", err)
 	}
 	return &EpochKey{epoch, id}, nil
 }
 
-// Encode returns the secret key, to be stored under a Box.
+// Encode serialises the secret key. Encrypt the result with a Box before storing it.
 func (k *EpochKey) Encode() []byte {
 	var w canon.Writer
 	w.Uint(k.Epoch)
@@ -33,7 +33,7 @@ func (k *EpochKey) Encode() []byte {
 	return w.Buf
 }
 
-// DecodeEpochKey reads what Encode wrote.
+// DecodeEpochKey decodes the result of EpochKey.Encode.
 func DecodeEpochKey(b []byte) (*EpochKey, error) {
 	r := canon.NewReader(b)
 	epoch, text := r.Uint(), r.String()
@@ -47,7 +47,7 @@ func DecodeEpochKey(b []byte) (*EpochKey, error) {
 	return &EpochKey{epoch, id}, nil
 }
 
-// Recipient returns the public half in age's form.
+// Recipient returns the public key as an age recipient string.
 func (k *EpochKey) Recipient() string { return k.id.Recipient().String() }
 
 const domainEpoch = "choir/epoch/v1"
@@ -61,12 +61,13 @@ func epochMessage(cluster, coordinator string, epoch uint64, recipient string) [
 	return w.Buf
 }
 
-// Sign signs the public half with the coordinator's certified key.
+// Sign signs the epoch's public key with the coordinator's certified key.
 func (k *EpochKey) Sign(cluster, coordinator string, by ed25519.PrivateKey) []byte {
 	return Sign(by, domainEpoch, epochMessage(cluster, coordinator, k.Epoch, k.Recipient()))
 }
 
-// VerifyEpochKey checks that the coordinator's certified key signed the recipient for the epoch.
+// VerifyEpochKey reports whether sig is the coordinator's signature, made with its certified key,
+// on the recipient (public key) for the epoch.
 func VerifyEpochKey(
 	key ed25519.PublicKey, cluster, coordinator string, epoch uint64, recipient string, sig []byte,
 ) bool {

@@ -12,8 +12,9 @@ func isExposed(_ *os.File, info fs.FileInfo) (bool, error) {
 	return exposed(info.Mode().Perm(), owner(info), os.Geteuid()), nil
 }
 
-// exposed reports whether others may read or write a file. If root owns it and we are another user,
-// access by the group is allowed, because Kubernetes provides Secrets this way.
+// exposed reports whether other users may read or write a file. If root owns the file and this
+// process runs as another user, group read access is allowed, because Kubernetes mounts Secrets
+// this way.
 func exposed(mode fs.FileMode, owner, self int) bool {
 	if owner == 0 && self != 0 {
 		return mode&0o037 != 0

@@ -12,7 +12,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// secretRights let somebody read or change a file, or give themselves the right to.
+// secretRights are the access rights that allow reading or changing a file, or granting oneself
+// those rights.
 const secretRights = windows.FILE_READ_DATA | windows.FILE_WRITE_DATA | windows.FILE_APPEND_DATA |
 	windows.WRITE_DAC | windows.WRITE_OWNER |
 	windows.GENERIC_READ | windows.GENERIC_WRITE | windows.GENERIC_ALL
@@ -21,7 +22,8 @@ func isExposed(f *os.File, _ fs.FileInfo) (bool, error) {
 	d, err := windows.GetSecurityInfo(windows.Handle(f.Fd()), windows.SE_FILE_OBJECT,
 		windows.DACL_SECURITY_INFORMATION)
 	if err != nil {
-		return false, fmt.Errorf("read who may open %s: %w; keep it on NTFS", f.Name(), err)
+		return false, fmt.Errorf("read the permissions of %s: %w; keep the file on an NTFS volume",
+			f.Name(), err)
 	}
 	user, err := osfile.User()
 	if err != nil {
@@ -30,12 +32,13 @@ func isExposed(f *os.File, _ fs.FileInfo) (bool, error) {
 	return admitsOthers(d, user)
 }
 
-// admitsOthers reports whether anybody has access but the user, and the system and administrators,
-// who like root can take it anyway. Entries that deny access do not make up for those that grant it.
+// admitsOthers reports whether anyone has access other than the user, the system account and
+// administrators. The last two, like root, can always obtain access. Deny entries are ignored, so
+// they do not cancel entries that grant access.
 func admitsOthers(d *windows.SECURITY_DESCRIPTOR, user *windows.SID) (bool, error) {
 	list, _, err := d.DACL()
 	if errors.Is(err, windows.ERROR_OBJECT_NOT_FOUND) || err == nil && list == nil {
-		return true, nil // without a list, as on FAT, everybody has all rights
+		return true, nil // without an ACL, as on FAT, everyone has full access
 	} else if err != nil {
 		return false, err
 	}
@@ -58,7 +61,7 @@ func admitsOthers(d *windows.SECURITY_DESCRIPTOR, user *windows.SID) (bool, erro
 	return false, nil
 }
 
-func (e *ExposedError) evidence() string { return "its access control list admits them" }
+func (e *ExposedError) evidence() string { return "its access control list grants them access" }
 
 func (e *ExposedError) hint() string {
 	return fmt.Sprintf(`in cmd.exe: icacls "%s" /reset && `+

@@ -10,11 +10,12 @@ import (
 	"choir.example/internal/platform/shred"
 )
 
-// WriteFile writes a file of mode 0600 atomically, even in case of a power failure: by a temporary
-// name, sync, rename, and sync of the directory. On Windows the file admits only this user.
+// WriteFile writes a file with mode 0600 atomically, even across a power failure. It writes and
+// syncs a temporary file, renames it, and syncs the directory. On Windows, only the current user
+// gets access to the file.
 func WriteFile(path string, body []byte) error { return WriteParts(path, body) }
 
-// WriteParts is WriteFile for a body in parts.
+// WriteParts is like WriteFile, but writes the concatenation of parts.
 func WriteParts(path string, parts ...[]byte) error {
 	f, err := osfile.CreateTemp(filepath.Dir(path), ".new-")
 	if err != nil {
@@ -41,9 +42,9 @@ func WriteParts(path string, parts ...[]byte) error {
 	return nil
 }
 
-// replaceFile is WriteFile that also overwrites the old content in place, so that no copy of an old
-// key is left. (Disks that write to other places than requested may keep the old blocks for a
-// while.)
+// replaceFile is like WriteFile, but also overwrites the old content in place, so that no copy of
+// an old key remains. Storage that remaps writes, such as an SSD, may still keep the old blocks for
+// a while.
 func replaceFile(path string, body []byte) error {
 	before, err := shred.Hold(path)
 	if err != nil {
@@ -54,7 +55,7 @@ func replaceFile(path string, body []byte) error {
 		return err
 	}
 	if err := before.Overwrite(); err != nil {
-		return fmt.Errorf("overwrite what was %s: %w", path, err)
+		return fmt.Errorf("overwrite the old content of %s: %w", path, err)
 	}
 	return nil
 }

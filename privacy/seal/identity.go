@@ -1,16 +1,18 @@
-// Package seal contains the cryptography of a federation: identities and certificates, enrolment
-// tokens, mutual TLS, signed and encrypted updates, and keys for data at rest.
+// Package seal implements the cryptography of a federation: identities and certificates, enrolment
+// tokens, mutual TLS, signed and encrypted updates, and keys for data at rest. In its API, "seal"
+// means to encrypt and "open" means to decrypt.
 //
-// A federation has one root key. The root certifies coordinators and people directly. A
-// coordinator's issuing key, which a critical extension constrains, only certifies nodes.
-// Certificates contain roles. All keys are Ed25519, and all connections use TLS 1.3.
+// A federation has one root key. The root certifies coordinators and people directly. Each
+// coordinator has an issuing key, which a critical certificate extension restricts to certifying
+// nodes. Each certificate names its holder's role. All signing keys are Ed25519, and all
+// connections use TLS 1.3.
 //
 //	root, err := seal.NewRoot("shop", now, rand.Reader)
 //	chain, err := root.Certify(seal.RoleOperator, "ada", key, now, year)
 //	id, err := seal.VerifyChain(chain, root.Certificate(), now)
 //
-// Nothing here protects against somebody who has the root key, or a stolen machine whose data key
-// is opened by a file on it.
+// The package does not protect against an attacker who has the root key, or who steals a machine on
+// which the data key is unlocked by a local file.
 package seal
 
 import (
@@ -30,7 +32,7 @@ import (
 // Role is the role that a certificate gives its holder.
 type Role string
 
-// Roles. RoleNone is a caller without a certificate.
+// The roles in a federation. RoleNone is the role of a caller without a certificate.
 const (
 	RoleNone        Role = ""
 	RoleCoordinator Role = "coordinator"
@@ -45,36 +47,36 @@ func Roles() []Role {
 	return []Role{RoleNone, RoleCoordinator, RoleNode, RoleOperator, RoleOfficer, RoleAuditor}
 }
 
-// Errors that callers may test for.
+// Errors that callers can test for with errors.Is.
 var (
-	ErrExpired   = errors.New("expired or not valid yet")
-	ErrForeign   = errors.New("certificate is not of this federation")
-	ErrRole      = errors.New("certificate does not give this role")
+	ErrExpired   = errors.New("expired or not yet valid")
+	ErrForeign   = errors.New("certificate does not belong to this federation")
+	ErrRole      = errors.New("certificate does not grant this role")
 	ErrRevoked   = errors.New("identity is not enrolled or was revoked")
-	ErrSignature = errors.New("signature does not verify")
+	ErrSignature = errors.New("signature is invalid")
 )
 
-// Identity is the holder of a verified certificate.
+// Identity describes the holder of a verified certificate.
 type Identity struct {
 	Cluster     string
 	Role        Role
 	Name        string
 	Key         ed25519.PublicKey
 	Certificate *x509.Certificate
-	Root        string // fingerprint of the root that certified it, or its issuer
+	Root        string // fingerprint of the root that certified the holder or the holder's issuer
 }
 
-// Fingerprint is the SHA-256 of a certificate in hex, for people to compare.
+// Fingerprint returns the SHA-256 of a DER certificate in hexadecimal, for people to compare.
 func Fingerprint(der []byte) string {
 	sum := sha256.Sum256(der)
 	return hex.EncodeToString(sum[:])
 }
 
-// NewKey makes an Ed25519 key.
+// NewKey generates an Ed25519 private key.
 func NewKey(rand io.Reader) (ed25519.PrivateKey, error) {
 	_, key, err := ed25519.GenerateKey(rand)
 	if err != nil {
-		return nil, fmt.Errorf("make key: %w", err)
+		return nil, fmt.Errorf("generate key: %w", err)
 	}
 	return key, nil
 }
@@ -86,7 +88,7 @@ var (
 	namePattern    = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 )
 
-// maxName is the largest length of a cluster's or identity's name in bytes.
+// maxName is the maximum length in bytes of the name of a federation or an identity.
 const maxName = 63
 
 // identityURI returns the URI by which a certificate identifies its holder:
@@ -95,19 +97,22 @@ func identityURI(cluster string, role Role, name string) *url.URL {
 	return &url.URL{Scheme: "choir", Host: cluster, Path: "/" + string(role) + "/" + name}
 }
 
-// CheckName returns an error if no certificate of the role can have this name.
+// CheckName returns an error if name is not valid in a certificate with the given role.
 func CheckName(role Role, name string) error { return checkNames("any", role, name) }
 
 // checkNames returns an error for names that certificates cannot contain, and for RoleNone.
 func checkNames(cluster string, role Role, name string) error {
 	switch {
 	case len(cluster) > maxName || !clusterPattern.MatchString(cluster):
-		return fmt.Errorf("cluster %q: want at most %d of a-z, 0-9, - and . like a host name",
+		return fmt.Errorf("invalid federation name %q; expected at most %d characters from a-z, 0-9, - "+
+			"and ., like a host name",
 			cluster, maxName)
 	case role == RoleNone || !slices.Contains(Roles(), role):
-		return fmt.Errorf("role %q: want one of coordinator, node, operator, officer, auditor", role)
+		return fmt.Errorf("invalid role %q; expected coordinator, node, operator, officer or auditor",
+			role)
 	case len(name) > maxName || !namePattern.MatchString(name):
-		return fmt.Errorf("name %q: want at most %d of letters, digits, ., _ and -", name, maxName)
+		return fmt.Errorf("invalid name %q; expected at most %d characters from A-Z, a-z, 0-9, ., _ "+
+			"and -, starting with a letter or digit", name, maxName)
 	}
 	return nil
 }
@@ -117,12 +122,13 @@ func checkNames(cluster string, role Role, name string) error {
 func identity(leaf *x509.Certificate, cluster string) (Identity, error) {
 	key, ok := leaf.PublicKey.(ed25519.PublicKey)
 	if !ok || leaf.IsCA || len(leaf.URIs) != 1 || leaf.URIs[0].Scheme != "choir" {
-		return Identity{}, fmt.Errorf("%s is not an identity: %w", leaf.Subject.CommonName, ErrRole)
+		return Identity{}, fmt.Errorf("%s is not an identity certificate: %w",
+			leaf.Subject.CommonName, ErrRole)
 	}
 	uri := leaf.URIs[0]
 	if uri.Host != cluster {
 		return Identity{},
-			fmt.Errorf("%s is of cluster %s: %w", leaf.Subject.CommonName, uri.Host, ErrForeign)
+			fmt.Errorf("%s belongs to federation %s: %w", leaf.Subject.CommonName, uri.Host, ErrForeign)
 	}
 	role, name, _ := strings.Cut(strings.TrimPrefix(uri.Path, "/"), "/")
 	if err := checkNames(cluster, Role(role), name); err != nil {

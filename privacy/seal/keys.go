@@ -17,22 +17,24 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// ErrUnseal means that a data key is sealed in another mode than the one used to open it. Reseal
-// changes the mode.
-var ErrUnseal = errors.New("the data key is sealed in another way")
+// ErrUnseal is returned if a data key is protected with a different UnsealMode than the one used to
+// open it. Reseal changes the mode.
+var ErrUnseal = errors.New("the data key is protected with a different unseal mode")
 
-// ErrPassphrase means that a passphrase does not open a data key.
+// ErrPassphrase is returned if a passphrase does not decrypt a data key.
 var ErrPassphrase = errors.New("the passphrase is wrong, or the file is damaged")
 
-// ErrKeyLost means that a directory contains data sealed under a missing data key.
+// ErrKeyLost is returned if a directory contains encrypted data whose data key is missing. Its text
+// follows the path of the key file.
 var ErrKeyLost = errors.New("is missing")
 
-// UnsealMode says how a directory's data key is protected.
+// UnsealMode selects how a directory's data key is protected.
 type UnsealMode string
 
-// Modes of protection. With a file, the machine can restart without help; this protects a discarded
-// disk whose key is stored elsewhere, but not a stolen machine. A credential is an identity kept by
-// something else, such as systemd with a TPM. A passphrase is needed at each start.
+// The ways to protect a data key. With UnsealFile, a key file unlocks the data key, so the machine
+// can restart unattended. This protects a discarded disk if the key file is stored elsewhere, but
+// does not protect a stolen machine. With UnsealCredential, another system, such as systemd with a
+// TPM, provides an age identity. With UnsealPassphrase, a passphrase is required at each start.
 const (
 	UnsealFile       UnsealMode = "file"
 	UnsealCredential UnsealMode = "systemd-credential"
@@ -44,35 +46,39 @@ func UnsealModes() []UnsealMode {
 	return []UnsealMode{UnsealFile, UnsealCredential, UnsealPassphrase}
 }
 
-// Unseal opens data keys in one mode.
+// Unseal holds the mode and the secret with which data keys are unlocked.
 type Unseal struct {
 	Mode UnsealMode
-	// the text of an age identity, or a passphrase; empty for a file, which is in the directory
+	// Secret is the text of an age identity, or a passphrase. It is empty for UnsealFile, which
+	// reads a key file in the directory.
 	Secret string
-	// for new passphrases: the binary logarithm of scrypt's rounds, for tests; 0 for 17
+	// Work is the scrypt work factor (log2 of N) for new passphrases. 0 means 17; other values are
+	// for tests.
 	Work int
 }
 
-// unsealWorkFactor is the work factor of a passphrase: 2^17 scrypt rounds take 128 MiB and less
-// than a second at each start, which even a small machine can afford. (OWASP's cheat sheet on
-// storing passwords recommends it.)
+// unsealWorkFactor is the scrypt work factor for a data key's passphrase, as recommended by the
+// OWASP Password Storage Cheat Sheet. N = 2^17 takes 128 MiB and less than a second at each start,
+// which even a small machine can afford.
 const unsealWorkFactor = 17
 
-// maxUnsealWorkFactor is the largest work factor that a file may require of its reader: 1 GiB.
+// maxUnsealWorkFactor is the largest scrypt work factor that is accepted from a key file. It needs
+// 1 GiB of memory.
 const maxUnsealWorkFactor = 20
 
-// OpenKeys opens the data key of a directory in the mode UnsealFile, or creates one.
+// OpenKeys unlocks the data key of a directory with the mode UnsealFile, creating the key if there
+// is none.
 func OpenKeys(dir string, rand io.Reader) (*Box, error) {
 	return Unseal{Mode: UnsealFile}.Open(dir, rand)
 }
 
-// KeyLost returns ErrKeyLost if the data key in the directory keys is missing although dir contains
-// files sealed under it. files are patterns for fs.Glob in dir. A new key could not open these
-// files, and would hide that they are lost.
+// KeyLost returns an error that wraps ErrKeyLost if the directory keys has no data key although dir
+// contains encrypted files. files are the fs.Glob patterns of those files. A newly created key
+// could not decrypt the files, and would hide the loss.
 func KeyLost(keys, dir string, files ...string) error {
 	path := filepath.Join(keys, "data.key")
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		return nil // opening it will report any problem
+		return nil // opening the key will report any other problem
 	}
 	for _, pattern := range files {
 		found, err := fs.Glob(os.DirFS(dir), pattern)
@@ -80,15 +86,16 @@ func KeyLost(keys, dir string, files ...string) error {
 			return err
 		}
 		if len(found) > 0 {
-			return fmt.Errorf("open keys: %s %w, and without it nobody can read %s", path, ErrKeyLost,
+			return fmt.Errorf("open keys: %s %w, and %s cannot be decrypted without it", path, ErrKeyLost,
 				filepath.Join(dir, found[0]))
 		}
 	}
 	return nil
 }
 
-// Open opens the data key of a directory, or creates one. data.key contains the key, encrypted by
-// age. With UnsealFile, unseal.key contains the identity that opens it. Both files have mode 0600.
+// Open unlocks the data key of a directory, creating the key if there is none, and returns a Box
+// that uses it. The file data.key contains the key, encrypted with age. With UnsealFile, the file
+// unseal.key contains the age identity that decrypts it. Both files have mode 0600.
 func (u Unseal) Open(dir string, rand io.Reader) (*Box, error) {
 	if err := osfile.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("open keys: %w", err)
@@ -120,13 +127,14 @@ func (u Unseal) Open(dir string, rand io.Reader) (*Box, error) {
 	return box, nil
 }
 
-// ageLock contains what encrypts and decrypts a data key.
+// ageLock holds the age recipient that encrypts a data key, and the identity that decrypts it.
 type ageLock struct {
 	to age.Recipient
 	by age.Identity
 }
 
-// lock prepares both. With UnsealFile it creates the identity if there is no data key yet.
+// lock returns the ageLock for u's mode. With UnsealFile, it creates the identity if there is no
+// data key yet.
 func (u Unseal) lock(dir string) (ageLock, error) {
 	switch u.Mode {
 	case UnsealFile:
@@ -139,13 +147,15 @@ func (u Unseal) lock(dir string) (ageLock, error) {
 		id, err := parseIdentity([]byte(u.Secret))
 		if err != nil {
 			return ageLock{},
-				fmt.Errorf("open keys: the credential holds no age identity: want one line that begins with AGE-SECRET-KEY-1")
+				fmt.Errorf("open keys: the credential contains no age identity; expected one line that " +
+					"starts with AGE-SECRET-KEY-1")
 		}
 		return ageLock{id.Recipient(), id}, nil
 	case UnsealPassphrase:
 		return u.passphraseLock()
 	}
-	return ageLock{}, fmt.Errorf("open keys: mode %q, want one of %q", u.Mode, UnsealModes())
+	return ageLock{}, fmt.Errorf("open keys: unknown unseal mode %q; expected one of %q",
+		u.Mode, UnsealModes())
 }
 
 func (u Unseal) passphraseLock() (ageLock, error) {
@@ -162,16 +172,18 @@ func (u Unseal) passphraseLock() (ageLock, error) {
 	return ageLock{to, by}, nil
 }
 
-// unwrap opens a data key, or explains why this is not possible.
+// unwrap decrypts a data key. On failure, the error explains the likely cause.
 func (u Unseal) unwrap(dir string, wrapped []byte, by age.Identity) ([]byte, error) {
 	path, unseal := filepath.Join(dir, "data.key"), filepath.Join(dir, "unseal.key")
 	if under := usesPassphrase(wrapped); under != (u.Mode == UnsealPassphrase) {
 		if under {
-			return nil, fmt.Errorf("open %s: it is sealed under a passphrase, not by %s: %w",
+			return nil, fmt.Errorf("open %s: the key is encrypted with a passphrase, but the unseal mode "+
+				"is %s: %w",
 				path, u.Mode, ErrUnseal)
 		}
 		if usesIdentity(wrapped) {
-			return nil, fmt.Errorf("open %s: it is sealed to an age identity, not under a passphrase: %w",
+			return nil, fmt.Errorf("open %s: the key is encrypted to an age identity, not with a "+
+				"passphrase: %w",
 				path, ErrUnseal)
 		}
 	}
@@ -185,17 +197,20 @@ func (u Unseal) unwrap(dir string, wrapped []byte, by age.Identity) ([]byte, err
 		return nil, fmt.Errorf("open %s: %w", path, ErrPassphrase)
 	case u.Mode == UnsealCredential && noMatch:
 		if _, err := os.Stat(unseal); err == nil {
-			return nil, fmt.Errorf("open %s: it is sealed to %s, not to the credential: %w",
+			return nil, fmt.Errorf("open %s: the key is encrypted to %s, not to the credential: %w",
 				path, unseal, ErrUnseal)
 		}
-		return nil, fmt.Errorf("open %s: %w: the credential does not unwrap it; give the identity that it was sealed to: %w", path, ErrSealed, err)
+		return nil, fmt.Errorf("open %s: %w: the credential does not decrypt the key; provide the age "+
+			"identity that the key was encrypted to: %w", path, ErrSealed, err)
 	case u.Mode == UnsealFile:
-		return nil, fmt.Errorf("open %s: %w: %s does not unwrap it; put back the pair of files that were made together: %w", path, ErrSealed, unseal, err)
+		return nil, fmt.Errorf("open %s: %w: %s does not decrypt the key; restore the matching pair of "+
+			"these two files: %w", path, ErrSealed, unseal, err)
 	}
-	return nil, fmt.Errorf("open %s: %w: it is damaged: %w", path, ErrSealed, err)
+	return nil, fmt.Errorf("open %s: %w: the file is damaged: %w", path, ErrSealed, err)
 }
 
-// usesPassphrase and usesIdentity detect what opens a file by the first line of age's header.
+// usesPassphrase and usesIdentity report how a file is encrypted, based on the first stanza of its
+// age header.
 func usesPassphrase(wrapped []byte) bool {
 	return bytes.HasPrefix(wrapped, []byte(ageIntro+"-> scrypt "))
 }
@@ -205,8 +220,9 @@ func usesIdentity(wrapped []byte) bool {
 
 const ageIntro = "age-encryption.org/v1\n"
 
-// UnsealedBy returns the mode of a directory's data key: a passphrase, a file beside it or, if
-// there is no such file, a credential. The error is fs.ErrNotExist if there is no data key yet.
+// UnsealedBy detects the mode that protects a directory's data key. If the key is not encrypted
+// with a passphrase, the mode is UnsealFile if unseal.key exists, and UnsealCredential otherwise.
+// The error wraps fs.ErrNotExist if there is no data key yet.
 func UnsealedBy(dir string) (UnsealMode, error) {
 	wrapped, err := ReadPrivate(filepath.Join(dir, "data.key"))
 	if err != nil {
@@ -221,10 +237,10 @@ func UnsealedBy(dir string) (UnsealMode, error) {
 	return UnsealCredential, nil
 }
 
-// Reseal changes the mode of a directory's data key. The key itself stays the same, so processes
-// that have it open continue to work, and copies of the old files can still open the directory. The
-// new data.key replaces the old one atomically. The old one, and an unseal.key that is no longer
-// needed, are overwritten in place.
+// Reseal changes the mode that protects a directory's data key. The key itself stays the same, so
+// running processes continue to work, and copies of the old key files can still decrypt the
+// directory. The new data.key replaces the old one atomically. The old data.key, and an unseal.key
+// that is no longer needed, are overwritten in place.
 func Reseal(dir string, from, to Unseal) error {
 	path, unseal := filepath.Join(dir, "data.key"), filepath.Join(dir, "unseal.key")
 	wrapped, err := ReadPrivate(path)
@@ -255,9 +271,9 @@ func Reseal(dir string, from, to Unseal) error {
 	return shred.File(unseal)
 }
 
-// resealLock is lock for a directory whose data key is sealed in another mode. With UnsealFile it
-// creates the identity if it is missing. An existing one comes from an interrupted Reseal and is
-// used.
+// resealLock is like lock, for a directory whose data key is currently protected with another mode.
+// With UnsealFile, it creates the identity if it is missing. An existing identity was left by an
+// interrupted Reseal, and is reused.
 func (u Unseal) resealLock(unseal string) (ageLock, error) {
 	if u.Mode != UnsealFile {
 		return u.lock(filepath.Dir(unseal))
@@ -272,7 +288,7 @@ func (u Unseal) resealLock(unseal string) (ageLock, error) {
 	return ageLock{id.Recipient(), id}, nil
 }
 
-// openUnseal reads the identity, or creates one if there is no data key yet.
+// openUnseal reads the age identity at path, or creates one if there is no data key yet.
 func openUnseal(path, data string) (*age.X25519Identity, error) {
 	id, err := readUnseal(path)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -280,10 +296,12 @@ func openUnseal(path, data string) (*age.X25519Identity, error) {
 	}
 	if wrapped, err := ReadPrivate(data); err == nil {
 		if usesPassphrase(wrapped) {
-			return nil, fmt.Errorf("open %s: it is sealed under a passphrase, not by %s: %w",
+			return nil, fmt.Errorf("open %s: the key is encrypted with a passphrase, but the unseal mode "+
+				"is %s: %w",
 				data, UnsealFile, ErrUnseal)
 		}
-		return nil, fmt.Errorf("open keys: %s is missing, and %s cannot be opened without it; put it back", path, data)
+		return nil, fmt.Errorf("open keys: %s is missing, and %s cannot be decrypted without it; "+
+			"restore the missing file", path, data)
 	}
 	return makeUnseal(path)
 }
@@ -295,7 +313,7 @@ func readUnseal(path string) (*age.X25519Identity, error) {
 	}
 	id, err := parseIdentity(text)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: it holds no age identity; restore it from its copy: %w",
+		return nil, fmt.Errorf("read %s: the file contains no age identity; restore it from a copy: %w",
 			path, err)
 	}
 	return id, nil
@@ -304,7 +322,7 @@ func readUnseal(path string) (*age.X25519Identity, error) {
 func makeUnseal(path string) (*age.X25519Identity, error) {
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
-		return nil, fmt.Errorf("make %s: %w", path, err)
+		return nil, fmt.Errorf("create %s: %w", path, err)
 	}
 	return id, WriteFile(path, []byte(id.String()+"\n"))
 }
@@ -313,12 +331,12 @@ func makeUnseal(path string) (*age.X25519Identity, error) {
 func parseIdentity(text []byte) (*age.X25519Identity, error) {
 	ids, err := age.ParseIdentities(bytes.NewReader(text))
 	if err != nil || len(ids) != 1 {
-		// the library's error may contain a line of the file, which is secret
-		return nil, errors.New("want one age identity")
+		// Discard the library's error, because it may quote a line of the secret file.
+		return nil, errors.New("expected exactly one age identity")
 	}
 	id, ok := ids[0].(*age.X25519Identity)
 	if !ok {
-		return nil, errors.New("want an X25519 identity")
+		return nil, errors.New("expected an X25519 identity")
 	}
 	return id, nil
 }
@@ -326,11 +344,11 @@ func parseIdentity(text []byte) (*age.X25519Identity, error) {
 func newDataKey(path string, to age.Recipient, rand io.Reader) (*Box, error) {
 	key := make([]byte, chacha20poly1305.KeySize)
 	if _, err := io.ReadFull(rand, key); err != nil {
-		return nil, fmt.Errorf("make data key: %w", err)
+		return nil, fmt.Errorf("generate data key: %w", err)
 	}
 	wrapped, err := wrap(key, to)
 	if err != nil {
-		return nil, fmt.Errorf("wrap data key: %w", err)
+		return nil, fmt.Errorf("encrypt data key: %w", err)
 	}
 	if err := WriteFile(path, wrapped); err != nil {
 		return nil, err
@@ -354,7 +372,7 @@ func wrap(secret []byte, to age.Recipient) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// unwrap decrypts what wrap made.
+// unwrap decrypts the result of wrap.
 func unwrap(wrapped []byte, by age.Identity) ([]byte, error) {
 	r, err := age.Decrypt(bytes.NewReader(wrapped), by)
 	if err != nil {

@@ -9,13 +9,13 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// An officer's certificate is not enough: the federation must also know the officer's key, from its
-// genesis or by a statement of the root. So somebody who later gets the root key cannot act as an
-// officer without leaving a record.
+// A certificate alone does not make someone an officer. The federation must also know the officer's
+// key, either from its genesis record or from a statement signed by the root. An attacker who later
+// obtains the root key therefore cannot act as an officer without leaving a record.
 
 const domainOfficer = "choir/officer/v1"
 
-// KeyFingerprint is SHA-256 of a public key.
+// KeyFingerprint returns the SHA-256 of a public key.
 func KeyFingerprint(key ed25519.PublicKey) [32]byte { return sha256.Sum256(key) }
 
 func admissionMessage(cluster string, key, replaces [32]byte, name string) []byte {
@@ -27,13 +27,13 @@ func admissionMessage(cluster string, key, replaces [32]byte, name string) []byt
 	return w.Buf
 }
 
-// AdmitOfficer signs that an officer's key counts from now on, and that the key replaces, if not
-// zero, no longer does.
+// AdmitOfficer signs a statement that admits the officer key with the fingerprint key. If replaces
+// is not zero, the statement also retires the key with that fingerprint.
 func (r *Root) AdmitOfficer(key, replaces [32]byte, name string) []byte {
 	return Sign(r.key, domainOfficer, admissionMessage(r.cert.Subject.CommonName, key, replaces, name))
 }
 
-// VerifyOfficer checks what AdmitOfficer signed.
+// VerifyOfficer verifies a signature made by Root.AdmitOfficer.
 func VerifyOfficer(
 	root *x509.Certificate, key, replaces [32]byte, name string, signature []byte,
 ) error {
@@ -44,7 +44,7 @@ func VerifyOfficer(
 	if !ok || !Verify(by, domainOfficer, admissionMessage(root.Subject.CommonName, key,
 		replaces, name),
 		signature) {
-		return fmt.Errorf("admission of officer %s by the root: %w", name, ErrSignature)
+		return fmt.Errorf("verify the root's admission of officer %s: %w", name, ErrSignature)
 	}
 	return nil
 }

@@ -4,5 +4,5 @@ package seal
 
 import "io/fs"
 
-// owner is the user who owns a file; -1 if the system does not say.
+// owner returns -1, because file owners are not available on this platform.
 func owner(fs.FileInfo) int { return -1 }

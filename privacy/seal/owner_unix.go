@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// owner is the user who owns a file; -1 if the system does not say.
+// owner returns the user id of a file's owner, or -1 if it is not available.
 func owner(info fs.FileInfo) int {
 	if s, ok := info.Sys().(*syscall.Stat_t); ok {
 		return int(s.Uid)

@@ -7,23 +7,25 @@ import (
 	"os"
 )
 
-// ExposedError means that other users of this machine may read a file with a secret. As they may
-// already have done so, nothing continues until somebody has looked into it.
+// ExposedError is returned if other users of this machine can read a file that contains a secret.
+// They may already have read it, so the file is not used until someone has investigated and fixed
+// its permissions.
 type ExposedError struct {
 	Path string
-	Mode fs.FileMode // its permissions; without meaning on Windows
+	Mode fs.FileMode // the file's permissions; meaningless on Windows
 }
 
 func (e *ExposedError) Error() string {
-	return fmt.Sprintf("%s may be read by others (%s)", e.Path, e.evidence())
+	return fmt.Sprintf("%s is readable by other users (%s)", e.Path, e.evidence())
 }
 
-// Cure returns the command that restricts access to the file.
+// Cure returns the command that fixes the error by restricting access to the file.
 func (e *ExposedError) Cure() string { return e.hint() }
 
-// OpenPrivate opens a file that only its owner may read, or root and one group of this process. A
-// regular file with more permissions is an ExposedError. Pipes have no permissions of their own and
-// are accepted. On Windows only this user, the system and administrators may have access.
+// OpenPrivate opens a file that only its owner can access. If root owns the file, its group may
+// also have read access. For a regular file with wider permissions, it returns an ExposedError.
+// Pipes have no permissions of their own and are accepted. On Windows, only the current user, the
+// system account and administrators may have access.
 func OpenPrivate(path string) (*os.File, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -43,7 +45,7 @@ func OpenPrivate(path string) (*os.File, error) {
 	return f, nil
 }
 
-// ReadPrivate is os.ReadFile with the checks of OpenPrivate.
+// ReadPrivate is like os.ReadFile, with the permission checks of OpenPrivate.
 func ReadPrivate(path string) ([]byte, error) {
 	f, err := OpenPrivate(path)
 	if err != nil {

@@ -11,13 +11,14 @@ import (
 	"filippo.io/age"
 )
 
-// rootWorkFactor is the work factor of a root key file's passphrase: 2^18 scrypt rounds, about a
-// second for each guess.
+// rootWorkFactor is the scrypt work factor for the passphrase of a root key file. With N = 2^18,
+// each guess takes about a second.
 const rootWorkFactor = 18
 
-// WriteRootKey writes a root to a file of mode 0600, encrypted by age under a passphrase. The file
-// should stay with the operator, because anybody who can open it can certify anybody. work is the
-// binary logarithm of scrypt's rounds, from 1 to 18; 0 means 18. Only tests should use less.
+// WriteRootKey writes a root to a file with mode 0600, encrypted with age and a passphrase. The
+// operator should keep the file, because anyone who can decrypt it can issue any certificate. work
+// is the scrypt work factor (log2 of N), from 1 to 18; 0 means 18. Only tests should use less than
+// 18.
 func WriteRootKey(path string, root *Root, passphrase string, work int) error {
 	to, err := age.NewScryptRecipient(passphrase)
 	if err != nil {
@@ -34,7 +35,8 @@ func WriteRootKey(path string, root *Root, passphrase string, work int) error {
 	return WriteFile(path, wrapped)
 }
 
-// ReadRootKey reads what WriteRootKey wrote. A wrong passphrase or a damaged file is ErrSealed.
+// ReadRootKey reads a file written by WriteRootKey. The error wraps ErrSealed if the passphrase is
+// wrong or the file is damaged.
 func ReadRootKey(path, passphrase string) (*Root, error) {
 	wrapped, err := ReadPrivate(path)
 	if err != nil {
@@ -61,7 +63,7 @@ func ReadRootKey(path, passphrase string) (*Root, error) {
 	}
 	key := ed25519.NewKeyFromSeed(seed)
 	if !key.Public().(ed25519.PublicKey).Equal(cert.PublicKey) {
-		return nil, fmt.Errorf("read root key %s: its certificate is of another key", path)
+		return nil, fmt.Errorf("read root key %s: the certificate does not match the private key", path)
 	}
 	return &Root{key, cert}, nil
 }

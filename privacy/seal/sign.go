@@ -6,8 +6,8 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// signedMessage returns the signed message: the domain with its length, followed by msg. Messages
-// of different domains are never equal.
+// signedMessage returns the bytes to sign: the length-prefixed domain, followed by msg. Messages in
+// different domains are therefore never equal.
 func signedMessage(domain string, msg []byte) []byte {
 	var w canon.Writer
 	w.String(domain)
@@ -15,12 +15,12 @@ func signedMessage(domain string, msg []byte) []byte {
 	return w.Buf
 }
 
-// Sign signs a message under a domain string.
+// Sign signs msg with domain separation: the signature is valid only for the same domain string.
 func Sign(key ed25519.PrivateKey, domain string, msg []byte) []byte {
 	return ed25519.Sign(key, signedMessage(domain, msg))
 }
 
-// Verify checks a signature that Sign made.
+// Verify reports whether sig is a valid signature made by Sign for the domain and msg.
 func Verify(key ed25519.PublicKey, domain string, msg, sig []byte) bool {
 	return len(key) == ed25519.PublicKeySize && ed25519.Verify(key, signedMessage(domain, msg), sig)
 }
@@ -35,12 +35,13 @@ func enrolmentMessage(token, name string, key []byte) []byte {
 	return w.Buf
 }
 
-// ProveEnrolment signs a request to enrol with the key to be certified.
+// ProveEnrolment signs an enrolment request, to prove possession of the key that is to be
+// certified.
 func ProveEnrolment(key ed25519.PrivateKey, token, name string) []byte {
 	return Sign(key, domainEnrol, enrolmentMessage(token, name, key.Public().(ed25519.PublicKey)))
 }
 
-// VerifyEnrolment checks what ProveEnrolment made.
+// VerifyEnrolment reports whether proof is a valid result of ProveEnrolment.
 func VerifyEnrolment(key ed25519.PublicKey, token, name string, proof []byte) bool {
 	return Verify(key, domainEnrol, enrolmentMessage(token, name, key), proof)
 }
@@ -55,26 +56,26 @@ func renewalMessage(cluster, name string, timeMS int64) []byte {
 	return w.Buf
 }
 
-// ProveRenewal signs a node's request for a new certificate with its enrolled key. The time is in
-// Unix milliseconds by the node's clock.
+// ProveRenewal signs a node's request for a new certificate with the node's enrolled key. timeMS is
+// the node's current time in Unix milliseconds.
 func ProveRenewal(key ed25519.PrivateKey, cluster, name string, timeMS int64) []byte {
 	return Sign(key, domainRenew, renewalMessage(cluster, name, timeMS))
 }
 
-// VerifyRenewal checks what ProveRenewal made.
+// VerifyRenewal reports whether proof is a valid result of ProveRenewal.
 func VerifyRenewal(key ed25519.PublicKey, cluster, name string, timeMS int64, proof []byte) bool {
 	return Verify(key, domainRenew, renewalMessage(cluster, name, timeMS), proof)
 }
 
 const domainMembership = "choir/membership/v1"
 
-// ProveMembership signs, with the key of a certificate, the question whether its holder is still a
-// member.
+// ProveMembership signs a request to check whether the holder of the certificate leaf is still a
+// member of the federation. key is the certificate's private key.
 func ProveMembership(key ed25519.PrivateKey, leaf []byte) []byte {
 	return Sign(key, domainMembership, leaf)
 }
 
-// VerifyMembership checks what ProveMembership made.
+// VerifyMembership reports whether proof is a valid result of ProveMembership.
 func VerifyMembership(key ed25519.PublicKey, leaf, proof []byte) bool {
 	return Verify(key, domainMembership, leaf, proof)
 }
@@ -91,8 +92,8 @@ func joinMessage(token, name, address string, key, issuer []byte) []byte {
 	return w.Buf
 }
 
-// ProveJoin signs a future coordinator's request with the key of its identity. issuer is the key
-// with which it will certify nodes.
+// ProveJoin signs a new coordinator's request to join with the coordinator's identity key. issuer
+// is the public key with which it will certify nodes.
 func ProveJoin(
 	key ed25519.PrivateKey, token, name, address string, issuer ed25519.PublicKey,
 ) []byte {
@@ -100,7 +101,7 @@ func ProveJoin(
 		joinMessage(token, name, address, key.Public().(ed25519.PublicKey), issuer))
 }
 
-// VerifyJoin checks what ProveJoin made.
+// VerifyJoin reports whether proof is a valid result of ProveJoin.
 func VerifyJoin(key ed25519.PublicKey, token, name, address string, issuer, proof []byte) bool {
 	return Verify(key, domainJoin, joinMessage(token, name, address, key, issuer), proof)
 }

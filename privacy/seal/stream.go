@@ -14,47 +14,48 @@ import (
 )
 
 var (
-	// ErrBadRecipient is wrapped by errors about the recipients of a stream.
+	// ErrBadRecipient is wrapped by the errors that SealStream returns for an invalid Lock.
 	ErrBadRecipient = errors.New("not an age recipient")
-	// ErrBadIdentity is wrapped by errors about the identities that should open a stream.
+	// ErrBadIdentity is wrapped by the errors that OpenStream returns for an invalid Unlock.
 	ErrBadIdentity = errors.New("not an age identity")
 )
 
-// Lock says who can open a stream, such as a backup: the holders of age identities, or people who
-// know a passphrase. Exactly one of the two is set.
+// Lock specifies who can decrypt a stream, such as a backup: either the holders of age identities,
+// or anyone who knows a passphrase. Set exactly one of Recipients and Passphrase.
 type Lock struct {
-	Recipients []string // age1…
+	Recipients []string // age public keys (age1…)
 	Passphrase string
-	Work       int // for a passphrase: the binary logarithm of scrypt's rounds, for tests; 0 for 18
+	Work       int // scrypt work factor (log2 of N); 0 means 18, other values are for tests
 }
 
-// Unlock opens what a Lock closed.
+// Unlock holds the secret that decrypts a stream. Set exactly one of its fields.
 type Unlock struct {
 	Identities string // the text of an age identity file: lines with AGE-SECRET-KEY-1…
 	Passphrase string
 }
 
-// streamWorkFactor is the work factor of a stream's passphrase: 2^18 scrypt rounds, about a second
-// for each guess.
+// streamWorkFactor is the scrypt work factor for a stream's passphrase. With N = 2^18, each guess
+// takes about a second.
 const streamWorkFactor = 18
 
-// SealStream returns a writer that encrypts to w with age, so that the age tool can read the result
-// as well. Close ends the stream but does not close w. A stream without its end cannot be opened.
+// SealStream returns a writer that encrypts to w in the age format, so the age tool can also
+// decrypt the result. Close finishes the stream but does not close w. A stream that was not closed
+// fails to decrypt.
 func SealStream(w io.Writer, lock Lock) (io.WriteCloser, error) {
 	to, err := lock.recipients()
 	if err != nil {
-		return nil, usererr.WithKind(fmt.Errorf("seal: %w", err), ErrBadRecipient)
+		return nil, usererr.WithKind(fmt.Errorf("encrypt: %w", err), ErrBadRecipient)
 	}
 	out, err := age.Encrypt(w, to...)
 	if err != nil {
-		return nil, fmt.Errorf("seal: %w", err)
+		return nil, fmt.Errorf("encrypt: %w", err)
 	}
 	return out, nil
 }
 
 func (l Lock) recipients() ([]age.Recipient, error) {
 	if (len(l.Recipients) > 0) == (l.Passphrase != "") {
-		return nil, errors.New("want either recipients or a passphrase")
+		return nil, errors.New("expected either recipients or a passphrase")
 	}
 	if l.Passphrase != "" {
 		to, err := age.NewScryptRecipient(l.Passphrase)
@@ -71,27 +72,27 @@ func (l Lock) recipients() ([]age.Recipient, error) {
 	return to, nil
 }
 
-// OpenStream returns a reader for what SealStream wrote. A wrong key gives ErrRecipient. Damage,
-// including a missing end, gives ErrSealed, here or from Read; discard everything that was read
-// before.
+// OpenStream returns a reader that decrypts a stream written by SealStream. If the key is wrong,
+// the error wraps ErrRecipient. If the stream is damaged or truncated, OpenStream or a later Read
+// returns an error that wraps ErrSealed; in that case, discard everything that was read.
 func OpenStream(r io.Reader, unlock Unlock) (io.Reader, error) {
 	by, err := unlock.identities()
 	if err != nil {
-		return nil, usererr.WithKind(fmt.Errorf("open: %w", err), ErrBadIdentity)
+		return nil, usererr.WithKind(fmt.Errorf("decrypt: %w", err), ErrBadIdentity)
 	}
 	plain, err := age.Decrypt(r, by...)
 	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
-		return nil, fmt.Errorf("open: %w", ErrRecipient)
+		return nil, fmt.Errorf("decrypt: %w", ErrRecipient)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open: %w: %w", ErrSealed, err)
+		return nil, fmt.Errorf("decrypt: %w: %w", ErrSealed, err)
 	}
 	return sealedReader{plain}, nil
 }
 
 func (u Unlock) identities() ([]age.Identity, error) {
 	if (u.Identities != "") == (u.Passphrase != "") {
-		return nil, errors.New("want either identities or a passphrase")
+		return nil, errors.New("expected either identities or a passphrase")
 	}
 	if u.Passphrase != "" {
 		id, err := age.NewScryptIdentity(u.Passphrase)
@@ -102,13 +103,13 @@ func (u Unlock) identities() ([]age.Identity, error) {
 		return []age.Identity{id}, nil
 	}
 	by, err := age.ParseIdentities(bytes.NewReader([]byte(u.Identities)))
-	if err != nil { // the library's error may contain a line of the file, which is secret
-		return nil, errors.New("the identity file holds something else than age identities")
+	if err != nil { // discard the library's error: it may quote a line of the secret file
+		return nil, errors.New("the identity file contains something other than age identities")
 	}
 	return by, nil
 }
 
-// sealedReader wraps errors during decryption in ErrSealed.
+// sealedReader wraps decryption errors in ErrSealed.
 type sealedReader struct{ r io.Reader }
 
 func (s sealedReader) Read(b []byte) (int, error) {

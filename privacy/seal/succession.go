@@ -14,23 +14,24 @@ import (
 	"time"
 )
 
-// A root key is replaced by that of a new root, which the old one certifies. This cross certificate
-// is for the new root's key, and a critical extension contains the SHA-256 of the new root's own
-// certificate. These two certificates form a link, and a sequence of links leads from any root that
-// somebody knows to the present one.
+// To rotate the root key, the old root issues a cross certificate for the new root's key. A
+// critical extension in the cross certificate contains the SHA-256 of the new root's self-signed
+// certificate. These two certificates form a link, and a sequence of links leads from any earlier
+// root to the current root.
 
-// successorExtension marks a cross certificate, whose holder is the next root and nothing else.
+// successorExtension marks a cross certificate, which identifies the next root and grants no other
+// role.
 var successorExtension = asn1.ObjectIdentifier{2, 25, 1737461, 9281, 2}
 
-// maxLinks is the largest number of rotations that a chain may span, so that checking a stranger's
-// chain is cheap.
+// maxLinks is the maximum number of root rotations that a chain may span. It keeps untrusted chains
+// cheap to verify.
 const maxLinks = 32
 
 // CertifySuccessor returns the cross certificate for the next root of the same federation.
 func (r *Root) CertifySuccessor(next *x509.Certificate, now time.Time) ([]byte, error) {
 	key, ok := next.PublicKey.(ed25519.PublicKey)
 	if own := r.cert.Subject.CommonName; !ok || next.Subject.CommonName != own {
-		return nil, fmt.Errorf("certify the next root: it is of federation %q, not %q: %w",
+		return nil, fmt.Errorf("certify the next root: the new root belongs to federation %q, not %q: %w",
 			next.Subject.CommonName, own, ErrForeign)
 	}
 	names := sha256.Sum256(next.Raw)
@@ -58,27 +59,29 @@ func successor(cert *x509.Certificate) (fingerprint string, ok bool) {
 	return hex.EncodeToString(cert.Extensions[i].Value), true
 }
 
-// isRoot reports whether a certificate is a root's own: self-signed and without constraints.
+// isRoot reports whether cert is a root certificate: a self-signed CA certificate without
+// constraints.
 func isRoot(cert *x509.Certificate) bool {
 	_, ok := cert.PublicKey.(ed25519.PublicKey)
 	return ok && cert.IsCA && len(cert.URIs) == 0 && len(cert.UnhandledCriticalExtensions) == 0 &&
 		cert.CheckSignatureFrom(cert) == nil
 }
 
-// ParseRoot reads a root's self-signed certificate.
+// ParseRoot parses and checks a root's self-signed certificate.
 func ParseRoot(der []byte) (*x509.Certificate, error) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		return nil, fmt.Errorf("%w: root: %v", ErrForeign, err)
 	}
 	if !isRoot(cert) {
-		return nil, fmt.Errorf("%s is not a root that signed itself with an Ed25519 key: %w",
+		return nil, fmt.Errorf("%s is not a self-signed root certificate with an Ed25519 key: %w",
 			cert.Subject.CommonName, ErrRole)
 	}
 	return cert, nil
 }
 
-// Lineage is the roots of a federation, oldest first, each certified by the one before it.
+// Lineage is the sequence of a federation's root certificates, oldest first. Each root is certified
+// by its predecessor.
 type Lineage struct {
 	roots   []*x509.Certificate
 	crosses []*x509.Certificate // crosses[i] is roots[i]'s certificate for roots[i+1]
@@ -89,17 +92,17 @@ func LineageFrom(root *x509.Certificate) Lineage {
 	return Lineage{roots: []*x509.Certificate{root}}
 }
 
-// Present returns the newest root.
+// Present returns the current (newest) root.
 func (l Lineage) Present() *x509.Certificate { return l.roots[len(l.roots)-1] }
 
 // Roots lists the roots, oldest first.
 func (l Lineage) Roots() []*x509.Certificate { return slices.Clone(l.roots) }
 
-// Len is the number of roots.
+// Len returns the number of roots.
 func (l Lineage) Len() int { return len(l.roots) }
 
-// Succeed returns the lineage with an additional root, which the present one must have certified by
-// cross at the time now.
+// Succeed returns the lineage with root appended. cross must be the current root's cross
+// certificate for root, and must be valid at the time now.
 func (l Lineage) Succeed(cross, root []byte, now time.Time) (Lineage, error) {
 	next, err := ParseRoot(root)
 	if err != nil {
@@ -120,13 +123,14 @@ func (l Lineage) succeed(cross, next *x509.Certificate, now time.Time) (Lineage,
 	names, _ := successor(cross)
 	switch {
 	case names != Fingerprint(next.Raw) || !next.PublicKey.(ed25519.PublicKey).Equal(cross.PublicKey):
-		return l, fmt.Errorf("cross certificate is for another root than %.16s: %w",
+		return l, fmt.Errorf("the cross certificate is not for root %.16s: %w",
 			Fingerprint(next.Raw), ErrForeign)
 	case next.Subject.CommonName != old.Subject.CommonName:
-		return l, fmt.Errorf("the next root is of federation %q, not %q: %w", next.Subject.CommonName,
+		return l, fmt.Errorf("the next root belongs to federation %q, not %q: %w",
+			next.Subject.CommonName,
 			old.Subject.CommonName, ErrForeign)
 	case next.PublicKey.(ed25519.PublicKey).Equal(old.PublicKey):
-		return l, fmt.Errorf("the next root has the key of the one before: %w", ErrRole)
+		return l, fmt.Errorf("the next root has the same key as the previous root: %w", ErrRole)
 	}
 	if err := checkTime(next, now); err != nil {
 		return l, fmt.Errorf("the next root: %w", err)
@@ -134,20 +138,20 @@ func (l Lineage) succeed(cross, next *x509.Certificate, now time.Time) (Lineage,
 	return Lineage{append(slices.Clone(l.roots), next), append(slices.Clone(l.crosses), cross)}, nil
 }
 
-// verifyCross checks that a certificate is a root's cross certificate for its successor.
+// verifyCross checks that cross is a valid cross certificate issued by the root by.
 func verifyCross(cross, by *x509.Certificate, now time.Time) error {
 	if err := verifyLink(cross, by, now); err != nil {
 		return fmt.Errorf("cross certificate: %w", err)
 	}
 	if _, ok := successor(cross); !ok || cross.Subject.CommonName != by.Subject.CommonName {
-		return fmt.Errorf("%s is not a cross certificate with its constraint: %w",
+		return fmt.Errorf("%s is not a valid cross certificate: %w",
 			cross.Subject.CommonName, ErrRole)
 	}
 	return nil
 }
 
-// Crosses returns the cross certificates, newest first. They follow a chain, for verifiers that
-// only know an earlier root.
+// Crosses returns the cross certificates, newest first. Append them to a certificate chain for
+// verifiers that know only an earlier root.
 func (l Lineage) Crosses() (out [][]byte) {
 	for _, c := range slices.Backward(l.crosses) {
 		out = append(out, c.Raw)
@@ -155,8 +159,8 @@ func (l Lineage) Crosses() (out [][]byte) {
 	return out
 }
 
-// Certificates returns Crosses and then the roots, newest first, from which others can learn the
-// whole lineage.
+// Certificates returns the cross certificates followed by the roots, each newest first. A peer can
+// pass them to Learn to reconstruct the lineage.
 func (l Lineage) Certificates() [][]byte {
 	out := l.Crosses()
 	for _, r := range slices.Backward(l.roots) {
@@ -165,8 +169,8 @@ func (l Lineage) Certificates() [][]byte {
 	return out
 }
 
-// Row returns the roots, oldest first, each followed by its cross certificate for the next. Recall
-// reads this form.
+// Row serialises the lineage as a list of certificates: the roots, oldest first, each followed by
+// its cross certificate for the next root. Recall parses this list.
 func (l Lineage) Row() (out [][]byte) {
 	for i, r := range l.roots {
 		out = append(out, r.Raw)
@@ -177,12 +181,14 @@ func (l Lineage) Row() (out [][]byte) {
 	return out
 }
 
-// Recall restores a lineage that was verified before from the form that Row returns. It checks
-// signatures again, but not validity periods, as an old link may have expired.
+// Recall parses the result of Lineage.Row, for a lineage that was verified earlier. It checks the
+// signatures again, but not whether the certificates are still valid, because an old link may have
+// expired.
 func Recall(certificates ...[]byte) (Lineage, error) {
 	certs, err := parseAll(certificates)
 	if err != nil || len(certs)%2 == 0 {
-		return Lineage{}, fmt.Errorf("%d certificates are no lineage of roots: %w", len(certificates),
+		return Lineage{}, fmt.Errorf("the %d certificates do not form a sequence of roots: %w",
+			len(certificates),
 			errors.Join(ErrForeign, err))
 	}
 	l := LineageFrom(certs[0])
@@ -194,8 +200,8 @@ func Recall(certificates ...[]byte) (Lineage, error) {
 	return l, nil
 }
 
-// Learn adds the roots that links among the certificates lead to, from the present root on. It
-// ignores all other certificates.
+// Learn returns the lineage extended by every newer root that the cross certificates in certs lead
+// to, starting from the current root. It ignores all other certificates.
 func (l Lineage) Learn(certs []*x509.Certificate, now time.Time) Lineage {
 	for range min(len(certs), maxLinks) {
 		next, ok := l.step(certs, now)
@@ -230,7 +236,7 @@ func (l Lineage) has(root *x509.Certificate) bool {
 		func(r *x509.Certificate) bool { return bytes.Equal(r.Raw, root.Raw) })
 }
 
-// Find returns the root with a fingerprint.
+// Find returns the root with the given fingerprint, and whether the lineage contains it.
 func (l Lineage) Find(fingerprint string) (*x509.Certificate, bool) {
 	for _, r := range l.roots {
 		if Fingerprint(r.Raw) == fingerprint {
@@ -240,8 +246,8 @@ func (l Lineage) Find(fingerprint string) (*x509.Certificate, bool) {
 	return nil, false
 }
 
-// VerifyChain is VerifyChain with all roots of the lineage. Identity.Root says which of them
-// certified the chain.
+// VerifyChain is like the function VerifyChain, but accepts any root of the lineage. Identity.Root
+// identifies the root that certified the chain.
 func (l Lineage) VerifyChain(chain [][]byte, now time.Time) (Identity, error) {
 	certs, err := parseAll(chain)
 	if err != nil {
@@ -257,7 +263,7 @@ func (l Lineage) verify(certs []*x509.Certificate, now time.Time) (id Identity, 
 			return got, nil
 		}
 		if i == len(l.roots)-1 || errors.Is(err, ErrForeign) {
-			err = why // keep an error that says more than that the root is another one
+			err = why // prefer an error that is more specific than ErrForeign
 		}
 	}
 	return id, err

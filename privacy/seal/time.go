@@ -8,13 +8,13 @@ import (
 
 const domainTime = "choir/time/v1"
 
-// SignTime returns a coordinator's signature over its time, in Unix milliseconds, and the nonce of
-// the node that asked for it.
+// SignTime returns a coordinator's signature over its current time, in Unix milliseconds, and the
+// nonce of the requesting node.
 func SignTime(key ed25519.PrivateKey, nonce []byte, timeMS int64) []byte {
 	return Sign(key, domainTime, timeMessage(nonce, timeMS))
 }
 
-// VerifyTime checks what SignTime returned.
+// VerifyTime reports whether signature is a valid result of SignTime.
 func VerifyTime(key ed25519.PublicKey, nonce []byte, timeMS int64, signature []byte) bool {
 	return Verify(key, domainTime, timeMessage(nonce, timeMS), signature)
 }

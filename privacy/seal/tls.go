@@ -10,12 +10,13 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// ServerTLS returns the TLS configuration of a coordinator's port. A client certificate is
-// optional, because enrolling nodes have none. If there is one, it must verify and pass check,
-// which is called at every handshake and covers revocation. The server sends all its roots after
-// its certificate, for clients that only know a fingerprint or an earlier root. now is called at
-// each handshake. check must not be nil. It runs before the client has proved that it holds the
-// key, so it must have no effects.
+// ServerTLS returns the TLS configuration for a coordinator's listener. A client certificate is
+// optional, because enrolling nodes have none. If a client presents one, it must be valid and pass
+// check, which is responsible for revocation. The server sends all its roots after its own
+// certificate, for clients that know only a fingerprint or an earlier root.
+//
+// now and check are called at each handshake. check must not be nil. It runs before the client has
+// proved possession of its key, so it must have no side effects.
 func ServerTLS(
 	cred *Credential, roots Lineage, now func() time.Time, protos []string, check func(Identity) error,
 ) *tls.Config {
@@ -40,16 +41,16 @@ func ServerTLS(
 	}
 }
 
-// ClientTLS returns the TLS configuration of a coordinator's client. It presents cred, if not nil.
-// It only accepts a coordinator of the federation and, if want is not nil, only one that want
-// accepts.
+// ClientTLS returns the TLS configuration for connecting to a coordinator. The client presents cred
+// unless it is nil. It accepts only a coordinator of the federation. If want is not nil, want must
+// also accept the coordinator's identity.
 func ClientTLS(
 	cred *Credential, root *x509.Certificate, now func() time.Time, proto string,
 	want func(Identity) error,
 ) *tls.Config {
 	c := &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{proto}, Time: now,
-		InsecureSkipVerify: true, // names are roles here; VerifyConnection verifies the chain
+		InsecureSkipVerify: true, // no host name check; VerifyConnection checks the chain and the role
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			return verifyServer(cs, root, now(), proto, want)
 		},
@@ -64,11 +65,12 @@ func ClientTLS(
 	return c
 }
 
-// ErrIntercepted is the kind of ErrForeign for a server whose certificate no federation issued.
-var ErrIntercepted = fmt.Errorf("%w, nor of any other: a proxy or load balancer ends TLS, "+
-	"or another service has this address", ErrForeign)
+// ErrIntercepted is returned if a server's certificate was not issued by any choir federation. It
+// wraps ErrForeign.
+var ErrIntercepted = fmt.Errorf("%w or to any other: a proxy or load balancer is terminating "+
+	"TLS, or another service is listening on this address", ErrForeign)
 
-// intercepted reports whether a server's certificates name no identity of choir at all.
+// intercepted reports whether none of a server's certificates contains a choir identity.
 func intercepted(cs tls.ConnectionState) bool {
 	return !slices.ContainsFunc(cs.PeerCertificates, func(c *x509.Certificate) bool {
 		return len(c.URIs) > 0 && c.URIs[0].Scheme == "choir"
@@ -83,14 +85,14 @@ func verifyServer(
 		return ErrIntercepted
 	}
 	if cs.NegotiatedProtocol != proto {
-		return fmt.Errorf("the server does not speak %s", proto)
+		return fmt.Errorf("the server does not support the protocol %s", proto)
 	}
 	id, err := verifyChain(withoutRoots(cs.PeerCertificates), root, now)
 	if err != nil {
 		return err
 	}
 	if id.Role != RoleCoordinator {
-		return fmt.Errorf("the server is %s %s: %w", id.Role, id.Name, ErrRole)
+		return fmt.Errorf("the server is %s %s, not a coordinator: %w", id.Role, id.Name, ErrRole)
 	}
 	if want != nil {
 		return want(id)
@@ -99,8 +101,8 @@ func verifyServer(
 }
 
 // PinnedTLS returns the TLS configuration for enrolment, when the client has no certificate and
-// only knows the fingerprint of a root, possibly an earlier one. learn, if not nil, receives the
-// lineage from that root on.
+// knows only the fingerprint of a current or earlier root. If learn is not nil, it is called with
+// the lineage that starts at that root.
 func PinnedTLS(
 	fingerprint string, now func() time.Time, proto string, learn func(Lineage),
 ) *tls.Config {
@@ -114,7 +116,7 @@ func PinnedTLS(
 			i := slices.IndexFunc(cs.PeerCertificates,
 				func(c *x509.Certificate) bool { return Fingerprint(c.Raw) == fingerprint })
 			if i < 1 || !isRoot(cs.PeerCertificates[i]) {
-				return usererr.WithKind(fmt.Errorf("the server's root is not the one in the token: %w",
+				return usererr.WithKind(fmt.Errorf("the server's root certificate does not match the token: %w",
 					ErrForeign), ErrUnfitToken)
 			}
 			root := cs.PeerCertificates[i]
@@ -129,13 +131,13 @@ func PinnedTLS(
 	}
 }
 
-// PeerIdentity returns the identity of the other side of a connection, verified at the time now.
+// PeerIdentity returns the identity of a connection's peer, verified at the time now.
 func PeerIdentity(cs tls.ConnectionState, roots Lineage, now time.Time) (Identity, error) {
 	return roots.verify(withoutRoots(cs.PeerCertificates), now)
 }
 
-// withoutRoots removes the roots' own certificates that a server sends after its chain. They inform
-// clients, but prove nothing.
+// withoutRoots removes the self-signed root certificates that a server sends after its chain. They
+// are informational, and must not be used for verification.
 func withoutRoots(certs []*x509.Certificate) []*x509.Certificate {
 	for len(certs) > 0 && isRoot(certs[len(certs)-1]) {
 		certs = certs[:len(certs)-1]

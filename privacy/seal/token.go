@@ -19,11 +19,11 @@ import (
 )
 
 var (
-	// ErrToken is wrapped by errors about a text that is not a token.
+	// ErrToken is wrapped by the errors that ParseToken returns for a malformed token.
 	ErrToken = errors.New("not a valid token")
-	// ErrUnfitToken is wrapped by errors that another token would solve: this one is well-formed, but
-	// cannot be used here and now.
-	ErrUnfitToken = errors.New("the token admits nobody here and now")
+	// ErrUnfitToken is wrapped by errors about a token that is well-formed but cannot be used, for
+	// example because it has expired or is for another federation. A new token fixes such an error.
+	ErrUnfitToken = errors.New("the token has expired or is for another role or federation")
 )
 
 const (
@@ -31,8 +31,8 @@ const (
 	tokenSecret = 32 // bytes
 )
 
-// Token is what a new node receives to enrol: addresses of coordinators, the fingerprint of the
-// root to trust, and a secret.
+// Token is the enrolment token that a new node receives. It contains the coordinators' addresses,
+// the fingerprint of the root to trust, and a secret.
 type Token struct {
 	ID        string
 	Secret    []byte
@@ -40,8 +40,8 @@ type Token struct {
 	Addresses []string
 	Labels    map[string]string
 	Role      Role
-	Expires   time.Time // to the millisecond
-	Officers  [][]byte  // SHA-256 of the officers' public keys
+	Expires   time.Time // truncated to milliseconds
+	Officers  [][]byte  // SHA-256 of each officer's public key
 }
 
 // NewToken returns a token with a random id and a secret of 32 bytes. A node tries the addresses in
@@ -52,7 +52,7 @@ func NewToken(
 ) (*Token, error) {
 	b := make([]byte, 8+tokenSecret)
 	if _, err := io.ReadFull(rand, b); err != nil {
-		return nil, fmt.Errorf("make token: %w", err)
+		return nil, fmt.Errorf("create token: %w", err)
 	}
 	t := &Token{
 		ID: hex.EncodeToString(b[:8]), Secret: b[8:], Root: root, Addresses: addresses, Labels: labels,
@@ -60,27 +60,27 @@ func NewToken(
 		Expires: time.UnixMilli(expires.UnixMilli()),
 	}
 	if err := t.validate(); err != nil {
-		return nil, fmt.Errorf("make token: %w", err)
+		return nil, fmt.Errorf("create token: %w", err)
 	}
 	return t, nil
 }
 
-// validate returns an error for a token that cannot admit anybody.
+// validate returns an error if a field of the token is missing or invalid.
 func (t *Token) validate() error {
 	fingerprint, err := hex.DecodeString(t.Root)
 	switch {
 	case t.ID == "":
-		return errors.New("it has no id")
+		return errors.New("the token has no id")
 	case len(t.Secret) != tokenSecret:
-		return fmt.Errorf("its secret has %d bytes, want %d", len(t.Secret), tokenSecret)
+		return fmt.Errorf("the token's secret has %d bytes; expected %d", len(t.Secret), tokenSecret)
 	case err != nil || len(fingerprint) != sha256.Size:
-		return fmt.Errorf("its root %q is not a fingerprint", t.Root)
+		return fmt.Errorf("the token's root %q is not a fingerprint", t.Root)
 	case t.Role == RoleNone || !slices.Contains(Roles(), t.Role):
-		return fmt.Errorf("its role %q is not known", t.Role)
+		return fmt.Errorf("the token's role %q is unknown", t.Role)
 	case slices.ContainsFunc(t.Officers, func(key []byte) bool { return len(key) != sha256.Size }):
-		return errors.New("it names an officer's key that is not a SHA-256")
+		return errors.New("an officer key in the token is not a SHA-256 fingerprint")
 	case len(t.Addresses) == 0:
-		return errors.New("it names no address")
+		return errors.New("the token contains no coordinator address")
 	}
 	return nil
 }
@@ -97,11 +97,12 @@ func (t *Token) Check(now time.Time) error {
 // LogValue returns the token's id, so that logs never contain its secret.
 func (t *Token) LogValue() slog.Value { return slog.StringValue("token " + t.ID) }
 
-// SecretHash returns the hash of the secret, which is all that the federation stores.
+// SecretHash returns the SHA-256 of the secret. The coordinators store only this hash, never the
+// secret.
 func (t *Token) SecretHash() [32]byte { return sha256.Sum256(t.Secret) }
 
-// String returns the token as one line of text. Anybody who reads it can use it, so keep it out of
-// logs and command lines.
+// String encodes the token as one line of text. Anyone who reads the text can use the token, so
+// keep it out of logs and command lines.
 func (t *Token) String() string {
 	var w canon.Writer
 	w.String(t.ID)
@@ -118,7 +119,7 @@ func (t *Token) String() string {
 	}
 	w.String(string(t.Role))
 	w.Int(t.Expires.UnixMilli())
-	if len(t.Officers) > 0 { // older tokens have none and keep their form
+	if len(t.Officers) > 0 { // optional, so that older tokens keep their encoding
 		w.Uint(uint64(len(t.Officers)))
 		for _, key := range t.Officers {
 			w.Bytes(key)
@@ -129,19 +130,20 @@ func (t *Token) String() string {
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(w.Buf)
 }
 
-// ParseToken reads what String wrote; white space around it is ignored.
+// ParseToken parses the result of Token.String. Surrounding white space is ignored.
 func ParseToken(text string) (*Token, error) {
 	body, ok := strings.CutPrefix(strings.TrimSpace(text), tokenPrefix)
 	if !ok {
-		return nil, fmt.Errorf("%w: it does not start with %q", ErrToken, tokenPrefix)
+		return nil, fmt.Errorf("%w: the text does not start with %q", ErrToken, tokenPrefix)
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(body)
 	if err != nil || len(b) < 8 {
-		return nil, fmt.Errorf("%w: it is cut or damaged", ErrToken)
+		return nil, fmt.Errorf("%w: the text is truncated or damaged", ErrToken)
 	}
 	b, check := b[:len(b)-8], b[len(b)-8:]
 	if sum := sha256.Sum256(b); !bytes.Equal(sum[:8], check) {
-		return nil, fmt.Errorf("%w: its checksum is wrong; it is cut or mistyped", ErrToken)
+		return nil, fmt.Errorf("%w: the checksum is wrong, so the text is truncated or mistyped",
+			ErrToken)
 	}
 	r := canon.NewReader(b)
 	t := &Token{ID: r.String(), Secret: bytes.Clone(r.Bytes()), Root: r.String()}
@@ -166,7 +168,7 @@ func ParseToken(text string) (*Token, error) {
 		return nil, fmt.Errorf("%w: %w", ErrToken, err)
 	}
 	if t.String() != tokenPrefix+body {
-		return nil, fmt.Errorf("%w: it is not in canonical form", ErrToken)
+		return nil, fmt.Errorf("%w: the encoding is not canonical", ErrToken)
 	}
 	if err := t.validate(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrToken, err)

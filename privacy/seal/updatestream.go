@@ -13,8 +13,8 @@ import (
 	"filippo.io/age"
 )
 
-// WriteSealed is SealTo in pieces, for the size bytes that write writes. It writes the length of
-// the result to w, as a varint, and then the result.
+// WriteSealed is the streaming form of SealTo. write must write exactly size bytes of plaintext.
+// WriteSealed writes the length of the ciphertext to w as a varint, followed by the ciphertext.
 func WriteSealed(w io.Writer, recipients []string, size int64, write func(io.Writer) error) error {
 	to, err := parseRecipients(recipients)
 	if err != nil {
@@ -24,7 +24,7 @@ func WriteSealed(w io.Writer, recipients []string, size int64, write func(io.Wri
 	out := &countingWriter{to: &head}
 	plain, err := age.Encrypt(out, to...)
 	if err != nil {
-		return fmt.Errorf("seal: %w", err)
+		return fmt.Errorf("encrypt: %w", err)
 	}
 	length := out.n + size + ageTag*max(1, (size+ageChunk-1)/ageChunk)
 	start := append(binary.AppendUvarint(nil, uint64(length)), head.Bytes()...)
@@ -39,12 +39,12 @@ func WriteSealed(w io.Writer, recipients []string, size int64, write func(io.Wri
 		return err
 	}
 	if out.n != length {
-		return fmt.Errorf("seal: got other than the announced %d bytes", size)
+		return fmt.Errorf("encrypt: the data does not have the announced size of %d bytes", size)
 	}
 	return nil
 }
 
-// countingWriter counts the bytes that it passes on.
+// countingWriter counts the bytes written to the underlying writer.
 type countingWriter struct {
 	to io.Writer
 	n  int64
@@ -56,19 +56,20 @@ func (c *countingWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// UpdateReader reads the payload of an envelope in pieces.
+// UpdateReader is a streaming reader for the payload of an envelope.
 type UpdateReader struct {
-	Size    int64 // of the payload
+	Size    int64 // length of the payload in bytes
 	sealed  *Opened
 	payload io.Reader
 	hash    hash.Hash
 	update  *SignedUpdate
 }
 
-// maxEnvelopeHead bounds the recipients and signatures that an UpdateReader holds.
+// maxEnvelopeHead is the maximum size in bytes of the recipients and signatures that an
+// UpdateReader buffers.
 const maxEnvelopeHead = 1 << 20
 
-// OpenUpdate is DecryptUpdate in pieces, for an envelope of size bytes.
+// OpenUpdate is the streaming form of DecryptUpdate, for an envelope of size bytes.
 func OpenUpdate(envelope io.Reader, size int64, keys ...*EpochKey) (*UpdateReader, error) {
 	o, err := OpenPieces(envelope, size, keys...)
 	if err != nil {
@@ -77,7 +78,7 @@ func OpenUpdate(envelope io.Reader, size int64, keys ...*EpochKey) (*UpdateReade
 	r := canon.NewStream(o, o.Size, maxEnvelopeHead)
 	u, err := readEnvelopeHead(r)
 	if n := r.Len(1); n < r.Left() {
-		r.Fail("%d bytes left over", r.Left()-n)
+		r.Fail("%d unexpected trailing bytes", r.Left()-n)
 	}
 	if err == nil {
 		err = r.Err()
@@ -96,7 +97,7 @@ func OpenUpdate(envelope io.Reader, size int64, keys ...*EpochKey) (*UpdateReade
 // Read implements io.Reader.
 func (r *UpdateReader) Read(b []byte) (int, error) { return r.payload.Read(b) }
 
-// Finish reads the rest of the envelope. The result has no Payload, but its Digest.
+// Finish reads the rest of the envelope, and returns the update with Digest set and Payload nil.
 func (r *UpdateReader) Finish() (*SignedUpdate, error) {
 	_, err := io.Copy(io.Discard, r.payload)
 	if damage := r.sealed.Close(); damage != nil {

@@ -5,16 +5,20 @@ import (
 	"slices"
 )
 
-// Keys and shares say nothing about an input, so a group can exchange them before its members know
-// their work. They are then signed for a setup that names no model (Config.Ahead). The work enters
-// the view, and with it all masks and confirmations, when both sides adopt the setup.
+// Keys and shares do not depend on a node's input, so a group can exchange them before its members
+// know their next task. They are then signed for a setup that names no model (Config.Ahead). When
+// nodes and coordinators later adopt the setup, the task's digest (Config.Work) becomes part of the
+// group's view, and so binds all masks and confirmations.
 
-// ErrChanged means that what a node announced ahead no longer holds.
-var ErrChanged = errors.New("its weight, validation rows or demand are not as it announced them")
+// ErrChanged is returned by Node.Adopt if the values that the node announced in advance have
+// changed.
+var ErrChanged = errors.New("the node's weight, validation rows or policy changed after it " +
+	"announced them")
 
-// Adopt binds a node that was made with Config.Ahead to its work, once, between Open and Mask. now
-// is the node's configuration as it would be without preparing. If the node would now announce
-// something else, it is erased and the error is ErrChanged.
+// Adopt binds a node that was created with Config.Ahead to its actual work. Call it once, between
+// Open and Mask. now is the configuration that the node would use if it had not prepared in
+// advance. If the node would now announce different values, Adopt erases the node and returns
+// ErrChanged.
 func (n *Node) Adopt(now Config) error {
 	was := &n.config
 	if n.step != opened || !was.Ahead {
@@ -37,7 +41,8 @@ func (d Demand) equal(o Demand) bool {
 // SignedFor reports whether the members signed their keys for this Config.Work.
 func (r *Roster) SignedFor(work [32]byte) bool { return r.work == work }
 
-// Adopt returns the roster of nodes that have adopted their setup for some work.
+// Adopt returns a copy of the roster that is bound to work. It is the coordinator's counterpart of
+// Node.Adopt.
 func (r *Roster) Adopt(work [32]byte) *Roster {
 	adopted := *r
 	adopted.Groups = make([]*Group, len(r.Groups))
@@ -47,7 +52,7 @@ func (r *Roster) Adopt(work [32]byte) *Roster {
 	return &adopted
 }
 
-// withWork returns the same setup for other work.
+// withWork returns a copy of the group that is bound to work.
 func (g *Group) withWork(work [32]byte) *Group {
 	other := *g
 	other.work = work

@@ -8,20 +8,22 @@ import (
 	"strings"
 )
 
-// LeftOut is a node that is in no group.
+// LeftOut is a node that could not be placed in any group.
 type LeftOut struct {
 	Name   string
-	Reason string // for people
+	Reason string // human-readable explanation
 }
 
 // Arrange forms the groups of a round from announcements that ReadKeys returned. The result does
-// not depend on their order. Each group gets the weakest terms that satisfy job and members.
+// not depend on their order. Each group gets the weakest terms that satisfy the job and all
+// members.
 //
-// A fixed group, given by its names, is formed whole or not at all, and takes nobody else. Nodes
-// that pin each other form circles, which take the nodes without pins that they list. All others
-// are sorted by a hash of job and name, and cut into the fewest groups of even size. So equal nodes
-// give equal groups in every round: shuffling would give a coordinator more sums to subtract.
-// Whoever remains joins a group that can take it without failing a member, or is left out.
+// Each list of names in fixed is a fixed group, which is formed with exactly those members or not
+// at all. Nodes that pin each other are kept together, along with the nodes that they pin and that
+// have no pins of their own. The other nodes are sorted by a hash of job and name, and split into
+// as few evenly sized groups as possible. The same nodes therefore form the same groups in every
+// round; shuffling them would give a coordinator more sums to subtract. Each remaining node joins a
+// group that still meets all members' demands with it, or is excluded.
 func Arrange(
 	job string, work [32]byte, t Terms, nodes []*Announcement, fixed [][]string,
 ) (*Roster, []LeftOut) {
@@ -30,7 +32,7 @@ func Arrange(
 	return a.roster(work), a.excluded
 }
 
-// place forms further groups of the free nodes, or leaves them out.
+// place forms additional groups from the free nodes, and excludes the nodes that fit nowhere.
 func (a *arrangement) place(free []*candidate) {
 	open := len(a.groups)
 	circles, free := circlesOf(free)
@@ -61,14 +63,15 @@ type arrangement struct {
 	excluded []LeftOut
 }
 
-// A candidate is a node that waits for a group.
+// A candidate is a node that has not been assigned to a group yet.
 type candidate struct {
 	*Announcement
 	order [32]byte
-	id    uint64 // the hint by which others pin it
-	// its fixed set, if that must stay within one group, and its set before a regrouping
+	id    uint64 // the short key hint by which other nodes pin this node
+	// fixedSet is the node's fixed set, if that set must stay within one group. former is the
+	// node's set before a regrouping.
 	fixedSet, former []*candidate
-	// other nodes have sent plain reports, and this one has not
+	// hidden is true if other nodes have sent unmasked reports, but this node has not.
 	hidden bool
 }
 
@@ -83,19 +86,20 @@ func (c *candidate) distrusts(o *candidate) bool {
 	return !listed
 }
 
-// exclusionReason says why no group took the node.
+// exclusionReason explains why the node could not be placed in any group.
 func (c *candidate) exclusionReason(job Terms) string {
 	t := job.join(c.demand)
 	switch {
 	case c.pinned:
-		return fmt.Sprintf("its owner pins peers, and no group has room for it with %d of them "+
-			"(hide_among %d, colluders %d)", t.HideAmong+c.demand.Colluders-1, t.HideAmong,
+		return fmt.Sprintf("the node's owner pins peers, and no group can include the node together "+
+			"with %d of them (hide_among %d, colluders %d)", t.HideAmong+c.demand.Colluders-1, t.HideAmong,
 			c.demand.Colluders)
 	case t != job:
-		return fmt.Sprintf("its owner demands hide_among %d and colluders %d, and no group of at "+
-			"least %d nodes has room for it", t.HideAmong, t.Colluders, t.minGroupSize())
+		return fmt.Sprintf("the node's owner requires hide_among %d and colluders %d, and no group of "+
+			"at least %d nodes can include the node", t.HideAmong, t.Colluders, t.minGroupSize())
 	}
-	return fmt.Sprintf("too few nodes remain for a group of %d, and no other group can take it",
+	return fmt.Sprintf("too few nodes remain for a group of %d, and no other group can include "+
+		"the node",
 		t.minGroupSize())
 }
 
@@ -103,7 +107,8 @@ func (a *arrangement) exclude(c *candidate, reason string) {
 	a.excluded = append(a.excluded, LeftOut{c.Name, reason})
 }
 
-// admit sorts the nodes, and leaves out those that would make their peers refuse a group.
+// admit returns the nodes as sorted candidates. It excludes nodes whose presence would make their
+// peers reject a group.
 func (a *arrangement) admit(job string, nodes []*Announcement) []*candidate {
 	keys, names := map[[32]byte]int{}, map[string]int{}
 	for _, n := range nodes {
@@ -121,7 +126,7 @@ func (a *arrangement) admit(job string, nodes []*Announcement) []*candidate {
 		case invalid != nil:
 			a.exclude(c, "the job's "+invalid.Error())
 		case max(names[n.Name], keys[k[0]], keys[k[1]], keys[k[2]]) > 1:
-			a.exclude(c, "its name or one of its keys was announced twice")
+			a.exclude(c, "the node's name or one of its keys was announced twice")
 		default:
 			all = append(all, c)
 		}
@@ -130,7 +135,8 @@ func (a *arrangement) admit(job string, nodes []*Announcement) []*candidate {
 	return all
 }
 
-// keepFixed forms the fixed groups that are whole, and returns the nodes that belong to none.
+// keepFixed forms the fixed groups whose members are all present, and returns the nodes that belong
+// to no fixed group.
 func (a *arrangement) keepFixed(all []*candidate, fixed [][]string) []*candidate {
 	free := byName(all)
 	for _, names := range fixed {
@@ -148,10 +154,10 @@ func (a *arrangement) keepFixed(all []*candidate, fixed [][]string) []*candidate
 			a.groups = append(a.groups, d)
 			continue
 		}
-		reason := "its fixed group lacks " + strings.Join(missing, ", ")
+		reason := "the node's fixed group is missing " + strings.Join(missing, ", ")
 		if len(missing) == 0 {
-			reason = fmt.Sprintf("its fixed group has %d nodes, and the job and their owners "+
-				"demand %d to %d", len(names), d.terms().minGroupSize(), MaxGroup)
+			reason = fmt.Sprintf("the node's fixed group has %d nodes, but the job and the nodes' "+
+				"policies require %d to %d", len(names), d.terms().minGroupSize(), MaxGroup)
 		}
 		for _, c := range d.members {
 			a.exclude(c, reason)
@@ -160,11 +166,12 @@ func (a *arrangement) keepFixed(all []*candidate, fixed [][]string) []*candidate
 	return slices.DeleteFunc(all, func(c *candidate) bool { return free[c.Name] == nil })
 }
 
-// partition forms even groups of nodes in their order, and returns those for whom that fails.
+// partition splits the nodes, in order, into evenly sized groups. It returns the nodes that it
+// could not place.
 func (a *arrangement) partition(nodes []*candidate) (rest []*candidate) {
 	n := len(nodes)
 	groups := (n + MaxGroup - 1) / MaxGroup
-	if groups > 1 && n/groups < a.terms.minGroupSize() { // even groups would all be too small
+	if groups > 1 && n/groups < a.terms.minGroupSize() { // evenly sized groups would all be too small
 		groups--
 		n = groups * MaxGroup
 	}
@@ -188,7 +195,8 @@ func (a *arrangement) partition(nodes []*candidate) (rest []*candidate) {
 	return append(rest, nodes[end:]...)
 }
 
-// join adds a node to the group that can then lose the most members, if any can take it.
+// join adds a node to the group that would then tolerate the most drop-outs. It reports whether any
+// group could accept the node.
 func join(groups []*draftGroup, c *candidate) bool {
 	var best *draftGroup
 	highest := -1
@@ -209,7 +217,7 @@ func join(groups []*draftGroup, c *candidate) bool {
 type draftGroup struct {
 	job     Terms
 	members []*candidate
-	demands []Terms // by member, counting those whom it distrusts
+	demands []Terms // per member; each distrusted member counts as one more colluder
 }
 
 func (d *draftGroup) add(c *candidate) {
@@ -221,7 +229,8 @@ func (d *draftGroup) add(c *candidate) {
 	d.members, d.demands = append(d.members, c), append(d.demands, own)
 }
 
-// dropStrictest removes the member that needs the largest group, or the last of several.
+// dropStrictest removes and returns the member that requires the largest group. In a tie, it
+// removes the last such member.
 func (d *draftGroup) dropStrictest() *candidate {
 	at := 0
 	for i, t := range d.demands {
@@ -245,10 +254,11 @@ func (d *draftGroup) terms() Terms {
 	return t
 }
 
-// slack returns how many members the group can lose. It is negative if the group is too small.
+// slack returns the number of drop-outs that the group tolerates. It is negative if the group is
+// too small.
 func (d *draftGroup) slack() int { return len(d.members) - d.terms().Threshold(len(d.members)) }
 
-// slackWith returns what slack would return after add.
+// slackWith returns the slack that the group would have after adding c.
 func (d *draftGroup) slackWith(c *candidate) int {
 	t, own := d.job, c.demand
 	for i, m := range d.members {

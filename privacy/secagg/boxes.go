@@ -9,27 +9,29 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// A node deals shares of two seeds. For one node, a peer reveals one of the two, and never both.
+// Each node splits two seeds into secret shares for its peers. For any one node, a peer reveals its
+// share of one seed, and never of both.
 const (
-	ownSeed  = 0 // of its own mask: revealed if it survived
-	pairSeed = 1 // of its mask key, and so of its pairwise masks: revealed if it was lost
+	ownSeed  = 0 // seed of the node's own mask; revealed if the node survived
+	pairSeed = 1 // seed of the key for the node's pairwise masks; revealed if the node dropped out
 )
 
-// An entry is what a dealer has for one holder: the hashes of two shares, and a box with them.
+// An entry is the data that a dealer (the node that splits its seeds) sends to one holder: the
+// hashes of two shares, and a box (ciphertext) that contains the shares.
 const (
 	hashesSize = 2 * 32
 	entrySize  = hashesSize + 2*shareSize + chacha20poly1305.Overhead
 )
 
-// heldShares is the two shares that a node holds of one dealer.
+// heldShares holds a node's two shares of one dealer's seeds.
 type heldShares [2 * shareSize]byte
 
 func (h *heldShares) share(seed int) []byte { return h[seed*shareSize:][:shareSize] }
 
-// boxNonce is constant, as each key seals one box.
+// boxNonce can be constant, because each key encrypts only one box.
 var boxNonce [chacha20poly1305.NonceSize]byte
 
-// box returns the cipher for one direction between two members of one setup.
+// box returns the cipher for messages from dealer to holder in this group's setup.
 func (g *Group) box(secret []byte, dealer, holder int) cipher.AEAD {
 	key := derive(secret, g.setup, chacha20poly1305.KeySize, "box", dealer, holder)
 	defer clear(key)
@@ -40,13 +42,14 @@ func (g *Group) shareHash(dealer, holder, seed int, share []byte) [32]byte {
 	return digest("share", g.setup[:], []byte{byte(dealer), byte(holder), byte(seed)}, share)
 }
 
-// matchesHash reports whether a share is the one whose hash stands in an entry.
+// matchesHash reports whether a share matches its hash in an entry.
 func (g *Group) matchesHash(entry []byte, dealer, holder, seed int, share []byte) bool {
 	h := g.shareHash(dealer, holder, seed, share)
 	return bytes.Equal(h[:], entry[32*seed:][:32])
 }
 
-// appendEntry seals shares for a holder. The box that a dealer would send itself is zeros.
+// appendEntry appends the entry for one holder: the hashes of the shares, and the encrypted shares.
+// In a dealer's entry for itself, zeros replace the ciphertext.
 func (g *Group) appendEntry(b, secret []byte, dealer, holder int, shares *heldShares) []byte {
 	for seed := range 2 {
 		h := g.shareHash(dealer, holder, seed, shares.share(seed))
@@ -58,7 +61,8 @@ func (g *Group) appendEntry(b, secret []byte, dealer, holder int, shares *heldSh
 	return g.box(secret, dealer, holder).Seal(b, boxNonce[:], shares[:], nil)
 }
 
-// openEntry reports whether a box opens and holds the shares that its dealer committed to.
+// openEntry decrypts an entry's box into shares. It reports whether decryption succeeded and the
+// shares match the hashes that the dealer committed to.
 func (g *Group) openEntry(entry, secret []byte, dealer, holder int, shares *heldShares) bool {
 	_, err := g.box(secret, dealer, holder).Open(shares[:0], boxNonce[:], entry[hashesSize:], nil)
 	return err == nil && g.matchesHash(entry, dealer, holder, ownSeed, shares.share(ownSeed)) &&
@@ -69,7 +73,7 @@ func entryOf(shares []byte, holder int) []byte { return shares[holder*entrySize:
 
 func (g *Group) sharesSize() int { return len(g.Members)*entrySize + ed25519.SignatureSize }
 
-// CheckShares checks what a member's Node.Share returned.
+// CheckShares verifies the size and signature of the message that a member's Node.Share returned.
 func (g *Group) CheckShares(member int, msg []byte) error {
 	if !g.all().Has(member) || len(msg) != g.sharesSize() ||
 		!verify(g.Members[member].Key, "shares", g.setup, msg) {
@@ -78,18 +82,20 @@ func (g *Group) CheckShares(member int, msg []byte) error {
 	return nil
 }
 
-// sharers returns the senders of shares that have passed CheckShares.
+// sharers returns the members that sent shares, or an error if there are too few. The shares must
+// have passed CheckShares.
 func (g *Group) sharers(shares Messages) (Set, error) {
 	sharers := shares.Senders()
 	for i := range sharers.All() {
 		if len(shares[i]) != g.sharesSize() {
-			return 0, fmt.Errorf("malformed shares of member %d", i)
+			return 0, fmt.Errorf("malformed shares from member %d", i)
 		}
 	}
 	return sharers, g.checkQuorum("sharers", sharers, g.all())
 }
 
-// Boxes returns what a sharer is sent for Node.Open, cut from the shares of all sharers.
+// Boxes returns the message to send to a member for Node.Open. It contains the entry that each
+// other sharer addressed to that member.
 func (g *Group) Boxes(member int, shares Messages) ([]byte, error) {
 	sharers, err := g.sharers(shares)
 	if err != nil {

@@ -5,18 +5,21 @@ import (
 	"math/bits"
 )
 
-// The check word of numbers x is the sum of r[i]·x[i] modulo a prime, with public coefficients r
-// that follow from the view. It is linear, so the check words of the inputs add up to that of their
-// sum over the integers. A sum that wrapped, or that kept a part of a mask, has another one.
+// The check word is a linear checksum. For a vector x, it is the sum of r[i]·x[i] modulo a prime,
+// where the public coefficients r are derived from the view. The check words of the inputs
+// therefore add up to the check word of their exact integer sum. A sum that overflowed, or that
+// still contains part of a mask, has a different check word.
 //
-// A prime, because modulo 2^64 a wrap of 64 bits would vanish, and two flipped top bits would
-// cancel. No coefficient is zero, so a single wrap or flipped bit is always found.
+// The modulus is prime because, modulo 2^64, an overflow of 64 bits would go unnoticed and two
+// flipped top bits would cancel. No coefficient is zero, so a single overflow or flipped bit is
+// always detected.
 //
-// Each node's check word has masks of its own, uniform modulo the prime. So the coordinator learns
-// only the check word of the sum. It is no defence against a node that lies about its input.
+// Each node's check word has its own masks, which are uniform modulo the prime, so the coordinator
+// learns only the check word of the sum. The check word does not protect against a Byzantine node
+// that submits a false input.
 const prime = 1<<61 - 1
 
-// reduce returns hi·2^64 + lo modulo the prime, in which 2^61 is 1.
+// reduce returns hi·2^64 + lo modulo the prime, using 2^61 ≡ 1.
 func reduce(hi, lo uint64) uint64 {
 	x := lo&prime + lo>>61 + (hi<<3)&prime + hi>>58
 	x = x&prime + x>>61
@@ -30,7 +33,7 @@ func addCheck(a, b uint64, subtract bool) uint64 {
 	return reduce(0, a+b)
 }
 
-// checker computes a check word over chunks, which must come in order.
+// checker computes a check word incrementally. Chunks must be added in order.
 type checker struct {
 	coefficients cipher.Stream
 	word         uint64
@@ -46,11 +49,11 @@ func (c *checker) add(numbers []int64, signed bool) {
 	stream := c.buffer[:8*len(numbers)]
 	c.coefficients.XORKeyStream(stream, zeros[:len(stream)])
 	sign := uint64(flag(signed))
-	var low, middle, high, carry uint64 // the sum, reduced only at the end
+	var low, middle, high, carry uint64 // 192-bit sum, reduced only at the end
 	for i, x := range numbers {
 		r := le.Uint64(stream[8*i:])>>4 + 1 // 1 to 2^60
 		hi, lo := bits.Mul64(r, uint64(x))
-		// A negative number was taken as x + 2^64, so take r·2^64 away again.
+		// A negative x was multiplied as x + 2^64, so subtract r·2^64.
 		hi += (prime - r) & -(uint64(x) >> 63 & sign)
 		low, carry = bits.Add64(low, lo, 0)
 		middle, carry = bits.Add64(middle, hi, carry)

@@ -9,11 +9,12 @@ import (
 	"slices"
 )
 
-// domain starts everything that is hashed, signed or derived, so that nothing made here is valid
-// for another use of a node's key.
+// domain is the domain separation prefix of everything that this package hashes, signs or derives,
+// so that no result is valid for another use of a node's key.
 const domain = "choir secagg 1 "
 
-// digest hashes parts for a purpose. The purpose fixes where one part ends and the next begins.
+// digest hashes the concatenation of parts, with purpose as domain separation. The parts have no
+// length prefixes, so each purpose must use an unambiguous layout.
 func digest(purpose string, parts ...[]byte) (sum [32]byte) {
 	h := sha256.New()
 	h.Write([]byte(domain + purpose + "\x00"))
@@ -33,14 +34,14 @@ func sign(key ed25519.PrivateKey, purpose string, context [32]byte, body []byte)
 	return slices.Concat(body, ed25519.Sign(key, statement(purpose, context, body)))
 }
 
-// verify reports whether sign made msg.
+// verify reports whether msg is a valid result of sign for the key, purpose and context.
 func verify(key ed25519.PublicKey, purpose string, context [32]byte, msg []byte) bool {
 	n := len(msg) - ed25519.SignatureSize
 	return n >= 0 && len(key) == ed25519.PublicKeySize &&
 		ed25519.Verify(key, statement(purpose, context, msg[:n]), msg[n:])
 }
 
-// derive is HKDF-SHA-256 for a purpose and some members.
+// derive derives a key with HKDF-SHA-256, bound to a purpose and to the given member indices.
 func derive(secret []byte, salt [32]byte, size int, purpose string, members ...int) []byte {
 	info := []byte(domain + purpose + "\x00")
 	for _, m := range members {
@@ -49,22 +50,23 @@ func derive(secret []byte, salt [32]byte, size int, purpose string, members ...i
 	return must(hkdf.Key(sha256.New, secret, salt[:], string(info), size))
 }
 
-// maskKey returns the X25519 key that a seed stands for.
+// maskKey derives an X25519 private key from a seed.
 func maskKey(seed []byte) *ecdh.PrivateKey {
 	return must(ecdh.X25519().NewPrivateKey(derive(seed, [32]byte{}, 32, "mask key")))
 }
 
-// sharedSecret returns the secret that a key shares with a public key. It refuses keys of low
-// order, with which everybody would know the secret.
+// sharedSecret returns the X25519 shared secret of key and public. It rejects low-order public
+// keys, because they would make the secret predictable.
 func sharedSecret(key *ecdh.PrivateKey, public [32]byte) ([]byte, error) {
 	secret, err := key.ECDH(must(ecdh.X25519().NewPublicKey(public[:])))
 	if err != nil {
-		return nil, fmt.Errorf("unusable key: %w", err)
+		return nil, fmt.Errorf("invalid public key: %w", err)
 	}
 	return secret, nil
 }
 
-// must is for calls that fail only on a wrong size, where the size is a constant of this package.
+// must panics if err is not nil. It wraps calls that fail only on a wrong size, where the size is a
+// constant of this package.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic("secagg: " + err.Error())

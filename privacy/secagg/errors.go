@@ -6,46 +6,48 @@ import (
 )
 
 var (
-	// ErrDemand means that a group does not meet the terms of the job or of the node's owner.
-	ErrDemand = errors.New("the group is too weak")
-	// ErrTooFew means that fewer nodes than the threshold took part in a step.
+	// ErrDemand is returned if a group does not meet the terms of the job or of the node owner.
+	ErrDemand = errors.New("the group does not meet the secure aggregation requirements")
+	// ErrTooFew is returned if fewer nodes than the threshold participated in a step.
 	ErrTooFew = errors.New("fewer nodes than the threshold")
-	// ErrBadSum means that a group's sum cannot be recovered, whoever else answers.
-	ErrBadSum = errors.New("the group's sum is wrong")
-	// ErrWrapped means that a sum with a Modular section failed its check. Most likely it outgrew
-	// its ring, which is nobody's fault. A wrong mask looks the same.
-	ErrWrapped = errors.New("the sum outgrew its ring")
+	// ErrBadSum is returned if a group's sum cannot be recovered, even with more unmask replies.
+	ErrBadSum = errors.New("the group's sum is invalid")
+	// ErrWrapped is returned if a sum with a Modular section fails its checksum. The most likely
+	// cause is that the sum overflowed its bit width, which no node is to blame for. A wrong mask
+	// has the same effect.
+	ErrWrapped = errors.New("the masked sum overflowed")
 
-	errStep = errors.New("the node is not at this step")
+	errStep = errors.New("the node is not at this step of the protocol")
 )
 
-// FaultKind says what a member did wrong.
+// FaultKind identifies how a member violated the protocol.
 type FaultKind uint8
 
-// Kinds of faults.
+// The kinds of protocol violation.
 const (
-	// BadBox: the member's box did not open, or its shares missed their hashes. Only the recipient
-	// can tell, so others cannot know which of the two is broken.
+	// BadBox means that the member's encrypted shares failed to decrypt or did not match their
+	// hashes. Only the recipient can check this, so other parties cannot tell whether the sender or
+	// the recipient is faulty.
 	BadBox FaultKind = iota + 1
-	// WrongShare: the member answered with a share that it was not dealt.
+	// WrongShare means that the member revealed a share that differs from the one it received.
 	WrongShare
-	// WrongDealer: the shares that the member dealt do not give the seed that it announced.
+	// WrongDealer means that the member's shares do not reconstruct the seed that it committed to.
 	WrongDealer
 )
 
 func (k FaultKind) String() string {
 	switch k {
 	case BadBox:
-		return "sent a box that does not open or does not fit its hashes"
+		return "sent encrypted shares that fail to decrypt or do not match their hashes"
 	case WrongShare:
-		return "answered with a wrong share"
+		return "revealed a wrong share"
 	case WrongDealer:
-		return "dealt shares of another seed than it announced"
+		return "sent shares that do not match the seed it announced"
 	}
 	return fmt.Sprintf("fault %d", uint8(k))
 }
 
-// Fault names a member of a group that broke the protocol.
+// Fault is an error that identifies a group member that violated the protocol.
 type Fault struct {
 	Kind   FaultKind
 	Member int // index in Group.Members

@@ -5,21 +5,21 @@ import (
 	"math/bits"
 )
 
-// Group is the nodes whose masks cancel each other. It must not be changed, and is safe for
-// concurrent use.
+// Group is a set of nodes whose pairwise masks cancel each other. It must not be modified, and is
+// safe for concurrent use.
 type Group struct {
 	Terms
-	Unit    uint64   // a power of two, at least every weight of the round
-	Members []Member // in the order of their names
+	Unit    uint64   // a power of two that no weight in the round exceeds
+	Members []Member // sorted by name
 
-	setup [32]byte // binds the work and all of the above but the names
-	work  [32]byte // that the members do; it is not the setup's if they have adopted that
+	setup [32]byte // digest of the work and of the fields above, except the members' names
+	work  [32]byte // the members' actual work; after Adopt, it differs from the work in setup
 }
 
-// Threshold returns how many members must take part in every step.
+// Threshold returns the minimum number of members that must participate in every step.
 func (g *Group) Threshold() int { return g.Terms.Threshold(len(g.Members)) }
 
-// Weights returns the weights of the sharers, in their order.
+// Weights returns the weights of the sharers, in the order of Members.
 func (g *Group) Weights(sharers Set) []uint64 {
 	var weights []uint64
 	for i := range (sharers & g.all()).All() {
@@ -28,8 +28,9 @@ func (g *Group) Weights(sharers Set) []uint64 {
 	return weights
 }
 
-// Evaluates reports whether evaluations may be summed: whichever sharers survive, HideAmong +
-// Colluders of them have validation rows. If not, every node must send zeros in their place.
+// Evaluates reports whether it is safe to sum evaluations, which requires that every possible set
+// of survivors has at least HideAmong + Colluders nodes with validation rows. If it returns false,
+// every node must send zeros instead of its evaluations.
 func (g *Group) Evaluates(sharers Set) bool {
 	sure := g.Threshold()
 	for i := range (sharers & g.all()).All() {
@@ -40,7 +41,7 @@ func (g *Group) Evaluates(sharers Set) bool {
 	return sure >= g.HideAmong+g.Colluders
 }
 
-// Message returns what every member is sent for Node.Share.
+// Message encodes the group, to be sent to every member for Node.Share.
 func (g *Group) Message() []byte {
 	b := make([]byte, 0, 5+len(g.Members)*memberSize)
 	b = append(b, version, byte(g.HideAmong), byte(g.Colluders), byte(bits.TrailingZeros64(g.Unit)),
@@ -57,7 +58,7 @@ func (g *Group) bind(work [32]byte) {
 	g.setup, g.work = digest("setup", work[:], g.Message()), work
 }
 
-// group reads what Message wrote. The result needs check and bind.
+// group decodes the result of Group.Message. The caller must then call check and bind on the group.
 func (r *reader) group() *Group {
 	r.require(r.byte() == version)
 	g := &Group{Terms: Terms{r.byte(), r.byte()}, Unit: 1 << r.uint(1)}
@@ -74,12 +75,14 @@ func (g *Group) check() error {
 		return fmt.Errorf("%w: %w", ErrDemand, err)
 	}
 	if n := len(g.Members); n > MaxGroup || n < g.minGroupSize() {
-		return fmt.Errorf("%w: it has %d nodes; want %d to %d", ErrDemand, n, g.minGroupSize(), MaxGroup)
+		return fmt.Errorf("%w: it has %d nodes; expected %d to %d",
+			ErrDemand, n, g.minGroupSize(), MaxGroup)
 	}
 	seen := make(map[[32]byte]bool, 3*len(g.Members))
 	for i, m := range g.Members {
 		if m.Weight > g.Unit {
-			return fmt.Errorf("member %d has weight %d, above the unit %d", i, m.Weight, g.Unit)
+			return fmt.Errorf("member %d has weight %d, which exceeds the round's maximum of %d",
+				i, m.Weight, g.Unit)
 		}
 		for _, key := range m.keys() {
 			if seen[key] {
@@ -91,13 +94,14 @@ func (g *Group) check() error {
 	return nil
 }
 
-// checkQuorum returns an error unless a set holds enough members, all of them among allowed.
+// checkQuorum returns an error unless s has at least the threshold number of members and is a
+// subset of allowed. what names the set in the error.
 func (g *Group) checkQuorum(what string, s, allowed Set) error {
 	if !s.within(allowed) {
 		return fmt.Errorf("the %s include nodes that missed an earlier step", what)
 	}
 	if s.Len() < g.Threshold() {
-		return fmt.Errorf("%w: %d %s of %d", ErrTooFew, s.Len(), what, g.Threshold())
+		return fmt.Errorf("%w: %d %s, but %d are required", ErrTooFew, s.Len(), what, g.Threshold())
 	}
 	return nil
 }

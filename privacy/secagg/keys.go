@@ -12,25 +12,25 @@ import (
 	"sync"
 )
 
-// MaxMessage bounds the bytes of every message of a node, except its masked input.
+// MaxMessage is the maximum size in bytes of any message from a node, except its masked input.
 const MaxMessage = 16 << 10
 
 const (
 	memberSize = 4*32 + 8 + 1 + ed25519.SignatureSize
-	maxWeight  = 1 << 62 // so that the unit fits an int64
-	maxHints   = 1024    // pins that a node tells the coordinator
+	maxWeight  = 1 << 62 // so that Group.Unit fits in an int64
+	maxHints   = 1024    // maximum number of pinned peers that a node reports to the coordinator
 )
 
-// Member is what a node announces to its group.
+// Member holds the public information that a node announces to its group.
 type Member struct {
 	Name      string // known to coordinators only
 	Key       ed25519.PublicKey
 	Weight    uint64
-	Evaluated bool // whether it has validation rows
+	Evaluated bool // whether the node has validation rows
 
-	channel, mask [32]byte // X25519 keys for boxes and for pairwise masks
-	seedHash      [32]byte // of the seed of its own mask
-	signed        []byte   // all of these but the name, signed over the work
+	channel, mask [32]byte // X25519 public keys for encrypting shares and for pairwise masks
+	seedHash      [32]byte // commitment to the seed of the node's own mask
+	signed        []byte   // all fields above except Name, signed together with the work
 }
 
 func (m *Member) sign(key ed25519.PrivateKey, work [32]byte) {
@@ -52,11 +52,13 @@ func (r *reader) member() Member {
 // keys returns the public keys that must not occur twice in a group.
 func (m *Member) keys() [3][32]byte { return [3][32]byte{[32]byte(m.Key), m.channel, m.mask} }
 
-// Announcement is a member with its owner's demand. The demand only helps Arrange to form a group
-// that the node will accept. It is not sent to peers, and the node checks its group itself.
+// Announcement is a Member together with its node owner's Demand. The demand only helps Arrange to
+// form a group that the node will accept. It is not sent to peers, and the node checks its group
+// independently.
 type Announcement struct {
 	Member
-	// Validates says that the node has evaluations for a set. The caller of ReadKeys sets it.
+	// Validates is true if the node has evaluations to contribute to a fixed set. The caller of
+	// ReadKeys sets it.
 	Validates bool
 
 	demand Terms
@@ -68,9 +70,10 @@ func hint(fingerprint [32]byte) uint64 { return le.Uint64(fingerprint[:]) }
 
 func (m *Member) hint() uint64 { return hint(sha256.Sum256(m.Key)) }
 
-// hintsOf returns the pins that a node tells the coordinator. Of too many, it keeps those that
-// share the most leading bits with the node's own. So nodes with one long list fall into circles in
-// which all still list each other.
+// hintsOf returns the prefixes of the pinned fingerprints that a node reports to the coordinator.
+// If there are more than maxHints, it keeps those that share the most leading bits with the node's
+// own fingerprint. Nodes that use the same long list thus fall into subsets whose members still all
+// list each other.
 func hintsOf(peers [][32]byte, own uint64) []uint64 {
 	hints := make([]uint64, len(peers))
 	for i, p := range peers {
@@ -84,7 +87,7 @@ func hintsOf(peers [][32]byte, own uint64) []uint64 {
 	return hints
 }
 
-// announce returns the first message of a node.
+// announce returns a node's first message: its signed keys and its owner's demand.
 func announce(c *Config, m *Member) []byte {
 	hints := hintsOf(c.Owner.Peers, m.hint())
 	b := slices.Concat(m.signed,
@@ -96,11 +99,12 @@ func announce(c *Config, m *Member) []byte {
 	return sign(c.Key, "demand", c.Work, b)
 }
 
-// lowOrderTestKey is no secret. Agreeing with any key shows whether a public key has low order.
+// lowOrderTestKey is a fixed, non-secret key. A key agreement with any private key reveals whether
+// a public key has low order.
 var lowOrderTestKey = sync.OnceValue(func() *ecdh.PrivateKey { return maskKey(nil) })
 
-// ReadKeys checks what Node.Keys returned, given the node's name and its enrolled key. It refuses
-// all that would make the node's peers refuse their group.
+// ReadKeys parses and verifies the message from Node.Keys, given the node's name and its enrolled
+// key. It rejects any announcement that would make the node's peers reject their group.
 func ReadKeys(
 	work [32]byte, name string, enrolled ed25519.PublicKey, msg []byte,
 ) (*Announcement, error) {
@@ -119,9 +123,9 @@ func ReadKeys(
 	case err != nil:
 		return nil, err
 	case len(name) > math.MaxUint16:
-		return nil, fmt.Errorf("a node's name has %d bytes", len(name))
+		return nil, fmt.Errorf("the node's name is too long (%d bytes)", len(name))
 	case !a.Key.Equal(enrolled):
-		return nil, errors.New("the keys are not announced under the node's enrolled key")
+		return nil, errors.New("the announced identity key is not the node's enrolled key")
 	case !verify(a.Key, "keys", work, a.signed) || !verify(a.Key, "demand", work, msg):
 		return nil, errors.New("the keys are not signed for this task")
 	}

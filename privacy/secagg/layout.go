@@ -6,30 +6,33 @@ import (
 	"math"
 )
 
-// Section is a run of numbers of one width. They add up modulo 2^Bits, so Bits must hold the sum
-// of all sharers' numbers. A sum that wraps is detected, and is lost.
+// Section is a sequence of integers of the same bit width. They are added modulo 2^Bits, so Bits
+// must be large enough for the sum over all sharers. A sum that overflows is detected, but cannot
+// be recovered.
 type Section struct {
 	Length int
 	Bits   int  // 1 to 64
-	Signed bool // two's complement; unsigned numbers of 64 bits are cast to and from int64
-	// whether only the sum must fit, and each input is sent modulo 2^Bits
+	Signed bool // two's complement; unsigned 64-bit values are cast to and from int64
+	// Modular is true if only the sum must fit in Bits. Each input is then sent modulo 2^Bits.
 	Modular bool
 }
 
-// Layout is the shape of an input. Every member must compute the same one by itself, from public
-// facts alone: lengths and widths are not hidden.
+// Layout describes the shape of an input. Every member must independently compute the same layout
+// from public information only, because lengths and widths are not hidden.
 type Layout struct {
 	Cipher   Cipher
 	Sections []Section
 }
 
-// Input writes the numbers of a section, from an offset on, into dst, which holds zeros. It is
-// called once for each number, in order, with at most 4,096 numbers at a time.
+// Input is a callback that supplies a node's input. It writes the values of a section, starting at
+// offset, into dst, which is zeroed. Each value is requested exactly once, in order, and dst has at
+// most 4,096 elements.
 type Input func(section, offset int, dst []int64) error
 
 const sectionSize = 4 + 1 + 1
 
-// Size returns the bytes of a masked input or an encoded Sum, or 0 if the layout is invalid.
+// Size returns the size in bytes of a masked input or an encoded Sum, or 0 if the layout is
+// invalid.
 func (l Layout) Size() int {
 	if l.check() != nil {
 		return 0
@@ -46,7 +49,7 @@ func (l Layout) dataSize() (size int) {
 	return size
 }
 
-// size returns the bytes of a packed section, which fills whole words.
+// size returns the size in bytes of the packed section, rounded up to whole 64-bit words.
 func (s Section) size() int { return int(packedSize(s.Length, s.Bits)) }
 
 func packedSize(length, bits int) int64 { return (int64(length)*int64(bits) + 63) / 64 * 8 }
@@ -58,7 +61,7 @@ func (l Layout) check() error {
 	size := int64(l.headerSize())
 	for i, s := range l.Sections {
 		if s.Bits < 1 || s.Bits > 64 || s.Length < 0 || s.Length > math.MaxInt32 {
-			return fmt.Errorf("section %d has %d numbers of %d bits", i, s.Length, s.Bits)
+			return fmt.Errorf("section %d has an invalid shape: %d values of %d bits", i, s.Length, s.Bits)
 		}
 		if size += packedSize(s.Length, s.Bits); size > math.MaxInt32 {
 			return fmt.Errorf("a masked input would exceed 2 GiB at section %d", i)
@@ -87,15 +90,15 @@ func (r *reader) layout() Layout {
 	return l
 }
 
-// chunkLength is the numbers that are worked on at a time: few enough to stay in the first-level
-// cache while all masks are added. It is a power of two, and a full chunk fills whole words.
+// chunkLength is the number of values that are processed at a time, few enough to stay in the L1
+// cache while all masks are added. It is a power of two, and a full chunk fills whole 64-bit words.
 const chunkLength = 1024
 
-// A chunk is a part of a section, itself described as a section.
+// A chunk is a part of a section. The embedded Section describes the chunk itself.
 type chunk struct {
 	Section
 	section, offset int
-	from, to        int // its bytes among the packed sections
+	from, to        int // the chunk's byte range in the packed data
 }
 
 func (l Layout) chunks() iter.Seq[chunk] {

@@ -12,7 +12,8 @@ import (
 // Cipher is the stream cipher that expands a key into a mask.
 type Cipher uint8
 
-// Ciphers. Without AES instructions, Go's AES is slow and does not take constant time.
+// The supported ciphers. On processors without AES instructions, Go's AES is slow and not
+// constant-time.
 const (
 	AES      Cipher = iota // AES-256 in counter mode
 	ChaCha20               // RFC 8439
@@ -25,7 +26,8 @@ func (c Cipher) check() error {
 	return nil
 }
 
-// stream starts at nonce and counter zero, as each key makes one stream.
+// stream returns the key stream for key. The nonce and the counter start at zero, which is safe
+// because each key is used for only one stream.
 func (c Cipher) stream(key []byte) cipher.Stream {
 	if c == ChaCha20 {
 		return must(chacha20.NewUnauthenticatedCipher(key, make([]byte, chacha20.NonceSize)))
@@ -33,10 +35,11 @@ func (c Cipher) stream(key []byte) cipher.Stream {
 	return cipher.NewCTR(must(aes.NewCipher(key)), make([]byte, aes.BlockSize))
 }
 
-// zeros is only read. Encrypted, it gives a stream's own bytes.
+// zeros must never be written. Encrypting it yields the raw key stream.
 var zeros [8 * chunkLength]byte
 
-// A mask is pseudorandom numbers for a whole layout and its check word. It can be applied once.
+// A mask is a stream of pseudorandom values for a whole layout and its check word. It can be
+// applied only once.
 type mask struct {
 	stream   cipher.Stream
 	check    uint64
@@ -50,24 +53,26 @@ func (v *View) newMask(secret []byte, subtract bool, purpose string, members ...
 	return mask{v.layout.Cipher.stream(key[:32]), check, subtract}
 }
 
-// ownMask returns the mask that only one member adds, or its opposite.
+// ownMask returns the mask that only this member adds. If subtract is true, it returns the negated
+// mask.
 func (v *View) ownMask(seed []byte, member int, subtract bool) mask {
 	return v.newMask(seed, subtract, "own mask", member)
 }
 
-// pairMask returns the mask that a member applies for a peer. The lower of the two adds it, and
-// the higher subtracts it.
+// pairMask returns the pairwise mask that a member applies for a peer. The member with the lower
+// index adds the mask, and the other subtracts it.
 func (v *View) pairMask(secret []byte, member, peer int) mask {
 	return v.newMask(secret, member > peer, "pair mask", min(member, peer), max(member, peer))
 }
 
-// lanes is the masks that are added in one pass. One at a time, adding costs as much as AES.
+// lanes is the number of masks that are added in one pass. Adding one mask per pass would cost as
+// much time as generating it with AES.
 const lanes = 4
 
-// masker applies masks to the chunks of a layout, which must come in order.
+// masker applies masks to the chunks of a layout. Chunks must be passed in order.
 type masker struct {
 	plus, minus []cipher.Stream
-	check       uint64 // what the masks add to the check word
+	check       uint64 // the masks' total contribution to the check word
 	streams     [lanes][8 * chunkLength]byte
 }
 
@@ -84,8 +89,8 @@ func newMasker(masks []mask) *masker {
 	return m
 }
 
-// apply masks the next numbers. Only their low bits mean anything afterwards. Each takes four bytes
-// of every stream, or eight if it has more than 32 bits.
+// apply masks the next chunk of values in place. Only the low bits of each value are meaningful
+// afterwards. Each value consumes four bytes of every stream, or eight if it has more than 32 bits.
 func (m *masker) apply(numbers []int64, bits int) {
 	size, add := 4, m.add32
 	if bits > 32 {
@@ -114,7 +119,7 @@ func (m *masker) fill(streams []cipher.Stream, size int) {
 func (m *masker) add32(numbers []int64, sign int64) {
 	s := &m.streams
 	for i := range numbers {
-		at := 4 * i & (4*chunkLength - 4) // the mask only spares bounds checks
+		at := 4 * i & (4*chunkLength - 4) // the AND only lets the compiler drop bounds checks
 		numbers[i] += sign * int64(le.Uint32(s[0][at:at+4])+le.Uint32(s[1][at:at+4])+
 			le.Uint32(s[2][at:at+4])+le.Uint32(s[3][at:at+4]))
 	}
@@ -129,7 +134,7 @@ func (m *masker) add64(numbers []int64, sign int64) {
 	}
 }
 
-// maskInput appends a member's input to dst, as a Sum with masks applied.
+// maskInput applies the masks to a member's input, and appends the result to dst as an encoded Sum.
 func (v *View) maskInput(dst []byte, member int, masks []mask, in Input) ([]byte, error) {
 	start, size := len(dst), v.layout.Size()
 	dst = slices.Grow(dst, size)[:start+size]
@@ -141,7 +146,7 @@ func (v *View) maskInput(dst []byte, member int, masks []mask, in Input) ([]byte
 		clear(numbers)
 		err := in(c.section, c.offset, numbers)
 		if err == nil && !c.Modular && !c.fits(numbers) {
-			err = fmt.Errorf("a number of section %d does not fit in %d bits", c.section, c.Bits)
+			err = fmt.Errorf("a value in section %d does not fit in %d bits", c.section, c.Bits)
 		}
 		if err != nil {
 			clear(dst[start:])
@@ -153,6 +158,6 @@ func (v *View) maskInput(dst []byte, member int, masks []mask, in Input) ([]byte
 	}
 	s := Sum{view: v.digest, members: Set(0).With(member), layout: v.layout}
 	s.check = addCheck(checker.word, m.check, false)
-	s.appendHeader(dst[:start]) // in place, before the data
+	s.appendHeader(dst[:start]) // fills the space reserved before the data
 	return dst, nil
 }

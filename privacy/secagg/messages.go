@@ -1,10 +1,10 @@
 package secagg
 
-// Messages holds what the members of one group sent in one step, by their index. A message that is
-// missing is empty.
+// Messages holds the messages that the members of one group sent in one step, indexed by member. A
+// missing message is empty.
 type Messages [][]byte
 
-// Senders returns the members whose message is there.
+// Senders returns the members that have sent a message.
 func (m Messages) Senders() Set {
 	var s Set
 	for i, msg := range m {
@@ -15,8 +15,8 @@ func (m Messages) Senders() Set {
 	return s
 }
 
-// EncodeMessages returns the shares or the confirmations of all groups, for coordinators to store.
-// Answers must never be stored.
+// EncodeMessages encodes the shares or the confirmations of all groups, for the coordinators to
+// store. Unmask replies must never be stored.
 func EncodeMessages(groups []Messages) []byte {
 	size := 5
 	for _, g := range groups {
@@ -36,7 +36,7 @@ func EncodeMessages(groups []Messages) []byte {
 	return b
 }
 
-// DecodeMessages reads what EncodeMessages wrote. The messages are parts of b.
+// DecodeMessages decodes the result of EncodeMessages. The messages share memory with b.
 func DecodeMessages(b []byte) ([]Messages, error) {
 	r := reader{rest: b}
 	r.require(r.byte() == version)

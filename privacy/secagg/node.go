@@ -10,14 +10,15 @@ import (
 	"slices"
 )
 
-// Config is what a node brings to one attempt at a round.
+// Config holds a node's settings for one attempt at a round.
 type Config struct {
-	Key ed25519.PrivateKey // the node's lasting identity
-	// Work is a hash of all that the node's input was computed from, apart from its own rows:
-	// federation, job, round, attempt and model. The node must compute it itself. Nodes with
-	// different work refuse each other.
+	Key ed25519.PrivateKey // the node's long-term identity key
+	// Work is a hash of everything that the node's input depends on, except the node's own rows:
+	// federation, job, round, attempt and model. The node must compute the hash itself. Nodes with
+	// different values of Work reject each other.
 	Work [32]byte
-	// Ahead says that the work is not known yet, and Work names only the attempt; see Node.Adopt.
+	// Ahead is true if the work is not known yet, and Work identifies only the attempt. See
+	// Node.Adopt.
 	Ahead     bool
 	Weight    uint64 // public, at most 2^62
 	Evaluated bool   // public: whether the node has validation rows
@@ -30,19 +31,19 @@ func (c *Config) check() error {
 		return errors.New("the node has no Ed25519 key")
 	}
 	if c.Weight > maxWeight {
-		return fmt.Errorf("the weight is %d; want at most 2^62", c.Weight)
+		return fmt.Errorf("the weight is %d; expected at most 2^62", c.Weight)
 	}
 	if err := c.Job.Validate(); err != nil {
 		return fmt.Errorf("the job's %w", err)
 	}
 	if o := c.Owner; min(o.HideAmong, o.Colluders) < 0 || max(o.HideAmong, o.Colluders) > MaxGroup {
-		return fmt.Errorf("the owner's hide_among is %d and colluders %d; want 0 to %d",
+		return fmt.Errorf("the node owner's hide_among is %d and colluders is %d; expected 0 to %d",
 			o.HideAmong, o.Colluders, MaxGroup)
 	}
 	return nil
 }
 
-// The steps of a node, each named after what it has done last.
+// step is a node's protocol state, named after the last action that the node completed.
 type step uint8
 
 const (
@@ -54,36 +55,38 @@ const (
 	confirmed
 )
 
-// Node is one node's side of one attempt at a round. Call Keys, Share, Open, Mask and Confirm in
-// this order. A step that is repeated with the same question gives the same answer, except Mask,
-// and one with another question fails. The caller must not change an answer's bytes.
+// Node is a node's side of the protocol for one attempt at a round. Call Keys, Share, Open, Mask
+// and Confirm in this order. Repeating a step with the same argument returns the same result,
+// except for Mask, which works only once. Repeating a step with a different argument fails. The
+// caller must not modify the returned bytes.
 //
-// A Node cannot be stored, so an old disk cannot make it use a mask twice. It is not safe for
-// concurrent use.
+// A Node cannot be serialised, so restoring an old disk image cannot make it reuse a mask. It is
+// not safe for concurrent use.
 type Node struct {
 	config Config
 	rand   io.Reader
 	step   step
 	member Member
 
-	keys, shares []byte // what it sent
+	keys, shares []byte // the messages that the node sent
 	group        *Group
 	self         int
-	boxes        [32]byte // hash of what it opened
+	boxes        [32]byte // hash of the message passed to Open
 	sharers      Set
 	view         *View
 	prepared     *Prepared
 
-	// Secrets. Each is erased after its last use.
-	seeds    []scalar // ownSeed, pairSeed
+	// The fields below are secret. Each is erased after its last use.
+	seeds    []scalar // indexed by ownSeed and pairSeed
 	channel  *ecdh.PrivateKey
 	mask     *ecdh.PrivateKey
-	channels [MaxGroup][]byte     // by peer
-	pairs    [MaxGroup][]byte     // by peer
-	held     [MaxGroup]heldShares // by dealer
+	channels [MaxGroup][]byte     // shared secrets for encrypting shares, by peer
+	pairs    [MaxGroup][]byte     // shared secrets for pairwise masks, by peer
+	held     [MaxGroup]heldShares // received shares, by dealer
 }
 
-// NewNode draws fresh keys and seeds. rand must be a cryptographic source; Share uses it too.
+// NewNode returns a Node with fresh keys and seeds. rand must be cryptographically secure; Share
+// also reads from it.
 func NewNode(c Config, rand io.Reader) (*Node, error) {
 	if err := c.check(); err != nil {
 		return nil, err
@@ -110,17 +113,18 @@ func NewNode(c Config, rand io.Reader) (*Node, error) {
 // Keys returns the node's first message, for ReadKeys.
 func (n *Node) Keys() []byte { return n.keys }
 
-// Group returns the group that Share accepted, or nil. Its members have no names.
+// Group returns the group that Share accepted, or nil before that. The members' names are empty.
 func (n *Node) Group() *Group { return n.group }
 
-// Share checks the node's group, as Group.Message wrote it, and returns shares of the node's seeds,
-// sealed for each peer. The error wraps ErrDemand if the group is too weak for job or owner.
+// Share checks the node's group, as encoded by Group.Message, and returns shares of the node's
+// seeds, encrypted for each peer. The error wraps ErrDemand if the group does not meet the terms of
+// the job or of the node owner.
 func (n *Node) Share(group []byte) ([]byte, error) {
 	switch {
 	case n.step == erased:
 		return nil, errStep
 	case n.step >= shared && !bytes.Equal(group, n.group.Message()):
-		return nil, errors.New("the node's keys already serve another group")
+		return nil, errors.New("the node's keys are already in use for another group")
 	case n.step >= shared:
 		return n.shares, nil
 	}
@@ -140,7 +144,7 @@ func (n *Node) Share(group []byte) ([]byte, error) {
 	return n.shares, nil
 }
 
-// accept reads and checks a group, and finds the node in it.
+// accept decodes and checks a group, and returns it with the node's index in it.
 func (n *Node) accept(msg []byte) (g *Group, self int, err error) {
 	r := reader{rest: msg}
 	g = r.group()
@@ -154,12 +158,12 @@ func (n *Node) accept(msg []byte) (g *Group, self int, err error) {
 		return bytes.Equal(m.signed, n.member.signed)
 	})
 	if self < 0 {
-		return nil, 0, errors.New("the group lacks the node's own keys")
+		return nil, 0, errors.New("the group does not contain the node's own keys")
 	}
 	owner := n.config.Owner.of(g.Members, self)
 	if want := n.config.Job.join(owner); g.join(want) != g.Terms {
-		return nil, 0, fmt.Errorf("%w: it has hide_among %d and colluders %d; the node needs %d "+
-			"and %d, counting %d members that are not pinned", ErrDemand, g.HideAmong, g.Colluders,
+		return nil, 0, fmt.Errorf("%w: it has hide_among %d, colluders %d; the node needs %d and %d, "+
+			"counting %d unpinned members", ErrDemand, g.HideAmong, g.Colluders,
 			want.HideAmong, want.Colluders, owner.Colluders-n.config.Owner.Colluders)
 	}
 	for i, m := range g.Members {
@@ -175,7 +179,8 @@ func (n *Node) accept(msg []byte) (g *Group, self int, err error) {
 func channelOf(m *Member) [32]byte { return m.channel }
 func maskOf(m *Member) [32]byte    { return m.mask }
 
-// sharedSecrets computes the secrets that a key shares with one of the keys of each peer.
+// sharedSecrets computes the shared secret of key with each peer. The function of selects which of
+// the peer's public keys to use.
 func sharedSecrets(
 	secrets *[MaxGroup][]byte, key *ecdh.PrivateKey, g *Group, peers Set, of func(*Member) [32]byte,
 ) (err error) {
@@ -187,7 +192,8 @@ func sharedSecrets(
 	return nil
 }
 
-// deal splits both seeds, keeps the node's own shares, and returns an entry for each member.
+// deal splits both seeds into secret shares, keeps the node's own shares, and returns an entry for
+// each member.
 func (n *Node) deal(g *Group, self int) ([]byte, error) {
 	t := g.Threshold()
 	coefficients, err := randomScalars(n.rand, 2*t)
@@ -211,15 +217,15 @@ func (n *Node) deal(g *Group, self int) ([]byte, error) {
 	return entries, nil
 }
 
-// Open checks the sharers and opens their boxes, as Group.Boxes wrote them. If a box is bad, the
-// error is a *Fault that names its dealer.
+// Open checks the set of sharers and decrypts their shares, as encoded by Group.Boxes. If a
+// sharer's box is invalid, the error is a *Fault that identifies that sharer.
 func (n *Node) Open(boxes []byte) (sharers Set, err error) {
 	hash := digest("boxes", boxes)
 	switch {
 	case n.step < shared:
 		return 0, errStep
 	case n.step >= opened && hash != n.boxes:
-		return 0, errors.New("the node was already told other sharers or boxes")
+		return 0, errors.New("the node has already received different sharers or shares")
 	case n.step >= opened:
 		return n.sharers, nil
 	}
@@ -248,9 +254,9 @@ func (n *Node) Open(boxes []byte) (sharers Set, err error) {
 	return sharers, nil
 }
 
-// Mask appends the masked input to dst, for View.ReadInput. It works once, since two inputs under
-// one mask would give away their difference: to send again, keep the result. If it fails, the node
-// is erased. It allocates little but the result.
+// Mask appends the masked input to dst, for View.ReadInput. It can be called only once, because two
+// inputs with the same mask would reveal their difference; keep the result if you need to resend
+// it. If masking fails, the node is erased. Mask allocates little besides the result.
 func (n *Node) Mask(dst []byte, l Layout, in Input) ([]byte, error) {
 	if n.step > opened {
 		return nil, errors.New("the node has already used its masks")
@@ -275,14 +281,14 @@ func (n *Node) Mask(dst []byte, l Layout, in Input) ([]byte, error) {
 	return dst, err
 }
 
-// Confirm accepts one set of survivors: the members whose masked inputs are in the sum. It returns
-// the node's answer for them, and erases all other secrets.
+// Confirm commits the node to one set of survivors, the members whose masked inputs are in the sum.
+// It returns the node's prepared unmask reply for that set, and erases all other secrets.
 func (n *Node) Confirm(survivors Set) (*Prepared, error) {
 	switch {
 	case n.step < masked:
 		return nil, errStep
 	case n.step == confirmed && survivors != n.prepared.survivors:
-		return nil, errors.New("the node has already confirmed other survivors")
+		return nil, errors.New("the node has already confirmed a different set of survivors")
 	case n.step == confirmed:
 		return n.prepared, nil
 	}
@@ -302,7 +308,8 @@ func (n *Node) Confirm(survivors Set) (*Prepared, error) {
 	return n.prepared, nil
 }
 
-// revealed returns which of a sharer's seeds is recovered.
+// revealed returns which of a sharer's two seeds is revealed: ownSeed for a survivor, and pairSeed
+// otherwise.
 func revealed(survivors Set, sharer int) int {
 	if survivors.Has(sharer) {
 		return ownSeed
@@ -310,8 +317,9 @@ func revealed(survivors Set, sharer int) int {
 	return pairSeed
 }
 
-// Erase ends the node's part, and overwrites its secrets as far as Go allows: copies inside the
-// standard library are left to the garbage collector. A Prepared that it returned stays usable.
+// Erase ends the node's participation, and overwrites its secrets as far as Go allows: copies
+// inside the standard library are left to the garbage collector. A Prepared that Confirm has
+// returned remains usable.
 func (n *Node) Erase() {
 	n.step, n.channel, n.mask, n.prepared = erased, nil, nil, nil
 	n.eraseMasks()

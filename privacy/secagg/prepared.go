@@ -8,14 +8,15 @@ import (
 	"slices"
 )
 
-// Prepared is all that remains of a node that has confirmed: one share for each sharer, which it
-// gives away only when enough survivors have confirmed the same. It can be stored, so that the node
-// can answer after a restart, but must be kept secret. It can never answer for other survivors.
+// Prepared is the state that a node keeps after Confirm: an unmask reply with one share for each
+// sharer. The reply is released only once enough survivors have confirmed the same set of
+// survivors, and is never valid for a different set. A Prepared can be stored, so that the node can
+// reply after a restart, but it must be kept secret.
 type Prepared struct {
 	view         [32]byte
 	threshold    int
 	survivors    Set
-	keys         []ed25519.PublicKey // of the survivors
+	keys         []ed25519.PublicKey // the survivors' public keys
 	confirmation []byte
 	answer       []byte // nil once erased
 }
@@ -33,17 +34,18 @@ func prepare(key ed25519.PrivateKey, v *View, survivors Set, shares []byte) *Pre
 	return p
 }
 
-// Confirmation returns the node's signature of its view and the survivors.
+// Confirmation returns the node's signature over its view and the set of survivors.
 func (p *Prepared) Confirmation() []byte { return p.confirmation }
 
-// Set returns the survivors.
+// Set returns the set of survivors.
 func (p *Prepared) Set() Set { return p.survivors }
 
-// Survivors returns the keys of the survivors, in their order in the group.
+// Survivors returns the public keys of the survivors, in the order of Group.Members.
 func (p *Prepared) Survivors() []ed25519.PublicKey { return slices.Clone(p.keys) }
 
-// Unmask returns the node's answer, if Group.Certificate shows that enough survivors confirmed the
-// same view and the same survivors. The answers of a group open its sum to whoever reads them.
+// Unmask returns the node's unmask reply, provided that the certificate (from Group.Certificate)
+// shows that enough survivors confirmed the same view and the same survivors. Anyone who reads a
+// group's replies can unmask its sum.
 func (p *Prepared) Unmask(certificate []byte) ([]byte, error) {
 	if p.answer == nil {
 		return nil, errStep
@@ -55,27 +57,29 @@ func (p *Prepared) Unmask(certificate []byte) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case !signers.within(p.survivors):
-		return nil, errors.New("the certificate is signed by nodes that are no survivors")
+		return nil, errors.New("the certificate is signed by nodes that are not survivors")
 	case signers.Len() < p.threshold:
-		return nil, fmt.Errorf("%w: %d confirmations of %d", ErrTooFew, signers.Len(), p.threshold)
+		return nil, fmt.Errorf("%w: %d confirmations, but %d are required",
+			ErrTooFew, signers.Len(), p.threshold)
 	}
 	signed := outcome(p.view, p.survivors)
 	for i := range signers.All() {
 		signature := signatures[signers.rank(i)*ed25519.SignatureSize:][:ed25519.SignatureSize]
 		if !verify(p.keys[p.survivors.rank(i)], "confirmation", signed, signature) {
-			return nil, fmt.Errorf("member %d did not confirm what this node confirmed", i)
+			return nil, fmt.Errorf("member %d did not confirm the same survivors and view as this node", i)
 		}
 	}
 	return bytes.Clone(p.answer), nil
 }
 
-// Erase overwrites the answer.
+// Erase overwrites the unmask reply. Unmask fails afterwards.
 func (p *Prepared) Erase() {
 	clear(p.answer)
 	p.answer = nil
 }
 
-// Encode returns at most 4.3 kB, which are secret. The caller must protect them against change too.
+// Encode serialises p into at most 4.3 kB. The caller must keep the result secret and protect it
+// against modification.
 func (p *Prepared) Encode() []byte {
 	b := append(append([]byte{version}, p.view[:]...), byte(p.threshold))
 	b = le.AppendUint64(b, uint64(p.survivors))
@@ -85,7 +89,7 @@ func (p *Prepared) Encode() []byte {
 	return slices.Concat(b, p.confirmation, p.answer)
 }
 
-// DecodePrepared reads what Encode wrote. It keeps nothing of b.
+// DecodePrepared decodes the result of Prepared.Encode. It does not retain b.
 func DecodePrepared(b []byte) (*Prepared, error) {
 	r := reader{rest: b}
 	r.require(r.byte() == version)
@@ -98,7 +102,7 @@ func DecodePrepared(b []byte) (*Prepared, error) {
 	p.answer = bytes.Clone(r.take(len(r.rest)))
 	r.require(size%shareSize == 0 && size/shareSize <= MaxGroup && size/shareSize >= len(p.keys))
 	r.require(p.threshold >= MinGroup && p.threshold <= len(p.keys))
-	if err := r.end("prepared answer"); err != nil {
+	if err := r.end("prepared unmask reply"); err != nil {
 		return nil, err
 	}
 	return p, nil

@@ -7,19 +7,21 @@ import (
 	"fmt"
 )
 
-// A probe finds a member that computes wrong masks, after its group's sum has failed. Each survivor
-// masks zeros in a subgroup with made-up peers, whose secrets follow from the view. All of that is
-// public, so the coordinator computes the same, and learns nothing but who differs.
+// A probe identifies a member that computes wrong masks, after its group's sum has failed the
+// checksum. Each survivor masks a vector of zeros together with synthetic peers, whose secrets are
+// derived from the view. All of these inputs are public, so the coordinator computes the same
+// result, and learns only which members' results differ.
 
-// ProbeSize is the bytes of what Node.SignProbe returns.
+// ProbeSize is the size in bytes of the result of Node.SignProbe.
 const ProbeSize = sha256.Size + ed25519.SignatureSize
 
-// probePeers is the made-up peers on each side of the member: the added and the subtracted masks
-// both fill all lanes once, and some a second time.
+// probePeers is the number of synthetic peers on each side of the member. It is chosen so that both
+// the added and the subtracted masks need one full pass over all lanes and one partial pass.
 const probePeers = lanes + 1
 
-// MaskZeros returns the node's probe, for SignProbe. It depends only on the view that Mask used, so
-// it is as large as the masked input, and a coordinator chooses nothing in it.
+// MaskZeros returns the node's probe, a masked vector of zeros, for SignProbe. The probe is as
+// large as the masked input. It depends only on the view that Mask used, so a coordinator cannot
+// influence it.
 func (n *Node) MaskZeros() ([]byte, error) {
 	if n.step < masked {
 		return nil, errStep
@@ -27,7 +29,7 @@ func (n *Node) MaskZeros() ([]byte, error) {
 	return n.view.maskZeros(), nil
 }
 
-// SignProbe returns the message for View.CheckProbe, given what MaskZeros returned.
+// SignProbe signs the hash of the result of MaskZeros, and returns the message for View.CheckProbe.
 func (n *Node) SignProbe(zeros []byte) ([]byte, error) {
 	if n.step < masked {
 		return nil, errStep
@@ -36,7 +38,8 @@ func (n *Node) SignProbe(zeros []byte) ([]byte, error) {
 	return sign(n.config.Key, "probe", n.view.digest, hash[:]), nil
 }
 
-// maskZeros masks zeros under a view of its own, so the result is no input of any round.
+// maskZeros masks a vector of zeros under a separate, derived view, so the result is not a valid
+// input in any round.
 func (v *View) maskZeros() []byte {
 	made := &View{layout: v.layout, digest: digest("probe view", v.digest[:])}
 	seed := made.digest[:]
@@ -48,7 +51,8 @@ func (v *View) maskZeros() []byte {
 	return must(made.maskInput(nil, probePeers, masks, func(int, int, []int64) error { return nil }))
 }
 
-// CheckProbe checks that a member's Node.SignProbe returned msg. WrongMaskers judges its content.
+// CheckProbe verifies that msg is a member's signed result of Node.SignProbe. WrongMaskers checks
+// whether the probe is correct.
 func (v *View) CheckProbe(member int, msg []byte) error {
 	if !v.sharers.Has(member) || len(msg) != ProbeSize ||
 		!verify(v.group.Members[member].Key, "probe", v.digest, msg) {
@@ -57,9 +61,9 @@ func (v *View) CheckProbe(member int, msg []byte) error {
 	return nil
 }
 
-// WrongMaskers returns the members whose probes differ from this machine's, given probes that have
-// passed CheckProbe. If all differ, this machine may be the broken one, so it returns an error and
-// names nobody.
+// WrongMaskers returns the members whose probes differ from the one that this machine computes. The
+// probes must have passed CheckProbe. If all of them differ, this machine may be the faulty one, so
+// WrongMaskers returns an error and no members.
 func (v *View) WrongMaskers(probes Messages) (wrong Set, err error) {
 	want := digest("probe", v.maskZeros())
 	for i := range probes.Senders().All() {
@@ -68,8 +72,8 @@ func (v *View) WrongMaskers(probes Messages) (wrong Set, err error) {
 		}
 	}
 	if wrong != 0 && wrong == probes.Senders() {
-		return 0, fmt.Errorf("all %d probes differ from this machine's; check its hardware, and "+
-			"that of the group's nodes", wrong.Len())
+		return 0, fmt.Errorf("all %d probes differ from this machine's result; check the hardware of "+
+			"this machine and of the group's nodes", wrong.Len())
 	}
 	return wrong, nil
 }

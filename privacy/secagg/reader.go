@@ -5,18 +5,20 @@ import (
 	"fmt"
 )
 
-// version is the first byte of what is stored or sent without a signature that implies it.
+// version is the format version. It is the first byte of each stored or sent message, except
+// messages whose signature already implies the version.
 const version = 1
 
 var le = binary.LittleEndian
 
-// reader cuts fields from a message. After a short read it returns zeros, and end reports it.
+// reader decodes the fields of a message. After a short read it returns zeros, and end reports the
+// error.
 type reader struct {
 	rest []byte
 	bad  bool
 }
 
-// take returns the next n bytes without copying them, or nil.
+// take returns the next n bytes without copying them, or nil if too few remain.
 func (r *reader) take(n int) []byte {
 	if r.bad || n < 0 || n > len(r.rest) {
 		r.bad = true
@@ -43,8 +45,9 @@ func (r *reader) hash() (h [32]byte) {
 	return h
 }
 
-// count reads the number of items that follow, each of at least itemSize bytes. So a short message
-// cannot make its reader allocate much.
+// count reads the number of items that follow, as an integer of size bytes. It checks that the rest
+// of the message has at least itemSize bytes per item, so that a short message cannot cause a large
+// allocation.
 func (r *reader) count(size, itemSize int) int {
 	n := r.uint(size)
 	r.require(n <= uint64(len(r.rest)/itemSize))
@@ -56,7 +59,7 @@ func (r *reader) count(size, itemSize int) int {
 
 func (r *reader) require(ok bool) { r.bad = r.bad || !ok }
 
-// end returns an error unless all was read and nothing is left.
+// end returns an error if any read failed or if unread bytes remain.
 func (r *reader) end(what string) error {
 	if r.bad || len(r.rest) > 0 {
 		return fmt.Errorf("malformed %s", what)

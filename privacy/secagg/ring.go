@@ -2,10 +2,11 @@ package secagg
 
 import "math/bits"
 
-// Numbers are packed without gaps, lowest bit first, into little-endian words of 64 bits. Masked
-// inputs are added as they lie, a word at a time, so a sum takes no more memory than one input.
+// Values are packed without gaps, lowest bit first, into little-endian 64-bit words. Masked inputs
+// are added in packed form, one word at a time, so a sum needs no more memory than one input.
 
-// topBits returns words in which the top bit of every number is set.
+// topBits returns a bit mask of the given number of words, in which the top bit of every packed
+// value is set.
 func topBits(width, words int) []uint64 {
 	tops := make([]uint64, words)
 	for at := width - 1; at < 64*min(words, width); at += width {
@@ -17,7 +18,7 @@ func topBits(width, words int) []uint64 {
 	return tops
 }
 
-// topsByWidth keeps the results of topBits.
+// topsByWidth caches the results of topBits by bit width.
 type topsByWidth [65][]uint64
 
 func (t *topsByWidth) of(c chunk) []uint64 {
@@ -28,21 +29,24 @@ func (t *topsByWidth) of(c chunk) []uint64 {
 	return t[c.Bits][:words]
 }
 
-// addPacked adds src to dst. With their top bits cleared, no number carries into the next. The top
-// bits are then added without carry (Warren, Hacker's Delight, section 2-18).
+// addPacked adds the packed values in src to those in dst. It first adds them with their top bits
+// cleared, so that no value carries into the next. It then adds the top bits without carry (Warren,
+// Hacker's Delight, section 2-18).
 func addPacked(dst, src []byte, tops []uint64) {
 	var carry uint64
 	for i, top := range tops {
 		d := dst[8*i : 8*i+8 : 8*i+8]
 		a, b := le.Uint64(d), le.Uint64(src[8*i:8*i+8:8*i+8])
-		// Each word holds a top bit, so a carry that comes in cannot go out again.
+		// Each word contains a cleared top bit, so an incoming carry cannot propagate out of the
+		// word.
 		low, out := bits.Add64(a&^top, b&^top, 0)
 		le.PutUint64(d, (low+carry)^(a^b)&top)
 		carry = out
 	}
 }
 
-// subPacked subtracts src from dst. With its top bit set, no number borrows from the next.
+// subPacked subtracts the packed values in src from those in dst. It sets their top bits first, so
+// that no value borrows from the next.
 func subPacked(dst, src []byte, tops []uint64) {
 	var borrow uint64
 	for i, top := range tops {
@@ -54,7 +58,7 @@ func subPacked(dst, src []byte, tops []uint64) {
 	}
 }
 
-// padding returns the bits of a section's last word that belong to no number. They are zero.
+// padding returns a mask of the unused bits in a section's last word. These bits must be zero.
 func (s Section) padding() uint64 {
 	used := uint(s.Length%64*s.Bits) % 64
 	if used == 0 {
@@ -63,13 +67,14 @@ func (s Section) padding() uint64 {
 	return ^uint64(0) << used
 }
 
-// trim clears the padding of a packed section that is not empty.
+// trim clears the padding bits of a packed section, which must not be empty.
 func (s Section) trim(packed []byte) {
 	last := packed[len(packed)-8:]
 	le.PutUint64(last, le.Uint64(last)&^s.padding())
 }
 
-// signExtend returns the number whose low bits are those of v.
+// signExtend converts the low s.Bits bits of v to an int64, extending the sign if the section is
+// signed.
 func (s Section) signExtend(v uint64) int64 {
 	spare := uint(64-s.Bits) & 63
 	if s.Signed {
@@ -87,7 +92,7 @@ func (s Section) fits(numbers []int64) bool {
 	return lost == 0
 }
 
-// pack writes the low bits of numbers to dst.
+// pack packs the low s.Bits bits of each number into dst.
 func (s Section) pack(dst []byte, numbers []int64) {
 	var word uint64
 	width, used := uint(s.Bits), uint(0)
@@ -106,7 +111,7 @@ func (s Section) pack(dst []byte, numbers []int64) {
 	}
 }
 
-// unpack reads numbers from an offset on.
+// unpack fills dst with the values of a packed section, starting at index offset.
 func (s Section) unpack(dst []int64, packed []byte, offset int) {
 	width := uint64(s.Bits)
 	at := uint64(offset) * width

@@ -2,17 +2,18 @@ package secagg
 
 import "fmt"
 
-// Roster is the groups of one attempt at a round. It must not be changed, and is safe for
+// Roster holds the groups of one attempt at a round. It must not be modified, and is safe for
 // concurrent use.
 type Roster struct {
-	Unit   uint64 // the least power of two that no member's weight exceeds
+	Unit   uint64 // the smallest power of two that no member's weight exceeds
 	Groups []*Group
 
 	work   [32]byte
 	places map[string][2]int
 }
 
-// newRoster completes groups that have terms and members.
+// newRoster builds a roster from groups whose Terms and Members are set, and fills in their other
+// fields.
 func newRoster(work [32]byte, groups []*Group) *Roster {
 	r := &Roster{Unit: 1, Groups: groups, work: work, places: map[string][2]int{}}
 	for i, g := range groups {
@@ -30,13 +31,14 @@ func newRoster(work [32]byte, groups []*Group) *Roster {
 	return r
 }
 
-// Find returns a node's indices in Groups and in that group's Members.
+// Find returns the index of a node's group in Groups, and the node's index in that group's Members.
 func (r *Roster) Find(name string) (group, member int, ok bool) {
 	p, ok := r.places[name]
 	return p[0], p[1], ok
 }
 
-// Encode returns the roster for coordinators to store. It holds no secret and no owner's pins.
+// Encode serialises the roster for the coordinators to store. The result contains no secrets and no
+// lists of pinned peers.
 func (r *Roster) Encode() []byte {
 	b := le.AppendUint32(append([]byte{version}, r.work[:]...), uint32(len(r.Groups)))
 	for _, g := range r.Groups {
@@ -48,7 +50,8 @@ func (r *Roster) Encode() []byte {
 	return b
 }
 
-// DecodeRoster reads what Encode wrote. It does not verify the members' signatures again.
+// DecodeRoster decodes the result of Roster.Encode. It does not verify the members' signatures
+// again.
 func DecodeRoster(b []byte) (*Roster, error) {
 	r := reader{rest: b}
 	r.require(r.byte() == version)
@@ -68,7 +71,8 @@ func DecodeRoster(b []byte) (*Roster, error) {
 	}
 	roster := newRoster(work, groups)
 	if len(roster.places) != members {
-		return nil, fmt.Errorf("a roster has %d members but %d names", members, len(roster.places))
+		return nil, fmt.Errorf("the roster has %d members but %d distinct names",
+			members, len(roster.places))
 	}
 	return roster, nil
 }

@@ -6,14 +6,14 @@ import (
 	"fmt"
 )
 
-// knownAnswers holds, by cipher, the SHA-256 of what knownInput must return.
+// knownAnswers holds the expected SHA-256 of the result of knownInput for each cipher.
 var knownAnswers = [...]string{
 	AES:      "232a83c68c72e8931fd63c3de69beca801370f55fb17f21d2b78bcba5ab00fe6",
 	ChaCha20: "07df0cd18d2b964e0b9007534bc4c17934290e1088c47b7a544689307f405c8b",
 }
 
-// SelfTest masks a fixed input with fixed secrets, and compares the result with the known one. A
-// wrong mask costs a whole group its round, so a node should run this test before it announces
+// SelfTest masks a fixed input with fixed secrets, and compares the result with a known value. One
+// wrong mask makes a whole group lose its round, so a node should run this test before it announces
 // keys. It takes less than a millisecond.
 func SelfTest(c Cipher) error {
 	if err := c.check(); err != nil {
@@ -21,16 +21,16 @@ func SelfTest(c Cipher) error {
 	}
 	b, err := knownInput(c)
 	if err != nil {
-		return fmt.Errorf("test the masks: %w", err)
+		return fmt.Errorf("masking self-test: %w", err)
 	}
 	if sum := sha256.Sum256(b); hex.EncodeToString(sum[:]) != knownAnswers[c] {
-		return fmt.Errorf("this machine computes wrong masks (test digest %x); check its "+
-			"hardware, and install the program again", sum)
+		return fmt.Errorf("this machine computes wrong masks (test digest %x); check its hardware, and "+
+			"reinstall choir", sum)
 	}
 	return nil
 }
 
-// knownInput is the test vector of DESIGN.md.
+// knownInput computes the masked test vector that DESIGN.md specifies.
 func knownInput(c Cipher) ([]byte, error) {
 	v := &View{digest: digest("self-test"), layout: Layout{c, []Section{
 		{2100, 31, true, false}, {70, 13, false, false}, {5, 64, true, false},

@@ -5,10 +5,10 @@ import (
 	"math/bits"
 )
 
-// Set is a set of members of one group. Bit i stands for Group.Members[i].
+// Set is a bit set of the members of one group. Bit i represents Group.Members[i].
 type Set uint64
 
-// fullSet returns all members of a group of n.
+// fullSet returns the set of all members of a group of size n.
 func fullSet(n int) Set { return 1<<uint(n) - 1 }
 
 // Has reports whether member i is in the set.
@@ -35,10 +35,10 @@ func (s Set) without(i int) Set { return s &^ (1 << uint(i)) }
 
 func (s Set) within(other Set) bool { return s&^other == 0 }
 
-// rank returns the number of members below i.
+// rank returns the number of members of s whose index is less than i.
 func (s Set) rank(i int) int { return (s & fullSet(i)).Len() }
 
-// first returns the n lowest members.
+// first returns the n members of s with the lowest indices.
 func (s Set) first(n int) Set {
 	for s.Len() > n {
 		s = s.without(bits.Len64(uint64(s)) - 1)

@@ -7,15 +7,17 @@ import (
 	"fmt"
 )
 
-// Some numbers repeat from round to round, so they may only be summed over one fixed set of nodes.
-// A node can send them as a second input, masked among a set within its group. Those masks come
-// from the channel keys, of which nobody holds shares. So the sum of the whole set opens by itself,
-// and that of a part never does.
+// Some values repeat from round to round, so they may be summed over only one fixed set of nodes. A
+// node can send them as a second input, masked among a subset of its group. Those masks are derived
+// from the channel keys, which are not secret-shared. The masks therefore cancel in the sum of the
+// whole set, and a partial sum can never be unmasked.
 
-// SetView returns the view of a set's second inputs. Its sharers are the set.
+// SetView returns the view for the second inputs of a fixed set. The view's sharers are the members
+// of the set.
 func (g *Group) SetView(set Set, l Layout) (*View, error) {
 	if !set.within(g.all()) || set.Len() < MinGroup {
-		return nil, fmt.Errorf("a set has %d nodes, or some outside its group", set.Len())
+		return nil, fmt.Errorf("the set of %d nodes is too small or contains nodes outside its group",
+			set.Len())
 	}
 	if err := l.check(); err != nil {
 		return nil, err
@@ -24,14 +26,14 @@ func (g *Group) SetView(set Set, l Layout) (*View, error) {
 	return &View{g, set, l, digest("set view", g.setup[:], g.work[:], facts)}, nil
 }
 
-// CheckSet returns the keys of a set's members, if the set holds the node and meets the terms of
-// job and owner. The node must have opened its boxes.
+// CheckSet checks that a fixed set contains the node and meets the terms of the job and of the node
+// owner, and returns the public keys of its members. Call it after Open and before Mask.
 func (n *Node) CheckSet(set Set) ([]ed25519.PublicKey, error) {
 	if n.step != opened {
 		return nil, errStep
 	}
 	if !set.within(n.sharers) || !set.Has(n.self) {
-		return nil, errors.New("the set lacks the node, or has nodes that are no sharers")
+		return nil, errors.New("the set does not contain the node, or contains nodes that sent no shares")
 	}
 	var members []Member
 	var keys []ed25519.PublicKey
@@ -40,14 +42,15 @@ func (n *Node) CheckSet(set Set) ([]ed25519.PublicKey, error) {
 	}
 	minSize := n.config.Job.join(n.config.Owner.of(members, set.rank(n.self))).minGroupSize()
 	if set.Len() < minSize {
-		return nil, fmt.Errorf("%w: its set has %d nodes, and the node needs %d", ErrDemand,
+		return nil, fmt.Errorf("%w: the fixed set has %d nodes, but the node requires %d", ErrDemand,
 			set.Len(), minSize)
 	}
 	return keys, nil
 }
 
-// MaskInSet appends the second input to dst. It works once, between Open and Mask. The caller must
-// see to it that such numbers never go to another set.
+// MaskInSet masks the second input within a fixed set, and appends it to dst. It can be called only
+// once, between Open and Mask. The caller must ensure that the same values are never sent to a
+// different set.
 func (n *Node) MaskInSet(dst []byte, set Set, l Layout, in Input) ([]byte, error) {
 	if _, err := n.CheckSet(set); err != nil {
 		return nil, err
@@ -70,11 +73,11 @@ func (n *Node) MaskInSet(dst []byte, set Set, l Layout, in Input) ([]byte, error
 	return v.maskInput(dst, n.self, masks, in)
 }
 
-// OpenSet returns the total of a set's second inputs. The error wraps ErrTooFew unless the sum has
-// all of them, and ErrBadSum if a mask was wrong.
+// OpenSet returns the total of a fixed set's second inputs. The error wraps ErrTooFew unless the
+// sum contains the inputs of all members, and ErrBadSum if a mask was wrong.
 func (v *View) OpenSet(ctx context.Context, sum *Sum) (*Total, error) {
 	if sum.members != v.sharers || !sum.isOf(v.digest, v.layout) {
-		return nil, fmt.Errorf("%w: %d inputs of a set of %d", ErrTooFew, sum.members.Len(),
+		return nil, fmt.Errorf("%w: %d inputs for a fixed set of %d nodes", ErrTooFew, sum.members.Len(),
 			v.sharers.Len())
 	}
 	return v.remove(ctx, sum, nil)

@@ -7,9 +7,9 @@ import (
 	"filippo.io/edwards25519"
 )
 
-// Seeds and their shares are scalars modulo the order of the Ed25519 group, a prime near 2^252, so
-// that the arithmetic takes constant time. Member i holds the value of a polynomial at i + 1, and
-// the seed is its value at 0 (Shamir, "How to share a secret", 1979).
+// Seeds and their shares are scalars modulo the order of the Ed25519 group, a prime near 2^252, for
+// which constant-time arithmetic is available. Member i holds the value of a polynomial at i + 1,
+// and the seed is the value at 0 (Shamir, "How to share a secret", 1979).
 type scalar = edwards25519.Scalar
 
 const shareSize = 32
@@ -18,7 +18,7 @@ func randomScalars(rand io.Reader, n int) ([]scalar, error) {
 	b := make([]byte, 64*n)
 	defer clear(b)
 	if _, err := io.ReadFull(rand, b); err != nil {
-		return nil, fmt.Errorf("draw secrets: %w", err)
+		return nil, fmt.Errorf("generate secrets: %w", err)
 	}
 	out := make([]scalar, n)
 	for i := range out {
@@ -31,7 +31,8 @@ func abscissa(member int) *scalar {
 	return must(new(scalar).SetCanonicalBytes((&[32]byte{byte(member + 1)})[:]))
 }
 
-// shareOf evaluates a polynomial, lowest coefficient first, for a member.
+// shareOf returns a member's share by evaluating a polynomial, whose coefficients are given lowest
+// degree first.
 func shareOf(polynomial []scalar, member int) []byte {
 	var y scalar
 	x := abscissa(member)
@@ -41,7 +42,8 @@ func shareOf(polynomial []scalar, member int) []byte {
 	return y.Bytes()
 }
 
-// lagrange returns the factor of each holder's share in the seed, in the order of the holders.
+// lagrange returns the Lagrange coefficients that recover the seed from the holders' shares, in the
+// order of the holders.
 func lagrange(holders Set) []scalar {
 	var xs []*scalar
 	for i := range holders.All() {
@@ -49,7 +51,7 @@ func lagrange(holders Set) []scalar {
 	}
 	factors := make([]scalar, len(xs))
 	for i, own := range xs {
-		above, below := abscissa(0), abscissa(0) // both 1
+		above, below := abscissa(0), abscissa(0) // numerator and denominator both start at 1
 		for j, x := range xs {
 			if j != i {
 				above.Multiply(above, x)
@@ -61,7 +63,8 @@ func lagrange(holders Set) []scalar {
 	return factors
 }
 
-// interpolate returns the seed, or nil if a share is no scalar.
+// interpolate recovers the seed from shares and their Lagrange coefficients. It returns nil if a
+// share is not a valid scalar.
 func interpolate(factors []scalar, shares [][]byte) []byte {
 	var seed, y scalar
 	for i, share := range shares {

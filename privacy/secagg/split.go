@@ -7,26 +7,29 @@ import (
 	"slices"
 )
 
-// Sets says how a round treats the fixed sets of its job. New sets are as small as the terms of job
-// and owners allow, so that an absence breaks few.
+// Sets describes a job's fixed sets, and the constraints on forming new ones in a round. New sets
+// are as small as the terms of the job and the node owners allow, so that an absent node affects
+// few other nodes.
 type Sets struct {
-	Fixed [][]string // names of the members of the sets so far
-	// Former has the sets before a regrouping. Those that are complete form again, because each
-	// set that changes gives a difference of sums.
+	Fixed [][]string // the names of the members of each existing set
+	// Former lists the sets from before a regrouping. A set whose members are all present is formed
+	// again, because every change to a set gives the coordinator two sums to subtract.
 	Former [][]string
-	// Barred has the nodes that may enter no new set, because a fixed one has summed their rows.
+	// Barred holds the nodes that must not join a new set, because their rows have already been
+	// summed in a fixed set.
 	Barred map[string]bool
-	// Plain has the nodes that have reported the same rows without masks. Those reports can be
-	// subtracted from a sum. So a new set has no other nodes, or enough of them to meet their terms
-	// among themselves.
+	// Plain holds the nodes that have sent unmasked reports about the same rows. Those reports can
+	// be subtracted from a sum. A new set therefore either consists only of such nodes, or has
+	// enough other nodes to meet the terms without them.
 	Plain map[string]bool
-	// Whole makes each group a set. Otherwise groups are as large as ever, and hold sets for their
-	// second inputs.
+	// Whole is true if each group is one fixed set. Otherwise, groups have their usual size, and
+	// contain smaller sets for the second inputs.
 	Whole bool
 }
 
-// Arrange is the function Arrange for a job with fixed sets. Unless they are Whole, it also returns
-// the sets within each group: fixed ones that are complete, and new ones of nodes that validate.
+// Arrange is like the function Arrange, for a job with fixed sets. Unless s.Whole is true, it also
+// returns the sets within each group: the existing sets whose members are all present, and new sets
+// of nodes that have evaluations.
 func (s Sets) Arrange(
 	job string, work [32]byte, t Terms, nodes []*Announcement,
 ) (_ *Roster, within [][]Set, _ []LeftOut) {
@@ -43,7 +46,7 @@ func (s Sets) Arrange(
 	if s.Whole {
 		free = slices.DeleteFunc(a.keepFixed(free, s.Fixed), func(c *candidate) bool {
 			if s.Barred[c.Name] {
-				a.exclude(c, "it has the rows of a fixed set's member")
+				a.exclude(c, "the node's rows were already summed in another node's fixed set")
 			}
 			return s.Barred[c.Name]
 		})
@@ -66,8 +69,8 @@ func (s Sets) Arrange(
 	return roster, within, a.excluded
 }
 
-// markFixedSets marks the members of the fixed sets that are complete and validate. It returns the
-// nodes that validate and belong to no set.
+// markFixedSets sets fixedSet on the members of each fixed set whose members are all present and
+// have evaluations. It returns the nodes that have evaluations and belong to no set.
 func markFixedSets(all []*candidate, fixed [][]string) (loose map[string]*candidate) {
 	loose = byName(all)
 	maps.DeleteFunc(loose, func(_ string, c *candidate) bool { return !c.Validates })
@@ -87,8 +90,8 @@ func byName(all []*candidate) map[string]*candidate {
 	return nodes
 }
 
-// completeSets returns the sets whose members are all there. It removes the members of all sets
-// from the nodes.
+// completeSets returns the sets whose members are all in nodes. It removes the members of every
+// set, complete or not, from nodes.
 func completeSets(nodes map[string]*candidate, sets [][]string) (whole [][]*candidate) {
 	for _, names := range sets {
 		var mates []*candidate
@@ -105,7 +108,8 @@ func completeSets(nodes map[string]*candidate, sets [][]string) (whole [][]*cand
 	return whole
 }
 
-// makeAdjacent moves the members of each tied set to the place of its first.
+// makeAdjacent reorders the nodes so that the members of each fixed or former set directly follow
+// the set's first member.
 func makeAdjacent(nodes []*candidate) []*candidate {
 	rank := make(map[*candidate]int, len(nodes))
 	for i, c := range slices.Backward(nodes) {
@@ -115,7 +119,8 @@ func makeAdjacent(nodes []*candidate) []*candidate {
 		func(x, y *candidate) int { return cmp.Compare(rank[x.leader()], rank[y.leader()]) })
 }
 
-// leader is the same for the members of a tied or former set, and differs for all other nodes.
+// leader returns the representative of c's fixed or former set, or c itself if it belongs to
+// neither.
 func (c *candidate) leader() *candidate {
 	switch {
 	case c.fixedSet != nil:
@@ -126,7 +131,8 @@ func (c *candidate) leader() *candidate {
 	return c
 }
 
-// adjustBoundary moves the end of a group that begins at from, so that it parts no tied set.
+// adjustBoundary returns the end of the group that starts at from, moved back as needed so that it
+// splits no fixed or former set.
 func adjustBoundary(nodes []*candidate, from, end int) int {
 	parts := func(i int) bool { return i < len(nodes) && nodes[i].leader() == nodes[i-1].leader() }
 	end = min(end, from+MaxGroup)
@@ -136,7 +142,8 @@ func adjustBoundary(nodes []*candidate, from, end int) int {
 	return end
 }
 
-// sets returns the tied sets that lie within a group, and new ones of its loose members.
+// sets returns the fixed sets that lie entirely within the group, and new sets formed from the
+// group's members in loose.
 func (d *draftGroup) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	setOf := func(members []*candidate) (s Set) {
 		for _, c := range members {
@@ -162,8 +169,9 @@ func (d *draftGroup) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	return all
 }
 
-// divide adds a group as sets. If some member would have none, the group stays as it is, unless
-// that would expose its hidden members.
+// divide splits a group into sets, and adds each set as a group. If that would leave a member
+// without a set, the group stays whole, unless that would expose its hidden members (see
+// candidate.hidden).
 func (a *arrangement) divide(d *draftGroup) {
 	sets, rest := split(d.job, d.members)
 	if len(rest) > 0 && meetsTerms(d.job, d.members) {
@@ -171,14 +179,14 @@ func (a *arrangement) divide(d *draftGroup) {
 	}
 	a.groups = append(a.groups, sets...)
 	for _, c := range rest {
-		a.exclude(c, fmt.Sprintf("earlier plain reports could be subtracted from its set's sum; a set "+
-			"needs %d nodes that have all sent such reports, or %[1]d that have sent none",
+		a.exclude(c, fmt.Sprintf("earlier unmasked reports could be subtracted from the sum of the "+
+			"node's set; a set needs %d nodes that have all sent such reports, or %[1]d that have sent none",
 			d.job.join(c.demand).minGroupSize()))
 	}
 }
 
-// meetsTerms reports whether the hidden nodes of a set, if it has any, meet the terms among
-// themselves.
+// meetsTerms reports whether the hidden nodes of a set (those that sent no unmasked reports) meet
+// the terms on their own. It returns true if the set has no hidden nodes.
 func meetsTerms(t Terms, set []*candidate) bool {
 	d := &draftGroup{job: t}
 	for _, c := range set {
@@ -189,9 +197,10 @@ func meetsTerms(t Terms, set []*candidate) bool {
 	return len(d.members) == 0 || d.slack() >= 0
 }
 
-// split forms the smallest sets that meet the terms, and adds the remaining nodes to them if it
-// can. One node that does not validate costs a set its evaluations, so such nodes come last.
-// Strict nodes come first, while there are enough others for them.
+// split forms the smallest sets that meet the terms, and adds the remaining nodes to them where
+// possible. One node without evaluations prevents its whole set from reporting any, so such nodes
+// are placed last. Nodes with stricter demands are placed first, while enough other nodes remain
+// for them.
 func split(t Terms, nodes []*candidate) (sets []*draftGroup, rest []*candidate) {
 	nodes = slices.SortedStableFunc(slices.Values(nodes), func(x, y *candidate) int {
 		return cmp.Or(cmp.Compare(flag(y.Validates), flag(x.Validates)),
@@ -213,7 +222,8 @@ func split(t Terms, nodes []*candidate) (sets []*draftGroup, rest []*candidate) 
 	return sets, slices.DeleteFunc(rest, func(c *candidate) bool { return addToSet(sets, c) })
 }
 
-// reuseSets returns the former sets among the nodes that still meet the terms, and the other nodes.
+// reuseSets returns the former sets that are complete in nodes and still meet the terms, and the
+// remaining nodes.
 func reuseSets(t Terms, nodes []*candidate) (sets []*draftGroup, others []*candidate) {
 	others = slices.Clone(nodes)
 	for _, first := range nodes {
@@ -234,8 +244,8 @@ func reuseSets(t Terms, nodes []*candidate) (sets []*draftGroup, others []*candi
 	return sets, others
 }
 
-// grow adds to the first node those that suit it best, until they meet the terms. It returns nil if
-// they never do.
+// grow builds a set from the first node by greedily adding the best-fitting nodes until the set
+// meets the terms. It returns nil if the set never does.
 func grow(t Terms, nodes []*candidate) (d *draftGroup, others []*candidate) {
 	d, others = &draftGroup{job: t}, slices.Clone(nodes[1:])
 	for d.add(nodes[0]); d.slack() < 0; {
@@ -250,7 +260,8 @@ func grow(t Terms, nodes []*candidate) (d *draftGroup, others []*candidate) {
 	return d, others
 }
 
-// addToSet adds a node to a set that can take it: to the last, or if it validates, to the smallest.
+// addToSet adds a node to a set that can accept it, and reports whether there was one. It chooses
+// the smallest such set if the node has evaluations, and the last one otherwise.
 func addToSet(sets []*draftGroup, c *candidate) bool {
 	var best *draftGroup
 	for _, d := range slices.Backward(sets) {

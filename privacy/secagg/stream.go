@@ -8,33 +8,35 @@ import (
 	"slices"
 )
 
-// ScanInput is ReadInput for the Layout.Size bytes of an input in r, of which it holds only a chunk
-// at a time. Unless into is nil, it adds the input to that sum. After an error the sum may hold a
-// part of the input, and must be Reset.
+// ScanInput is the streaming form of ReadInput. It reads Layout.Size bytes from r, and keeps only
+// one chunk in memory at a time. If into is not nil, it adds the input to that sum. After an error,
+// the sum may contain part of the input, and must be Reset.
 func (v *View) ScanInput(member int, r io.Reader, into *Sum) error {
 	s, err := v.readHeader(r)
 	if err != nil {
 		return fmt.Errorf("member %d: %w", member, err)
 	}
 	if !v.sharers.Has(member) || s.members != Set(0).With(member) {
-		return fmt.Errorf("the masked input is not that of sharer %d", member)
+		return fmt.Errorf("the masked input does not belong to sharer %d", member)
 	}
 	return s.readData(r, into)
 }
 
-// ScanSum is ScanInput for an encoded sum of any sharers.
+// ScanSum is like ScanInput, but reads an encoded sum over any subset of the sharers.
 func (v *View) ScanSum(r io.Reader, into *Sum) error {
 	s, err := v.readHeader(r)
 	if err != nil {
 		return err
 	}
 	if s.members == 0 || !s.members.within(v.sharers) {
-		return errors.New("the masked sum is not of the group's sharers")
+		return errors.New("the masked sum is empty or includes nodes that are not among the " +
+			"group's sharers")
 	}
 	return s.readData(r, into)
 }
 
-// readHeader returns a sum of this view without its data.
+// readHeader reads the header of an encoded sum, checks that it belongs to this view, and returns a
+// Sum without data.
 func (v *View) readHeader(from io.Reader) (*Sum, error) {
 	r := reader{rest: make([]byte, v.layout.headerSize())}
 	if _, err := io.ReadFull(from, r.rest); err != nil {
@@ -46,12 +48,12 @@ func (v *View) readHeader(from io.Reader) (*Sum, error) {
 	case r.bad || s.check >= prime:
 		return nil, errors.New("malformed masked sum")
 	case s.view != v.digest || !bytes.Equal(r.rest, v.layout.append(nil)):
-		return nil, errors.New("masked for another group, sharers or layout")
+		return nil, errors.New("the data was masked for a different group, set of sharers or layout")
 	}
 	return s, nil
 }
 
-// readData reads the data that follows the header s, and adds it to a sum unless that is nil.
+// readData reads the data that follows the header s, and adds it to into unless into is nil.
 func (s *Sum) readData(r io.Reader, into *Sum) error {
 	if into != nil {
 		if err := into.admit(s); err != nil {
@@ -79,7 +81,7 @@ func (s *Sum) readData(r io.Reader, into *Sum) error {
 	return nil
 }
 
-// admit makes the sum ready for the data of o.
+// admit checks that o can be added to s, and prepares the buffer of s for it.
 func (s *Sum) admit(o *Sum) error {
 	switch {
 	case s.members == 0:
@@ -102,7 +104,7 @@ func (s *Sum) admit(o *Sum) error {
 	return nil
 }
 
-// Reset empties the sum. It keeps its memory for the next input that is scanned into it.
+// Reset empties the sum, but keeps its buffer for the next ScanInput or ScanSum.
 func (s *Sum) Reset() {
 	if !s.owned {
 		s.data = nil
@@ -110,7 +112,7 @@ func (s *Sum) Reset() {
 	*s = Sum{data: s.data[:0], owned: true}
 }
 
-// WriteTo writes what Encode appends, without a copy.
+// WriteTo writes the same bytes as Encode to w, without copying the data.
 func (s *Sum) WriteTo(w io.Writer) (int64, error) {
 	return io.Copy(w, io.MultiReader(bytes.NewReader(s.appendHeader(nil)), bytes.NewReader(s.data)))
 }

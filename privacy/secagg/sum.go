@@ -6,23 +6,24 @@ import (
 	"slices"
 )
 
-// Sum is the masked inputs of some members of one view, added up. One masked input is a Sum too.
-// The zero value is empty, and takes the view of what is first added to it.
+// Sum is the sum of the masked inputs of some members of one view. A single masked input is also a
+// Sum. The zero value is empty, and adopts the view of the first sum that is added to it.
 type Sum struct {
 	view    [32]byte
 	members Set
 	check   uint64
 	layout  Layout
 	data    []byte
-	owned   bool // whether data may be written
+	owned   bool // whether data may be modified in place
 }
 
 var (
-	errTwice     = errors.New("both masked sums hold the input of one node")
-	errOtherView = errors.New("the masked sums are of different groups, sharers or layouts")
+	errTwice     = errors.New("both masked sums contain the input of the same node")
+	errOtherView = errors.New("the masked sums have different groups, sharers or layouts")
 )
 
-// DecodeSum reads what Sum.Encode or Node.Mask wrote. The sum keeps b, and never writes to it.
+// DecodeSum decodes the result of Sum.Encode or Node.Mask. The sum retains b, but never modifies
+// it.
 func DecodeSum(b []byte) (*Sum, error) {
 	r := reader{rest: b}
 	r.require(r.byte() == version)
@@ -42,7 +43,7 @@ func DecodeSum(b []byte) (*Sum, error) {
 	return s, nil
 }
 
-// Encode appends the sum to dst.
+// Encode appends the encoded sum to dst.
 func (s *Sum) Encode(dst []byte) []byte {
 	return append(s.appendHeader(slices.Grow(dst, s.layout.Size())), s.data...)
 }
@@ -52,11 +53,11 @@ func (s *Sum) appendHeader(b []byte) []byte {
 	return s.layout.append(le.AppendUint64(le.AppendUint64(b, uint64(s.members)), s.check))
 }
 
-// Members returns whose inputs the sum holds.
+// Members returns the members whose inputs are in the sum.
 func (s *Sum) Members() Set { return s.members }
 
-// Add adds a sum of other members of the same view. It keeps nothing of o. On error, the sum is
-// unchanged.
+// Add adds o to s. Both must have the same view, and no members in common. Add does not retain o.
+// On error, s is unchanged.
 func (s *Sum) Add(o *Sum) error {
 	switch {
 	case o.members == 0:
@@ -71,13 +72,13 @@ func (s *Sum) Add(o *Sum) error {
 	return s.combine(o, false)
 }
 
-// Sub takes away a sum that was added. On error, the sum is unchanged.
+// Sub subtracts a sum that was previously added to s. On error, s is unchanged.
 func (s *Sum) Sub(o *Sum) error {
 	switch {
 	case o.members == 0:
 		return nil
 	case !o.members.within(s.members):
-		return errors.New("the masked sum does not hold the inputs to take away")
+		return errors.New("the masked sum does not contain the inputs to subtract")
 	}
 	return s.combine(o, true)
 }

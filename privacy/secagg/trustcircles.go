@@ -2,9 +2,10 @@ package secagg
 
 import "slices"
 
-// circlesOf divides sorted nodes into circles and the rest. A circle is the nodes that are linked
-// by mutual pins, nearest first, and the nodes without pins that they list and that no earlier
-// circle took. A pin that is not returned links no circles, so one owner cannot merge them.
+// circlesOf partitions sorted nodes into trust circles and the remaining nodes. A circle consists
+// of nodes that are connected by mutual pins, in breadth-first order. It also includes the nodes
+// that they pin, if those have no pins of their own and are not in an earlier circle. A one-sided
+// pin does not connect two circles, so a single owner cannot merge them.
 func circlesOf(all []*candidate) (circles [][]*candidate, rest []*candidate) {
 	free := make(map[uint64]*candidate, len(all))
 	for _, c := range all {

@@ -8,32 +8,34 @@ import (
 	"slices"
 )
 
-// Total is the sum of the survivors' inputs, without masks. It is safe for concurrent use.
+// Total is the unmasked sum of the survivors' inputs. It is safe for concurrent use.
 type Total struct {
 	layout   Layout
-	sections [][]byte // packed
+	sections [][]byte // the packed values of each section
 }
 
 // Layout returns the layout of the inputs.
 func (t *Total) Layout() Layout { return Layout{t.layout.Cipher, slices.Clone(t.layout.Sections)} }
 
-// Read fills dst with the numbers of a section from an offset on. Like a slice, it panics if they
-// lie outside the section.
+// Read fills dst with the values of a section, starting at offset. It panics if the range is
+// outside the section.
 func (t *Total) Read(section, offset int, dst []int64) {
 	s := t.layout.Sections[section]
 	if offset < 0 || len(dst) > s.Length-offset {
-		panic(fmt.Sprintf("secagg: read %d numbers at %d of %d", len(dst), offset, s.Length))
+		panic(fmt.Sprintf("secagg: reading %d values at offset %d is out of range for a section of %d",
+			len(dst), offset, s.Length))
 	}
 	s.unpack(dst, t.sections[section], offset)
 }
 
-// Unmask removes the masks from the sum of all survivors. It needs the shares of all sharers, and
-// answers that have passed CheckAnswer. It changes none of them, so groups can be unmasked in
-// parallel.
+// Unmask removes the masks from the sum of all survivors. It needs the share messages of all
+// sharers, and unmask replies (answers) that have passed CheckAnswer. It modifies none of its
+// arguments, so groups can be unmasked in parallel.
 //
-// A wrong share is replaced by another member's. If too few remain, the error wraps ErrTooFew, and
-// a call with more answers may succeed; little work was lost. After a wrong dealer, a wrong mask or
-// a wrap, it wraps ErrBadSum, but see ErrWrapped. Faults are returned with or without an error.
+// A wrong share is skipped in favour of another member's share. If too few valid shares remain, the
+// error wraps ErrTooFew; this is detected cheaply, and a call with more replies may succeed. After
+// a faulty dealer, a wrong mask or an overflow, the error wraps ErrBadSum, except as described for
+// ErrWrapped. Any faults that were detected are returned whether or not there is an error.
 func (v *View) Unmask(
 	ctx context.Context, sum *Sum, shares, answers Messages,
 ) (*Total, []Fault, error) {
@@ -54,20 +56,20 @@ func (v *View) checkUnmask(sum *Sum, shares, answers Messages) error {
 		return err
 	}
 	if sharers, err := v.group.sharers(shares); err != nil || sharers != v.sharers {
-		return errors.New("the shares are not those of the view's sharers")
+		return errors.New("the shares do not come from the view's sharers")
 	}
 	if !sum.isOf(v.digest, v.layout) {
-		return errors.New("the masked sum is of another group, sharers or layout")
+		return errors.New("the masked sum has a different group, set of sharers or layout")
 	}
 	for i := range answers.Senders().All() {
 		if len(answers[i]) != v.sharers.Len()*shareSize+ed25519.SignatureSize {
-			return fmt.Errorf("malformed answer of member %d", i)
+			return fmt.Errorf("malformed unmask reply from member %d", i)
 		}
 	}
-	return v.group.checkQuorum("answers", answers.Senders(), sum.members)
+	return v.group.checkQuorum("unmask replies", answers.Senders(), sum.members)
 }
 
-// remove applies masks to a copy of the sum, and compares the check word.
+// remove applies the cancelling masks to a copy of the sum, and verifies the check word.
 func (v *View) remove(ctx context.Context, sum *Sum, masks []mask) (*Total, error) {
 	data := make([]byte, len(sum.data))
 	m, checker, buffer := newMasker(masks), v.newChecker(), make([]int64, chunkLength)
@@ -88,8 +90,8 @@ func (v *View) remove(ctx context.Context, sum *Sum, masks []mask) (*Total, erro
 		if slices.ContainsFunc(v.layout.Sections, func(s Section) bool { return s.Modular }) {
 			return nil, ErrWrapped
 		}
-		return nil, fmt.Errorf("%w: its check word differs, so a node masked wrongly or the sum "+
-			"wrapped", ErrBadSum)
+		return nil, fmt.Errorf("%w: its checksum does not match, so a node computed a wrong mask or "+
+			"the sum overflowed", ErrBadSum)
 	}
 	total := &Total{layout: v.layout}
 	for _, s := range v.layout.Sections {
@@ -98,19 +100,20 @@ func (v *View) remove(ctx context.Context, sum *Sum, masks []mask) (*Total, erro
 	return total, nil
 }
 
-// recovery recovers one seed of each sharer, and notes who is at fault.
+// recovery reconstructs one seed of each sharer, and records which members are faulty.
 type recovery struct {
 	*View
 	survivors       Set
 	shares, answers Messages
 
 	wrongShares, wrongDealers Set
-	holders                   Set // whose shares gave the last seed: nearly always the same
-	factors                   []scalar
+	// the holders for which factors is cached; rarely changes between seeds
+	holders Set
+	factors []scalar
 }
 
-// masks returns what cancels the masks that remain in the sum: the survivors' own masks, and their
-// pairwise masks with the lost.
+// masks returns the masks that cancel those remaining in the sum: the survivors' own masks, and
+// their pairwise masks with the nodes that dropped out.
 func (r *recovery) masks() ([]mask, error) {
 	var seeds [MaxGroup][]byte
 	defer eraseAll(&seeds)
@@ -138,13 +141,14 @@ func (r *recovery) masks() ([]mask, error) {
 			if err != nil {
 				return nil, fmt.Errorf("%w: member %d: %w", ErrBadSum, i, err)
 			}
-			masks = append(masks, r.pairMask(secret, lost, i)) // as the lost node would have
+			// the mask that the missing node would have added
+			masks = append(masks, r.pairMask(secret, lost, i))
 		}
 	}
 	return masks, nil
 }
 
-// seed recovers a dealer's seed from the first shares that fit their hashes.
+// seed recovers a dealer's seed from the first shares that match their hashes.
 func (r *recovery) seed(dealer int) ([]byte, error) {
 	g, which := r.group, revealed(r.survivors, dealer)
 	var holders Set
@@ -157,7 +161,7 @@ func (r *recovery) seed(dealer int) ([]byte, error) {
 			holders, shares = holders.With(holder), append(shares, share)
 		}
 	}
-	if err := g.checkQuorum("right shares", holders, r.survivors); err != nil {
+	if err := g.checkQuorum("valid shares", holders, r.survivors); err != nil {
 		return nil, err
 	}
 	if holders != r.holders {
@@ -170,7 +174,7 @@ func (r *recovery) seed(dealer int) ([]byte, error) {
 	return seed, nil
 }
 
-// committedTo reports whether a seed is the one that the member's keys committed it to.
+// committedTo reports whether seed matches the commitment in the member's announced keys.
 func (m *Member) committedTo(which int, seed []byte) bool {
 	if which == ownSeed {
 		return digest("seed", seed) == m.seedHash

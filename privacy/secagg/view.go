@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// View is all that members must agree on for their masks to cancel: the work, the group, its
-// sharers and the layout. It is safe for concurrent use.
+// View is everything that the members must agree on for their masks to cancel: the work, the group,
+// its sharers and the layout. It is safe for concurrent use.
 type View struct {
 	group   *Group
 	sharers Set
@@ -28,35 +28,38 @@ func (g *Group) View(sharers Set, l Layout) (*View, error) {
 	return &View{g, sharers, l, digest("view", g.setup[:], g.work[:], facts)}, nil
 }
 
-// Digest identifies the view.
+// Digest returns a hash that identifies the view.
 func (v *View) Digest() [32]byte { return v.digest }
 
-// ReadInput checks what a member's Node.Mask returned. The caller must know that it came from that
-// member: a masked input has no signature of its own. The sum keeps the payload.
+// ReadInput decodes and checks the result of a member's Node.Mask. The caller must have
+// authenticated the sender, because a masked input has no signature of its own. The returned sum
+// retains payload.
 func (v *View) ReadInput(member int, payload []byte) (*Sum, error) {
 	s, err := DecodeSum(payload)
 	switch {
 	case err != nil:
 		return nil, err
 	case !v.sharers.Has(member) || s.members != Set(0).With(member):
-		return nil, fmt.Errorf("the masked input is not that of sharer %d", member)
+		return nil, fmt.Errorf("the masked input does not belong to sharer %d", member)
 	case !s.isOf(v.digest, v.layout):
-		return nil, fmt.Errorf("member %d masked for another group, sharers or layout", member)
+		return nil, fmt.Errorf("member %d masked its input for a different group, set of sharers "+
+			"or layout", member)
 	}
 	return s, nil
 }
 
-// outcome is what survivors sign.
+// outcome returns the digest that survivors sign, which covers the view and the set of survivors.
 func outcome(view [32]byte, survivors Set) [32]byte {
 	return digest("survivors", view[:], le.AppendUint64(nil, uint64(survivors)))
 }
 
-// CheckConfirmation checks what a member's Prepared.Confirmation returned.
+// CheckConfirmation verifies the result of a member's Prepared.Confirmation.
 func (v *View) CheckConfirmation(member int, survivors Set, msg []byte) error {
 	return v.checkSigned("confirmation", member, survivors, msg, 0)
 }
 
-// CheckAnswer checks that a member's Prepared.Unmask returned msg. Unmask checks its shares.
+// CheckAnswer verifies the size and signature of a member's unmask reply, the result of
+// Prepared.Unmask. View.Unmask checks the shares in the reply.
 func (v *View) CheckAnswer(member int, survivors Set, msg []byte) error {
 	return v.checkSigned("answer", member, survivors, msg, v.sharers.Len()*shareSize)
 }
@@ -72,8 +75,9 @@ func (v *View) checkSigned(what string, member int, survivors Set, msg []byte, s
 	return nil
 }
 
-// Certificate returns what every survivor is sent for Prepared.Unmask, given confirmations that
-// have passed CheckConfirmation. It holds no more of them than the threshold.
+// Certificate returns the message to send to every survivor for Prepared.Unmask. The confirmations
+// must have passed CheckConfirmation. The certificate contains only as many of them as the
+// threshold requires.
 func (g *Group) Certificate(confirmations Messages) ([]byte, error) {
 	signers := confirmations.Senders().first(g.Threshold())
 	if err := g.checkQuorum("confirmations", signers, g.all()); err != nil {
@@ -82,7 +86,7 @@ func (g *Group) Certificate(confirmations Messages) ([]byte, error) {
 	b := le.AppendUint64(nil, uint64(signers))
 	for i := range signers.All() {
 		if len(confirmations[i]) != ed25519.SignatureSize {
-			return nil, fmt.Errorf("malformed confirmation of member %d", i)
+			return nil, fmt.Errorf("malformed confirmation from member %d", i)
 		}
 		b = append(b, confirmations[i]...)
 	}

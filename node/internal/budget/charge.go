@@ -7,7 +7,8 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// A cost is a price against everybody, and if the peers that the owner trusts are honest.
+// A cost is a privacy cost under two assumptions: that no other party is honest (the worst case),
+// and that the peers whom the node owner trusts add their share of the noise.
 type cost struct{ worstCase, honestPeers dp.Price }
 
 func (c cost) add(d cost) cost {
@@ -16,14 +17,15 @@ func (c cost) add(d cost) cost {
 
 func (c cost) times(n int64) cost { return cost{c.worstCase.Times(n), c.honestPeers.Times(n)} }
 
-// totals are a node's accounts against everybody, and if the peers that it trusts are honest.
+// totals holds a node's total privacy spending in the worst case, and assuming that its trusted
+// peers are honest.
 type totals struct{ worstCase, honestPeers dp.Account }
 
-// A charge is a price for the rows of some days.
+// A charge is a privacy cost that applies to the rows of a range of days.
 type charge struct {
-	days      dp.Window // zero: all rows
+	days      dp.Window // the zero value means all rows
 	price     cost
-	remaining cost // the most that its job can still cost a row, this price included
+	remaining cost // upper bound on the job's remaining cost per row, including price
 }
 
 func (t totals) begin(c charge) totals {
@@ -37,8 +39,10 @@ func (t totals) pay(c charge) totals {
 		c.price.honestPeers, 1)}
 }
 
-// costs returns what a job costs once, and for each training. Without the owner's consent only the
-// node's own share of the noise counts, also after a later consent: peers may not have been pinned.
+// costs returns a job's one-time cost (for its noised statistics) and its cost per training round.
+// Unless the node owner has consented to shared noise, only the node's own share of the noise
+// counts. A later consent does not lower earlier costs, because peers may not have been pinned at
+// the time.
 func costs(p policy.Rules, job fedavg.Privacy) (entry, round cost) {
 	entry.worstCase, round.worstCase = dp.Prices(mechanism.WithoutPeers(job))
 	entry.honestPeers, round.honestPeers = entry.worstCase, round.worstCase

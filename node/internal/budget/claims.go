@@ -20,21 +20,24 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ClaimFunc puts a claim to the coordinators.
+// ClaimFunc sends a claim to the coordinators. A claim is a request to record that this node
+// succeeds the node whose rows it has restored.
 type ClaimFunc func(context.Context, *choirv1.SucceedRequest) (*choirv1.SucceedReply, error)
 
 const (
 	retryInterval = time.Minute
-	// Coordinators that were restored from a backup may have lost a succession.
+	// Accepted claims are sent again periodically, because coordinators that were restored from a
+	// backup may have lost them.
 	resendInterval = time.Hour
 )
 
-// Run puts claims to the coordinators until ctx ends. Without a hold it calls nobody.
+// Run sends the ledger's claims to the coordinators, with retries, until ctx is done. It makes no
+// calls if the ledger has never had a hold.
 func (k *Succession) Run(ctx context.Context, ask ClaimFunc, log *slog.Logger) {
-	// A node that has just started may not know its coordinators yet, so the first waits are short.
+	// A node that has just started may not know its coordinators yet, so the backoff starts short.
 	for wait := time.Second; ctx.Err() == nil; wait = min(2*wait, retryInterval) {
 		if err := k.Settle(ctx, ask); err != nil && ctx.Err() == nil && wait == retryInterval {
-			log.Warn("restored rows still count as spent", "error", err)
+			log.Warn("the privacy budget of the restored rows still counts as spent", "error", err)
 		}
 		var again <-chan time.Time
 		e := k.Read().Succession
@@ -44,7 +47,7 @@ func (k *Succession) Run(ctx context.Context, ask ClaimFunc, log *slog.Logger) {
 			again = time.After(resendInterval)
 		}
 		for _, h := range e.Lifted {
-			_, _ = ask(ctx, &choirv1.SucceedRequest{Record: h.Claim, Key: h.Key}) // again in an hour
+			_, _ = ask(ctx, &choirv1.SucceedRequest{Record: h.Claim, Key: h.Key}) // retried in an hour
 		}
 		select {
 		case <-ctx.Done():
@@ -54,13 +57,14 @@ func (k *Succession) Run(ctx context.Context, ask ClaimFunc, log *slog.Logger) {
 	}
 }
 
-// claimOf returns what to ask about a hold, nil if only the owner can go on.
+// claimOf returns the claim to send for a hold. It returns nil if there is nothing to send until
+// the node owner acts.
 func (k *Succession) claimOf(h Hold) *audit.Succeeded {
 	by := func(basis string) *audit.Succeeded {
 		return &audit.Succeeded{Succession: audit.Succession{Node: k.Node, From: h.Node, Basis: basis}}
 	}
 	switch {
-	case h.Kept && bytes.Equal(h.Key, k.public()): // it waits for the next node
+	case h.Kept && bytes.Equal(h.Key, k.public()): // the next node will make the claim
 		return nil
 	case h.Claim == nil && h.Quiet && h.Refused == "":
 		return by(audit.BasisUnspent)
@@ -70,7 +74,8 @@ func (k *Succession) claimOf(h Hold) *audit.Succeeded {
 	return decodeClaim(h.Claim)
 }
 
-// Settle puts each claim once. A refusal is noted with its hold, and is no error.
+// Settle sends each pending claim once. If the coordinators reject a claim, Settle records the
+// reason in the hold and does not return an error for it.
 func (k *Succession) Settle(ctx context.Context, ask ClaimFunc) (err error) {
 	for _, h := range k.Read().Succession.Holds {
 		if r := k.claimOf(h); r != nil {
@@ -81,25 +86,27 @@ func (k *Succession) Settle(ctx context.Context, ask ClaimFunc) (err error) {
 	return err
 }
 
-// handleReply takes the answer to a claim, unless the hold has changed since.
+// handleReply applies the coordinators' response to a claim. It does nothing if the hold has
+// changed since the claim was sent.
 func (k *Succession) handleReply(
 	h Hold, r *audit.Succeeded, reply *choirv1.SucceedReply, callErr error,
 ) error {
 	var logged dp.Account
 	if spent := reply.GetSpent(); len(spent) > 0 || callErr == nil && r.Basis == audit.BasisLog {
 		if err := json.Unmarshal(spent, &logged); err != nil {
-			return fmt.Errorf("the coordinators' account of node %s: %w", r.From, err)
+			return fmt.Errorf("decode the coordinators' privacy account of node %s: %w", r.From, err)
 		}
 	}
 	jobs := SuccessionState{Entered: reply.GetEntered()}
 	if paid := reply.GetJobs(); len(paid) > 0 {
 		if err := json.Unmarshal(paid, &jobs.Logged); err != nil {
-			return fmt.Errorf("the coordinators' account of the jobs of node %s: %w", r.From, err)
+			return fmt.Errorf("decode the coordinators' per-job privacy account of node %s: %w", r.From, err)
 		}
 	}
-	logged = logged.Begin(logged.Most()) // a later job must not choose the order of the policy's limit
+	logged = logged.Begin(logged.Most()) // fix the Rényi order now, so that no later job can choose it
 	refused, err := refusalReason(r, callErr)
-	otherFederation := h.Kept && status.Code(callErr) == codes.NotFound // the rows have changed federations
+	// the rows came from another federation
+	otherFederation := h.Kept && status.Code(callErr) == codes.NotFound
 	if otherFederation {
 		refused = ""
 	}
@@ -131,15 +138,16 @@ func (k *Succession) handleReply(
 	})
 }
 
-// IsDefinitive reports whether the outcome of a call is the coordinators' answer to a claim, so
-// that asking another would not help.
+// IsDefinitive reports whether callErr (which may be nil) is the coordinators' final decision on a
+// claim, so that retrying with another coordinator would not help.
 func IsDefinitive(callErr error) bool {
 	return slices.Contains([]codes.Code{codes.OK, codes.Unimplemented, codes.NotFound,
 		codes.FailedPrecondition, codes.InvalidArgument}, status.Code(callErr))
 }
 
-// refusalReason returns the coordinators' reason for keeping a hold, or the error if they gave no
-// answer. Rows that are not known to be protected need not wait for a log that cannot know them.
+// refusalReason returns the reason why the coordinators rejected a claim, or callErr if they made
+// no decision. A claim that the rows have spent nothing is treated as accepted if the coordinators
+// are too old to handle it or do not know the previous node.
 func refusalReason(r *audit.Succeeded, callErr error) (string, error) {
 	switch code := status.Code(callErr); {
 	case callErr == nil || !IsDefinitive(callErr):
@@ -147,8 +155,9 @@ func refusalReason(r *audit.Succeeded, callErr error) (string, error) {
 	case r.Basis == audit.BasisUnspent && (code == codes.Unimplemented || code == codes.NotFound):
 		return "", nil
 	case code == codes.Unimplemented:
-		return "the coordinators are too old to pass an account on; upgrade them", nil
+		return "the coordinators are too old to transfer a privacy budget; upgrade them", nil
 	}
-	quoted := fmt.Sprintf("%.400q", status.Convert(callErr).Message()) // it reaches the owner's terminal
+	// escape untrusted text for the terminal
+	quoted := fmt.Sprintf("%.400q", status.Convert(callErr).Message())
 	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`), nil
 }

@@ -15,21 +15,23 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Job is a private job as the ledger prices it.
+// Job describes a differentially private job, with everything that the ledger needs to compute its
+// cost.
 type Job struct {
 	Spec     *choirv1.JobSpec
 	Declared jobspec.Declared
 	Privacy  fedavg.Privacy
-	Policy   policy.Rules // of the node's owner
+	Policy   policy.Rules // the node owner's policy
 }
 
-// AccountKey names a job's account. It differs for jobs whose noised statistics or prices differ.
+// AccountKey returns the key of a job's account in the ledger. Jobs whose noised statistics or
+// privacy costs differ have different keys.
 func AccountKey(job *choirv1.JobSpec) string {
 	return fmt.Sprintf("%s %x %x", job.Name, sha256.Sum256(job.Algorithm), sha256.Sum256(job.Schema))
 }
 
-// account returns a job's account, and whether the ledger has one. It includes the rounds that the
-// log shows for a lost machine.
+// account returns a job's account, and whether the ledger contains it. The account includes the
+// rounds that the audit log attributes to a lost machine that had the same rows.
 func (b ledgerState) account(j Job) (a JobAccount, entered bool) {
 	a, entered = b.Jobs[AccountKey(j.Spec)]
 	if logged, ok := b.Succession.Logged[j.Spec.Name]; ok {
@@ -38,11 +40,11 @@ func (b ledgerState) account(j Job) (a JobAccount, entered bool) {
 	return a, entered
 }
 
-// charges returns what a job costs once, and for a training round on a day.
+// charges returns a job's one-time charge and the charge for one training round on the given day.
 func (l *Ledger) charges(j Job, day dp.Day) (entry, round charge) {
 	entry.price, round.price = costs(j.Policy, j.Privacy)
 	a, entered := l.current().account(j)
-	runs, rounds := j.Declared.Runs(j.Spec) // in which one row can be
+	runs, rounds := j.Declared.Runs(j.Spec) // runs that can use the same row, and rounds per run
 	round.remaining = round.price.times(max(int64(runs)*int64(rounds)-a.Rounds, 0))
 	if !entered {
 		round.remaining = round.remaining.add(entry.price)
@@ -52,8 +54,9 @@ func (l *Ledger) charges(j Job, day dp.Day) (entry, round charge) {
 	return entry, round
 }
 
-// Admit lets a node begin only a job that it can afford to the end. A job with a window takes part
-// by the calendar alone, however few rows its days have.
+// Admit returns an error if the node must not participate in a job. A node starts a job only if its
+// budget covers the whole job. If the job has a window, the decision depends only on the dates, not
+// on how many rows the window contains.
 func (l *Ledger) Admit(j Job, today dp.Day) error {
 	a, entered := l.current().account(j)
 	if err := l.current().checkJoinable(j.Spec.Name, entered, j.Privacy); err != nil {
@@ -62,7 +65,7 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 	if !entered {
 		_, round := l.charges(j, today)
 		round.price = round.remaining
-		if j.Privacy.Window > 0 && j.Spec.EveryMs > 0 { // only later days pay it all
+		if j.Privacy.Window > 0 && j.Spec.EveryMs > 0 { // only later days are charged for every run
 			round.days = dp.Window{From: round.days.To, To: round.days.To + 1}
 		}
 		return l.checkAffordable(round, j.Policy)
@@ -73,8 +76,9 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 	return nil
 }
 
-// Enter returns the node's noised count and statistics in a job. The first time it calls draw, pays
-// for the result, and reports that it is fresh.
+// Enter returns the node's noised row count and statistics for a job. On the first call for the
+// job, it calls draw, charges the ledger for the result, and returns fresh = true. Later calls
+// return the stored result.
 func (l *Ledger) Enter(
 	j Job, day dp.Day, draw func() (protect.NoisedStats, error),
 ) (_ protect.NoisedStats, fresh bool, err error) {
@@ -84,7 +88,7 @@ func (l *Ledger) Enter(
 		return a.NoisedStats, false, nil
 	}
 	c, _ := l.charges(j, day)
-	if j.Privacy.Window > 0 { // Admit has not checked these days
+	if j.Privacy.Window > 0 { // Admit has not checked this window
 		if l.current().Succession.Logged[j.Spec.Name].Entry.Most(c.days) > 0 {
 			return a.NoisedStats, false, errEnteredElsewhere
 		}
@@ -105,10 +109,11 @@ func (l *Ledger) Enter(
 	return a.NoisedStats, err == nil, err
 }
 
-const windowHint = "it goes on when those days have left the window"
+const windowHint = "the node resumes when those days have left the window"
 
-// CheckRound refuses a further round on a day, if it would pass the owner's epsilon or the job's. A
-// job without a window that the node has not begun is left to Admit.
+// CheckRound returns an error if another round on the given day would exceed the node owner's
+// epsilon or the job's epsilon. It does not check a job that has no window and that the node has
+// not started; Admit does.
 func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 	p := j.Privacy
 	a, entered := l.current().account(j)
@@ -119,7 +124,7 @@ func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 	if err := l.checkAffordable(c, j.Policy); err != nil {
 		return err
 	}
-	entries, paid, hint := int64(1), a.Rounds, "a new job needs a new name"
+	entries, paid, hint := int64(1), a.Rounds, "submit the job under a new name"
 	if p.Window > 0 {
 		entries, paid = l.current().paidIn(j, c.days)
 		hint = windowHint
@@ -130,7 +135,8 @@ func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 	return nil
 }
 
-// PayRound pays for one training on a day. The payment is durable when it returns.
+// PayRound charges the ledger for one training round on the given day. The charge is durable when
+// PayRound returns.
 func (l *Ledger) PayRound(j Job, day dp.Day) error {
 	key := AccountKey(j.Spec)
 	a, _ := l.current().account(j)
@@ -142,7 +148,7 @@ func (l *Ledger) PayRound(j Job, day dp.Day) error {
 	return l.pay(c, key, a)
 }
 
-// HasEntered reports whether the node's rows were in a private job of a name.
+// HasEntered reports whether the node's rows were used in a private job with the given name.
 func (l *Ledger) HasEntered(job string) bool {
 	s := l.current()
 	for key := range s.Jobs {

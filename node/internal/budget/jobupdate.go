@@ -6,11 +6,13 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// An update can give a job with a window another schema or algorithm, and so another account. Its
-// rows pay in all of them, and the job's epsilon holds over the sum.
+// Updating a job that has a window can change its schema or algorithm, which gives the job a new
+// account in the ledger. The same rows are charged in all of these accounts, so the job's epsilon
+// applies to their sum.
 
-// paidIn returns the most statistics and trainings that the rows of some days have paid in a job
-// with a window, under all its settings.
+// paidIn returns the maximum number of noised statistics (entries) and of training rounds that any
+// of the given days was charged for. It sums over all accounts of the job, which must have a
+// window.
 func (b ledgerState) paidIn(j Job, days dp.Window) (entries, rounds int64) {
 	var entered, trained dp.Counts
 	for key, a := range b.Jobs {
@@ -22,8 +24,8 @@ func (b ledgerState) paidIn(j Job, days dp.Window) (entries, rounds int64) {
 		b.Succession.Logged[j.Spec.Name].Days.Most(days))
 }
 
-// entered returns the days that have paid for the account's statistics. Older ledgers do not say,
-// and then they are those of its first training.
+// entered returns how often each day was charged for the account's noised statistics. Older ledgers
+// do not record this, so the window of the first training round is assumed.
 func (a JobAccount) entered(window int) dp.Counts {
 	if a.Units == 0 || !a.Entered.IsZero() {
 		return a.Entered
@@ -45,7 +47,8 @@ func addCounts(a, b dp.Counts) dp.Counts {
 	return a
 }
 
-// withinEpsilon reports whether the job's epsilon allows a row so many statistics and trainings.
+// withinEpsilon reports whether the given numbers of noised statistics (entries) and training
+// rounds on one row stay within the job's epsilon.
 func (j Job) withinEpsilon(entries, rounds int64) bool {
 	entry, round := dp.Prices(j.Privacy)
 	budget := dp.Budget(j.Privacy.Epsilon, j.Privacy.Delta)

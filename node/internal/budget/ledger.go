@@ -1,11 +1,15 @@
-// Package budget keeps a node's privacy ledger: what its rows have paid in private jobs. It trusts
-// no coordinator. The node computes each price itself, and pays before anything leaves.
+// Package budget implements a node's privacy ledger, which records how much differential privacy
+// budget the node's rows have spent. The ledger does not trust the coordinators: the node computes
+// each cost itself, and records the charge before any result leaves the node. OpenLedger is the
+// entry point.
 //
-// A Succession moves the ledger with its rows, so that no restore gives budget back. Each backup
-// carries a statement of the ledger, and a restore keeps the larger of both. But a backup does not
-// know what was spent after it, and its machine may still run. So a restore also puts a hold on the
-// days of its rows. Only a claim that the coordinators have accepted lifts it: by the old node's
-// signed final ledger, or by the audit log if the owner trusts it.
+// A Succession moves the ledger together with the rows, so that restoring a backup never refunds
+// budget. Each backup contains a copy of the ledger, and a restore keeps the higher spending of
+// that copy and the node's own ledger. However, the old machine may have spent more since the
+// backup, and may still be running. A restore therefore also places a hold, which treats the budget
+// of the restored rows as exhausted. The hold is lifted only when the coordinators accept a claim
+// that this node succeeds the old one. A claim is based on the old node's signed final ledger or,
+// if the node owner trusts it, on the audit log.
 package budget
 
 import (
@@ -25,32 +29,36 @@ import (
 
 const ledgerFile = "ledger"
 
-// Ledger has what a node has paid in private jobs, in a sealed file. It is safe for concurrent use.
+// Ledger records, in an encrypted file, the privacy budget that a node has spent in private jobs.
+// It is safe for concurrent use.
 type Ledger struct {
-	// SentPlain returns the latest jobs to which the node has sent updates without noise. It may be
-	// nil.
+	// SentPlain returns the most recent jobs to which the node has sent updates without noise. It
+	// may be nil.
 	SentPlain func() []string
-	// AnsweredQueries returns those of them that are queries. It may be nil.
+	// AnsweredQueries returns the jobs among those of SentPlain that are queries. It may be nil.
 	AnsweredQueries func() []string
 
 	file           sealedfile.Mirrored
 	successionCopy sealedfile.Mirrored // see successionFile
 	write          func(state any) error
-	changing       sync.Mutex // held from reading the state until the next one is saved
+	changing       sync.Mutex // held from reading the state until the new state is saved
 	mu             sync.Mutex // guards state
 	state          ledgerState
 }
 
-// ledgerState is the contents of the file.
+// ledgerState is the content of the ledger file.
 type ledgerState struct {
-	Spent dp.Price `json:"spent"` // against everybody
-	// the same if pinned peers were honest; zero until the owner's consent has saved something
+	Spent dp.Price `json:"spent"` // worst case: no peer is trusted
+	// Honest is like Spent but assumes that pinned peers are honest. It is zero as long as it
+	// equals Spent.
 	Honest dp.Price `json:"honest,omitzero"`
-	// what the rows of single days have paid beyond these two; their Base is unused
+	// Days and HonestDays hold the spending of individual days, in addition to Spent and Honest.
+	// Their Base fields are unused.
 	Days       dp.Account            `json:"days,omitzero"`
 	HonestDays dp.Account            `json:"honest_days,omitzero"`
 	Jobs       map[string]JobAccount `json:"jobs"` // by AccountKey
-	// jobs without protection that the journal may forget; see queryPrefix
+	// Unprotected lists the jobs that received updates without noise, because the node's journal of
+	// sent updates drops old entries. See also queryPrefix.
 	Unprotected []string        `json:"unprotected,omitempty"`
 	Succession  SuccessionState `json:"estate,omitzero"`
 }
@@ -61,7 +69,7 @@ func (b ledgerState) totals() totals {
 	return t
 }
 
-// with returns the state with other totals.
+// with returns a copy of the state with its totals replaced by t.
 func (b ledgerState) with(t totals) ledgerState {
 	if b.Spent, b.Honest = t.worstCase.Base, t.honestPeers.Base; b.Honest == b.Spent {
 		b.Honest = dp.Price{}
@@ -71,7 +79,7 @@ func (b ledgerState) with(t totals) ledgerState {
 	return b
 }
 
-// current returns the state, which the caller must not change.
+// current returns the current state. The caller must not modify it.
 func (l *Ledger) current() ledgerState {
 	if l == nil {
 		return ledgerState{}
@@ -81,7 +89,8 @@ func (l *Ledger) current() ledgerState {
 	return l.state
 }
 
-// checkAffordable refuses a charge that would take the rows of some day past the policy's epsilon.
+// checkAffordable returns an error if the charge would make any day's spending exceed the policy's
+// epsilon.
 func (l *Ledger) checkAffordable(c charge, p policy.Rules) error {
 	if err := l.current().checkPayable(c.days); err != nil {
 		return err
@@ -95,24 +104,25 @@ func (l *Ledger) checkAffordable(c charge, p policy.Rules) error {
 		return nil
 	}
 	if would := all.Pay(c.days, price, 1).Epsilon(p.DeltaOrDefault()); would > p.Epsilon {
-		return policy.Forbidden("allows epsilon %v, and this would make %.2f", p.Epsilon, would)
+		return policy.Forbidden("allows epsilon %v, and this job would raise the total to %.2f",
+			p.Epsilon, would)
 	}
-	return policy.Forbidden("allows epsilon %v, and this would pass it at the Rényi order "+
-		"that its first job has fixed", p.Epsilon)
+	return policy.Forbidden("allows epsilon %v, and this job would exceed that at the Rényi order "+
+		"fixed by the node's first job", p.Epsilon)
 }
 
-// pay saves a charge with the job's account.
+// pay adds a charge to the totals, and saves them together with the job's updated account.
 func (l *Ledger) pay(c charge, key string, a JobAccount) error {
 	return l.save(func(old ledgerState) (ledgerState, error) {
 		next := old.with(old.totals().pay(c))
 		next.Jobs, next.Unprotected = map[string]JobAccount{}, l.unprotected()
 		maps.Copy(next.Jobs, old.Jobs)
 		next.Jobs[key] = a
-		return next, old.checkPayable(c.days) // a restore or a retirement may have come during the training
+		return next, old.checkPayable(c.days) // a restore or retirement may have happened during training
 	})
 }
 
-// save saves what edit makes of the state, unless it fails.
+// save calls edit on the current state and saves the result. It saves nothing if edit fails.
 func (l *Ledger) save(edit func(ledgerState) (ledgerState, error)) error {
 	l.changing.Lock()
 	defer l.changing.Unlock()
@@ -130,7 +140,7 @@ func (l *Ledger) save(edit func(ledgerState) (ledgerState, error)) error {
 	return nil
 }
 
-// checkPayable refuses days that count as spent, and all days once the node has retired.
+// checkPayable returns an error if any of the days is under a hold, or if the node has retired.
 func (b ledgerState) checkPayable(days dp.Window) error {
 	if text, public := b.Succession.RefusalReason(days); text != "" {
 		return &refusal.Error{Text: text, Public: public}
@@ -138,11 +148,12 @@ func (b ledgerState) checkPayable(days dp.Window) error {
 	return nil
 }
 
-// errEnteredElsewhere refuses to draw a job's noised statistics a second time.
+// errEnteredElsewhere prevents a job's noised statistics from being drawn a second time, after
+// another machine with the same rows has drawn them.
 var errEnteredElsewhere = refusal.Public(reasons.EnteredElsewhere)
 
-// checkJoinable refuses a job whatever its days. A job with a window may still find days without a
-// hold.
+// checkJoinable returns an error if the node cannot participate in a job on any day. Holds are not
+// checked for a job with a window, because the window may lie after the held days.
 func (b ledgerState) checkJoinable(job string, entered bool, p fedavg.Privacy) error {
 	switch {
 	case p.Window > 0 && b.Succession.Successor == "":
@@ -153,10 +164,11 @@ func (b ledgerState) checkJoinable(job string, entered bool, p fedavg.Privacy) e
 	return b.checkPayable(dp.Window{})
 }
 
-// Read returns the whole ledger. The caller must not change its maps and slices.
+// Read returns a snapshot of the whole ledger. The caller must not modify its maps and slices.
 func (l *Ledger) Read() Snapshot { return l.snapshot(l.current()) }
 
-// Change saves what edit makes of the whole ledger, unless it fails. No charge comes in between.
+// Change calls edit on a snapshot of the ledger and saves the result, unless edit fails. The change
+// is atomic with respect to charges.
 func (l *Ledger) Change(edit func(*Snapshot) error) error {
 	return l.save(func(old ledgerState) (ledgerState, error) {
 		p := l.snapshot(old)
@@ -177,7 +189,8 @@ func (l *Ledger) snapshot(s ledgerState) Snapshot {
 		Succession:  s.Succession}
 }
 
-// ProtectsRows reports whether the node's rows were in a private job, here or before a restore.
+// ProtectsRows reports whether the node's rows were used in a private job, on this machine or
+// before they were restored.
 func (l *Ledger) ProtectsRows() bool {
 	s := l.current()
 	return len(s.Jobs)+len(s.Days.Daily) > 0 || s.Spent != dp.Price{} ||

@@ -13,12 +13,13 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// successionFile has the ledger as the last restore, claim or retirement left it. The audit log may
-// know nothing of those, so it could not replace them if the ledger were lost.
+// successionFile holds a copy of the ledger as of the last restore, claim or retirement. The audit
+// log may have no record of those events, so the log alone could not replace a lost ledger.
 const successionFile = "estate"
 
-// OpenLedger reads the ledger, or its spare. If both are lost, the ledger pays for nothing: a new
-// one would give the budget back. Call HoldIfLost next.
+// OpenLedger reads the ledger in dir, falling back to its spare copy. If both are lost, the
+// returned ledger rejects every charge, because an empty ledger would refund the spent budget. Call
+// HoldIfLost next.
 func OpenLedger(dir string, box *seal.Box) (*Ledger, error) {
 	l := &Ledger{file: sealedfile.MirroredIn(dir, ledgerFile, box),
 		successionCopy: sealedfile.MirroredIn(dir, successionFile, box)}
@@ -35,15 +36,16 @@ func OpenLedger(dir string, box *seal.Box) (*Ledger, error) {
 	return l, nil
 }
 
-// repairSuccessionFile makes a missing or damaged estate file again from a sound ledger.
+// repairSuccessionFile recreates a missing or damaged succession file from the intact ledger.
 func (l *Ledger) repairSuccessionFile() {
 	_, intact, err := l.successionCopy.Read()
 	if !intact && l.saveSuccessionFile(l.state) == nil && err != nil {
-		sealedfile.RecordRepair(l.successionCopy.Dir, successionFile, "made again from the ledger")
+		sealedfile.RecordRepair(l.successionCopy.Dir, successionFile, "recreated from the ledger")
 	}
 }
 
-// saveSuccessionFile writes the estate file, unless the node has never restored rows or retired.
+// saveSuccessionFile writes the succession file. It does nothing if the node has never restored
+// rows or retired.
 func (l *Ledger) saveSuccessionFile(s ledgerState) error {
 	e := s.Succession
 	if e.Successor == "" && len(e.Lifted)+len(e.Foreign) == 0 && !l.successionCopy.Exists() &&
@@ -53,15 +55,16 @@ func (l *Ledger) saveSuccessionFile(s ledgerState) error {
 	return l.successionCopy.WriteJSON(s)
 }
 
-// DisableMirror halves the writes of a node that has no rows of its own, as in a simulation.
+// DisableMirror stops keeping a spare copy of the ledger, which halves the disk writes. It is meant
+// for nodes without rows of their own, such as simulated nodes.
 func (l *Ledger) DisableMirror() error {
 	l.write = sealedfile.In(l.file.Dir, ledgerFile, l.file.Box).WriteJSON
 	return l.file.RemoveSpare()
 }
 
-// HoldIfLost turns a lost ledger into what the estate file knows, with a hold in the node's own
-// name, which TrustLog can lift. hasPaid says that the node is known to have had a ledger, so that
-// a missing one is lost.
+// HoldIfLost rebuilds a lost ledger from the succession file, and places a hold in the node's own
+// name, which TrustLog can lift. It does nothing if the ledger is intact. Set hasPaid if the node
+// is known to have had a ledger, so that a missing file counts as lost.
 func (l *Ledger) HoldIfLost(node string, key ed25519.PublicKey, today dp.Day, hasPaid bool) {
 	unnamed := func(h Hold) bool { return h.Lost && h.Key == nil }
 	if !slices.ContainsFunc(l.state.Succession.Holds, unnamed) && (!hasPaid || l.file.Exists()) {
@@ -69,27 +72,30 @@ func (l *Ledger) HoldIfLost(node string, key ed25519.PublicKey, today dp.Day, ha
 	}
 	var s ledgerState
 	e := &s.Succession
-	if l.successionCopy.ReadJSON(&s) != nil { // the rows came from some node
+	if l.successionCopy.ReadJSON(&s) != nil { // the rows were restored from an unknown node
 		e.Holds = []Hold{{Until: today}}
 	}
-	for _, h := range e.Foreign { // the log's account lacks theirs, so the larger is too small
+	// the audit log lacks what these rows spent, so it cannot lift their holds
+	for _, h := range e.Foreign {
 		e.put(Hold{Node: h.Node, Key: h.Key, Until: h.Until, Refused: "these rows came from another " +
 			"federation, and the audit log does not show what they spent there"})
 	}
 	e.put(Hold{Node: node, Key: key, Until: today, Lost: true})
 	l.state = s
-	_ = l.write(l.state) // after a failure, the next start finds the same loss
+	_ = l.write(l.state) // if this fails, the next start detects the loss again
 }
 
-// Loss says that the node has lost its ledger, and is nil if it knows what it has spent.
+// Loss returns an error if the node has lost its ledger and so does not know what it has spent.
+// Otherwise it returns nil.
 func (l *Ledger) Loss() *refusal.Error { return l.current().Succession.loss() }
 
 func (e SuccessionState) loss() *refusal.Error {
 	if !slices.ContainsFunc(e.Holds, func(h Hold) bool { return h.Lost }) {
 		return nil
 	}
-	return refusal.New("the file ledger and its spare were lost, so the node does not know what it "+
-		"has spent, and takes part in no private job; to charge what the audit log shows, run "+
-		"choir node succeed --trust-log. The log does not show tasks that a coordinator has left "+
-		"out, or what the rows spent in another federation", reasons.LostLedger)
+	return refusal.New("the privacy ledger (the file ledger) and its spare copy were lost, so the "+
+		"node does not know how much budget it has spent and declines all private jobs; to use the "+
+		"spending recorded in the audit log, run choir node succeed --trust-log. The log does not show "+
+		"tasks that a coordinator omitted, or what the rows spent in another federation",
+		reasons.LostLedger)
 }

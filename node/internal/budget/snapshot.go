@@ -13,92 +13,96 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Snapshot is all that a node's ledger holds, in the form in which backups carry it. Changes
-// replace its maps and slices.
+// Snapshot is the full content of a node's ledger, in the form that backups contain. Changes
+// replace its maps and slices rather than modify them in place.
 type Snapshot struct {
-	Alone       dp.Account            `json:"alone"`  // against everybody
-	Honest      dp.Account            `json:"honest"` // if pinned peers were honest
+	Alone       dp.Account            `json:"alone"`  // worst case: no peer is trusted
+	Honest      dp.Account            `json:"honest"` // assuming that pinned peers are honest
 	Jobs        map[string]JobAccount `json:"jobs,omitempty"`
 	Unprotected []string              `json:"unprotected,omitempty"`
 	Succession  SuccessionState       `json:"estate"`
 }
 
-// JobAccount is what a node has paid in one job.
+// JobAccount records a node's noised statistics and charges for one job.
 type JobAccount struct {
 	protect.NoisedStats
-	Model  string `json:"model"`
-	User   string `json:"user,omitempty"`   // the job's unit; empty for rows, and before protocol 3
-	Rounds int64  `json:"rounds,omitempty"` // trainings that were paid
-	// of a job with a window: the trainings that the rows of each day have paid
+	Model string `json:"model"`
+	// the job's user column; empty if it protects rows, and before protocol 3
+	User   string `json:"user,omitempty"`
+	Rounds int64  `json:"rounds,omitempty"` // number of training rounds charged
+	// Days counts the training rounds charged to each day, for a job with a window.
 	Days    dp.Counts `json:"days,omitzero"`
-	Entered dp.Counts `json:"entered,omitzero"` // the same for its statistics
+	Entered dp.Counts `json:"entered,omitzero"` // like Days, for noised statistics
 }
 
-// SuccessionState is the part of a ledger that is about restores and retirement.
+// SuccessionState is the part of a ledger that tracks restores and retirement.
 type SuccessionState struct {
-	Serial uint64 `json:"serial,omitempty"` // counts the ledger's changes, to tell an older copy
+	Serial uint64 `json:"serial,omitempty"` // incremented on each change, to detect older copies
 	Holds  []Hold `json:"holds,omitempty"`
-	Lifted []Hold `json:"lifted,omitempty"` // those whose node can spend no more
-	// those that were lifted although the log does not know their node
+	Lifted []Hold `json:"lifted,omitempty"` // lifted holds whose node can no longer spend budget
+	// Foreign lists the holds that were lifted although the audit log does not know their node,
+	// because the rows came from another federation.
 	Foreign []Hold `json:"foreign,omitempty"`
-	// jobs that the log says the rows have entered; only the old machine had their noised count
+	// Entered lists the jobs that used the rows according to the audit log. Only the old machine
+	// had the noised row counts of these jobs.
 	Entered []string `json:"entered,omitempty"`
-	// by the name of each job: what the log says the rows have paid in it
+	// Logged maps job names to what the rows have spent in each job according to the audit log.
 	Logged map[string]protect.Spent `json:"logged,omitempty"`
 
 	Successor string `json:"successor,omitempty"` // set once the node has retired
 	RetiredMS int64  `json:"retired_ms,omitempty"`
 }
 
-// A Hold makes all days up to one count as spent, because another machine may have spent more on
-// their rows than the ledger knows.
+// A Hold treats the budget of all days up to and including Until as exhausted, because another
+// machine may have spent more on those days' rows than this ledger records.
 type Hold struct {
-	Node  string `json:"node,omitempty"` // empty, like Key, if the backup had no ledger
+	Node  string `json:"node,omitempty"` // empty, as is Key, if the backup had no ledger
 	Key   []byte `json:"key,omitempty"`
 	Until dp.Day `json:"until"`
-	// Quiet is set if neither machine has a policy and the backup knows no private job. Then it
-	// suffices that the log shows none either.
+	// Quiet is true if neither machine has a privacy policy and the backup records no private job.
+	// Such a hold is lifted automatically if the audit log shows no private job either.
 	Quiet bool `json:"quiet,omitempty"`
-	// Kept is set if the node has left this very directory. Then the ledger knows all that it spent,
-	// and only the log must still learn who has the rows.
+	// Kept is true if Node left the federation and kept its rows in this same directory. The ledger
+	// is then complete, and the audit log only needs to record which node has the rows now.
 	Kept bool `json:"kept,omitempty"`
-	// Lost is set if the node's ledger was lost. Then later days count as spent, too.
+	// Lost is true if the node's ledger was lost. The hold then also covers the days after Until.
 	Lost    bool   `json:"lost,omitempty"`
-	Claim   []byte `json:"claim,omitempty"`   // audit.Succeeded, for the coordinators
-	Refused string `json:"refused,omitempty"` // why the last claim has not lifted it
+	Claim   []byte `json:"claim,omitempty"`   // encoded audit.Succeeded, to send to the coordinators
+	Refused string `json:"refused,omitempty"` // why the last claim was rejected
 }
 
-// RefusalReason says why the rows of some days may pay nothing: to the owner, and to coordinators.
-// Both are empty if they may.
+// RefusalReason explains why the given days cannot be charged. text is for the node owner, and
+// public is for the coordinators. It returns "" and nil if the days can be charged.
 func (e SuccessionState) RefusalReason(days dp.Window) (text string, public *reasons.Reason) {
 	if e.Successor != "" {
-		return fmt.Sprintf("this node has passed its privacy ledger to %s, and takes part in no "+
-			"private job", e.Successor), reasons.New(reasons.Retired)
+		return fmt.Sprintf("this node has transferred its privacy ledger to %s, so it declines all "+
+			"private jobs", e.Successor), reasons.New(reasons.Retired)
 	}
 	if lost := e.loss(); lost != nil {
 		return lost.Text, lost.Public
 	}
 	for _, h := range e.Holds {
 		if days.From <= h.Until || days.From >= days.To {
-			return fmt.Sprintf("its rows up to %v count as spent since a restore; choir node status "+
-				"names the cure", h.Until), reasons.New(reasons.SpendingUnknown)
+			return fmt.Sprintf("after a restore, the privacy budget of the rows up to %v counts as spent; "+
+				"run choir node status to see the fix", h.Until), reasons.New(reasons.SpendingUnknown)
 		}
 	}
 	return "", nil
 }
 
-// HasProtectedRows reports whether a hold says that the rows were protected.
+// HasProtectedRows reports whether any hold is on rows that were covered by a privacy policy or
+// used in a private job.
 func (e SuccessionState) HasProtectedRows() bool {
 	return slices.ContainsFunc(e.Holds, func(h Hold) bool { return !h.Quiet })
 }
 
-// findHold returns the index of the hold of a key, or -1.
+// findHold returns the index of the hold for the given node key, or -1 if there is none.
 func findHold(holds []Hold, key []byte) int {
 	return slices.IndexFunc(holds, func(h Hold) bool { return bytes.Equal(h.Key, key) })
 }
 
-// hold adds a hold, unless its node is known to spend no more. It keeps the owner's claim about a
-// known node.
+// hold adds a hold, unless its node is known to be unable to spend more budget. If a hold for the
+// same node exists, the two are merged and the node owner's claim is kept.
 func (e *SuccessionState) hold(h Hold) {
 	if h.Key != nil && findHold(e.Lifted, h.Key) >= 0 {
 		return
@@ -120,8 +124,9 @@ func withoutHold(holds []Hold, key []byte) []Hold {
 	return slices.DeleteFunc(slices.Clone(holds), func(h Hold) bool { return bytes.Equal(h.Key, key) })
 }
 
-// mergeMax makes the ledger at least as high as another state of the same rows. Rows that the two
-// do not share have paid only one of them, so the larger number bounds every row.
+// mergeMax raises each count in b to at least its value in another ledger of the same rows. A row
+// that is in only one of the ledgers was charged only there, so the maximum is an upper bound for
+// every row.
 func (b *Snapshot) mergeMax(to Snapshot) {
 	b.Alone, b.Honest = b.Alone.Max(to.Alone), b.Honest.Max(to.Honest)
 	jobs := map[string]JobAccount{}
@@ -147,7 +152,7 @@ func (b *Snapshot) mergeMax(to Snapshot) {
 	}
 }
 
-// covers reports whether the ledger can be a later state of another.
+// covers reports whether b can be a later state of the ledger earlier.
 func (b Snapshot) covers(earlier Snapshot) bool {
 	same := func(a, e dp.Account) bool { return reflect.DeepEqual(a.Max(e), a.Max(a)) }
 	return b.Succession.Serial >= earlier.Succession.Serial && same(b.Alone, earlier.Alone) &&

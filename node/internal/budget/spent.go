@@ -9,41 +9,46 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Spent is what a node has paid in all private jobs together.
+// Spent summarises the privacy budget that a node has spent in all private jobs.
 type Spent struct {
 	Epsilon float64       `json:"epsilon"`
 	Delta   float64       `json:"delta"`
 	Jobs    int           `json:"jobs"`
 	Policy  policy.Policy `json:"policy"`
-	// jobs that Epsilon does not cover: those without protection, as far as the node remembers, and
-	// private ones that are not known to protect the policy's user
+	// Unprotected and OtherUnit count the jobs that Epsilon does not cover. Unprotected counts the
+	// non-private jobs that the node has a record of. OtherUnit counts the private jobs that are
+	// not known to protect the unit (row or user) that the policy names.
 	Unprotected int `json:"unprotected_jobs"`
 	OtherUnit   int `json:"other_unit_jobs"`
-	// exact queries that the node has answered, as far as it remembers; Epsilon covers none
+	// Queries counts the exact queries that the node has a record of responding to. Epsilon does
+	// not cover them.
 	Queries int `json:"queries,omitempty"`
-	// Epsilon if pinned peers were honest; 0 unless the owner's consent to shared noise lowered it
+	// HonestPeers is the epsilon assuming that pinned peers are honest. It is 0 unless the node
+	// owner's consent to shared noise made it lower than Epsilon.
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
-	// nil without jobs that have a window. With them, Epsilon is that of the day that has spent most
+	// Days is nil unless a job had a window. If Days is set, Epsilon is the highest epsilon of any
+	// day.
 	Days *SpentDays `json:"days,omitempty"`
-	// nil unless the node has restored another's rows, or has retired
+	// Standing is nil unless the node has restored another node's rows or has retired.
 	Standing *Standing `json:"standing,omitempty"`
 }
 
-// SpentDays is what rows have spent, by the day on which they came.
+// SpentDays breaks down the spent budget by the day on which rows first reached the node.
 type SpentDays struct {
-	Periods []SpentPeriod `json:"periods"`             // oldest first, at least one
-	NewRows float64       `json:"epsilon_of_new_rows"` // what the jobs without a window cost
+	Periods []SpentPeriod `json:"periods"`             // oldest first; never empty
+	NewRows float64       `json:"epsilon_of_new_rows"` // cost of the jobs without a window
 }
 
-// SpentPeriod is what each row has spent whose key first reached the node on one of some UTC days.
+// SpentPeriod is the epsilon spent by each row whose key first reached the node within a range of
+// UTC days.
 type SpentPeriod struct {
 	First   string  `json:"first_day"` // such as 2026-12-31
 	Last    string  `json:"last_day"`
 	Epsilon float64 `json:"epsilon"`
 }
 
-// Spent describes the ledger for the owner. It is nil
-// without private jobs, unless the policy is about more than masks.
+// Spent summarises the ledger for the node owner. It returns nil if the node has been in no private
+// job and its policy has no settings other than those for secure aggregation.
 func (l *Ledger) Spent(p policy.Rules) *Spent {
 	b := l.current()
 	noise := p
@@ -80,7 +85,7 @@ func (l *Ledger) Spent(p policy.Rules) *Spent {
 	return s
 }
 
-// countJobs includes the jobs that only the log knows of.
+// countJobs returns the number of private jobs, including jobs known only from the audit log.
 func (b ledgerState) countJobs() int {
 	names := slices.Clone(b.Succession.Entered)
 	for key := range b.Jobs {
@@ -90,7 +95,8 @@ func (b ledgerState) countJobs() int {
 	return len(union(names, nil))
 }
 
-// queryPrefix precedes the name of a query among the unprotected jobs. No job's name has a blank.
+// queryPrefix marks queries in the list of unprotected jobs. It cannot be confused with a job name,
+// because job names contain no spaces.
 const queryPrefix = "query "
 
 // unprotected returns the jobs to which the node has sent updates without noise.

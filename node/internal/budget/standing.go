@@ -6,25 +6,28 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Standing says what restores and retirement have done to a node's budget.
+// Standing describes how restores and retirement have affected a node's privacy budget.
 type Standing struct {
-	Successor string   `json:"successor,omitempty"` // the node has passed its ledger to this one
-	Succeeded []string `json:"succeeded,omitempty"` // nodes whose spending it has inherited
+	Successor string   `json:"successor,omitempty"` // the node to which the ledger was transferred
+	Succeeded []string `json:"succeeded,omitempty"` // nodes whose spending this node has inherited
 	Holds     []Held   `json:"holds,omitempty"`
 }
 
-// Held says that the rows of some days count as spent, because they came from a backup.
+// Held describes a hold: the budget of the rows up to LastDay counts as spent, because the rows
+// were restored from a backup.
 type Held struct {
-	From    string `json:"from,omitempty"` // the backup's node; empty if the backup does not say
-	Own     bool   `json:"own,omitempty"`  // it is this node, whose ledger was older than the backup
-	Lost    bool   `json:"lost,omitempty"` // its ledger was lost, so later days are held, too
-	LastDay string `json:"last_day"`       // such as 2026-12-31; earlier days are held, too
-	// the claim that waits for the coordinators: final, log or unspent; empty if there is none
+	From string `json:"from,omitempty"` // the node that made the backup; empty if unknown
+	// From is this node, and its ledger was older than the backup
+	Own     bool   `json:"own,omitempty"`
+	Lost    bool   `json:"lost,omitempty"` // the ledger was lost, so later days are also held
+	LastDay string `json:"last_day"`       // such as 2026-12-31; earlier days are also held
+	// Claim is the basis of the claim that awaits the coordinators' decision: final, log or
+	// unspent. It is empty if there is no claim.
 	Claim   string `json:"claim,omitempty"`
-	Refused string `json:"refused,omitempty"` // why the last claim has not succeeded
+	Refused string `json:"refused,omitempty"` // why the last claim was rejected
 }
 
-// Standing returns nil if there is nothing to tell.
+// Standing returns the node's holds and successions. It returns nil if there are none.
 func (k *Succession) Standing() *Standing {
 	e := k.Read().Succession
 	if e.Successor == "" && len(e.Holds)+len(e.Lifted) == 0 {

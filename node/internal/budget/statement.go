@@ -12,8 +12,9 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// A statement is a ledger as it leaves its machine, in a backup or as a final ledger. It is
-// statementMagic, the JSON, and the signed record of the succession if the node has retired.
+// A statement is an exported ledger, either in a backup or as the final ledger of a retired node.
+// Its encoding is statementMagic, then the JSON, then the signed succession record if the node has
+// retired.
 type statement struct {
 	Node    string   `json:"node"`
 	Key     []byte   `json:"key"`
@@ -21,12 +22,13 @@ type statement struct {
 	Guarded bool     `json:"guarded"` // the node had a policy, or rows that were in a private job
 	Ledger  Snapshot `json:"books"`
 
-	final *audit.Succeeded // its signature is not checked yet
+	final *audit.Succeeded // the signature has not been verified yet
 }
 
 const statementMagic = "choir ledger 1\n"
 
-var errNoLedger = errors.New("it is not a ledger that this version of choir wrote, or is damaged")
+var errNoLedger = errors.New("the ledger is damaged, or is not in the format of this version " +
+	"of choir")
 
 func (s statement) encode(cluster string, key ed25519.PrivateKey) ([]byte, error) {
 	body, err := json.Marshal(s)
@@ -58,28 +60,30 @@ func decodeStatement(b []byte) (s statement, err error) {
 		s.final = decodeClaim(final)
 		if s.final == nil || s.final.Basis != audit.BasisFinal || s.final.From != s.Node ||
 			s.final.Ledger != sha256.Sum256(body) {
-			return s, errors.New("it was changed after it was signed")
+			return s, errors.New("the ledger was modified after it was signed")
 		}
 	}
 	return s, nil
 }
 
-// decodeClaim returns nil unless the bytes are the record of a succession.
+// decodeClaim decodes a succession record. It returns nil if b is anything else.
 func decodeClaim(b []byte) *audit.Succeeded {
 	record, _ := audit.Decode(b)
 	r, _ := record.(*audit.Succeeded)
 	return r
 }
 
-// checkFinal refuses a statement unless its node has retired in favour of successor.
+// checkFinal returns an error unless the statement is the signed final ledger of a node that has
+// retired in favour of successor.
 func (s statement) checkFinal(cluster, successor string) error {
 	switch {
 	case s.final == nil:
-		return errors.New("it is not final: choir node retire on the old machine writes one")
+		return errors.New("the ledger is not final; run choir node retire on the old machine to write " +
+			"a final ledger")
 	case !s.final.SignedBy(cluster, s.Key):
-		return fmt.Errorf("node %.64q has not signed it in this federation", s.Node)
+		return fmt.Errorf("the ledger was not signed by node %.64q in this federation", s.Node)
 	case s.final.Node != successor:
-		return fmt.Errorf("node %.64q has passed its ledger to %.64q, and this is node %s", s.Node,
+		return fmt.Errorf("node %.64q transferred its ledger to %.64q, but this is node %s", s.Node,
 			s.final.Node, successor)
 	}
 	return nil

@@ -13,23 +13,24 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// A Succession changes one node's ledger for backups, restores and retirement. Its methods may be
-// called concurrently.
+// A Succession exports and updates a node's ledger for backups, restores and retirement. Its
+// methods are safe for concurrent use.
 type Succession struct {
 	Node, Cluster string
 	Key           ed25519.PrivateKey
-	Policy        bool // the owner's policy demands privacy
+	Policy        bool // the node owner's policy requires differential privacy
 	Now           func() time.Time
 
 	Read func() Snapshot
-	// Change saves what edit makes of the ledger, unless it fails. No charge comes in between.
+	// Change calls edit on the ledger and saves the result, unless edit fails. The change must be
+	// atomic with respect to charges.
 	Change func(edit func(*Snapshot) error) error
-	Wake   chan struct{} // of capacity 1: there is a new claim; nil if the node does not run
+	Wake   chan struct{} // signals a new claim; has capacity 1, or is nil if the node is not running
 }
 
 func (k *Succession) public() []byte { return k.Key.Public().(ed25519.PublicKey) }
 
-// Export returns the ledger for a backup. After Retire it is the final ledger.
+// Export encodes the ledger for a backup. After Retire, it returns the signed final ledger.
 func (k *Succession) Export() ([]byte, error) {
 	b := k.Read()
 	return statement{Node: k.Node, Key: k.public(), Day: dp.DayOf(k.Now()), Guarded: k.isProtected(b),
@@ -42,20 +43,20 @@ func (k *Succession) isProtected(b Snapshot) bool {
 		b.Succession.HasProtectedRows()
 }
 
-// Retire ends the node's part in private jobs for ever, and returns its final ledger. A second
-// call returns that again.
+// Retire permanently ends the node's participation in private jobs, and returns its final ledger.
+// Calling it again with the same successor returns the final ledger again.
 func (k *Succession) Retire(successor string) ([]byte, error) {
 	err := k.Change(func(b *Snapshot) error {
 		switch e := &b.Succession; {
 		case successor == "" || successor == k.Node:
-			return errors.New("its successor needs a name of its own")
-		case e.loss() != nil: // its successor would take an empty ledger for the final one
+			return errors.New("the successor must have a name that differs from this node's")
+		case e.loss() != nil: // the successor would accept an empty ledger as final
 			return e.loss()
 		case e.Successor == "":
 			e.Successor, e.RetiredMS = successor, k.Now().UnixMilli()
 		case e.Successor != successor:
-			return fmt.Errorf("it has passed its ledger to %s, and cannot pass it on twice; another "+
-				"machine needs choir node succeed --trust-log", e.Successor)
+			return fmt.Errorf("the node has already transferred its ledger to %s and cannot transfer it "+
+				"twice; on any other machine, run choir node succeed --trust-log", e.Successor)
 		}
 		return nil
 	})
@@ -65,37 +66,40 @@ func (k *Succession) Retire(successor string) ([]byte, error) {
 	return k.Export()
 }
 
-// CheckKeep says why the rows cannot stay for a later node, or returns nil.
+// CheckKeep returns an error if the rows cannot be kept in the directory for a later node.
 func (k *Succession) CheckKeep() error {
 	if successor := k.Read().Succession.Successor; successor != "" {
-		return fmt.Errorf("this node has passed the privacy budget of its rows to %s; move the rows "+
-			"there by choir data backup, and then leave without --keep-rows", successor)
+		return fmt.Errorf("this node has transferred the privacy budget of its rows to %s; move the "+
+			"rows there with choir data backup, and then leave without --keep-rows", successor)
 	}
 	return nil
 }
 
-// Keep leaves the ledger to the next node in this directory, which will succeed this one. This node
-// pays for nothing afterwards.
+// Keep hands the ledger over to the next node that enrols in this directory, which will succeed
+// this node. This node cannot spend budget afterwards.
 func (k *Succession) Keep() error {
 	return k.Change(func(b *Snapshot) error {
 		e := &b.Succession
 		e.Holds = slices.Clone(e.Holds)
-		for i := range e.Holds { // a claim names its heir, so the next node makes its own
+		for i := range e.Holds { // a claim names the successor, so the next node must make new claims
 			e.Holds[i].Claim, e.Holds[i].Refused = nil, ""
 		}
-		own := findHold(e.Holds, k.public()) // if there is one, the ledger may be an older copy
+		// a hold on this node means that the ledger may be an old copy
+		own := findHold(e.Holds, k.public())
 		e.hold(Hold{Node: k.Node, Key: k.public(), Until: dp.DayOf(k.Now()), Quiet: !k.isProtected(*b),
 			Kept: own < 0 || e.Holds[own].Kept})
 		return nil
 	})
 }
 
-// Inherit takes the ledger of a backup, nil if it has none, before its rows are restored.
+// Inherit merges the ledger of a backup into the node's ledger, and places a hold if the backup's
+// rows may have spent more. Call it before restoring the rows. exported is nil if the backup has no
+// ledger.
 func (k *Succession) Inherit(exported []byte) (err error) {
 	var s statement
 	if exported != nil {
 		if s, err = decodeStatement(exported); err != nil {
-			return fmt.Errorf("the backup's privacy ledger: %w", err)
+			return fmt.Errorf("read the backup's privacy ledger: %w", err)
 		}
 	}
 	return k.change(func(b *Snapshot) error {
@@ -122,7 +126,8 @@ func (k *Succession) Inherit(exported []byte) (err error) {
 	})
 }
 
-// takeOver raises the ledger to another node's, and takes over its open holds.
+// takeOver raises the spending in b to at least that of another node's ledger, and copies that
+// ledger's open holds.
 func (k *Succession) takeOver(b *Snapshot, theirs Snapshot) {
 	b.mergeMax(theirs)
 	for _, h := range theirs.Succession.Foreign {
@@ -135,7 +140,8 @@ func (k *Succession) takeOver(b *Snapshot, theirs Snapshot) {
 	}
 }
 
-// claim notes what to ask of the coordinators about the hold of a key, if there is one.
+// claim attaches a claim to the hold for the given node key, if there is such a hold. Run sends the
+// claim later.
 func (k *Succession) claim(b *Snapshot, key []byte, r *audit.Succeeded) {
 	if i := findHold(b.Succession.Holds, key); i >= 0 {
 		h := b.Succession.Holds[i]
@@ -144,7 +150,7 @@ func (k *Succession) claim(b *Snapshot, key []byte, r *audit.Succeeded) {
 	}
 }
 
-// TakeFinal takes the final ledger of the node whose backup was restored.
+// TakeFinal verifies and merges the final ledger of the node whose backup was restored.
 func (k *Succession) TakeFinal(final []byte) error {
 	s, err := decodeStatement(final)
 	if err == nil {
@@ -155,8 +161,9 @@ func (k *Succession) TakeFinal(final []byte) error {
 			key := s.Key
 			if findHold(b.Succession.Holds, key) < 0 && findHold(b.Succession.Lifted, key) < 0 {
 				key = nil
-				if findHold(b.Succession.Holds, nil) < 0 { // of a backup that names no node
-					return fmt.Errorf("no backup by its key, of a node %.64q, was restored here", s.Node)
+				if findHold(b.Succession.Holds, nil) < 0 { // a hold from a backup that names no node
+					return fmt.Errorf("no backup made with the key of node %.64q was restored on this node",
+						s.Node)
 				}
 			}
 			k.takeOver(b, s.Ledger)
@@ -165,13 +172,14 @@ func (k *Succession) TakeFinal(final []byte) error {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("the final ledger is refused: %w", err)
+		return fmt.Errorf("the final ledger was rejected: %w", err)
 	}
 	return nil
 }
 
-// TrustLog lets the audit log say what the restored rows have spent. from names the node of a
-// backup that does not say; otherwise it may be empty, for all holds.
+// TrustLog makes claims that accept the audit log's record of what the restored rows have spent.
+// from selects the hold of one node, and is required if a backup does not name its node. An empty
+// from selects all holds.
 func (k *Succession) TrustLog(from string) error {
 	return k.change(func(b *Snapshot) error {
 		holds := b.Succession.Holds
@@ -179,9 +187,10 @@ func (k *Succession) TrustLog(from string) error {
 		unknown := findHold(holds, nil) >= 0
 		switch {
 		case from == "" && unknown:
-			return errors.New("the backup does not say which node made it; name that node with --from")
+			return errors.New("the backup does not record which node made it; name that node with --from")
 		case from != "" && !named && !unknown && len(holds) > 0:
-			return fmt.Errorf("no rows of node %.64q count as spent here; leave out --from", from)
+			return fmt.Errorf("this node has no restored rows of node %.64q whose budget counts as spent; "+
+				"omit --from", from)
 		}
 		for _, h := range holds {
 			final := decodeClaim(h.Claim) != nil && decodeClaim(h.Claim).Basis == audit.BasisFinal
@@ -195,7 +204,7 @@ func (k *Succession) TrustLog(from string) error {
 	})
 }
 
-// change is Change for edits that may leave a claim.
+// change is like Change, but also wakes Run in case the edit has added a claim.
 func (k *Succession) change(edit func(*Snapshot) error) error {
 	err := k.Change(edit)
 	select {

@@ -1,10 +1,13 @@
-// Package erasure is how a node forgets. Package store does the work in the tables.
+// Package erasure deletes data from a node: expired rows, the rows of one customer, or everything
+// when the node leaves. It coordinates the node's components, and package store deletes the rows
+// from the tables.
 //
-//   - An Eraser expires rows while the node runs, and shows or erases an owner in all places that
-//     hold something of the rows. AddAffectedModels says which models have learnt from them.
-//   - A Queue carries out an officer's erasure orders, after a delay in which the node's owner can
-//     cancel.
-//   - FinishLeaving empties the directory of a node that has left its federation.
+//   - An Eraser expires rows while the node runs. It also shows or erases a row owner's data
+//     wherever the node keeps rows or data derived from them. AddAffectedModels lists the models
+//     that were trained on those rows.
+//   - A Queue executes a privacy officer's erasure orders, after a delay during which the node
+//     owner can cancel them.
+//   - FinishLeaving deletes the files of a node that has left its federation.
 //
-// No function here logs an owner's id or puts it into an error.
+// No function in this package logs a row owner's id or includes it in an error.
 package erasure

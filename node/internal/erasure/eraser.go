@@ -15,34 +15,35 @@ import (
 	"choir.example/node/store"
 )
 
-// Eraser has the parts of a node that hold rows, or something that derives from them. It is safe
-// for concurrent use.
+// Eraser expires and erases rows in all components of a node that hold rows or data derived from
+// them. It is safe for concurrent use.
 type Eraser struct {
 	Tables *store.Tables
 	Server *inference.Server // nil if the node serves no predictions
 	Log    *slog.Logger
-	Now    func() time.Time // the node's time
-	Busy   func() bool      // reports whether the node works on a round
-	// DropState destroys what the node has computed from its rows and keeps on the disk. It keeps
-	// no more of that until resume is called.
+	Now    func() time.Time // the node's clock
+	Busy   func() bool      // reports whether the node is working on a round
+	// DropState destroys the data on disk that the node has computed from its rows. The node stores
+	// no more such data until resume is called.
 	DropState func() (resume func(), err error)
-	// DropPersonal is DropState for the personal models. It may be nil.
+	// DropPersonal is like DropState, but for personal models. It may be nil.
 	DropPersonal func() (resume func(), err error)
-	// TrainerData says that the node's trainer may read data of its own, which no erasure reaches.
+	// TrainerData is true if the node's external trainer may read its own data, which erasures
+	// cannot delete.
 	TrainerData bool
 
 	delays atomic.Int32
 
-	mu    sync.Mutex // held while rows go; guards the field below
-	swept time.Time  // of the last sweep, for its running time; zero before the first
+	mu    sync.Mutex // held while rows are deleted; guards swept
+	swept time.Time  // start of the last sweep, to measure uptime; zero before the first sweep
 }
 
-// Show returns what the node holds about an owner.
+// Show returns the data that the node holds about a row owner.
 func (r *Eraser) Show(ctx context.Context, id string) (*store.Owned, error) {
 	return r.show(r.Tables.FindOwner(ctx, id, true))
 }
 
-// show adds what the tables do not know.
+// show completes a search result with the data that is kept outside the tables.
 func (r *Eraser) show(found *store.Owned, err error) (*store.Owned, error) {
 	if err != nil {
 		return nil, err
@@ -54,9 +55,9 @@ func (r *Eraser) show(found *store.Owned, err error) (*store.Owned, error) {
 	return found, nil
 }
 
-// Erase destroys what the node holds about an owner, and returns how much that was. Once the order
-// is durable, the end of ctx does not stop it. If damage keeps it from finishing, it returns both
-// what it found and an error.
+// Erase destroys the data that the node holds about a row owner, and returns a summary of that
+// data. Once the erasure is durably recorded, cancelling ctx does not stop it. If damaged storage
+// prevents it from finishing, Erase returns both the summary and an error.
 func (r *Eraser) Erase(ctx context.Context, id string) (*store.Owned, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -64,11 +65,11 @@ func (r *Eraser) Erase(ctx context.Context, id string) (*store.Owned, error) {
 	if err != nil {
 		return nil, fmt.Errorf("nothing was erased: %w", err)
 	}
-	return r.erase(ctx, found, "an owner was erased")
+	return r.erase(ctx, found, "erased a customer's rows")
 }
 
-// Ownerless counts the rows and remembered predictions that lack an owner, and with destroy erases
-// them.
+// Ownerless counts the rows and remembered predictions that have no row owner. If destroy is true,
+// it also erases them.
 func (r *Eraser) Ownerless(ctx context.Context, destroy bool) (*store.Owned, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,20 +77,22 @@ func (r *Eraser) Ownerless(ctx context.Context, destroy bool) (*store.Owned, err
 	if err != nil || !destroy {
 		return r.show(found, err)
 	}
-	return r.erase(ctx, found, "the rows without an owner were erased")
+	return r.erase(ctx, found, "erased the rows that belong to no customer")
 }
 
-// erase destroys rows that the tables have found, and logs a message. r.mu must be held.
+// erase destroys the rows in found, and logs message on success. r.mu must be held.
 func (r *Eraser) erase(
 	ctx context.Context, found *store.Owned, message string,
 ) (*store.Owned, error) {
 	found.TrainerData = r.TrainerData
-	resume, err := r.dropPersonal() // also without rows, or the answers would tell
+	// even if no rows were found, or predictions would reveal that fact
+	resume, err := r.dropPersonal()
 	defer resume()
 	if err != nil {
 		return nil, fmt.Errorf("no row was erased: %w", err)
 	}
-	if found.Count() > 0 || found.Err() != nil { // first, because a restart finishes only the tables
+	// do this first, because a restart only resumes erasing the tables
+	if found.Count() > 0 || found.Err() != nil {
 		resume, err := r.DropState()
 		defer resume()
 		if err != nil {
@@ -111,9 +114,8 @@ func (r *Eraser) erase(
 	return found, nil
 }
 
-// Suspend hides the rows of exactly these owners. It forgets the remembered predictions of those
-// that are fresh.
-// With keep, no hidden row comes back.
+// Suspend hides the rows of the row owners in ids, and makes all other suspended rows visible again
+// unless keep is true. It also deletes the remembered predictions of the row owners in fresh.
 func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -122,7 +124,8 @@ func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) er
 		suspend = r.Tables.SuspendAlso
 	}
 	var failed error
-	if len(ids)+len(fresh) > 0 { // not only for fresh ones: a crash may have come after their order
+	// even if fresh is empty: the node may have crashed just after an order arrived
+	if len(ids)+len(fresh) > 0 {
 		var resume func()
 		resume, failed = r.dropPersonal()
 		defer resume()
@@ -148,7 +151,8 @@ func (r *Eraser) dropPersonal() (resume func(), err error) {
 	return r.DropPersonal()
 }
 
-// change runs a change of the tables, during which predictions go on. erased may be nil.
+// change calls do, which modifies the tables, while the node continues to serve predictions. If
+// erased is not nil, the remembered predictions of that row owner are deleted too.
 func (r *Eraser) change(erased *store.Owned, do func() error) error {
 	if r.Server == nil {
 		return do()
@@ -156,7 +160,7 @@ func (r *Eraser) change(erased *store.Owned, do func() error) error {
 	return r.Server.Forget(erased, do)
 }
 
-// Sweep expires rows. It fills in how.Ran.
+// Sweep expires old rows. It sets how.Ran to the node's uptime since the previous sweep.
 func (r *Eraser) Sweep(ctx context.Context, how store.Sweep) (all []store.Expiry, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -175,7 +179,8 @@ func (r *Eraser) Sweep(ctx context.Context, how store.Sweep) (all []store.Expiry
 	return all, err
 }
 
-// logExpiries logs destroyed rows, and tables that begin to hide rows.
+// logExpiries logs the tables in which rows were destroyed, and those that have started to hide
+// expired rows.
 func (r *Eraser) logExpiries(before, now []store.Expiry) {
 	wasHidden := map[string]bool{}
 	for _, e := range before {
@@ -191,38 +196,41 @@ func (r *Eraser) logExpiries(before, now []store.Expiry) {
 	}
 }
 
-// Expiries returns the result of the last sweep. On a node that does not run, it first hides the
-// expired rows.
+// Expiries returns the result of the last sweep. If there has been none, as on a node that is not
+// running, it first runs a sweep that only hides expired rows.
 func (r *Eraser) Expiries() []store.Expiry {
 	all, ok := r.Tables.Expiries()
 	if !ok {
-		all, _ = r.Sweep(context.Background(), store.Sweep{}) // Why has a table's error
+		all, _ = r.Sweep(context.Background(), store.Sweep{}) // each table's error is in Expiry.Why
 	}
 	return all
 }
 
 const (
 	sweepInterval      = time.Hour
-	clockCheckInterval = time.Minute // how often to check whether the clock has stepped
-	// A sweep that finds rows makes a round start again, so it waits for the round, but not for ever.
+	clockCheckInterval = time.Minute // how often to check whether the clock has jumped
+	// A sweep that deletes rows restarts the node's work on the current round, so it waits for the
+	// round to end, but no longer than maxSweepDelay.
 	maxSweepDelay = 6 * time.Hour
 )
 
-// Delay makes sweeps wait as for a round, until done is called. A sweep would end a backup.
+// Delay postpones sweeps until done is called, as a round in progress does. Backups use it, because
+// a sweep would abort them.
 func (r *Eraser) Delay() (done func()) {
 	r.delays.Add(1)
 	return func() { r.delays.Add(-1) }
 }
 
-// Start sweeps once, so that nothing uses expired rows. It then sweeps every hour, and after a step
-// of the clock, until ctx ends or the returned function is called.
+// Start sweeps once before it returns, so that nothing uses expired rows. It then sweeps every hour
+// and whenever the clock jumps, until ctx is done or stop is called.
 func (r *Eraser) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	var swept, sweptAtNodeTime time.Time // the last sweep by running time, and by the node's time
+	// time of the last sweep, on the monotonic clock and on the node's clock
+	var swept, sweptAtNodeTime time.Time
 	sweep := func() {
 		swept, sweptAtNodeTime = time.Now(), r.Now().Round(0)
 		if _, err := r.Sweep(ctx, store.Sweep{Destroy: true}); err != nil && ctx.Err() == nil {
-			r.Log.Error("rows were not forgotten", "error", err)
+			r.Log.Error("failed to delete expired or erased rows", "error", err)
 		}
 	}
 	sweep()

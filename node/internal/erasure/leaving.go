@@ -19,20 +19,22 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// noteFile is the name of the note. It is not sealed, because it outlives the keys.
+// noteFile is the name of the file that holds the Note. It is not encrypted, because it outlives
+// the node's keys.
 const noteFile = "left"
 
-// Note says that a node has left. It is written before anything is destroyed. From then on the node
-// does not start, and FinishLeaving can be repeated.
+// Note records that a node has left its federation. It is written before anything is destroyed.
+// Once it exists, the node refuses to start, and FinishLeaving can safely be retried.
 type Note struct {
 	Node     string `json:"node"`
 	KeepRows bool   `json:"keep_rows"`
-	// file that proves the withdrawal; empty if the owner left without the coordinators
+	// Receipt is the content of the file that proves the withdrawal. It is empty if the node left
+	// without contacting the coordinators.
 	Receipt  []byte `json:"receipt,omitempty"`
-	Finished bool   `json:"finished"` // whether the node's files are destroyed
+	Finished bool   `json:"finished"` // true once the node's files are destroyed
 }
 
-// ReadNote returns nil if no node has left the directory.
+// ReadNote reads the Note in dir. It returns nil if no node in dir has left its federation.
 func ReadNote(dir string) (*Note, error) {
 	path, n := filepath.Join(dir, noteFile), &Note{}
 	b, err := os.ReadFile(path)
@@ -48,7 +50,7 @@ func ReadNote(dir string) (*Note, error) {
 	return n, nil
 }
 
-// Write makes the note durable.
+// Write durably saves the note in dir.
 func (n *Note) Write(dir string) error {
 	b, err := json.Marshal(n)
 	if err != nil {
@@ -57,20 +59,22 @@ func (n *Note) Write(dir string) error {
 	return seal.WriteFile(filepath.Join(dir, noteFile), b)
 }
 
-// CheckNotLeft refuses a directory that a node has left.
+// CheckNotLeft returns an error if the node in dir has left, or is leaving, its federation.
 func CheckNotLeft(dir string) error {
 	n, err := ReadNote(dir)
 	switch {
 	case n == nil:
 		return err
 	case !n.Finished:
-		return fmt.Errorf("node %s is leaving its federation; choir node leave finishes that", n.Node)
+		return fmt.Errorf("node %s has not finished leaving its federation; run choir node leave "+
+			"to finish", n.Node)
 	}
-	return fmt.Errorf("node %s has left its federation; stop starting it, or enrol it with a new "+
-		"token under another name", n.Node)
+	return fmt.Errorf("node %s has left its federation; do not start it again, or enrol it with a "+
+		"new token under another name", n.Node)
 }
 
-// AllowNewNode lets a node with a new name enrol in a directory that another has left.
+// AllowNewNode prepares the directory of a node that has left for the enrolment of a new node. It
+// returns an error if the new node has the same name, or if the old node has not finished leaving.
 func AllowNewNode(dir, name string) error {
 	if n, _ := ReadNote(dir); n != nil && n.Finished && n.Node != name {
 		return os.Remove(filepath.Join(dir, noteFile))
@@ -78,8 +82,9 @@ func AllowNewNode(dir, name string) error {
 	return CheckNotLeft(dir)
 }
 
-// The node's files, as patterns. Other files stay, because the directory may be the owner's too.
-// Keys are overwritten, and come first: without them nobody can read the rest.
+// Glob patterns of the files that are deleted when a node leaves. Other files are kept, because the
+// node owner may also use the directory. Key files are overwritten, and are destroyed first,
+// because the other files are unreadable without them.
 var (
 	ownKeys  = []string{"identity", "http.token"}
 	ownFiles = []string{"release-*", "personal-*.choir", "alone-*.choir", "kept", "catalogues",
@@ -87,15 +92,16 @@ var (
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
 		"node.sock", ".new-*", sealedfile.RepairsDir}
 
-	// The ledger and the journal say what the rows have spent, so they stay as long as the rows.
+	// The ledger and the journal (sent.log) record the privacy budget that the rows have spent, so
+	// they are kept as long as the rows.
 	rowKeys = []string{"keys/data.key", "keys/unseal.key", "keys/*.key.former", "store.keys*",
 		"tables/*/store.keys*"}
 	rowFiles = []string{"store.db*", "store.erased", "store.expiry", "tables", "ledger", "estate",
 		"sent.log"}
 )
 
-// FinishLeaving destroys the node's files, and returns the note; nil if no node has left the
-// directory. It waits for a node that is still stopping.
+// FinishLeaving destroys the files of a node that has left, and returns its Note. It returns nil if
+// no node in dir has left. If the node is still shutting down, FinishLeaving waits for it.
 func FinishLeaving(ctx context.Context, dir string) (*Note, error) {
 	n, err := ReadNote(dir)
 	if n == nil || n.Finished {
@@ -115,7 +121,7 @@ func FinishLeaving(ctx context.Context, dir string) (*Note, error) {
 		return n, err
 	}
 	for _, name := range []string{"keys", "trainer", sealedfile.SpareDir} {
-		_ = syscall.Rmdir(filepath.Join(dir, name)) // only if it is empty
+		_ = syscall.Rmdir(filepath.Join(dir, name)) // succeeds only if the directory is empty
 	}
 	n.Finished = true
 	return n, n.Write(dir)
@@ -132,7 +138,8 @@ func destroyAll(dir string, patterns []string, destroy func(path string) error) 
 	return failed
 }
 
-// lockDir takes the lock that a process holds while it has the node's tables open.
+// lockDir acquires the lock that a process holds while it has the node's tables open. It waits for
+// up to a minute.
 func lockDir(ctx context.Context, dir string) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -141,7 +148,7 @@ func lockDir(ctx context.Context, dir string) (unlock func(), err error) {
 			return unlock, err
 		}
 		if pause.For(ctx, 50*time.Millisecond) != nil {
-			return nil, fmt.Errorf("another process uses %s; stop it", dir)
+			return nil, fmt.Errorf("another process is using %s; stop that process", dir)
 		}
 	}
 }

@@ -8,9 +8,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// AddAffectedModels fills in those releases and jobs that have a round behind them which read a
-// table after an owner's rows came into it. sent says when the node sent a round's update. Where
-// the table or the time is not known, it names a model rather than miss one.
+// AddAffectedModels adds to o the releases and jobs that may have been trained on a row owner's
+// rows: those that depend on a round which read a table after the rows were added to it. sent
+// returns the time at which the node sent its update for a round. If the table or the time is
+// unknown, the model is included rather than missed.
 func AddAffectedModels(
 	o *store.Owned, all *choirv1.LearntReply, sent func(job string, round uint64) (time.Time, bool),
 ) {

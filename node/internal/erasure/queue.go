@@ -21,80 +21,87 @@ import (
 )
 
 const (
-	// slot is far longer than an erasure takes, which is seconds for a million rows.
+	// slot is the interval at which the queue erases rows and sends confirmations. It is much
+	// longer than an erasure, which takes seconds for a million rows.
 	slot = 5 * time.Minute
 	day  = 24 * time.Hour
 )
 
-// Config is the owner's protection against wrong orders.
+// Config holds the limits that protect a node's rows from mistaken erasure orders.
 type Config struct {
-	// running time for which an ordered erasure only hides the rows, so that you can cancel it; 5m to
-	// 30d; default: 72h
+	// how long an erasure order only hides the rows, so that you can still cancel it; counts only
+	// while the node runs; 5m to 30d; default: 72h
 	Delay time.Duration `yaml:"delay"`
-	// most ordered erasures that destroy rows in 24 hours of running; others wait; default: 100
+	// maximum number of erasure orders executed per 24 hours of uptime; further orders wait;
+	// default: 100
 	PerDay int `yaml:"per_day"`
 }
 
-// Check names the first invalid field.
+// Check returns an error that names the first invalid field.
 func (c Config) Check() error {
 	if c.Delay != 0 && (c.Delay < slot || c.Delay > 30*day) {
-		return setting.Errorf("Erasures", " has the delay %v, want 5m to 30d", c.Delay)
+		return setting.Errorf("Erasures", " has a delay of %v; expected 5m to 30d", c.Delay)
 	}
 	if c.PerDay < 0 {
-		return setting.Errorf("Erasures", " has the daily limit %d, want at least 1", c.PerDay)
+		return setting.Errorf("Erasures", " has a daily limit of %d; expected at least 1", c.PerDay)
 	}
 	return nil
 }
 
-// rows is what holds a customer's rows. See Eraser.
+// rows is the part of Eraser that a Queue uses to hide and erase a customer's rows.
 type rows interface {
 	Suspend(ctx context.Context, ids, fresh []string, keep bool) error
 	Erase(ctx context.Context, id string) (*store.Owned, error)
 }
 
-// Queue keeps a node's erasure orders. It hides the customer's rows at once. It destroys them after
-// the delay and within the owner's daily limit, and then has the answer signed.
+// Queue holds a node's erasure orders. It hides the customer's rows immediately. It destroys them
+// after the configured delay, subject to the daily limit, and then has a confirmation signed.
 //
-// Neither the answer nor its time tells whether the node held anything. Rows are destroyed at the
-// start of a slot of running time, and the answer waits for the start of the next one.
+// Neither the confirmation nor its timing reveals whether the node had any data about the customer.
+// The node's uptime is divided into fixed slots. Rows are destroyed at the start of a slot, and the
+// confirmation is sent at the start of the next slot.
 //
-// Fill in the exported fields, then call Open. It is safe for concurrent use.
+// Set the exported fields, then call Open. A Queue is safe for concurrent use.
 type Queue struct {
 	Config  Config
 	Rows    rows
 	Log     *slog.Logger
-	Confirm func(number uint64, outcome, gaps string) error // signs an answer, and sends it later
-	// Incomplete says that orders may have been lost. Until Complete, all hidden rows stay hidden.
+	Confirm func(number uint64, outcome, gaps string) error // signs a confirmation, to be sent later
+	// Incomplete is true if orders may have been lost. All hidden rows then stay hidden until
+	// Complete is called.
 	Incomplete atomic.Bool
 
 	file sealedfile.Mirrored
-	wake chan struct{} // buffers one signal
+	wake chan struct{} // has capacity 1
 
-	hiding sync.Mutex // held while the tables are told whom to hide
+	hiding sync.Mutex // held while the set of hidden rows is updated
 
 	mu      sync.Mutex // guards the fields below
 	state   queueState
-	counted time.Time     // up to when state.Ran counts; zero while the node does not run
-	saved   time.Duration // state.Ran on the disk; a crash loses up to an hour, which only delays
-	fresh   []string      // owners whose predictions may still be remembered
-	stale   bool          // the tables do not hide exactly the waiting owners
+	counted time.Time // when state.Ran was last updated; zero while the node is not running
+	// state.Ran as last saved; a crash loses up to an hour, which only delays erasures
+	saved time.Duration
+	fresh []string // row owners whose remembered predictions are not deleted yet
+	stale bool     // the hidden rows do not match the pending orders
 }
 
-// Open reads the orders that the node has taken before.
+// Open loads the orders that the node has saved in dir.
 func (q *Queue) Open(dir string, box *seal.Box) error {
 	q.Config = Config{cmp.Or(q.Config.Delay, 3*day), cmp.Or(q.Config.PerDay, 100)}
 	q.file, q.wake = sealedfile.MirroredIn(dir, ordersFile, box), make(chan struct{}, 1)
 	return q.state.load(q.file)
 }
 
-// Has reports whether the queue has an order that it has taken and not answered.
+// Has reports whether the queue holds the order with the given number. An order stays in the queue
+// at least until it is confirmed.
 func (q *Queue) Has(number uint64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.state.find(number) != nil
 }
 
-// Complete says that the queue has all its orders again, and hides their rows.
+// Complete clears Incomplete once all lost orders have been recovered, and hides exactly the rows
+// of the pending orders.
 func (q *Queue) Complete(ctx context.Context) {
 	q.hiding.Lock()
 	q.Incomplete.Store(false)
@@ -105,7 +112,7 @@ func (q *Queue) Complete(ctx context.Context) {
 	q.logError(ctx, q.hide(ctx))
 }
 
-// now returns the running time. q.mu must be held.
+// now returns the node's accumulated uptime. q.mu must be held.
 func (q *Queue) now() time.Duration {
 	now := time.Now()
 	if !q.counted.IsZero() {
@@ -114,7 +121,7 @@ func (q *Queue) now() time.Duration {
 	return q.state.Ran
 }
 
-// change edits a copy of the state, saves it and then uses it.
+// change calls edit on a copy of the state, saves the copy, and then makes it the current state.
 func (q *Queue) change(edit func(b *queueState) error) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -135,8 +142,8 @@ func (q *Queue) change(edit func(b *queueState) error) error {
 	return nil
 }
 
-// Enqueue is the handler of verified erasure orders. It reads no row, so that the node's next call
-// to a coordinator comes at the same time whatever it holds.
+// Enqueue adds a verified erasure order to the queue. It reads no rows, so the timing of the node's
+// next call to a coordinator does not depend on the node's data.
 func (q *Queue) Enqueue(
 	_ context.Context, o *audit.Order, secret []byte,
 ) (outcome string, _ error) {
@@ -146,31 +153,34 @@ func (q *Queue) Enqueue(
 		switch e := b.find(o.Number); {
 		case i >= 0:
 			return q.Confirm(o.Number, b.Answers[i].Outcome, b.Answers[i].Gaps)
-		case e != nil && !e.isPending() && e.Outcome == "": // an older program has answered it
+		// an older version of choir has confirmed the order
+		case e != nil && !e.isPending() && e.Outcome == "":
 			outcome = audit.OutcomeLost
 		case e != nil:
 		case unreadable != nil:
-			q.Log.Warn("an erasure cannot be done; the officer must order it again", "order", o.Number,
+			q.Log.Warn("cannot read an erasure order; the privacy officer must issue it again",
+				"order", o.Number,
 				"error", unreadable)
 			outcome = audit.OutcomeLost
 		default:
 			b.Entries = append(b.Entries, entry{Number: o.Number, By: o.By, Reason: o.Reason,
 				TimeMS: o.TimeMS, Owner: id, Arrived: b.Ran})
 			q.fresh, q.stale = append(q.fresh, id), true
-			q.Log.Warn("an officer has ordered an erasure; choir node erasures shows or cancels it",
+			q.Log.Warn("a privacy officer has ordered an erasure; run choir node erasures to view or "+
+				"cancel it",
 				"order", o.Number, "officer", o.By, "delay", q.Config.Delay)
 		}
 		return nil
 	})
 	select {
 	case q.wake <- struct{}{}:
-	default: // an earlier signal is still unread
+	default: // a signal is already pending
 	}
 	return outcome, err
 }
 
-// Start hides the rows of waiting orders. It then works until ctx ends or the returned function is
-// called.
+// Start hides the rows of pending orders. It then processes the queue in the background until ctx
+// is done or stop is called.
 func (q *Queue) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	q.mu.Lock()
@@ -207,12 +217,12 @@ func (q *Queue) run(ctx context.Context) {
 
 func (q *Queue) logError(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
-		q.Log.Error("ordered erasures are held up; the node tries again", "error", err)
+		q.Log.Error("failed to process erasure orders; the node will retry", "error", err)
 	}
 }
 
-// hide makes the tables hide the rows of exactly the waiting orders. While the queue is incomplete,
-// other hidden rows stay so.
+// hide hides the rows of the pending orders, and makes other suspended rows visible again. While
+// the queue is incomplete, all hidden rows stay hidden.
 func (q *Queue) hide(ctx context.Context) error {
 	q.hiding.Lock()
 	defer q.hiding.Unlock()
@@ -232,13 +242,13 @@ func (q *Queue) hide(ctx context.Context) error {
 	err := q.Rows.Suspend(ctx, ids, fresh, q.Incomplete.Load())
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if err != nil { // the next try forgets their predictions
+	if err != nil { // the next attempt deletes these owners' remembered predictions
 		q.fresh, q.stale = append(q.fresh, fresh...), true
 	}
 	return err
 }
 
-// confirmDue has the outcomes signed whose time has come.
+// confirmDue calls Confirm for each outcome that is due to be sent.
 func (q *Queue) confirmDue() (failed error) {
 	err := q.change(func(b *queueState) error {
 		for i := range b.Entries {
@@ -256,7 +266,7 @@ func (q *Queue) confirmDue() (failed error) {
 	return errors.Join(failed, err)
 }
 
-// destroy carries out the orders that are due, or all.
+// destroy executes the orders that are due, or every pending order if all is true.
 func (q *Queue) destroy(ctx context.Context, all bool) error {
 	var due []entry
 	failed := q.change(func(b *queueState) error {
@@ -283,8 +293,9 @@ func (q *Queue) destroy(ctx context.Context, all bool) error {
 	return failed
 }
 
-// finish notes the result of an erasure. The answer does not depend on the customer. One that is
-// unfinished because of damage is partial, and the tables go on with it by themselves.
+// finish records the result of an erasure. The outcome does not depend on the customer's data. If
+// damaged storage left the erasure unfinished, the outcome is "partial", and the store continues
+// the erasure on its own.
 func (e *entry) finish(found *store.Owned, err error, now time.Duration) {
 	if found == nil {
 		e.failure = err.Error()
@@ -297,20 +308,23 @@ func (e *entry) finish(found *store.Owned, err error, now time.Duration) {
 	}
 }
 
-// Finish carries out all waiting orders now, for a node that leaves and keeps its other rows.
+// Finish executes all pending orders immediately. It is used when a node leaves its federation but
+// keeps its other rows.
 func (q *Queue) Finish(ctx context.Context) error { return q.destroy(ctx, true) }
 
-// Cancel refuses waiting orders, all or none of them. Their rows come back into use.
+// Cancel cancels pending orders, and makes their rows visible again. It is atomic: if any order
+// cannot be cancelled, none is.
 func (q *Queue) Cancel(ctx context.Context, numbers []uint64) error {
 	err := q.change(func(b *queueState) error {
 		for _, number := range slices.Compact(slices.Sorted(slices.Values(numbers))) {
 			e := b.find(number)
 			switch {
 			case e != nil && e.Begun > 0:
-				return fmt.Errorf("order %d has begun to destroy rows; to undo it, use choir data "+
-					"lift --earlier and import them again", number)
+				return fmt.Errorf("erasure order %d has already started to destroy rows; to undo it, run "+
+					"choir data lift --earlier and import the rows again", number)
 			case e == nil || !e.isPending():
-				return fmt.Errorf("no erasure order %d waits here; choir node erasures lists them", number)
+				return fmt.Errorf("erasure order %d is not pending on this node; run choir node erasures to "+
+					"list the pending orders", number)
 			}
 			e.Owner, e.Outcome, q.stale = "", audit.OutcomeCancelled, true
 		}
@@ -322,21 +336,21 @@ func (q *Queue) Cancel(ctx context.Context, numbers []uint64) error {
 	return errors.Join(q.hide(context.WithoutCancel(ctx)), q.confirmDue())
 }
 
-// Pending is an erasure that an officer has ordered, and whose rows are not destroyed yet.
+// Pending describes an erasure order whose rows have not been destroyed yet.
 type Pending struct {
-	Order   uint64    `json:"order"` // its number
+	Order   uint64    `json:"order"` // the order's number
 	Officer string    `json:"officer"`
-	Time    time.Time `json:"time"` // of the order, by the officer's clock
+	Time    time.Time `json:"time"` // when the order was issued, by the officer's clock
 	Reason  string    `json:"reason,omitempty"`
-	Owner   string    `json:"owner,omitempty"` // the customer's id; empty in a status
-	// running time until the rows are destroyed
+	Owner   string    `json:"owner,omitempty"` // the customer's id; empty in status reports
+	// SecondsLeft is the node uptime that remains until the rows are destroyed.
 	SecondsLeft int64  `json:"seconds_left"`
-	OverLimit   bool   `json:"over_limit,omitempty"` // it waits longer, for the daily limit
-	Begun       bool   `json:"begun,omitempty"`      // it can no longer be cancelled
+	OverLimit   bool   `json:"over_limit,omitempty"` // the daily limit delays the order further
+	Begun       bool   `json:"begun,omitempty"`      // the order can no longer be cancelled
 	Failure     string `json:"failure,omitempty"`    // why the rows could not be destroyed
 }
 
-// timeLeft returns the running time until the first slot in which an order is due.
+// timeLeft returns the uptime that remains until the first slot in which the order is due.
 func (e entry) timeLeft(due, now time.Duration) time.Duration {
 	if e.Begun > 0 {
 		return 0
@@ -344,7 +358,8 @@ func (e entry) timeLeft(due, now time.Duration) time.Duration {
 	return (due+slot-1)/slot*slot - now
 }
 
-// Pending returns the waiting orders, oldest first. Only withIDs they name their customers.
+// Pending returns the pending orders, oldest first. It includes the customers' ids only if withIDs
+// is true.
 func (q *Queue) Pending(withIDs bool) []Pending {
 	q.mu.Lock()
 	defer q.mu.Unlock()

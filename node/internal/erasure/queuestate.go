@@ -9,43 +9,44 @@ import (
 	"choir.example/internal/sealedfile"
 )
 
-// ordersFile is the name of the state in the node's directory.
+// ordersFile is the name of the file in the node's directory that holds the queueState.
 const ordersFile = "erasures"
 
-// queueState is the durable state of a Queue. Its times are running times. They count only while
-// the state has entries.
+// queueState is the durable state of a Queue. Its times measure the node's uptime, which is
+// reliably tracked only while the state has entries.
 type queueState struct {
 	Ran     time.Duration
-	Entries []entry // by arrival
-	// Answers keep an order from being carried out again if the node loses its verified orders. A
-	// copy of the directory from before an order lacks its answer, and so does carry it out.
+	Entries []entry // in order of arrival
+	// Answers lists the confirmed outcomes, so that no order is executed twice if the node loses
+	// its list of verified orders. A copy of the directory made before an order lacks that outcome,
+	// and therefore does execute the order.
 	Answers []signedOutcome `json:",omitempty"`
 }
 
-// signedOutcome is the answer to an order that was carried out or cancelled.
+// signedOutcome is the confirmed outcome of an order that was executed or cancelled.
 type signedOutcome struct {
 	Number        uint64
 	Outcome, Gaps string
 }
 
-// entry is an order that waits, that is not answered yet, or that counts for the daily limit.
+// entry is an order that is pending, is not confirmed yet, or still counts towards the daily limit.
 type entry struct {
 	Number     uint64
 	By, Reason string
 	TimeMS     int64
-	Owner      string        // empty once the rows are destroyed, or the order is cancelled
-	Arrived    time.Duration // when the node took the order
-	Begun      time.Duration // when the node began to destroy; 0 before
-	Outcome    string        // an answer that is still to be signed
+	Owner      string        // empty once the rows are destroyed or the order is cancelled
+	Arrived    time.Duration // when the node received the order
+	Begun      time.Duration // when the node started to destroy the rows; 0 until then
+	Outcome    string        // the outcome, until it has been signed
 	Gaps       string        // as in audit.Confirmation
-	Answer     time.Duration // from when on
+	Answer     time.Duration // earliest time at which to sign the outcome
 
-	failure string // why the last try to destroy has failed
+	failure string // why the last attempt to destroy the rows failed
 }
 
 func (e entry) isPending() bool { return e.Owner != "" }
 
-// countsTowardLimit reports whether the order counts for the daily limit.
+// countsTowardLimit reports whether the order counts towards the daily limit.
 func (e entry) countsTowardLimit(now time.Duration) bool { return e.Begun > 0 && now < e.Begun+day }
 
 func (b *queueState) find(number uint64) *entry {
@@ -55,8 +56,8 @@ func (b *queueState) find(number uint64) *entry {
 	return nil
 }
 
-// schedule returns for each waiting order, by number, the running time from which it may be
-// destroyed. Orders that have begun keep their place.
+// schedule maps the number of each pending order to the earliest uptime at which it may be
+// executed. Orders that have already started keep their place in the daily limit.
 func (b *queueState) schedule(cfg Config, now time.Duration) map[uint64]time.Duration {
 	at := map[uint64]time.Duration{}
 	var begun []time.Duration
@@ -79,13 +80,13 @@ func (b *queueState) schedule(cfg Config, now time.Duration) map[uint64]time.Dur
 	return at
 }
 
-// load starts empty if the file is lost. The node's orders know which erasures waited, and it
-// fetches those again.
+// load reads the state from file. If the file is lost, the state starts empty; the node's list of
+// verified orders shows which erasures were pending, and the node fetches them again.
 func (b *queueState) load(file sealedfile.Mirrored) error {
 	err := file.ReadJSON(b)
 	if errors.Is(err, sealedfile.ErrLost) {
 		sealedfile.RecordRepair(file.Dir, file.Name,
-			"the waiting erasures are fetched again, and wait anew")
+			"pending erasure orders are fetched again, and their delays restart")
 		err = file.Remove()
 	}
 	if err != nil {

@@ -16,13 +16,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A node's evaluations and statistics repeat, so in all rounds and runs of a job they enter only
-// sums over one set of nodes. The node records that set before the first such sum can be opened.
-// It takes another only after a regrouping that the audit log proves.
+// A node's evaluations and statistics are similar from round to round, so two sums over different
+// nodes could reveal them. In all rounds and runs of a job, they are therefore only summed over one
+// fixed set of nodes. The node records that set before the first such sum can be unmasked. It
+// accepts a different set only with proof that the audit log contains a regrouping.
 
-// metricsSumID identifies all sums of a job's figures under one of its groupings. Only its last 8
-// bytes differ between groupings. Trees had fixed groups before there were any; those count as the
-// first.
+// metricsSumID returns the id that all sums of a job's evaluations and statistics share under one
+// grouping (one assignment of nodes to fixed sets). The ids of different groupings differ only in
+// their last 8 bytes. The fixed groups of tree jobs predate groupings, and count as grouping 1.
 func metricsSumID(grouping uint64) [32]byte {
 	var w canon.Writer
 	w.String("all rounds")
@@ -33,7 +34,7 @@ func metricsSumID(grouping uint64) [32]byte {
 	return of
 }
 
-// isSet reports whether the sum's survivors are a fixed set.
+// isSet reports whether the sum is over a fixed set of nodes.
 func (s sumID) isSet() bool {
 	first := metricsSumID(1)
 	return [24]byte(s.content[:]) == [24]byte(first[:])
@@ -48,10 +49,12 @@ func digestOf(nodes []ed25519.PublicKey) [32]byte {
 	return sha256.Sum256([]byte(strings.Join(keys, "")))
 }
 
-var errOtherSet = &RepeatedSumError{"it has helped to unmask these numbers for another set of nodes"}
+var errOtherSet = &RepeatedSumError{"the node has already helped to unmask these values for " +
+	"another set of nodes"}
 
-// allowsSum refuses numbers that the node has given to other nodes' sum. A first set cannot follow
-// a later one.
+// allowsSum returns an error if the node has already contributed the same values to a sum over
+// different nodes. It also rejects a set of the first grouping once the node has a set of a later
+// grouping.
 func (u unmaskHistory) allowsSum(s sumID) error {
 	i := slices.IndexFunc(u.sums, func(o sumID) bool { return o.content == s.content })
 	if i >= 0 && u.sums[i] != s || i < 0 && s.content == metricsSumID(1) && u.hasSet() {
@@ -62,8 +65,9 @@ func (u unmaskHistory) allowsSum(s sumID) error {
 
 func (u unmaskHistory) hasSet() bool { return slices.ContainsFunc(u.sums, sumID.isSet) }
 
-// Grouping returns the grouping under which the node does a task; 0 if its job has no fixed sets.
-// Once the node has a set, no task can go without.
+// Grouping returns the grouping (the assignment of nodes to fixed sets) that the node uses for a
+// task, or 0 if the job has no fixed sets. Once the node has a fixed set in a job, Grouping never
+// returns 0 for that job.
 func (all *Sessions) Grouping(ctx context.Context, t *choirv1.Task) (uint64, error) {
 	u, err := all.deps.Records.history(t.Key.Job)
 	switch {
@@ -76,7 +80,8 @@ func (all *Sessions) Grouping(ctx context.Context, t *choirv1.Task) (uint64, err
 		return t.Grouping, nil
 	}
 	if err := all.checkRegrouping(ctx, t); err != nil {
-		return 0, &Refusal{fmt.Errorf("it keeps its fixed set, as no regrouping is proved: %w", err)}
+		return 0, &Refusal{fmt.Errorf("the node keeps its fixed set, because the regrouping could not "+
+			"be verified: %w", err)}
 	}
 	return t.Grouping, nil
 }
@@ -92,12 +97,13 @@ func (all *Sessions) checkRegrouping(ctx context.Context, t *choirv1.Task) error
 	}
 	r, ok := record.(*audit.JobControlled)
 	if !ok || r.Job != t.Key.Job || r.Action != audit.ActionRegroup || p.Leaf != t.Grouping {
-		return errors.New("the proof is of another record")
+		return errors.New("the proof is for a different audit record")
 	}
 	return nil
 }
 
-// pinSet records that the node's figures are about to enter a set's sum, unless it has another set.
+// pinSet records the fixed set whose sum is about to include the node's evaluations. It returns an
+// error if the node has recorded a different set.
 func (r *Records) pinSet(job string, s sumID) error {
 	u, err := r.history(job)
 	if err != nil || slices.Contains(u.sums, s) {
@@ -109,8 +115,8 @@ func (r *Records) pinSet(job string, s sumID) error {
 	return r.saveHistory(job, u.with(s))
 }
 
-// ownSet returns the set in which the node masks its evaluation, or 0 if it sends none. Its update
-// counts all the same.
+// ownSet returns the fixed set within which the node masks its evaluation, or 0 if it sends no
+// evaluation. The node's update counts in either case.
 func (s *session) ownSet(j groupState, w *Work) secagg.Set {
 	if j.set == 0 || !w.Validates {
 		return 0
@@ -123,15 +129,16 @@ func (s *session) ownSet(j groupState, w *Work) secagg.Set {
 		err = s.all.deps.Records.pinSet(s.key.Job, sumID{metricsSumID(w.Grouping), digestOf(keys)})
 	}
 	if err != nil {
-		s.all.deps.Log.Warn("evaluation withheld from its set", "job", s.key.Job, "round", s.key.Round,
+		s.all.deps.Log.Warn("evaluation withheld from the fixed set's sum",
+			"job", s.key.Job, "round", s.key.Round,
 			"error", withRegroupHint(err, s.key.Job))
 		return 0
 	}
 	return j.set
 }
 
-// withRegroupHint advises a regrouping if that gives the node another set. It does not change
-// weights.
+// withRegroupHint adds a suggestion to regroup the job if a different set could fix err. Regrouping
+// does not change weights, so errors about the node's share of a sum get no hint.
 func withRegroupHint(err error, job string) error {
 	if errors.Is(err, errOtherSet) || errors.Is(err, secagg.ErrDemand) {
 		return fmt.Errorf("%w; an operator can run choir job regroup %s", err, job)

@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/sealedfile"
 )
 
-// isMirrored reports whether a record is kept twice. All are, but for prepared answers: those are
-// secrets, and cost one round if they are lost.
+// isMirrored reports whether a record has a spare copy. Prepared unmask replies have none, because
+// they are secret and losing one costs only one round.
 func (r *Records) isMirrored(path string) bool {
 	return r.durable && !strings.HasSuffix(path, replyFile)
 }
@@ -32,30 +32,33 @@ func (r *Records) loadMirrored(path string) ([]byte, error) {
 	file := r.mirrored(path)
 	body, _, err := file.Read()
 	if errors.Is(err, sealedfile.ErrLost) && filepath.Base(path) == weightsFile {
-		sealedfile.RecordRepair(file.Dir, file.Name, "removed; the node rounds its public weights anew")
+		sealedfile.RecordRepair(file.Dir, file.Name, "removed; the node recomputes its public weights")
 		return nil, file.Remove()
 	}
 	if errors.Is(err, sealedfile.ErrLost) {
-		r.lost.CompareAndSwap(nil, new(fmt.Errorf("%w, so the node declines that masked job; have an "+
-			"operator stop the job for good, then stop the node, remove %s, and start it", err,
+		r.lost.CompareAndSwap(nil, new(fmt.Errorf("%w, so the node declines that masked job; ask an "+
+			"operator to stop the job permanently, then stop the node, remove %s, and start the node again",
+			err,
 			file.Paths())))
 	}
 	return body, err
 }
 
-// repairAll reads each record that has a copy, which mends the other one.
+// repairAll reads each mirrored record. Reading repairs a missing or damaged copy from the intact
+// one.
 func (r *Records) repairAll() {
 	for _, dir := range []string{r.dir, filepath.Join(filepath.Dir(r.dir), sealedfile.SpareDir, Dir)} {
-		entries, _ := os.ReadDir(dir) // a node without masked jobs has neither
+		entries, _ := os.ReadDir(dir) // the directories do not exist before the first masked job
 		for _, e := range entries {
 			if name := e.Name(); name[0] != '.' && r.isMirrored(name) {
-				_, _ = r.loadMirrored(name) // Loss and the job's tasks tell of a failure
+				_, _ = r.loadMirrored(name) // Loss and the job's tasks report any failure
 			}
 		}
 	}
 }
 
-// Loss names a record without a sound copy, and the cure. It is nil if there is none.
+// Loss returns an error that names a record with no intact copy and explains the fix. It returns
+// nil if no record is lost.
 func (r *Records) Loss() error {
 	if lost := r.lost.Load(); lost != nil {
 		return *lost

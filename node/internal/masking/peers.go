@@ -17,17 +17,18 @@ import (
 const (
 	maxPeers     = 1024
 	maxPeersFile = 1 << 20 // bytes
-	peersHint    = "write one line for each peer, as `choir node fingerprint` prints it there"
+	peersHint    = "write one line per peer, as printed by `choir node fingerprint` on that peer"
 )
 
-// Fingerprint returns what peers write to pin the node with this key.
+// Fingerprint returns the fingerprint that other nodes list in their peers file to pin the node
+// with this key.
 func Fingerprint(key ed25519.PublicKey) string {
 	return fmt.Sprintf("%x", seal.KeyFingerprint(key))
 }
 
-// ReadPeers returns the fingerprints in a file of peers, sorted, each once, and without the node's
-// own. A line has a fingerprint and then any text, such as a name; # begins a comment. A file that
-// pins nobody is an error, because no pins would mean trust in everybody.
+// ReadPeers returns the fingerprints in a peers file, sorted, deduplicated, and without the node's
+// own. Each line holds a fingerprint followed by any text, such as a name; # starts a comment. A
+// file that pins no peer is an error, because an empty list would mean that every node is trusted.
 func ReadPeers(path string, own ed25519.PublicKey) (pins [][32]byte, err error) {
 	text, err := readSmall(path)
 	if err != nil {
@@ -41,7 +42,7 @@ func ReadPeers(path string, own ed25519.PublicKey) (pins [][32]byte, err error) 
 		}
 		pin, ok := parseFingerprint(words[0])
 		if !ok {
-			return nil, fmt.Errorf("policy.peers: %s:%d: %.70q is no fingerprint of 64 hexadecimal "+
+			return nil, fmt.Errorf("policy.peers: %s:%d: %.70q is not a fingerprint of 64 hexadecimal "+
 				"digits; %s", path, i+1, words[0], peersHint)
 		}
 		if slices.ContainsFunc(words[1:], hasFingerprint) {
@@ -56,7 +57,7 @@ func ReadPeers(path string, own ed25519.PublicKey) (pins [][32]byte, err error) 
 	case len(pins) == 0:
 		return nil, fmt.Errorf("policy.peers: %s lists no other node; %s", path, peersHint)
 	case len(pins) > maxPeers:
-		return nil, fmt.Errorf("policy.peers: %s lists %d nodes; keep at most %d", path, len(pins),
+		return nil, fmt.Errorf("policy.peers: %s lists %d nodes; the maximum is %d", path, len(pins),
 			maxPeers)
 	}
 	return pins, nil
@@ -68,8 +69,8 @@ func parseFingerprint(word string) (pin [32]byte, ok bool) {
 	return pin, err == nil && len(b) == len(pin)
 }
 
-// hasFingerprint also finds one that follows a name, where a file without a last newline was joined
-// to the next.
+// hasFingerprint reports whether word ends with a fingerprint. A fingerprint directly follows a
+// name if a file without a final newline was concatenated with another file.
 func hasFingerprint(word string) bool {
 	_, ok := parseFingerprint(word[max(0, len(word)-64):])
 	return ok
@@ -83,7 +84,7 @@ func readSmall(path string) (string, error) {
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxPeersFile+1))
 	if len(b) > maxPeersFile {
-		err = errors.New(path + " has more than a megabyte")
+		err = errors.New(path + " is larger than 1 MiB")
 	}
 	return string(b), err
 }

@@ -14,36 +14,37 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// setupTTL is how long a setup that has its group waits for its task.
+// setupTTL is how long a setup that has joined a group waits for its task before it expires.
 const setupTTL = 10 * time.Minute
 
-// nextSetup takes the steps keys and shares of a job's next round, beside the session of the
-// present one. Its secrets stay in its goroutine, which hands them to one session or erases them.
+// nextSetup runs the keys and shares steps of a job's next round, concurrently with the session of
+// the current round. Its secrets stay in its goroutine, which either hands them to one session or
+// erases them.
 type nextSetup struct {
-	key   *choirv1.RoundKey // of the attempt that it prepares
-	work  [32]byte          // over which it signs its keys
+	key   *choirv1.RoundKey // the attempt being prepared
+	work  [32]byte          // the digest that is signed together with the keys
 	end   context.CancelFunc
 	ready chan groupState // unbuffered
-	done  chan struct{}   // closed when the goroutine has no secrets left
-	err   error           // why it handed nothing on; valid after done
+	done  chan struct{}   // closed once the goroutine holds no secrets
+	err   error           // why no session received the setup; valid once done is closed
 
-	validates bool // see Work
+	validates bool // see Work.Validates
 }
 
-// groupState is a node that has opened the boxes of its group's sharers.
+// groupState is the protocol state of a node that has decrypted the shares from its group.
 type groupState struct {
 	node    *secagg.Node
 	sharers secagg.Set
-	set     secagg.Set // that coordinators name for its evaluation; 0: none
+	set     secagg.Set // the fixed set that the coordinators chose for the evaluation; 0 means none
 }
 
-// announcement is what a node's peers know of its update.
+// announcement is the public information about its update that a node announces to its peers.
 type announcement struct {
 	weight    uint64
 	evaluated bool
 }
 
-// prepareNext begins to prepare the attempt that a task names as the next.
+// prepareNext starts to prepare the next attempt, if the task names one.
 func (all *Sessions) prepareNext(w *Work) {
 	t := w.Task
 	if t.Next.GetJob() != t.Key.Job || t.Next.Round != t.Key.Round+1 || w.Withheld ||
@@ -57,7 +58,8 @@ func (all *Sessions) prepareNext(w *Work) {
 	all.spawnSetup(a, func(ctx context.Context) error { return all.runSetup(ctx, a, t.Key, c) })
 }
 
-// startSetup makes a setup its job's, and returns what its goroutine does.
+// startSetup registers a as its job's setup, cancelling any earlier one, and returns the function
+// for its goroutine to run.
 func (all *Sessions) startSetup(
 	ctx context.Context, a *nextSetup, steps func(context.Context) error,
 ) func() {
@@ -75,9 +77,10 @@ func (all *Sessions) startSetup(
 	}
 }
 
-// isStable reports whether the node is likely to announce the same in the next round. After a
-// change has cost it a round, it waits for two rounds in a row with the same announcement. So a
-// node whose rows change all the time loses one round, and not every other.
+// isStable reports whether the node is likely to make the same announcement in the next round.
+// After a changed announcement has cost the node a round, isStable is false until two consecutive
+// rounds have the same announcement. A node whose rows change constantly therefore loses one round
+// rather than every second round.
 func (all *Sessions) isStable(w *Work) (steady bool) {
 	all.locked(func() {
 		job, now := w.Task.Key.Job, announcement{w.Weight, w.Evaluated}
@@ -93,14 +96,14 @@ func (all *Sessions) isStable(w *Work) (steady bool) {
 
 func (all *Sessions) recordChange(w *Work) {
 	all.locked(func() {
-		if len(all.changed) >= maxSessions { // most are of jobs that have ended
+		if len(all.changed) >= maxSessions { // most entries belong to finished jobs
 			clear(all.changed)
 		}
 		all.changed[w.Task.Key.Job] = announcement{w.Weight, w.Evaluated}
 	})
 }
 
-// drop ends a setup, unless a task has claimed it.
+// drop cancels a setup, unless a task has claimed it.
 func (all *Sessions) drop(a *nextSetup) {
 	all.locked(func() {
 		if all.setups[a.key.Job] == a {
@@ -110,11 +113,13 @@ func (all *Sessions) drop(a *nextSetup) {
 	})
 }
 
-// runSetup joins a group during an attempt, and waits for the session that adopts it.
+// runSetup joins a group for the next round while the current attempt runs, and then waits for a
+// session to adopt the result.
 func (all *Sessions) runSetup(
 	ctx context.Context, a *nextSetup, during *choirv1.RoundKey, c secagg.Config,
 ) error {
-	expiry := time.AfterFunc(math.MaxInt64, func() { all.drop(a) }) // the cut may take hours
+	// not armed yet: the current round may take hours
+	expiry := time.AfterFunc(math.MaxInt64, func() { all.drop(a) })
 	defer expiry.Stop()
 	step := choirv1.Step_STEP_KEYS
 	j, err := all.join(c, func(message []byte) (*choirv1.ExchangeReply, error) {
@@ -128,11 +133,13 @@ func (all *Sessions) runSetup(
 		case reply.Over:
 			return nil, &ExcludedError{reply.Reason}
 		case reply.Step != step:
-			return nil, &Refusal{fmt.Errorf("it was asked ahead for step %s", StepName(reply.Step))}
+			return nil, &Refusal{fmt.Errorf("the node was unexpectedly asked for step %s while preparing "+
+				"the next round", StepName(reply.Step))}
 		}
 		return reply, nil
 	})
-	if _, isFault := errors.AsType[*secagg.Fault](err); isFault { // boxes come only from an open round
+	// shares are delivered only once the round is open
+	if _, isFault := errors.AsType[*secagg.Fault](err); isFault {
 		all.report(a.key, err)
 		return errReported
 	}
@@ -148,10 +155,11 @@ func (all *Sessions) runSetup(
 	}
 }
 
-// Claim is called with each task before the node works on it. If the task's groups are those that
-// the node has prepared, Claim clears its Grouped, as the node has yet to do it, and the session
-// that Begin starts for it adopts the setup. Any other setup of the job is erased, and so is this
-// one if no session has it when release is called.
+// Claim matches a task with the setup that the node prepared in advance. Call it for each task
+// before working on it. If the task uses the prepared groups, Claim clears t.Grouped, because the
+// node has not done the task yet, and the session that Begin starts adopts the setup. A setup of
+// the job that does not match is erased. A matching setup is erased by release if no session has
+// adopted it by then.
 func (all *Sessions) Claim(t *choirv1.Task) (release func()) {
 	var a *nextSetup
 	all.locked(func() {
@@ -174,7 +182,7 @@ func (all *Sessions) Claim(t *choirv1.Task) (release func()) {
 	}
 }
 
-// adopt passes the steps keys and shares with the setup that was prepared for the session.
+// adopt completes the keys and shares steps by using the setup that was prepared for the session.
 func (s *session) adopt(ctx context.Context, w *Work) (j groupState, err error) {
 	if err := s.enter(ctx, choirv1.Step_STEP_SHARES); err != nil {
 		return j, err

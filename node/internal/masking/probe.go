@@ -7,12 +7,15 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// errNoProbe declines the probe of a session that was resumed: its saved answer has no layout.
-var errNoProbe = &Refusal{errors.New("it has restarted, and cannot answer the probe of its masks")}
+// errNoProbe is returned when a session that was resumed after a restart is probed. The saved
+// unmask reply lacks the vector layout that a probe needs.
+var errNoProbe = &Refusal{errors.New("the node has restarted, so it cannot respond to the probe " +
+	"of its masks")}
 
-// probe masks zeros after the group's sum has failed, so that coordinators can find a broken node.
-// It is a session's last step, so a coordinator gets one probe for each masked update at most.
-// bytes is the memory that the update had, which is more than the probe needs.
+// probe masks a vector of zeros after the group's sum has failed its check, so that the
+// coordinators can find a faulty node. It is the last step of a session, so a coordinator gets at
+// most one probe per masked update. bytes is the memory that the update used, which is more than
+// the probe needs.
 func (s *session) probe(ctx context.Context, node *secagg.Node, bytes int64) error {
 	s.all.locked(func() { s.held = bytes })
 	zeros, err := node.MaskZeros()

@@ -7,9 +7,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Sessions leave two things to the node: uploads, and declines for its polls.
+// Sessions queue two kinds of work for the node: updates to upload, and declines to send with the
+// next poll.
 
-// OnPending has cancel called at the next upload or decline. It replaces the function before.
+// OnPending registers cancel to be called when an upload or a decline is queued. It replaces the
+// previously registered function.
 func (all *Sessions) OnPending(cancel func()) { all.locked(func() { all.wake = cancel }) }
 
 // AddUpload queues a task whose masked payload is in the spool.
@@ -26,8 +28,8 @@ func (all *Sessions) AddUpload(t *choirv1.Task) {
 	}
 }
 
-// NextUpload returns the task that has waited longest, nil if there is none. It stays in the queue
-// until Uploaded is called.
+// NextUpload returns the oldest task in the upload queue, or nil if the queue is empty. The task
+// stays in the queue until Uploaded is called.
 func (all *Sessions) NextUpload() (t *choirv1.Task) {
 	all.locked(func() {
 		if len(all.waiting) > 0 {
@@ -37,7 +39,8 @@ func (all *Sessions) NextUpload() (t *choirv1.Task) {
 	return t
 }
 
-// AwaitUpload is NextUpload, but waits for a task until ctx ends. Only one goroutine may wait.
+// AwaitUpload is like NextUpload, but waits for a task until ctx is done. Only one goroutine may
+// wait at a time.
 func (all *Sessions) AwaitUpload(ctx context.Context) *choirv1.Task {
 	for ctx.Err() == nil {
 		if t := all.NextUpload(); t != nil {
@@ -51,7 +54,7 @@ func (all *Sessions) AwaitUpload(ctx context.Context) *choirv1.Task {
 	return nil
 }
 
-// Uploaded removes a task from the queue.
+// Uploaded removes a task from the upload queue.
 func (all *Sessions) Uploaded(t *choirv1.Task) {
 	all.locked(func() {
 		all.waiting = slices.DeleteFunc(all.waiting, func(o *choirv1.Task) bool { return o == t })
@@ -66,13 +69,13 @@ func (all *Sessions) Decline(d *choirv1.Decline) {
 	})
 }
 
-// Declines returns the declines that no coordinator has heard.
+// Declines returns the declines that no coordinator has acknowledged yet.
 func (all *Sessions) Declines() (declines []*choirv1.Decline) {
 	all.locked(func() { declines = slices.Clone(all.declines) })
 	return declines
 }
 
-// AckDeclines removes the declines of a poll that was answered.
+// AckDeclines removes the declines that were sent with a successful poll.
 func (all *Sessions) AckDeclines(sent []*choirv1.Decline) {
 	all.locked(func() {
 		all.declines = slices.DeleteFunc(all.declines,

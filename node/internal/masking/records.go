@@ -19,18 +19,19 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Dir is the directory of the records within a node's.
+// Dir is the subdirectory of a node's directory that holds the Records.
 const Dir = "masks"
 
-// Ends of the names of a job's two files.
+// File name suffixes of each job's two files.
 const (
 	usedFile  = ".used"
 	replyFile = ".answer"
 )
 
-// Records is what a node keeps of masked rounds: for each job, what it has helped to unmask, for
-// good, and its prepared answer, until that round ends. All files are sealed. It is safe for
-// concurrent use with different jobs.
+// Records stores a node's persistent state of masked rounds. For each job, it keeps a permanent
+// history of the sums that the node has helped to unmask, and it keeps the prepared unmask reply
+// until that round ends. All files are encrypted. Records is safe for concurrent use with different
+// jobs.
 type Records struct {
 	dir     string
 	box     *seal.Box
@@ -40,12 +41,13 @@ type Records struct {
 
 	weightsMu sync.Mutex // guards the file of public weights
 	durable   bool
-	mirrorMu  sync.Mutex            // held while a file that has a spare is read or written
-	lost      atomic.Pointer[error] // the first record without a sound copy
+	mirrorMu  sync.Mutex            // held while a mirrored file is read or written
+	lost      atomic.Pointer[error] // error for the first record with no intact copy
 }
 
-// OpenRecords opens the records in a node's directory, and creates nothing. Unless they are
-// durable, they survive the process but not the machine, which is enough for an experiment.
+// OpenRecords opens the records in a node's directory without creating any files. If durable is
+// false, writes are not synced, so they survive a process crash but not a power failure. That is
+// enough for experiments.
 func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Records, error) {
 	r := &Records{dir: filepath.Join(dir, Dir), box: box, cluster: cluster,
 		write: sealedfile.File.Write, durable: durable}
@@ -59,7 +61,7 @@ func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Reco
 	}
 	r.exists.Store(true)
 	for _, e := range entries {
-		if err == nil && strings.HasPrefix(e.Name(), ".") { // an incomplete file that a crash left
+		if err == nil && strings.HasPrefix(e.Name(), ".") { // a partial file left by a crash
 			err = shred.File(filepath.Join(r.dir, e.Name()))
 		}
 	}
@@ -69,10 +71,11 @@ func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Reco
 	return r, nil
 }
 
-// Any reports whether the node has ever taken part in a masked round. It is false for nil.
+// Any reports whether the node has ever participated in a masked round. It returns false if r is
+// nil.
 func (r *Records) Any() bool { return r != nil && r.exists.Load() }
 
-// create makes the directory, and syncs its parent so that a power cut cannot take it away.
+// create creates the directory, and syncs its parent so that it survives a power failure.
 func (r *Records) create() error {
 	if r.exists.Load() {
 		return nil
@@ -99,7 +102,7 @@ func (r *Records) save(path string, body []byte) error {
 	return r.write(sealedfile.In(r.dir, filepath.Base(path), r.box), body)
 }
 
-// load returns nil if there is no such file.
+// load reads a record. It returns nil if the file does not exist.
 func (r *Records) load(path string) ([]byte, error) {
 	if r.isMirrored(path) {
 		return r.loadMirrored(path)
@@ -108,10 +111,10 @@ func (r *Records) load(path string) ([]byte, error) {
 	return body, err
 }
 
-// sumID says which numbers were added up, and whose.
+// sumID identifies a sum by the values that were added and the nodes that contributed them.
 type sumID struct {
-	content   [32]byte // equal for sums that would repeat; zero if this one would not
-	survivors [32]byte // digest of their keys
+	content   [32]byte // equal for sums of the same values; zero if the values never repeat
+	survivors [32]byte // digest of the contributing nodes' public keys
 }
 
 func (s sumID) write(w *canon.Writer) {
@@ -125,26 +128,28 @@ func readSum(r *canon.Reader) (s sumID) {
 	return s
 }
 
-// maxSums is how many repeating sums of a job a node remembers. Honest coordinators repeat only
-// recent ones, and others can as well submit a new job.
+// maxSums is the number of repeatable sums that a node remembers per job. Honest coordinators
+// repeat only recent sums, and malicious ones could simply submit a new job instead.
 const maxSums = 256
 
-// unmaskHistory is what a node has helped to unmask in a job.
+// unmaskHistory records the sums that a node has helped to unmask in a job.
 type unmaskHistory struct {
-	round uint64   // the highest
-	reply [32]byte // digest of its answer in that round; zero if there was no round
-	model []byte   // that this round trained
+	round uint64   // the latest unmasked round
+	reply [32]byte // digest of the node's unmask reply in that round; zero if there was no round
+	model []byte   // the model that was trained in that round
 	sums  []sumID  // oldest first
 }
 
-// RepeatedSumError refuses a round that would give coordinators a second sum to subtract from a
-// first. Coordinators may hear its text.
+// RepeatedSumError is returned for a round that would give the coordinators a second sum, which
+// they could subtract from an earlier one to isolate a node. Its text is safe to send to the
+// coordinators.
 type RepeatedSumError struct{ text string }
 
 func (e *RepeatedSumError) Error() string { return e.text }
 
-// ErrDamaged says that the node cannot tell which rounds of a job it has helped to unmask.
-var ErrDamaged = errors.New("its record of the job's unmasked rounds is damaged")
+// ErrDamaged is returned if the node cannot determine which rounds of a job it has helped to
+// unmask.
+var ErrDamaged = errors.New("the node's record of the job's unmasked rounds is damaged")
 
 func (r *Records) history(job string) (u unmaskHistory, err error) {
 	path := r.path(job, usedFile)
@@ -161,13 +166,13 @@ func (r *Records) history(job string) (u unmaskHistory, err error) {
 		err = in.Close()
 	}
 	if err != nil {
-		return u, fmt.Errorf("%w: %w; ask for a job of another name: without the file, "+
-			"coordinators could unmask a round twice", ErrDamaged, err)
+		return u, fmt.Errorf("%w: %w; without this file, coordinators could unmask a round twice, so "+
+			"ask an operator to submit the job under another name", ErrDamaged, err)
 	}
 	return u, nil
 }
 
-// check refuses a round that the node has helped to unmask, and all earlier ones.
+// check returns an error if the node has already helped to unmask this round or a later one.
 func (r *Records) check(job string, round uint64) error {
 	u, err := r.history(job)
 	if err != nil {
@@ -176,8 +181,9 @@ func (r *Records) check(job string, round uint64) error {
 	return u.allows(round, sumID{})
 }
 
-// HasEvaluated reports whether the last round that the node helped to unmask began with this model,
-// and so had the node's evaluation of it.
+// HasEvaluated reports whether the last round that the node helped to unmask started from this
+// model, and therefore included the node's evaluation of it. It also returns true if the history is
+// unreadable.
 func (r *Records) HasEvaluated(job string, model []byte) bool {
 	u, err := r.history(job)
 	return err != nil || len(model) > 0 && bytes.Equal(u.model, model)
@@ -185,13 +191,14 @@ func (r *Records) HasEvaluated(job string, model []byte) bool {
 
 func (u unmaskHistory) allows(round uint64, s sumID) error {
 	if u.reply != [32]byte{} && round <= u.round {
-		return &RepeatedSumError{fmt.Sprintf("it has helped to unmask round %d, and takes part only in later "+
-			"ones", u.round)}
+		return &RepeatedSumError{fmt.Sprintf("the node has already helped to unmask round %d, and "+
+			"participates only in later rounds", u.round)}
 	}
 	return u.allowsSum(s)
 }
 
-// with adds a sum that would repeat, and forgets the oldest of too many. It forgets no fixed set.
+// with returns the history with s added, if s is a repeatable sum. If the history is full, it drops
+// the oldest sum that is not over a fixed set.
 func (u unmaskHistory) with(s sumID) unmaskHistory {
 	if s.content == [32]byte{} || slices.Contains(u.sums, s) {
 		return u
@@ -204,10 +211,11 @@ func (u unmaskHistory) with(s sumID) unmaskHistory {
 	return u
 }
 
-// errNotRecorded says that use may succeed later.
-var errNotRecorded = errors.New("the round cannot be recorded as used")
+// errNotRecorded is returned if the history could not be written. A retry may succeed.
+var errNotRecorded = errors.New("cannot record the round as unmasked")
 
-// markUnmasked records that an answer is about to be sent. The same answer may be sent again.
+// markUnmasked records that an unmask reply is about to be sent. It is idempotent, so the same
+// reply may be sent again.
 func (r *Records) markUnmasked(a *unmaskReply) error {
 	u, err := r.history(a.key.Job)
 	digest := sha256.Sum256(a.encode())

@@ -18,67 +18,71 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Work is a task that a node has done, with the update still in its memory.
+// Work is a task that the node has computed, and whose update is still in memory.
 type Work struct {
 	Task       *choirv1.Task
-	Declared   jobspec.Declared // by the task's job
+	Declared   jobspec.Declared // the settings that the task's job declares
 	Recipients []string         // the task's verified epoch keys
-	Owner      secagg.Demand    // what the node's owner wants of its group
-	MaxShare   float64          // the owner's bound on its share of the sum; 0: none
-	Weight     uint64
-	Evaluated  bool
-	Withheld   bool   // whether its evaluations were cleared for this round only
-	Validates  bool   // whether it has evaluations for a fixed set
-	Grouping   uint64 // see Sessions.Grouping
-	Bytes      int64  // of the update and its payload
-	Rows       Rows   // nil if the update may outlive them
-	// Mask masks the update and saves the payload. It is called once at most. set is the one for
-	// its evaluation; 0 stands for none.
+	Owner      secagg.Demand    // the node owner's requirements for the group
+	// the node owner's limit on the node's share of the sum; 0 means no limit
+	MaxShare  float64
+	Weight    uint64
+	Evaluated bool
+	Withheld  bool   // the evaluations were cleared for this round only
+	Validates bool   // the node has evaluations to contribute to a fixed set
+	Grouping  uint64 // see Sessions.Grouping
+	Bytes     int64  // memory used by the update and its payload
+	Rows      Rows   // nil if erasing rows does not invalidate the update
+	// Mask masks the update and saves the payload. It is called at most once. set is the fixed set
+	// for the evaluation, or 0 if there is none.
 	Mask func(n *secagg.Node, sharers, set secagg.Set) error
 }
 
-// Rows are what an update was computed from.
+// Rows tracks whether the rows from which an update was computed still exist.
 type Rows interface {
-	// Err is not nil once some were erased.
+	// Err returns an error once any of the rows has been erased.
 	Err() error
-	// AfterErase calls f then, like context.AfterFunc.
+	// AfterErase arranges for f to be called when any of the rows is erased, like
+	// context.AfterFunc.
 	AfterErase(f func()) (stop func() bool)
 }
 
-// Refusal is an error that says nothing about rows, so that coordinators may hear it.
+// Refusal wraps an error that reveals nothing about the node's rows, and so is safe to send to the
+// coordinators.
 type Refusal struct{ Err error }
 
 func (e *Refusal) Error() string { return e.Err.Error() }
 func (e *Refusal) Unwrap() error { return e.Err }
 
-// ExcludedError says that a round went on, or ended, without the node's update.
+// ExcludedError reports that a round continued or ended without the node's update.
 type ExcludedError struct{ Reason string }
 
 func (e *ExcludedError) Error() string {
-	return fmt.Sprintf("coordinators left it out: %.200q", e.Reason)
+	return fmt.Sprintf("the coordinators excluded the node's update: %.200q", e.Reason)
 }
 
-// ErrStopped ends a session whose update is lost because the node stops.
-var ErrStopped = &Refusal{errors.New("it was stopped")}
+// ErrStopped ends a session whose update is lost because the node is shutting down.
+var ErrStopped = &Refusal{errors.New("the node was stopped")}
 
-// session is a node's part in one attempt. Its secrets never leave its goroutine.
+// session runs the secure aggregation protocol for one attempt. Its secrets never leave its
+// goroutine.
 type session struct {
 	all    *Sessions
 	key    *choirv1.RoundKey
 	end    context.CancelCauseFunc
 	done   chan struct{}
-	masked bool         // the payload has reached the spool
-	reply  *unmaskReply // once it is saved
-	setup  *nextSetup   // the setup that it adopts; nil if it announces fresh keys
+	masked bool         // the masked payload has been saved in the spool
+	reply  *unmaskReply // set once the survivors are confirmed
+	setup  *nextSetup   // the prepared setup to adopt; nil if the session announces fresh keys
 
-	// written under all.mu
+	// The following fields are written with all.mu held.
 	step             choirv1.Step
 	among, threshold int
 	share            float64
 	held             int64
 }
 
-// run takes all steps of a round.
+// run performs all protocol steps of a round.
 func (s *session) run(ctx context.Context, w *Work) error {
 	if s.setup != nil {
 		defer s.setup.end()
@@ -113,8 +117,8 @@ func (all *Sessions) config(w *Work) secagg.Config {
 		Job: secagg.Terms{HideAmong: masks.HideAmong, Colluders: masks.Colluders}}
 }
 
-// mask takes the steps up to the masked payload, and then forgets the update. The caller erases the
-// node, if there is one.
+// mask performs the steps up to saving the masked payload, and then releases the update. If the
+// returned node is not nil, the caller must erase it.
 func (s *session) mask(ctx context.Context, w *Work) (*secagg.Node, error) {
 	defer s.all.locked(func() { s.held, w.Mask, w.Rows = 0, nil, nil })
 	if rows := w.Rows; rows != nil {
@@ -152,7 +156,8 @@ func (s *session) join(ctx context.Context, w *Work) (groupState, error) {
 	})
 }
 
-// join takes the steps keys and shares with fresh secrets. ask returns the reply to a message.
+// join performs the keys and shares steps with fresh secrets. ask sends a message to the
+// coordinators and returns their reply.
 func (all *Sessions) join(
 	c secagg.Config, ask func([]byte) (*choirv1.ExchangeReply, error),
 ) (_ groupState, err error) {
@@ -171,7 +176,7 @@ func (all *Sessions) join(
 	}
 	shares, err := node.Share(group.Question)
 	if err != nil {
-		return groupState{}, &Refusal{fmt.Errorf("it refuses its group: %w", err)}
+		return groupState{}, &Refusal{fmt.Errorf("the node rejects its group: %w", err)}
 	}
 	boxes, err := ask(shares)
 	if err != nil {
@@ -179,26 +184,27 @@ func (all *Sessions) join(
 	}
 	sharers, err := node.Open(boxes.Question)
 	if err != nil {
-		return groupState{}, &Refusal{fmt.Errorf("it refuses its peers' shares: %w", err)}
+		return groupState{}, &Refusal{fmt.Errorf("the node rejects its peers' shares: %w", err)}
 	}
 	return groupState{node, sharers, secagg.Set(boxes.Set)}, nil
 }
 
-// prepare saves the answer for one set of survivors. The node's other secrets are gone afterwards.
+// prepare computes and saves the unmask reply for one set of survivors. The node's other secrets
+// are erased.
 func (s *session) prepare(node *secagg.Node, w *Work, survivors []byte) error {
 	if len(survivors) != 8 {
-		return &Refusal{fmt.Errorf("it got %d bytes for the survivors, want 8", len(survivors))}
+		return &Refusal{fmt.Errorf("the set of survivors has %d bytes; expected 8", len(survivors))}
 	}
 	p, err := node.Confirm(secagg.Set(binary.BigEndian.Uint64(survivors)))
 	if err != nil {
-		return &Refusal{fmt.Errorf("it refuses the survivors: %w", err)}
+		return &Refusal{fmt.Errorf("the node rejects the set of survivors: %w", err)}
 	}
 	s.reply = &unmaskReply{key: s.key, sum: sumOf(w, p.Survivors()), model: w.Task.Model,
 		to: w.Recipients, prepared: p}
 	return s.all.deps.Records.saveReply(s.reply)
 }
 
-// resume goes on with a saved answer.
+// resume continues a session from its saved unmask reply.
 func (s *session) resume(ctx context.Context) error {
 	if err := s.enter(ctx, choirv1.Step_STEP_CONFIRM); err != nil {
 		return err
@@ -206,12 +212,12 @@ func (s *session) resume(ctx context.Context) error {
 	return cmp.Or(s.confirm(ctx), error(errNoProbe))
 }
 
-// writeRetryDelay is the pause after a record could not be written.
+// writeRetryDelay is the delay before retrying a failed write of a record.
 const writeRetryDelay = 5 * time.Second
 
-// confirm signs the survivors, and returns the shares once enough others have signed them. It
-// outlasts a full disk, because a round whose sum would repeat cannot end without the shares. It
-// returns nil only if a probe is to follow.
+// confirm signs the set of survivors, and sends the shares once enough other members have signed
+// the same set. It keeps retrying if the disk is full, because a round with a repeatable sum cannot
+// end without the shares. It returns nil only if a probe follows.
 func (s *session) confirm(ctx context.Context) error {
 	for first := true; ; first = false {
 		err := s.confirmOnce(ctx)
@@ -219,7 +225,8 @@ func (s *session) confirm(ctx context.Context) error {
 			return err
 		}
 		if first {
-			s.all.deps.Log.Error("masked round waits for this node", "job", s.key.Job, "error", err)
+			s.all.deps.Log.Error("cannot save the unmasking record; the masked round is waiting for "+
+				"this node", "job", s.key.Job, "error", err)
 		}
 		s.all.locked(func() { s.step = choirv1.Step_STEP_CONFIRM })
 		if err := pause.For(ctx, writeRetryDelay); err != nil {
@@ -235,7 +242,7 @@ func (s *session) confirmOnce(ctx context.Context) error {
 	}
 	shares, err := s.reply.prepared.Unmask(certificate)
 	if err != nil {
-		return &Refusal{fmt.Errorf("it refuses to unmask: %w", err)}
+		return &Refusal{fmt.Errorf("the node refuses to unmask: %w", err)}
 	}
 	sealed, err := seal.SealTo(shares, s.reply.to)
 	clear(shares)
@@ -249,16 +256,17 @@ func (s *session) confirmOnce(ctx context.Context) error {
 	return err
 }
 
-// errCounted ends a session whose update is in the round's sum.
-var errCounted = errors.New("the round has counted the update")
+// errCounted ends a session whose update was included in the round's sum.
+var errCounted = errors.New("the update was counted in the round")
 
-// send sends the present step's message, enters the next step, and returns its question.
+// send sends the message of the current step, enters the next step, and returns the coordinators'
+// input for that step.
 func (s *session) send(ctx context.Context, message []byte) ([]byte, error) {
 	reply, err := s.exchange(ctx, message, false)
 	return reply.GetQuestion(), err
 }
 
-// exchange is send with the whole reply.
+// exchange is like send, but returns the whole reply.
 func (s *session) exchange(
 	ctx context.Context, message []byte, validates bool,
 ) (*choirv1.ExchangeReply, error) {
@@ -272,7 +280,8 @@ func (s *session) exchange(
 	case reply.Over:
 		return nil, &ExcludedError{reply.Reason}
 	case reply.Step != s.step+1 || s.step == choirv1.Step_STEP_PROBE:
-		return nil, &Refusal{fmt.Errorf("it was asked for step %s after step %s", StepName(reply.Step),
+		return nil, &Refusal{fmt.Errorf("the node was unexpectedly asked for step %s after step %s",
+			StepName(reply.Step),
 			StepName(s.step))}
 	}
 	return reply, s.enter(ctx, reply.Step)
@@ -286,12 +295,13 @@ func (s *session) enter(ctx context.Context, step choirv1.Step) error {
 	return ctx.Err()
 }
 
-// StepName returns keys, shares, input, confirm, unmask or probe.
+// StepName returns the name of a protocol step: keys, shares, input, confirm, unmask or probe.
 func StepName(step choirv1.Step) string {
 	return strings.ToLower(strings.TrimPrefix(step.String(), "STEP_"))
 }
 
-// finish ends a session for a reason. Only a stop of the node leaves its answer on the disk.
+// finish cleans up after a session and reports why it ended. It erases the saved unmask reply,
+// unless the node is shutting down and can resume the session later.
 func (s *session) finish(why error, stopped bool) {
 	all := s.all
 	defer all.locked(func() { delete(all.byJob, s.key.Job) })
@@ -306,26 +316,29 @@ func (s *session) finish(why error, stopped bool) {
 	case why == errCounted:
 		why = nil
 	}
-	if err := all.deps.Records.eraseReply(s.key.Job); err != nil { // Admit tries again
-		all.deps.Log.Error("answer of a masked round is not erased", "job", s.key.Job, "error", err)
+	if err := all.deps.Records.eraseReply(s.key.Job); err != nil { // Admit retries the erasure
+		all.deps.Log.Error("failed to erase the saved reply of a masked round",
+			"job", s.key.Job, "error", err)
 	}
-	// After errReplaced, coordinators know how the attempt ended, and this node does not.
+	// After errReplaced there is nothing to report: only the coordinators know how the attempt
+	// ended.
 	if why != errReplaced && why != errReported {
 		all.report(s.key, why)
 	}
 }
 
-// errReported ends a session whose end is already reported.
+// errReported ends a session whose outcome has already been reported.
 var errReported = errors.New("the node has declined the attempt")
 
-// report tells the node why it has left an attempt, and coordinators if they must hear it.
+// report passes the outcome of an attempt to Deps.Ended, and queues a decline for the coordinators
+// if Ended returns one.
 func (all *Sessions) report(key *choirv1.RoundKey, why error) {
 	if d := all.deps.Ended(key, why); d != nil {
 		all.Decline(d)
 	}
 }
 
-// describe is called under all.mu.
+// describe returns the session's status. all.mu must be held.
 func (s *session) describe() Round {
 	return Round{Job: s.key.Job, Round: s.key.Round, Attempt: s.key.Attempt,
 		Step: StepName(max(s.step, choirv1.Step_STEP_KEYS)), Among: s.among, Threshold: s.threshold,

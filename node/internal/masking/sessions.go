@@ -1,13 +1,14 @@
-// Package masking is a node's side of secure aggregation. Once the node has computed its update in
-// a masked round, a session holds it, and takes the round's further steps in a goroutine of its
-// own:
+// Package masking implements a node's side of secure aggregation. Once the node has computed its
+// update for a masked round, a session holds the update and performs the remaining protocol steps
+// in its own goroutine:
 //
 //	err := sessions.Admit(task.Key)    // before any work
-//	sessions.Begin(work)               // announces keys, shares seeds, masks, spools
+//	sessions.Begin(work)               // announces keys, shares seeds, masks, saves the payload
 //	task = sessions.NextUpload()       // the node uploads; the session confirms and unmasks
 //
-// Package secagg has the protocol. This package adds what must outlive a process, and the owner's
-// pins. It does not train or upload, and reaches coordinators only by Deps.Exchange.
+// Package secagg implements the cryptographic protocol. This package adds the state that must
+// survive a restart, and the node owner's list of pinned peers. It neither trains nor uploads, and
+// it contacts the coordinators only through Deps.Exchange.
 package masking
 
 import (
@@ -28,56 +29,63 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// maxSessions is the most masked rounds that a node is in at once. A job has one at most.
+// maxSessions is the maximum number of masked rounds in which a node participates at once. Each job
+// has at most one session.
 const maxSessions = 32
 
-// Deps is what sessions need of the node. They call its functions concurrently.
+// Deps holds the dependencies that the node provides to sessions. Sessions call its functions
+// concurrently.
 type Deps struct {
 	Key     ed25519.PrivateKey
 	Rand    io.Reader
 	Log     *slog.Logger
 	Records *Records
-	// Exchange sends a step's message until the round is over or asks for another step.
+	// Exchange sends a step's message, and repeats it until the round is over or moves to another
+	// step.
 	Exchange func(context.Context, *choirv1.ExchangeRequest) (*choirv1.ExchangeReply, error)
-	// Committed returns the record of a proof, if a majority of the coordinators signed a log with it.
+	// Committed verifies an inclusion proof and returns its audit record. It fails unless a
+	// majority of the coordinators have signed a log that contains the record.
 	Committed func(ctx context.Context, proof []byte) (audit.Record, error)
-	// Step is called when a step begins, before the session does anything for it. An error ends the
-	// session.
+	// Step is called at the start of each step, before the session does any work for it. An error
+	// ends the session.
 	Step func(*choirv1.RoundKey, choirv1.Step) error
-	// Masked gets the masked zeros of a probe before they are signed.
+	// Masked is called with the masked zeros of a probe before they are signed.
 	Masked func([]byte)
-	// Ended is told why a session ended: nil if its update is in the round's sum. It returns what
-	// coordinators must hear, or nil. It is not called if Admit or a stop ends a session that may
-	// still count.
+	// Ended is called with the reason why a session ended, which is nil if the update is in the
+	// round's sum. It returns a decline to send to the coordinators, or nil. It is not called if
+	// Admit or a shutdown ends a session whose update may still be counted.
 	Ended func(key *choirv1.RoundKey, why error) *choirv1.Decline
 }
 
-// Sessions are the masked rounds that a node is in. It is safe for concurrent use, but only one
-// goroutine at a time may call Claim, Admit and Begin.
+// Sessions manages the masked rounds in which a node participates. It is safe for concurrent use,
+// but only one goroutine at a time may call Claim, Admit and Begin.
 type Sessions struct {
 	deps       Deps
 	spawn      func(s *session, steps func(context.Context) error)   // set by Start
-	spawnSetup func(a *nextSetup, steps func(context.Context) error) // likewise
-	claimed    *nextSetup                                            // for the task under way
-	uploads    chan struct{}                                         // signals that waiting has grown
+	spawnSetup func(a *nextSetup, steps func(context.Context) error) // set by Start
+	// the setup claimed for the current task
+	claimed *nextSetup
+	// signals that a task was added to waiting
+	uploads chan struct{}
 
-	mu       sync.Mutex              // guards the fields below, and the Round and held of sessions
-	byJob    map[string]*session     // that run
-	setups   map[string]*nextSetup   // by job: setups that no task has claimed
-	changed  map[string]announcement // by job: the last one, while the node does not prepare
-	waiting  []*choirv1.Task         // whose masked payloads are in the spool, one for a job
-	declines []*choirv1.Decline      // that no coordinator has heard
-	wake     func()                  // ends the poll under way
+	mu     sync.Mutex            // guards the fields below, and each session's status fields
+	byJob  map[string]*session   // running sessions
+	setups map[string]*nextSetup // by job: setups that no task has claimed
+	// by job: the last announcement, while preparing ahead is suspended
+	changed  map[string]announcement
+	waiting  []*choirv1.Task    // tasks whose masked payloads await upload; at most one per job
+	declines []*choirv1.Decline // declines that no coordinator has acknowledged
+	wake     func()             // cancels the current poll
 }
 
-// New returns sessions that do not run yet.
+// New returns a Sessions. Call Start before using it.
 func New(deps Deps) *Sessions {
 	return &Sessions{deps: deps, uploads: make(chan struct{}, 1), byJob: map[string]*session{},
 		setups: map[string]*nextSetup{}, changed: map[string]announcement{}, wake: func() {}}
 }
 
-// Start lets sessions run until ctx ends or stop is called, which waits for them. It resumes those
-// that had saved their answers.
+// Start allows sessions to run until ctx is done or stop is called. stop waits for the sessions to
+// end. Start also resumes the sessions whose unmask replies were saved before a restart.
 func (all *Sessions) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -100,7 +108,7 @@ func (all *Sessions) Start(ctx context.Context) (stop func()) {
 	}
 	answers, err := all.deps.Records.replies()
 	if err != nil {
-		all.deps.Log.Error("damaged answer of a masked round is removed", "error", err)
+		all.deps.Log.Error("removed a damaged saved reply of a masked round", "error", err)
 	}
 	for _, a := range answers {
 		s := &session{key: a.key, masked: true, reply: a}
@@ -118,21 +126,23 @@ func (all *Sessions) locked(f func()) {
 	f()
 }
 
-// errReplaced ends a session whose job has moved on.
-var errReplaced = errors.New("a later attempt has begun")
+// errReplaced ends a session because its job has started a later attempt.
+var errReplaced = errors.New("a later attempt has started")
 
-// Admit prepares for a session, or refuses it. It ends the job's earlier session and erases that
-// answer, which could otherwise unmask a second sum of the same round.
+// Admit checks that the node may start a session for an attempt, and returns an error if not. It
+// ends the job's previous session and erases that session's unmask reply, which could otherwise be
+// used to unmask a second sum of the same round.
 func (all *Sessions) Admit(key *choirv1.RoundKey) error {
 	var old *session
 	var running int
 	all.locked(func() { old, running = all.byJob[key.Job], len(all.byJob) })
 	switch {
 	case old == nil && running >= maxSessions:
-		return &Refusal{fmt.Errorf("it is in %d masked rounds already", running)}
+		return &Refusal{fmt.Errorf("the node is already in %d masked rounds", running)}
 	case old == nil:
 	case key.Round < old.key.Round || key.Round == old.key.Round && key.Attempt <= old.key.Attempt:
-		return &Refusal{fmt.Errorf("it is in round %d, attempt %d", old.key.Round, old.key.Attempt)}
+		return &Refusal{fmt.Errorf("the node is already in round %d, attempt %d",
+			old.key.Round, old.key.Attempt)}
 	default:
 		old.end(errReplaced)
 		<-old.done
@@ -144,29 +154,31 @@ func (all *Sessions) Admit(key *choirv1.RoundKey) error {
 	return cmp.Or(r.create(), r.eraseReply(key.Job))
 }
 
-// Begin starts the session of a task that was admitted.
+// Begin starts the session for a task that Admit has accepted.
 func (all *Sessions) Begin(w Work) {
 	s := &session{key: w.Task.Key, held: w.Bytes}
 	s.setup, all.claimed = all.claimed, nil
 	all.spawn(s, func(ctx context.Context) error { return s.run(ctx, &w) })
 }
 
-// Round is a masked round that a node is in.
+// Round is the status of a masked round in which a node participates.
 type Round struct {
 	Job     string `json:"job"`
 	Round   uint64 `json:"round"`
 	Attempt uint32 `json:"attempt"`
 	Step    string `json:"step"` // keys, shares, input, confirm, unmask or probe
-	// nodes whose masks cover the update, the node included; 0 before the step input, and after a
-	// restart
+	// Among is the number of nodes whose masks cover the update, including this node. It is 0
+	// before the input step, and after a restart.
 	Among int `json:"among,omitempty"`
-	// the fewest updates in a sum that is unmasked; 0 when Among is
+	// Threshold is the minimum number of updates in a sum that can be unmasked. It is 0 if Among is
+	// 0.
 	Threshold int `json:"threshold,omitempty"`
-	// its largest possible share of such a sum, colluders left out; 0 when Among is
+	// Share is the node's largest possible fraction of the weight of such a sum, excluding
+	// colluders. It is 0 if Among is 0.
 	Share float64 `json:"share,omitempty"`
 }
 
-// Rounds returns the rounds of all sessions, sorted by job.
+// Rounds returns the status of all sessions, sorted by job.
 func (all *Sessions) Rounds() (rounds []Round) {
 	all.locked(func() {
 		for _, job := range slices.Sorted(maps.Keys(all.byJob)) {
@@ -176,7 +188,7 @@ func (all *Sessions) Rounds() (rounds []Round) {
 	return rounds
 }
 
-// Find returns the round of an attempt's session.
+// Find returns the status of the session for an attempt, and whether there is such a session.
 func (all *Sessions) Find(key *choirv1.RoundKey) (r Round, ok bool) {
 	all.locked(func() {
 		if s := all.byJob[key.GetJob()]; s != nil && proto.Equal(s.key, key) {
@@ -186,7 +198,8 @@ func (all *Sessions) Find(key *choirv1.RoundKey) (r Round, ok bool) {
 	return r, ok
 }
 
-// HeldBytes returns the bytes that sessions of other jobs need for their updates. It is 0 for nil.
+// HeldBytes returns the memory that the sessions of all jobs but except use for their updates. It
+// returns 0 for a nil receiver.
 func (all *Sessions) HeldBytes(except string) (bytes int64) {
 	if all == nil {
 		return 0

@@ -15,19 +15,21 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// unmaskReply is all that a node keeps of a round once it has confirmed the survivors. It has one
-// share for each sharer, so no restart can make the node give the other.
+// unmaskReply is the only state that a node keeps for a round once it has confirmed the survivors.
+// It contains only one of the two shares of each sharer, so not even a restart can make the node
+// reveal both.
 type unmaskReply struct {
 	key      *choirv1.RoundKey
 	sum      sumID
-	model    []byte   // blob id, of a training round
+	model    []byte   // blob id of the model; set in training rounds
 	to       []string // recipients of the shares
 	prepared *secagg.Prepared
 }
 
-// sumOf says what a group's sum is of. With fixed sets all sums of a job's figures count as the
-// same. Otherwise each run of a recurring job counts anew, as a new job would: if its model had not
-// changed, one absent node would end the job.
+// sumOf returns the sumID of a group's sum. With fixed sets, all sums of a job's evaluations and
+// statistics count as sums of the same values. Otherwise, each run of a recurring job is treated
+// like a new job. If it were not, one absent node would end a job whose model has not changed
+// between runs.
 func sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
 	t, d := work.Task, work.Declared
 	switch {
@@ -47,7 +49,7 @@ func sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
 	return sumID{sha256.Sum256(w.Buf), digestOf(survivors)}
 }
 
-// encode returns secret bytes.
+// encode serialises the reply. The result is secret.
 func (a *unmaskReply) encode() []byte {
 	var w canon.Writer
 	w.String(a.key.Job)
@@ -80,7 +82,7 @@ func decodeReply(b []byte) (a *unmaskReply, err error) {
 	return a, err
 }
 
-// saveReply saves an answer, unless the node must not unmask that sum.
+// saveReply saves an unmask reply. It returns an error if the history forbids unmasking that sum.
 func (r *Records) saveReply(a *unmaskReply) error {
 	u, err := r.history(a.key.Job)
 	if err == nil {
@@ -94,13 +96,13 @@ func (r *Records) saveReply(a *unmaskReply) error {
 	return r.save(r.path(a.key.Job, replyFile), body)
 }
 
-// eraseReply destroys a job's answer, if there is one.
+// eraseReply destroys a job's saved unmask reply, if there is one.
 func (r *Records) eraseReply(job string) error { return shred.File(r.path(job, replyFile)) }
 
-// replies returns the saved answers. It destroys damaged ones, which costs at most their rounds,
-// and reports them in the error.
+// replies returns the saved unmask replies. It destroys damaged replies and reports them in the
+// error. Losing a reply affects at most its own round.
 func (r *Records) replies() (all []*unmaskReply, damage error) {
-	entries, _ := os.ReadDir(r.dir) // OpenRecords has read it
+	entries, _ := os.ReadDir(r.dir) // OpenRecords has already read the directory successfully
 	for _, e := range entries {
 		if !strings.HasSuffix(e.Name(), replyFile) {
 			continue

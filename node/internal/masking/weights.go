@@ -8,16 +8,18 @@ import (
 	"choir.example/internal/job/weight"
 )
 
-// weightsFile has the node's public weights, the one that changed last first.
+// weightsFile holds the node's public weights (coarsely rounded row counts), most recently changed
+// first.
 const weightsFile = "weights"
 
-// maxWeights is how many public weights a node remembers.
+// maxWeights is the maximum number of public weights that a node stores.
 const maxWeights = 256
 
-// WeightKey names the rows that a weight stands for.
+// WeightKey identifies the rows that a public weight counts.
 type WeightKey struct {
-	Table  string `json:"table"`  // empty for a trainer's own data
-	Schema string `json:"schema"` // digest of the job's schema, or the model's name without one
+	Table string `json:"table"` // empty for an external trainer's own data
+	// digest of the job's schema, or the model's name if there is no schema
+	Schema string `json:"schema"`
 }
 
 type publicWeight struct {
@@ -25,8 +27,8 @@ type publicWeight struct {
 	Weight int64 `json:"weight"`
 }
 
-// Weigh returns the node's public weight for a number of rows, and remembers it durably. With
-// atLeast the node may have more rows than that, so the weight does not fall.
+// Weigh returns the node's public weight, a coarsely rounded row count, and stores it durably. If
+// atLeast is true, rows is only a lower bound, so the weight never decreases.
 func (r *Records) Weigh(of WeightKey, rows int64, atLeast bool) (int64, error) {
 	r.weightsMu.Lock()
 	defer r.weightsMu.Unlock()
@@ -46,7 +48,7 @@ func (r *Records) Weigh(of WeightKey, rows int64, atLeast bool) (int64, error) {
 	return now.Weight, err
 }
 
-// Weight returns what Weigh would, and remembers nothing.
+// Weight is like Weigh, but does not store the result.
 func (r *Records) Weight(of WeightKey, rows int64) int64 {
 	if r == nil {
 		return weight.Coarse(rows)
@@ -56,8 +58,8 @@ func (r *Records) Weight(of WeightKey, rows int64) int64 {
 	return nextWeight(r.weights(), of, rows, false)
 }
 
-// weights returns none if the file is damaged. Rounding anew shows one step at most, which is not
-// worth leaving all jobs for.
+// weights returns the stored public weights, or nil if the file is damaged. Rounding the row counts
+// again reveals at most one rounding step, which does not justify leaving all jobs.
 func (r *Records) weights() (all []publicWeight) {
 	body, err := r.load(filepath.Join(r.dir, weightsFile))
 	if err != nil || json.Unmarshal(body, &all) != nil {
@@ -66,8 +68,9 @@ func (r *Records) weights() (all []publicWeight) {
 	return all
 }
 
-// nextWeight goes on from the last weight of these rows. A new schema takes a weight of its table
-// if one fits, or else each new job could have the rows rounded anew.
+// nextWeight computes a public weight from the previous weight of the same rows. A new schema
+// reuses an existing weight of its table if one fits. Otherwise, each new job could obtain a fresh
+// rounding of the row count.
 func nextWeight(all []publicWeight, of WeightKey, rows int64, atLeast bool) int64 {
 	i := slices.IndexFunc(all, func(p publicWeight) bool { return p.WeightKey == of })
 	if i < 0 {

@@ -8,9 +8,9 @@ import (
 	"choir.example/internal/job/weight"
 )
 
-// share returns the node's largest possible share of its group's sum, and refuses one above the
-// owner's bound. The node must decide before it masks: once its update is uploaded, the others can
-// unmask the sum without it.
+// share returns the node's largest possible fraction of its group's sum, and an error if that
+// exceeds the node owner's limit. The node must decide before it masks: once its update is
+// uploaded, the other members can unmask the sum without its help.
 func (w *Work) share(j groupState) (float64, error) {
 	sum := updatecodec.SumOf(j.node.Group(), j.sharers, w.Weight, w.Task.Job.WeightCap)
 	return sum.MaxShare(), checkShare(sum, w.MaxShare)
@@ -22,13 +22,14 @@ func checkShare(sum weight.Sum, bound float64) error {
 	}
 	hint := fmt.Sprintf("weight_cap: %d", sum.CapFor(bound))
 	if sum.CapFor(bound) == 0 {
-		hint = fmt.Sprintf("hide_among: %.0f, and perhaps a weight_cap", math.Ceil(1/bound))
+		hint = fmt.Sprintf("hide_among: %.0f, and possibly a weight_cap", math.Ceil(1/bound))
 	}
-	return &Refusal{fmt.Errorf("it could be %d %% of the sum, and its owner's policy has "+
-		"max_share: %v; the job needs %s", weight.Percent(sum.MaxShare()), bound, hint)}
+	return &Refusal{fmt.Errorf("the node's update could be %d %% of the sum, but its owner's policy "+
+		"has max_share: %v; the job needs %s", weight.Percent(sum.MaxShare()), bound, hint)}
 }
 
-// sumInSet returns the sum of the node's set, which has all its members or does not open.
+// sumInSet describes the weights in the sum of the node's fixed set. That sum is unmasked only if
+// all members contribute.
 func (w *Work) sumInSet(j groupState) weight.Sum {
 	g := j.node.Group()
 	sum := updatecodec.SumOf(g, j.set, w.Weight, w.Task.Job.WeightCap)

@@ -11,11 +11,13 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// The log has all orders. So a node that has lost its own record of them, or of the erasures that
-// wait, fetches them again. Until it has them it is behind, and must not use what they forbid.
+// The audit log contains all orders. A node that has lost its own record of them, or of its pending
+// erasures, therefore fetches them again. Until then the node is "behind", and must not use any row
+// or model that a missing order could forbid.
 
-// Refetch makes the node fetch those erasures again that it has taken and not answered, and that no
-// longer wait. Call it before Run.
+// Refetch marks lost erasure orders to be fetched again. An order is lost if the node accepted it
+// and has not confirmed it, but waits reports that it is no longer pending. Call Refetch before
+// Run.
 func (f *Follower) Refetch(waits func(number uint64) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -26,7 +28,8 @@ func (f *Follower) Refetch(waits func(number uint64) bool) {
 	}
 }
 
-// Behind says that the node lacks orders that it once had, and is nil if it does not.
+// Behind returns an error if the node has lost orders and has not fetched them again yet. Otherwise
+// it returns nil.
 func (f *Follower) Behind() *refusal.Error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -34,41 +37,45 @@ func (f *Follower) Behind() *refusal.Error {
 		return nil
 	}
 	if f.verified.lost == nil {
-		return refusal.New("ordered erasures were lost, so the node does not train until a "+
-			"coordinator has sent them again", reasons.LostOrders)
+		return refusal.New("erasure orders were lost, so the node does not train until a coordinator "+
+			"has sent them again", reasons.LostOrders)
 	}
-	hint := " until a coordinator has sent its recalls again"
+	hint := " until a coordinator has sent the recall orders again"
 	if roster, _ := f.Roster(); audit.RestoreBefore(roster.Version) > 0 {
-		hint = ". A restore of the federation may have lost recalls: have an officer repeat those, " +
-			"then stop the node, remove " + f.verified.file.Paths() + ", and start it"
+		hint = ". The federation was restored from a backup, which may have lost recall orders: ask a " +
+			"privacy officer to issue them again, then stop the " +
+			"node, remove " + f.verified.file.Paths() + ", and start the node again"
 	}
-	return refusal.New(fmt.Sprintf("%v, so the node serves no model and does not train%s",
+	return refusal.New(fmt.Sprintf("%v, so the node neither serves models nor trains%s",
 		f.verified.lost, hint), reasons.LostOrders)
 }
 
-// LacksRecalls reports whether the node has lost its recalls, so that any model may be recalled.
+// LacksRecalls reports whether the node has lost its recall orders, in which case any model may
+// have been recalled.
 func (f *Follower) LacksRecalls() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.verified.lost != nil
 }
 
-// hasLostConfirmation reports whether the log has an answer that was in the node's lost file. Such
-// an erasure must not run again: the owner may have cancelled it, or the customer come back. f.mu
-// must be held.
+// hasLostConfirmation reports whether the audit log contains a confirmation of the order that the
+// node lost with its file. Such an erasure must not run again, because the node owner may have
+// cancelled it or the customer may have returned. f.mu must be held.
 func (f *Follower) hasLostConfirmation(number uint64) bool {
 	open := f.announced.GetUnanswered()
 	at, listed := slices.BinarySearch(open, number)
-	return f.verified.lost != nil && !listed && at < maxConfirmationBatch // the news list only so many
+	// the summary lists no more orders than this
+	return f.verified.lost != nil && !listed && at < maxConfirmationBatch
 }
 
-// logIsComplete reports whether the node knows that no restore has lost orders.
+// logIsComplete reports whether the federation has never been restored from a backup, so that the
+// audit log cannot have lost orders.
 func (f *Follower) logIsComplete() bool {
 	roster, ok := f.Roster()
 	return ok && audit.RestoreBefore(roster.Version) == 0
 }
 
-// catchUp ends being behind if a poll has told of no order that the node lacks.
+// catchUp clears the behind state once a poll has announced no order that the node lacks.
 func (f *Follower) catchUp(ctx context.Context) {
 	f.mu.Lock()
 	lost := f.verified.lost
@@ -82,11 +89,12 @@ func (f *Follower) catchUp(ctx context.Context) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.behind, f.verified.lost = false, nil
-	// The log no longer has these, so they would keep the node behind at each start.
+	// Drop the orders that the audit log no longer has. Otherwise the node would be behind again
+	// after every restart.
 	f.verified.entries = slices.DeleteFunc(f.verified.entries,
 		func(e *entry) bool { return !e.Taken && e.Recall == nil && e.Answer == nil })
 	if err := f.verified.save(); err != nil {
-		f.Log.Warn("the orders that were fetched again are not saved", "error", err)
+		f.Log.Warn("failed to save the recovered orders", "error", err)
 	} else if lost != nil {
 		sealedfile.RecordRepair(f.verified.file.Dir, File, "fetched again from the coordinators")
 	}

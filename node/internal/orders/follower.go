@@ -19,20 +19,22 @@ import (
 )
 
 const (
-	minBackoff           = time.Second // after a failure; it doubles
-	maxBackoff           = 30 * time.Minute
-	resendAfter          = 20 * time.Second // an answer that the log still lacks
-	inquiryInterval      = time.Hour        // by a node that gets no polls
-	maxConfirmationBatch = 256              // confirmations
+	minBackoff = time.Second // first retry delay; doubles after each failure
+	maxBackoff = 30 * time.Minute
+	// resend a confirmation that is still missing from the audit log
+	resendAfter          = 20 * time.Second
+	inquiryInterval      = time.Hour // minimum interval between requests made by Inquire
+	maxConfirmationBatch = 256       // maximum confirmations per request
 )
 
-// Handler carries out a verified order. It returns the outcome, or "" if it will call Confirm
-// later. After an error or a crash it gets the same order again. secret is nil if the order has
-// none, if coordinators say that they have dropped it, or if the node has lost its answer.
+// Handler executes a verified order. It returns the outcome, or "" if it will call Confirm later.
+// After an error or a crash, it is called again with the same order. secret is nil if the order has
+// no secret, if the coordinators report that they have discarded it, or if the node has already
+// confirmed the order but lost its record of that.
 type Handler func(ctx context.Context, o *audit.Order, secret []byte) (outcome string, err error)
 
-// Follower fetches a node's orders. Fill in the exported fields, then call Open and Run. It is safe
-// for concurrent use.
+// Follower fetches, verifies and executes the orders for a node. Set the exported fields, then call
+// Open and Run. It is safe for concurrent use.
 type Follower struct {
 	Node   string
 	Key    ed25519.PrivateKey
@@ -40,28 +42,30 @@ type Follower struct {
 	Now    func() time.Time
 	Roots  func() seal.Lineage
 	Roster func() (r audit.Roster, ok bool)
-	// Committed returns the record of a proof, if a majority of the present coordinators signed it.
+	// Committed verifies an inclusion proof and returns its audit record. It fails unless a
+	// majority of the current coordinators signed the proof's log head.
 	Committed func(ctx context.Context, proof []byte) (audit.Record, error)
-	// Sync calls one coordinator after the other, until take accepts a reply.
+	// Sync calls the coordinators one at a time until take accepts a reply.
 	Sync func(ctx context.Context, req *choirv1.SyncOrdersRequest,
 		take func(*choirv1.SyncOrdersReply) error) error
-	Handlers map[string]Handler // by action; Run calls them one at a time
-	// CaughtUp is called when a node that was Behind has its orders again, just before Behind says so.
+	Handlers map[string]Handler // keyed by action; Run calls them one at a time
+	// CaughtUp is called when the node has recovered its lost orders, just before Behind starts to
+	// return nil.
 	CaughtUp func(context.Context)
 
-	wake chan struct{} // buffers one signal
+	wake chan struct{} // has capacity 1
 
 	mu        sync.Mutex // guards the fields below
 	verified  verifiedOrders
 	announced *choirv1.OrderNews
-	refused   []uint64  // orders in the log whose signers this node cannot verify
-	inquired  time.Time // of the last call of Inquire that counted
-	inquire   bool      // the next step calls a coordinator, whatever the news
-	polled    bool      // a poll has brought news, or told that there are none
+	refused   []uint64  // orders in the audit log that this node cannot verify or execute
+	inquired  time.Time // when Inquire last triggered a request
+	inquire   bool      // call a coordinator next, even if no order was announced
+	polled    bool      // at least one poll has succeeded
 	behind    bool      // see Behind
 }
 
-// Open reads the orders that the node has verified before.
+// Open loads the verified orders that the node has saved in dir.
 func (f *Follower) Open(dir string, box *seal.Box) (err error) {
 	f.wake = make(chan struct{}, 1)
 	f.verified, err = openVerified(dir, box)
@@ -69,7 +73,8 @@ func (f *Follower) Open(dir string, box *seal.Box) (err error) {
 	return err
 }
 
-// Notify takes the summary in the reply to a poll. It only prompts the node to ask.
+// Notify records the summary of orders from a poll's reply. The summary is not trusted; it only
+// triggers a request for the orders.
 func (f *Follower) Notify(summary *choirv1.OrderNews) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -79,14 +84,15 @@ func (f *Follower) Notify(summary *choirv1.OrderNews) {
 	}
 }
 
-// LastAnnounced returns the number of the last order in the news, for the next poll.
+// LastAnnounced returns the number of the last announced order, to be sent with the next poll.
 func (f *Follower) LastAnnounced() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.announced.GetLast()
 }
 
-// Inquire makes a node that gets no news ask for orders, at most once in inquiryInterval.
+// Inquire triggers a request for orders, at most once per inquiryInterval. It is for revoked
+// nodes, whose polls fail and which therefore receive no announcements.
 func (f *Follower) Inquire() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -103,8 +109,8 @@ func (f *Follower) signal() {
 	}
 }
 
-// Recalls returns the recalls that the node has verified, also those that a restore of the
-// federation has lost.
+// Recalls returns the recall orders that the node has verified, including those that the federation
+// lost when it was restored from a backup.
 func (f *Follower) Recalls() (all []*audit.Order) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -116,14 +122,14 @@ func (f *Follower) Recalls() (all []*audit.Order) {
 	return all
 }
 
-// Confirm signs an answer to an order, saves it and has Run send it. It replaces an earlier answer
-// with another outcome. gaps are as in audit.Confirmation.
+// Confirm signs and saves a confirmation of an order, which Run then sends. It replaces an earlier
+// confirmation that has a different outcome. gaps has the format of audit.Confirmation.Gaps.
 func (f *Follower) Confirm(number uint64, outcome, gaps string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	e := f.verified.find(number)
 	if e == nil {
-		return fmt.Errorf("confirm order %d: this node does not know it", number)
+		return fmt.Errorf("confirm order %d: the order is unknown to this node", number)
 	}
 	e.Gaps = gaps
 	f.signOutcome(e, outcome)
@@ -131,8 +137,8 @@ func (f *Follower) Confirm(number uint64, outcome, gaps string) error {
 	return f.verified.save()
 }
 
-// signOutcome signs an outcome, with the entry's gaps if the coordinators can read them. f.mu must
-// be held.
+// signOutcome signs a confirmation with the given outcome. It includes the entry's gaps if the
+// coordinators' protocol version supports them. f.mu must be held.
 func (f *Follower) signOutcome(e *entry, outcome string) {
 	c := &audit.Confirmation{Node: f.Node, Order: e.Number, Outcome: outcome,
 		TimeMS: f.Now().UnixMilli()}
@@ -149,7 +155,7 @@ func (f *Follower) signOutcome(e *entry, outcome string) {
 	e.Answer, e.Sent = c, false
 }
 
-// Run follows orders until ctx ends.
+// Run fetches and executes orders, and sends confirmations, until ctx is done.
 func (f *Follower) Run(ctx context.Context) {
 	for wait := minBackoff; ctx.Err() == nil; {
 		f.catchUp(ctx)
@@ -167,15 +173,16 @@ func (f *Follower) Run(ctx context.Context) {
 			continue
 		}
 		if wait == minBackoff {
-			f.Log.Warn("orders are not done yet; trying again", "error", err)
+			f.Log.Warn("failed to process orders; retrying", "error", err)
 		}
 		_ = pause.For(ctx, wait) // the loop checks ctx
 		wait = min(2*wait, maxBackoff)
 	}
 }
 
-// request returns what to ask now, or nil. repeats says that a coordinator took one of the
-// confirmations before, and the log still lacks it.
+// request returns the next request to send, or nil if there is nothing to send or fetch. repeats is
+// true if the request resends a confirmation that a coordinator accepted but that is still missing
+// from the audit log.
 func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -197,7 +204,8 @@ func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 	return req, repeats
 }
 
-// known returns the orders that the node need not get again, ascending. f.mu must be held.
+// known returns the numbers of the orders that the node does not need to fetch again, in ascending
+// order. f.mu must be held.
 func (f *Follower) known() []uint64 {
 	numbers := slices.Clone(f.refused)
 	for _, e := range f.verified.entries {
@@ -209,7 +217,7 @@ func (f *Follower) known() []uint64 {
 	return numbers
 }
 
-// hasUnknownOrder reports whether summary names an order that is not known.
+// hasUnknownOrder reports whether summary refers to an order that is not in known.
 func hasUnknownOrder(known []uint64, summary *choirv1.OrderNews) bool {
 	unknown := func(number uint64) bool {
 		_, ok := slices.BinarySearch(known, number)
@@ -219,7 +227,7 @@ func hasUnknownOrder(known []uint64, summary *choirv1.OrderNews) bool {
 		slices.ContainsFunc(summary.Unanswered, unknown))
 }
 
-// delivery is an order of the log.
+// delivery is an order from the audit log, with its secret if there is one.
 type delivery struct {
 	*audit.Order
 	secret []byte
@@ -227,7 +235,8 @@ type delivery struct {
 
 func (d delivery) lacksSecret() bool { return d.secret == nil && d.Secret != [32]byte{} }
 
-// step sends confirmations, and obeys the orders in the first reply that holds.
+// step sends pending confirmations, and executes the orders in the coordinators' reply once it is
+// verified.
 func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, repeats bool) error {
 	var got []delivery
 	held := false
@@ -244,9 +253,10 @@ func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, rep
 		f.Notify(reply.News)
 		switch {
 		case repeats && first:
-			return errors.New("the log lacks a confirmation, so another coordinator gets it too")
+			return errors.New("a confirmation is missing from the audit log, so it is also sent to " +
+				"another coordinator")
 		case slices.ContainsFunc(read, delivery.lacksSecret):
-			return errors.New("an order came without its secret, which another coordinator may have")
+			return errors.New("an order arrived without its secret, which another coordinator may have")
 		}
 		return nil
 	})
@@ -262,42 +272,43 @@ func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, rep
 	return errors.Join(errs...)
 }
 
-// read returns the orders of a reply, if a majority has signed them.
+// read verifies and returns the orders in a reply. Each order must be in a log that a majority of
+// the coordinators signed.
 func (f *Follower) read(
 	ctx context.Context, req *choirv1.SyncOrdersRequest, reply *choirv1.SyncOrdersReply,
 ) (got []delivery, _ error) {
 	if len(reply.Orders) == 0 && hasUnknownOrder(req.Known, reply.News) {
-		return nil, errors.New("a coordinator tells of an order and does not send it")
+		return nil, errors.New("a coordinator announced an order but did not send it")
 	}
 	for _, p := range reply.Orders {
 		record, err := f.Committed(ctx, p.Proof)
 		if err != nil {
-			return nil, fmt.Errorf("a coordinator did not prove an order: %w", err)
+			return nil, fmt.Errorf("a coordinator sent an invalid proof for an order: %w", err)
 		}
 		o, ok := record.(*audit.Order)
 		switch {
 		case !ok || !o.IsFor(f.Node) || slices.Contains(req.Known, o.Number):
-			return nil, errors.New("a coordinator sent a record that is no new order for this node")
+			return nil, errors.New("a coordinator sent a record that is not a new order for this node")
 		case len(p.Secret) == 0:
 			got = append(got, delivery{o, nil})
 		case blob.ID(p.Secret) == o.Secret:
 			got = append(got, delivery{o, p.Secret})
 		default:
-			return nil, fmt.Errorf("a coordinator sent another secret than order %d names", o.Number)
+			return nil, fmt.Errorf("a coordinator sent a secret that does not match order %d", o.Number)
 		}
 		if got[len(got)-1].lacksSecret() && slices.Contains(reply.News.GetUnanswered(), o.Number) {
-			return nil, fmt.Errorf("a coordinator holds back the secret of order %d", o.Number)
+			return nil, fmt.Errorf("a coordinator is withholding the secret of order %d", o.Number)
 		}
 	}
 	return got, nil
 }
 
-// markSent records that a coordinator has taken the confirmations of a request.
+// markSent records that a coordinator has accepted the confirmations in req.
 func (f *Follower) markSent(req *choirv1.SyncOrdersRequest) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, b := range req.Confirmations {
-		c, _ := audit.DecodeConfirmation(b) // request has encoded it
+		c, _ := audit.DecodeConfirmation(b) // cannot fail: f.request encoded b
 		if e := f.verified.find(c.Order); e.Answer.TimeMS == c.TimeMS {
 			e.Sent, e.sentAt = true, time.Now()
 		}
@@ -308,8 +319,8 @@ func (f *Follower) markSent(req *choirv1.SyncOrdersRequest) error {
 	return f.verified.save()
 }
 
-// execute verifies an order's signer and calls its handler. The order is saved before, so that a
-// recall holds from then on, whatever fails.
+// execute verifies an order's signer and calls the order's handler. It saves the order first, so
+// that a recall takes effect even if a later step fails.
 func (f *Follower) execute(ctx context.Context, d delivery) error {
 	_, err := d.Verify(f.Roots())
 	handle := f.Handlers[d.Action]
@@ -317,7 +328,7 @@ func (f *Follower) execute(ctx context.Context, d delivery) error {
 	if err != nil || handle == nil {
 		f.refused = append(f.refused, d.Number)
 		f.mu.Unlock()
-		f.Log.Warn("order refused: this node cannot verify it or carry it out", "order", d.Number,
+		f.Log.Warn("order rejected: this node cannot verify or execute it", "order", d.Number,
 			"error", err)
 		return nil
 	}
@@ -325,7 +336,7 @@ func (f *Follower) execute(ctx context.Context, d delivery) error {
 		d.secret = nil
 	}
 	e := f.verified.add(d.Order)
-	_ = f.verified.save() // on a full disk the handler makes room; the save below reports the rest
+	_ = f.verified.save() // if the disk is full, the handler frees space; the next save reports errors
 	f.mu.Unlock()
 	outcome, err := handle(ctx, d.Order, d.secret)
 	if err != nil {
@@ -339,7 +350,7 @@ func (f *Follower) execute(ctx context.Context, d delivery) error {
 		f.signOutcome(e, outcome)
 	}
 	if err = f.verified.save(); err != nil {
-		*e = before // the node confirms only what it will remember
+		*e = before // confirm only what is saved durably
 	}
 	return err
 }

@@ -1,12 +1,13 @@
-// Package orders takes recalls and erasures from the coordinators to a node, and its signed
-// confirmations back.
+// Package orders fetches recall orders and erasure orders from the coordinators, executes them on a
+// node, and returns the node's signed confirmations. Follower is the entry point.
 //
-// A node obeys an order only if the root certified its signer in the right role, and a majority of
-// the coordinators signed a log that has it. That log's rules refuse revoked persons. So one
-// coordinator can hold an order back, and the node then shows as outstanding, but it can make
-// neither an order nor a confirmation.
+// A node executes an order only if the federation's root certified its signer in the required role,
+// and a majority of the coordinators signed an audit log that contains it. The log accepts no
+// orders from people whose credentials are revoked. A single coordinator can therefore withhold an
+// order, in which case the node is listed as outstanding, but it cannot forge an order or a
+// confirmation.
 //
-// What an order means is up to the handlers in Follower.Handlers.
+// The handlers in Follower.Handlers define what each kind of order does.
 package orders
 
 import (
@@ -21,27 +22,29 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// File is the name of the verified orders in the node's directory. A new token keeps it.
+// File is the name of the file in the node's directory that holds the verified orders. The file is
+// kept when the node enrols with a new token.
 const File = "orders"
 
 // entry is a verified order.
 type entry struct {
 	Number uint64
 	Digest [32]byte
-	Recall *audit.Order `json:",omitempty"` // a recall holds for ever
-	Taken  bool         // its handler has succeeded
-	// the node's last answer; nil until it has one
+	Recall *audit.Order `json:",omitempty"` // kept because a recall is permanent
+	Taken  bool         // the order's handler has succeeded
+	// Answer is the node's latest confirmation, or nil if there is none yet.
 	Answer *audit.Confirmation `json:",omitempty"`
-	Gaps   string              `json:",omitempty"` // for Answer, once the coordinators can read them
-	Sent   bool                // a coordinator has taken that answer
+	// added to Answer once the coordinators support gaps
+	Gaps string `json:",omitempty"`
+	Sent bool   // a coordinator has accepted Answer
 
 	sentAt time.Time
 }
 
-// verifiedOrders is the orders that a node has verified, ascending.
+// verifiedOrders holds the orders that a node has verified, sorted by number.
 type verifiedOrders struct {
 	file    sealedfile.Mirrored
-	lost    error // neither copy of the file is sound, and entries may not be all
+	lost    error // set if neither copy of the file is intact; entries may then be incomplete
 	entries []*entry
 }
 
@@ -57,7 +60,7 @@ func openVerified(dir string, box *seal.Box) (verifiedOrders, error) {
 }
 
 func (b *verifiedOrders) save() error {
-	if b.lost != nil { // some of the orders must not pass for all at the next start
+	if b.lost != nil { // an incomplete list must not look complete after a restart
 		return nil
 	}
 	if err := b.file.WriteJSON(b.entries); err != nil {
@@ -71,7 +74,7 @@ func (b *verifiedOrders) search(number uint64) (int, bool) {
 		func(e *entry, n uint64) int { return cmp.Compare(e.Number, n) })
 }
 
-// find returns nil for an order that the node does not know.
+// find returns the entry of an order, or nil if the order is unknown.
 func (b *verifiedOrders) find(number uint64) *entry {
 	if i, ok := b.search(number); ok {
 		return b.entries[i]
@@ -79,7 +82,7 @@ func (b *verifiedOrders) find(number uint64) *entry {
 	return nil
 }
 
-// add returns the entry of an order, which may be there already.
+// add returns the entry of an order, creating it if necessary.
 func (b *verifiedOrders) add(o *audit.Order) *entry {
 	i, ok := b.search(o.Number)
 	if !ok {

@@ -6,10 +6,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// On a slow line that is busy with an upload, each call takes seconds. So the consistency proof for
-// a release comes along with the release.
+// On a slow connection that is busy with an upload, each call takes seconds. To save a call, the
+// consistency proof for a release is requested and delivered together with the release.
 
-// Request returns the request to enclose in a call for a release; nil before the first head.
+// Request returns the proof request to include when fetching a release. It returns nil if the node
+// has no log head yet.
 func (w *Witness) Request() *choirv1.ProveHeadRequest {
 	kept := w.kept.Load()
 	if kept == nil {
@@ -26,14 +27,16 @@ type inlineProof struct {
 	reply *choirv1.ProveHeadReply
 }
 
-// WithReply returns a context in which Admit first tries a reply to Request. Either may be nil.
+// WithReply returns a context that carries the result of Request and its reply, so that Admit tries
+// that reply before it calls a coordinator. req and reply may be nil.
 func WithReply(
 	ctx context.Context, req *choirv1.ProveHeadRequest, reply *choirv1.ProveHeadReply,
 ) context.Context {
 	return context.WithValue(ctx, inlineProofKey{}, inlineProof{req, reply})
 }
 
-// proveHead is ProveHead, unless the enclosed reply is for the same head and take accepts it.
+// proveHead uses the reply in ctx if it is for the same log head and take accepts it. Otherwise it
+// calls ProveHead.
 func (w *Witness) proveHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {

@@ -11,8 +11,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Verify returns the record of a proof, if a majority of the node's roster signed its head and
-// that head belongs to the history that the node knows.
+// Verify verifies an inclusion proof and returns its audit record. A majority of the node's roster
+// must have signed the proof's log head, and that head must be consistent with the history that the
+// node has seen.
 func (w *Witness) Verify(ctx context.Context, proof []byte) (audit.Record, error) {
 	p, err := audit.DecodeProof(proof)
 	if err != nil {
@@ -20,7 +21,7 @@ func (w *Witness) Verify(ctx context.Context, proof []byte) (audit.Record, error
 	}
 	roster, ok := w.Roster()
 	if !ok {
-		return nil, errors.New("there is no roster yet to verify it")
+		return nil, errors.New("the node has no roster yet with which to verify the proof")
 	}
 	now := w.Now()
 	if w.IsRevoked() {
@@ -44,14 +45,15 @@ func (w *Witness) Verify(ctx context.Context, proof []byte) (audit.Record, error
 	return record, nil
 }
 
-// provenRecall returns the recall in a proof for a revoked node, or nil. Such a node must still
-// drop a model, and gets neither consistency proofs nor newer rosters. So an earlier root may have
-// certified the keys in its roster.
+// provenRecall returns the recall order in a proof that a revoked node received, or nil if the
+// proof is invalid or is for another record. A revoked node must still delete recalled models, but
+// receives neither consistency proofs nor new rosters. The keys in its roster may therefore be
+// certified by an earlier root.
 func provenRecall(
 	p audit.Proof, roster audit.Roster, roots seal.Lineage, now time.Time,
 ) *audit.Order {
 	for _, root := range slices.Backward(roots.Roots()) {
-		record, _ := p.Verify(roster, root, now) // the caller tells why a proof fails
+		record, _ := p.Verify(roster, root, now) // the caller reports why a proof is invalid
 		if o, ok := record.(*audit.Order); ok && o.Action == audit.OrderRecall {
 			return o
 		}

@@ -12,14 +12,17 @@ import (
 )
 
 var (
-	errBehind       = errors.New("the coordinator's log is shorter than one that this node has seen")
-	errFork         = errors.New("the coordinator's log does not extend the one that this node has seen")
-	errOtherHistory = errors.New("its head is of another history than this node has seen")
-	errNoProofs     = errors.New("the coordinator gives no consistency proofs, which the federation " +
-		"owes since protocol 3; upgrade it")
+	errBehind = errors.New("the coordinator's audit log is shorter than a log that this node " +
+		"has already seen")
+	errFork = errors.New("the coordinator's audit log does not extend the log that this " +
+		"node has seen")
+	errOtherHistory = errors.New("the log head belongs to a different history than the one this " +
+		"node has seen")
+	errNoProofs = errors.New("the coordinator provides no consistency proofs, which are " +
+		"required since protocol 3; upgrade the coordinator")
 )
 
-// view is the kept heads while a coordinator's reply changes them.
+// view is a working copy of the stored log heads, to which a coordinator's reply is applied.
 type view struct {
 	audit.KeptHeads
 	w *Witness
@@ -27,17 +30,18 @@ type view struct {
 
 func (v *view) isEmpty() bool { return v.Newest.Head.Size == 0 }
 
-// restore returns the number of the last restore before the newest head.
+// restore returns the number of the federation's last restore before the newest log head.
 func (v *view) restore() uint64 { return audit.RestoreBefore(v.Newest.Roster.Version) }
 
-// advance makes a head the newest.
+// advance makes k the newest log head.
 func (v *view) advance(k audit.KeptHead) {
 	if !sameHead(v.Newest.Head, k.Head) {
 		v.Newest, v.Root = k, seal.Fingerprint(v.w.Roots().Present().Raw)
 	}
 }
 
-// acceptUnproved takes a head from coordinators that may be too old to prove anything.
+// acceptUnproved accepts a log head without a consistency proof, from coordinators that may be too
+// old to provide one. It fails once proofs are required or a fork has been seen.
 func (v *view) acceptUnproved(k audit.KeptHead) error {
 	if v.Proves || len(v.Fork) > 0 {
 		return errNoProofs
@@ -48,7 +52,8 @@ func (v *view) acceptUnproved(k audit.KeptHead) error {
 	return nil
 }
 
-// accept advances to the head in a reply. That head must also extend the offered one, if any.
+// accept verifies the log head in a reply and makes it the newest. If offered is not nil, the
+// reply's head must also extend offered.
 func (v *view) accept(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) error {
 	h, err := audit.DecodeHead(reply.Head)
 	if err != nil {
@@ -76,7 +81,8 @@ func (v *view) accept(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) er
 	return err
 }
 
-// checkSuccessor checks that a head may come after the newest.
+// checkSuccessor returns an error unless next extends the newest log head or follows a valid
+// restore.
 func (v *view) checkSuccessor(next audit.KeptHead, reply *choirv1.ProveHeadReply) error {
 	err := extends(next.Head, v.Newest.Head, reply)
 	r := v.justifyingRestore(next, reply)
@@ -89,23 +95,24 @@ func (v *view) checkSuccessor(next audit.KeptHead, reply *choirv1.ProveHeadReply
 	lost := slices.Concat(v.Lost, v.Fork)
 	if err != nil {
 		lost = append(lost, v.Newest)
-		v.w.Log.Warn("a restore lost records of the audit log that this node had seen",
+		v.w.Log.Warn("restoring the federation lost audit log records that this node had seen",
 			"restore", r.Number, "seen", v.Newest.Head.Size, "kept", r.Records)
 	}
 	v.Lost, v.Fork = lost[max(0, len(lost)-audit.MaxLostHeads):], nil
 	return nil
 }
 
-// recordFork keeps the first evidence of a fork.
+// recordFork stores two conflicting log heads as evidence, unless a fork is already recorded.
 func (v *view) recordFork(known, other audit.KeptHead) {
 	if len(v.Fork) == 0 {
 		v.Fork = []audit.KeptHead{known, other}
 	}
 }
 
-// justifyingRestore returns the restore in a reply if it lets the log start over: the root signed
-// it, it lies between the newest head and the next, and the next one continues its backup. A
-// roster's version alone would not do, since coordinators choose it.
+// justifyingRestore returns the restore record in a reply if that record permits the log to restart
+// from a backup, and nil otherwise. The root must have signed the record, the restore must lie
+// between the newest log head and next, and next must extend the backup's log. The roster version
+// alone is not sufficient evidence, because the coordinators choose it.
 func (v *view) justifyingRestore(
 	next audit.KeptHead, reply *choirv1.ProveHeadReply,
 ) *audit.Restored {
@@ -120,19 +127,20 @@ func (v *view) justifyingRestore(
 			return r
 		}
 		if seal.Fingerprint(root.Raw) == v.Root {
-			break // roots that were replaced before the newest head have no say
+			break // do not trust roots that were replaced before the newest head
 		}
 	}
 	return nil
 }
 
-// extends checks by the prefixes in a reply that the log under a head begins with an older one's.
+// extends uses the consistency proofs in a reply to check that the log with head h starts with the
+// log with head older.
 func extends(h, older audit.Head, reply *choirv1.ProveHeadReply) error {
 	if h.Size < older.Size {
-		return fmt.Errorf("%w: %d records, not %d", errBehind, h.Size, older.Size)
+		return fmt.Errorf("%w: %d records instead of %d", errBehind, h.Size, older.Size)
 	}
 	p, err := prefixOf(reply, older.Size)
-	if h.Size == older.Size { // the signatures say it all
+	if h.Size == older.Size { // equal sizes need no proof: compare the signed roots
 		p, err = audit.Prefix{Size: h.Size, Root: h.Root}, nil
 	}
 	if err == nil {
@@ -153,7 +161,8 @@ func prefixOf(reply *choirv1.ProveHeadReply, size uint64) (audit.Prefix, error) 
 	p, hashes := reply.Prefixes[i], [][32]byte{}
 	for _, hash := range append([][]byte{p.Root}, p.Path...) {
 		if len(hash) != 32 {
-			return audit.Prefix{}, fmt.Errorf("a consistency proof has a hash of %d bytes", len(hash))
+			return audit.Prefix{}, fmt.Errorf("a consistency proof contains a hash of %d bytes; expected 32",
+				len(hash))
 		}
 		hashes = append(hashes, [32]byte(hash))
 	}

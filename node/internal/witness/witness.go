@@ -1,13 +1,15 @@
-// Package witness makes a node a witness of the audit log. The node keeps the newest head that a
-// majority of the coordinators signed, and accepts another only with a consistency proof. Only a
-// restore that the root signed lets the log start over from a backup.
+// Package witness lets a node detect forks and rollbacks of the audit log. The node stores the
+// newest log head that a majority of the coordinators signed, and accepts another head only with a
+// consistency proof. The log may restart from a backup only after a restore that the federation's
+// root signed. Witness is the entry point.
 //
-// One coordinator cannot fake a fork: that takes two heads with a majority each, and a valid proof
-// that they differ. A proof that is wrong or missing, or a head that is merely older, is an error
-// like any other failed call.
+// A single coordinator cannot fake a fork, because evidence of a fork consists of two heads, each
+// signed by a majority, and a valid proof that they conflict. An invalid or missing proof, or a
+// head that is merely older, is treated like any other failed call.
 //
-// A witness sees only what it is shown. Coordinators that keep each group of nodes on a history of
-// its own are found when people compare the nodes' files with a bundle.
+// A witness can check only the heads that it receives. If coordinators show a different history to
+// each group of nodes, this is detected when people compare the nodes' stored heads with an audit
+// bundle.
 package witness
 
 import (
@@ -28,39 +30,40 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// File is the name of the kept heads in a node's directory. It is not sealed: it is evidence for
-// others, and holds no secret.
+// File is the name of the file in a node's directory that holds the log heads. It is not encrypted,
+// because it is evidence for others and contains no secrets.
 const File = "heads"
 
-// refreshInterval is the least time between two requests for a newer head. Each costs about 1 kB
-// and one write.
+// refreshInterval is the minimum interval between requests for a newer log head. Each request costs
+// about 1 kB of traffic and one disk write.
 const refreshInterval = 10 * time.Minute
 
-// Witness follows the heads of the log. Fill in the exported fields, then call Open and Run. It is
-// safe for concurrent use.
+// Witness tracks and verifies the heads of the audit log. Set the exported fields, then call Open
+// and Run. It is safe for concurrent use.
 type Witness struct {
 	Log    *slog.Logger
 	Now    func() time.Time
 	Roots  func() seal.Lineage
 	Roster func() (r audit.Roster, ok bool)
-	// ProveHead calls one coordinator after the other until take accepts. The reply is nil if a
-	// coordinator does not know the call.
+	// ProveHead calls the coordinators one at a time until take accepts a reply. The reply is nil
+	// if a coordinator does not implement the call.
 	ProveHead func(ctx context.Context, req *choirv1.ProveHeadRequest,
 		take func(*choirv1.ProveHeadReply) error) error
 
 	// IsRevoked reports whether the coordinators have revoked the node. Only Verify calls it.
 	IsRevoked func() bool
-	// Distrust returns the damage that makes Verify refuse a record, or nil. It may be nil itself.
+	// Distrust returns an error if damage to the node's files means that Verify must reject a
+	// record. The field may be nil.
 	Distrust func(audit.Record) *refusal.Error
 
 	file      sealedfile.Mirrored
-	lost      error                           // neither copy of the file is sound; set by Open
-	kept      atomic.Pointer[audit.KeptHeads] // nil before the first head; the value does not change
-	sem       chan struct{}                   // full while somebody may replace kept
-	announced chan []byte                     // buffers the head in a poll's reply
+	lost      error                           // set by Open if neither copy of the file is intact
+	kept      atomic.Pointer[audit.KeptHeads] // nil before the first head; stored values are immutable
+	sem       chan struct{}                   // semaphore, held while kept is being replaced
+	announced chan []byte                     // buffers the head from the latest poll
 }
 
-// Open reads the heads that the node has kept.
+// Open loads the log heads that the node has saved in dir.
 func (w *Witness) Open(dir string) error {
 	w.sem, w.announced = make(chan struct{}, 1), make(chan []byte, 1)
 	w.file = sealedfile.Mirrored{Dir: dir, Name: File, Check: func(file []byte) error {
@@ -74,40 +77,43 @@ func (w *Witness) Open(dir string) error {
 	if !found {
 		return err
 	}
-	kept, _ := audit.DecodeKeptHeads(file) // Check has decoded it
-	// Under an unknown root they are from before the node enrolled again.
+	kept, _ := audit.DecodeKeptHeads(file) // cannot fail: Check has already decoded the file
+	// Ignore heads under an unknown root: they date from before the node enrolled again.
 	if _, ok := w.Roots().Find(kept.Root); ok {
 		w.kept.Store(&kept)
 	}
 	return nil
 }
 
-// Read returns the heads in a node's directory. The node may run.
+// Read returns the log heads stored in a node's directory. It may be called while the node is
+// running.
 func Read(dir string) (audit.KeptHeads, error) {
 	path := filepath.Join(dir, File)
 	file, err := os.ReadFile(path)
 	if err != nil {
-		return audit.KeptHeads{}, fmt.Errorf("read heads: %w", err)
+		return audit.KeptHeads{}, fmt.Errorf("read log heads: %w", err)
 	}
 	kept, err := audit.DecodeKeptHeads(file)
 	if err != nil {
-		return kept, fmt.Errorf("%s: %w; choir node status mends it, or names the cure", path, err)
+		return kept, fmt.Errorf("%s: %w; run choir node status, which repairs the file or shows the fix",
+			path, err)
 	}
 	return kept, nil
 }
 
-// Loss says that the node has lost its heads, and is nil if it has not. They may have shown a fork,
-// and a new first head could be of any history. So only the owner can let the node start over.
+// Loss returns an error if the node has lost its stored log heads, and nil otherwise. The lost
+// heads may have been evidence of a fork, and a new first head could belong to any history, so only
+// the node owner can let the node start from scratch.
 func (w *Witness) Loss() *refusal.Error {
 	if w.lost == nil {
 		return nil
 	}
-	return refusal.New(fmt.Sprintf("%v, so the node would not notice a fork of the audit log, and "+
-		"takes no tasks or releases; tell the privacy officer, then stop the node, remove %s, and "+
-		"start it", w.lost, w.file.Paths()), reasons.LostHeads)
+	return refusal.New(fmt.Sprintf("%v, so the node could not detect a fork of the audit log, and "+
+		"accepts no tasks or releases; notify the privacy officer, then stop the node, remove %s, and "+
+		"start the node again", w.lost, w.file.Paths()), reasons.LostHeads)
 }
 
-// Records returns the size of the newest head, 0 if there is none.
+// Records returns the number of records under the newest log head, or 0 if there is no head.
 func (w *Witness) Records() uint64 {
 	if kept := w.kept.Load(); kept != nil {
 		return kept.Newest.Head.Size
@@ -115,22 +121,25 @@ func (w *Witness) Records() uint64 {
 	return 0
 }
 
-// Fork describes the fork that the node has seen, and the way out. It is empty without one.
+// Fork describes the fork that the node has seen and how to recover from it. It returns "" if the
+// node has seen no fork.
 func (w *Witness) Fork() string {
 	kept := w.kept.Load()
 	if kept == nil || len(kept.Fork) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the audit log forked: on %s the coordinators had signed heads of %d and %d "+
-		"records of different histories. Save both with choir node head, and tell the privacy officer. "+
-		"A restore by the root ends this; or stop the node, move %s elsewhere, and start it",
+	return fmt.Sprintf("the audit log has forked: on %s the node saw two signed log heads, of %d "+
+		"and %d records, that belong to different histories. Save both with choir node head, and "+
+		"notify the privacy officer. A restore signed with the root key clears this error; "+
+		"alternatively, stop the node, move %s elsewhere, and start the node again",
 		time.UnixMilli(kept.Fork[1].TimeMS).UTC().Format(time.DateOnly),
 		kept.Fork[0].Head.Size, kept.Fork[1].Head.Size, w.file.Paths())
 }
 
-// Admit returns nil if a head, such as the one in a proof, is signed by a majority and belongs to
-// the history that the node knows. requireProof says that the proof's record exists only since
-// protocol 3, so that its coordinators cannot be too old to give proofs.
+// Admit returns nil if a log head, such as the one in an inclusion proof, is signed by a majority
+// of the coordinators and is consistent with the history that the node has seen. Set requireProof
+// if the proof's record type was introduced in protocol 3, because the coordinators then cannot be
+// too old to provide consistency proofs.
 func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) error {
 	offered, err := w.verify(h)
 	if err != nil {
@@ -144,7 +153,7 @@ func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) er
 		}
 		req := &choirv1.ProveHeadRequest{Sizes: []uint64{v.Newest.Head.Size, h.Size},
 			Restore: v.restore()}
-		var verdict error // what no other coordinator can change
+		var verdict error // a final error: asking another coordinator cannot change it
 		err := w.proveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
 			if reply == nil {
 				return v.acceptUnproved(offered)
@@ -159,8 +168,8 @@ func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) er
 	})
 }
 
-// Notify takes the head in the reply to a poll. One coordinator signed it, so it only prompts the
-// node to ask.
+// Notify passes on the log head from a poll's reply. Only one coordinator has signed that head, so
+// it merely triggers a request for a verified one.
 func (w *Witness) Notify(head []byte) {
 	select {
 	case <-w.announced:
@@ -172,13 +181,14 @@ func (w *Witness) Notify(head []byte) {
 	}
 }
 
-// Run asks for a newer head when polls tell of one, until ctx ends. It asks at most once in
-// refreshInterval, and at once after a restore.
+// Run requests a newer log head whenever a poll announces one, until ctx is done. It makes at most
+// one request per refreshInterval, but requests a head immediately after a restore of the
+// federation.
 func (w *Witness) Run(ctx context.Context) {
 	var (
-		settled audit.Head // the last news that needs no further request
+		settled audit.Head // the last announced head that needs no further request
 		asked   time.Time
-		restore uint64 // at that time
+		restore uint64 // the restore number at the last request
 	)
 	for {
 		var announced []byte
@@ -196,21 +206,21 @@ func (w *Witness) Run(ctx context.Context) {
 		}
 		asked, restore = time.Now(), present
 		if err := w.refresh(ctx); err != nil {
-			w.Log.Debug("no newer head of the audit log", "error", err)
+			w.Log.Debug("failed to fetch a newer audit log head", "error", err)
 		} else if w.Records() >= h.Size {
 			settled = h
 		}
 	}
 }
 
-// refresh takes the newest head of one coordinator.
+// refresh fetches and verifies the newest log head from one coordinator.
 func (w *Witness) refresh(ctx context.Context) error {
 	return w.update(ctx, func(v *view) error {
 		req := &choirv1.ProveHeadRequest{Newest: true, Restore: v.restore()}
 		if !v.isEmpty() {
 			req.Sizes = []uint64{v.Newest.Head.Size}
 		}
-		var verdict error // no reason to call others, or to avoid this coordinator
+		var verdict error // errBehind is no reason to call other coordinators or avoid this one
 		err := w.ProveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
 			if reply != nil {
 				verdict = v.accept(reply, nil)
@@ -227,7 +237,8 @@ func (w *Witness) refresh(ctx context.Context) error {
 	})
 }
 
-// update lets f change the kept heads, and saves them if it did, whatever it returns.
+// update calls f on a copy of the stored log heads, and saves any changes, even if f returns an
+// error.
 func (w *Witness) update(ctx context.Context, f func(*view) error) error {
 	select {
 	case w.sem <- struct{}{}:
@@ -247,23 +258,26 @@ func (w *Witness) update(ctx context.Context, f func(*view) error) error {
 	}
 	w.kept.Store(&v.KeptHeads)
 	if len(v.Fork) > len(was.Fork) {
-		w.Log.Error("this node stops training, and refuses the other history", "error", w.Fork())
+		w.Log.Error("audit log fork detected; this node stops training and rejects the other history",
+			"error", w.Fork())
 	}
-	// A full disk must not hold up a recall. The head in memory guards until the next write.
-	if w.lost != nil { // the next start must know of the loss, too
+	// Write errors are only logged, because a full disk must not block a recall. The head in memory
+	// protects the node until the next write.
+	if w.lost != nil { // do not overwrite the file: the next start must also detect the loss
 		return err
 	}
 	if err := w.file.Write(file); err != nil {
-		w.Log.Warn("head of the audit log not saved", "error", err)
+		w.Log.Warn("failed to save the audit log head", "error", err)
 	}
 	return err
 }
 
-// verify checks that a majority of the node's roster signed a head.
+// verify checks that a majority of the node's roster signed a log head.
 func (w *Witness) verify(h audit.Head) (audit.KeptHead, error) {
 	roster, ok := w.Roster()
 	if !ok {
-		return audit.KeptHead{}, errors.New("there is no roster yet to verify a head")
+		return audit.KeptHead{}, errors.New("the node has no roster yet with which to verify the " +
+			"log head")
 	}
 	k := audit.KeptHead{Head: h, Roster: roster, TimeMS: w.Now().UnixMilli()}
 	return k, k.Verify(w.Roots().Present())
