@@ -1,5 +1,6 @@
-// Package backupfile writes and opens the encrypted backup files of nodes and clusters, with the
-// flags for their keys. It knows nothing of their contents.
+// Package backupfile writes and opens the encrypted backup files of nodes and coordinators. It also
+// defines the flags that select a backup's key or passphrase. It does not interpret the contents of
+// a backup. The backup commands use WriteFlags.Write, and the restore commands use Open.
 package backupfile
 
 import (
@@ -10,25 +11,27 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// WithHint adds a hint to an error about a backup.
+// WithHint adds a hint to known backup and restore errors. It returns other errors unchanged.
 func WithHint(err error) error {
 	for _, known := range []struct {
 		err  error
 		hint string
 	}{
 		{node.ErrHoldsRows,
-			"delete the imports first, or restore into the directory of a new node; choir data list " +
-				"shows the imports"},
-		{seal.ErrRecipient, "name the right one with --identity or --passphrase-file"},
+			"delete the imports first (choir data list shows them), or restore into the directory of a " +
+				"new node"},
+		{seal.ErrRecipient, "pass the backup's identity with --identity, or its passphrase with " +
+			"--passphrase-file"},
 		{node.ErrDamagedBackup,
-			"use another copy of the backup, or write a new one with choir data backup on the node that " +
-				"has the rows"},
-		{node.ErrNoBackup, "choir data backup writes one"},
-		{node.ErrNoSchema, "there is nothing to back up; choir data import adds rows"},
+			"use another copy of the backup, or create a new backup with choir data backup on the node " +
+				"that has the rows"},
+		{node.ErrNoBackup, "create a backup with choir data backup"},
+		{node.ErrNoSchema, "there is nothing to back up; import rows with choir data import"},
 		{seal.ErrBadRecipient,
-			"a recipient starts with age1; age-keygen makes a recipient and its identity"},
+			"a recipient starts with age1; run age-keygen to create an identity and its recipient"},
 		{seal.ErrBadIdentity,
-			"an identity file has a line that starts with AGE-SECRET-KEY-1; age-keygen makes one"},
+			"an identity file has a line that starts with AGE-SECRET-KEY-1; create an identity file with " +
+				"age-keygen"},
 	} {
 		if errors.Is(err, known.err) {
 			return usererr.WithHint(err, known.hint)

@@ -12,7 +12,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// readUnlock reads what opens a backup: an identity file, or a passphrase.
+// readUnlock reads the secret that decrypts a backup: the identity file if one is given, and the
+// passphrase otherwise.
 func readUnlock(t *cli.Terminal, identity, passphraseFile string) (unlock seal.Unlock, err error) {
 	if identity == "" {
 		unlock.Passphrase, err = cli.BackupPassphrase(t, passphraseFile, false)
@@ -23,8 +24,8 @@ func readUnlock(t *cli.Terminal, identity, passphraseFile string) (unlock seal.U
 	return unlock, err
 }
 
-// Open opens a backup, and reads its identity file or passphrase. hint is shown if the file is not
-// a backup.
+// Open opens a backup file and reads the identity or passphrase that decrypts it. If the file is
+// not a backup, the error carries the given hint.
 func Open(
 	t *cli.Terminal, path, hint, identity, passphraseFile string,
 ) (file *os.File, size int64, unlock seal.Unlock, err error) {
@@ -40,7 +41,8 @@ func Open(
 	return file, size, unlock, nil
 }
 
-// checkBackup checks the beginning of a backup before the command asks for a passphrase.
+// checkBackup checks that the file starts with the age header, so that the command does not prompt
+// for a passphrase for a file that is not a backup.
 func checkBackup(path string, file *os.File, hint string) error {
 	const begin = "age-encryption.org/v1\n"
 	b := make([]byte, len(begin))
@@ -53,9 +55,10 @@ func checkBackup(path string, file *os.File, hint string) error {
 	return nil
 }
 
-// ReadFlags say which backup is read and what opens it.
+// ReadFlags are the flags that select a backup file and the identity or passphrase that decrypts
+// it.
 type ReadFlags struct {
-	File       string `arg:"" help:"The backup." type:"path"`
-	Identity   string `help:"File of mode 0600 with the age identity that opens the backup." placeholder:"FILE" xor:"unlock"`
-	Passphrase string `name:"passphrase-file" help:"File of mode 0600 with the backup's passphrase in its first line; - is standard input. Without this flag and --identity you are asked." placeholder:"FILE" xor:"unlock"`
+	File       string `arg:"" help:"The backup file." type:"path"`
+	Identity   string `help:"File (mode 0600) with the age identity that decrypts the backup." placeholder:"FILE" xor:"unlock"`
+	Passphrase string `name:"passphrase-file" help:"File (mode 0600) whose first line is the backup's passphrase, or - for standard input. Without this flag or --identity, choir prompts for the passphrase." placeholder:"FILE" xor:"unlock"`
 }

@@ -18,18 +18,19 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// WriteFlags say where a backup is written and what opens it.
+// WriteFlags are the flags that select the backup file to write and the recipients or passphrase
+// that encrypt it.
 type WriteFlags struct {
-	File       string   `arg:"" help:"The backup to write." type:"path"`
-	Recipient  []string `help:"An age recipient, age1…, who can open the backup. Repeat it for several." placeholder:"AGE1" xor:"lock"`
-	Passphrase string   `name:"passphrase-file" help:"File of mode 0600 with the backup's passphrase in its first line; - is standard input. Without this flag and --recipient you are asked." placeholder:"FILE" xor:"lock"`
+	File       string   `arg:"" help:"The backup file to write." type:"path"`
+	Recipient  []string `help:"An age recipient (age1…) who can decrypt the backup. Can be repeated." placeholder:"AGE1" xor:"lock"`
+	Passphrase string   `name:"passphrase-file" help:"File (mode 0600) whose first line is the backup's passphrase, or - for standard input. Without this flag or --recipient, choir prompts for the passphrase." placeholder:"FILE" xor:"lock"`
 	Force      bool     `help:"Overwrite an existing file."`
 
-	Facts map[string]any `kong:"-"` // that Write adds to its JSON
+	Facts map[string]any `kong:"-"` // extra fields for the JSON output of Write
 }
 
-// Lock returns the recipients or the passphrase that encrypt the backup.
-// It is an error if the file exists.
+// Lock returns the recipients or the passphrase that encrypt the backup. It returns an error if the
+// file exists and --force is not set.
 func (c *WriteFlags) Lock(t *cli.Terminal) (lock seal.Lock, err error) {
 	if err := cli.CheckOverwrite(c.File, c.Force); err != nil {
 		return lock, err
@@ -46,9 +47,9 @@ func (c *WriteFlags) Write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Wri
 	f, err := osfile.CreateTemp(filepath.Dir(c.File), ".backup-")
 	if err != nil {
 		return usererr.WithHint(fmt.Errorf("write backup: %w", err),
-			"choose a file in a directory that you may write to")
+			"choose a path in a writable directory")
 	}
-	defer os.Remove(f.Name()) // nothing to remove once it is renamed
+	defer os.Remove(f.Name()) // has no effect after a successful rename
 	meter := cli.NewMeter(t.Err, "writing "+filepath.Base(c.File))
 	sum := sha256.New()
 	out := &progressWriter{w: io.MultiWriter(f, sum), meter: meter}
@@ -75,16 +76,17 @@ func (c *WriteFlags) Write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Wri
 func verifyDigest(f io.ReaderAt, want []byte) error {
 	sum := sha256.New()
 	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
-		return fmt.Errorf("read the backup back: %w", err)
+		return fmt.Errorf("read back the backup: %w", err)
 	}
 	if !bytes.Equal(sum.Sum(nil), want) {
-		return usererr.WithHint(errors.New("the file differs from the backup that was written to it"),
-			"write it to another disk")
+		return usererr.WithHint(errors.New("the backup failed verification: the data read back differs "+
+			"from the data written"),
+			"write the backup to another disk")
 	}
 	return nil
 }
 
-// progressWriter tells a meter how much was written.
+// progressWriter reports the number of bytes written to a progress meter.
 type progressWriter struct {
 	w     io.Writer
 	meter *cli.Meter

@@ -1,10 +1,10 @@
-// Package clock is this machine's clock.
+// Package clock provides the wall-clock time to the choir command.
 package clock
 
 import (
 	"time"
 )
 
-// Now is the time of day. All code that needs it calls Now, so that a test can build choir with a
-// wrong clock by replacing this file.
+// Now returns the current time. Commands call Now instead of time.Now, so that a test can build
+// choir with a skewed clock by replacing this file.
 func Now() time.Time { return time.Now() }

@@ -1,4 +1,6 @@
-// Package console shows one browser a coordinator's read-only pages.
+// Package console implements the local HTTP proxy behind choir console. The proxy shows the
+// coordinators' read-only web pages to a single browser. Create it with New, then call Listen and
+// Serve.
 package console
 
 import (
@@ -24,15 +26,15 @@ import (
 )
 
 const (
-	dialTimeout  = 3 * time.Second  // for a connection to a coordinator, handshake included
-	replyTimeout = 10 * time.Second // for all of it
+	dialTimeout  = 3 * time.Second  // to connect to a coordinator, including the TLS handshake
+	replyTimeout = 10 * time.Second // for the whole request and response
 
-	maxPageBytes = 16 << 20 // bytes
+	maxPageBytes = 16 << 20 // maximum size of a page
 )
 
-// Proxy lets one browser read a coordinator's pages. The printed address contains a secret that
-// works once and gives the browser a cookie, which other sites and scripts cannot use. Requests
-// without the cookie or with another host name are refused.
+// Proxy lets a single browser read a coordinator's pages. Its URL contains a single-use secret,
+// which the browser exchanges for a session cookie that other sites and scripts cannot use. The
+// proxy rejects requests that lack the cookie or have a different host name.
 type Proxy struct {
 	federation *client.Federation
 	transport  *http.Transport
@@ -41,11 +43,11 @@ type Proxy struct {
 	session    string
 
 	mu         sync.Mutex // guards the fields below
-	addresses  []string   // coordinators' addresses; the last one that answered comes first
-	secretUsed bool       // the secret is used up
+	addresses  []string   // coordinator addresses; the most recent responder is first
+	secretUsed bool       // true once a browser has used the secret
 }
 
-// New makes a proxy to the coordinators of a context.
+// New returns a proxy to the coordinators of a federation.
 func New(f *client.Federation) *Proxy {
 	config := f.TLS("http/1.1")
 	return &Proxy{
@@ -69,24 +71,25 @@ func New(f *client.Federation) *Proxy {
 	}
 }
 
-// Close ends the connections to coordinators.
+// Close closes the idle connections to coordinators.
 func (p *Proxy) Close() { p.transport.CloseIdleConnections() }
 
-// Check asks whether a coordinator answers and shows its pages to the person of this context.
+// Check returns an error unless a coordinator responds and allows the current user to read its
+// pages.
 func (p *Proxy) Check(ctx context.Context) error {
 	f := p.federation
 	reply, err := p.fetch(ctx, "/style.css")
 	if err != nil {
 		return usererr.WithHint(err,
-			"check that a coordinator runs, and the addresses in "+f.Dir+"/context.yaml")
+			"check that a coordinator is running, and check the addresses in "+f.Dir+"/context.yaml")
 	}
 	if reply.code != http.StatusOK {
-		return fmt.Errorf("the coordinator refuses %s %s: %s", f.Role, f.Name, reply.body)
+		return fmt.Errorf("the coordinator denied access to %s %s: %s", f.Role, f.Name, reply.body)
 	}
 	return nil
 }
 
-// Listen opens a free port on loopback for Serve.
+// Listen listens on a free loopback port. Pass the listener to Serve.
 func (p *Proxy) Listen() (net.Listener, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -96,20 +99,20 @@ func (p *Proxy) Listen() (net.Listener, error) {
 	return l, nil
 }
 
-// ServeAt sets the host and port that the browser must ask for.
+// ServeAt sets the host and port that requests must have in their Host header.
 func (p *Proxy) ServeAt(host string) { p.host = host }
 
-// URL is the address to open. It works once.
+// URL returns the address to open in the browser. The address can be used only once.
 func (p *Proxy) URL() string { return "http://" + p.host + "/open/" + p.secret }
 
-// cookieName is the name of the session's cookie. It contains the port, because browsers send
-// cookies to all ports of a host.
+// cookieName returns the name of the session cookie. The name contains the port, because browsers
+// send cookies to all ports of a host.
 func (p *Proxy) cookieName() string {
 	_, port, _ := strings.Cut(p.host, ":")
 	return "choir-console-" + port
 }
 
-// Serve answers until ctx ends.
+// Serve handles requests on l until ctx is done.
 func (p *Proxy) Serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{
 		Handler: p, BaseContext: func(net.Listener) context.Context { return ctx },
@@ -120,7 +123,7 @@ func (p *Proxy) Serve(ctx context.Context, l net.Listener) error {
 	go func() { served <- server.Serve(l) }()
 	select {
 	case <-ctx.Done():
-		_ = server.Close() // browsers repeat interrupted requests
+		_ = server.Close() // no graceful shutdown: browsers retry interrupted requests
 		<-served
 		return nil
 	case err := <-served:
@@ -128,7 +131,7 @@ func (p *Proxy) Serve(ctx context.Context, l net.Listener) error {
 	}
 }
 
-// ServeHTTP answers the browser.
+// ServeHTTP authenticates the browser and forwards its request to a coordinator.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", contentPolicy)
@@ -137,11 +140,11 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "no-store")
 	switch secret, opening := strings.CutPrefix(r.URL.Path, "/open/"); {
 	case r.Host != p.host:
-		http.Error(w, "this is the console of choir; open the address that it printed",
+		http.Error(w, "unexpected host name; open the address that choir console printed",
 			http.StatusMisdirectedRequest)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		h.Set("Allow", "GET, HEAD")
-		http.Error(w, "the console is for reading only", http.StatusMethodNotAllowed)
+		http.Error(w, "the console is read-only", http.StatusMethodNotAllowed)
 	case p.hasSession(r):
 		if opening {
 			http.Redirect(w, r, "/", http.StatusSeeOther)
@@ -152,8 +155,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.SetCookie(w, &http.Cookie{Name: p.cookieName(), Value: p.session, Path: "/", HttpOnly: true,
 			SameSite: http.SameSiteStrictMode})
 		h.Set("Content-Type", "text/html; charset=utf-8")
-		// After a redirect the request would still count as cross-site, and browsers would not send the
-		// cookie.
+		// Use a meta refresh. After an HTTP redirect, the request would still count as cross-site,
+		// and browsers would not send the cookie.
 		_, _ = io.WriteString(w,
 			`<!doctype html><meta http-equiv="refresh" content="0;url=/"><title>choir</title><link rel="icon" href="/icon.svg"><a href="/">console</a>`)
 	default:
@@ -162,13 +165,13 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// hasSession reports whether the browser is the one that opened the address.
+// hasSession reports whether the request carries the session cookie.
 func (p *Proxy) hasSession(r *http.Request) bool {
 	cookie, err := r.Cookie(p.cookieName())
 	return err == nil && equalSecrets(cookie.Value, p.session)
 }
 
-// startSession uses the secret up.
+// startSession reports whether secret is correct and unused, and if so marks it as used.
 func (p *Proxy) startSession(secret string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -181,43 +184,45 @@ func (p *Proxy) startSession(secret string) bool {
 
 func equalSecrets(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// contentPolicy allows the pages' style sheet and icon. The proxy sets it, so that a malicious
-// coordinator cannot run scripts in the browser.
+// contentPolicy is a Content-Security-Policy that allows only the pages' style sheet and icon. The
+// proxy sets the header itself, so that a malicious coordinator cannot run scripts in the browser.
 const contentPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; " +
 	"form-action 'none'; frame-ancestors 'none'"
 
-// forward fetches a page from a coordinator. The coordinator gets nothing of the browser's request
-// but the path; the browser gets only the page, its type and its refresh interval.
+// forward fetches a page from a coordinator and sends it to the browser. The coordinator receives
+// only the path and query of the browser's request. The browser receives only the page, its status
+// code, its content type and its refresh interval.
 func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	page := r.URL.RequestURI()
-	if !strings.HasPrefix(page, "/") { // it would become part of the host name
-		http.Error(w, "not a page", http.StatusBadRequest)
+	if !strings.HasPrefix(page, "/") { // otherwise the path would become part of the host name
+		http.Error(w, "invalid page path", http.StatusBadRequest)
 		return
 	}
 	reply, err := p.fetch(r.Context(), page)
 	if err != nil {
-		w.Header().Set("Refresh", "3") // try again, the cluster may restart
+		w.Header().Set("Refresh", "3") // retry, because the coordinators may be restarting
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return
 	}
 	w.Header().Set("Content-Type", reply.header.Get("Content-Type"))
 	if seconds, err := strconv.ParseUint(reply.header.Get("Refresh"), 10, 16); err == nil {
-		// the same page, not another
+		// Forward only the interval, so that a refresh cannot redirect to another URL.
 		w.Header().Set("Refresh", strconv.FormatUint(seconds, 10))
 	}
 	w.WriteHeader(reply.code)
-	_, _ = w.Write(reply.body) // the browser is gone
+	_, _ = w.Write(reply.body) // fails only if the browser has disconnected
 }
 
-// response is a whole page.
+// response is a coordinator's HTTP response, with its body fully read.
 type response struct {
 	code   int
 	header http.Header
 	body   []byte
 }
 
-// fetch gets a page from the first coordinator that answers completely, starting with the last one
-// that did. It returns a page that may be out of date only if no coordinator has a better one.
+// fetch returns the page from the first coordinator that sends a complete response, starting with
+// the most recent responder. It returns a page that is marked as possibly stale only if no
+// coordinator has an up-to-date page.
 func (p *Proxy) fetch(ctx context.Context, page string) (*response, error) {
 	p.mu.Lock()
 	addresses := slices.Clone(p.addresses)
@@ -239,7 +244,7 @@ func (p *Proxy) fetch(ctx context.Context, page string) (*response, error) {
 	if fallback != nil {
 		return fallback, nil
 	}
-	return nil, fmt.Errorf("no coordinator answers: %w", errors.Join(failed...))
+	return nil, fmt.Errorf("no coordinator responded: %w", errors.Join(failed...))
 }
 
 // fetchFrom gets a page from one coordinator.
@@ -257,12 +262,12 @@ func (p *Proxy) fetchFrom(ctx context.Context, address, page string) (*response,
 	defer reply.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(reply.Body, maxPageBytes+1))
 	if err == nil && len(body) > maxPageBytes {
-		err = fmt.Errorf("a page of more than %d bytes", maxPageBytes)
+		err = fmt.Errorf("the page is larger than %d bytes", maxPageBytes)
 	}
 	return &response{reply.StatusCode, reply.Header, body}, err
 }
 
-// prefer puts an address first.
+// prefer moves an address to the front of the list, so that it is tried first.
 func (p *Proxy) prefer(address string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

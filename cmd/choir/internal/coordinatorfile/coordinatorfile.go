@@ -1,5 +1,5 @@
-// Package coordinatorfile reads a coordinator's configuration file. The comments of File's fields
-// become the configuration reference.
+// Package coordinatorfile reads a coordinator's configuration file. The configuration reference is
+// generated from the comments on the fields of File.
 package coordinatorfile
 
 import (
@@ -21,42 +21,46 @@ import (
 
 // File is a coordinator's configuration.
 type File struct {
-	// name in its certificate, which cannot change; CHOIR_NAME overrides it; required
+	// the coordinator's name, which is in its certificate and cannot change; CHOIR_NAME overrides
+	// it; required
 	Name string `yaml:"name"`
-	// name of the federation; a coordinator that joins may leave it out
+	// name of the federation; optional for a coordinator that joins an existing federation
 	Cluster string `yaml:"cluster"`
-	// host:port at which nodes, people and other coordinators reach it, which cannot change;
+	// host:port that nodes, users and other coordinators connect to. It cannot change later;
 	// CHOIR_ADDRESS overrides it; required
 	Address string `yaml:"address"`
-	// host:port to listen on, behind NAT or in a container; default: address
+	// host:port to listen on, for a coordinator behind NAT or in a container; default: address
 	Listen string `yaml:"listen"`
-	Dir    string `yaml:"dir"`    // directory for keys, log and models, for one process only; required
+	// directory for keys, the Raft log and models; only one process may use it; required
+	Dir    string `yaml:"dir"`
 	Health string `yaml:"health"` // loopback host:port for /healthz, /readyz and /metrics
-	// raft's timer, 50ms to 10s; a dead leader is noticed after about two
+	// Raft heartbeat timeout, 50ms to 10s; a failed leader is detected after about twice this time
 	Heartbeat time.Duration `yaml:"heartbeat"`
 	// a batch is committed when it has this many updates, 1 to 64
 	BatchUpdates int `yaml:"batch_updates"`
 	// a batch is also committed when its first update has waited this long, 1ms to 10s
 	BatchDelay time.Duration `yaml:"batch_delay"`
-	// number of updates that are verified at once, 1 to 1024; others wait
+	// maximum number of updates that are verified concurrently, 1 to 1024; further uploads wait
 	Uploads   int   `yaml:"uploads"`
-	MaxUpdate int64 `yaml:"max_update"` // largest update in bytes, 1 KiB to 1 GiB
-	// a job that needs more memory than this, such as 8GiB, is declined; default: the machine's or
-	// the container's
+	MaxUpdate int64 `yaml:"max_update"` // maximum size of an update in bytes, 1 KiB to 1 GiB
+	// memory limit, such as 8GiB; a job that needs more is rejected; default: the memory of the
+	// machine or container
 	Memory string `yaml:"memory"`
-	// age at which the key that updates are encrypted to is replaced, 1m to 720h. It is also replaced
-	// after each job
+	// rotation interval of the key that encrypts updates, 1m to 720h. The key is also rotated after
+	// each job
 	EpochLife time.Duration `yaml:"epoch_life"`
-	// optional, or required: no job of the federation opens a round before an officer approves it.
-	// Only an officer can switch that off again
-	Officer string             `yaml:"officer"`
-	Metrics daemon.MetricsKeys `yaml:"metrics"` // a listener for a Prometheus on another machine
+	// optional or required. With required, no job starts a round until a privacy officer approves
+	// the job. Only an officer can remove this requirement
+	Officer string `yaml:"officer"`
+	// metrics endpoint for a Prometheus server on another machine
+	Metrics daemon.MetricsKeys `yaml:"metrics"`
 
 	daemon.LogKeys
 	daemon.UnsealKeys
 }
 
-// Read reads a configuration. Paths in it are relative to the file.
+// Read reads and validates a configuration file. Relative paths in the file are resolved against
+// the file's directory.
 func Read(path string) (File, error) {
 	d := coordinator.DefaultConfig()
 	f := File{
@@ -74,22 +78,22 @@ func Read(path string) (File, error) {
 		{"address", f.Address}} {
 		if k.value == "" {
 			return f, usererr.WithHint(fmt.Errorf("%s: %s is missing", path, k.key),
-				"deploy/local/c1.yaml is a commented example")
+				"see deploy/local/c1.yaml for a commented example")
 		}
 	}
 	yamlfile.ResolvePaths(path, append(f.Metrics.Files(), &f.Dir, &f.PassphraseFile)...)
 	if f.Officer != "optional" && f.Officer != "required" {
 		return f, daemon.LocateError(path, f,
-			setting.Errorf("officer", " is %.40q, want required or optional", f.Officer))
+			setting.Errorf("officer", " is %.40q; expected required or optional", f.Officer))
 	}
 	c := f.Config()
-	// the directory has the real values
+	// Use placeholders for validation. The real values are stored in the coordinator's directory.
 	c.Cluster, c.Voters = cmp.Or(c.Cluster, "unknown"), []coordinator.Voter{{Name: c.Name}}
 	return f, daemon.LocateError(path, f, cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(),
 		c.Validate()))
 }
 
-// Config returns the settings that package coordinator takes.
+// Config converts the file to a coordinator.Config.
 func (f File) Config() coordinator.Config {
 	c := coordinator.DefaultConfig()
 	c.Name, c.Cluster, c.Address, c.Listen, c.Dir = f.Name, f.Cluster, f.Address, f.Listen, f.Dir
@@ -100,7 +104,8 @@ func (f File) Config() coordinator.Config {
 	return c
 }
 
-// Deps returns what a deployed coordinator works with.
+// Deps returns the production dependencies of a coordinator, such as TCP, the system clock and the
+// keyring.
 func (f File) Deps(t *cli.Terminal, log *slog.Logger, version cli.Version) coordinator.Deps {
 	return coordinator.Deps{Log: log, Dial: daemon.DialTCP, Now: clock.Now, Rand: rand.Reader,
 		Keys: daemon.NewKeyring(t, f.UnsealKeys).Open, Version: string(version)}

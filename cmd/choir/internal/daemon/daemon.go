@@ -1,5 +1,6 @@
-// Package daemon has what choir node and choir coordinator share: configuration, logging,
-// reloading, and the keys of their directories.
+// Package daemon contains the code that choir node and choir coordinator share: common
+// configuration keys, logging, reloading on SIGHUP, readiness probes, enrolment tokens, and
+// unsealing of the keys in a daemon's directory.
 package daemon
 
 import (
@@ -25,16 +26,16 @@ import (
 // LogKeys are the configuration keys for the log, which goes to standard error.
 type LogKeys struct {
 	Log   string `yaml:"log"`   // format of the log on standard error: text or json
-	Level string `yaml:"level"` // log level: debug, info, warn or error; SIGHUP applies a change
+	Level string `yaml:"level"` // log level: debug, info, warn or error; send SIGHUP to apply a change
 }
 
-// DefaultLog logs text for people.
+// DefaultLog is the default log configuration: text format at level info.
 var DefaultLog = LogKeys{Log: "text", Level: "info"}
 
 var logLevels = map[string]slog.Level{"debug": slog.LevelDebug, "info": slog.LevelInfo,
 	"warn": slog.LevelWarn, "error": slog.LevelError}
 
-// Start returns the logger, and the level that a reload can change.
+// Start returns a logger that writes to w, and its level variable, which a reload can change.
 func (k LogKeys) Start(w io.Writer) (*slog.Logger, *slog.LevelVar, error) {
 	if err := k.Check(); err != nil {
 		return nil, nil, err
@@ -48,42 +49,46 @@ func (k LogKeys) Start(w io.Writer) (*slog.Logger, *slog.LevelVar, error) {
 	return slog.New(slog.NewTextHandler(w, options)), level, nil
 }
 
-// Check returns a setting.Error for the first wrong key.
+// Check returns a setting.Error for the first key that has an invalid value.
 func (k LogKeys) Check() error {
 	if k.Log != "text" && k.Log != "json" {
-		return setting.Errorf("Log", " is %q, want text or json", k.Log)
+		return setting.Errorf("Log", " is %q; expected text or json", k.Log)
 	}
 	if _, ok := logLevels[k.Level]; !ok {
-		return setting.Errorf("Level", " is %q, want debug, info, warn or error", k.Level)
+		return setting.Errorf("Level", " is %q; expected debug, info, warn or error", k.Level)
 	}
 	return nil
 }
 
-// MetricsKeys are the section metrics of a configuration, for collectors on other machines.
+// MetricsKeys is the metrics section of a configuration file. It configures an endpoint for metrics
+// collectors on other machines.
 type MetricsKeys struct {
 	Listen string `yaml:"listen"` // host:port that serves only /metrics
-	// file with the bearer token that callers must send: mode 0600, at least 16 characters
+	// file (mode 0600) with the bearer token that callers must send; the token needs at least 16
+	// characters
 	TokenFile string `yaml:"token_file"`
-	// PEM file with a TLS certificate; without TLS the network can read the token
+	// PEM file with a TLS certificate; without TLS, anyone on the network can read the token
 	Certificate string `yaml:"certificate"`
 	Key         string `yaml:"key"` // PEM file with that certificate's key, mode 0600
 }
 
-// Files are the paths in it.
+// Files returns pointers to the fields that hold file paths.
 func (k *MetricsKeys) Files() []*string { return []*string{&k.TokenFile, &k.Certificate, &k.Key} }
 
-// environmentKeys names the environment variables that replace keys of the configuration.
-// Orchestrators give all replicas the same file, but each its own environment.
+// environmentKeys maps configuration keys to the environment variables that override them.
+// Orchestrators give all replicas the same file, but give each replica its own environment.
 func environmentKeys() map[string]string {
 	return map[string]string{"name": "CHOIR_NAME", "address": "CHOIR_ADDRESS"}
 }
 
-// FromEnvironment is the value from the environment, or the file's if there is none.
+// FromEnvironment returns the environment variable that overrides a configuration key. It returns
+// value if the variable is unset or empty.
 func FromEnvironment(key, value string) string {
 	return cmp.Or(os.Getenv(environmentKeys()[key]), value)
 }
 
-// LocateError adds the file, the line and the key to an error about a field of a configuration.
+// LocateError adds the file name, line number and YAML key to an error about a configuration field.
+// It returns other errors unchanged.
 func LocateError(path string, file any, err error) error {
 	var about *setting.Error
 	if !errors.As(err, &about) {
@@ -113,24 +118,24 @@ func LocateError(path string, file any, err error) error {
 		&setting.Error{Path: strings.Join(keys, "."), Name: strings.Join(keys, ": "), Err: about.Err})
 }
 
-// StartError adds a hint to the error of a port that is in use.
+// StartError adds a hint to an "address already in use" error. It returns other errors unchanged.
 func StartError(err error) error {
 	if sockets.IsInUse(err) {
 		return usererr.WithHint(err,
-			"another process uses the port, perhaps a second copy of this one; stop it, or change the "+
-				"address in the configuration")
+			"another process is using the port, perhaps a second instance of choir; stop that process, or "+
+				"change the address in the configuration")
 	}
 	return err
 }
 
-// DialViaProxy connects to a coordinator, through the proxy that the environment names, if any.
+// DialViaProxy connects to a coordinator. It uses a proxy if the environment configures one.
 func DialViaProxy(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	return tunnel.Dial(ctx, address)
 }
 
-// DialTCP connects coordinators with each other.
+// DialTCP opens a direct TCP connection. Coordinators use it to connect to each other.
 func DialTCP(ctx context.Context, address string) (net.Conn, error) {
 	return (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, "tcp", address)
 }

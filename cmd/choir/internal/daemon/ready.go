@@ -18,12 +18,12 @@ import (
 // readyTimeout is shorter than the default timeout of probes in orchestrators.
 const readyTimeout = 900 * time.Millisecond
 
-// AliveFlag is the flag --alive.
+// AliveFlag defines the --alive flag of the ready commands.
 type AliveFlag struct {
-	Alive bool `help:"Check only that it answers (/healthz), for probes that restart it. A daemon that waits for others is alive but not ready."`
+	Alive bool `help:"Check only that the daemon responds (/healthz), for liveness probes. A daemon that is waiting for its peers is alive but not ready."`
 }
 
-// endpoint returns the path to ask for, and the word for success.
+// endpoint returns the URL path to request and the word to print on success.
 func (a AliveFlag) endpoint() (path, successText string) {
 	if a.Alive {
 		return "/healthz", "alive"
@@ -31,16 +31,18 @@ func (a AliveFlag) endpoint() (path, successText string) {
 	return "/readyz", "ready"
 }
 
-// ReadyHelp is the help that choir node ready and choir coordinator ready share.
-const ReadyHelp = `For probes that run a command beside the daemon, such as in a container. It asks /readyz at the health address in the
-configuration, and exits 0 if the daemon is ready. Otherwise it prints the reason and exits 1. Scripts that have
-just started the daemon can add --wait.`
+// ReadyHelp is the help text of choir node ready and choir coordinator ready.
+const ReadyHelp = `Use this command for probes that run next to the daemon, such as in a container.
+It requests /readyz from the health address in the configuration, and exits with status 0 if the
+daemon is ready. Otherwise it prints the reason and exits with status 1. Add --wait in scripts that
+have just started the daemon.`
 
-// Probe returns an error if the daemon is not ready, or not alive.
+// Probe queries the daemon's health address and prints the status. It returns an error if the
+// daemon is not ready or, with --alive, not alive.
 func (a AliveFlag) Probe(ctx context.Context, t *cli.Terminal, who, address string) error {
 	if address == "" {
 		return usererr.WithHint(fmt.Errorf("%s has no health address", who),
-			"set health in its configuration, such as 127.0.0.1:9101, and restart it")
+			"set health in the configuration, for example to 127.0.0.1:9101, and restart the daemon")
 	}
 	path, successText := a.endpoint()
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
@@ -49,14 +51,14 @@ func (a AliveFlag) Probe(ctx context.Context, t *cli.Terminal, who, address stri
 	if err != nil {
 		return err
 	}
-	reply, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req) // never through a proxy
+	reply, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req) // bypasses any HTTP proxy
 	if err != nil {
-		return fmt.Errorf("%s does not answer: %w", who, err)
+		return fmt.Errorf("%s is not responding: %w", who, err)
 	}
 	defer reply.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(reply.Body, 64<<10))
 	if err != nil {
-		return fmt.Errorf("%s does not answer: %w", who, err)
+		return fmt.Errorf("%s is not responding: %w", who, err)
 	}
 	if reply.StatusCode == http.StatusOK {
 		var page struct{ Damaged string }
@@ -66,7 +68,7 @@ func (a AliveFlag) Probe(ctx context.Context, t *cli.Terminal, who, address stri
 		_, err = fmt.Fprintln(t.Out, who+" is "+successText)
 		return err
 	}
-	var said node.ErrorReply // a coordinator does not answer in JSON
+	var said node.ErrorReply // nodes respond in JSON, coordinators in plain text
 	_ = json.Unmarshal(body, &said)
 	said.Error = cmp.Or(said.Error, strings.TrimSpace(string(body)), reply.Status)
 	return fmt.Errorf("%s is not %s: %w", who, successText, said.Err())

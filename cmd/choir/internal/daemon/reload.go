@@ -12,9 +12,9 @@ import (
 	"choir.example/internal/config/yamlfile"
 )
 
-// ReloadOnHangup reads the configuration again on each SIGHUP until ctx ends. read returns it as a
-// struct of the same type as old. A new log level takes effect at once; the log names other keys
-// that changed.
+// ReloadOnHangup rereads the configuration on each SIGHUP until ctx is done. The read function must
+// return a struct of the same type as old. A new log level takes effect immediately. Other changed
+// keys need a restart, and are logged in a warning.
 func ReloadOnHangup(
 	ctx context.Context, log *slog.Logger, level *slog.LevelVar, old any, read func() (any, error),
 ) {
@@ -36,7 +36,7 @@ func ReloadOnHangup(
 func reload(log *slog.Logger, level *slog.LevelVar, old any, read func() (any, error)) {
 	next, err := read()
 	if err != nil {
-		log.Error("configuration is not reloaded; the old one stays", "error", err)
+		log.Error("failed to reload the configuration; keeping the current settings", "error", err)
 		return
 	}
 	keys := changedKeys(old, next)
@@ -48,14 +48,14 @@ func reload(log *slog.Logger, level *slog.LevelVar, old any, read func() (any, e
 	}
 	name := reflect.ValueOf(next).FieldByName("Level").String()
 	level.Set(logLevels[name])
-	log.Info("configuration is reloaded", "level", name)
+	log.Info("configuration reloaded", "level", name)
 	if len(restart) > 0 {
-		log.Warn("these keys changed and take effect at the next start", "keys",
+		log.Warn("changes to these keys take effect after a restart", "keys",
 			strings.Join(restart, ", "))
 	}
 }
 
-// changedKeys names the keys in which two configurations of one type differ.
+// changedKeys returns the keys whose values differ between two configurations of the same type.
 func changedKeys(a, b any) []string {
 	x, y := yamlfile.Fields(reflect.ValueOf(a)), yamlfile.Fields(reflect.ValueOf(b))
 	var changed []string

@@ -12,7 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// ReadToken reads a token: from a file, from standard input if source is "-", or the token itself.
+// ReadToken reads an enrolment token. source is the token itself, a file name, or "-" for standard
+// input.
 func ReadToken(source string) (*seal.Token, error) {
 	text := source
 	if !strings.HasPrefix(source, "choir-token-") {
@@ -25,7 +26,7 @@ func ReadToken(source string) (*seal.Token, error) {
 	token, err := seal.ParseToken(text)
 	if err != nil {
 		return nil, usererr.WithHint(err,
-			"copy the whole line, or ask an operator for a new token: choir token create")
+			"copy the whole token, or ask an operator to create a new token with choir token create")
 	}
 	return token, nil
 }
@@ -34,8 +35,8 @@ func ReadToken(source string) (*seal.Token, error) {
 func EnrolError(err error) error {
 	if rpc.HasCode(err, codes.AlreadyExists) {
 		return usererr.WithHint(err,
-			"another node has had this name, and names are not reused; choose another name in the "+
-				"configuration and use the same token")
+			"another node has already used this name, and names cannot be reused; choose another name in "+
+				"the configuration and retry with the same token")
 	}
 	return tokenError(err)
 }
@@ -44,8 +45,8 @@ func EnrolError(err error) error {
 func JoinError(err error) error {
 	if rpc.HasCode(err, codes.AlreadyExists) {
 		return usererr.WithHint(err,
-			"if the other coordinator is lost, free its name and address with choir cluster remove "+
-				"NAME; otherwise choose others here")
+			"if the coordinator with this name or address is lost, remove it with choir cluster remove "+
+				"NAME; otherwise choose another name and address for this coordinator")
 	}
 	return tokenError(err)
 }
@@ -56,17 +57,17 @@ func tokenError(err error) error {
 	switch {
 	case refused && errors.Is(err, seal.ErrExpired):
 		return usererr.WithHint(err,
-			"check this machine's clock: it shows "+clock.NowText()+". If it is right, ask an operator for "+
-				"a new token: choir token create")
+			"check this machine's clock: it shows "+clock.NowText()+
+				". If the clock is correct, ask an operator to create a new token with choir token create")
 	case errors.Is(err, seal.ErrForeign) && !rpc.HasCode(err, codes.Unavailable):
-		// the directory is foreign, not the server
+		// The local directory, not the server, belongs to another federation.
 		return usererr.WithHint(err,
-			"the directory belongs to another federation; choose another dir in the configuration, or "+
-				"use a token of that federation")
+			"the directory belongs to another federation; set another dir in the configuration, or use a "+
+				"token from that federation")
 	case refused:
 		return usererr.WithHint(err,
-			"ask an operator for a new token: choir token create; choir token list shows what happened "+
-				"to this one")
+			"ask an operator to create a new token with choir token create; choir token list shows the "+
+				"state of this token")
 	}
 	return err
 }

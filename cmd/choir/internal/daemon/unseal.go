@@ -17,44 +17,49 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// UnsealKeys are the configuration keys that say how a daemon opens the keys in its directory.
+// UnsealKeys are the configuration keys that determine how a daemon decrypts (unseals) the keys in
+// its directory.
 type UnsealKeys struct {
-	// what opens the keys in dir at a start: file, systemd-credential or passphrase. Run the command
-	// reseal after a change; see docs/how-to/certificates.md#what-opens-the-keys
+	// how the keys in dir are decrypted at startup: file, systemd-credential or passphrase. After a
+	// change, run choir node reseal or choir coordinator reseal; see
+	// docs/how-to/certificates.md#what-opens-the-keys
 	Unseal string `yaml:"unseal"`
-	// for passphrase: a file of mode 0600 whose first line is the passphrase; default: ask on the
-	// terminal
+	// with unseal: passphrase, a file (mode 0600) whose first line is the passphrase; default:
+	// prompt on the terminal
 	PassphraseFile string `yaml:"passphrase_file"`
-	// for systemd-credential: the name under which the unit loads it; default: choir-unseal
+	// with unseal: systemd-credential, the name of the credential that the unit loads; default:
+	// choir-unseal
 	UnsealCredential string `yaml:"unseal_credential"`
 }
 
-// DefaultUnseal opens a directory with a key in a file beside it.
+// DefaultUnseal is the default configuration, which decrypts a directory's keys with a key file
+// stored next to them.
 var DefaultUnseal = UnsealKeys{Unseal: string(seal.UnsealFile)}
 
 // defaultCredential is the name of the credential in deploy/systemd.
 const defaultCredential = "choir-unseal"
 
-// Check returns a setting.Error for the first wrong key.
+// Check returns a setting.Error for the first key that has an invalid value.
 func (k UnsealKeys) Check() error {
 	switch mode := seal.UnsealMode(k.Unseal); {
 	case mode != seal.UnsealFile && mode != seal.UnsealCredential && mode != seal.UnsealPassphrase:
-		return setting.Errorf("Unseal", " is %q, want file, systemd-credential or passphrase", k.Unseal)
+		return setting.Errorf("Unseal", " is %q; expected file, systemd-credential or passphrase",
+			k.Unseal)
 	case k.PassphraseFile != "" && mode != seal.UnsealPassphrase:
 		return setting.Errorf("PassphraseFile",
-			" is given, but unseal is %s; want unseal: passphrase with it", mode)
+			" is set, but unseal is %s; this key requires unseal: passphrase", mode)
 	case k.UnsealCredential != "" && mode != seal.UnsealCredential:
 		return setting.Errorf("UnsealCredential",
-			" is given, but unseal is %s; want unseal: systemd-credential with it", mode)
+			" is set, but unseal is %s; this key requires unseal: systemd-credential", mode)
 	case k.UnsealCredential != filepath.Base(k.UnsealCredential) && k.UnsealCredential != "":
-		return setting.Errorf("UnsealCredential", " is %q, want the name of a credential, without a path",
+		return setting.Errorf("UnsealCredential", " is %q; expected a credential name, not a path",
 			k.UnsealCredential)
 	}
 	return nil
 }
 
-// readUnsealSecret reads the secret that opens or seals the keys. fresh is true for a new
-// passphrase.
+// readUnsealSecret reads the secret that seals and unseals the keys. fresh is true if the user is
+// choosing a new passphrase.
 func (k UnsealKeys) readUnsealSecret(
 	t *cli.Terminal, dir string, fresh bool,
 ) (u seal.Unseal, err error) {
@@ -68,11 +73,13 @@ func (k UnsealKeys) readUnsealSecret(
 	return u, err
 }
 
-// readCredential reads a credential that systemd gives to a unit. It does not check the file's
-// mode: systemd uses an access control list, which looks like access for a group.
+// readCredential reads a credential that systemd passes to a unit. It does not check the file's
+// mode, because systemd grants access with an access control list, which shows up as group
+// permissions.
 func readCredential(name string) (string, error) {
-	const hintText = "the unit needs LoadCredential or LoadCredentialEncrypted for it (deploy/systemd " +
-		"has the line); outside a unit, set CREDENTIALS_DIRECTORY to the directory that contains it"
+	const hintText = "add LoadCredential or LoadCredentialEncrypted to the systemd unit (see " +
+		"deploy/systemd); outside a unit, set CREDENTIALS_DIRECTORY to the directory that contains the " +
+		"credential"
 	dir := os.Getenv("CREDENTIALS_DIRECTORY")
 	if dir == "" {
 		return "", usererr.WithHint(fmt.Errorf("credential %s is missing: CREDENTIALS_DIRECTORY is not set",
@@ -94,30 +101,31 @@ func readCredential(name string) (string, error) {
 	return string(b), nil
 }
 
-// unsealPassphrase reads or asks for the passphrase of a directory.
+// unsealPassphrase reads a directory's passphrase from file, or prompts for it if file is empty.
 func unsealPassphrase(t *cli.Terminal, dir, file string, fresh bool) (pass string, err error) {
 	if file != "" {
 		pass, err = cli.ReadSecretLine("passphrase file", file)
 	} else {
-		pass, err = cli.AskPassphrase(t, "passphrase of "+dir, fresh)
+		pass, err = cli.AskPassphrase(t, "passphrase for "+dir, fresh)
 	}
 	if usageErr := (*usererr.UsageError)(nil); errors.As(err, &usageErr) {
 		return "", usererr.Usage(usageErr.Text,
-			"name a file of mode 0600 in the configuration, such as passphrase_file: /run/choir/passphrase")
+			"put the passphrase in a file with mode 0600, and set the path in the configuration, for "+
+				"example passphrase_file: /run/choir/passphrase")
 	}
 	return pass, err
 }
 
-// keyring opens the data key of a daemon's directory once and keeps it for all callers.
+// keyring unseals the data key of a daemon's directory once and caches it for all callers.
 type keyring struct {
 	t      *cli.Terminal
 	keys   UnsealKeys
-	notify func(text string) // prints that opening takes a moment
+	notify func(text string) // prints a notice that unsealing is slow
 	dir    string
 	box    *seal.Box
 }
 
-// NewKeyring returns a keyring that opens directories as the configuration says.
+// NewKeyring returns a keyring that unseals directories with the configured method.
 func NewKeyring(t *cli.Terminal, keys UnsealKeys) *keyring {
 	return &keyring{t: t, keys: keys, notify: func(text string) { fmt.Fprintln(t.Err, text) }}
 }
@@ -134,17 +142,17 @@ func (k *keyring) Open(dir string) (*seal.Box, error) {
 	}
 	mode := seal.UnsealMode(k.keys.Unseal)
 	if !fresh && (sealedBy == seal.UnsealPassphrase) != (mode == seal.UnsealPassphrase) {
-		// before anybody is asked for a secret
-		return nil, resealHint(fmt.Errorf("open keys in %s: they are sealed by %s, and the "+
-			"configuration says %s: %w", dir, sealedBy, mode, seal.ErrUnseal))
+		// Report the mismatch before prompting for a secret.
+		return nil, resealHint(fmt.Errorf("open keys in %s: the keys are encrypted for unseal: %s, but "+
+			"the configuration has unseal: %s: %w", dir, sealedBy, mode, seal.ErrUnseal))
 	}
 	unseal, err := k.keys.readUnsealSecret(k.t, dir, fresh)
 	if err != nil {
 		return nil, err
 	}
 	if mode == seal.UnsealPassphrase {
-		k.notify("opening the keys with the passphrase; this takes a moment and 128 MiB")
-		defer debug.FreeOSMemory() // gives back the memory of scrypt
+		k.notify("decrypting the keys with the passphrase; this takes a moment and 128 MiB of memory")
+		defer debug.FreeOSMemory() // releases the memory that scrypt used
 	}
 	box, err := unseal.Open(dir, rand.Reader)
 	if err != nil {
@@ -154,44 +162,45 @@ func (k *keyring) Open(dir string) (*seal.Box, error) {
 	return box, nil
 }
 
-// resealHint adds a hint to the error of keys that cannot be opened.
+// resealHint adds a hint to an error from unsealing the keys.
 func resealHint(err error) error {
 	switch {
 	case errors.Is(err, seal.ErrUnseal):
 		return usererr.WithHint(err,
-			"restore unseal in the configuration, or change how the keys are sealed: choir node reseal, "+
-				"choir coordinator reseal")
+			"restore the previous value of unseal in the configuration, or re-encrypt the keys with choir "+
+				"node reseal or choir coordinator reseal")
 	case errors.Is(err, seal.ErrPassphrase):
 		return usererr.WithHint(err,
-			"use the passphrase that the keys were sealed with; without it you can only restore a "+
-				"node's data from a backup")
+			"use the passphrase that the keys were encrypted with; if it is lost, the only option is to "+
+				"restore the node's data from a backup")
 	}
 	return err
 }
 
-// ResealFlags give the old secret of a directory, if the directory and its configuration do not
-// have it.
+// ResealFlags are the flags of the reseal commands. They supply the old secret if it is not
+// available from the directory or the configuration.
 type ResealFlags struct {
 	cli.OutputFlag
-	OldPassphrase string `name:"old-passphrase-file" help:"File of mode 0600 with the old passphrase in its first line; - is standard input. Without this flag you are asked if there is one." placeholder:"FILE"`
-	OldIdentity   string `name:"old-identity" help:"File of mode 0600 with the old age identity, if the keys were sealed with a credential. Default: the credential that the configuration names." placeholder:"FILE"`
+	OldPassphrase string `name:"old-passphrase-file" help:"File (mode 0600) whose first line is the old passphrase, or - for standard input. Without this flag, choir prompts for the old passphrase if one is needed." placeholder:"FILE"`
+	OldIdentity   string `name:"old-identity" help:"File (mode 0600) with the old age identity, if the keys were encrypted with a systemd credential. Default: the credential named in the configuration." placeholder:"FILE"`
 }
 
-// ResealHelp is the help of both reseal commands.
-const ResealHelp = `Changes how the directory's data key is sealed. First set unseal in the configuration to the new
-way; the directory itself shows the old one. Nothing else changes. The daemon may run, and uses the
-new way at its next start. The old files are overwritten, but copies of them still open the
-directory. If somebody else may know the old secret, make a new directory instead.
+// ResealHelp is the help text of choir node reseal and choir coordinator reseal.
+const ResealHelp = `Changes how the directory's data key is encrypted. First set unseal in the configuration to the new
+method; the old method is detected from the directory. Nothing else changes. The daemon can keep
+running, and uses the new method at its next start. The old key files are overwritten, but existing
+copies of them can still decrypt the directory. If someone else may know the old secret, create a
+new directory instead.
 
 `
 
-// Reseal seals the data key of a directory as the configuration says now.
+// Reseal re-encrypts a directory's data key with the unseal method that is now configured.
 func (r *ResealFlags) Reseal(t *cli.Terminal, dir string, keys UnsealKeys) error {
 	dir = filepath.Join(dir, "keys")
 	by, err := seal.UnsealedBy(dir)
 	if err != nil {
 		return usererr.WithHint(err,
-			"check the configuration; the daemon makes the directory at its first start")
+			"check dir in the configuration; the daemon creates the directory when it first starts")
 	}
 	from, err := r.oldUnseal(t, dir, by, keys)
 	if err != nil {
@@ -202,22 +211,22 @@ func (r *ResealFlags) Reseal(t *cli.Terminal, dir string, keys UnsealKeys) error
 		return err
 	}
 	if from.Mode == seal.UnsealPassphrase || to.Mode == seal.UnsealPassphrase {
-		fmt.Fprintln(t.Err, "opening keys with a passphrase takes a moment and 128 MiB")
+		fmt.Fprintln(t.Err, "using a passphrase takes a moment and 128 MiB of memory")
 	}
 	if err := seal.Reseal(dir, from, to); err != nil {
 		return resealHint(err)
 	}
 	return r.PrintResult(t, t.Out, map[string]any{"path": dir, "unseal": to.Mode, "before": from.Mode},
-		"the keys in %s are now sealed by %s; before, by %s", dir, to.Mode, from.Mode)
+		"re-encrypted the keys in %s for unseal: %s (was %s)", dir, to.Mode, from.Mode)
 }
 
-// oldUnseal reads the secret that opens the directory now.
+// oldUnseal reads the secret that the directory is currently sealed with.
 func (r *ResealFlags) oldUnseal(
 	t *cli.Terminal, dir string, by seal.UnsealMode, keys UnsealKeys,
 ) (u seal.Unseal, err error) {
 	switch u.Mode = by; {
 	case by == seal.UnsealPassphrase:
-		u.Secret, err = unsealPassphrase(t, dir+" until now", r.OldPassphrase, false)
+		u.Secret, err = unsealPassphrase(t, dir+" (the old passphrase)", r.OldPassphrase, false)
 	case r.OldIdentity != "":
 		var b []byte
 		u.Mode = seal.UnsealCredential
@@ -225,7 +234,7 @@ func (r *ResealFlags) oldUnseal(
 		u.Secret = string(b)
 	case by == seal.UnsealCredential:
 		if u.Secret, err = readCredential(cmp.Or(keys.UnsealCredential, defaultCredential)); err != nil {
-			err = usererr.WithHint(err, "give the old identity with --old-identity FILE")
+			err = usererr.WithHint(err, "pass the old identity with --old-identity FILE")
 		}
 	}
 	return u, err

@@ -10,7 +10,7 @@ import (
 	"choir.example/model"
 )
 
-// Attach returns a model's file that carries the encoders of its schema, which may be nil.
+// Attach returns the model file head with the encoders of schema s embedded in it. s may be nil.
 func (f Files) Attach(head []byte, s *schemas.Schema) ([]byte, error) {
 	if err := f.CheckComplete(s); err != nil {
 		return nil, err
@@ -22,7 +22,8 @@ func (f Files) Attach(head []byte, s *schemas.Schema) ([]byte, error) {
 	return safetensors.Attach(head, attached)
 }
 
-// Detach adds the encoders that a model's file carries, and returns the file without them.
+// Detach adds the encoders that are embedded in a model file to f, and returns the model file
+// without them.
 func (f *Files) Detach(file []byte) (head []byte, _ error) {
 	head, attached, err := safetensors.Detach(file)
 	if err != nil {
@@ -32,27 +33,27 @@ func (f *Files) Detach(file []byte) (head []byte, _ error) {
 		if digest, _, err := f.Add(body); err != nil {
 			return nil, fmt.Errorf("%w: %w", model.ErrFormat, err)
 		} else if digest != name {
-			return nil, fmt.Errorf("%w: its encoder is damaged", model.ErrFormat)
+			return nil, fmt.Errorf("%w: the embedded encoder is damaged", model.ErrFormat)
 		}
 	}
 	return head, nil
 }
 
-// CheckComplete returns an error unless there is the encoder of each column of a model file's
-// schema.
+// CheckComplete returns an error if f lacks an encoder that a column of the model's schema needs.
 func (f Files) CheckComplete(s *schemas.Schema) error {
 	for c := range vectors.Columns(s) {
 		if f.Bytes[c.Digest] == nil {
-			return usererr.WithHint(fmt.Errorf("column %s needs the encoder %s, which the file does not carry",
-				c.Name, c.Encoder), "take the file of choir model pull, or add the encoder with "+
+			return usererr.WithHint(fmt.Errorf("column %s needs the encoder %s, which is not embedded in "+
+				"the model file",
+				c.Name, c.Encoder), "download the model with choir model pull, or embed the encoder with "+
 				"choir model export FILE --to NEW.safetensors")
 		}
 	}
 	return nil
 }
 
-// FetchMissing adds those encoders of a schema that are missing. fetch gets one that is not in the
-// user's cache.
+// FetchMissing adds the encoders that the schema needs and f lacks. It calls fetch for each encoder
+// that is not in the user's cache.
 func (f *Files) FetchMissing(s *schemas.Schema, fetch func(*schemas.Column) ([]byte, error)) error {
 	for c := range vectors.Columns(s) {
 		if f.Bytes[c.Digest] != nil {

@@ -14,9 +14,10 @@ import (
 	"choir.example/internal/textencoder/vectors"
 )
 
-// cache is a directory of converted files, named by their digests. Beside them, a note for each
-// folder has its stamp and its digest. The cache only saves time: what it lacks, or cannot store,
-// is converted again. It is empty if the user has no directory for caches.
+// cache is the path of a directory of converted encoder files, named by their digests. For each
+// source directory, an index file records the directory's fingerprint and the digest of its
+// converted file. The cache is only an optimisation: an encoder that is missing or cannot be stored
+// is converted again. The path is empty if the user has no cache directory.
 type cache string
 
 func userCache() cache {
@@ -27,7 +28,8 @@ func userCache() cache {
 	return cache(filepath.Join(dir, "choir", "encoders"))
 }
 
-// byDigest returns a verified file, or nil.
+// byDigest returns the cached file with the given digest. It returns nil if the file is missing or
+// does not match the digest.
 func (c cache) byDigest(digest string) []byte {
 	if c == "" || digest == "" {
 		return nil
@@ -39,12 +41,14 @@ func (c cache) byDigest(digest string) []byte {
 	return file
 }
 
-// byFolder returns the file of a folder that has not changed, or nil.
+// byFolder returns the cached conversion of a source directory. It returns nil if there is none or
+// if the directory has changed.
 func (c cache) byFolder(folder string) []byte {
 	if c == "" {
 		return nil
 	}
-	entry, _ := os.ReadFile(filepath.Join(string(c), indexName(folder))) // none matches no stamp
+	// a missing entry fails the check below
+	entry, _ := os.ReadFile(filepath.Join(string(c), indexName(folder)))
 	stamp, digest, _ := strings.Cut(string(entry), " ")
 	if stamp != fingerprint(folder) {
 		return nil
@@ -78,8 +82,8 @@ func indexName(folder string) string {
 	return hex.EncodeToString(sum[:16]) + ".folder"
 }
 
-// fingerprint hashes the sizes and times of the files that a conversion may read, and of this
-// program. Another program may convert in another way.
+// fingerprint hashes the sizes and modification times of the files that a conversion may read. It
+// includes the choir executable, because another version may convert differently.
 func fingerprint(folder string) string {
 	h := sha256.New()
 	add := func(path string) {
@@ -87,7 +91,7 @@ func fingerprint(folder string) string {
 			fmt.Fprintln(h, path, info.Size(), info.ModTime().UnixNano())
 		}
 	}
-	program, _ := os.Executable() // without it, the folder alone decides
+	program, _ := os.Executable() // on error, hash only the directory
 	add(program)
 	for _, pattern := range []string{"*.json", "*/*.json", "*.safetensors", "vocab.txt"} {
 		names, _ := fs.Glob(os.DirFS(folder), pattern) // the patterns are valid

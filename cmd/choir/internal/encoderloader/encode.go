@@ -15,20 +15,21 @@ import (
 	"choir.example/internal/textencoder/vectors"
 )
 
-// chunkRows is the number of rows that a core takes between two looks at the context.
+// chunkRows is the number of rows that a goroutine encodes between two checks for cancellation.
 const chunkRows = 16
 
-// Put replaces the texts in rows by their vectors, on all cores, and shows its progress. It returns
-// how many texts were cut. It does nothing if the schema has no encoder, or is nil.
+// Put replaces the texts in rows with their embedding vectors, in place. It uses all cores and
+// shows a progress meter. It returns the number of texts that were truncated. It does nothing if
+// the schema is nil or has no encoder.
 func (f Files) Put(
 	ctx context.Context, t *cli.Terminal, s *schemas.Schema, rows []schemas.Row,
 ) (truncated int, _ error) {
 	if !vectors.NeedsEncoder(s) {
 		return 0, nil
 	}
-	meter := cli.NewMeter(t.Err, "encode texts")
+	meter := cli.NewMeter(t.Err, "encoding texts")
 	defer meter.Finish()
-	var mu sync.Mutex // guards cut, done and meter
+	var mu sync.Mutex // guards truncated, done and meter
 	done := 0
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
@@ -51,7 +52,7 @@ func (f Files) Put(
 	return truncated, ctx.Err()
 }
 
-// Encoded is Put on copies of the rows.
+// Encoded is like Put but returns encoded copies and leaves rows unchanged.
 func (f Files) Encoded(
 	ctx context.Context, t *cli.Terminal, s *schemas.Schema, rows []schemas.Row,
 ) (_ []schemas.Row, truncated int, err error) {
@@ -66,10 +67,10 @@ func (f Files) Encoded(
 	return copies, truncated, err
 }
 
-// WarnTruncated warns of so many texts that were cut, unless there are none.
+// WarnTruncated prints a warning with the number of truncated texts, unless the number is 0.
 func WarnTruncated(t *cli.Terminal, truncated int) {
 	if truncated > 0 {
-		fmt.Fprintf(t.Err, "warning: the encoder reads only the beginning of %s\n",
+		fmt.Fprintf(t.Err, "warning: the encoder truncated %s\n",
 			format.Count(truncated, "long text"))
 	}
 }

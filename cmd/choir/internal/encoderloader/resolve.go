@@ -1,8 +1,9 @@
-// Package encoderloader loads the pretrained text encoders that a schema names. It reads a folder
-// or downloads from a model hub, converts and caches the encoder, and applies it to rows.
+// Package encoderloader loads the pretrained text encoders that a schema names. It reads an encoder
+// from a directory or downloads it from a model hub, converts and caches it, and applies it to
+// rows.
 //
 //	s, files, err := encoderloader.Resolve(ctx, t, s, filepath.Dir(schemaFile))
-//	cut, err := files.Put(ctx, t, s, rows)
+//	truncated, err := files.Put(ctx, t, s, rows)
 //
 // Only commands use this package. Nodes get their encoders from coordinators.
 package encoderloader
@@ -19,13 +20,13 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Files has encoders by their digests. The zero value has none.
+// Files holds encoders, keyed by digest. The zero value is an empty set.
 type Files struct {
-	Bytes map[string][]byte // choir's converted files
+	Bytes map[string][]byte // encoder files, converted to choir's format
 	Set   vectors.Set
 }
 
-// Add opens a converted file, and returns its digest and the length of its vectors.
+// Add adds a converted encoder file to f, and returns its digest and the dimension of its vectors.
 func (f *Files) Add(file []byte) (digest string, dim int, _ error) {
 	e, err := textencoder.Open(file)
 	if err != nil {
@@ -39,9 +40,12 @@ func (f *Files) Add(file []byte) (digest string, dim int, _ error) {
 	return digest, e.Width(), nil
 }
 
-// Resolve returns a copy of the schema whose encoders have their digest and dim, and their files.
-// Folders are relative to dir; the copy has only their last names. A column that has a digest keeps
-// it. A schema without encoders, or nil, is returned as it is, and nothing is read.
+// Resolve loads the encoders that a schema names. It returns their files and a copy of the schema
+// in which digest and dim are set for each encoder.
+//
+// Encoder directories are relative to dir, and the copy keeps only their base names. If a column
+// already has a digest, the encoder must match it. If s is nil or has no encoders, Resolve returns
+// s unchanged and reads nothing.
 func Resolve(
 	ctx context.Context, t *cli.Terminal, s *schemas.Schema, dir string,
 ) (*schemas.Schema, Files, error) {
@@ -72,9 +76,9 @@ func (f *Files) resolve(ctx context.Context, t *cli.Terminal, c *schemas.Column,
 		return fmt.Errorf("column %s: encoder %s: %w", c.Name, c.Encoder, err)
 	}
 	if c.Digest != "" && c.Digest != digest {
-		return usererr.WithHint(fmt.Errorf("column %s: encoder %s has the digest %.12s, want %.12s",
+		return usererr.WithHint(fmt.Errorf("column %s: encoder %s has digest %.12s; expected %.12s",
 			c.Name, c.Encoder, digest, c.Digest),
-			"to train with this encoder, take digest and dim out of the schema")
+			"to train with this encoder, remove digest and dim from the schema")
 	}
 	c.Encoder, c.Digest, c.Dim = from.name, digest, dim
 	return nil

@@ -17,13 +17,15 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// source is where an encoder comes from.
+// source is the location of an encoder: a local directory or a model on the hub.
 type source struct {
-	name   string // for schemas that leave this machine
-	folder string // empty for a model of the hub
+	name   string // name without the local path, for schemas that are shared
+	folder string // empty for a model on the hub
 }
 
-// locate reads the key encoder. It names a folder if there is one, or if no hub has such names.
+// locate interprets the value of a column's encoder key. The value refers to a directory if that
+// directory exists or if the value is not a valid hub model name. Otherwise it refers to a model on
+// the hub.
 func locate(name, dir string) source {
 	folder := filepath.FromSlash(name)
 	if !filepath.IsAbs(folder) {
@@ -38,7 +40,7 @@ func locate(name, dir string) source {
 	return source{name: filepath.Base(folder), folder: folder}
 }
 
-// read returns choir's file of the encoder.
+// read returns the encoder converted to choir's format.
 func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 	folder := s.folder
 	if folder == "" {
@@ -47,20 +49,21 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 			return nil, err
 		}
 		if err != nil {
-			fmt.Fprintf(t.Err, "warning: the cache may have only a part of %s, which can give other "+
+			fmt.Fprintf(t.Err, "warning: the cached copy of %s may be incomplete, which can change the "+
 				"vectors: %v\n", s.name, err)
 		}
 	}
 	if info, err := os.Stat(folder); err != nil || !info.IsDir() {
 		if full := hub.FullName(s.name); full != "" {
-			return nil, usererr.WithHint(errors.New("there is no such folder, and a model's name begins "+
-				"with its owner"), usererr.DidYouMean(full))
+			return nil, usererr.WithHint(errors.New("there is no such directory, and a hub model name "+
+				"must have the form OWNER/MODEL"), usererr.DidYouMean(full))
 		}
-		return nil, usererr.WithHint(errors.New("there is no folder "+folder),
-			"name a folder of sentence-transformers, or a model such as "+hub.Supported[0])
+		return nil, usererr.WithHint(errors.New("there is no directory "+folder),
+			"specify a sentence-transformers directory, or a hub model such as "+hub.Supported[0])
 	}
 	for _, warning := range textencoder.CompatibilityWarnings(os.DirFS(folder)) {
-		fmt.Fprintf(t.Err, "warning: encoder %s: %s; vectors may differ from the original's\n",
+		fmt.Fprintf(t.Err, "warning: encoder %s: %s; vectors may differ from those of the "+
+			"original model\n",
 			s.name, warning)
 	}
 	cache := userCache()
@@ -81,19 +84,19 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 	return file, nil
 }
 
-// fetch returns the folder of a model in the hub's cache.
+// fetch downloads a model from the hub if necessary, and returns its directory in the hub cache.
 func fetch(ctx context.Context, t *cli.Terminal, name string) (string, error) {
-	meter := cli.NewMeter(t.Err, "fetch "+name)
+	meter := cli.NewMeter(t.Err, "downloading "+name)
 	defer meter.Finish()
 	c := hub.FromEnvironment(os.Getenv)
 	c.Wait = func(ctx context.Context, d time.Duration, cause error) error {
-		fmt.Fprintf(t.Err, "fetch %s: %v; trying again in %v\n", name, cause, d)
+		fmt.Fprintf(t.Err, "download %s: %v; retrying in %v\n", name, cause, d)
 		return pause.For(ctx, d)
 	}
 	return hub.Fetch(ctx, c, name, meter.Bytes)
 }
 
-// withHint adds a hint to an error of read.
+// withHint adds a hint to an error returned by source.read.
 func withHint(err error) error {
 	var has *usererr.Hinted
 	var damaged *hub.DamagedError
@@ -101,39 +104,40 @@ func withHint(err error) error {
 	case errors.As(err, &has):
 		return usererr.WithHint(err, has.Hint)
 	case errors.As(err, &damaged):
-		return usererr.WithHint(err, "other programs share this cache, so choir deletes nothing in it; "+
-			"to download the file again, delete "+strings.Join(damaged.Paths, " and ")+
-			", and repeat the command")
+		return usererr.WithHint(err, "choir does not delete from this cache because other programs "+
+			"share it; to download the file again, delete "+strings.Join(damaged.Paths, " and ")+
+			", then run the command again")
 	case errors.Is(err, context.Canceled):
 		return err
 	case errors.Is(err, hub.ErrUnreachable):
-		return usererr.WithHint(err, "run the command again to resume; without a way to the hub, set "+
-			"HF_ENDPOINT to a mirror, or copy the model's folder here and name it as the encoder")
+		return usererr.WithHint(err, "run the command again to resume; if this machine cannot reach "+
+			"the hub, set HF_ENDPOINT to a mirror, or copy the model's directory to this machine and set "+
+			"encoder to its path")
 	}
 	return usererr.WithHint(err, "choir supports "+strings.Join(hub.Supported, ", ")+
-		", and folders of sentence-transformers that are built like them")
+		", and sentence-transformers directories with the same architectures")
 }
 
-// RelativeTo returns the key encoder for a schema in the directory to, given the key as seen from
-// dir. Only a folder's name changes.
+// RelativeTo rewrites name, the value of an encoder key that is relative to dir, for use by a
+// schema in the directory to. Hub model names are returned unchanged.
 func RelativeTo(to, name, dir string) string {
 	folder := locate(name, dir).folder
 	if name == "" || folder == "" {
 		return name
 	}
 	if hub.FullName(name) != "" && name == path.Base(name) && !cli.Exists(folder) {
-		return name // a model without its owner, which read refuses with the full name
+		return name // a hub model without its owner; source.read suggests the full name
 	}
 	if locate(name, to).folder == folder && !filepath.IsAbs(name) {
 		return name
 	}
-	abs, _ := filepath.Abs(to) // without it, Rel fails
+	abs, _ := filepath.Abs(to) // on error, Rel fails below
 	rel, err := filepath.Rel(abs, folder)
 	if err != nil {
 		return folder
 	}
 	if filepath.IsLocal(rel) {
-		rel = "./" + rel // not the name of a hub's model
+		rel = "./" + rel // distinguishes the path from a hub model name
 	}
 	return filepath.ToSlash(rel)
 }

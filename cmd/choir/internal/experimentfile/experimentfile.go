@@ -1,4 +1,6 @@
-// Package experimentfile reads experiments by name or from a file, and applies the --set flags.
+// Package experimentfile reads the experiments that choir simulate runs, either built-in or from a
+// YAML file, and applies the --set flags. Source.Read returns an experiment, and Loader loads its
+// data.
 package experimentfile
 
 import (
@@ -19,13 +21,13 @@ import (
 	"choir.example/simulate"
 )
 
-// Flags name an experiment and the values to change in it.
+// Flags are the command-line arguments that select an experiment and override its values.
 type Flags struct {
-	Experiment string   `arg:"" help:"A name that choir simulate list shows, or a YAML file." placeholder:"NAME|FILE"`
-	Set        []string `help:"Set a value in the experiment, such as local.epochs=2; null removes it. Repeat it for several." placeholder:"PATH=VALUE" sep:"none"`
+	Experiment string   `arg:"" help:"A built-in experiment (see choir simulate list) or a YAML file." placeholder:"NAME|FILE"`
+	Set        []string `help:"Override a value in the experiment, such as local.epochs=2. The value null removes a setting. Can be repeated." placeholder:"PATH=VALUE" sep:"none"`
 }
 
-// Source is where the experiment's values come from.
+// Source returns the selected experiment and its overrides as a Source.
 func (f Flags) Source() *Source {
 	e := &Source{name: f.Experiment}
 	for _, text := range f.Set {
@@ -34,19 +36,19 @@ func (f Flags) Source() *Source {
 	return e
 }
 
-// Read reads the experiment, with its changes.
+// Read reads the experiment and applies the overrides.
 func (f Flags) Read() (simulate.Experiment, error) { return f.Source().Read() }
 
-// Explain is Source.Explain.
+// Explain calls Source.Explain for the selected experiment.
 func (f Flags) Explain(err error) error { return f.Source().Explain(err) }
 
-// Source is a built-in experiment or a file, with changes from the command line.
+// Source is a built-in experiment or an experiment file, with overrides from the command line.
 type Source struct {
 	name      string
 	Overrides []Override // in the order in which they are applied
 }
 
-// Override is a value that a flag sets.
+// Override is an experiment setting that is given on the command line.
 type Override struct {
 	Flag string // such as --set
 	Text string // path=value
@@ -57,7 +59,7 @@ func (c Override) key() string {
 	return strings.TrimSpace(key)
 }
 
-// omits reports whether the change sets a section but not the value with this path in it.
+// omits reports whether the override sets a parent section of path without setting path itself.
 func (c Override) omits(path string) bool {
 	_, value, _ := strings.Cut(c.Text, "=")
 	return c.Flag == "--set" && c.key() != path &&
@@ -66,13 +68,13 @@ func (c Override) omits(path string) bool {
 
 func (c Override) String() string { return fmt.Sprintf("%s %.80s", c.Flag, c.Text) }
 
-// overrides reports whether a change sets this key.
+// overrides reports whether any override sets the given key.
 func (e *Source) overrides(key string) bool {
 	return slices.ContainsFunc(e.Overrides, func(c Override) bool { return c.key() == key })
 }
 
-// Read reads the experiment and applies the changes. Settings of the experiment that a change
-// contradicts are removed.
+// Read reads the experiment and applies the overrides. It removes settings that conflict with an
+// override.
 func (e *Source) Read() (x simulate.Experiment, err error) {
 	if b, ok := simulate.BuiltinNamed(e.name); ok {
 		x = b.Experiment
@@ -104,7 +106,7 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 	return x, MakeAbsolute(&x)
 }
 
-// overridesData reports whether the changes name rows with a schema.
+// overridesData reports whether the overrides select a data file with a schema.
 func (e *Source) overridesData() bool {
 	var x simulate.Experiment
 	for _, c := range e.Overrides {
@@ -113,7 +115,8 @@ func (e *Source) overridesData() bool {
 	return x.Data.AreRows()
 }
 
-// withoutSettings leaves the settings of a built-in experiment to other rows.
+// withoutSettings resets a built-in experiment to the default settings, for use with the user's own
+// data.
 func (e *Source) withoutSettings(x simulate.Experiment) simulate.Experiment {
 	x = simulate.Experiment{Name: x.Name, Source: "the default settings of a job"}
 	if !slices.ContainsFunc(e.Overrides, func(c Override) bool {
@@ -124,7 +127,8 @@ func (e *Source) withoutSettings(x simulate.Experiment) simulate.Experiment {
 	return x
 }
 
-// ReadFile reads an experiment's file. Paths in it are relative to the file.
+// ReadFile reads an experiment file. Relative paths in the file are resolved against the file's
+// directory.
 func ReadFile(path string) (x simulate.Experiment, err error) {
 	if err := yamlfile.Read(path, &x); err != nil {
 		if errors.Is(err, fs.ErrNotExist) && !strings.ContainsAny(path, "./") {
@@ -141,7 +145,7 @@ func ReadFile(path string) (x simulate.Experiment, err error) {
 	return x, nil
 }
 
-// paths are the files and directories that an experiment names.
+// paths returns pointers to the non-empty file and directory paths in an experiment.
 func paths(x *simulate.Experiment) (all []*string) {
 	if len(x.Trainer.Command) > 0 {
 		x.Trainer.Dir = cmp.Or(x.Trainer.Dir, ".")
@@ -155,8 +159,8 @@ func paths(x *simulate.Experiment) (all []*string) {
 	return all
 }
 
-// MakeAbsolute makes the experiment's paths absolute, so that the file of its run works in any
-// directory.
+// MakeAbsolute makes the experiment's paths absolute, so that the experiment file saved with a run
+// works from any directory.
 func MakeAbsolute(x *simulate.Experiment) (err error) {
 	for _, p := range paths(x) {
 		if *p, err = filepath.Abs(*p); err != nil {
@@ -174,7 +178,8 @@ func BuiltinNames() (names []string) {
 	return names
 }
 
-// MatchNames replaces patterns by the built-in experiments that match.
+// MatchNames expands glob patterns to the names of the matching built-in experiments. Other names
+// are returned unchanged.
 func MatchNames(patterns []string) (names []string, err error) {
 	for _, e := range patterns {
 		if !strings.ContainsAny(e, "*?[") {
@@ -190,32 +195,34 @@ func MatchNames(patterns []string) (names []string, err error) {
 			}
 		}
 		if len(names) == before {
-			return nil, usererr.Usage(fmt.Sprintf("no experiment is called %q", e),
-				"choir simulate list shows their names")
+			return nil, usererr.Usage(fmt.Sprintf("no experiment matches %q", e),
+				"list the built-in experiments with choir simulate list")
 		}
 	}
 	return names, nil
 }
 
-// UnknownName is the error for a name that no built-in experiment has.
+// UnknownName returns the error for a name that is not a built-in experiment.
 func UnknownName(name string) error {
-	return usererr.WithHint(fmt.Errorf("no experiment is called %.60q", name), suggest(name))
+	return usererr.WithHint(fmt.Errorf("unknown experiment %.60q", name), suggest(name))
 }
 
-// suggest is usererr.Suggest for built-in experiments, which are too many to list.
+// suggest is like usererr.Suggest but does not list the built-in experiments, because there are too
+// many.
 func suggest(name string) string {
 	if best := nearest.Word(name, BuiltinNames()); best != "" {
 		return usererr.DidYouMean(best)
 	}
-	return "choir simulate list shows their names"
+	return "list the built-in experiments with choir simulate list"
 }
 
-// Explain adds to an error about the experiment the flag or the line that it is about, and a hint
-// for a misspelt name.
+// Explain annotates an error about the experiment with the flag or file line that caused it. For a
+// misspelt name, it adds a suggestion.
 func (e *Source) Explain(err error) error {
 	var unknown *nearest.Unknown
 	if errors.As(err, &unknown) && !errors.As(err, new(*usererr.Hinted)) {
-		if best := nearest.Word(unknown.Word, unknown.Known); best != "" { // the error lists all names
+		// the error already lists all names
+		if best := nearest.Word(unknown.Word, unknown.Known); best != "" {
 			err = usererr.WithHint(err, usererr.DidYouMean(best))
 		}
 	}
@@ -230,19 +237,20 @@ func (e *Source) Explain(err error) error {
 	switch c := e.lastOverride(settingErr.Path); {
 	case c != nil && c.omits(settingErr.Path):
 		return usererr.WithHint(fmt.Errorf("%s: %w", c, err),
-			fmt.Sprintf("the experiment sets this value; --set %s=null removes it",
+			fmt.Sprintf("this value comes from the experiment; remove it with --set %s=null",
 				settingErr.Path))
 	case c != nil:
 		return fmt.Errorf("%s: %w", c, err)
 	case builtin && settingErr.Path == "data.path":
-		return usererr.WithHint(err, "--set data.path=DIR")
+		return usererr.WithHint(err, "specify the data directory with --set data.path=DIR")
 	case builtin:
 		return err
 	}
 	return yamlfile.Locate(e.name, err)
 }
 
-// lastOverride is the last change that sets the value with this path, or nil.
+// lastOverride returns the last override that sets path or a parent section of path. It returns nil
+// if there is none.
 func (e *Source) lastOverride(path string) *Override {
 	for i := range slices.Backward(e.Overrides) {
 		if key := e.Overrides[i].key(); path == key || strings.HasPrefix(path, key+".") {

@@ -7,12 +7,12 @@ import (
 
 var rowsFlag = regexp.MustCompile(`--([a-z-]+) `)
 
-// withSetFlags replaces the flags of rowsfile.Flags in a text by --set flags.
+// withSetFlags rewrites the flags of rowsfile.Flags in text as the equivalent --set flags.
 func withSetFlags(text string) string {
 	return replaceFlags(text, "data.read.", func(key string) string { return "--set " + key + "=" })
 }
 
-// WithJobKeys replaces them by keys of a job's file.
+// WithJobKeys rewrites the flags of rowsfile.Flags in text as the equivalent keys of a job file.
 func WithJobKeys(text string) string {
 	return replaceFlags(text, "read.", func(key string) string { return key + ": " })
 }

@@ -15,20 +15,20 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// Loader reads data sets. Each seed reads a file again, but a loader warns of it once, and encodes
-// each text once.
+// Loader loads the data sets of experiments. A file is read again for each seed, but the loader
+// prints the file's warnings only once and encodes each text only once.
 type Loader struct {
 	dataset.Loader
 
-	// mu guards the fields below, and lets one file at a time show its progress.
+	// mu guards the fields below. It also ensures that only one progress meter is shown at a time.
 	mu    sync.Mutex
-	files encoderloader.Files // of all schemas so far; their encoders cache
+	files encoderloader.Files // caching encoders of all schemas read so far
 	last  *schemas.Schema
 }
 
-// NewLoader returns a loader that stops fetching and encoding when ctx ends.
+// NewLoader returns a loader that stops downloading and encoding when ctx is done.
 func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
-	var warned sync.Map // by path
+	var warned sync.Map // paths whose warnings were printed
 	l := &Loader{files: encoderloader.Files{Bytes: map[string][]byte{}, Set: vectors.Set{}}}
 	l.Schema = func(path string) (*schemas.Schema, error) { return l.resolve(ctx, t, path) }
 	l.Encode = func(s *schemas.Schema, rows []schemas.Row) error {
@@ -46,7 +46,7 @@ func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 	return l
 }
 
-// resolve reads a schema, and gets its encoders.
+// resolve reads a schema and loads its encoders.
 func (l *Loader) resolve(
 	ctx context.Context, t *cli.Terminal, path string,
 ) (*schemas.Schema, error) {
@@ -67,7 +67,8 @@ func (l *Loader) resolve(
 	return s, err
 }
 
-// Attach returns a model's file with the encoders of the schema that the loader read last.
+// Attach embeds the encoders of the most recently read schema in a model file, and returns the
+// result.
 func (l *Loader) Attach(file []byte) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,7 +78,8 @@ func (l *Loader) Attach(file []byte) ([]byte, error) {
 	return l.files.Attach(file, l.last)
 }
 
-// cachingEncoder encodes a text once, and reports that it is cut only then.
+// cachingEncoder caches the vector of each text. It reports truncation only the first time it
+// encodes a text.
 type cachingEncoder struct {
 	encoder vectors.Encoder
 	vectors sync.Map // vectors by text

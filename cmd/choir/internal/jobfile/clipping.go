@@ -11,34 +11,38 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// calibratesByDefault reports whether the job has calibrated clipping without naming it.
+// calibratesByDefault reports whether the job uses calibrated clipping by default, that is, without
+// its file setting privacy.clipping.
 func (s *source) calibratesByDefault() bool {
 	return s.file.Privacy.Clipping == "" && mechanism.Calibrates(s.file.Privacy)
 }
 
-// negotiateClipping falls back on plain clipping if the federation needs it, and says what that
-// costs. A job that names calibrated clipping keeps it, with a note of who cannot take part.
+// negotiateClipping falls back to plain clipping if the federation does not support calibrated
+// clipping, and prints the effect on the model. If the job file asks for calibrated clipping
+// explicitly, the job keeps it, and a note explains that older versions cannot participate.
 func (s *Submission) negotiateClipping(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !mechanism.Calibrates(s.file.Privacy) {
 		return nil
 	}
-	why, err := s.unsupportedJobReason(ctx, to, protocol.CalibratedClipping, "no calibrated clipping")
+	why, err := s.unsupportedJobReason(ctx, to, protocol.CalibratedClipping, "calibrated clipping")
 	if why == "" || err != nil {
 		return err
 	}
 	if !s.calibratesByDefault() {
-		fmt.Fprintf(stderr, "choir: privacy.clipping: calibrated needs protocol %d, so older programs "+
-			"cannot take part in the job: %s\n", protocol.CalibratedClipping.Version(), why)
+		fmt.Fprintf(stderr, "choir: privacy.clipping: calibrated requires protocol %d, so older "+
+			"versions of choir cannot participate in the job: %s\n",
+			protocol.CalibratedClipping.Version(), why)
 		return nil
 	}
-	fmt.Fprintf(stderr, "choir: the job gets privacy.clipping: plain, so its model will underrate "+
-		"rare classes and large numbers, because %s\n", why)
+	fmt.Fprintf(stderr, "choir: the job falls back to privacy.clipping: plain, which makes the "+
+		"model underestimate rare classes and large values. Reason: %s\n", why)
 	s.file.Privacy.Clipping = mechanism.PlainClipping
 	s.Spec, err = s.resolve()
 	return err
 }
 
-// keepClipping leaves a job its plain clipping, because no update may change its privacy.
+// keepClipping keeps plain clipping if the existing job uses it, because updating a job must not
+// change its privacy settings.
 func (s *Submission) keepClipping(present *choirv1.JobSpec) error {
 	if !s.calibratesByDefault() {
 		return nil

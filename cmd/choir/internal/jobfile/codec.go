@@ -12,8 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// withDefaultCodec returns the job with the codec as its default. ok is false if it gets none that
-// way, also because another of its settings refuses the codec.
+// withDefaultCodec returns the job's specification with the adaptive codec enabled by default. ok
+// is false if that default does not apply to the job or conflicts with another setting.
 func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 	named := s.file.Protocol
 	if !s.codecMayBeDefault || s.setsCompression() || named > 0 && !protocol.UpdateCodec.In(named) {
@@ -30,42 +30,42 @@ func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 
 func (s *source) setsCompression() bool { return s.file.SetsCompression() }
 
-// protectRunningStats keeps a trainer's running statistics off the codec's coarse grids, and
-// reports whether it could.
+// protectRunningStats exempts an external trainer's running statistics from the codec's coarse
+// quantisation. It reports whether that is possible.
 func (s *source) protectRunningStats(coded *fedavg.Settings) bool {
 	if s.external != nil {
 		return coded.FitTo(s.external) == nil && (len(coded.Running) == 0 || !coded.Privacy.Protects())
 	}
-	// without the model's file, only the earlier job can tell where they are
+	// Without the model file, only the earlier job's settings record where the running statistics
+	// are.
 	return s.start == nil || !s.start.Architecture.IsExternal() || job.HasCodec(s.start) ||
 		len(coded.Running) > 0
 }
 
-// negotiateCodec leaves out the default of the codec if a node or a coordinator is too old for it.
+// negotiateCodec disables the default codec if a node or a coordinator is too old to support it.
 func (s *Submission) negotiateCodec(ctx context.Context, to Federation, stderr io.Writer) error {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil || !job.HasCodec(settings) || s.setsCompression() {
 		return err
 	}
 	why, err := s.outdatedReason(ctx, to, protocol.UpdateCodec)
-	reportedLater := why != "" && s.file.HasDefaultSettings() // by negotiateProtocol
+	reportedLater := why != "" && s.file.HasDefaultSettings() // negotiateProtocol prints the note
 	if why == "" && err == nil && settings.Privacy.Protects() {
 		why, err = unsupportedReason(ctx, to, protocol.PrivateCodec, s.file.Protocol,
-			"no fine rounding for private updates", "")
+			"the fine quantisation that private updates need", "")
 	}
 	if why == "" || err != nil {
 		return err
 	}
 	if !reportedLater {
-		fmt.Fprintf(stderr, "choir: the job gets no codec, because %s\n", why)
+		fmt.Fprintf(stderr, "choir: the job will not use the adaptive codec because %s\n", why)
 	}
 	s.codecMayBeDefault = false
 	s.Spec, err = s.resolve()
 	return err
 }
 
-// keepCodec leaves a job its choice of the codec, unless the file that updates it names a
-// compression.
+// keepCodec keeps the existing job's codec setting, unless the new job file sets compression.
 func (s *Submission) keepCodec(present *choirv1.JobSpec) error {
 	settings, err := jobspec.Settings(present)
 	if err != nil || s.setsCompression() {
@@ -81,14 +81,14 @@ func (s *Submission) keepCodec(present *choirv1.JobSpec) error {
 	return nil
 }
 
-// CompressionNote names the compression that the job has although its file does not ask for it. It
-// is empty if there is none.
+// CompressionNote describes the compression that the job uses by default, without its file asking
+// for it. It returns "" if no such default applies.
 func (s *Submission) CompressionNote() string {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil {
 		return ""
 	}
-	const note = "by default the job gets compression: {%s}; {%s} switches that off"
+	const note = "the job uses compression: {%s} by default; set {%s} to disable it"
 	codec := job.HasCodec(settings) && s.file.Compression.Codec == ""
 	coarse := isCoarse(s.Spec) && s.file.Compression.Histograms == ""
 	switch {

@@ -15,14 +15,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// SameFile reports whether two paths name one file.
+// SameFile reports whether two paths refer to the same file.
 func SameFile(a, b string) bool {
 	x, err := os.Stat(a)
 	y, other := os.Stat(b)
 	return err == nil && other == nil && os.SameFile(x, y)
 }
 
-// readPublic adds the rows that the student of a push learns from, after the validation rows.
+// readPublic adds the rows for distilling a pushed model's student to req. The validation rows must
+// already be in req.
 func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 	if p.Public == "" && !p.WantsStudent {
 		return nil
@@ -38,8 +39,8 @@ func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 	how.Unlabelled, limit = true, limit-len(req.Validation)
 	req.Public, err = readSet(p.Public, s, p.Format, how, limit)
 	if errors.Is(err, errTooLarge) {
-		return usererr.WithHint(err, "for more rows make the student here, with choir model compress "+
-			"--public FILE --out DIR, and push DIR/student.safetensors")
+		return usererr.WithHint(err, "to use more rows, distil the student locally with choir model "+
+			"compress --public FILE --out DIR, then push DIR/student.safetensors")
 	} else if err != nil {
 		return err
 	}
@@ -51,7 +52,7 @@ func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 	return nil
 }
 
-// rowsOfSet returns the rows of a set that readSet has checked; none if it is empty.
+// rowsOfSet parses a data set that readSet has already validated. It returns nil for an empty set.
 func rowsOfSet(s *schemas.Schema, set []byte) (rows []schemas.Row) {
 	how := readers.CSV{Numbers: dialects.NumbersPoint, Unlabelled: true, AsIs: true}
 	_, _ = how.Read(bytes.NewReader(set), "set", s, func(_ int, row schemas.Row) error {
@@ -61,7 +62,8 @@ func rowsOfSet(s *schemas.Schema, set []byte) (rows []schemas.Row) {
 	return rows
 }
 
-// splitValidation moves validation rows to the public set, as SplitValidation says.
+// splitValidation moves some validation rows to the public set, as decided by
+// modelcompress.SplitValidation.
 func (p *Pushed) splitValidation(req *choirv1.SubmitJobRequest, limit int, requested bool) error {
 	plain, err := readers.Decompress(bytes.NewReader(req.Validation))
 	if err != nil {

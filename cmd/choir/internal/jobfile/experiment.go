@@ -18,11 +18,12 @@ import (
 	"choir.example/simulate"
 )
 
-// A job can be submitted from an experiment's file. The keys that both have are taken as they are.
-// Seeds, cohort and a part of fleet have other names in a job. Data, partition and evaluation are
-// for simulations only.
+// A job can be submitted from an experiment file. Keys that jobs and experiments share are copied
+// unchanged. The keys seeds and cohort, and some keys of fleet, have other names in a job. The
+// sections data, partition and evaluation apply only to simulations.
 
-// experimentKey returns the unknown key in the error if experiments have it, and "" otherwise.
+// experimentKey returns the key of an unknown-key error if it is a valid experiment key. Otherwise
+// it returns "".
 func experimentKey(err error) string {
 	key := unknownTopKey(err)
 	if slices.Contains(yamlfile.Keys(reflect.TypeFor[simulate.Experiment]()), key) {
@@ -31,8 +32,8 @@ func experimentKey(err error) string {
 	return ""
 }
 
-// readExperimentJob reads a job from an experiment's file, after it was refused as a job's file
-// because of key. It prints which sections it left out.
+// readExperimentJob reads a job from an experiment file. It is called after parsing the file as a
+// job failed on key with the error refused. It prints the sections that it ignores.
 func readExperimentJob(
 	path, key string, refused error, stderr io.Writer,
 ) (j job.Description, err error) {
@@ -40,7 +41,8 @@ func readExperimentJob(
 	other := unknownTopKey(err)
 	if slices.Contains(yamlfile.Keys(reflect.TypeFor[job.Description]()), other) {
 		return j, usererr.WithHint(refused,
-			fmt.Sprintf("%s is a key of experiments, and %s is a key of jobs", key, other))
+			fmt.Sprintf("%s is an experiment key and %s is a job key; a file cannot mix the two",
+				key, other))
 	}
 	if err == nil {
 		err = experimentfile.MakeAbsolute(&x)
@@ -53,7 +55,7 @@ func readExperimentJob(
 	}
 	if left := simulationSections(x); len(left) > 0 {
 		_, err = fmt.Fprintf(stderr,
-			"%s is an experiment; these sections are for simulations only and were left out: %s\n",
+			"%s is an experiment file; ignoring the sections that apply only to simulations: %s\n",
 			path, strings.Join(left, ", "))
 	}
 	return j, err
@@ -77,7 +79,7 @@ func experimentToJob(x *simulate.Experiment) (job.Description, error) {
 	percent := 100 * x.Fleet.OverSelection
 	if whole := math.Round(percent); math.Abs(percent-whole) > 1e-9 {
 		return j, setting.Errorf("fleet.over_selection",
-			" is %v, but a job needs a whole percentage: want %v or %v", x.Fleet.OverSelection,
+			" is %v, but a job needs a whole percentage; use %v or %v", x.Fleet.OverSelection,
 			math.Floor(percent)/100, math.Ceil(percent)/100)
 	}
 	for _, n := range []struct {
@@ -90,7 +92,7 @@ func experimentToJob(x *simulate.Experiment) (job.Description, error) {
 		{"fleet.over_selection", math.Round(percent), &j.OverSelection},
 	} {
 		if !(n.value >= 0 && n.value <= 1<<16) {
-			return j, setting.Errorf(n.path, " is %v, out of range", n.value)
+			return j, setting.Errorf(n.path, " is %v; expected 0 to 65536", n.value)
 		}
 		if n.value > 0 {
 			*n.into = uint32(n.value)
@@ -99,7 +101,8 @@ func experimentToJob(x *simulate.Experiment) (job.Description, error) {
 	return j, nil
 }
 
-// withExperimentKeys adds a hint with the names that these keys have in an experiment.
+// withExperimentKeys adds a hint to an error about a job key that has a different name in an
+// experiment file.
 func withExperimentKeys(err error) error {
 	var settingErr *setting.Error
 	if !errors.As(err, &settingErr) ||
@@ -107,11 +110,11 @@ func withExperimentKeys(err error) error {
 		return err
 	}
 	return usererr.WithHint(err,
-		"in an experiment goal is called cohort.nodes, minimum_cohort fleet.least (default 2), "+
-			"and over_selection_percent fleet.over_selection")
+		"in an experiment file, use cohort.nodes for goal, fleet.least (default 2) for minimum_cohort, "+
+			"and fleet.over_selection for over_selection_percent")
 }
 
-// simulationSections names the sections of an experiment that a job cannot have.
+// simulationSections returns the names of the sections of x that apply only to simulations.
 func simulationSections(x simulate.Experiment) (sections []string) {
 	x.Fleet.Least, x.Fleet.OverSelection, x.Data.Schema = 0, 0, ""
 	for _, s := range []struct {

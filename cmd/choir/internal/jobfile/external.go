@@ -14,9 +14,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// readExternal replaces an external architecture by what coordinators need to know of it, and
-// returns the model's file without its frozen tensors. There is no file for other architectures,
-// nor for a job that starts from a release.
+// readExternal reads the model file of an external architecture, and replaces j.Architecture with
+// the description that coordinators need. It returns the model file without its frozen tensors. It
+// returns nil for other architectures, and for a job that starts from a release.
 func (s *source) readExternal(j *job.Description, stderr io.Writer) ([]byte, error) {
 	path, schema := s.path, s.schema
 	if j.Architecture.Name != model.ExternalName {
@@ -47,7 +47,8 @@ func (s *source) readExternal(j *job.Description, stderr io.Writer) ([]byte, err
 	return m.Encode()
 }
 
-// decideImport gives an external model variants if choir can run it, and otherwise says why not.
+// decideImport enables variants for an external model if choir can run the model natively.
+// Otherwise it prints the reason.
 func (s *source) decideImport(
 	j *job.Description, m model.Model, view *schemas.Schema, stderr io.Writer,
 ) {
@@ -56,24 +57,26 @@ func (s *source) decideImport(
 	}
 	m.Schema = view
 	if _, err := m.Native(); err != nil {
-		fmt.Fprintf(stderr, "%s: releases get no int8 and no student, and nodes need the trainer to "+
-			"answer: %v\n", s.path, err)
+		fmt.Fprintf(stderr, "%s: choir cannot run this model natively, so releases will have no int8 "+
+			"or student variants, and nodes need the trainer to predict: %v\n", s.path, err)
 		return
 	}
 	s.imported = true
 	if j.Protocol > 0 && !protocol.ImportedModels.In(j.Protocol) {
-		s.withoutImport(stderr, fmt.Sprintf("its file says protocol: %d; remove that key", j.Protocol))
+		s.withoutImport(stderr, fmt.Sprintf("the job file sets protocol: %d; remove that key",
+			j.Protocol))
 	}
 }
 
-// withoutImport takes the variants from an external model, for a reason that names the cure.
+// withoutImport disables the variants of an external model and prints why, which gives the reason
+// and the fix.
 func (s *source) withoutImport(stderr io.Writer, why string) {
 	s.imported = false
-	fmt.Fprintf(stderr, "%s: releases get no int8 and no student, because %s\n", s.path, why)
+	fmt.Fprintf(stderr, "%s: releases will have no int8 or student variants because %s\n", s.path, why)
 }
 
-// negotiateImport takes the variants from an external model if they need more than the federation
-// has.
+// negotiateImport disables the variants of an external model if the federation is too old to
+// support them, or if the starting release has no variants.
 func (s *Submission) negotiateImport(
 	ctx context.Context, to Federation, stderr io.Writer,
 ) (err error) {
@@ -84,7 +87,8 @@ func (s *Submission) negotiateImport(
 	if why == "" && err == nil && s.Spec.Start != nil {
 		var rel *choirv1.Release
 		if rel, err = to.ReleaseWithSettings(ctx, s.Spec.Start); len(rel.GetVariants()) == 1 {
-			why = "the release that the job starts from has none; leave start out to get them"
+			why = "the release that the job starts from has no such variants; remove the start key to " +
+				"get them"
 		}
 	}
 	if why == "" || err != nil {

@@ -10,11 +10,11 @@ import (
 	"choir.example/internal/usererr"
 )
 
-const labelMetricOnlyNote = "choir: the gates judge the label's metric alone, because the coordinators " +
-	"have agreed on protocol %d; upgrade all of them\n"
+const labelMetricOnlyNote = "choir: the quality gates will check only the metric and will not " +
+	"compare predictions, because the coordinators use protocol %d; upgrade all coordinators\n"
 
-// negotiateGates leaves out the default of gate_answers if coordinators are too old for it. Older
-// nodes just compare no answers.
+// negotiateGates disables the gate_answers default if the coordinators are too old to support it.
+// Older nodes need no fallback: they skip the comparison of predictions.
 func (s *Submission) negotiateGates(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.Spec.GateAnswers || s.file.GateAnswers != nil {
 		return nil
@@ -27,21 +27,24 @@ func (s *Submission) negotiateGates(ctx context.Context, to Federation, stderr i
 	return err
 }
 
-// NegotiateGates does the same for a pushed model.
+// NegotiateGates disables gate_answers for a pushed model if the coordinators are too old to
+// support it, and prints a note. It returns an error if those coordinators cannot honour --student
+// none.
 func (p *Pushed) NegotiateGates(ctx context.Context, to Federation) error {
 	fleet, err := to.NodesBelowProtocol(ctx, protocol.PredictionGates.Version())
 	if err != nil || protocol.PredictionGates.In(fleet.Protocol) {
 		return err
 	}
 	if p.Student.Name == jobspec.NoStudent {
-		return usererr.WithHint(fmt.Errorf("--student is none, and coordinators of protocol %d always make "+
-			"the student of a table", protocol.Of(fleet.Protocol)), "upgrade all of them, or leave it out")
+		return usererr.WithHint(fmt.Errorf("--student is none, but coordinators that use protocol %d "+
+			"always distil a student from a tabular model", protocol.Of(fleet.Protocol)),
+			"upgrade all coordinators, or omit --student")
 	}
 	p.olderProtocol = true
 	fmt.Fprintf(p.Stderr, labelMetricOnlyNote, protocol.Of(fleet.Protocol))
 	if p.Model.Schema.ImageInput() != "" && p.Validation+p.Public != "" {
-		fmt.Fprintln(p.Stderr, "choir: they also get images as JPEG if 3 MiB do not hold them as PNG, "+
-			"and may then measure other figures than choir model compress")
+		fmt.Fprintln(p.Stderr, "choir: these coordinators also receive the images as JPEG if the PNG "+
+			"files exceed 3 MiB, so their metrics may differ from those of choir model compress")
 	}
 	return nil
 }

@@ -11,24 +11,27 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// negotiateHistograms leaves out the default of coarse histograms if a node or a coordinator is too
-// old for it. A job that names them keeps them, with a note of who cannot take part.
+// negotiateHistograms disables the default of coarse histograms if a node or a coordinator is too
+// old to support them. If the job file asks for them explicitly, the job keeps them, and a note
+// explains that older versions cannot participate.
 func (s *Submission) negotiateHistograms(
 	ctx context.Context, to Federation, stderr io.Writer,
 ) error {
 	if !isCoarse(s.Spec) {
 		return nil
 	}
-	why, err := s.unsupportedJobReason(ctx, to, protocol.CoarseHistograms, "no coarse histograms")
+	why, err := s.unsupportedJobReason(ctx, to, protocol.CoarseHistograms, "coarse histograms")
 	if why == "" || err != nil {
 		return err
 	}
 	if s.file.Compression.Histograms != "" {
-		fmt.Fprintf(stderr, "choir: compression.histograms: coarse needs protocol %d, so older programs "+
-			"cannot take part in the job: %s\n", protocol.CoarseHistograms.Version(), why)
+		fmt.Fprintf(stderr, "choir: compression.histograms: coarse requires protocol %d, so older "+
+			"versions of choir cannot participate in the job: %s\n",
+			protocol.CoarseHistograms.Version(), why)
 		return nil
 	}
-	fmt.Fprintf(stderr, "choir: the job's histograms are exact, and so larger, because %s\n", why)
+	fmt.Fprintf(stderr, "choir: the job will use exact histograms, which are larger, because %s\n",
+		why)
 	s.coarseMayBeDefault = false
 	s.Spec, err = s.resolve()
 	return err
@@ -39,11 +42,12 @@ func isCoarse(spec *choirv1.JobSpec) bool {
 	return err == nil && settings.Compression.Histograms == family.CoarseHistograms
 }
 
-// keepHistograms leaves a job its choice of histograms, unless the file that updates it names
-// another, or switches the codec off.
+// keepHistograms keeps the existing job's histogram setting, unless the new job file sets another
+// value or disables the codec.
 func (s *Submission) keepHistograms(present *choirv1.JobSpec) {
 	s.coarseMayBeDefault = isCoarse(present)
-	if s.coarseMayBeDefault && isCoarse(s.Spec) && !s.setsCompression() { // also if the job has no codec
+	// even if the job has no codec
+	if s.coarseMayBeDefault && isCoarse(s.Spec) && !s.setsCompression() {
 		s.file.Compression.Histograms = family.CoarseHistograms
 	}
 }

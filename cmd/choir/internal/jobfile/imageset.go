@@ -15,8 +15,9 @@ import (
 	"choir.example/internal/job/jobspec"
 )
 
-// readImageSet is readSet for images. The set holds them at the schema's size: as PNG if they fit
-// within limit, or else as the best JPEG that does.
+// readImageSet is like readSet for images. The images are resized to the schema's size. They are
+// stored as PNG if the set fits within limit bytes, and otherwise as JPEG of the highest quality
+// that fits.
 func readImageSet(
 	path string, schema *schemas.Schema, format readers.Format, how readers.CSV, limit int,
 ) ([]byte, error) {
@@ -46,13 +47,13 @@ func readImageSet(
 		set, err = compress(set, path, limit)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w; about %d of its %d images fit", err,
+		return nil, fmt.Errorf("%w; only about %d of its %d images would fit", err,
 			int64(rows)*int64(limit)/int64(len(set))*19/20, rows)
 	}
 	return set, nil
 }
 
-// lineLimitWriter takes a header and so many lines.
+// lineLimitWriter buffers a header line and up to maxLines further lines, and fails beyond that.
 type lineLimitWriter struct {
 	text            bytes.Buffer
 	lines, maxLines int
@@ -60,12 +61,14 @@ type lineLimitWriter struct {
 
 func (w *lineLimitWriter) Write(b []byte) (int, error) {
 	if w.lines += bytes.Count(b, []byte{'\n'}); w.lines > w.maxLines+1 {
-		return 0, fmt.Errorf("coordinators take at most %d images of this size; give fewer", w.maxLines)
+		return 0, fmt.Errorf("coordinators accept at most %d images of this size; use fewer images",
+			w.maxLines)
 	}
 	return w.text.Write(b)
 }
 
-// asJPEG converts the PNG files in a column of a set, if it has that column.
+// asJPEG converts the PNG images in one column of a CSV data set to JPEG. It returns the set
+// unchanged if the column is absent.
 func asJPEG(set []byte, column string, quality int) ([]byte, error) {
 	rows, err := csv.NewReader(bytes.NewReader(set)).ReadAll()
 	if err != nil {

@@ -1,6 +1,9 @@
-// Package jobfile reads the files that jobs are submitted from, and the files that they name. It
-// fits a job's defaults to a federation, and words notes for whoever submits it. Package job has
-// the keys and their defaults.
+// Package jobfile reads job files, and the schema, model and data files that they refer to, for the
+// commands that submit jobs. It adapts a job's defaults to the protocol versions of a federation,
+// and produces notes and warnings for the operator.
+//
+// Read returns a Submission, and Submission.Submit sends it to the coordinators. Pushed builds the
+// job for choir model push. Package job defines the keys of a job file and their defaults.
 package jobfile
 
 import (
@@ -25,15 +28,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Overrides replace files that a job's file names.
+// Overrides holds command-line flags that override the file paths in a job file.
 type Overrides struct {
-	Schema string `help:"The schema of the nodes' data, in place of schema in the file." placeholder:"FILE" type:"path"`
-	Public string `help:"Rows that coordinators may see, for feddf and fltrust, in place of public in the file." placeholder:"FILE" type:"path"`
+	Schema string `help:"Schema of the nodes' data. Overrides the path under schema in the job file." placeholder:"FILE" type:"path"`
+	Public string `help:"Rows that coordinators may see, for feddf and fltrust. Overrides the path under public in the job file." placeholder:"FILE" type:"path"`
 
-	Adapt func(*job.Description) `kong:"-"` // changes the file's keys before all checks; may be nil
+	Adapt func(*job.Description) `kong:"-"` // optional; modifies the job before validation
 }
 
-// movedKeys maps keys of earlier versions to the sections that replace them.
+// movedKeys maps top-level keys of earlier versions to examples of the sections that replace them.
 var movedKeys = map[string]string{
 	"hidden": "architecture: {name: mlp, hidden: [32]}", "local_epochs": "local: {epochs: 2}",
 	"batch":         "local: {batch: 32}",
@@ -42,7 +45,7 @@ var movedKeys = map[string]string{
 	"clip":  "privacy: {clip: 1}",
 }
 
-// unknownTopKey returns the unknown top-level key in the error, or "".
+// unknownTopKey returns the key if err reports an unknown top-level key. Otherwise it returns "".
 func unknownTopKey(err error) string {
 	if e := (*yamlfile.UnknownKey)(nil); errors.As(err, &e) && e.Section == "" {
 		return e.Key
@@ -50,49 +53,52 @@ func unknownTopKey(err error) string {
 	return ""
 }
 
-// withSectionHint adds a hint to the error of a key from an earlier version.
+// withSectionHint adds a hint to an error about a key that has moved into a section.
 func withSectionHint(err error) error {
 	if now := movedKeys[unknownTopKey(err)]; now != "" {
-		return usererr.WithHint(err, fmt.Sprintf("it is now in a section, as in %s", now))
+		return usererr.WithHint(err, fmt.Sprintf("this key has moved into a section, as in %s", now))
 	}
 	return err
 }
 
-// Submission is a job with what coordinators need beside it.
+// Submission is a job that is ready to submit, with the files that coordinators need to run it.
 type Submission struct {
 	*choirv1.SubmitJobRequest
-	Model      []byte              // file that an external model starts from; nil if there is none
-	Encoders   encoderloader.Files // those that its schema names
+	Model      []byte              // initial model file of an external model, or nil
+	Encoders   encoderloader.Files // the encoders that the schema names
 	SchemaFile string
-	Resolved   bool // defaults filled in the architecture or the rounds
+	Resolved   bool // true if the architecture or the number of rounds is a default
 
 	source
-	zoneOmitted bool // for older members
+	zoneOmitted bool // true if the time zone was dropped for older nodes or coordinators
 }
 
-// source is a job's file as it was written.
+// source holds a job file as the user wrote it, and the inputs for resolving its defaults.
 type source struct {
 	file   job.Description
 	path   string
-	lines  map[string]int  // of the keys that it names
-	schema *schemas.Schema // nil if the job has none
+	lines  map[string]int  // line number of each key in the file
+	schema *schemas.Schema // nil if the job has no schema
 	start  *fedavg.Settings
 
-	external           *model.External // nil unless the file names an external model's
-	imported           bool            // choir runs the job's external model, so its releases have variants
-	codecMayBeDefault  bool            // the codec may be a default
-	coarseMayBeDefault bool            // and so may coarse histograms
-	hadCodec           bool            // the file updates a job that has the codec
+	external *model.External // nil unless the job file names an external model file
+	// choir can run the external model natively, so releases have variants
+	imported           bool
+	codecMayBeDefault  bool // the codec may be enabled by default
+	coarseMayBeDefault bool // coarse histograms may be enabled by default
+	hadCodec           bool // the file updates a job that uses the codec
 }
 
-// Read reads a job's file or an experiment's, and the files that it names. Their paths are relative
-// to it, except for given, which replaces them. It prints notes to stderr. The job has the defaults
-// of an up-to-date federation, until Negotiate knows better.
+// Read reads a job file or an experiment file, and the files that it refers to. Paths in the file
+// are relative to the file's directory; the paths in given override them. Read prints notes to
+// stderr.
+//
+// The job gets the defaults of an up-to-date federation. Negotiate adapts them to an older one.
 func Read(path string, given Overrides, stderr io.Writer) (*Submission, error) {
 	return ReadContext(context.Background(), path, given, stderr)
 }
 
-// ReadContext is Read, and ctx ends the download of an encoder.
+// ReadContext is like Read, but cancelling ctx stops the download of an encoder.
 func ReadContext(
 	ctx context.Context, path string, given Overrides, stderr io.Writer,
 ) (*Submission, error) {
@@ -112,12 +118,13 @@ func ReadContext(
 	}
 	if j.Name == "" {
 		return nil, usererr.WithHint(fmt.Errorf("%s: name is missing", path),
-			"give the job a name: letters, digits, ., _ and -")
+			"set name in the job file; a name may contain letters, digits, ., _ and -")
 	}
 	needsSchema := capability.Check(j.FamilyPart(), jobspec.WithoutSchema) != nil
 	if j.Schema == "" && (needsSchema || j.Validation+j.Public != "") {
 		return nil, usererr.WithHint(fmt.Errorf("%s: schema is missing", path),
-			"name the file that describes the columns, such as schema: shop.yaml, or --schema shop.yaml")
+			"specify the file that describes the columns, for example with schema: shop.yaml or --schema "+
+				"shop.yaml")
 	}
 	if j.Model == "" {
 		j.Model = j.Name
@@ -131,7 +138,7 @@ func ReadContext(
 	return s, err
 }
 
-// newSubmission reads the files that a job names, and checks the whole.
+// newSubmission reads the files that a job refers to and validates the complete job.
 func newSubmission(
 	ctx context.Context, j *job.Description, from source, stderr io.Writer,
 ) (_ *Submission, err error) {
@@ -159,10 +166,10 @@ func newSubmission(
 		return nil, yamlfile.Locate(path, err)
 	}
 	if j.Rounds > s.Spec.Rounds {
-		fmt.Fprintf(stderr, "%s: with %s the job has %d round and not %d\n", path,
+		fmt.Fprintf(stderr, "%s: with %s, the job runs %d round instead of %d\n", path,
 			jobspec.Declare(s.Spec).Family.Name, s.Spec.Rounds, j.Rounds)
 	}
-	view, _ := jobspec.View(&j.Settings, s.schema) // resolve has reported its error
+	view, _ := jobspec.View(&j.Settings, s.schema) // resolve has already reported any error
 	if note := jobspec.UnusedColumnsNote(view); note != "" {
 		fmt.Fprintf(stderr, "%s: %s\n", path, note)
 	}

@@ -10,33 +10,36 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// MasksNote says that the job could be masked and is not, or what its masks cost if they make
-// updates much larger. It is empty otherwise, and for a file that says updates: plain.
+// MasksNote returns a note about secure aggregation. For an unmasked job that could be masked, it
+// explains the trade-off. For a masked job whose updates become much larger, it gives their size.
+// It returns "" otherwise, and if the job file sets updates: plain.
 func (s *Submission) MasksNote() string {
 	switch {
 	case jobspec.Declare(s.Spec).Masks.On:
 		return s.maskingCostNote()
 	case s.file.Privacy.Updates == "" && s.couldBeMasked():
-		return "coordinators can read each node's update; privacy: {updates: masked} shows them only " +
-			"sums, but its nodes then tell no live quality and answer no queries, for good"
+		return "coordinators can read each node's update. With privacy: {updates: masked} they see " +
+			"only sums, but the job's nodes then permanently stop reporting live metrics and responding " +
+			"to queries"
 	}
 	return ""
 }
 
-// couldBeMasked reports whether the job would be accepted with that key alone.
+// couldBeMasked reports whether the job would be valid with privacy: {updates: masked} and no other
+// change.
 func (s *Submission) couldBeMasked() bool {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil || s.file.Protocol > 0 && !protocol.SecureAggregation.In(s.file.Protocol) {
 		return false
 	}
 	masked := s.source
-	masked.file.Privacy = settings.Privacy // its noise is planned already
+	masked.file.Privacy = settings.Privacy // reuse the noise that is already calibrated
 	masked.file.Privacy.Updates = fedavg.UpdatesMasked
 	_, err = masked.resolve()
 	return err == nil
 }
 
-// largeUpdateBytes is the size from which an update takes seconds on a slow line.
+// largeUpdateBytes is the size at which uploading an update takes seconds on a slow connection.
 const largeUpdateBytes = 64 << 10
 
 func (s *Submission) maskingCostNote() string {
@@ -46,16 +49,17 @@ func (s *Submission) maskingCostNote() string {
 	}
 	round := j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 1, 0)
 	masked := round.TypicalBytes()
-	sent := "masks make each node send about " + format.Bytes(masked) + " a round"
+	sent := "with secure aggregation, each node uploads about " + format.Bytes(masked) + " per round"
 	switch plain := j.UpdateBytes(); {
 	case masked < largeUpdateBytes:
 		return ""
 	case j.Adaptive && round.Tally == nil && !round.Rotates():
-		return sent + ": with shared noise, or one full step a round, the codec leaves updates exact"
+		return sent + ", because the codec does not quantise updates with shared noise or with one " +
+			"full-batch step per round"
 	case j.Counts(1) || j.Schema != nil && len(j.Schema.Tables()) > 0:
-		return sent + ", however few rows it has: masked updates cannot leave out their zeros"
+		return sent + ", however few rows it has, because masked updates cannot be sparse"
 	case 2*masked > 3*plain:
-		return fmt.Sprintf("%s, in place of %s", sent, format.Bytes(plain))
+		return fmt.Sprintf("%s instead of %s", sent, format.Bytes(plain))
 	}
 	return ""
 }

@@ -11,9 +11,9 @@ import (
 	"choir.example/internal/textencoder/vectors"
 )
 
-// NoiseNote says how many rows a private job needs. It begins with "warning:" if federations
-// usually have fewer, and otherwise with "note:". It is empty for other jobs, and for one that
-// starts from a release, which has learnt already.
+// NoiseNote returns a note on how many rows a differentially private job needs. The note starts
+// with "warning:" if that is more than typical federations have, and with "note:" otherwise.
+// NoiseNote returns "" for non-private jobs and for jobs that start from an already trained model.
 func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
 	if !s.file.Privacy.Protects() || s.Spec.Start != nil || s.Model != nil {
 		return ""
@@ -22,7 +22,7 @@ func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
 	if err != nil {
 		return ""
 	}
-	// without an answer, the smallest cohort stands in
+	// If the request fails, assume the minimum cohort.
 	fleet, _ := to.NodesBelowProtocol(ctx, protocol.CalibratedClipping.Version())
 	nodes := cmp.Or(s.Spec.Goal, max(fleet.GetNodes(), s.Spec.MinimumCohort))
 	runs, rounds := j.Declared.Runs(s.Spec)
@@ -37,15 +37,15 @@ func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
 	return ""
 }
 
-// EmbeddingsNote says what a job with an encoder and without privacy reveals; it is empty for
-// others.
+// EmbeddingsNote returns a privacy warning for a job that uses a text encoder without differential
+// privacy. It returns "" for other jobs.
 func (s *Submission) EmbeddingsNote() string {
 	if s.file.Privacy.Protects() || s.Spec.Rounds == 0 {
 		return ""
 	}
 	for c := range vectors.Columns(s.schema) {
-		return fmt.Sprintf("a vector of column %s reveals its text, so updates and the released model "+
-			"can reveal the texts of a rare class, also with masks", c.Name)
+		return fmt.Sprintf("the embeddings of column %s reveal its texts, so updates and the released "+
+			"model can reveal the texts of a rare class, even with secure aggregation", c.Name)
 	}
 	return ""
 }

@@ -23,10 +23,11 @@ import (
 var errTooLarge = errors.New("the file is too large")
 
 func tooLargeError(path string, limit int64) error {
-	return usererr.WithKind(fmt.Errorf("%s has more than %d bytes", path, limit), errTooLarge)
+	return usererr.WithKind(fmt.Errorf("%s is larger than %d bytes", path, limit), errTooLarge)
 }
 
-// readLimited reads a file or a folder of Parquet parts that a job names, of at most limit bytes.
+// readLimited reads a file, or a directory of Parquet parts. It returns an error if the data
+// exceeds limit bytes.
 func readLimited(path string, limit int64) ([]byte, error) {
 	f, err := new(readers.CSV).Open(path, &schemas.Schema{})
 	if err != nil {
@@ -40,13 +41,13 @@ func readLimited(path string, limit int64) ([]byte, error) {
 	return slices.Clip(b), err
 }
 
-// maxSetBytes returns the largest size of a job's public sets in bytes. They share a message of
-// 4 MiB with the schema and the rest of the job.
+// maxSetBytes returns the maximum total size of a job's public data sets in bytes. They must fit in
+// one 4 MiB message together with the schema and the rest of the job.
 func maxSetBytes(schema []byte) int {
 	return min(3<<20, 4<<20-128<<10-min(len(schema), jobspec.MaxSchema))
 }
 
-// readSets reads the public sets that the file at path names.
+// readSets reads the validation and public data sets of the job file at path into req.
 func readSets(
 	j *job.Description, path string, schema *schemas.Schema, req *choirv1.SubmitJobRequest,
 ) (err error) {
@@ -74,8 +75,9 @@ func readSets(
 	return nil
 }
 
-// readSet reads a public set and returns it in the form that every coordinator reads. It checks the
-// rows before anything leaves this machine, because a wrong file may hold private data.
+// readSet reads a public data set and converts it to the CSV format that all coordinator versions
+// can read. It validates the rows before anything leaves this machine, because a file chosen by
+// mistake may contain private data.
 func readSet(
 	path string, schema *schemas.Schema, format readers.Format, how readers.CSV, limit int,
 ) ([]byte, error) {
@@ -99,10 +101,11 @@ func readSet(
 	return plain.text.Bytes(), err
 }
 
-// maxCompressionRatio is how many times its size a set may unpack to on a coordinator.
+// maxCompressionRatio is the maximum ratio of uncompressed to compressed size that a coordinator
+// accepts for a data set.
 const maxCompressionRatio = 200
 
-// byteLimitWriter takes so many bytes.
+// byteLimitWriter buffers a limited number of bytes, and returns errFull beyond the limit.
 type byteLimitWriter struct {
 	text      bytes.Buffer
 	remaining int
@@ -116,7 +119,8 @@ func (w *byteLimitWriter) Write(b []byte) (int, error) {
 	return w.text.Write(b)
 }
 
-// compress compresses a set that is too large otherwise.
+// compress compresses a data set with gzip. It returns an error if the result exceeds limit bytes
+// or maxCompressionRatio.
 func compress(set []byte, path string, limit int) ([]byte, error) {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
@@ -127,7 +131,8 @@ func compress(set []byte, path string, limit int) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// withinCompressionRatio reports whether a coordinator unpacks a compressed set to its end.
+// withinCompressionRatio reports whether a coordinator can decompress the whole set without
+// exceeding maxCompressionRatio.
 func withinCompressionRatio(set []byte) bool {
 	plain, err := readers.Decompress(bytes.NewReader(set))
 	if err == nil {

@@ -17,29 +17,31 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Pushed is a model that was trained elsewhere, and how to release it.
+// Pushed is a model that was trained elsewhere, with the options for releasing it through choir
+// model push.
 type Pushed struct {
 	Model      *model.Model
-	Name       string         // under which it is released
-	Canary     cli.Percent    // share of the nodes that get it first
-	Prune      cli.Percent    // share of the weights that pruned-int8 drops; 0: no such variant
-	Validation string         // file of rows to measure variants on; empty: nodes measure them
-	Format     readers.Format // of that file
+	Name       string         // model name of the release
+	Canary     cli.Percent    // share of the nodes that get the release first
+	Prune      cli.Percent    // share of weights pruned in pruned-int8; 0 omits that variant
+	Validation string         // file of rows for evaluating variants; if empty, nodes evaluate them
+	Format     readers.Format // format of the Validation and Public files
 	CSV        readers.CSV
-	Masks      mechanism.Masks // of the nodes' measurements
+	Masks      mechanism.Masks // secure aggregation settings for the nodes' evaluations
 
-	Student       model.Architecture // zero for the usual one
-	StudentEpochs uint32             // 0 for the usual number
-	Public        string             // file of rows that the student learns from; may be empty
-	// without such a file, the student may take some of the validation rows
+	Student       model.Architecture // the zero value selects the default student
+	StudentEpochs uint32             // 0 selects the default
+	Public        string             // optional file of rows for distilling the student
+	// WantsStudent lets distillation use some of the validation rows if Public is empty.
 	WantsStudent bool
-	Stderr       io.Writer // gets notes about the student's rows
+	Stderr       io.Writer // receives notes about the distillation rows
 
-	olderProtocol bool // the coordinators have not agreed on protocol 4; see NegotiateGates
+	olderProtocol bool // the coordinators use a protocol before version 4; see NegotiateGates
 }
 
-// maxSetBytes returns the largest size of the push's sets in bytes. Images travel beside the job,
-// where as many as coordinators take fit without a loss.
+// maxSetBytes returns the maximum total size of the push's data sets in bytes. Images are sent
+// separately from the job, with a limit that fits the maximum number of images without lossy
+// compression.
 func (p *Pushed) maxSetBytes() int {
 	if p.Model.Schema.ImageInput() != "" && !p.olderProtocol {
 		return rpc.MaxPushedSets
@@ -47,8 +49,9 @@ func (p *Pushed) maxSetBytes() int {
 	return maxSetBytes(p.Model.Schema.Encode())
 }
 
-// Job returns a job of no rounds that releases the model, and the model's file. The same push
-// always has the same job name. Other settings are those of a job's file that leaves them out.
+// Job returns a request for a job with no training rounds that releases the model, and the encoded
+// model file. The job name is derived from the push's contents, so repeating a push gives the same
+// name. All other settings have their job file defaults.
 func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	if file, err = p.Model.Encode(); err != nil {
 		return nil, nil, err
@@ -56,7 +59,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	j := job.ForPush(p.Model, p.Prune, p.Student, p.StudentEpochs)
 	j.Model, j.Canary, j.GateAnswers = p.Name, p.Canary, new(!p.olderProtocol)
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
-	masks := "" // part of the name, so that a plain push that waits can be made again
+	masks := "" // hashed into the name, so a stalled unmasked push can be repeated with masks
 	if m := p.Masks; m.On {
 		j.Privacy.Updates, j.Privacy.HideAmong = mechanism.Masked, m.HideAmong
 		j.Privacy.Colluders = cmp.Or(mechanism.Colluders(m.Colluders), mechanism.NoColluders)
@@ -84,9 +87,10 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	return req, file, nil
 }
 
-// studentSuffix is the part of a job's name that tells students apart; empty for the usual one.
+// studentSuffix returns the student settings to hash into the job name, so that pushes with
+// different students get different names. It returns nil for the default student.
 func (p *Pushed) studentSuffix(public []byte) []byte {
-	student, _ := json.Marshal(p.Student) // plain numbers and texts
+	student, _ := json.Marshal(p.Student) // cannot fail: only numbers and strings
 	if string(student) == "{}" && p.StudentEpochs == 0 && public == nil {
 		return nil
 	}

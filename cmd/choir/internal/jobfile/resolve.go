@@ -18,10 +18,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// resolve returns the checked specification of the file, with the newest defaults.
+// resolve returns the validated job specification, with the defaults of the current protocol
+// version.
 func (s *source) resolve() (*choirv1.JobSpec, error) { return s.resolveFor(protocol.Current) }
 
-// resolveFor is resolve with the defaults of a protocol version.
+// resolveFor is like resolve but uses the defaults of the given protocol version.
 func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	named := s.file.Protocol
 	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
@@ -34,44 +35,48 @@ func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	return s.specOf(s.file.Complete(basis))
 }
 
-// requiredProtocol returns the oldest protocol version that nodes must speak for a new job.
-// state.SpecNeeds, which replay depends on, leaves out the student of some jobs.
+// requiredProtocol returns the minimum protocol version that nodes must support for a new job.
+// state.SpecNeeds alone is not enough: it ignores the student of some jobs, and cannot change
+// because log replay depends on it.
 func requiredProtocol(spec *choirv1.JobSpec) uint32 {
 	return max(state.SpecNeeds(spec), jobspec.StudentNeeds(spec))
 }
 
-// specOf returns the checked specification of a complete description.
+// specOf converts a description whose defaults are filled in to a validated specification.
 func (s *source) specOf(d job.Description) (*choirv1.JobSpec, error) {
 	spec, err := d.Spec(s.schema)
 	if err != nil {
 		return nil, yamlfile.Locate(s.path, err)
 	}
 	spec.Imported = s.imported
-	if n := requiredProtocol(spec); n > protocol.Oldest { // older nodes cannot read it
+	if n := requiredProtocol(spec); n > protocol.Oldest { // older nodes cannot read the specification
 		spec.Protocol = max(spec.Protocol, n)
 	}
 	if err := cmp.Or(jobspec.Declare(spec).CheckCohort(spec), state.CheckSpec(spec)); err != nil {
 		if settingErr := (*setting.Error)(nil); errors.As(err, &settingErr) {
-			err = settingErr // leave out the job's name
+			err = settingErr // drop the job name from the message
 		}
 		return nil, yamlfile.Locate(s.path, err)
 	}
 	return spec, nil
 }
 
-// AsWritten returns the job as its file names it, without the defaults that follow from the schema.
+// AsWritten returns the job as written in its file, without the defaults that depend on the schema.
 func (s *source) AsWritten() job.Description { return s.file }
 
-// Federation tells what a job's defaults depend on besides its schema.
+// Federation provides the information from the coordinators that a job's defaults depend on.
 type Federation interface {
-	// NodesBelowProtocol returns a status with the nodes that lack a protocol.
+	// NodesBelowProtocol returns a status that lists the nodes that do not support the given
+	// protocol version.
 	NodesBelowProtocol(ctx context.Context, version uint32) (*choirv1.StatusReply, error)
-	// ReleaseWithSettings returns a release with its algorithm, or nil if there is no such release.
+	// ReleaseWithSettings returns a release including its training settings. It returns nil if the
+	// release does not exist.
 	ReleaseWithSettings(context.Context, *choirv1.ReleaseRef) (*choirv1.Release, error)
 }
 
 // Negotiate adapts the job's defaults to a federation. A job that starts from a release inherits
-// its architecture and inputs. Older nodes or coordinators get the earlier defaults, with a note.
+// the release's architecture and inputs. If some nodes or coordinators run an older version, the
+// job falls back to earlier defaults, and Negotiate prints a note to stderr.
 func (s *Submission) Negotiate(ctx context.Context, to Federation, stderr io.Writer) error {
 	if err := s.negotiateZone(ctx, to, stderr); err != nil {
 		return err
@@ -101,13 +106,14 @@ func (s *Submission) Negotiate(ctx context.Context, to Federation, stderr io.Wri
 	if err := s.negotiateGates(ctx, to, stderr); err != nil {
 		return err
 	}
-	if version > 0 { // not one that is published meanwhile
+	if version > 0 { // pin the version, in case a newer release is published concurrently
 		s.Spec.Start.Version = version
 	}
 	return nil
 }
 
-// inheritSettings returns the version of the release whose settings the job took, or 0.
+// inheritSettings applies the settings of the release that the job starts from, and returns the
+// release's version. It returns 0 if there is nothing to inherit.
 func (s *Submission) inheritSettings(ctx context.Context, from Federation) (uint64, error) {
 	ref := s.Spec.Start
 	if ref == nil {
@@ -116,22 +122,23 @@ func (s *Submission) inheritSettings(ctx context.Context, from Federation) (uint
 	rel, err := from.ReleaseWithSettings(ctx, ref)
 	if err == nil && rel != nil && len(rel.Algorithm) == 0 && !rel.Deleted &&
 		len(s.file.Architecture.Frozen) > 0 {
-		return 0, usererr.WithHint(errors.New("architecture.frozen: the coordinators cannot freeze layers"),
-			"upgrade all of them")
+		return 0, usererr.WithHint(errors.New("architecture.frozen: the coordinators are too old to "+
+			"support frozen layers"),
+			"upgrade all coordinators")
 	}
 	if err != nil || len(rel.GetAlgorithm()) == 0 {
-		return 0, err // if nil, the coordinator is older, or will say what is wrong with the release
+		return 0, err // if err is nil, the coordinator is older or will reject the release on submission
 	}
 	s.start, err = jobspec.Settings(&choirv1.JobSpec{Name: rel.Job, Algorithm: rel.Algorithm})
 	if err != nil {
-		return 0, usererr.WithHint(fmt.Errorf("start: %w", err), "upgrade this program")
+		return 0, usererr.WithHint(fmt.Errorf("start: %w", err), "upgrade choir on this machine")
 	}
 	s.Spec, err = s.resolve()
 	return rel.Version, err
 }
 
-// negotiateProtocol falls back on the earlier defaults if the federation needs them and they
-// suffice.
+// negotiateProtocol falls back to the earlier defaults if the federation does not support the tuned
+// defaults and the job is valid without them.
 func (s *Submission) negotiateProtocol(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.file.HasDefaultSettings() || !protocol.TunedDefaults.In(s.Spec.Protocol) {
 		return nil
@@ -144,18 +151,19 @@ func (s *Submission) negotiateProtocol(ctx context.Context, to Federation, stder
 	older, err := s.resolveFor(protocol.TunedDefaults.Version() - 1)
 	if err != nil || protocol.TunedDefaults.In(older.Protocol) {
 		if !protocol.TunedDefaults.In(s.file.Protocol) {
-			fmt.Fprintf(stderr, "choir: the job needs protocol %d, but %s\n",
+			fmt.Fprintf(stderr, "choir: the job requires protocol %d, but %s\n",
 				protocol.TunedDefaults.Version(), why)
 		}
 		return nil
 	}
 	s.Spec = older
-	fmt.Fprintf(stderr, "choir: the job gets the earlier, weaker defaults, because %s\n", why)
+	fmt.Fprintf(stderr, "choir: the job falls back to the weaker defaults of earlier versions "+
+		"because %s\n", why)
 	return nil
 }
 
-// negotiatePersonal leaves out the default of personal models if coordinators are too old for it.
-// Older nodes just serve the shared model.
+// negotiatePersonal disables the default of personal models if the coordinators are too old to
+// support them. Older nodes need no fallback: they serve the federated model.
 func (s *Submission) negotiatePersonal(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.Spec.Personalise || s.file.Personalise != nil {
 		return nil
@@ -163,28 +171,29 @@ func (s *Submission) negotiatePersonal(ctx context.Context, to Federation, stder
 	fleet, err := to.NodesBelowProtocol(ctx, protocol.PersonalModels.Version())
 	if err == nil && !protocol.PersonalModels.In(fleet.Protocol) {
 		s.Spec.Personalise = false
-		fmt.Fprintf(stderr, "choir: nodes will serve the shared model as it is, because the "+
-			"coordinators have agreed on protocol %d; upgrade all of them\n",
+		fmt.Fprintf(stderr, "choir: nodes will serve the federated model without personalisation "+
+			"because the coordinators use protocol %d; upgrade all coordinators\n",
 			protocol.Of(fleet.Protocol))
 	}
 	return err
 }
 
-// outdatedReason says what keeps the job from using a feature and how to fix that, or returns "".
-// Nodes outside where count, too, because they serve the job's releases.
+// outdatedReason returns the reason why the job cannot use a protocol feature, and how to fix it.
+// It returns "" if the job can use the feature. Nodes that the job's where key excludes also count,
+// because they serve the job's releases.
 func (s *Submission) outdatedReason(
 	ctx context.Context, to Federation, f protocol.Feature,
 ) (string, error) {
 	named := s.file.Protocol
 	if named > 0 && !f.In(named) {
-		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
+		return fmt.Sprintf("the job file sets protocol: %d; remove that key", named), nil
 	}
 	fleet, err := to.NodesBelowProtocol(ctx, f.Version())
 	switch {
 	case err != nil:
 		return "", err
 	case !f.In(fleet.Protocol):
-		return fmt.Sprintf("the coordinators have agreed on protocol %d; upgrade all of them",
+		return fmt.Sprintf("the coordinators use protocol %d; upgrade all coordinators",
 			protocol.Of(fleet.Protocol)), nil
 	case fleet.OlderCount == 0 || named > 0:
 		return "", nil
@@ -193,7 +202,7 @@ func (s *Submission) outdatedReason(
 	if more := int(fleet.OlderCount) - len(fleet.OlderNodes); more > 0 {
 		names += fmt.Sprintf(" and %d more", more)
 	}
-	return fmt.Sprintf("these nodes were last seen with an older program: %s; "+
-		"upgrade or revoke them, or set protocol: %d to train and release without them",
+	return fmt.Sprintf("these nodes were last seen running an older version of choir: %s; upgrade "+
+		"or revoke them, or set protocol: %d to train and release without them",
 		names, f.Version()), nil
 }

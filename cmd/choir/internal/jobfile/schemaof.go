@@ -6,8 +6,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// SchemaOf returns the path of the schema that a job's file names; empty if it names none, or is an
-// experiment's.
+// SchemaOf returns the path of the schema that a job file names. It returns "" if the file names no
+// schema or is an experiment file.
 func SchemaOf(path string) (string, error) {
 	j := job.Defaults()
 	if _, err := yamlfile.ReadLines(path, &j); experimentKey(err) != "" {

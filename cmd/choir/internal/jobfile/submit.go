@@ -14,7 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Submit fits the job to a federation and submits it. It prints notes and warnings to stderr.
+// Submit adapts the job's defaults to a federation and submits the job. It prints notes and
+// warnings to stderr.
 func (s *Submission) Submit(
 	ctx context.Context, f *client.Federation, stderr io.Writer,
 ) (err error) {
@@ -38,8 +39,9 @@ func (s *Submission) Submit(
 			fmt.Fprintln(stderr, "choir:", caveat)
 		}
 		if settings.Privacy.Protects() && s.schema != nil {
-			fmt.Fprintln(stderr, "choir: note: epsilon does not cover the schema; if it was drafted from "+
-				"the nodes' rows, its categories and ranges tell something about them")
+			fmt.Fprintln(stderr, "choir: note: the privacy guarantee (epsilon) does not cover the schema; "+
+				"if the schema was drafted from the nodes' rows, its categories and ranges reveal "+
+				"information about those rows")
 		}
 	}
 	client.PrintWarnings(stderr, reply.Warnings)
@@ -64,15 +66,15 @@ func (s *Submission) Submit(
 	return nil
 }
 
-// Replace submits the job as an update of the present one. renew and narrow are as in
-// choirv1.SubmitJobRequest.
+// Replace submits the job as an update of the existing job present. renew and narrow set
+// RenewStatistics and Narrow in choirv1.SubmitJobRequest.
 func (s *Submission) Replace(
 	ctx context.Context, f *client.Federation, present *choirv1.JobStatus, renew, narrow bool,
 	stderr io.Writer,
 ) (*choirv1.SubmitJobReply, error) {
 	if present.Spec == nil {
-		return nil, usererr.WithHint(fmt.Errorf("updates of jobs need protocol %d, and this coordinator "+
-			"is older", protocol.JobUpdates.Version()), "upgrade all coordinators")
+		return nil, usererr.WithHint(fmt.Errorf("updating a job requires protocol %d, which this "+
+			"coordinator does not support", protocol.JobUpdates.Version()), "upgrade all coordinators")
 	}
 	if err := s.NegotiateUpdate(ctx, f, present.Spec, stderr); err != nil {
 		return nil, client.Explain(err)

@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// negotiateZone leaves out the schema's zone, which drafts write unasked, if members are too old
-// for it.
+// negotiateZone removes the time zone from the schema if nodes or coordinators are too old to
+// support time zones. Drafted schemas include a zone even if the user did not ask for one.
 func (s *Submission) negotiateZone(ctx context.Context, to Federation, stderr io.Writer) error {
 	if s.schema == nil || s.schema.Zone() == "" {
 		return nil
@@ -26,7 +26,8 @@ func (s *Submission) negotiateZone(ctx context.Context, to Federation, stderr io
 	return err
 }
 
-// NegotiateZone does the same for a pushed model, which older nodes could not read otherwise.
+// NegotiateZone removes the time zone from a pushed model's schema if nodes or coordinators are too
+// old to support time zones. Older nodes could not read the model otherwise.
 func (p *Pushed) NegotiateZone(ctx context.Context, to Federation) error {
 	if p.Model.Schema.Zone() == "" {
 		return nil
@@ -41,13 +42,15 @@ func (p *Pushed) NegotiateZone(ctx context.Context, to Federation) error {
 }
 
 const (
-	withoutZone = "choir: the %s leaves out the zone %s, and takes hours as they are written unless " +
-		"a node's table has a zone, because %s\n"
-	noZones    = "no zones"
-	olderNodes = "some nodes were last seen with a program that knows %s; upgrade or revoke them"
+	withoutZone = "choir: the %s omits the time zone %s, so times are used as written unless a " +
+		"node's table has a zone. Reason: %s\n"
+	noZones    = "time zones"
+	olderNodes = "some nodes were last seen running a version of choir that does not support %s; " +
+		"upgrade or revoke them"
 )
 
-// unsupportedJobReason is unsupportedReason for a job, which can also do without the older nodes.
+// unsupportedJobReason is like unsupportedReason, but also suggests running the job without the
+// older nodes.
 func (s *Submission) unsupportedJobReason(
 	ctx context.Context, to Federation, f protocol.Feature, lack string,
 ) (string, error) {
@@ -55,21 +58,23 @@ func (s *Submission) unsupportedJobReason(
 	return unsupportedReason(ctx, to, f, s.file.Protocol, lack, otherFix)
 }
 
-// unsupportedReason says what keeps a job or release from using a feature and how to fix that, or
-// returns "". named is the protocol that the job's file names, or 0. lack completes the sentence
-// "older programs know …". otherFix follows the advice to upgrade older nodes.
+// unsupportedReason returns the reason why a job or release cannot use a protocol feature, and how
+// to fix it. It returns "" if the feature can be used.
+//
+// named is the protocol version that the job file sets, or 0. lack names the feature, and completes
+// the phrase "does not support …". otherFix is appended to the advice to upgrade older nodes.
 func unsupportedReason(
 	ctx context.Context, to Federation, f protocol.Feature, named uint32, lack, otherFix string,
 ) (string, error) {
 	if named > 0 && !f.In(named) {
-		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
+		return fmt.Sprintf("the job file sets protocol: %d; remove that key", named), nil
 	}
 	fleet, err := to.NodesBelowProtocol(ctx, f.Version())
 	switch {
 	case err != nil:
 		return "", err
 	case !f.In(fleet.Protocol):
-		return fmt.Sprintf("the coordinators have agreed on protocol %d; upgrade all of them",
+		return fmt.Sprintf("the coordinators use protocol %d; upgrade all coordinators",
 			protocol.Of(fleet.Protocol)), nil
 	case fleet.OlderCount > 0 && named == 0:
 		return fmt.Sprintf(olderNodes, lack) + otherFix, nil
@@ -77,7 +82,9 @@ func unsupportedReason(
 	return "", nil
 }
 
-// ZoneNote warns of a job whose releases would give one instant several hours; empty for others.
+// ZoneNote returns a warning if the job derives inputs from a time column that has no time zone.
+// Predictions then depend on the UTC offset in which a time is written. It returns "" for other
+// jobs.
 func (s *Submission) ZoneNote() string {
 	if s.schema == nil || s.schema.Zone() != "" || s.zoneOmitted {
 		return ""
@@ -86,7 +93,8 @@ func (s *Submission) ZoneNote() string {
 	if at < 0 {
 		return ""
 	}
-	return fmt.Sprintf("column %s has no zone, so outside a node the job's releases answer 14:30Z "+
-		"otherwise than 16:30+02:00; for one answer, give it one in %s, such as zone: Europe/Berlin, "+
-		"and submit that as a new job", s.schema.Columns[at].Of, s.SchemaFile)
+	return fmt.Sprintf("column %s has no time zone, so outside a node the job's releases predict "+
+		"differently for 14:30Z and 16:30+02:00, although they are the same instant; to fix this, set "+
+		"a zone in %s, such as zone: Europe/Berlin, and submit a new job",
+		s.schema.Columns[at].Of, s.SchemaFile)
 }

@@ -10,33 +10,35 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// TrafficNote says what a training round costs each node, and suggests the adaptive codec where it
-// would save seconds. It is empty for a job without rounds, or whose model is not known yet.
+// TrafficNote returns an estimate of each node's network traffic per training round. It suggests
+// the adaptive codec if that would save seconds of transfer time. It returns "" if the job has no
+// rounds or its model is not known yet.
 func (s *Submission) TrafficNote() string {
 	j, err := jobspec.Parse(s.Spec, nil)
 	if err != nil || s.Spec.Rounds == 0 {
 		return ""
 	}
 	c := traffic.Of(j)
-	note := fmt.Sprintf("a round costs each node about %s down and %s up",
+	note := fmt.Sprintf("per round, each node downloads about %s and uploads about %s",
 		format.Bytes(c.Down), format.Bytes(c.Up))
 	if c.UpperBound {
-		note = fmt.Sprintf("a round costs each node about %s down, and up to %s up",
+		note = fmt.Sprintf("per round, each node downloads about %s and uploads at most %s",
 			format.Bytes(c.Down), format.Bytes(c.Up))
 	}
 	if c.First > c.Down {
-		note += fmt.Sprintf(", after a first download of %s", format.Bytes(c.First))
+		note += fmt.Sprintf(", after an initial download of %s", format.Bytes(c.First))
 	}
 	if coded, ok := s.withCodec(); ok && traffic.BenefitsFromCodec(j) {
 		c = traffic.Of(coded)
-		note += fmt.Sprintf("; with compression: {codec: adaptive} it would be %s and at most %s",
+		note += fmt.Sprintf("; with compression: {codec: adaptive} it would download %s and upload "+
+			"at most %s",
 			format.Bytes(c.Down), format.Bytes(c.Up))
 	}
 	return note
 }
 
-// withCodec returns the job with the adaptive codec, unless its file has chosen a compression or
-// rules the codec out.
+// withCodec returns the job with the adaptive codec enabled. ok is false if the job file sets
+// compression or has settings that exclude the codec.
 func (s *Submission) withCodec() (_ jobspec.Job, ok bool) {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil || s.setsCompression() ||
@@ -44,7 +46,7 @@ func (s *Submission) withCodec() (_ jobspec.Job, ok bool) {
 		return jobspec.Job{}, false
 	}
 	coded := s.source
-	coded.file.Privacy = settings.Privacy // its noise is planned already
+	coded.file.Privacy = settings.Privacy // reuse the noise that is already calibrated
 	coded.file.Compression.Codec = fedavg.CodecAdaptive
 	spec, err := coded.resolve()
 	if err != nil {

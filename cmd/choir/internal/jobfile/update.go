@@ -13,18 +13,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// NegotiateUpdate is Negotiate for a file that updates a job. The job keeps the defaults that it
-// was submitted with: of the defaults of all protocol versions, the file gets those that change
-// least.
+// NegotiateUpdate is like Negotiate for a file that updates an existing job. The job should keep
+// the defaults that it was submitted with, so NegotiateUpdate tries the defaults of each protocol
+// version and uses those that change the fewest settings.
 func (s *Submission) NegotiateUpdate(
 	ctx context.Context, to Federation, present *choirv1.JobSpec, stderr io.Writer,
 ) (err error) {
-	if s.Spec.Start != nil { // the job has inherited from that release, which may be gone
+	if s.Spec.Start != nil { // use the existing job's settings; the starting release may be deleted
 		if s.start, err = jobspec.Settings(present); err != nil {
 			return err
 		}
 	}
-	// it has no zone, and may have older nodes
+	// If the existing job has no time zone, older nodes may be participating in it.
 	if !protocol.TimeZones.In(state.SchemaNeeds(present.Schema)) {
 		if err := s.negotiateZone(ctx, to, stderr); err != nil {
 			return err
@@ -42,7 +42,7 @@ func (s *Submission) NegotiateUpdate(
 	}
 	s.imported = s.imported && present.Imported || s.Spec.Start != nil && present.Imported
 	minChanges := -1
-	untuned := protocol.TunedDefaults.Version() - 1 // earlier versions have the same defaults
+	untuned := protocol.TunedDefaults.Version() - 1 // all earlier versions have the same defaults
 	for version := uint32(protocol.Current); version >= untuned; version-- {
 		spec, err := s.resolveFor(version)
 		if err != nil && minChanges < 0 {
@@ -61,7 +61,8 @@ func (s *Submission) NegotiateUpdate(
 	return s.warnAboutOlderNodes(ctx, to, protocol.Of(present.Protocol), stderr)
 }
 
-// warnAboutOlderNodes says so if an update raises the job's protocol while there are older nodes.
+// warnAboutOlderNodes prints a warning if an update raises the job's protocol version and some
+// nodes do not support that version.
 func (s *Submission) warnAboutOlderNodes(
 	ctx context.Context, to Federation, before uint32, stderr io.Writer,
 ) error {
@@ -70,8 +71,8 @@ func (s *Submission) warnAboutOlderNodes(
 	}
 	fleet, err := to.NodesBelowProtocol(ctx, s.Spec.Protocol)
 	if fleet.GetOlderCount() > 0 {
-		fmt.Fprintf(stderr, "choir: the update needs protocol %d, and leaves out %s last seen with an "+
-			"older one; see choir cluster nodes\n", s.Spec.Protocol,
+		fmt.Fprintf(stderr, "choir: the updated job requires protocol %d, which excludes %s last seen "+
+			"running an older version; see choir cluster nodes\n", s.Spec.Protocol,
 			format.Count(fleet.OlderCount, "node"))
 	}
 	return err

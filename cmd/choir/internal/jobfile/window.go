@@ -7,7 +7,8 @@ import (
 	"choir.example/internal/job/protect"
 )
 
-// checkWindow refuses what the specification does not show: it has neither keys nor public rows.
+// checkWindow checks the requirements of a job with a window that the specification cannot show:
+// the table must have a key, and a recurring job may need public validation rows.
 func (s *Submission) checkWindow() error {
 	if s.file.Window == "" {
 		return nil
@@ -17,13 +18,15 @@ func (s *Submission) checkWindow() error {
 		return err
 	}
 	if !table.Keyed() {
-		return setting.Errorf("window", " needs a key in schema %s, or a row that is exported again "+
-			"would get a new budget; give its id column key: true, here and on the nodes", table.Name)
+		return setting.Errorf("window", " requires a key in schema %s, because otherwise a row that is "+
+			"exported again would get a new privacy budget; set key: true on the id column, both here and "+
+			"on the nodes", table.Name)
 	}
 	return jobspec.Declare(s.Spec).CheckJudged(s.Spec, s.file.Validation != "")
 }
 
-// WindowNote explains the job's window to whoever submits it; empty if it has none.
+// WindowNote returns an explanation of the job's window for the operator. It returns "" if the job
+// has no window.
 func (s *Submission) WindowNote() string {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil || settings.Privacy.Window == 0 {

@@ -11,8 +11,9 @@ import (
 	"strings"
 )
 
-// readLogin returns the user and the password, each from its variable or else from
-// ~/.mlflow/credentials. As in MLflow's client, a file that cannot be read counts as empty.
+// readLogin returns the MLflow user name and password. Each comes from its environment variable or,
+// if that is unset, from ~/.mlflow/credentials. As in MLflow's client, an unreadable file is
+// treated as empty.
 func readLogin() (user, password string) {
 	var text []byte
 	home, err := os.UserHomeDir()
@@ -24,8 +25,8 @@ func readLogin() (user, password string) {
 	return get("MLFLOW_TRACKING_USERNAME"), get("MLFLOW_TRACKING_PASSWORD")
 }
 
-// iniSection returns the one-line values of a section, as Python's configparser reads them: keys
-// are in lower case, a comment takes a whole line, and %% stands for %.
+// iniSection returns the single-line values of an INI section. It follows Python's configparser:
+// keys are converted to lower case, comments occupy whole lines, and %% is an escaped %.
 func iniSection(text, name string) map[string]string {
 	values, inside := map[string]string{}, false
 	for line := range strings.Lines(text) {
@@ -33,7 +34,7 @@ func iniSection(text, name string) map[string]string {
 		switch at := strings.IndexAny(line, "=:"); {
 		case strings.HasPrefix(line, "["):
 			inside = strings.HasPrefix(line, "["+name+"]")
-		case inside && at > 0: // the key of a comment begins with # or ;, so nobody asks for it
+		case inside && at > 0: // comments yield keys that start with # or ;, which are never looked up
 			key := strings.ToLower(strings.TrimSpace(line[:at]))
 			values[key] = strings.ReplaceAll(strings.TrimSpace(line[at+1:]), "%%", "%")
 		}
@@ -41,7 +42,8 @@ func iniSection(text, name string) map[string]string {
 	return values
 }
 
-// tlsTransport returns a transport with the certificates that the environment names.
+// tlsTransport returns a transport that uses the certificates named by MLflow's environment
+// variables.
 func tlsTransport() (http.RoundTripper, error) {
 	const serverVariable, clientVariable = "MLFLOW_TRACKING_SERVER_CERT_PATH",
 		"MLFLOW_TRACKING_CLIENT_CERT_PATH"
@@ -57,7 +59,7 @@ func tlsTransport() (http.RoundTripper, error) {
 	if client != "" {
 		pair, err := tls.LoadX509KeyPair(client, client)
 		if err != nil {
-			return nil, fmt.Errorf("%s: want a PEM file with a certificate and its unencrypted key: %w",
+			return nil, fmt.Errorf("%s: expected a PEM file with a certificate and its unencrypted key: %w",
 				clientVariable, err)
 		}
 		config.Certificates = []tls.Certificate{pair}
@@ -70,7 +72,7 @@ func tlsTransport() (http.RoundTripper, error) {
 // readRoots reads the certificates in a PEM file, or in the files of a directory.
 func readRoots(path string) (*x509.CertPool, error) {
 	files := []string{path}
-	entries, _ := os.ReadDir(path) // a file has none
+	entries, _ := os.ReadDir(path) // no entries if path is a file
 	for _, entry := range entries {
 		files = append(files, filepath.Join(path, entry.Name()))
 	}

@@ -9,17 +9,17 @@ import (
 	"strings"
 )
 
-// Longer keys and values are cut. All versions of MLflow since 2.0 take these lengths, also with
-// a prefix.
+// Keys and values are truncated to these lengths. All versions of MLflow since 2.0 accept them,
+// even after a prefix is added.
 const (
 	maxKey   = 240
 	maxValue = 500
 )
 
-// flatten returns the leaves of a value's JSON, under keys such as local.epochs. A list is one
-// leaf. Empty ones are left out.
+// flatten converts a value to JSON and returns its leaves under dotted keys, such as local.epochs.
+// A list counts as one leaf. Empty strings and nulls are omitted.
 func flatten(prefix string, value any) (leaves []pair) {
-	text, _ := json.Marshal(value) // what JSON cannot hold is not reported
+	text, _ := json.Marshal(value) // values that JSON cannot encode are skipped
 	var fields map[string]json.RawMessage
 	if bytes.HasPrefix(text, []byte("{")) && json.Unmarshal(text, &fields) == nil {
 		for _, key := range slices.Sorted(maps.Keys(fields)) {
@@ -28,7 +28,7 @@ func flatten(prefix string, value any) (leaves []pair) {
 		return leaves
 	}
 	leaf := string(text)
-	_ = json.Unmarshal(text, &leaf) // only a string loses its quotes
+	_ = json.Unmarshal(text, &leaf) // unquotes strings, and leaves other values unchanged
 	if leaf == "" || string(text) == "null" {
 		return nil
 	}
@@ -38,8 +38,8 @@ func flatten(prefix string, value any) (leaves []pair) {
 	return []pair{{validKey(prefix), leaf}}
 }
 
-// validKey replaces the characters that MLflow refuses in a key, as in a trainer's recall@5. A key
-// must also be a clean relative path.
+// validKey replaces the characters that MLflow rejects in a key with underscores, such as the @ in
+// a trainer's metric recall@5. MLflow also requires a key to be a clean relative path.
 func validKey(key string) string {
 	key = key[:min(len(key), maxKey)]
 	clean := path.Clean(key) == key && key != "." && key[0] != '/' && !strings.HasPrefix(key, "..")

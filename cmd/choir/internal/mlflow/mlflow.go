@@ -1,14 +1,14 @@
-// Package mlflow reports a run to an MLflow server, by its REST API: settings, metrics and tags,
-// but no files.
+// Package mlflow logs a run's settings, metrics and tags to an MLflow tracking server through its
+// REST API. It does not upload files. Commands with the --mlflow flag use it as follows:
 //
 //	server, err := flag.Server()
 //	run := server.Start(name, identity, os.Stderr)
 //	run.Settings(settings)
-//	run.Metrics("", round, time.Now(), figures)
+//	run.Metrics("", round, time.Now(), metrics)
 //	run.End(mlflow.Finished)
 //
-// A goroutine sends in the background, and tries again after errors. Only End waits for it,
-// briefly. No trouble of the server's is an error of the caller's; it is a warning.
+// A background goroutine sends the data and retries after errors. Only End waits for it, with a
+// timeout. Server failures are printed as warnings and are never returned to the caller.
 package mlflow
 
 import (
@@ -24,10 +24,10 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Status is MLflow's word for where a run stands.
+// Status is the status of a run in MLflow.
 type Status string
 
-// A run ends with one of the exported statuses.
+// Run statuses. Pass one of the exported values to Run.End.
 const (
 	running  Status = "RUNNING"
 	Finished Status = "FINISHED"
@@ -36,33 +36,34 @@ const (
 )
 
 const (
-	flushInterval = time.Second     // between deliveries, so that quick rounds share a request
+	flushInterval = time.Second     // between uploads, so that fast rounds share a request
 	retryDelay    = 5 * time.Second // after an error
-	// End gives up once the server has owed an answer for patience, but waits at least minEndWait for
-	// one, and at most maxEndWait in all.
+	// End gives up once a request has had no response for responseTimeout. It waits at least
+	// minEndWait for a response, and at most maxEndWait in total.
 	responseTimeout = 5 * time.Second
 	minEndWait      = 250 * time.Millisecond
 	maxEndWait      = time.Minute
-	// maxPendingMetrics bounds the metrics that wait for a server that is down. They take about 60 MB.
+	// maxPendingMetrics limits the number of metrics that are buffered while the server is down. A
+	// full buffer uses about 60 MB.
 	maxPendingMetrics = 1 << 20
 )
 
-// Run is a run in MLflow. One goroutine calls its methods.
+// Run is a run in MLflow. Its methods must be called from a single goroutine.
 type Run struct {
 	url    string
 	stderr io.Writer
 	warned bool
 	cancel context.CancelFunc
-	wake   chan struct{} // there are new entries
+	wake   chan struct{} // signals that there are new entries
 	ending chan struct{} // closed by End
-	done   chan struct{} // closed when the goroutine has ended; then page is set
-	page   string        // address of the run's page, if all was delivered
+	done   chan struct{} // closed when uploadLoop returns; page may be read after that
+	page   string        // URL of the run's page; empty unless the final upload succeeded
 
 	mu            sync.Mutex // guards the fields below
 	pending       entries
-	dropped       bool      // metrics beyond maxPendingMetrics
-	lastErr       error     // of the last delivery
-	awaitingSince time.Time // since when the server owes an answer; zero if it owes none
+	dropped       bool      // true if metrics beyond maxPendingMetrics were dropped
+	lastErr       error     // error of the last upload
+	awaitingSince time.Time // start of the wait for a response; zero if none is outstanding
 }
 
 type entries struct {
@@ -71,29 +72,32 @@ type entries struct {
 	status       Status
 }
 
-// Start begins to report. It continues the experiment's run with the same identity, if there is
-// one, and adds only what that lacks. Warnings go to stderr. The caller must call End.
+// Start starts logging a run. If the experiment already has a run with the same identity, Start
+// resumes that run and sends only the missing data. Warnings go to stderr. The caller must call
+// End.
 func (s *Server) Start(name, identity string, stderr io.Writer) *Run {
-	ctx, cancel := context.WithCancel(context.Background()) // an interrupted run is reported, too
+	// independent of the caller, so interrupted runs are logged too
+	ctx, cancel := context.WithCancel(context.Background())
 	r := &Run{url: s.url, stderr: stderr, cancel: cancel, wake: make(chan struct{}, 1),
 		ending: make(chan struct{}), done: make(chan struct{}), pending: entries{status: running}}
 	d := &uploader{server: s, name: name, id: fmt.Sprintf("%.16x", sha256.Sum256([]byte(identity))),
 		startTime: time.Now(), onSuccess: func() {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			r.awaitingSince = time.Now() // for the next request
+			r.awaitingSince = time.Now() // restart the timeout for the next request
 		}}
 	go r.uploadLoop(ctx, d)
 	return r
 }
 
-// Settings reports the leaves of a value's JSON as parameters.
+// Settings logs the fields of settings, flattened from its JSON encoding, as MLflow parameters.
 func (r *Run) Settings(settings any) {
 	leaves := flatten("", settings)
 	r.add(func(e *entries) { e.params = mergePairs(e.params, leaves) })
 }
 
-// Tags reports the leaves of a value's JSON as tags, whose names begin with choir.
+// Tags logs the fields of tags, flattened from its JSON encoding, as MLflow tags with the prefix
+// "choir.".
 func (r *Run) Tags(tags any) {
 	leaves := flatten("choir", tags)
 	r.add(func(e *entries) { e.tags = mergePairs(e.tags, leaves) })
@@ -110,15 +114,16 @@ func mergePairs(old, later []pair) (all []pair) {
 	return append(all, later...)
 }
 
-// Metrics reports the numbers in a value's JSON, under a prefix that may be empty. A metric counts
-// only if its step is higher than its earlier ones. The zero time stands for the run's start. The
-// server merges equal entries, so with the same times two processes may report at once.
+// Metrics logs the numeric fields of figures, flattened from its JSON encoding, as MLflow metrics
+// under an optional prefix. A value is sent only if its step is higher than all earlier steps of
+// the same metric. A zero time means the start time of the run. The server deduplicates identical
+// entries, so two processes can log the same run concurrently if they use the same times.
 func (r *Run) Metrics(prefix string, step int64, at time.Time, figures any) {
 	leaves := flatten(prefix, figures)
 	r.add(func(e *entries) {
 		for _, leaf := range leaves {
 			value, err := strconv.ParseFloat(leaf.Value, 64)
-			if err != nil || value-value != 0 { // a text, even NaN or Inf
+			if err != nil || value-value != 0 { // skip strings, including "NaN" and "Inf"
 				continue
 			}
 			r.dropped = r.dropped || len(e.metrics) >= maxPendingMetrics
@@ -129,7 +134,8 @@ func (r *Run) Metrics(prefix string, step int64, at time.Time, figures any) {
 	})
 }
 
-// add changes what waits, and warns of the first trouble.
+// add applies change to the pending entries and wakes the upload loop. It prints a warning for the
+// first upload error.
 func (r *Run) add(change func(*entries)) {
 	r.mu.Lock()
 	change(&r.pending)
@@ -141,7 +147,7 @@ func (r *Run) add(change func(*entries)) {
 	}
 	if lastErr != nil && !r.warned {
 		r.warned = true
-		r.warn("takes no reports now, and will be tried again", lastErr.Error())
+		r.warn("is not accepting data; choir will retry", lastErr.Error())
 	}
 }
 
@@ -149,7 +155,8 @@ func (r *Run) warn(what, why string) {
 	fmt.Fprintf(r.stderr, "warning: MLflow at %s %s: %s\n", r.url, what, format.OneLine(why))
 }
 
-// uploadLoop sends what waits, until it has tried twice after End.
+// uploadLoop uploads the pending entries until End is called. It then makes up to two attempts at
+// the final upload.
 func (r *Run) uploadLoop(ctx context.Context, d *uploader) {
 	defer close(r.done)
 	for {
@@ -159,7 +166,7 @@ func (r *Run) uploadLoop(ctx context.Context, d *uploader) {
 		}
 		e := r.takePending()
 		err := d.send(ctx, e)
-		if err != nil && e.status != running { // there is no later chance
+		if err != nil && e.status != running { // this is the final upload, so retry immediately
 			err = d.send(ctx, e)
 		}
 		if ctx.Err() != nil {
@@ -187,7 +194,8 @@ func (r *Run) uploadLoop(ctx context.Context, d *uploader) {
 	}
 }
 
-// takePending returns what waits. The metrics stay until they are delivered.
+// takePending returns the pending entries. Metrics remain pending until recordOutcome confirms
+// their upload.
 func (r *Run) takePending() entries {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -197,8 +205,8 @@ func (r *Run) takePending() entries {
 	return r.pending
 }
 
-// recordOutcome records how the delivery of e went. Only a server that hangs goes on owing its
-// answer.
+// recordOutcome records the result of uploading e. It resets the response timer unless the upload
+// failed after responseTimeout, which indicates a server that hangs.
 func (r *Run) recordOutcome(e entries, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -211,7 +219,8 @@ func (r *Run) recordOutcome(e entries, err error) {
 	}
 }
 
-// End reports the rest and the status, and says where the run is, or that it is incomplete.
+// End uploads the remaining entries and the final status. It prints the URL of the run, or a
+// warning if the upload is incomplete.
 func (r *Run) End(status Status) {
 	r.mu.Lock()
 	r.pending.status = status
@@ -222,20 +231,22 @@ func (r *Run) End(status Status) {
 	<-r.done
 	switch {
 	case r.page == "":
-		why := "it does not answer"
+		why := "the server is not responding"
 		if r.lastErr != nil {
 			why = r.lastErr.Error()
 		}
-		r.warn("lacks some or all of this run", why)
-		fmt.Fprintln(r.stderr, "hint: to deliver it, repeat job watch, or simulate run with --resume")
+		r.warn("is missing some or all of this run", why)
+		fmt.Fprintln(r.stderr, "hint: to upload the missing data, repeat choir job watch, or repeat "+
+			"choir simulate run with --resume")
 	case r.dropped:
-		r.warn("lacks the later rounds of this run", "too many metrics had to wait")
+		r.warn("is missing the later rounds of this run", "the buffer of unsent metrics overflowed")
 	default:
 		fmt.Fprintln(r.stderr, "reported to MLflow:", format.OneLine(r.page))
 	}
 }
 
-// awaitUpload waits for the last delivery while the server answers.
+// awaitUpload waits for the final upload. It gives up if the server stops responding, or after
+// maxEndWait.
 func (r *Run) awaitUpload() {
 	for end := time.Now().Add(maxEndWait); time.Now().Before(end); {
 		select {

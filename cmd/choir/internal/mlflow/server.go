@@ -17,45 +17,47 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Flag is --mlflow.
+// Flag defines the --mlflow flag.
 type Flag struct {
-	MLflow *string `name:"mlflow" help:"Report settings, metrics and the model's digest to this MLflow server. It reads MLFLOW_WORKSPACE, MLFLOW_EXPERIMENT_NAME or _ID, and the credentials and certificates of MLflow's own client." placeholder:"URL"`
+	MLflow *string `name:"mlflow" help:"Log settings, metrics and the model's digest to this MLflow server. choir reads MLFLOW_WORKSPACE and MLFLOW_EXPERIMENT_NAME or MLFLOW_EXPERIMENT_ID, and uses the same credentials and certificates as the MLflow client." placeholder:"URL"`
 }
 
-// Server is an MLflow server, and an experiment on it.
+// Server holds the connection settings for an MLflow server and selects an experiment on it.
 type Server struct {
 	url                        string // without credentials
 	user, password             string
 	token                      string
 	workspace                  string // empty for the server's default
-	experiment, experimentByID string // its name, or else its id
+	experiment, experimentByID string // the name is used if set, otherwise the id
 	client                     *http.Client
 }
 
-// Server returns nil without the flag. It does not contact the server.
+// Server returns the server that the flag and the environment configure, or nil if the flag is not
+// set. It does not contact the server.
 func (f Flag) Server() (*Server, error) {
 	if f.MLflow == nil {
 		return nil, nil
 	}
 	u, err := url.Parse(*f.MLflow)
-	// An @ in the path is the end of a password with a slash.
+	// An @ in the path indicates a password that contains a slash, which url.Parse misreads.
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
 		u.RawQuery+u.Fragment != "" || strings.Contains(u.Path, "@") {
-		return nil, usererr.Usage("--mlflow wants a server's address, such as http://localhost:5000", "")
+		return nil, usererr.Usage("--mlflow must be a server URL, such as http://localhost:5000", "")
 	}
 	s := &Server{
 		workspace:      strings.TrimSpace(os.Getenv("MLFLOW_WORKSPACE")),
 		token:          strings.TrimSpace(os.Getenv("MLFLOW_TRACKING_TOKEN")),
 		experiment:     os.Getenv("MLFLOW_EXPERIMENT_NAME"),
 		experimentByID: os.Getenv("MLFLOW_EXPERIMENT_ID"),
-		// A redirect would turn a POST into a GET, or carry credentials elsewhere.
+		// Do not follow redirects: they could turn a POST into a GET, or send credentials to
+		// another host.
 		client: &http.Client{Timeout: requestTimeout,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 	}
 	switch {
 	case s.experiment != "" || s.experimentByID != "":
 	case s.workspace == "":
-		s.experimentByID = "0" // MLflow's Default
+		s.experimentByID = "0" // MLflow's Default experiment
 	default:
 		s.experiment = "Default" // experiment 0 belongs to the default workspace
 	}
@@ -85,11 +87,11 @@ func (s *Server) runURL(experiment, run string) string {
 
 const (
 	requestTimeout = 30 * time.Second
-	maxReplyBytes  = 16 << 20 // bytes
+	maxReplyBytes  = 16 << 20
 )
 
-// statusError is an answer other than 200. It leaves out the server's text, which may quote
-// credentials.
+// statusError is an HTTP response with a status other than 200. It omits the response body, which
+// may quote credentials.
 type statusError struct {
 	call      string
 	status    int
@@ -98,17 +100,17 @@ type statusError struct {
 
 func (r *statusError) Error() string {
 	text := fmt.Sprintf("%s: %d %s", r.call, r.status, http.StatusText(r.status))
-	const credentials = "MLFLOW_TRACKING_TOKEN, MLFLOW_TRACKING_USERNAME and _PASSWORD, or " +
-		"~/.mlflow/credentials"
+	const credentials = "MLFLOW_TRACKING_TOKEN, MLFLOW_TRACKING_USERNAME and " +
+		"MLFLOW_TRACKING_PASSWORD, or ~/.mlflow/credentials"
 	switch {
 	case r.status == http.StatusUnauthorized:
 		text += "; check " + credentials
 	case r.status == http.StatusForbidden:
-		text += "; check that the server's --allowed-hosts has the host and port of this address, " +
-			"and the permissions of the user in " + credentials
+		text += "; check that the server's --allowed-hosts includes this host and port, and check the " +
+			"permissions of the user set in " + credentials
 	case r.status == http.StatusNotFound && r.workspace != "":
-		text += fmt.Sprintf("; check that the server has the workspace %.80q of MLFLOW_WORKSPACE, "+
-			"and that an MLFLOW_EXPERIMENT_ID belongs to it", r.workspace)
+		text += fmt.Sprintf("; check that the workspace %.80q (MLFLOW_WORKSPACE) exists on the server, "+
+			"and that MLFLOW_EXPERIMENT_ID, if set, belongs to that workspace", r.workspace)
 	}
 	return text
 }
@@ -121,13 +123,14 @@ func hasStatus(err error, status int) bool {
 // object is the body of a request.
 type object = map[string]any
 
-// call posts a body to the REST API, or without one gets the path, and decodes the reply.
+// call sends a request to the REST API and decodes the response into reply. It uses POST if body is
+// not nil, and GET otherwise.
 func (s *Server) call(ctx context.Context, path string, body object, reply any) error {
 	return s.callVersion(ctx, "2.0", path, body, reply)
 }
 
-// checkWorkspaces returns an error if a workspace is set and the server has none. An older server
-// would ignore the header, and put the run among everybody's.
+// checkWorkspaces returns an error if a workspace is set but the server does not support
+// workspaces. An older server would ignore the header and store the run where all users can see it.
 func (s *Server) checkWorkspaces(ctx context.Context) error {
 	if s.workspace == "" {
 		return nil
@@ -136,12 +139,12 @@ func (s *Server) checkWorkspaces(ctx context.Context) error {
 		Enabled bool `json:"workspaces_enabled"`
 	}
 	err := s.callVersion(ctx, "3.0", "server-info", nil, &info)
-	if hasStatus(err, http.StatusNotFound) { // the route of earlier servers
+	if hasStatus(err, http.StatusNotFound) { // try the endpoint of older servers
 		err = s.callVersion(ctx, "3.0", "server-features", nil, &info)
 	}
 	if hasStatus(err, http.StatusNotFound) || err == nil && !info.Enabled {
-		return errors.New("it has no workspaces; start it with --enable-workspaces, or unset " +
-			"MLFLOW_WORKSPACE")
+		return errors.New("workspaces are not enabled; start the server with --enable-workspaces, or " +
+			"unset MLFLOW_WORKSPACE")
 	}
 	return err
 }
@@ -152,7 +155,7 @@ func (s *Server) callVersion(
 	method, text := http.MethodGet, []byte(nil)
 	if body != nil {
 		method = http.MethodPost
-		text, _ = json.Marshal(body) // texts and finite numbers
+		text, _ = json.Marshal(body) // cannot fail: only strings and finite numbers
 	}
 	req, err := http.NewRequestWithContext(ctx, method, s.url+"/api/"+version+"/mlflow/"+path,
 		bytes.NewReader(text))
@@ -163,14 +166,14 @@ func (s *Server) callVersion(
 	if s.workspace != "" {
 		req.Header.Set("X-MLFLOW-WORKSPACE", s.workspace)
 	}
-	if s.user != "" && s.password != "" { // as in MLflow's own client, these come before a token
+	if s.user != "" && s.password != "" { // takes precedence over a token, as in MLflow's client
 		req.SetBasicAuth(s.user, s.password)
 	} else if s.token != "" {
 		req.Header.Set("Authorization", "Bearer "+s.token)
 	}
 	resp, err := s.client.Do(req)
 	if err != nil {
-		return cmp.Or(errors.Unwrap(err), err) // without the address
+		return cmp.Or(errors.Unwrap(err), err) // strip the URL from the error
 	}
 	defer resp.Body.Close()
 	name, _, _ := strings.Cut(path, "?")
@@ -178,7 +181,7 @@ func (s *Server) callVersion(
 		return &statusError{name, resp.StatusCode, s.workspace}
 	}
 	if json.NewDecoder(io.LimitReader(resp.Body, maxReplyBytes)).Decode(reply) != nil {
-		return fmt.Errorf("%s: the answer is not MLflow's", name)
+		return fmt.Errorf("%s: the response is not a valid MLflow response", name)
 	}
 	return nil
 }

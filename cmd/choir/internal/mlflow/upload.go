@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-// idTag is the tag by which a later command finds a run again.
+// idTag is the tag that later commands use to find an existing run.
 const idTag = "choir.id"
 
-// The most entries in one request. MLflow takes 100 parameters and tags, and 1,000 in all.
+// Limits on the number of entries per request. MLflow accepts 100 parameters and tags, and 1,000
+// entries in total.
 const (
 	maxParamsAndTags = 100
 	maxMetrics       = 900
@@ -26,11 +27,11 @@ type pair struct {
 type metric struct {
 	Key   string  `json:"key"`
 	Value float64 `json:"value"`
-	Time  int64   `json:"timestamp"` // in Unix milliseconds; 0 stands for the run's start
+	Time  int64   `json:"timestamp"` // Unix milliseconds; 0 means the run's start time
 	Step  int64   `json:"step"`
 }
 
-// storedRun is a run as the server describes it.
+// storedRun is a run as returned by the server.
 type storedRun struct {
 	Info struct {
 		ID         string `json:"run_id"`
@@ -39,7 +40,7 @@ type storedRun struct {
 		Start      int64  `json:"start_time"`
 	}
 	Data struct {
-		Metrics []struct { // of each key, the one with the highest step
+		Metrics []struct { // for each key, the entry with the highest step
 			Key  string
 			Step int64
 		}
@@ -47,18 +48,19 @@ type storedRun struct {
 	}
 }
 
-// uploader sends entries to one run, and leaves out those that the server has. It belongs to one
-// goroutine. After an error it asks the server anew, which may have taken the request all the same.
+// uploader sends entries to one run, skipping those that the server already has. It is used by a
+// single goroutine. After an error it fetches the run again, because the server may still have
+// applied the failed request.
 type uploader struct {
 	server    *Server
 	name, id  string
 	startTime time.Time
-	onSuccess func() // is called after each request that succeeded
+	onSuccess func() // called after each successful request
 
-	run    *storedRun        // nil until it is found
-	steps  map[string]int64  // the highest of each metric
-	params map[string]string // that the server has
-	tags   map[string]string // likewise
+	run    *storedRun        // nil until open finds or creates the run
+	steps  map[string]int64  // highest step sent for each metric
+	params map[string]string // parameters that the server already has
+	tags   map[string]string // tags that the server already has
 }
 
 func (d *uploader) call(ctx context.Context, path string, body object, reply any) error {
@@ -99,7 +101,7 @@ func (d *uploader) open(ctx context.Context) error {
 		return err
 	}
 	if reply.Run.Info.ID == "" {
-		return errors.New("runs/create: the answer is not MLflow's")
+		return errors.New("runs/create: the response is not a valid MLflow response")
 	}
 	d.run, d.steps = &reply.Run, map[string]int64{}
 	d.params, d.tags = byKey(d.run.Data.Params), byKey(d.run.Data.Tags)
@@ -117,7 +119,8 @@ func byKey(pairs []pair) map[string]string {
 	return all
 }
 
-// experimentID returns the experiment's id. It creates one that is named and missing.
+// experimentID returns the experiment's id. If the experiment is selected by name and does not
+// exist, experimentID creates it.
 func (d *uploader) experimentID(ctx context.Context) (string, error) {
 	name := d.server.experiment
 	if name == "" {
@@ -136,12 +139,13 @@ func (d *uploader) experimentID(ctx context.Context) (string, error) {
 		return reply.ID, err
 	}
 	if reply.Experiment.Stage == "deleted" {
-		return "", fmt.Errorf("experiment %q is deleted; restore it, or name another", name)
+		return "", fmt.Errorf("experiment %q has been deleted; restore it, or choose another experiment",
+			name)
 	}
 	return reply.Experiment.ID, err
 }
 
-// send delivers entries, and then the run's status.
+// send uploads the entries and then updates the run's status.
 func (d *uploader) send(ctx context.Context, e entries) error {
 	if err := d.open(ctx); err != nil {
 		return err
@@ -159,7 +163,7 @@ func (d *uploader) send(ctx context.Context, e entries) error {
 			return err
 		}
 	}
-	// A run that has ended keeps its time, unless it goes on.
+	// Keep the end time of a finished run, unless it has new metrics or a different final status.
 	same, stillRunning := e.status == d.run.Info.Status, e.status == running
 	if same && stillRunning || !grown && (same || stillRunning) {
 		return nil
@@ -172,8 +176,8 @@ func (d *uploader) send(ctx context.Context, e entries) error {
 	return d.call(ctx, "runs/update", update, &object{})
 }
 
-// takeParamsAndTags takes the parameters and tags of one request. A parameter never changes in
-// MLflow, so a later value becomes a tag.
+// takeParamsAndTags removes the parameters and tags for one request from e and returns them. MLflow
+// parameters are immutable, so a changed value is sent as a tag with the prefix "updated.".
 func (d *uploader) takeParamsAndTags(e *entries) (params, tags []pair) {
 	params, tags = []pair{}, []pair{}
 	tag := func(p pair) {
@@ -196,7 +200,7 @@ func (d *uploader) takeParamsAndTags(e *entries) (params, tags []pair) {
 	return params, tags
 }
 
-// takeMetrics takes the metrics of one request.
+// takeMetrics removes the metrics for one request from e and returns them.
 func (d *uploader) takeMetrics(e *entries) []metric {
 	metrics := []metric{}
 	for ; len(e.metrics) > 0 && len(metrics) < maxMetrics; e.metrics = e.metrics[1:] {

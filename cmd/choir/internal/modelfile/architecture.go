@@ -13,20 +13,22 @@ import (
 	"choir.example/model"
 )
 
-// ArchitectureFlags name an architecture or its file.
+// ArchitectureFlags are the command-line arguments that select an architecture by name or from a
+// file.
 type ArchitectureFlags struct {
-	Spec    string `arg:"" help:"A name such as cnn, a YAML file of layers, or a .safetensors or .onnx model file."`
-	Input   []int  `help:"With a name: the shape of an example, features or height,width,channels. Default: the architecture's own." placeholder:"N,..."`
-	Outputs int    `help:"With a name: the number of outputs, one for each class, or 1. Default: the architecture's own." placeholder:"N"`
+	Spec    string `arg:"" help:"An architecture name such as cnn, a YAML file of layers, or a .safetensors or .onnx model file."`
+	Input   []int  `help:"Input shape for a named architecture: the number of features, or height,width,channels. The default depends on the architecture." placeholder:"N,..."`
+	Outputs int    `help:"Number of outputs for a named architecture: one per class, or 1. The default depends on the architecture." placeholder:"N"`
 }
 
-// Read reads the architecture that the flags name. Warnings go to the writer.
+// Read returns the architecture that the flags select. It writes any warnings to warnings.
 func (f ArchitectureFlags) Read(warnings io.Writer) (model.Spec, error) {
 	_, err := os.Stat(f.Spec)
 	if file := err == nil || strings.ContainsAny(f.Spec, "./"); file {
 		if f.Input != nil || f.Outputs != 0 {
 			return model.Spec{},
-				usererr.Usage("--input and --outputs need the name of an architecture; a file has its own", "")
+				usererr.Usage("--input and --outputs apply only to a named architecture; a file defines its "+
+					"own input and outputs", "")
 		}
 		if IsFile(f.Spec) {
 			m, err := Read(f.Spec, warnings)
@@ -40,7 +42,7 @@ func (f ArchitectureFlags) Read(warnings io.Writer) (model.Spec, error) {
 	spec, err := model.Named(f.Spec, f.Input, f.Outputs)
 	if err != nil && !IsArchitecture(f.Spec) {
 		return spec, usererr.WithHint(err,
-			"if you mean a file, write a dot or a slash in its name; "+usererr.Suggest(f.Spec,
+			"to read a file, include a dot or a slash in its path; "+usererr.Suggest(f.Spec,
 				model.Architectures()))
 	}
 	return spec, err
@@ -56,14 +58,14 @@ func IsArchitecture(name string) bool {
 	return false
 }
 
-// readSpec reads an architecture from a YAML file and checks that it compiles. Errors name the
-// line.
+// readSpec reads an architecture from a YAML file and checks that it compiles. Errors include the
+// line number.
 func readSpec(path string) (spec model.Spec, err error) {
 	lines, err := yamlfile.ReadLines(path, &spec)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return spec, usererr.WithHint(err,
-				"architectures that need no file: "+strings.Join(model.Architectures(), ", "))
+				"the built-in architectures are: "+strings.Join(model.Architectures(), ", "))
 		}
 		return spec, err
 	}

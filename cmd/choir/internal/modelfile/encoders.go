@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// ResolveSchema reads the schema file for a model that is yet to be made, and gets its encoders.
+// ResolveSchema reads the schema file for a new model and loads the schema's text encoders.
 func ResolveSchema(
 	ctx context.Context, t *cli.Terminal, path string,
 ) (*schemas.Schema, encoderloader.Files, error) {

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 )
 
-// IsForeignSafetensors reports whether a file begins like a safetensors file of another program:
-// eight bytes of length, and a JSON header without choir's metadata.
+// IsForeignSafetensors reports whether file looks like a safetensors file that choir did not write:
+// an 8-byte length followed by a JSON header without choir's metadata.
 func IsForeignSafetensors(file []byte) bool {
 	var header struct {
 		Metadata map[string]string `json:"__metadata__"`

@@ -12,15 +12,15 @@ import (
 	"choir.example/model"
 )
 
-// IsONNX reports whether an argument names an ONNX file.
+// IsONNX reports whether name has the extension .onnx.
 func IsONNX(name string) bool { return strings.EqualFold(filepath.Ext(name), ".onnx") }
 
-// IsImported reports whether an argument names an ONNX file, or one of XGBoost or LightGBM.
+// IsImported reports whether name is an ONNX, XGBoost or LightGBM model file.
 func IsImported(name string) bool { return IsONNX(name) || boosterKind(name) != modelimport.Other }
 
 func boosterKind(name string) modelimport.Kind {
 	info, err := os.Stat(name)
-	if err != nil || !info.Mode().IsRegular() { // a look would use up a pipe
+	if err != nil || !info.Mode().IsRegular() { // peeking at a pipe would consume its data
 		return modelimport.Other
 	}
 	f, err := os.Open(name)
@@ -28,25 +28,27 @@ func boosterKind(name string) modelimport.Kind {
 		return modelimport.Other
 	}
 	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, modelimport.HeadBytes)) // an error recurs later
+	head, _ := io.ReadAll(io.LimitReader(f, modelimport.HeadBytes)) // the full read reports any error
 	return modelimport.KindOf(head)
 }
 
-// warnTo returns a function that prints the warnings of a file's import.
+// warnTo returns a function that prints warnings about importing the file at path.
 func warnTo(warnings io.Writer, path string) func(string) {
 	return func(warning string) {
-		fmt.Fprintf(warnings, "warning: %s: %s; predictions may differ from the original's\n", path,
+		fmt.Fprintf(warnings, "warning: %s: %s; predictions may differ from those of the "+
+			"original model\n", path,
 			warning)
 	}
 }
 
-// readONNX imports a file. Its external data must lie in its folder.
+// readONNX imports a model file. Any external data must be in the file's directory.
 func readONNX(path string, from model.ONNXSource) (*model.Model, error) {
 	m, _, err := readAndMatch(path, from)
 	return m, err
 }
 
-// readAndMatch is readONNX, and also returns the categories that have no partner.
+// readAndMatch is like readONNX but also returns the categories that appear only in the model or
+// only in the schema.
 func readAndMatch(
 	path string, from model.ONNXSource,
 ) (*model.Model, []modelimport.UnmatchedCategories, error) {
@@ -72,7 +74,7 @@ func readAndMatch(
 	return m, found, nil
 }
 
-// readAtMost reads a file of up to limit bytes. It refuses a larger one without reading it.
+// readAtMost reads a file of up to limit bytes. It rejects a larger file without reading it.
 func readAtMost(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -80,8 +82,8 @@ func readAtMost(path string, limit int64) ([]byte, error) {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err == nil && info.Size() > limit {
-		return nil, fmt.Errorf("%s has more than %d MiB; distil a student from its answers with "+
-			"--teacher-outputs", path, limit>>20)
+		return nil, fmt.Errorf("%s is larger than %d MiB; distil a student from the model's "+
+			"predictions with --teacher-outputs", path, limit>>20)
 	}
-	return io.ReadAll(io.LimitReader(f, limit+1)) // a pipe has no size
+	return io.ReadAll(io.LimitReader(f, limit+1)) // the size of a pipe is unknown in advance
 }

@@ -1,4 +1,6 @@
-// Package modelfile reads and writes models and architectures as files.
+// Package modelfile reads model and architecture files for the choir commands. Read loads a
+// safetensors, ONNX, XGBoost or LightGBM model. Source.Load also checks an imported model against
+// validation rows and the original model's predictions. ArchitectureFlags selects an architecture.
 package modelfile
 
 import (
@@ -18,16 +20,18 @@ import (
 // Suffix is the suffix of choir's model files.
 const Suffix = ".safetensors"
 
-// IsFile reports whether an argument names a model file, and no release or architecture.
+// IsFile reports whether a command-line argument refers to a model file rather than a release or an
+// architecture.
 func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) || IsImported(name) }
 
-// Read reads what choir train, choir model pull or choir model export wrote, or another program's
-// ONNX graph. A network without a schema has a variant, too. Warnings go to the writer.
+// Read reads a model file that choir train, choir model pull or choir model export wrote, or
+// imports a model from another program. For a network without a schema, Read infers the variant
+// from the weights. It writes any warnings to warnings.
 func Read(path string, warnings io.Writer) (*model.Model, error) {
 	return ReadWith(path, &encoderloader.Files{}, warnings)
 }
 
-// ReadWith is Read, and adds the encoders that the file carries to files.
+// ReadWith is like Read but also adds the encoders that are embedded in the model file to files.
 func ReadWith(path string, files *encoderloader.Files, warnings io.Writer) (*model.Model, error) {
 	if IsImported(path) {
 		return readONNX(path, model.ONNXSource{Warn: warnTo(warnings, path)})
@@ -56,8 +60,9 @@ func ReadWith(path string, files *encoderloader.Files, warnings io.Writer) (*mod
 	return m, nil
 }
 
-// AsVariant returns the model as another variant: the same one, or an int8 variant of float
-// weights. prune is the share of weights that pruned-int8 lacks.
+// AsVariant converts a model to the given variant. The only possible conversion is from float
+// weights to an int8 variant. AsVariant returns m itself if variant is empty or is already m's
+// variant. prune is the share of weights to prune for pruned-int8.
 func AsVariant(m *model.Model, variant string, prune cli.Percent) (*model.Model, error) {
 	possible := map[string][]string{model.VariantFloat32: {model.VariantInt8, model.VariantPrunedInt8},
 		model.VariantStudent: {model.VariantStudentInt8}}[m.Variant]
@@ -65,14 +70,14 @@ func AsVariant(m *model.Model, variant string, prune cli.Percent) (*model.Model,
 	case variant == "" || variant == m.Variant:
 		return m, nil
 	case !slices.Contains(possible, variant):
-		hint := strings.Join(append([]string{"export it without --variant"}, possible...),
-			", or --variant ")
+		hint := strings.Join(append([]string{"export the model without --variant"}, possible...),
+			", or with --variant ")
 		return nil, usererr.WithHint(
-			fmt.Errorf("a model in %s cannot be exported as %s", m.Variant, variant), hint)
+			fmt.Errorf("the %s variant of a model cannot be exported as %s", m.Variant, variant), hint)
 	}
 	m, err := m.Native()
 	if err != nil {
-		return nil, fmt.Errorf("make %s: %w", variant, err)
+		return nil, fmt.Errorf("convert to %s: %w", variant, err)
 	}
 	if variant == model.VariantPrunedInt8 {
 		return compress.Prune(m, float64(prune)/100, nil)

@@ -19,23 +19,24 @@ import (
 	"choir.example/model"
 )
 
-// ParityFlags name the original's predictions for an imported model, and how it encoded categories.
+// ParityFlags are the flags for the parity check of an imported model. They give the original
+// model's predictions and the way it encoded categories.
 type ParityFlags struct {
-	Answers string   `help:"What the original model answered to the validation rows: a CSV or .npy file, or a column of theirs; for classes, columns with commas between them; for a recommender, its best items and their scores. Other answers are refused." placeholder:"FILE|COLUMN"`
-	Codes   []string `help:"Categories that the model knows by their numbers, such as store 205, and not by their places in the schema. Default: as --answers show, else none." placeholder:"COLUMN"`
+	Answers string   `help:"The original model's predictions for the validation rows, as a CSV or .npy file or as a column of the validation file. For class probabilities, separate the columns with commas. For a recommender, give the top items and their scores. The model is rejected if choir's predictions differ." placeholder:"FILE|COLUMN"`
+	Codes   []string `help:"Category columns that the model reads as numeric values, such as store 205, rather than as positions in the schema's list of categories. Default: inferred from --answers, otherwise none." placeholder:"COLUMN"`
 }
 
 // Given reports whether any of the flags is set.
 func (f ParityFlags) Given() bool { return f.Answers != "" || f.Codes != nil }
 
-// checkParity compares a model with --answers and prints the result. Without the flag it prints
-// what may be wrong with an imported model.
+// checkParity compares a model's predictions with --answers and prints the result. Without that
+// flag, it prints warnings about likely import mistakes.
 func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 	if s.Answers == "" && s.Schema == "" {
-		return nil // the file is choir's own
+		return nil // not an imported model, so there is nothing to compare
 	}
 	for _, u := range rows.unmatched {
-		if s.Answers == "" || u.Model != nil { // a comparison misses categories that no row has
+		if s.Answers == "" || u.Model != nil { // --answers cannot check categories absent from the rows
 			fmt.Fprintf(t.Err, "warning: column %s: %v\n", u.Column, u)
 		}
 	}
@@ -51,26 +52,27 @@ func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 	switch {
 	case r.Mismatches > 0:
 		return usererr.WithHint(fmt.Errorf(
-			"%s: the model answers %d of %s otherwise than the original: %s", s.Validation,
+			"%s: the predictions differ from the original model's on %d of %s: %s", s.Validation,
 			r.Mismatches, format.Count(r.Rows, "row"), strings.Join(r.Examples, "; ")), r.Hint)
 	case s.Answers == "":
 		warnOfClipping(t.Err, label, r)
-		fmt.Fprintln(t.Err, "note: nothing was compared with the original model; give its answers "+
-			"to the validation rows with --answers")
+		fmt.Fprintln(t.Err, "note: the predictions were not compared with the original model's; pass "+
+			"its predictions for the validation rows with --answers")
 		for _, warning := range r.Warnings {
 			fmt.Fprintln(t.Err, "warning:", warning)
 		}
 	case r.Clipped > 0:
-		fmt.Fprintf(t.Err, "the model answers as the original did on only %d of %s\n",
+		fmt.Fprintf(t.Err, "the predictions match the original model's on only %d of %s\n",
 			r.Rows-r.Clipped, checked)
 		warnOfClipping(t.Err, label, r)
 	default:
-		fmt.Fprintf(t.Err, "the model answers as the original did, on %s\n", checked)
+		fmt.Fprintf(t.Err, "the predictions match the original model's on %s\n", checked)
 	}
 	return nil
 }
 
-// parityConfig reads --answers, if it is set.
+// parityConfig returns the configuration of the parity check, including the predictions from
+// --answers if that flag is set.
 func (s Source) parityConfig(m *model.Model, rows table) (cfg parity.Config, err error) {
 	cfg = parity.Config{Model: m, Rows: rows.rows, Lines: rows.lines, Mapping: rows.mapping,
 		Unmatched: rows.unmatched}
@@ -79,16 +81,17 @@ func (s Source) parityConfig(m *model.Model, rows table) (cfg parity.Config, err
 	case label.Kind != schemas.ID:
 		cfg.Predictions, err = s.referencePredictions(m.Schema, rows)
 	case s.referenceColumns() != nil:
-		err = usererr.Usage(fmt.Sprintf("--answers names no file %s, and a recommender's answers "+
-			"cannot be columns", s.Answers), "write each row's best items and scores to a file")
+		err = usererr.Usage(fmt.Sprintf("--answers: there is no file %s, and a recommender's "+
+			"predictions cannot be given as columns",
+			s.Answers), "write each row's top items and scores to a file")
 	default:
 		cfg.Rankings, err = matrixfile.ReadItems(s.Answers, label, len(rows.rows))
 	}
 	return cfg, err
 }
 
-// inferCodes returns the import that matches --answers best, and the columns that it reads as
-// numbers.
+// inferCodes finds the category columns that the model reads as numeric values, by testing which
+// choice best matches --answers. It returns the model imported with that choice, and the columns.
 func (s Source) inferCodes(
 	t *cli.Terminal, path string, from model.ONNXSource, m *model.Model, rows table,
 ) (_ *model.Model, codes []string) {
@@ -97,17 +100,18 @@ func (s Source) inferCodes(
 	}
 	cfg, err := s.parityConfig(m, rows)
 	if err != nil {
-		return m, nil // checkParity reports it
+		return m, nil // checkParity reports the error
 	}
 	m, codes = parity.InferCodes(cfg, from, importer(path))
 	if codes != nil {
-		fmt.Fprintf(t.Err, "note: the answers show that the model knows %s by the numbers, as with "+
-			"--codes\n", strings.Join(codes, " and "))
+		fmt.Fprintf(t.Err, "note: --answers shows that the model reads the categories of %s as numeric "+
+			"values; importing as if --codes were set\n", strings.Join(codes, " and "))
 	}
 	return m, codes
 }
 
-// probeInputs finds how the file at path, imported as m, gets its columns.
+// probeInputs determines how the schema's columns map to the inputs of the model file at path,
+// which was imported as m.
 func probeInputs(path string, from model.ONNXSource, m *model.Model) parity.InputMapping {
 	var size int64
 	if info, err := os.Stat(path); err == nil {
@@ -122,7 +126,8 @@ func importer(path string) parity.Importer {
 	return func(from model.ONNXSource) (*model.Model, error) { return readONNX(path, from) }
 }
 
-// referenceColumns returns the columns that --answers names; none if it names a file.
+// referenceColumns returns the columns that --answers names. It returns nil if the flag is empty or
+// names a file.
 func (s Source) referenceColumns() []string {
 	extension := strings.ToLower(filepath.Ext(s.Answers))
 	if s.Answers == "" || cli.Exists(s.Answers) || extension == ".csv" || extension == ".npy" {
@@ -136,8 +141,8 @@ func (s Source) readValidation(t *cli.Terminal, schema *schemas.Schema) (table, 
 	without := *schema
 	for _, name := range s.referenceColumns() {
 		if slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Name == name }) {
-			return table{}, usererr.Usage("--answers names column "+name+", which the schema has",
-				"if it has the original's answers, take it out of the schema")
+			return table{}, usererr.Usage("--answers names column "+name+", which is also in the schema",
+				"if the column holds the original model's predictions, remove it from the schema")
 		}
 		if !slices.Contains(without.Ignore, name) {
 			without.Ignore = append(slices.Clip(without.Ignore), name)
@@ -150,7 +155,7 @@ func (s Source) readValidation(t *cli.Terminal, schema *schemas.Schema) (table, 
 	return rows.inFileOrder(s.Validation, schema)
 }
 
-// referencePredictions returns the original's predictions for each row, with classes in the
+// referencePredictions returns the original model's predictions for each row, with classes in the
 // schema's order.
 func (s Source) referencePredictions(schema *schemas.Schema, rows table) ([][]float32, error) {
 	if s.referenceColumns() != nil {
@@ -170,8 +175,8 @@ func (s Source) referencePredictions(schema *schemas.Schema, rows table) ([][]fl
 	if len(m.Rows) != len(rows.rows) {
 		return nil, usererr.WithHint(fmt.Errorf("%s has %s, but %s were read from %s", s.Answers,
 			format.Count(len(m.Rows), "answer"), format.Count(len(rows.rows), "row"), s.Validation),
-			"write one line for each row, in the same order; if rows are left out, put the answers "+
-				"into a column, and name that")
+			"write one line per row, in the same order; if some rows are skipped, add the predictions as "+
+				"a column of the validation file and pass that column to --answers")
 	}
 	if len(classes) > 1 {
 		err = m.ReorderColumns(classes)
@@ -187,11 +192,11 @@ func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]fl
 			Min: -maxReference, Max: maxReference, Required: true})
 	}
 	only.Columns = append(only.Columns, *schema.LabelColumn())
-	s.AsIs = true // the first reading has validated the file
+	s.AsIs = true // the first pass has already validated the file
 	read, err := s.read(&cli.Terminal{Err: io.Discard}, s.Validation, only, true)
 	if err != nil {
 		return nil, usererr.WithHint(fmt.Errorf("--answers: %v", err),
-			"name a file of answers, or a column that has a number in each row")
+			"specify a file of predictions, or a column that has a number in every row")
 	}
 	byLine := map[int][]float32{}
 	for i, row := range read.rows {
@@ -202,12 +207,12 @@ func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]fl
 	var predictions [][]float32
 	for _, line := range rows.lines {
 		if len(byLine[line]) != len(only.Columns)-1 {
-			return nil, fmt.Errorf("%s:%d has no answer in %s", s.Validation, line, s.Answers)
+			return nil, fmt.Errorf("%s:%d has no prediction in %s", s.Validation, line, s.Answers)
 		}
 		predictions = append(predictions, byLine[line])
 	}
 	return predictions, nil
 }
 
-// maxReference bounds the numbers in a column of predictions.
+// maxReference is the maximum absolute value in a column of predictions.
 const maxReference = math.MaxInt64

@@ -14,17 +14,18 @@ import (
 	"choir.example/internal/workflow/parity"
 )
 
-// table has the rows of a file.
+// table holds the rows of a data file.
 type table struct {
 	rows  []schemas.Row
-	lines []int // of each row
-	// how an imported model reads them; with --answers, only its codes
+	lines []int // line number of each row
+	// mapping describes how an imported model reads the columns. With --answers, only Codes is set.
 	mapping parity.InputMapping
-	// the categories that only the model has, or only the schema
+	// unmatched lists the categories that appear only in the model or only in the schema.
 	unmatched []modelimport.UnmatchedCategories
 }
 
-// Rows reads a file of rows. If they may be unlabelled, a missing label is NaN.
+// Rows reads the rows of a data file. If unlabelled is true, labels are optional and a missing
+// label is NaN.
 func (s Source) Rows(
 	t *cli.Terminal, path string, schema *schemas.Schema, unlabelled bool,
 ) ([]schemas.Row, error) {
@@ -47,7 +48,8 @@ func (s Source) read(
 	how.Unlabelled = unlabelled
 	skipped, err := format.Read(f, path, schema, how, func(line int, row schemas.Row) error {
 		all.rows, all.lines = append(all.rows, row), append(all.lines, line)
-		if n := len(all.rows); n&(n-1) == 0 { // at each doubling: rows take twice what features do
+		// check memory at each power of two; rows need twice as much as features
+		if n := len(all.rows); n&(n-1) == 0 {
 			return datasets.CheckMemory(schema, 2*n)
 		}
 		return nil
@@ -62,7 +64,8 @@ func (s Source) read(
 	return all, err
 }
 
-// RowsInFileOrder reads rows that may lack labels, in the order of their lines.
+// RowsInFileOrder reads the rows of a data file, with optional labels, and returns them in file
+// order.
 func (s Source) RowsInFileOrder(
 	t *cli.Terminal, path string, schema *schemas.Schema,
 ) ([]schemas.Row, error) {
@@ -73,7 +76,7 @@ func (s Source) RowsInFileOrder(
 	return all.rows, err
 }
 
-// inFileOrder undoes the sorting by time with which histories are gathered.
+// inFileOrder restores the file order of rows that were sorted by time to build histories.
 func (t table) inFileOrder(path string, schema *schemas.Schema) (sorted table, _ error) {
 	if !schema.Gathers() {
 		return t, nil
@@ -85,8 +88,9 @@ func (t table) inFileOrder(path string, schema *schemas.Schema) (sorted table, _
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(t.lines[a], t.lines[b]) })
 	for k, i := range order {
 		if k > 0 && t.lines[i] == sorted.lines[k-1] {
-			return sorted, usererr.WithHint(fmt.Errorf("%s:%d has several rows, so their answers cannot "+
-				"be found", path, t.lines[i]), "write a line for each row, as CSV or JSON lines")
+			return sorted, usererr.WithHint(fmt.Errorf("%s:%d contains several rows, so they cannot be "+
+				"matched to their predictions",
+				path, t.lines[i]), "write one row per line, as CSV or JSON lines")
 		}
 		sorted.rows, sorted.lines = append(sorted.rows, t.rows[i]), append(sorted.lines, t.lines[i])
 	}

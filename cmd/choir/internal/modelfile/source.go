@@ -16,23 +16,25 @@ import (
 	"choir.example/model"
 )
 
-// Source holds the flags that say which rows a model file is for. Each may be empty.
+// Source holds the flags that describe the data for a model file: its schema, validation rows and
+// format options. All flags are optional.
 type Source struct {
-	Schema     string // file of the schema, for an ONNX file that does not hold one
-	Validation string // file of public rows
+	Schema     string // schema file, for an imported model without an embedded schema
+	Validation string // file of public validation rows
 	ParityFlags
 	rowsfile.Flags
-	Encoders *encoderloader.Files // gets those that the model needs; not nil
+	Encoders *encoderloader.Files // receives the model's encoders; must not be nil
 }
 
-// Load reads a model that has a schema from an ONNX or a safetensors file, and the validation rows
-// if there are any. It refuses a model whose predictions differ from the original's, and
-// warns of one that is no better than chance. The rows hold texts, not their vectors.
+// Load reads a model and its schema, and the validation rows if Validation is set. It rejects a
+// model whose predictions differ from the original model's, and warns if the model is no better
+// than chance. The returned rows contain texts, not embeddings.
 func (s Source) Load(
 	ctx context.Context, t *cli.Terminal, path string,
 ) (m *model.Model, _ []schemas.Row, err error) {
 	if s.Answers != "" && s.Validation == "" {
-		return nil, nil, usererr.Usage("--answers needs --validation", "name the rows that were answered")
+		return nil, nil, usererr.Usage("--answers needs --validation",
+			"pass the rows that the predictions were made for with --validation FILE")
 	}
 	if s.Codes != nil && s.Schema == "" {
 		return nil, nil, usererr.Usage("--codes needs --schema", "")
@@ -49,11 +51,11 @@ func (s Source) Load(
 	return m, rows.rows, s.check(ctx, t, m, rows)
 }
 
-// check compares a model with its original, and with chance.
+// check compares a model's predictions with the original model's, and with a chance baseline.
 func (s Source) check(
 	ctx context.Context, t *cli.Terminal, m *model.Model, rows table,
 ) (err error) {
-	const encodedForChance = 200 // rows; an encoder is slow
+	const encodedForChance = 200 // rows to sample, because encoding is slow
 	if vectors.NeedsEncoder(m.Schema) && s.Answers == "" {
 		rows.rows = parity.Sample(rows.rows, encodedForChance)
 	}
@@ -66,15 +68,17 @@ func (s Source) check(
 	return warnOfChance(t.Err, m, rows.rows)
 }
 
-// loadWithSchemaFile reads a graph for the schema that the flags name.
+// loadWithSchemaFile imports a model using the schema from --schema.
 func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, table, error) {
 	switch {
 	case !IsImported(path) && cli.Exists(path):
-		return nil, table{}, usererr.Usage("--schema is for a file whose name ends in .onnx",
-			"or give what save_model of XGBoost (.json) or LightGBM has written")
+		return nil, table{}, usererr.Usage("--schema applies only to imported models, such as "+
+			".onnx files",
+			"pass an .onnx file, or a file written by save_model in XGBoost (.json) or LightGBM")
 	case s.Validation == "":
 		return nil, table{}, usererr.Usage("--schema needs --validation",
-			"name a file of public rows; they give the model's statistics, and measure its variants")
+			"specify a file of public rows; choir uses them to compute the model's statistics and to "+
+				"evaluate its variants")
 	}
 	schema, err := rowsfile.ReadSchema(s.Schema)
 	if err != nil {
@@ -82,15 +86,15 @@ func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, 
 	}
 	for c := range vectors.Columns(schema) {
 		return nil, table{}, usererr.WithHint(
-			fmt.Errorf("column %s names an encoder, whose vectors no imported model reads", c.Name),
-			"teach a model on that encoder the answers of yours, with --teacher-outputs")
+			fmt.Errorf("column %s uses an encoder, but imported models cannot read encoder vectors", c.Name),
+			"use --teacher-outputs to distil your model's predictions into a model that uses the encoder")
 	}
 	rows, err := s.readValidation(t, schema)
 	if err != nil {
 		return nil, table{}, err
 	}
 	from := model.ONNXSource{Schema: schema, Rows: rows.rows, Positive: s.Positive, Codes: s.Codes}
-	first := from // later imports of the file do not repeat its warnings
+	first := from // only the first import prints warnings
 	first.Warn = warnTo(t.Err, path)
 	m, found, err := readAndMatch(path, first)
 	if err != nil {
@@ -109,19 +113,19 @@ func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, 
 	return m, rows, nil
 }
 
-// loadWithOwnSchema reads a file that holds its own schema.
+// loadWithOwnSchema reads a model file that has an embedded schema.
 func (s Source) loadWithOwnSchema(t *cli.Terminal, path string) (*model.Model, table, error) {
 	m, err := ReadWith(path, s.Encoders, t.Err)
 	if err == nil {
 		err = s.Encoders.CheckComplete(m.Schema)
 	}
 	if err == nil && m.Schema == nil {
-		err = fmt.Errorf("%s does not say which columns the model reads", path)
+		err = fmt.Errorf("%s has no schema that describes the model's input columns", path)
 	}
 	switch {
 	case err != nil && IsImported(path) && !errors.Is(err, os.ErrNotExist):
 		return nil, table{}, usererr.WithHint(err,
-			"a graph of another program needs --schema FILE and --validation FILE")
+			"to import a model from another program, add --schema FILE and --validation FILE")
 	case err != nil || s.Validation == "":
 		return m, table{}, err
 	}

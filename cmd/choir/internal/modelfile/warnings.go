@@ -14,15 +14,16 @@ import (
 	"choir.example/model"
 )
 
-// warnOfScaling warns of a pipeline that scales numbers for trees. The converter rounds
-// differently from scikit-learn. That shows only at a threshold, so a parity check can miss it.
+// warnOfScaling warns about a pipeline that scales numeric columns before a tree ensemble. The ONNX
+// converter rounds differently from scikit-learn. The difference matters only for values at a split
+// threshold, so a parity check can miss it.
 func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 	if s.Inputs() != schemas.InputsRawNaN || !IsONNX(path) {
 		return
 	}
-	file, _ := readAtMost(path, model.MaxONNX) // the import has read it
+	file, _ := readAtMost(path, model.MaxONNX) // the import has already read this file without error
 	before, _, _ := bytes.Cut(file, []byte("TreeEnsemble"))
-	// A node's operator is its field 4, with a length.
+	// In ONNX's protobuf encoding, a node's operator is field 4 (tag 0x22), followed by its length.
 	if !bytes.Contains(before, []byte("\x22\x06Scaler")) &&
 		!bytes.Contains(before, []byte("\x22\x03Mul")) {
 		return
@@ -34,40 +35,43 @@ func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 		}
 	}
 	if numbers != nil {
-		fmt.Fprintf(w, "warning: %s: a scaler before trees rounds otherwise in ONNX, so a value right "+
-			"at a threshold may go the other way; trees need no scaler\n",
+		fmt.Fprintf(w, "warning: %s: the scaler before the trees rounds differently in ONNX, so a "+
+			"value exactly at a split threshold may take the other branch; trees do not need a scaler\n",
 			parity.FormatColumns(numbers))
 	}
 }
 
-// warnOfClassOrder warns if the schema may order the classes differently from a file of XGBoost or
-// LightGBM, which does not name them. A parity check without class names cannot detect that.
+// warnOfClassOrder warns if the schema's class order may differ from that of an XGBoost or LightGBM
+// model, whose file does not store class names. A parity check without class names cannot detect
+// the mismatch.
 func (s Source) warnOfClassOrder(w io.Writer, label *schemas.Column) {
-	const unnamed = "warning: the file does not name its classes, and scikit-learn sorts them; "
+	const unnamed = "warning: the model file has no class names, and scikit-learn sorts classes; "
 	byNumber := func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) }
 	digits := strings.Trim(strings.Join(label.Categories, ""), "0123456789") == ""
 	switch {
 	case label.Kind == schemas.Boolean && s.Positive != "" && s.Positive != "0" && s.Positive != "1":
-		fmt.Fprintf(w, unnamed+"--positive names the first only with a word such as 0, no or false. If "+
-			"%.40q is the other class, make label %s a category\n", s.Positive, label.Name)
+		fmt.Fprintf(w, unnamed+"--positive selects the model's first class only if its value is a word "+
+			"such as 0, no or false. If %.40q is the first class, declare label %s as a category\n",
+			s.Positive, label.Name)
 	case digits && slices.IsSortedFunc(label.Categories, byNumber):
 	case !slices.IsSorted(label.Categories):
-		fmt.Fprintf(w, unnamed+"those of label %s are not sorted. List them in the order of the "+
-			"model's classes_, or of its label encoder's\n", label.Name)
+		fmt.Fprintf(w, unnamed+"the classes of label %s are not sorted. List them in the order of the "+
+			"classes_ attribute of the model or its label encoder\n", label.Name)
 	}
 }
 
-// warnOfChance warns if a model does not clearly beat guessing on the rows.
+// warnOfChance warns if a model is not clearly better than a chance baseline on the rows.
 func warnOfChance(w io.Writer, m *model.Model, rows []schemas.Row) error {
 	c, err := parity.CheckChance(m, rows)
 	if c == nil {
 		return err
 	}
-	fmt.Fprintf(w, "warning: the model is no better than chance on %d validation rows: "+
-		"%s is %s, and guessing gets %s\n", c.Rows, c.Metric, format.Metric(c.Value),
+	fmt.Fprintf(w, "warning: the model is no better than chance on %d validation rows: %s is %s, "+
+		"and the baseline is %s\n", c.Rows, c.Metric, format.Metric(c.Value),
 		format.Metric(c.Guessing))
-	fmt.Fprintln(w, "hint: an imported model gets raw values, and pixels from 0 to 255; its file "+
-		"must hold any normalisation. Check the order of columns, categories and classes")
+	fmt.Fprintln(w, "hint: an imported model receives raw values, and pixels from 0 to 255, so the "+
+		"model file must include any normalisation. Also check the order of columns, categories "+
+		"and classes")
 	return nil
 }
 
@@ -76,8 +80,8 @@ func warnOfClipping(w io.Writer, label *schemas.Column, r parity.Result) {
 	if r.Clipped == 0 {
 		return
 	}
-	fmt.Fprintf(w, "warning: the model answers %d of %s outside the range of label %s, %g to %g, "+
-		"and choir serves the nearest end\n", r.Clipped, format.Count(r.Rows, "validation row"),
+	fmt.Fprintf(w, "warning: the predictions for %d of %s are outside the range of label %s (%g to "+
+		"%g); choir clips them to that range\n", r.Clipped, format.Count(r.Rows, "validation row"),
 		label.Name, label.Min, label.Max)
-	fmt.Fprintln(w, "hint: to keep such answers, widen the label's min or max in the schema")
+	fmt.Fprintln(w, "hint: to avoid clipping, widen the label's min or max in the schema")
 }

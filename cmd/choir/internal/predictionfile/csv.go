@@ -24,10 +24,10 @@ type csvFormat struct {
 
 	layout        dialects.Layout
 	headerWritten bool
-	forceUTF8     bool // whether it writes UTF-8, because the file's encoding lacks letters of classes
+	forceUTF8     bool // true if the input's encoding cannot represent the class names
 }
 
-// encodings are those of a layout beside UTF-8.
+// encodings maps the names of the supported encodings other than UTF-8 to their implementations.
 var encodings = map[string]encoding.Encoding{
 	dialects.EncodingUTF16:   unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
 	dialects.EncodingWindows: charmap.Windows1252,
@@ -62,7 +62,8 @@ func (t *csvFormat) Append(
 		b = t.endLine(t.appendCell(b, row.Error))
 	}
 	if e := encodings[layout.Encoding]; e != nil && !t.forceUTF8 {
-		text, _ := encoding.ReplaceUnsupported(e.NewEncoder()).Bytes(b[start:]) // it takes any text
+		// cannot fail: unsupported characters are replaced
+		text, _ := encoding.ReplaceUnsupported(e.NewEncoder()).Bytes(b[start:])
 		b = append(b[:start], text...)
 	}
 	return b
@@ -90,7 +91,7 @@ func (t *csvFormat) appendHeader(b []byte, outputs []task.Tensor) []byte {
 	return t.endLine(t.appendCell(b, t.usedNames.unique(errorColumn)))
 }
 
-// columns returns the names of an output's values.
+// columns returns the CSV column names for a model output.
 func (t *csvFormat) columns(o task.Tensor) (all []string) {
 	if o.Width == 0 {
 		return []string{o.Name}
@@ -108,7 +109,7 @@ func (t *csvFormat) columns(o task.Tensor) (all []string) {
 	return all
 }
 
-// endLine replaces the separator after the last cell.
+// endLine replaces the separator after the last cell with a line ending.
 func (t *csvFormat) endLine(b []byte) []byte {
 	b = b[:len(b)-1]
 	if t.layout.CRLF {
@@ -136,7 +137,8 @@ func (t *csvFormat) appendOutput(b []byte, o *task.Tensor, i int) []byte {
 	return append(b, t.layout.Separator)
 }
 
-// appendCell appends a text and a separator.
+// appendCell appends a text cell and a separator. It quotes the cell if necessary, and escapes
+// spreadsheet formulas.
 func (t *csvFormat) appendCell(b []byte, text string) []byte {
 	if isFormula(text) {
 		text = "'" + text
@@ -151,11 +153,12 @@ func (t *csvFormat) appendCell(b []byte, text string) []byte {
 	return append(append(b, text...), separator)
 }
 
-// amountPattern matches a signed number in any form that files have, such as -1.249,50 €.
+// amountPattern matches a signed number in any supported number format, such as -1.249,50 €.
 var amountPattern = regexp.MustCompile(`^[+-]\p{Sc}?(\d{1,3}([ .,'\x{a0}\x{202f}]\d{3})+([.,]\d*)?|` +
 	`\d+([.,]\d*)?|[.,]\d+)([eE][+-]?\d+)?([ \x{a0}]?[%\p{Sc}])?$`)
 
-// isFormula reports whether a spreadsheet might run a cell. Some trim it first.
+// isFormula reports whether a spreadsheet might evaluate the cell as a formula. It ignores leading
+// spaces, because some spreadsheets trim them.
 func isFormula(text string) bool {
 	if text = strings.TrimLeft(text, " \n"); text == "" {
 		return false
@@ -169,7 +172,8 @@ func isFormula(text string) bool {
 	return false
 }
 
-// isDecimal is the fast test for most numbers: digits, with at most one point or comma.
+// isDecimal reports whether text consists of digits and at most one point or comma. It is a fast
+// path that avoids amountPattern for most numbers.
 func isDecimal(text string) bool {
 	signs := 0
 	for i := range len(text) {

@@ -1,5 +1,6 @@
-// Package predictionfile writes the rows of a file again, each with its answers: as CSV that is
-// written like the file, or as JSON lines.
+// Package predictionfile formats the output of batch prediction: each input row followed by its
+// predictions. The output is either CSV in the same dialect as the input, or JSON lines. New
+// returns the Format for an input file.
 package predictionfile
 
 import (
@@ -13,21 +14,23 @@ import (
 	"choir.example/model/task"
 )
 
-// Row is a row of the file.
+// Row is a row of the input file.
 type Row struct {
-	Cells []string // as readers.Scoring has them
-	Error string   // why it has no answer; empty if it has one
+	Cells []string // the cells as provided by readers.Scoring
+	Error string   // why the row has no prediction; empty on success
 }
 
-// Format turns rows into text. It is not safe for concurrent use.
+// Format encodes rows and their predictions as text. It is not safe for concurrent use.
 type Format interface {
-	// Append appends rows, after a header if they are the first. The outputs are for those without an
-	// error; each call has the same names and widths. The layout's encoding may change from ASCII.
+	// Append appends the encoded rows to b, preceded by a header on the first call. outputs holds
+	// the predictions for the rows that have no error, and must have the same names and widths in
+	// every call. The layout's encoding may change from ASCII to another encoding between calls.
 	Append(b []byte, layout dialects.Layout, rows []Row, outputs []task.Tensor) []byte
 }
 
-// New returns the format for a file. classes are the label's, and reserved are names that no answer
-// gets, whether or not this file has them.
+// New returns the output format for an input file with the given layout. classes are the label's
+// classes. Prediction columns never use the names in reserved, even if the input file has no such
+// columns.
 func New(layout dialects.Layout, asJSON bool, classes, reserved []string) Format {
 	taken := nameSet{}
 	for _, name := range slices.Concat(layout.Header, reserved) {
@@ -39,17 +42,18 @@ func New(layout dialects.Layout, asJSON bool, classes, reserved []string) Format
 	return &csvFormat{usedNames: taken, classes: classes}
 }
 
-// errorColumn is the column that says why a row has no answer.
+// errorColumn is the name of the column that explains why a row has no prediction.
 const errorColumn = "error"
 
-// nameSet is a set of column names, in which case and padding do not matter.
+// nameSet is a set of column names that ignores case and surrounding white space.
 type nameSet map[string]bool
 
 func normalizeName(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
 
 func (n nameSet) add(name string) { n[normalizeName(name)] = true }
 
-// unique returns a name for an answer that is not in the set yet, and adds it.
+// unique returns name if it is not in the set, and otherwise a variant that starts with
+// "predicted_". It adds the result to the set.
 func (n nameSet) unique(name string) string {
 	own := name
 	for i := 1; n[normalizeName(own)]; i++ {
@@ -62,8 +66,8 @@ func (n nameSet) unique(name string) string {
 	return own
 }
 
-// fitToWidth returns a row's cells for a header of some width. The last cell of a bad row also gets
-// those beyond it, so that nothing is lost and the answers stay in their columns.
+// fitToWidth pads or truncates a row's cells to width columns. For a bad row, the extra cells are
+// joined into the last cell, so that no data is lost and the predictions stay in their columns.
 func fitToWidth(row Row, width int, separator byte) []string {
 	cells := row.Cells
 	switch {
@@ -75,7 +79,8 @@ func fitToWidth(row Row, width int, separator byte) []string {
 	return cells[:width]
 }
 
-// appendNumber appends all digits of a number, with an exponent only where JSON would have one.
+// appendNumber appends a number at full precision. It uses an exponent only where encoding/json
+// would.
 func appendNumber(b []byte, x float64) []byte {
 	if size := math.Abs(x); size != 0 && (size < 1e-6 || size >= 1e21) {
 		return strconv.AppendFloat(b, x, 'e', -1, 64)

@@ -14,11 +14,11 @@ import (
 	"choir.example/model/task"
 )
 
-// jsonLinesFormat writes an object for each row.
+// jsonLinesFormat writes one JSON object per row.
 type jsonLinesFormat struct {
 	usedNames nameSet
-	header    []string // a key for each of the file's columns
-	keys      []string // one for each output, and the last for errors
+	header    []string // JSON key for each input column
+	keys      []string // JSON key for each output, then the key for errors
 }
 
 func (j *jsonLinesFormat) Append(
@@ -57,7 +57,8 @@ func (j *jsonLinesFormat) Append(
 	return b
 }
 
-// uniqueNames gives columns without a name, or with an earlier one's, their number.
+// uniqueNames makes column names unique by appending the column number to empty and duplicate
+// names.
 func uniqueNames(header []string) (keys []string) {
 	for i, name := range header {
 		if name == "" || slices.Contains(keys, name) {
@@ -75,8 +76,9 @@ func outputKeys(taken nameSet, outputs []task.Tensor) (keys []string) {
 	return append(keys, taken.unique(errorColumn))
 }
 
-// appendObject appends the members of a row of JSON, and returns keys that none of them has. A line
-// that is no object becomes the text of the key "line".
+// appendObject appends the members of a JSON input row. It also returns output keys that do not
+// collide with those members. A line that is not a JSON object is written as a string under the key
+// "line".
 func (j *jsonLinesFormat) appendObject(
 	b []byte, row Row, outputs []task.Tensor,
 ) ([]byte, []string) {
@@ -89,7 +91,7 @@ func (j *jsonLinesFormat) appendObject(
 	}
 	if strings.ContainsAny(text, "\r\n") { // an element of an indented array
 		var line bytes.Buffer
-		_ = json.Compact(&line, []byte(text)) // it is valid
+		_ = json.Compact(&line, []byte(text)) // cannot fail: the JSON is valid
 		text = line.String()
 	}
 	if members := strings.TrimSpace(text[1 : len(text)-1]); members != "" {
@@ -99,7 +101,7 @@ func (j *jsonLinesFormat) appendObject(
 		return b, j.keys
 	}
 	var own map[string]json.RawMessage
-	_ = json.Unmarshal([]byte(text), &own) // it is an object
+	_ = json.Unmarshal([]byte(text), &own) // cannot fail: text is a JSON object
 	taken := maps.Clone(j.usedNames)
 	for key := range own {
 		taken.add(key)

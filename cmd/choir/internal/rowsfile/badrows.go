@@ -18,13 +18,13 @@ import (
 	"choir.example/simulate/report"
 )
 
-// BadRowsFlag is the flag --bad-rows.
+// BadRowsFlag defines the --bad-rows flag.
 type BadRowsFlag struct {
-	BadRows string `help:"List all bad rows in this file: CSV with file, line, column and cause." placeholder:"FILE" type:"path"`
+	BadRows string `help:"Write all bad rows to this CSV file, with the columns file, line, column and cause." placeholder:"FILE" type:"path"`
 }
 
-// BadRows writes the file of --bad-rows, a table of all errors in files of rows. Only its owner may
-// read it, because it quotes the rows.
+// BadRows writes the --bad-rows file, a CSV table of all errors found in the data files. The file
+// is readable only by its owner, because it quotes values from the rows.
 type BadRows struct {
 	path string
 	file *os.File
@@ -34,7 +34,8 @@ type BadRows struct {
 
 var badRowsHeader = []string{"file", "line", "column", "cause"}
 
-// NewBadRows creates the file. It replaces an earlier table of bad rows, but no other file.
+// NewBadRows creates the --bad-rows file. It overwrites an existing file only if that file is also
+// a table of bad rows.
 func NewBadRows(path string) (*BadRows, error) {
 	switch old, err := firstLine(path); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -42,7 +43,7 @@ func NewBadRows(path string) (*BadRows, error) {
 		return nil, fmt.Errorf("--bad-rows: %w", err)
 	case strings.TrimRight(old, "\r\n") != strings.Join(badRowsHeader, ","):
 		return nil, usererr.WithHint(fmt.Errorf("--bad-rows: %s already exists and is not a list of bad rows",
-			path), "name another file")
+			path), "choose another file name")
 	default:
 		if err := os.Remove(path); err != nil {
 			return nil, fmt.Errorf("--bad-rows: %w", err)
@@ -64,7 +65,7 @@ func firstLine(path string) (string, error) {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return "", errors.Join(err, fmt.Errorf("%s is no file", path))
+		return "", errors.Join(err, fmt.Errorf("%s is not a regular file", path))
 	}
 	b := make([]byte, 64)
 	n, err := io.ReadFull(f, b)
@@ -75,16 +76,16 @@ func firstLine(path string) (string, error) {
 	return line, nil
 }
 
-// fileBadRows takes the bad rows of one file.
+// fileBadRows records the bad rows of one data file.
 type fileBadRows struct {
 	*BadRows
 	file string
 }
 
-// Of returns what takes the bad rows of one file.
+// Of returns a recorder for the bad rows of one data file.
 func (b *BadRows) Of(file string) fileBadRows { return fileBadRows{b, file} }
 
-// Take adds a row to the table.
+// Take adds the errors of a bad row to the table.
 func (b fileBadRows) Take(bad *validate.BadRow) error {
 	b.Rows++
 	if bad.Part != "" {
@@ -100,7 +101,8 @@ func (b fileBadRows) Take(bad *validate.BadRow) error {
 	return nil
 }
 
-// Close closes the file. It adds to the error refused where all bad rows are listed.
+// Close closes the file and returns refused, the error from reading the data. If any bad rows were
+// written, Close adds their number and the file's path to a non-nil error.
 func (b *BadRows) Close(refused error) error {
 	b.out.Flush()
 	if err := errors.Join(b.out.Error(), b.file.Close()); err != nil {
@@ -112,7 +114,7 @@ func (b *BadRows) Close(refused error) error {
 	return fmt.Errorf("%w; %s", refused, b)
 }
 
-// String says how many rows are listed.
+// String returns a message with the number of bad rows and the file that lists them.
 func (b *BadRows) String() string {
 	if b.Rows == 1 {
 		return "1 bad row is listed in " + b.path

@@ -13,12 +13,13 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// badDateRatio says that a column is still one of dates if one in so many of its values is bad.
+// badDateRatio sets the tolerance for invalid dates: a column still counts as a date column if at
+// most 1 in badDateRatio of its values is invalid.
 const badDateRatio = 20
 
-// keepDateColumn gives a draft without a time column the one that only a few bad values have
-// spoilt. Reading the file then names their lines, or leaves them out. It reports whether it has
-// found one.
+// keepDateColumn adds a time column to a drafted schema that has none. It looks for a column that
+// was not detected as dates only because of a few invalid values. Reading the file later reports or
+// skips those rows. keepDateColumn reports whether it found such a column.
 func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 	names := slices.Clone(d.Schema.Ignore)
 	for _, c := range d.Schema.Columns {
@@ -50,7 +51,7 @@ func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 	return false
 }
 
-// withTimeColumn returns a schema in which a column is the first, and the time column.
+// withTimeColumn returns a copy of s in which the named column is the time column and comes first.
 func withTimeColumn(s schemas.Schema, name string) *schemas.Schema {
 	s.Ignore = slices.DeleteFunc(slices.Clone(s.Ignore), func(n string) bool { return n == name })
 	s.Columns = slices.DeleteFunc(slices.Clone(s.Columns),
@@ -61,7 +62,7 @@ func withTimeColumn(s schemas.Schema, name string) *schemas.Schema {
 
 var errNoDates = errors.New("the column has no dates")
 
-// checkDates fails unless nearly all rows have a date in the schema's first column.
+// checkDates returns an error unless nearly all rows have a date in the schema's first column.
 func checkDates(d *Drafted, path string, s *schemas.Schema) (skipped validate.Skipped, err error) {
 	format, how, err := readers.Configure(d.Read)
 	if err != nil {
@@ -75,7 +76,8 @@ func checkDates(d *Drafted, path string, s *schemas.Schema) (skipped validate.Sk
 	few, dates := 1+d.Rows/badDateRatio, 0
 	how.SkipBad = d.Skipped.Rows + few
 	skipped, err = format.Read(file, filepath.Base(path), s, how, func(_ int, row schemas.Row) error {
-		if row[0] > 0 && schemas.StoredTime(row[0]).Year() >= 1980 { // smaller numbers are counters
+		// earlier timestamps are probably counters
+		if row[0] > 0 && schemas.StoredTime(row[0]).Year() >= 1980 {
 			dates++
 		}
 		return nil

@@ -17,14 +17,15 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Drafted is a draft with what a command needs to use it.
+// Drafted is a schema that was inferred from a data file, with its YAML text and the format options
+// for reading the file.
 type Drafted struct {
 	*infer.Draft
 	Text []byte           // the schema file, with comments
-	Read dialects.Options // how to read the file, as the key read of jobs and experiments has it
+	Read dialects.Options // format options, as in the read key of jobs and experiments
 }
 
-// Draft drafts a schema for a file of rows, and prints its warnings.
+// Draft infers a schema from a data file and prints any warnings.
 func Draft(
 	t *cli.Terminal, path, format string, flags *Flags, want infer.DraftOptions,
 ) (*Drafted, error) {
@@ -57,7 +58,8 @@ func printWarnings(t *cli.Terminal, d *infer.Draft) {
 	}
 }
 
-// withDetected returns the flags as options, with the settings that a draft has found.
+// withDetected converts the flags to format options, and adds the settings that schema inference
+// detected.
 func (f *Flags) withDetected(format string, how readers.CSV) dialects.Options {
 	read := f.options(format)
 	read.Numbers, read.Dates, read.Encoding = how.Numbers, how.Dates, how.Encoding
@@ -68,7 +70,8 @@ func (f *Flags) withDetected(format string, how readers.CSV) dialects.Options {
 	return read
 }
 
-// readFlags returns the flags that a draft may find, each after a blank.
+// readFlags formats the options that schema inference can detect as command-line flags, each
+// preceded by a space.
 func readFlags(how readers.CSV) (text string) {
 	for _, f := range [][2]string{
 		{"encoding", how.Encoding}, {"numbers", how.Numbers}, {"dates", how.Dates},
@@ -91,26 +94,27 @@ func readFlags(how readers.CSV) (text string) {
 	return text
 }
 
-// draftText writes a draft as a schema file with a line for each column. Comments mark what a
-// person must decide.
+// draftText formats a draft as a schema file with one line per column. Comments in the file mark
+// what the user must decide.
 func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 	w := &draftWriter{}
 	s, from := d.Schema, fmt.Sprintf("%.80q", files[0])
 	if len(files) > 1 {
 		from = fmt.Sprintf("%d files", len(files))
 	}
-	w.line("", nil, fmt.Sprintf("drafted from %s, %d rows; comments mark what only you can decide",
+	w.line("", nil, fmt.Sprintf("drafted from %s, %d rows; the comments mark choices that you "+
+		"should review",
 		from, d.Rows))
 	w.line("", nil,
-		"every value listed here reaches all nodes and coordinators; check that none is personal")
+		"every value listed here is sent to all nodes and coordinators; check that none is personal data")
 	if flags := readFlags(d.How); flags != "" {
 		w.line("", nil, "import the file with"+flags)
 	}
 	w.line("name: ", s.Name, "")
-	w.line("unit: ", s.Unit, "what a row is about, such as a visit")
+	w.line("unit: ", s.Unit, "what one row represents, such as a visit")
 	w.line("label: ", s.Label, otherLabels(d.Labels))
 	if s.Grow {
-		w.line("grow: ", true, "a table takes new categories and wider ranges; they stay on its node")
+		w.line("grow: ", true, "accept new categories and wider ranges on import; they stay on the node")
 	}
 	if len(d.Ignored) > 0 {
 		w.line("ignore:", nil, "")
@@ -118,7 +122,7 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 	for _, c := range d.Ignored {
 		why := c.Why
 		if c.As != nil {
-			why += "; a model could read it as " + w.flow(withoutDerived(*c.As))
+			why += "; to use it as an input, declare it as " + w.flow(withoutDerived(*c.As))
 		}
 		w.line("  - ", c.Name, why)
 	}
@@ -132,17 +136,17 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 		w.line("  - ", withoutDerived(c), note)
 	}
 	for i := range d.Parts {
-		w.line("", nil, "- "+w.flow(withoutDerived(d.Parts[i]))+" would be another column to learn from")
+		w.line("", nil, "- "+w.flow(withoutDerived(d.Parts[i]))+" could be added as another input column")
 	}
 	w.suggestIdentity(d)
 	return w.text.Bytes(), w.err
 }
 
-// suggestIdentity writes comments on how to give the rows a key and an owner.
+// suggestIdentity writes comments that explain how to declare a key column and an owner column.
 func (w *draftWriter) suggestIdentity(d *infer.Draft) {
 	if d.Key != nil {
-		w.line("", nil, "with a key, exports may overlap; if a row keeps its "+w.flow(d.Key)+
-			" in all exports and shares it with no other:")
+		w.line("", nil, "a key lets exports overlap; use one if "+w.flow(d.Key)+
+			" is unique for each row and stays the same in all exports:")
 	}
 	for _, name := range d.Key {
 		if slices.Contains(d.Schema.Ignore, name) {
@@ -152,7 +156,8 @@ func (w *draftWriter) suggestIdentity(d *infer.Draft) {
 		}
 	}
 	if d.Owner != "" {
-		w.line("", nil, "to show and erase the rows of one customer, take this column out of ignore:")
+		w.line("", nil, "to show or erase a customer's rows, remove this column from ignore and "+
+			"uncomment the next line:")
 		w.line("  # - ", schemas.Column{Name: d.Owner, Owner: true}, "")
 	}
 }
@@ -169,7 +174,7 @@ func otherLabels(names []string) string {
 	if len(names) > maxShown {
 		quoted = append(quoted, "…")
 	}
-	return "a guess; --label could also name " + strings.Join(quoted, ", ")
+	return "guessed; other candidates for --label: " + strings.Join(quoted, ", ")
 }
 
 // draftWriter writes lines of YAML with comments.
@@ -178,7 +183,7 @@ type draftWriter struct {
 	err  error
 }
 
-// line writes a value and a comment. Either may be missing.
+// line writes a line with a prefix, a value and a comment. The value and the comment are optional.
 func (w *draftWriter) line(before string, value any, comment string) {
 	w.text.WriteString(before)
 	if value != nil {
@@ -193,7 +198,7 @@ func (w *draftWriter) line(before string, value any, comment string) {
 	w.text.WriteByte('\n')
 }
 
-// flow formats a value in one line.
+// flow formats a value as single-line (flow style) YAML.
 func (w *draftWriter) flow(value any) string {
 	text, err := yamlfile.Inline(value)
 	if err != nil && w.err == nil {

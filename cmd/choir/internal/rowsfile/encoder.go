@@ -20,11 +20,12 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// nonASCIINote is the note on a text column of which at least a tenth of the letters are not ASCII.
+// nonASCIINote is the note for a text column in which at least 10% of the letters are not ASCII.
 const nonASCIINote = "many letters are not ASCII"
 
-// encoderAdvice is the comment on a drafted text column without an encoder. --encoder sets all text
-// columns, so one that is not English decides.
+// encoderAdvice returns the comment for a drafted text column that has no encoder. Because
+// --encoder applies to all text columns, it recommends the multilingual encoder if any column
+// appears not to be English.
 func encoderAdvice(d *infer.Draft) string {
 	name := hub.Supported[0]
 	for _, note := range d.Notes {
@@ -32,10 +33,11 @@ func encoderAdvice(d *infer.Draft) string {
 			name = hub.Multilingual
 		}
 	}
-	return "hashed n-grams; a pretrained encoder learns from fewer rows: --encoder " + name
+	return "hashed n-grams; a pretrained encoder needs fewer rows to learn: --encoder " + name
 }
 
-// noteLanguages gives the note nonASCIINote to a draft's columns, by the first rows of a file.
+// noteLanguages adds nonASCIINote to the text columns of a draft that qualify, based on a sample of
+// the first rows of the file.
 func noteLanguages(d *infer.Draft, format readers.Format, file io.ReadSeeker, how readers.CSV) {
 	const sample = 1000
 	s := *d.Schema
@@ -53,7 +55,7 @@ func noteLanguages(d *infer.Draft, format readers.Format, file io.ReadSeeker, ho
 		return
 	}
 	rows := 0
-	// An error only shortens the sample: the draft has judged the file.
+	// Schema inference has already validated the file, so an error here only shortens the sample.
 	_, _ = format.Read(file, "", &s, how, func(_ int, row schemas.Row) error {
 		for name, seen := range texts {
 			from, to := s.Place(name)
@@ -71,7 +73,7 @@ func noteLanguages(d *infer.Draft, format readers.Format, file io.ReadSeeker, ho
 	}
 }
 
-// letterCounts counts all letters of texts, and those that are not ASCII.
+// letterCounts counts the letters in texts: all letters, and non-ASCII letters.
 type letterCounts struct{ all, nonASCII int }
 
 func (l *letterCounts) add(text string) {
@@ -88,13 +90,14 @@ func (l *letterCounts) add(text string) {
 
 func hashesText(c schemas.Column) bool { return c.Kind == schemas.Text && c.Encoder == "" }
 
-// errNoText is the error of --encoder for rows without texts.
+// errNoText is returned if --encoder is set but the schema has no text column.
 var errNoText = usererr.WithHint(
-	errors.New("--encoder is for a column of texts, and the schema has none"),
-	"leave --encoder out; or write the column into the schema as {name: NAME, kind: text}")
+	errors.New("--encoder requires a text column, but the schema has none"),
+	"omit --encoder, or declare the column in the schema as {name: NAME, kind: text}")
 
-// setEncoder gives each text column of a draft an encoder in place of its n-grams. An empty name
-// changes nothing. It names these columns if there are others, which the user may have meant.
+// setEncoder replaces the hashed n-grams of every text column in s with the named encoder. It does
+// nothing if name is empty. If the file has further columns, it prints which columns are encoded,
+// because the user may have meant others.
 func setEncoder(t *cli.Terminal, s *schemas.Schema, name string) error {
 	if name == "" {
 		return nil
@@ -110,13 +113,14 @@ func setEncoder(t *cli.Terminal, s *schemas.Schema, name string) error {
 		return errNoText
 	}
 	if len(texts)+1 < len(s.Columns)+len(s.Ignore) {
-		fmt.Fprintf(t.Err, "note: the encoder reads only %s; in a schema, another column can get "+
-			"kind: text and the encoder\n", strings.Join(texts, " and "))
+		fmt.Fprintf(t.Err, "note: the encoder is applied only to %s; to encode another column, set "+
+			"kind: text and encoder for that column in the schema\n", strings.Join(texts, " and "))
 	}
 	return s.Validate()
 }
 
-// SetEncoder gives each text column of the draft an encoder. An empty name changes nothing.
+// SetEncoder sets the encoder of every text column in the draft, and regenerates d.Text. An empty
+// name leaves the columns unchanged.
 func (d *Drafted) SetEncoder(t *cli.Terminal, name, file string) (err error) {
 	if err := setEncoder(t, d.Schema, name); err != nil {
 		return err
@@ -125,9 +129,9 @@ func (d *Drafted) SetEncoder(t *cli.Terminal, name, file string) (err error) {
 	return err
 }
 
-// moveEncoders prepares the user's schema for its copy in the directory to: folders of encoders
-// are named as seen from there, and from.Encoder replaces them all. It changes s, and returns the
-// copy's text, which keeps its comments.
+// moveEncoders prepares the user's schema to be copied to the directory to. It makes encoder paths
+// relative to that directory, and replaces all encoders with from.Encoder if that is set. It
+// modifies s, and returns the text of the copy with its comments preserved.
 func (from SchemaSource) moveEncoders(
 	s *schemas.Schema, text []byte, to string,
 ) (_ []byte, err error) {

@@ -28,8 +28,9 @@ func IsFolder(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// IsImageFolder reports whether a path is a directory with images below it. A chart beside
-// partitions such as shop=a does not make it one.
+// IsImageFolder reports whether path is a directory tree that contains images. A partitioned
+// Parquet directory, with subdirectories such as shop=a, does not count even if it also contains an
+// image.
 func IsImageFolder(path string) bool {
 	if !IsFolder(path) {
 		return false
@@ -38,10 +39,11 @@ func IsImageFolder(path string) bool {
 	return len(parts) == 0 && imagefile.AnyIn(os.DirFS(path))
 }
 
-// OpenTable is Open for a file, or for a folder of Parquet files.
+// OpenTable opens a data file or a directory of Parquet files. It rejects a directory of images.
 func OpenTable(path string) (io.ReadSeekCloser, error) {
 	if IsImageFolder(path) {
-		return nil, fmt.Errorf("%s is a folder of images; choir data schema --draft writes its schema",
+		return nil, fmt.Errorf("%s is a directory of images; draft a schema for it with choir data "+
+			"schema --draft",
 			path)
 	}
 	file, err := new(readers.CSV).Open(path, &schemas.Schema{})
@@ -51,8 +53,8 @@ func OpenTable(path string) (io.ReadSeekCloser, error) {
 	return file, nil
 }
 
-// HasImageField reports whether a file from CSV.Open has a field with whole images, and not one for
-// each pixel. It leaves the file at its start.
+// HasImageField reports whether a file from CSV.Open stores each image in a single field, rather
+// than in one field per pixel. It rewinds the file to its start.
 func HasImageField(file io.ReadSeeker, s *schemas.Schema) (bool, error) {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return false, err
@@ -61,7 +63,7 @@ func HasImageField(file io.ReadSeeker, s *schemas.Schema) (bool, error) {
 	if from, to := s.Place(name); name == "" || to > from {
 		return name != "", nil
 	}
-	head, _ := io.ReadAll(io.LimitReader(file, 4096)) // an error recurs in the import
+	head, _ := io.ReadAll(io.LimitReader(file, 4096)) // the import reports any read error
 	if text, err := gzip.NewReader(bytes.NewReader(head)); err == nil {
 		head, _ = io.ReadAll(io.LimitReader(text, 4096))
 	}
@@ -69,8 +71,9 @@ func HasImageField(file io.ReadSeeker, s *schemas.Schema) (bool, error) {
 	return regexp.MustCompile(`(?i)\b` + name + `\b`).Match(head), err
 }
 
-// Embedded is a file of rows with its images inside it, at the schema's size. A node can import it
-// without access to their files. It is made while it is read.
+// Embedded is a stream of rows in which image paths are replaced by the images, resized to the
+// schema's size. A node can import the stream without access to the image files. The rows are
+// converted as they are read.
 type Embedded struct {
 	*pipe
 	Format  readers.Format
@@ -79,7 +82,8 @@ type Embedded struct {
 	err     error
 }
 
-// Embed starts to convert a file to one with decimal points. The caller must call End.
+// Embed starts converting a data file to an Embedded stream, which writes numbers with decimal
+// points. The caller must call End.
 func Embed(
 	file io.Reader, name string, s *schemas.Schema, format readers.Format, how readers.CSV,
 ) *Embedded {
@@ -94,7 +98,7 @@ func Embed(
 		rows, skipped, err := format.Plain(file, name, s, how, in)
 		e.skipped = skipped
 		if err == nil && rows == 0 && skipped.Rows > 0 {
-			err = fmt.Errorf("all rows of %s are bad, the first because %s", name, skipped.First[0])
+			err = fmt.Errorf("all rows of %s are bad; the first error is: %s", name, skipped.First[0])
 		}
 		e.err = err
 		in.CloseWithError(err)
@@ -102,18 +106,19 @@ func Embed(
 	return e
 }
 
-// End stops the conversion. It returns the rows that were left out, and the error about the file.
+// End stops the conversion. It returns the skipped rows and any error from reading the file.
 func (e *Embedded) End() (validate.Skipped, error) {
 	e.Close()
 	<-e.done
-	if errors.Is(e.err, io.ErrClosedPipe) { // the reader has its own error
+	if errors.Is(e.err, io.ErrClosedPipe) { // the consumer stopped reading and reports its own error
 		return e.skipped, nil
 	}
 	return e.skipped, e.err
 }
 
-// WithImage replaces the path of an image among KEY=VALUE by the image: the value of the input that
-// takes it, or a word without a key. A shape that is not nil resizes it, to keep a request small.
+// WithImage replaces image paths in a list of KEY=VALUE arguments with the image data. An argument
+// is treated as an image path if its key is input or if it has no key. If shape is not nil, the
+// image is resized to that shape to keep the request small.
 func WithImage(values []string, input string, shape []int) ([]string, error) {
 	values = slices.Clone(values)
 	for i, text := range values {
@@ -130,19 +135,19 @@ func WithImage(values []string, input string, shape []int) ([]string, error) {
 	return values, nil
 }
 
-// WithResized is WithImage for a shape from a server, as JSON.
+// WithResized is like WithImage but takes the shape as JSON, as a prediction server reports it.
 func WithResized(values []string, input, shape string) ([]string, error) {
 	s := &schemas.Schema{Name: "s", Unit: "u", Label: "l",
 		Columns: []schemas.Column{{Name: "l", Kind: schemas.Boolean}}}
 	err := json.Unmarshal([]byte(shape), &s.Image)
 	s.Complete()
 	if err != nil || s.Validate() != nil {
-		return nil, fmt.Errorf("the model's images have the shape %.40q, which is not valid", shape)
+		return nil, fmt.Errorf("the model's image shape %.40q is invalid", shape)
 	}
 	return WithImage(values, input, s.Image)
 }
 
-// imageText reads an image as a text that a request can have.
+// imageText reads an image file and returns it as a string for a prediction request.
 func imageText(path string, shape []int) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -166,7 +171,8 @@ func imageText(path string, shape []int) (string, error) {
 	return imagefile.Text(b, imagefile.SizeOf(shape)), nil
 }
 
-// DraftFolder returns a schema file for a folder with a subfolder of images for each class.
+// DraftFolder returns the text of a schema file for a directory that has one subdirectory of images
+// per class.
 func DraftFolder(path, label string) ([]byte, error) {
 	entries, err := os.ReadDir(path)
 	if err != nil {
@@ -179,7 +185,8 @@ func DraftFolder(path, label string) ([]byte, error) {
 		}
 	}
 	if len(class.Categories) < 2 {
-		return nil, fmt.Errorf("%s has %d subfolders, want one for each of two or more classes",
+		return nil, fmt.Errorf("%s has %d subdirectories; expected one per class, and at least "+
+			"two classes",
 			path, len(class.Categories))
 	}
 	w := &draftWriter{}
@@ -187,9 +194,10 @@ func DraftFolder(path, label string) ([]byte, error) {
 	w.line("unit: ", "image", "")
 	w.line("image: ", []int{224, 224, 3}, "height, width, channels; all images are resized to this")
 	w.line("label: ", label, "")
-	w.line("grow: ", true, "a table takes new classes; they stay on its node")
+	w.line("grow: ", true, "accept new classes on import; they stay on the node")
 	w.line("columns:", nil, "")
-	w.line("  - ", class, "the subfolders, in the order of torchvision's ImageFolder")
-	w.line("  # - ", schemas.Column{Name: "file", Key: true}, "then later imports add only new files")
+	w.line("  - ", class, "the subdirectories, in the order that torchvision's ImageFolder uses")
+	w.line("  # - ", schemas.Column{Name: "file", Key: true},
+		"with this key, later imports add only new files")
 	return w.text.Bytes(), w.err
 }

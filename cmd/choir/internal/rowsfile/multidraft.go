@@ -16,17 +16,17 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// SharedDraft is one schema for the files of several shops.
+// SharedDraft is a single schema that fits the files of several shops.
 type SharedDraft struct {
-	Schema *schemas.Schema  // of their tables
+	Schema *schemas.Schema  // schema of the shops' tables
 	Text   []byte           // the schema file
-	Shops  []shopsfile.Shop // with the spelling of each file
+	Shops  []shopsfile.Shop // the shops, with the format options of each file
 
-	PersonalNodes bool // whether the column of DraftOptions.NodesBy seems to name people
+	PersonalNodes bool // true if the DraftOptions.NodesBy column appears to identify people
 }
 
-// DraftShared drafts a schema that the files of all shops fit, or checks that they fit the user's.
-// It prints its warnings. from.File is not read.
+// DraftShared infers a schema that fits the files of all shops. If from.Schema is set, it instead
+// checks that the files fit that schema. It prints any warnings. from.File is ignored.
 func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*SharedDraft, error) {
 	format, how, err := from.Flags.ReadOptions(from.Format)
 	if err != nil {
@@ -66,7 +66,7 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 		return c, nil
 	}
 	if from.Draft.Label == "" {
-		fmt.Fprintf(t.Err, "the label is %s; name another with --label\n", d.Schema.Label)
+		fmt.Fprintf(t.Err, "the label is %s; choose another with --label\n", d.Schema.Label)
 	}
 	for i, file := range files {
 		noteLanguages(d, format, file.Reader, joint.Settings[i])
@@ -83,7 +83,8 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 	return c, err
 }
 
-// openFor opens a file for a draft, or to be read with a schema, which may want images.
+// openFor opens a data file. If s is nil, the file is opened for schema inference. Otherwise it is
+// opened for reading with s, and may be a directory of images.
 func openFor(how *readers.CSV, path string, s *schemas.Schema) (io.ReadSeekCloser, error) {
 	if s == nil {
 		return OpenTable(path)
@@ -95,7 +96,8 @@ func openFor(how *readers.CSV, path string, s *schemas.Schema) (io.ReadSeekClose
 	return file, nil
 }
 
-// fileNames returns what messages call the files: their names, or their paths if two are alike.
+// fileNames returns the name of each shop's file for use in messages: the base name, or the full
+// path if another file has the same base name.
 func fileNames(shops []shopsfile.Shop) (names []string) {
 	for _, shop := range shops {
 		name := filepath.Base(shop.File)
@@ -109,11 +111,13 @@ func fileNames(shops []shopsfile.Shop) (names []string) {
 	return names
 }
 
-// explainKeyAndZone says which key and zone a draft has, on the terminal and in its comments.
+// explainKeyAndZone prints notes about a draft's key, text columns and time zone. It also adds the
+// note about the key to the draft's comments.
 func explainKeyAndZone(t *cli.Terminal, d *infer.Draft) {
 	if keys := schemas.NewKeys(d.Schema); keys == nil {
-		fmt.Fprintln(t.Err, "note: no key: no column surely identifies a row, and row numbers do not. "+
-			"Later exports must not overlap, unless you give the schema a key (docs/how-to/keys.md)")
+		fmt.Fprintln(t.Err, "note: the schema has no key, because no column reliably identifies a row "+
+			"(row numbers do not). Later exports must not overlap unless you add a key to the schema; see "+
+			"docs/how-to/keys.md")
 	} else {
 		const note = "a later row with the same key replaces the stored one, so exports may overlap"
 		fmt.Fprintf(t.Err, "note: the key is %s: %s\n", strings.Join(keys.Columns(), " and "), note)
@@ -127,12 +131,12 @@ func explainKeyAndZone(t *cli.Terminal, d *infer.Draft) {
 	warned := slices.ContainsFunc(d.Warnings,
 		func(w string) bool { return strings.Contains(w, "--zone") })
 	if zone := d.Schema.Zone(); zone != "" && !warned {
-		fmt.Fprintf(t.Err, "note: hours and days are those of the zone %s; name another with --zone, "+
+		fmt.Fprintf(t.Err, "note: hours and days are in the time zone %s; choose another with --zone, "+
 			"such as --zone Europe/Berlin\n", zone)
 	}
 }
 
-// printIgnored names the columns that no model will read.
+// printIgnored prints the columns that the drafted schema ignores.
 func printIgnored(t *cli.Terminal, d *infer.Draft) {
 	const maxShown = 8
 	var names []string
@@ -143,7 +147,8 @@ func printIgnored(t *cli.Terminal, d *infer.Draft) {
 		names = append(names, fmt.Sprint(more, " more"))
 	}
 	if names != nil {
-		fmt.Fprintf(t.Err, "note: columns left out: %s; %s says why\n", strings.Join(names, ", "),
+		fmt.Fprintf(t.Err, "note: ignored columns: %s; see %s for the reasons\n",
+			strings.Join(names, ", "),
 			shopsfile.Schema)
 	}
 }

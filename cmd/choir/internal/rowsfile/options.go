@@ -2,7 +2,7 @@ package rowsfile
 
 import "choir.example/internal/data/dialects"
 
-// Options returns the flags as the key read of jobs and experiments has them.
+// Options converts the flags to format options, as used by the read key of jobs and experiments.
 func (f *Flags) Options(format string) (dialects.Options, error) {
 	_, _, err := f.ReadOptions(format)
 	read := f.options(format)
@@ -12,7 +12,8 @@ func (f *Flags) Options(format string) (dialects.Options, error) {
 	return read, err
 }
 
-// FlagsFor returns the flags that read a file as the options say, apart from its format.
+// FlagsFor returns the flags that are equivalent to the given format options. The Format option has
+// no equivalent in Flags.
 func FlagsFor(read dialects.Options) Flags {
 	return Flags{Separator: read.Separator, Numbers: read.Numbers, Dates: read.Dates, Zone: read.Zone,
 		Missing: read.Missing, Positive: read.Positive, Encoding: read.Encoding, Sheet: read.Sheet,

@@ -16,33 +16,34 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// SchemaFile is the name of the schema in an Output.
+// SchemaFile is the name of the schema file in an Output directory.
 const SchemaFile = "schema.yaml"
 
-// Output is the directory of a command that tries out a file of rows.
+// Output is the output directory of a command that experiments with a data file, such as choir try.
 type Output struct {
 	dir   string
-	force bool // write over files
+	force bool // overwrite existing files
 }
 
-// NewOutput returns a directory, or if that is empty the file's name with a suffix.
+// NewOutput returns an Output for dir. If dir is empty, the directory is named after file, without
+// its extensions and with suffix appended.
 func NewOutput(file, dir, suffix string, force bool) Output {
 	name, _, _ := strings.Cut(filepath.Base(file), ".")
 	return Output{cmp.Or(dir, cmp.Or(name, "choir")+suffix), force}
 }
 
-// Path returns the path of one of its files.
+// Path returns the path of the named file in the directory.
 func (o Output) Path(name string) string { return filepath.Join(o.dir, name) }
 
-// Write writes one of its files.
+// Write writes the named file, creating the directory if necessary.
 func (o Output) Write(name string, body []byte) error {
 	if err := os.MkdirAll(o.dir, 0o755); err != nil {
-		return usererr.WithHint(err, "name another directory with --out")
+		return usererr.WithHint(err, "choose another directory with --out")
 	}
 	return cli.WriteNew(o.Path(name), body, o.force)
 }
 
-// WriteIfChanged writes one of its files, unless that is there already.
+// WriteIfChanged is like Write but does nothing if the file already has the same contents.
 func (o Output) WriteIfChanged(name string, body []byte) error {
 	if o.has(name, body) {
 		return nil
@@ -50,7 +51,8 @@ func (o Output) WriteIfChanged(name string, body []byte) error {
 	return o.Write(name, body)
 }
 
-// CheckWrite returns the error with which WriteIfChanged would refuse to write over a file.
+// CheckWrite returns an error if WriteIfChanged would refuse to overwrite the file. It writes
+// nothing.
 func (o Output) CheckWrite(name string, body []byte) error {
 	return cli.CheckOverwrite(o.Path(name), o.force || o.has(name, body))
 }
@@ -60,8 +62,8 @@ func (o Output) has(name string, body []byte) bool {
 	return err == nil && bytes.Equal(old, body)
 }
 
-// Rollback returns a function that removes those of the files that do not exist yet, and the
-// directory if that is new and then empty.
+// Rollback returns a cleanup function. The function removes each named file that did not exist when
+// Rollback was called. It also removes the directory if the directory is new and empty.
 func (o Output) Rollback(names ...string) func() {
 	var paths []string
 	for _, name := range append(slices.Clip(names), "") {
@@ -71,25 +73,27 @@ func (o Output) Rollback(names ...string) func() {
 	}
 	return func() {
 		for _, path := range paths {
-			_ = os.Remove(path) // it may never have been written
+			_ = os.Remove(path) // the file may never have been written
 		}
 	}
 }
 
-// SchemaSource says where the schema for a file of rows comes from.
+// SchemaSource describes how to obtain the schema for a data file: from the user's schema file, or
+// by inference.
 type SchemaSource struct {
 	File, Format string
 	Flags        *Flags
-	Schema       string // path of the user's schema; empty for a draft
+	Schema       string // path of the user's schema; if empty, a schema is inferred
 	Draft        infer.DraftOptions
-	Owner        string // for DraftShared: the owner column, NoOwner, or empty to recognise one
-	Period       string // a column that a draft ignores unless it has times; may be empty
-	Encoder      string // for all text columns: a hub's model or a folder; may be empty
-	Out          string // directory in which the schema will lie
-	Dated        bool   // a column of dates stays one, even if a few of its values are bad
+	Owner        string // for DraftShared: the owner column, NoOwner, or empty to detect it
+	Period       string // optional period column; a draft ignores it unless it holds times
+	Encoder      string // optional encoder for all text columns: a hub model or a directory
+	Out          string // directory that the schema will be written to
+	Dated        bool   // keep a date column even if a few of its values are invalid
 }
 
-// WriteSchema writes a draft, or a copy of the user's schema. It returns how to read the file.
+// WriteSchema writes an inferred schema, or a copy of the user's schema, to the directory. It
+// returns the format options for reading the data file.
 func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Options, error) {
 	from.Out = o.dir
 	if from.Schema != "" {
@@ -100,7 +104,7 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 		return dialects.Options{}, err
 	}
 	if from.Draft.Label == "" {
-		fmt.Fprintf(t.Err, "the label is %s; name another with --label\n", d.Schema.Label)
+		fmt.Fprintf(t.Err, "the label is %s; choose another with --label\n", d.Schema.Label)
 	}
 	if from.Dated && keepDateColumn(t, d, from) || ignorePeriod(d.Draft, from.Period) {
 		if d.Text, err = draftText(d.Draft, filepath.Base(from.File)); err != nil {
@@ -110,8 +114,8 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 	return d.Read, o.WriteIfChanged(SchemaFile, d.Text)
 }
 
-// ignorePeriod takes a column such as the year out of a draft: each new value would be one that no
-// model has seen. It reports whether the draft has changed.
+// ignorePeriod moves a period column, such as the year, to a draft's ignored columns, because each
+// new period would be a value that no model has seen. It reports whether it changed the draft.
 func ignorePeriod(d *infer.Draft, name string) bool {
 	s := d.Schema
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool {
@@ -122,7 +126,8 @@ func ignorePeriod(d *infer.Draft, name string) bool {
 		return false
 	}
 	name = s.Columns[at].Name
-	d.Ignored = append(d.Ignored, infer.Ignored{Name: name, Why: "it says which period the row is of"})
+	d.Ignored = append(d.Ignored, infer.Ignored{Name: name, Why: "it only identifies the " +
+		"row's period"})
 	s.Columns, s.Ignore = slices.Delete(s.Columns, at, at+1), append(s.Ignore, name)
 	return true
 }
@@ -138,7 +143,7 @@ func (o Output) copySchema(from SchemaSource) (read dialects.Options, err error)
 	return read, o.WriteIfChanged(SchemaFile, text)
 }
 
-// readUserSchema reads the user's schema, and also returns the text for its copy.
+// readUserSchema reads the user's schema. It also returns the text to write to the schema's copy.
 func (from SchemaSource) readUserSchema() (*schemas.Schema, []byte, error) {
 	s, err := ReadTableSchema(from.Schema)
 	if err != nil {
@@ -146,7 +151,7 @@ func (from SchemaSource) readUserSchema() (*schemas.Schema, []byte, error) {
 	}
 	if label := from.Draft.Label; label != "" && label != s.Label {
 		return nil, nil, usererr.Usage(fmt.Sprintf("--label is %s, but the schema's label is %s", label,
-			s.Label), "leave out --label or --schema")
+			s.Label), "omit --label or --schema")
 	}
 	if err := from.checkOwner(s); err != nil {
 		return nil, nil, err

@@ -33,26 +33,27 @@ func (from SchemaSource) checkOwner(s *schemas.Schema) error {
 	}
 	has := "the schema has no owner column"
 	if owners != nil {
-		has = "the schema's owner is " + strings.Join(owners, " and ")
+		has = "the schema's owner column is " + strings.Join(owners, " and ")
 	}
 	return usererr.Usage(fmt.Sprintf("--owner is %s, but %s", from.Owner, has),
-		"leave out --owner or --schema; in a schema, owner: true marks the owner column")
+		"omit --owner or --schema; in a schema, owner: true marks the owner column")
 }
 
-// explainOwner says which owner a draft has, on the terminal and in its comments.
+// explainOwner prints a note about a draft's owner column, and adds the note to the draft's
+// comments.
 func explainOwner(t *cli.Terminal, d *infer.Draft, flag string) {
 	owners := ownerNames(d.Schema)
 	if owners == nil {
 		if flag != NoOwner {
-			fmt.Fprintln(t.Err, "note: no owner column, so no customer can be erased; if a column "+
-				"identifies customers, name it with --owner COLUMN")
+			fmt.Fprintln(t.Err, "note: the schema has no owner column, so a customer's rows cannot be "+
+				"erased; if a column identifies customers, select it with --owner COLUMN")
 		}
 		return
 	}
-	const note = "choir data show and choir data erase find a customer's rows by it"
+	const note = "choir data show and choir data erase use this column to find a customer's rows"
 	owner, choice := owners[0], ""
 	if flag == "" && !d.Schema.Gathers() {
-		choice = "; --owner COLUMN names another, and --owner none sets none"
+		choice = "; choose another with --owner COLUMN, or none with --owner none"
 	}
 	fmt.Fprintf(t.Err, "note: the owner column is %s: %s%s\n", owner, note, choice)
 	d.Notes[owner] = strings.TrimSuffix(note+"; "+d.Notes[owner], "; ")

@@ -13,8 +13,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// OpenOrPipe is Open, but the path - stands for standard input. The size of a pipe is 0. Reading it
-// ends with ctx, and fails if the text was cut off.
+// OpenOrPipe is like Open but reads standard input if path is "-". The size of a pipe is reported
+// as 0. Reading from a pipe fails when ctx is done, or if the input appears to be truncated.
 func OpenOrPipe(ctx context.Context, path string) (io.ReadSeekCloser, int64, error) {
 	if path != "-" {
 		return Open(path)
@@ -23,14 +23,15 @@ func OpenOrPipe(ctx context.Context, path string) (io.ReadSeekCloser, int64, err
 		return os.Stdin, info.Size(), nil
 	}
 	if cli.IsTerminal(os.Stdin) {
-		return nil, 0, usererr.Usage("standard input is a terminal, not rows",
-			"put the program that writes them in front: cat rows.csv | choir data import -")
+		return nil, 0, usererr.Usage("standard input is a terminal; expected rows from a pipe",
+			"pipe the rows into choir, as in: cat rows.csv | choir data import -")
 	}
 	return newPipe(ctx, os.Stdin), 0, nil
 }
 
-// PipeError returns why a pipe from OpenOrPipe was refused; nil for other files. Errors of those
-// who read the pipe may only be its effects.
+// PipeError returns the reason why the input of a pipe from OpenOrPipe was rejected. It returns nil
+// if there is none, or if file is not such a pipe. Prefer this error to errors from the pipe's
+// readers, which may only be its consequences.
 func PipeError(file io.Reader) error {
 	if p, ok := file.(*pipe); ok && p.err.Load() != nil {
 		return *p.err.Load()
@@ -38,13 +39,14 @@ func PipeError(file io.Reader) error {
 	return nil
 }
 
-// pipe is the output of another program, whose exit status is unknown.
+// pipe reads the output of another program, whose exit status is unknown.
 type pipe struct {
 	*io.PipeReader
 	err atomic.Pointer[error]
 }
 
-// newPipe copies in a goroutine, because nothing interrupts a read of standard input.
+// newPipe returns a pipe that reads from r. It copies in a goroutine, because a read from standard
+// input cannot be interrupted.
 func newPipe(ctx context.Context, r io.Reader) *pipe {
 	out, in := io.Pipe()
 	p := &pipe{PipeReader: out}
@@ -64,10 +66,10 @@ func newPipe(ctx context.Context, r io.Reader) *pipe {
 
 func (*pipe) Seek(int64, int) (int64, error) { return 0, errors.ErrUnsupported }
 
-// streamEnds remembers how a stream begins and ends.
+// streamEnds is a writer that records the first bytes and the last byte of a stream.
 type streamEnds struct {
 	head []byte // up to 8 bytes
-	last byte   // the last one that is no blank, and no half of an ASCII character in UTF-16
+	last byte   // last byte that is not a space or NUL (UTF-16 pads ASCII with NUL)
 }
 
 func (e *streamEnds) Write(b []byte) (int, error) {
@@ -78,11 +80,11 @@ func (e *streamEnds) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// selfCheckingMagics are the beginnings of gzip, xlsx and Parquet, whose readers notice a missing
-// end.
+// selfCheckingMagics are the magic numbers of gzip, xlsx and Parquet. The readers of these formats
+// detect truncation themselves.
 var selfCheckingMagics = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
 
-// check refuses a stream that an exporter has probably not finished.
+// check returns an error if the stream is empty or appears to be truncated.
 func (e *streamEnds) check() error {
 	begins := func(with string) bool { return bytes.HasPrefix(e.head, []byte(with)) }
 	switch {
@@ -94,17 +96,18 @@ func (e *streamEnds) check() error {
 		return nil
 	}
 	return newCutPipeError("standard input ends in the middle of a line",
-		" If not, end its output with a line break")
+		" If not, make sure that its output ends with a line break")
 }
 
-// CutPipeError says that a pipe has ended too early. Its hint is for an import.
+// CutPipeError reports that the input from a pipe was truncated. The hint of the wrapped error is
+// worded for an import.
 type CutPipeError struct {
 	error
-	Advice string // the hint for other commands
+	Advice string // hint for commands other than import
 }
 
 func newCutPipeError(text, more string) error {
-	advice := "did the program before the | fail?" + more
+	advice := "did the previous command in the pipeline fail?" + more
 	err := usererr.WithHint(errors.New(text), "nothing was imported; "+advice)
 	return &CutPipeError{err, advice}
 }

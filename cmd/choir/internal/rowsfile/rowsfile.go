@@ -1,4 +1,6 @@
-// Package rowsfile reads files of rows and their schemas, with the flags of a command.
+// Package rowsfile opens data files and their schemas for the choir commands. Flags defines the
+// format options, such as --separator and --numbers. ReadSchema reads a schema file, Draft and
+// DraftShared infer a schema from data, and Hint suggests a fix for a read error.
 package rowsfile
 
 import (
@@ -18,19 +20,19 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Flags describe the format of a file of rows. Configuration files have the same keys.
+// Flags are the format options of a data file. Configuration files use the same names as keys.
 type Flags struct {
-	Separator    string `help:"csv: the character between fields, or tab. Default: detected from the header." placeholder:"CHAR"`
-	Numbers      string `help:"How the file writes 1249.5: 1249.5, 1249,5, 1,249.5 or 1.249,5. Needed if the file is ambiguous." placeholder:"EXAMPLE"`
+	Separator    string `help:"CSV field separator: a character, or tab. Default: detected from the header." placeholder:"CHAR"`
+	Numbers      string `help:"Number format, given as the way the file writes 1249.5: 1249.5, 1249,5, 1,249.5 or 1.249,5. Required if the file is ambiguous." placeholder:"EXAMPLE"`
 	DecimalComma bool   `help:"The same as --numbers 1249,5."`
-	Dates        string `help:"Order in dates such as 03/04/2026: day-first or month-first. Needed unless a date near the start shows it." placeholder:"ORDER"`
-	Zone         string `help:"Time zone of dates that name none, such as Asia/Shanghai or +08:00. Default: the table's or schema's, else UTC." placeholder:"ZONE"`
-	Missing      string `help:"Words that mean a missing value, such as NA,NULL,-. An empty field always does." placeholder:"WORDS"`
-	Positive     string `help:"The word that means true in a boolean label, such as ja for ja and nein, or 2 for 1 and 2." placeholder:"WORD"`
+	Dates        string `help:"Order of day and month in dates such as 03/04/2026: day-first or month-first. Required unless a date near the start of the file is unambiguous." placeholder:"ORDER"`
+	Zone         string `help:"Time zone for dates that have none, such as Asia/Shanghai or +08:00. Default: the zone of the table or schema, otherwise UTC." placeholder:"ZONE"`
+	Missing      string `help:"Words that mean a missing value, such as NA,NULL,-. An empty field is always a missing value." placeholder:"WORDS"`
+	Positive     string `help:"The value of a boolean label that means true, such as ja if the values are ja and nein, or 2 if they are 1 and 2." placeholder:"WORD"`
 	Encoding     string `help:"Text encoding: utf-8, utf-16, windows-1252 or gbk. Default: detected." placeholder:"NAME"`
-	Sheet        string `help:"xlsx: the sheet to read. Needed if several have values." placeholder:"NAME"`
-	SkipBad      int    `help:"Leave out up to N bad rows. More are an error." placeholder:"N"`
-	AsIs         bool   `help:"The file is right, although it looks wrong: a scale has jumped, say, or a row looks like a total."`
+	Sheet        string `help:"The sheet to read from an .xlsx file. Required if several sheets contain data." placeholder:"NAME"`
+	SkipBad      int    `help:"Skip up to N bad rows. If there are more, the command fails." placeholder:"N"`
+	AsIs         bool   `help:"Accept the file despite validation warnings, such as a sudden change of scale or a row that looks like a total."`
 }
 
 func (f *Flags) options(format string) dialects.Options {
@@ -41,7 +43,8 @@ func (f *Flags) options(format string) dialects.Options {
 	}
 }
 
-// ReadOptions returns the format and its settings. Errors name the flag.
+// ReadOptions returns the file format and the reader settings that the flags select. Errors name
+// the invalid flag.
 func (f *Flags) ReadOptions(format string) (readers.Format, readers.CSV, error) {
 	found, how, err := readers.Configure(f.options(format))
 	how.DecimalComma, how.Own = f.DecimalComma, true
@@ -55,7 +58,7 @@ func (f *Flags) ReadOptions(format string) (readers.Format, readers.CSV, error) 
 	return found, how, err
 }
 
-// Open opens a file of data and returns its size.
+// Open opens a data file and returns it with its size in bytes.
 func Open(path string) (*os.File, int64, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -71,50 +74,53 @@ func Open(path string) (*os.File, int64, error) {
 	return f, info.Size(), nil
 }
 
-// hints are the hints for errors about files of rows.
+// hints maps kinds of errors in data files to hints.
 var hints = []struct {
 	kind error
 	hint string
 }{
-	{validate.ErrRejected, "correct the file; if it is right as it is, say so with --as-is"},
+	{validate.ErrRejected, "correct the file or, if it is already correct, accept it with --as-is"},
 	{validate.ErrTotals,
-		"--skip-bad 1 leaves a row of totals out; if it is no total, use --as-is without --skip-bad"},
+		"use --skip-bad 1 to skip a row of totals; if the row is not a total, omit --skip-bad, and " +
+			"use --as-is"},
 	{validate.ErrThousands,
-		"if the separator is for thousands, use --numbers 1,249.5 or --numbers 1.249,5, otherwise " +
+		"if it is a thousands separator, use --numbers 1,249.5 or --numbers 1.249,5; otherwise use " +
 			"--numbers 1249.5 or --numbers 1249,5"},
 	{validate.ErrDecimalComma, "use --numbers 1249,5"},
 	{schemas.ErrDates, "use --dates day-first or --dates month-first"},
 	{validate.ErrMissingWord,
-		"name the words that mean a missing value, such as --missing NA,NULL"},
-	{validate.ErrLabelWords, "if a word means that the outcome is not known yet, name it, such as " +
-		"--missing open; otherwise name the label's word for true, such as --positive ja"},
-	{validate.ErrEncoding, "save it as UTF-8: in a spreadsheet as CSV UTF-8 or .xlsx, or with iconv; " +
-		"or use --encoding NAME if the error names one"},
-	{infer.ErrLabel, "--label COLUMN says what to predict"},
+		"list the words that mean a missing value, such as --missing NA,NULL"},
+	{validate.ErrLabelWords, "if a value means that the outcome is not known yet, declare it as " +
+		"missing, such as --missing open; otherwise specify the value that means true, such as " +
+		"--positive ja"},
+	{validate.ErrEncoding, "save the file as UTF-8 (in a spreadsheet, choose CSV UTF-8 or .xlsx; or " +
+		"convert it with iconv), or use --encoding NAME if the error names an encoding"},
+	{infer.ErrLabel, "choose the column to predict with --label COLUMN"},
 	{validate.ErrOtherFile,
 		"choir reads CSV, JSON lines, Parquet, .xlsx and labelled texts, with or without gzip"},
-	{validate.ErrUnknownColumn, "if it is another name of a column, give that column aliases; otherwise " +
-		"list it under ignore in the schema"},
+	{validate.ErrUnknownColumn, "if this is another name for a column in the schema, add it to that " +
+		"column's aliases; otherwise list it under ignore in the schema"},
 }
 
-// GrowthHint is the hint for an id that the schema does not have.
-const GrowthHint = "if the id is new, let the schema grow: add it to the column's categories or " +
-	"raise its max, raise the max of a history of it, and give a node that schema with " +
-	"choir data schema FILE; its rows stay"
+// GrowthHint is the hint for an id that is not in the schema.
+const GrowthHint = "if the id is new, extend the schema: add the id to the column's categories " +
+	"or raise its max, and raise the max of any history of that column. Then apply the schema on " +
+	"the node with choir data schema FILE; the node keeps its rows"
 
-const strictHint = "with grow: true in its schema, a table takes new values, further or absent " +
-	"columns, and days or rows without an outcome"
+const strictHint = "set grow: true in the schema to accept new values, extra or missing columns, " +
+	"and days or rows without an outcome"
 
-// Hint returns the hint for an error about a file of rows. It is empty if only another file helps.
+// Hint returns the hint for an error in a data file. It returns "" if no option or correction is
+// known to help.
 func Hint(err error) string {
 	hint := hintByKind(err)
 	if hint == "" && errors.As(err, new(*validate.BadRow)) {
-		return "correct the file, or leave bad rows out with --skip-bad N"
+		return "correct the file, or skip bad rows with --skip-bad N"
 	}
 	return hint
 }
 
-// ScoringHint is Hint without the advice that only an import can follow.
+// ScoringHint is like Hint, for batch prediction. It omits advice that applies only to an import.
 func ScoringHint(err error) string {
 	if errors.Is(err, schemas.ErrNewID) || errors.Is(err, validate.ErrTotals) {
 		return ""
@@ -129,7 +135,8 @@ func hintByKind(err error) string {
 			matched = append(matched, c.hint)
 		}
 	}
-	if len(matched) == 0 && errors.Is(err, schemas.ErrNewID) { // the causes above are likelier
+	// any cause that matched above is more likely
+	if len(matched) == 0 && errors.Is(err, schemas.ErrNewID) {
 		matched = append(matched, GrowthHint)
 	}
 	if errors.Is(err, growth.ErrStrict) {
@@ -138,7 +145,7 @@ func hintByKind(err error) string {
 	return strings.Join(matched, "; ")
 }
 
-// WithHint adds its hint to an error about a file of rows, if it has one.
+// WithHint attaches the result of Hint to err. It returns err unchanged if there is no hint.
 func WithHint(err error) error {
 	if hint := Hint(err); hint != "" {
 		return usererr.WithHint(err, hint)
@@ -146,27 +153,31 @@ func WithHint(err error) error {
 	return err
 }
 
-// PrintSkipped prints which rows were left out, and warnings about the others.
+// PrintSkipped prints the rows that were skipped, and the notes and validation warnings about the
+// file.
 func PrintSkipped(t *cli.Terminal, skipped validate.Skipped) {
 	PrintWarnings(t, skipped, "--numbers 1.249,5 or 1,249.5")
 }
 
-// PrintWarnings is PrintSkipped for commands with another setting in place of --numbers.
+// PrintWarnings is like PrintSkipped for commands that have no --numbers flag. numbers is the
+// equivalent setting to suggest.
 func PrintWarnings(t *cli.Terminal, skipped validate.Skipped, numbers string) {
 	for _, bad := range skipped.First {
-		fmt.Fprintf(t.Err, "left out: %s\n", bad)
+		fmt.Fprintf(t.Err, "skipped: %s\n", bad)
 	}
 	if more := skipped.Rows - len(skipped.First); more > 0 {
-		fmt.Fprintf(t.Err, "left out: %d more\n", more)
+		fmt.Fprintf(t.Err, "skipped: %d more\n", more)
 	}
 	if len(skipped.Further) > 0 {
 		fmt.Fprintf(t.Err, "columns that are not in the schema were ignored: %q\n", skipped.Further)
 	}
 	if len(skipped.Absent) > 0 {
-		fmt.Fprintf(t.Err, "optional columns are absent: %s\n", strings.Join(skipped.Absent, ", "))
+		fmt.Fprintf(t.Err, "optional columns are missing from the file: %s\n",
+			strings.Join(skipped.Absent, ", "))
 	}
 	if skipped.OneLabel != "" {
-		fmt.Fprintf(t.Err, "warning: %s; a model needs both answers, from other files or nodes\n",
+		fmt.Fprintf(t.Err, "warning: %s; a model needs examples of both classes, so other files or "+
+			"nodes must supply the other class\n",
 			skipped.OneLabel)
 	}
 	for _, note := range skipped.Notes {

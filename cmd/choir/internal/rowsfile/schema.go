@@ -26,8 +26,8 @@ func withoutDerived(c schemas.Column) schemas.Column {
 	return c
 }
 
-// ReadSchema reads a schema file for a job or a model. These know nothing of keys, of grow and of
-// aliases.
+// ReadSchema reads a schema file for a job or a model. It removes the settings that apply only to
+// tables: keys, grow and aliases.
 func ReadSchema(path string) (*schemas.Schema, error) {
 	s, err := ReadTableSchema(path)
 	if err != nil {
@@ -36,7 +36,7 @@ func ReadSchema(path string) (*schemas.Schema, error) {
 	return s.WithoutKeys(), nil
 }
 
-// ReadTableSchema reads a schema file for a node's store, and fills in what it may leave out.
+// ReadTableSchema reads and validates a schema file for a node's table, and fills in defaults.
 func ReadTableSchema(path string) (*schemas.Schema, error) {
 	s := &schemas.Schema{}
 	if err := yamlfile.Read(path, s); err != nil {
@@ -49,7 +49,7 @@ func ReadTableSchema(path string) (*schemas.Schema, error) {
 	return s, nil
 }
 
-// ColumnValues describes the values of a column.
+// ColumnValues returns a short description of a column's values, for display.
 func ColumnValues(c *schemas.Column) string {
 	switch {
 	case len(c.Aliases) > 0:
@@ -58,13 +58,13 @@ func ColumnValues(c *schemas.Column) string {
 		return strings.TrimPrefix(ColumnValues(&plain)+"; also named "+strings.Join(c.Aliases, ", "),
 			"; ")
 	case c.Kind == schemas.Key:
-		return "texts that identify the row"
+		return "text that identifies the row"
 	case c.Key:
 		plain := *c
 		plain.Key = false
 		return strings.TrimPrefix(ColumnValues(&plain)+"; part of the key", "; ")
 	case c.Hashed:
-		return fmt.Sprintf("texts, hashed to %.0f to %.0f", c.Min, c.Max)
+		return fmt.Sprintf("text, hashed to ids %.0f to %.0f", c.Min, c.Max)
 	case c.Zone != "":
 		return "zone " + c.Zone
 	case c.Part != "":
@@ -76,22 +76,22 @@ func ColumnValues(c *schemas.Column) string {
 	case c.Kind == schemas.Image:
 		return fmt.Sprint(c.Shape)
 	case c.Kind == schemas.Text && c.Encoder != "":
-		return "texts, kept for the encoder " + c.Encoder
+		return "text, stored for the encoder " + c.Encoder
 	case c.Kind == schemas.Text && c.Keep:
-		return fmt.Sprintf("texts, kept; %d ids of 1 to %d", c.Length, c.Buckets)
+		return fmt.Sprintf("text, stored; %d ids from 1 to %d", c.Length, c.Buckets)
 	case c.Kind == schemas.Text:
-		return fmt.Sprintf("%d ids of 1 to %d", c.Length, c.Buckets)
+		return fmt.Sprintf("%d ids from 1 to %d", c.Length, c.Buckets)
 	case c.Kind == schemas.Sequence:
-		text := fmt.Sprintf("%d ids of 1 to %v", c.Length, c.Max)
+		text := fmt.Sprintf("%d ids from 1 to %v", c.Length, c.Max)
 		if c.Of != "" {
-			text += fmt.Sprintf(", gathered from %s by %s", c.Of, c.By)
+			text += fmt.Sprintf(", history of %s per %s", c.Of, c.By)
 		}
 		return text
 	}
 	return strings.Join(c.Categories, " ")
 }
 
-// joinFirst joins the first words of a long list.
+// joinFirst joins words with spaces, and truncates a long list with an ellipsis.
 func joinFirst(words []string) string {
 	const maxShown = 8
 	if len(words) <= maxShown {

@@ -6,9 +6,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Widen returns a table's schema with the categories and ranges of a new draft added. A draft sees
-// one file, so it may lack values of the table, or judge a column in another way. Such a column
-// stays as it is.
+// Widen returns a copy of the table's schema held, extended with the categories and ranges of a new
+// draft. A draft is inferred from a single file, so it may lack some of the table's values or infer
+// another kind for a column. Widen never removes values, and leaves a column of another kind
+// unchanged.
 func Widen(held, draft *schemas.Schema) *schemas.Schema {
 	wide := *held
 	wide.Columns = slices.Clone(held.Columns)
@@ -21,20 +22,20 @@ func Widen(held, draft *schemas.Schema) *schemas.Schema {
 			}
 		}
 	}
-	for i := range wide.Columns { // a history holds the ids of its column
+	for i := range wide.Columns { // a history must cover the ids of its source column
 		for _, of := range wide.Columns {
 			if c := &wide.Columns[i]; c.Kind == schemas.Sequence && c.Of == of.Name {
 				c.Max = max(c.Max, of.Max)
 			}
 		}
 	}
-	if wide.Validate() != nil { // too many categories; the import names the rows that do not fit
+	if wide.Validate() != nil { // too many categories; the import will report the rows that do not fit
 		return held
 	}
 	return &wide
 }
 
-// WithAliases returns a table's schema with the aliases that another one has for its columns.
+// WithAliases returns a copy of the table's schema held, with the column aliases from other added.
 func WithAliases(held, other *schemas.Schema) (*schemas.Schema, error) {
 	both := *held
 	both.Columns = slices.Clone(held.Columns)
@@ -73,13 +74,14 @@ func widened(c schemas.Column, draft *schemas.Column) schemas.Column {
 	return c
 }
 
-// KeepAliases returns a schema with which a table goes on reading what it does: with its aliases,
-// and without an open that it has dropped. So a nightly import under the first draft undoes no
-// later change. The store keeps the table's values and columns.
+// KeepAliases returns a copy of schema that preserves changes made to the table's schema held: it
+// keeps held's aliases and ignored columns, and does not restore an open flag that held has
+// dropped. A nightly import that still uses the original draft therefore does not undo those
+// changes. The store itself preserves the table's values and columns.
 func KeepAliases(held, schema *schemas.Schema) *schemas.Schema {
 	kept := *schema
 	kept.Columns = slices.Clone(schema.Columns)
-	named := map[string]bool{} // the fields of which the schema says something
+	named := map[string]bool{} // field names that the schema mentions
 	for _, name := range schema.Ignore {
 		named[name] = true
 	}

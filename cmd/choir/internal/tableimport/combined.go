@@ -18,8 +18,9 @@ import (
 	"choir.example/node"
 )
 
-// importCombined gives each shop its rows of the file. Each node reads the whole file through its
-// filter, and imports all of its rows or none. A file without the column belongs to one shop.
+// importCombined imports a file that has the rows of several shops. Each shop's node reads the
+// whole file through a filter, and imports either all of its rows or none. If the file lacks the
+// column that identifies the shop, the whole file goes to one shop.
 func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err error) {
 	if _, err := c.source(); err != nil {
 		return err
@@ -28,8 +29,8 @@ func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err erro
 		return c.importWhole(ctx, t)
 	}
 	if c.File == "-" {
-		return usererr.Usage("standard input can be read only once, and the shops of a combined file "+
-			"each read all rows", "write the rows to a file, and import that")
+		return usererr.Usage("cannot import a combined file from standard input, because each shop "+
+			"must read the whole file", "save the rows to a file, and import the file")
 	}
 	each, err := c.forEachShop(t)
 	if err != nil {
@@ -63,7 +64,7 @@ func (c *Command) importWhole(ctx context.Context, t *cli.Terminal) error {
 	return c.importToNode(ctx, t)
 }
 
-// forEachShop returns the import of each shop that takes rows of the file.
+// forEachShop returns an import command for each shop that should receive rows from the file.
 func (c *Command) forEachShop(t *cli.Terminal) (each []*Command, _ error) {
 	for _, s := range c.combined.Shops {
 		if s.Rows == nil || c.Node != "" && !strings.EqualFold(s.Name, c.Node) {
@@ -75,13 +76,13 @@ func (c *Command) forEachShop(t *cli.Terminal) (each []*Command, _ error) {
 			return nil, err
 		}
 		if one.hasLeft() {
-			fmt.Fprintf(t.Err, "note: shop %s has left the federation, so it takes no rows\n", s.Name)
+			fmt.Fprintf(t.Err, "note: skipping shop %s, which has left the federation\n", s.Name)
 			continue
 		}
 		each = append(each, &one)
 	}
 	if each == nil {
-		return nil, errors.New("no shop takes the file; nothing was imported")
+		return nil, errors.New("no shop can receive the rows of this file; nothing was imported")
 	}
 	return each, nil
 }
@@ -89,13 +90,14 @@ func (c *Command) forEachShop(t *cli.Terminal) (each []*Command, _ error) {
 func (c *Command) hasLeft() bool {
 	file, err := c.ReadConfig()
 	if err != nil {
-		return false // the import reports it
+		return false // the import reports the error
 	}
 	left, _ := node.HasLeft(file.Dir)
 	return left != nil
 }
 
-// countValuesAtAnyShop calls CountValues for the first shop for which that works.
+// countValuesAtAnyShop calls CountValues for each shop in turn, until a call succeeds or fails
+// because of the file itself.
 func countValuesAtAnyShop(
 	ctx context.Context, t *cli.Terminal, each []*Command,
 ) (_ map[string]int, first error) {
@@ -109,13 +111,13 @@ func countValuesAtAnyShop(
 	return nil, first
 }
 
-// fileError is an error about the file, which every node would have.
+// fileError is an error in the file itself, so the import would fail on every node.
 type fileError struct{ error }
 
 func (e fileError) Unwrap() error { return e.error }
 
-// CountValues returns the number of the file's rows for each value of the filter's column. It reads
-// the file as the node would. With --bad-rows it also lists the bad rows of all shops.
+// CountValues counts the file's rows for each value of the filter column. It reads the file with
+// the same options as the node. With --bad-rows, it also lists the bad rows of all shops.
 func (c *Command) CountValues(ctx context.Context, t *cli.Terminal) (map[string]int, error) {
 	schema, src, err := c.nodeReadOptions(ctx, t)
 	if err != nil {
@@ -168,11 +170,11 @@ func (c *Command) countValues(
 	return counts, err
 }
 
-// importEach runs all imports, also after one has failed.
+// importEach runs the imports one after another, and continues if one fails.
 func importEach(ctx context.Context, t *cli.Terminal, each []*Command) error {
 	var failed []string
 	for _, one := range each {
-		one.BadRows = "" // CountValues has listed them
+		one.BadRows = "" // CountValues has already listed the bad rows
 		err := one.importToNode(ctx, t)
 		if len(each) == 1 || ctx.Err() != nil {
 			return cmp.Or(err, ctx.Err())
@@ -198,7 +200,7 @@ func printError(t *cli.Terminal, err error) {
 	}
 }
 
-// noteOtherRows says how many rows --node has left out.
+// noteOtherRows prints the number of rows that were skipped because of --node.
 func noteOtherRows(t *cli.Terminal, filter *readers.Filter, counts map[string]int) {
 	others := 0
 	for value, rows := range counts {
@@ -207,7 +209,8 @@ func noteOtherRows(t *cli.Terminal, filter *readers.Filter, counts map[string]in
 		}
 	}
 	if others > 0 {
-		fmt.Fprintf(t.Err, "note: --node leaves out %s with another %s\n", format.Count(others, "row"),
+		fmt.Fprintf(t.Err, "note: because of --node, skipped %s with another value in column %s\n",
+			format.Count(others, "row"),
 			filter.Column)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"choir.example/node/store"
 )
 
-// withStoredDialect returns a source with what its table remembers, to read it here as the node
-// will.
+// withStoredDialect returns src with the table's saved format options applied, so that the command
+// reads the file in the same way as the node.
 func withStoredDialect(
 	ctx context.Context, h localnode.Data, table string, src node.Source,
 ) (node.Source, error) {
@@ -27,19 +27,20 @@ func withStoredDialect(
 	return src, err
 }
 
-// zoneFor returns the schema to set for a table. One with rows keeps its zone, or its lack of one,
-// because shops share one schema file.
+// zoneFor returns schema with the time zone that the table should have. A table that already has
+// rows keeps its current zone, or stays without one, because several shops share the same schema
+// file.
 func zoneFor(w io.Writer, all []store.Table, table string, schema *schemas.Schema) *schemas.Schema {
 	for _, t := range all {
 		if zone := schema.Zone(); t.Name == table && CountRows(t) > 0 && zone != "" && zone != t.Zone {
-			if timezone.IsUTC(zone) { // a draft writes it if it knows no other
+			if timezone.IsUTC(zone) { // drafts default to UTC, so print no note
 				return schema.WithZone(t.Zone)
 			}
-			keeps := "its zone " + t.Zone
+			keeps := "its time zone " + t.Zone
 			if t.Zone == "" {
-				keeps = "its hours as they are written"
+				keeps = "its times as written, without a time zone"
 			}
-			fmt.Fprintf(w, "note: table %s keeps %s; choir data schema --zone %s changes that\n",
+			fmt.Fprintf(w, "note: table %s keeps %s; to change that, run choir data schema --zone %s\n",
 				table, keeps, zone)
 			return schema.WithZone(t.Zone)
 		}
@@ -47,11 +48,11 @@ func zoneFor(w io.Writer, all []store.Table, table string, schema *schemas.Schem
 	return schema
 }
 
-// SetZone gives a table another zone, and returns its new schema.
+// SetZone changes a table's time zone and returns the table's new schema.
 func SetZone(
 	ctx context.Context, w io.Writer, h localnode.Data, zone string,
 ) (*schemas.Schema, error) {
-	old, err := h.DeclaredSchema(ctx) // words that it sets would outlive their rows
+	old, err := h.DeclaredSchema(ctx) // without the vocabulary, which must not outlive its rows
 	if err != nil {
 		return nil, err
 	}
@@ -63,18 +64,18 @@ func SetZone(
 		return nil, err
 	}
 	if old.Zone() != zone {
-		fmt.Fprintf(w, "note: the zone of table %s was %s; new rows, requests and feedback now take "+
-			"hours and days in %s, and stored rows keep theirs\n",
+		fmt.Fprintf(w, "note: the time zone of table %s was %s; hours and days of new rows, requests "+
+			"and feedback are now computed in %s, and stored rows are unchanged\n",
 			old.Name, cmp.Or(old.Zone(), "not set"), zone)
 	}
 	return h.Schema(ctx)
 }
 
-// PrintDialects says what the tables remember about their files.
+// PrintDialects prints the format options that each table has saved from earlier imports.
 func PrintDialects(w io.Writer, tables []store.Table) {
 	for _, t := range tables {
 		if flags := t.Dialect.String(); flags != "" {
-			fmt.Fprintf(w, "table %s remembers: %s\n", t.Name, flags)
+			fmt.Fprintf(w, "saved format options of table %s: %s\n", t.Name, flags)
 		}
 	}
 }

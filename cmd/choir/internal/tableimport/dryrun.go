@@ -11,15 +11,15 @@ import (
 	"choir.example/node"
 )
 
-// dryRunData is a node's data in a dry run. It keeps the schema that it is given to itself, and
-// asks the node what an import with that schema would do.
+// dryRunData wraps a node's data for a dry run. SetSchema only records the schema, and the import
+// methods ask the node what an import with that schema would do.
 type dryRunData struct {
 	localnode.Data
 	table   string
 	pending *pendingSchema
 }
 
-// pendingSchema is a call of SetSchema.
+// pendingSchema records a SetSchema call that a dry run did not apply.
 type pendingSchema struct {
 	to     localnode.Data
 	table  string
@@ -42,7 +42,8 @@ func (d dryRunData) SetSchema(_ context.Context, schema *schemas.Schema) error {
 
 func (dryRunData) SetDialect(context.Context, dialects.Dialect) error { return nil }
 
-// Schema returns the given schema. It lacks the values that the table has taken from rows.
+// Schema returns the pending schema if there is one, and the table's schema otherwise. The pending
+// schema lacks the vocabulary that the table has collected from its rows.
 func (d dryRunData) Schema(ctx context.Context) (*schemas.Schema, error) {
 	if d.pending.schema == nil {
 		return d.Data.Schema(ctx)

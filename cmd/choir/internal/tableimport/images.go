@@ -16,7 +16,7 @@ import (
 	"choir.example/node"
 )
 
-// loadImages is load for a folder, or for a file that may name images by their paths.
+// loadImages is like load for a directory, or for a file that may refer to images by path.
 func (c *Command) loadImages(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *schemas.Schema, src node.Source,
 ) error {
@@ -38,8 +38,8 @@ func (c *Command) loadImages(
 	return c.load(ctx, t, h, schema, file, src)
 }
 
-// imageInliner replaces the paths of images by their contents during an import, because the node
-// may not be allowed to read those files.
+// imageInliner replaces image paths with the image data during an import, because the node may not
+// have permission to read the image files.
 type imageInliner struct {
 	localnode.Data
 	schema *schemas.Schema
@@ -60,7 +60,7 @@ func (e imageInliner) Import(
 	if refused != nil {
 		return got, usererr.WithKind(refused, node.ErrNotImported)
 	}
-	if len(skipped.Warnings) == 0 { // only the node knows the table's earlier rows
+	if len(skipped.Warnings) == 0 { // only the node can compare with the table's earlier rows
 		skipped.Warnings = got.Skipped.Warnings
 	}
 	if err == nil && !got.Already && skipped.Dialect != nil && *skipped.Dialect != *as.CSV.Earlier {
@@ -72,11 +72,12 @@ func (e imageInliner) Import(
 	return got, err
 }
 
-// saveDialect tells the table how the file was written, and returns the notes about that. The rows
-// are stored already, so a failure is no error.
+// saveDialect saves the file's format options in the table, and returns the notes to print about
+// them. The rows are already stored, so a failure produces a note rather than an error.
 func (e imageInliner) saveDialect(ctx context.Context, read validate.Skipped) []string {
 	if err := e.SetDialect(ctx, *read.Dialect); err != nil && len(read.Notes) > 0 {
-		return []string{"give the flags again next time; the table cannot remember them: " + err.Error()}
+		return []string{"pass the format flags again next time, because they could not be saved in " +
+			"the table: " + err.Error()}
 	}
 	return read.Notes
 }

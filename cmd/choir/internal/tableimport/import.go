@@ -1,5 +1,5 @@
-// Package tableimport brings a file of rows and its schema into a table of the node on this
-// machine, for choir data import, choir up and choir join.
+// Package tableimport imports a data file and its schema into a table of the node on this machine.
+// Command implements choir data import, and is also used by choir up and choir join.
 package tableimport
 
 import (
@@ -25,67 +25,70 @@ import (
 	"choir.example/node/store"
 )
 
-// Command is `choir data import`.
+// Command implements choir data import.
 type Command struct {
 	localnode.Flag
 	cli.OutputFlag
-	File   string `arg:"" help:"File of rows, folder of Parquet parts or of images, or an IDX file of images with --labels. - is standard input." type:"path"`
-	Format string `help:"Format of the file: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected, as Parquet and .xlsx always are." enum:"idx,csv,jsonl,text," default:""`
-	Schema string `help:"The schema: what the columns mean, in YAML or JSON. It names the table, and makes a new one." placeholder:"FILE" type:"path"`
+	File   string `arg:"" help:"A data file, a directory of Parquet parts or images, or an IDX image file (with --labels). Use - for standard input." type:"path"`
+	Format string `help:"File format: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected. Parquet and .xlsx are always detected." enum:"idx,csv,jsonl,text," default:""`
+	Schema string `help:"Schema file (YAML or JSON) that describes the columns. The schema's name selects the table, which is created if it does not exist." placeholder:"FILE" type:"path"`
 	TableFlag
-	Part   string `help:"Put all rows into one part: train, validation or held. Default: divide them." enum:"train,validation,held," default:""`
+	Part   string `help:"Put all rows into one split: train, validation or held. Default: divide the rows according to --shares." enum:"train,validation,held," default:""`
 	Shares string `help:"Percentages of rows for train/validation/held. Default: 80/20/0." placeholder:"N/N/N"`
-	Labels string `help:"idx: the file of labels. FILE is then the file of images." placeholder:"FILE" type:"path"`
+	Labels string `help:"The IDX file of labels. FILE is then the IDX file of images." placeholder:"FILE" type:"path"`
 	rowsfile.Flags
 	rowsfile.BadRowsFlag
 
-	AllowOverlap bool `help:"Import a file that repeats earlier rows without a key, although the node has a privacy policy."`
-	DryRun       bool `help:"Show what the import would do, or why it would be refused, and change nothing."`
+	AllowOverlap bool `help:"Import a file that repeats earlier rows into a table without a key, even if the node has a privacy policy."`
+	DryRun       bool `help:"Show what the import would do, or why it would be rejected, without changing anything."`
 
-	RefuseOverlap bool `kong:"-"` // also without a privacy policy
+	RefuseOverlap bool `kong:"-"` // reject overlapping files even without a privacy policy
 
-	Filter *readers.Filter `kong:"-"` // selects the rows to import; nil for all
+	Filter *readers.Filter `kong:"-"` // selects the rows to import; nil imports all rows
 
 	combined *shopsfile.File // set if the file may have the rows of several shops
 }
 
-// Help is the text of --help.
+// Help returns the detailed help text.
 func (Command) Help() string {
-	return `Imports all rows or none: a bad row is an error that names its line and column. An empty field is
-a missing value.
+	return `The import is atomic: either all rows are imported or none. A bad row causes an error that gives its
+line and column. An empty field is a missing value.
 
-A schema with grow: true, as drafts have it, takes new categories and wider ranges, and the result
-names them. It leaves out further columns and rows without an outcome; optional columns may be absent.
+If the schema has grow: true, as drafted schemas do, the table accepts new categories and wider
+ranges, and the result lists them. Extra columns and rows without an outcome are then skipped, and
+optional columns may be missing.
 
-If the schema has a key, rows that the table has are skipped, and changed ones are replaced. Without
-a key all rows count: only the same file is skipped, and an overlap gives a warning. See docs/how-to/keys.md.
+If the schema has a key, the import is an upsert: unchanged rows are skipped, and changed rows are
+replaced. Without a key, all rows are added: only an identical file is skipped, and an overlap with
+earlier rows causes a warning. See docs/how-to/keys.md.
 
-Formats: csv has a header; jsonl has a JSON object in each line; text has a label, a tab and a
-text in each line; idx is the format of MNIST. Parquet and .xlsx are known by their content.
-docs/reference/schema.md says which schema each format needs.
+Formats: csv has a header line; jsonl has one JSON object per line; text has a label, a tab and a
+text on each line; idx is the format of MNIST. Parquet and .xlsx files are detected from their
+content. docs/reference/schema.md describes the schema that each format needs.
 
-A text is stored as hashed numbers. If its column has keep: true or an encoder, the node stores the
+Text is stored as hashed numbers. If a column has keep: true or an encoder, the node stores the
 text itself, and choir data show prints it.
 
-PNG and JPEG files come in a folder with a subfolder for each class, or in a file of rows whose
-column image has their paths. The schema gives their size, such as image: [224, 224, 3].
+To import PNG and JPEG images, pass a directory with one subdirectory per class, or a data file with
+the paths in a column named image. The schema sets the image size, such as image: [224, 224, 3].
 
-The rows go to the table that --table or the schema names. With both, the schema takes the
-table's name: a new draft then only adds its categories, ranges and aliases to the table's schema.
+The rows go to the table that --table or the schema names. If both are given, --table takes
+precedence, and a newly drafted schema only adds its categories, ranges and aliases to the table's
+schema. Text from a pipe must end with a line break, so that a truncated export is rejected.
 
-Text from a pipe must end with a line break, so that an export that was cut off is refused.
+The command also works while the node is running. Without --config, it uses the first node that
+enrolled with this context, and prints the node's name.
 
-The command works while the node runs. Without --config it uses the node that enrolled first with
-this context, and prints its name. In the folder of choir up it uses the shop that --node or else
-the file's name gives. Without --table and --schema, that shop's sheet and skip_bad in shops.yaml
-are the defaults. After choir try --nodes-by, a file with that column gives each shop its rows, or
-only the shop of --node. Rows of a value that shops.yaml does not list are left out, with an error.
+In a directory of choir up, --node selects the shop; by default, the file's name does. Without
+--table and --schema, the shop's sheet and skip_bad settings in shops.yaml are the defaults. After
+choir try --nodes-by, a file with that column is divided among the shops; with --node, only that
+shop's rows are imported. Rows whose value is not listed in shops.yaml are skipped, with an error.
 
 Example: choir data import --schema shop.yaml sessions.csv`
 }
 
-// ChooseNode takes the shop that the file is named after. If the file may have the rows of several
-// shops, Run chooses them.
+// ChooseNode selects the shop that the file is named after. If the file may contain the rows of
+// several shops, the selection is left to Run.
 func (c *Command) ChooseNode(t *cli.Terminal) error {
 	if c.combined = c.Combined(c.File); c.combined != nil {
 		return nil
@@ -93,8 +96,9 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	return c.chooseShop(t)
 }
 
-// chooseShop takes one shop, and from its line in shops.yaml what its table does not remember.
-// as_is is not among that, because it vouches for one file.
+// chooseShop selects a single shop. It takes defaults from the shop's entry in shops.yaml for the
+// options that tables do not save. It does not take as_is, because that setting approves only one
+// particular file.
 func (c *Command) chooseShop(t *cli.Terminal) error {
 	if err := c.ChooseNodeFor(t, c.File); err != nil {
 		return err
@@ -118,21 +122,21 @@ func (c *Command) isIDX() (bool, error) {
 	case c.Labels == "" && c.Format != "idx":
 		return false, nil
 	case c.Labels == "" || c.Format != "" && c.Format != "idx":
-		return false, usererr.Usage("--format idx and --labels FILE go together",
-			"images and labels are two files")
+		return false, usererr.Usage("--format idx and --labels FILE must be used together",
+			"in the IDX format, images and labels are separate files")
 	case c.File == "-":
 		return true, usererr.Usage("images cannot be read from standard input",
 			"save them to a file first")
 	case c.SkipBad != 0:
-		return true, usererr.Usage("--skip-bad is for rows, not for images", "")
+		return true, usererr.Usage("--skip-bad cannot be used with IDX images", "")
 	case rows != rowsfile.Flags{}:
-		return true, usererr.Usage("flags about rows cannot be used with images, except for --positive",
+		return true, usererr.Usage("format options other than --positive cannot be used with IDX images",
 			"")
 	}
 	return true, nil
 }
 
-// source returns how to read the file.
+// source returns the options for reading the file.
 func (c *Command) source() (node.Source, error) {
 	src := node.Source{Name: filepath.Base(c.File), Part: node.Part(c.Part)}
 	if c.File == "-" {
@@ -149,11 +153,12 @@ func (c *Command) source() (node.Source, error) {
 		return src, err
 	case c.Part != "" && c.Shares != "":
 		return src, usererr.Usage("--part and --shares cannot be used together",
-			"--part puts all rows into one part")
+			"--part puts all rows into one split; omit one of the two flags")
 	case idx && c.Positive != "":
 		src.Positive, err = strconv.Atoi(c.Positive)
 		if err != nil || src.Positive < 1 || src.Positive > 255 {
-			return src, usererr.Usage(fmt.Sprintf("--positive is %s, want a label, 1 to 255", c.Positive),
+			return src, usererr.Usage(fmt.Sprintf("--positive is %s; expected a label from 1 to 255",
+				c.Positive),
 				"")
 		}
 	case !idx:
@@ -186,7 +191,7 @@ func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error)
 	if err != nil {
 		return err
 	}
-	var file io.ReadSeekCloser // nil for a folder
+	var file io.ReadSeekCloser // nil for a directory
 	if c.Labels != "" || !rowsfile.IsFolder(c.File) {
 		if file, src.Size, err = rowsfile.OpenOrPipe(ctx, c.File); err != nil {
 			c.recordUnreadable(ctx, t)
@@ -223,7 +228,7 @@ func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error)
 	if !c.DryRun {
 		reportNewTable(ctx, t, table, schema.Name, before, err != nil)
 	} else if err == nil && !hasTable(before, schema.Name) {
-		fmt.Fprintf(t.Err, "table %s would be new\n", schema.Name)
+		fmt.Fprintf(t.Err, "table %s would be created\n", schema.Name)
 	}
 	return err
 }
@@ -259,8 +264,8 @@ func (c *Command) load(
 	}
 	rowsfile.PrintSkipped(t, got.Skipped)
 	if got.Skipped.NoOutcome > 0 && !schema.Keyed() {
-		fmt.Fprintln(t.Err, "note: a later export with the open outcomes will also repeat the other "+
-			"rows; so that they count once, give key: true to the column that identifies a row")
+		fmt.Fprintln(t.Err, "note: a later export that fills in the missing outcomes will also repeat "+
+			"the other rows; to deduplicate them, set key: true on the column that identifies a row")
 	}
 	if got.Overlap != "" {
 		fmt.Fprintln(t.Err, "warning:", got.Overlap)
@@ -268,8 +273,8 @@ func (c *Command) load(
 	return c.report(ctx, t, h, schema.Name, got)
 }
 
-// report prints the result and the node's name, because the context may name another node than the
-// user thinks.
+// report prints the result of the import. It includes the node's name, because the context may
+// select a different node than the user expects.
 func (c *Command) report(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, table string, got node.Imported,
 ) error {
@@ -304,8 +309,8 @@ func (c *Command) listBadRows(
 	t *cli.Terminal, file io.ReadSeeker, schema *schemas.Schema, src node.Source,
 ) error {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return usererr.Usage("--bad-rows needs a file that it can read twice",
-			"save it to a file first")
+		return usererr.Usage("--bad-rows reads the input twice, so it cannot be used with a pipe",
+			"save the input to a file first")
 	}
 	bad, err := rowsfile.NewBadRows(c.BadRows)
 	if err != nil {
@@ -348,30 +353,31 @@ func importHint(err error) error {
 	case errors.Is(err, node.ErrDiskFull):
 		hint = "free disk space and import the file again"
 	case errors.Is(err, store.ErrTooLarge):
-		hint = "delete older imports with choir data delete, or use a 64-bit choir"
+		hint = "delete older imports with choir data delete, or use a 64-bit build of choir"
 	case errors.Is(err, node.ErrNotStored):
-		hint = "the file is fine: give the node more memory or disk space, and import the file again"
+		hint = "the file is valid, but the node needs more memory or disk space; provide it and import " +
+			"the file again"
 	case errors.Is(err, store.ErrOverlap):
-		hint = "--allow-overlap imports the file all the same"
+		hint = "to import the file anyway, use --allow-overlap"
 	case errors.Is(err, store.ErrRepeatedKey):
-		hint = "a key may have several columns; see docs/how-to/keys.md"
+		hint = "if no single column is unique, use a key of several columns; see docs/how-to/keys.md"
 	case hint != "":
 	case errors.Is(err, node.ErrNotImported):
-		hint = "is it the right file, in the right --format, for the right schema?"
+		hint = "check that the file, --format and the schema match"
 	default:
-		return err // not about the file's contents
+		return err // the error is not about the file's contents
 	}
 	return usererr.WithHint(err, "nothing was imported; "+hint)
 }
 
-// chooseTable returns the table of an import, and its schema.
+// chooseTable returns the table to import into, and its schema.
 func (c *Command) chooseTable(
 	ctx context.Context, t *cli.Terminal, h localnode.Data,
 ) (localnode.Data, *schemas.Schema, error) {
 	h, schema, err := c.SchemaOf(ctx, t, h, c.Schema, true)
 	if err == nil && schema == nil {
-		err = usererr.Usage("the store has no schema yet",
-			"say what the columns mean with --schema FILE; deploy/local/shop.yaml is an example")
+		err = usererr.Usage("the node has no schema yet",
+			"describe the columns with --schema FILE; see deploy/local/shop.yaml for an example")
 	}
 	return h, schema, err
 }

@@ -13,11 +13,12 @@ import (
 	"choir.example/node"
 )
 
-// A table records the files that it refuses. The command tells it of those that never reach it, or
-// that break off on the way, so that a nightly import cannot fail unseen.
+// A table records the files that it rejects. The command also records files that fail before they
+// reach the table or during the transfer, so that a failing nightly import does not go unnoticed.
 
-// recordRejection tells the import's table of a refusal, if it is clear which table that is. The
-// command has a better error to report than any from here.
+// recordRejection records a rejected file in the import log of the target table, if that table can
+// be determined. It ignores errors, because the command reports the error that caused the
+// rejection.
 func (c *Command) recordRejection(ctx context.Context, h localnode.Data, kind importlog.Kind) {
 	if c.DryRun || ctx.Err() != nil {
 		return
@@ -33,14 +34,14 @@ func (c *Command) recordRejection(ctx context.Context, h localnode.Data, kind im
 	_ = h.WithTable(name).NoteRefusal(ctx, kind)
 }
 
-// recordUnreadable is recordRejection for a file that cannot be opened.
+// recordUnreadable records the rejection of a file that cannot be opened.
 func (c *Command) recordUnreadable(ctx context.Context, t *cli.Terminal) {
-	if c.File != "-" { // otherwise standard input is a terminal, so a person reads the error
+	if c.File != "-" { // "-" fails only on a terminal, where the user sees the error
 		c.recordRejectionAtNode(ctx, t, importlog.Unreadable)
 	}
 }
 
-// recordRejectionAtNode is recordRejection before the node's data is open.
+// recordRejectionAtNode is like recordRejection but opens the node's data first.
 func (c *Command) recordRejectionAtNode(ctx context.Context, t *cli.Terminal, kind importlog.Kind) {
 	if c.DryRun {
 		return
@@ -51,7 +52,8 @@ func (c *Command) recordRejectionAtNode(ctx context.Context, t *cli.Terminal, ki
 	}
 }
 
-// outcomeRecorder notices whether a table has taken or refused a file.
+// outcomeRecorder tracks whether the table itself accepted or rejected the file, in which case the
+// table has already recorded the outcome.
 type outcomeRecorder struct {
 	localnode.Data
 	decided bool

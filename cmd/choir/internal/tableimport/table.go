@@ -16,9 +16,9 @@ import (
 	"choir.example/node/store"
 )
 
-// TableFlag is the flag --table.
+// TableFlag defines the --table flag.
 type TableFlag struct {
-	Table string `help:"The table. Needed if the node has several, unless a schema names one." placeholder:"NAME" identifier:""`
+	Table string `help:"The table to use. Required if the node has several tables, unless a schema names the table." placeholder:"NAME" identifier:""`
 }
 
 // TableHint adds a hint to an error about the choice of a table.
@@ -26,17 +26,19 @@ func TableHint(err error) error {
 	switch {
 	case errors.As(err, new(*usererr.Hinted)):
 	case errors.Is(err, store.ErrWhichTable):
-		return usererr.WithHint(err, "name one with --table")
+		return usererr.WithHint(err, "choose a table with --table")
 	case errors.Is(err, store.ErrNoTable):
-		return usererr.WithHint(err, "a schema makes a table: choir data schema FILE")
+		return usererr.WithHint(err, "create the table with choir data schema FILE")
 	}
 	return err
 }
 
-// SchemaOf returns the chosen table and its schema, which is nil if the node has none. If path is
-// not empty, it first sets the schema in that file, and the schema's name chooses the table unless
-// --table does. With widen, a schema with another name only adds categories and ranges, and one
-// with the name of a growing table takes nothing away from it.
+// SchemaOf returns the selected table and its schema. The schema is nil if the node has none.
+//
+// If path is not empty, SchemaOf first applies the schema in that file. The schema's name selects
+// the table unless --table is set. If widen is true, a schema whose name differs from the table's
+// only adds categories, ranges and aliases, and a schema with the name of a growing table removes
+// nothing from that table.
 func (f TableFlag) SchemaOf(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, path string, widen bool,
 ) (localnode.Data, *schemas.Schema, error) {
@@ -65,7 +67,7 @@ func (f TableFlag) setSchema(
 	var read []string
 	if hasTable(all, name) {
 		table := h
-		if len(all) > 1 { // an older node has one table, and knows no names
+		if len(all) > 1 { // an older node has only one table and does not support table names
 			table = h.WithTable(name)
 		}
 		held, err := table.Schema(ctx)
@@ -78,7 +80,8 @@ func (f TableFlag) setSchema(
 		if widen {
 			schema, err = widened(ctx, t, table, held, schema, hasRows(all, name))
 		} else if read != nil {
-			err = usererr.WithHint(fmt.Errorf("table %s holds rows with column %s, and cannot ignore it",
+			err = usererr.WithHint(fmt.Errorf("table %s already has rows with column %s, so the column "+
+				"cannot be ignored",
 				name, read[0]), ignoreHint)
 		}
 		if err != nil {
@@ -88,7 +91,8 @@ func (f TableFlag) setSchema(
 	schema = zoneFor(t.Err, all, name, schema)
 	if err := h.SetSchema(ctx, schema); errors.Is(err, store.ErrWhichTable) {
 		return nil, usererr.WithHint(err, fmt.Sprintf(
-			"name that table with --table to add to it; --table %s starts a new one", schema.Name))
+			"to add rows to the existing table, select it with --table; to create a new table, use "+
+				"--table %s", schema.Name))
 	} else if err != nil {
 		return nil, err
 	}
@@ -97,15 +101,16 @@ func (f TableFlag) setSchema(
 			name, column, ignoreHint)
 	}
 	if all, err = h.Tables(ctx); err != nil || len(all) == 1 {
-		return h, err // an older node knows no names
+		return h, err // an older node does not support table names
 	}
 	return h.WithTable(name), nil
 }
 
-const ignoreHint = "to be rid of the column, delete all imports, set the schema, and import again"
+const ignoreHint = "to remove the column, delete all imports, set the schema, and import the " +
+	"files again"
 
-// ignoredButStored returns the names that a schema ignores, but that a table with rows would still
-// read.
+// ignoredButStored returns the columns that schema ignores but that the table would still read,
+// because its existing rows contain them.
 func ignoredButStored(held, schema *schemas.Schema) (names []string) {
 	joined, _ := schema.Join(held)
 	for _, name := range schema.Ignore {
@@ -116,7 +121,7 @@ func ignoredButStored(held, schema *schemas.Schema) (names []string) {
 	return names
 }
 
-// widened returns the schema that an import sets for an existing table.
+// widened returns the schema that an import applies to an existing table.
 func widened(
 	ctx context.Context, t *cli.Terminal, table localnode.Data, held, schema *schemas.Schema,
 	rows bool,
@@ -124,10 +129,11 @@ func widened(
 	switch {
 	case held.Name != schema.Name && store.SameColumns(held, schema):
 		fmt.Fprintf(t.Err,
-			"table %s keeps its schema; only new categories, wider ranges and aliases of %s are added; "+
-				"for a key or any other change, write name: %[1]s in the file\n",
+			"table %s keeps its schema; only new categories, wider ranges and aliases are taken from "+
+				"schema %s. To add a key or make any other change, set name: %[1]s in the schema file\n",
 			held.Name, schema.Name)
-		declared, err := table.DeclaredSchema(ctx) // what is set counts as read by a person
+		// without the vocabulary: a schema that is set counts as reviewed by the user
+		declared, err := table.DeclaredSchema(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -138,9 +144,9 @@ func widened(
 	return schema, nil
 }
 
-// reportNewTable tells the user if an import has added a table to a node that had others. If the
-// import failed, it drops the new table instead, because all commands would need --table from then
-// on. A node without any rows keeps the table, so that the next try has its schema.
+// reportNewTable prints a note if an import added a table to a node that already had other tables.
+// If the import failed, it drops the new table instead, because otherwise all commands would need
+// --table. A node without any rows keeps the table, so that the next attempt can use its schema.
 func reportNewTable(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table,
 	failed bool,
@@ -154,7 +160,7 @@ func reportNewTable(
 		}
 		fallthrough
 	default:
-		fmt.Fprintf(t.Err, "table %s is new; the node has %d tables\n", name, len(before)+1)
+		fmt.Fprintf(t.Err, "created table %s; the node now has %d tables\n", name, len(before)+1)
 	}
 }
 
@@ -167,7 +173,7 @@ func hasRows(all []store.Table, name string) bool {
 		func(table store.Table) bool { return table.Name == name && CountRows(table) > 0 })
 }
 
-// CountRows counts the rows of all parts.
+// CountRows returns the number of rows in all splits of a table.
 func CountRows(table store.Table) int {
 	return table.Rows[node.Train] + table.Rows[node.Validation] + table.Rows[node.Held]
 }
