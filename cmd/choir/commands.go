@@ -25,39 +25,40 @@ import (
 	"choir.example/cmd/choir/internal/commands/upcmd"
 )
 
-// commandLine lists the commands. Each group has a package in internal/commands, with a file for
-// each of its commands.
+// commandLine lists the top-level commands. Each command group has a package in internal/commands,
+// with one file per subcommand.
 type commandLine struct {
-	Demo        democmd.Command            `cmd:"" help:"Run a whole federation on this machine."`
-	Try         trycmd.Command             `cmd:"" help:"Find out whether joining pays for your shops' files."`
-	Up          upcmd.Command              `cmd:"" help:"Run the federation of a folder that choir try has written."`
-	Invite      upcmd.InviteCommand        `cmd:"" help:"Write the file with which another machine joins."`
-	Join        upcmd.JoinCommand          `cmd:"" help:"Enrol this machine with an invitation, and run its node."`
-	Status      statuscmd.Command          `cmd:"" help:"Show how the models do, and what needs a person."`
+	Demo        democmd.Command            `cmd:"" help:"Run a demo federation on this machine."`
+	Try         trycmd.Command             `cmd:"" help:"Compare federated training with training at each shop alone."`
+	Up          upcmd.Command              `cmd:"" help:"Run a federation from a directory that choir try created."`
+	Invite      upcmd.InviteCommand        `cmd:"" help:"Create an invitation file for another machine."`
+	Join        upcmd.JoinCommand          `cmd:"" help:"Enrol this machine with an invitation and run its node."`
+	Status      statuscmd.Command          `cmd:"" help:"Show model quality and open alerts."`
 	Coordinator coordinatorcmd.Command     `cmd:"" help:"Run a coordinator."`
-	Node        nodecmd.Command            `cmd:"" help:"Run an edge node, or show its status."`
-	Token       tokencmd.Command           `cmd:"" help:"Manage tokens that admit nodes and coordinators."`
+	Node        nodecmd.Command            `cmd:"" help:"Run a node, or show its status."`
+	Token       tokencmd.Command           `cmd:"" help:"Manage enrolment tokens for nodes and coordinators."`
 	Credential  credentialcmd.Command      `cmd:"" help:"Manage credentials of operators, officers and auditors."`
 	Cluster     clustercmd.Command         `cmd:"" help:"Manage coordinators and nodes."`
-	Job         jobcmd.Command             `cmd:"" help:"Submit training jobs and follow them."`
-	Query       querycmd.Command           `cmd:"" help:"Ask for counts, sums, means and quantiles of the nodes' rows."`
-	Train       traincmd.Command           `cmd:"" help:"Train a model in one place, without a federation."`
+	Job         jobcmd.Command             `cmd:"" help:"Submit and monitor training jobs."`
+	Query       querycmd.Command           `cmd:"" help:"Compute counts, sums, means and quantiles across nodes."`
+	Train       traincmd.Command           `cmd:"" help:"Train a model locally, without a federation."`
 	Simulate    simulatecmd.Command        `cmd:"" help:"Run experiments with simulated federations."`
-	Model       modelcmd.Command           `cmd:"" help:"Show, fetch and export released models."`
+	Model       modelcmd.Command           `cmd:"" help:"Show, download and export released models."`
 	Data        datacmd.Command            `cmd:"" help:"Manage the private data of the node on this machine."`
-	Predict     predictcmd.Command         `cmd:"" help:"Score a file, or ask for one prediction."`
-	Feedback    predictcmd.FeedbackCommand `cmd:"" help:"Tell the node the true outcome of a prediction."`
-	Console     consolecmd.Command         `cmd:"" help:"Show the cluster in a browser."`
+	Predict     predictcmd.Command         `cmd:"" help:"Run batch prediction on a file, or make one prediction."`
+	Feedback    predictcmd.FeedbackCommand `cmd:"" help:"Report the true outcome of a prediction to the node."`
+	Console     consolecmd.Command         `cmd:"" help:"Open the federation's web console."`
 	Privacy     privacycmd.Command         `cmd:"" help:"Plan and check differential privacy."`
 	Audit       auditcmd.Command           `cmd:"" help:"Read and verify the audit log."`
 	Version     versionCommand             `cmd:"" help:"Print the version."`
 	Completion  completionCommand          `cmd:"" help:"Print a script for shell completion."`
-	Manual      manualCommand              `cmd:"" help:"Print the manual page, for man."`
+	Manual      manualCommand              `cmd:"" help:"Print the man page."`
 }
 
-// parserCommands returns the part of commandLine that the parser needs for the arguments: the
-// command that the first one names, or else all. Building the parser for all commands takes longer
-// than most commands run. completion and manual get all, because they print the whole tree.
+// parserCommands returns the part of commandLine that is needed to parse args: the command named by
+// the first argument, or all commands if it names none. Building the parser for all commands takes
+// longer than most commands take to run. The completion and manual commands get all commands,
+// because they print the whole tree.
 func parserCommands(args []string) any {
 	if len(args) == 0 || args[0] == "completion" || args[0] == "manual" {
 		return &commandLine{}

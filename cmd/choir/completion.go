@@ -9,20 +9,20 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// completionCommand is `choir completion`.
+// completionCommand implements `choir completion`.
 type completionCommand struct {
 	Shell string `arg:"" help:"${enum}." enum:"bash,zsh,fish"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (completionCommand) Help() string {
-	return `Prints a shell script that completes commands, flags and fixed values. Print it again after an
-upgrade: it has the commands of this binary.
+	return `Prints a shell script that completes commands, flags and enumerated values. The script lists the
+commands of this version of choir, so generate it again after an upgrade.
 
 Example: choir completion bash > ~/.local/share/bash-completion/completions/choir`
 }
 
-// Run prints the script.
+// Run prints the completion script.
 func (c *completionCommand) Run(k *kong.Kong, t *cli.Terminal) error {
 	words := completionWords(k.Model.Node)
 	switch c.Shell {
@@ -34,13 +34,14 @@ func (c *completionCommand) Run(k *kong.Kong, t *cli.Terminal) error {
 	return fishCompletion(t.Out, k.Model.Node)
 }
 
-// completions are the words that may follow a command. path is the command without choir.
+// completions holds the words that may follow a command. path is the command without the leading
+// "choir".
 type completions struct {
 	path  string
 	words []string
 }
 
-// completionWords lists the words that may follow each command, in the order of the help.
+// completionWords lists the words that may follow each command, in the order that --help uses.
 func completionWords(n *kong.Node) []completions {
 	own := completions{path: strings.TrimSpace(strings.TrimPrefix(n.FullPath(), "choir"))}
 	var below []completions
@@ -104,7 +105,7 @@ complete -o default -F _choir choir
 	return err
 }
 
-// zshCompletion uses the bash completion through bashcompinit.
+// zshCompletion writes a zsh script that reuses the bash completion through bashcompinit.
 func zshCompletion(w io.Writer, all []completions) error {
 	fmt.Fprint(w, "#compdef choir\nautoload -Uz bashcompinit && bashcompinit\n")
 	return bashCompletion(w, all)
@@ -158,7 +159,7 @@ func fishCompletion(w io.Writer, root *kong.Node) error {
 	return nil
 }
 
-// fishQuote is a text in single quotes.
+// fishQuote quotes s for the fish shell.
 func fishQuote(s string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`, "${enum}", "").Replace(s) + "'"
 }

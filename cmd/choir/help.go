@@ -11,7 +11,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// expandAliases rewrites the other ways to ask for help or the version.
+// expandAliases rewrites "help ..." and an empty command line to use --help, and --version to the
+// version command.
 func expandAliases(args []string) []string {
 	switch {
 	case len(args) == 0:
@@ -25,8 +26,8 @@ func expandAliases(args []string) []string {
 	return args
 }
 
-// printHelp prints the help of a command. For a command with a default subcommand, such as choir
-// node, it prints the help of that one and lists the others.
+// printHelp prints the help of a command. If the command has a default subcommand, as choir node
+// does, it prints the help of the default subcommand and lists the other subcommands.
 func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	n := ctx.Selected()
 	switch {
@@ -58,20 +59,21 @@ type helpSection struct {
 	commands []string
 }
 
-// helpSections has each command of commandLine once, and one daily command from a group.
+// helpSections returns the sections of choir --help. They list each command of commandLine once,
+// plus the frequently used subcommand "data import".
 func helpSections() []helpSection {
 	return []helpSection{
-		{"From files to answers", []string{"try", "up", "predict", "data import", "status", "console"}},
-		{"More machines", []string{"invite", "join", "node", "coordinator", "cluster", "token",
+		{"Everyday use", []string{"try", "up", "predict", "data import", "status", "console"}},
+		{"Deployment", []string{"invite", "join", "node", "coordinator", "cluster", "token",
 			"credential"}},
-		{"Rows and models", []string{"data", "job", "model", "feedback", "query"}},
+		{"Data and models", []string{"data", "job", "model", "feedback", "query"}},
 		{"Privacy", []string{"privacy", "audit"}},
 		{"Research", []string{"demo", "simulate", "train"}},
-		{"This program", []string{"version", "completion", "manual"}},
+		{"Other", []string{"version", "completion", "manual"}},
 	}
 }
 
-// printOverview prints choir --help: the daily commands, and a line for each group.
+// printOverview prints choir --help, with one line for each command or command group.
 func printOverview(w io.Writer, root *kong.Node) error {
 	summaries := map[string]string{}
 	for _, n := range slices.Concat(root.Children, root.Leaves(true)) {
@@ -85,24 +87,24 @@ func printOverview(w io.Writer, root *kong.Node) error {
 			fmt.Fprintf(&text, "  %-12s %s\n", command, summaries[command])
 		}
 	}
-	text.WriteString("\nchoir help COMMAND explains a command, or lists those of a group. To start:\n" +
-		"  choir try north.csv south.csv --label returned --out chain\n  choir up chain\n")
+	text.WriteString("\nRun choir help COMMAND for details and subcommands. To get started:\n  " +
+		"choir try north.csv south.csv --label returned --out chain\n  choir up chain\n")
 	_, err := io.WriteString(w, text.String())
 	return err
 }
 
-// usageHint says where the help is for arguments that the parser refuses.
+// usageHint returns a hint that names the --help command to run after a parse error.
 func usageHint(err error) string {
 	var refused *kong.ParseError
 	if !errors.As(err, &refused) || refused.Context.Selected() == nil {
-		return "choir --help lists the commands"
+		return "run choir --help to list the commands"
 	}
 	n := refused.Context.Selected()
 	if n.Parent.DefaultCmd == n {
 		n = n.Parent
 	}
 	if len(n.Children) > 0 {
-		return n.FullPath() + " --help lists its commands"
+		return n.FullPath() + " --help lists the subcommands"
 	}
-	return n.FullPath() + " --help explains its flags, with an example"
+	return n.FullPath() + " --help describes the flags and shows an example"
 }

@@ -1,5 +1,6 @@
-// Command choir trains models with federated learning on fleets of edge nodes. `choir demo` shows
-// the whole system on one machine.
+// Command choir trains and serves machine learning models with federated learning. The same binary
+// runs the coordinators and the nodes, and manages their data, jobs and releases. Run `choir demo`
+// to see the whole system on one machine, and `choir --help` to list the commands.
 package main
 
 import (
@@ -24,7 +25,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// durationMapper makes flags read durations like configuration files, with days.
+// durationMapper makes duration flags accept the same syntax as configuration files, which includes
+// days.
 func durationMapper() kong.Option {
 	return kong.TypeMapper(yamlfile.DurationType, kong.MapperFunc(durationFlag))
 }
@@ -43,7 +45,7 @@ func durationFlag(ctx *kong.DecodeContext, target reflect.Value) error {
 const (
 	exitOK    = 0
 	exitFail  = 1 // the command failed
-	exitUsage = 2 // wrong usage
+	exitUsage = 2 // the command line is invalid
 )
 
 func main() {
@@ -54,19 +56,21 @@ func main() {
 // runProcess runs the command line of this process and returns the exit code.
 func runProcess(t *cli.Terminal) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	context.AfterFunc(ctx, stop) // a second signal kills the process immediately
 	return run(ctx, os.Args[1:], t)
 }
 
 // run parses the arguments, runs the command and returns the exit code.
 func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	if err := kernel.Check(); err != nil {
-		return printError(t.Err, usererr.Usage(err.Error(), "unset CHOIR_KERNEL to use the fastest"))
+		return printError(t.Err, usererr.Usage(err.Error(),
+			"unset CHOIR_KERNEL to use the fastest kernels"))
 	}
 	args = expandAliases(args)
 	exited := -1
 	parser, err := kong.New(parserCommands(args), kong.Name("choir"), kong.UsageOnError(),
-		kong.Description("Federated learning for fleets of edge nodes: many voices, one song."),
+		kong.Description("Federated learning: train a model across machines that keep their data "+
+			"private."),
 		kong.Writers(t.Out, t.Err), kong.Exit(func(code int) { exited = code }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Help(printHelp), durationMapper())
 	if err != nil {
@@ -91,11 +95,11 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	return printError(t.Err, k.Run(t, cli.Version(version)))
 }
 
-// nodeChooser is a command about one node of this machine.
+// nodeChooser is implemented by commands that act on one of the nodes on this machine.
 type nodeChooser interface{ ChooseNode(*cli.Terminal) error }
 
-// joinNegativeValues turns `--nodes -1` into `--nodes=-1`. No flag is a digit, so the parser would
-// not take -1 as the value.
+// joinNegativeValues turns `--nodes -1` into `--nodes=-1`, because the parser would otherwise treat
+// -1 as a flag. This is safe because no flag name is a digit.
 func joinNegativeValues(args []string) (out []string) {
 	for i, arg := range args {
 		negative := len(arg) > 1 && arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9'
@@ -122,7 +126,7 @@ func printError(errs io.Writer, err error) int {
 	switch {
 	case errors.Is(err, cli.ErrSilent):
 		return exitFail
-	case errors.As(err, &exposed): // comes first, because other hints would not help
+	case errors.As(err, &exposed): // checked first, because no other hint would help
 		hint = exposed.Cure()
 	case errors.As(err, &wrong):
 		code, hint = exitUsage, wrong.Hint

@@ -9,34 +9,34 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// manualCommand is `choir manual`. The release packages use it.
+// manualCommand implements `choir manual`, which generates the man page for the release packages.
 type manualCommand struct{}
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (manualCommand) Help() string {
-	return `Prints the manual page for man: the help of every command on one page.
+	return `Prints a man page that contains the help of every command.
 
 Example: choir manual > ~/.local/share/man/man1/choir.1`
 }
 
-// Run prints the page.
+// Run prints the man page.
 func (manualCommand) Run(k *kong.Kong, t *cli.Terminal) error {
 	page := &roff{}
 	page.line(`.TH CHOIR 1 "" "choir %s" "User Commands"`, escapeRoff(version))
 	page.line(".SH NAME\nchoir \\- federated learning for fleets of edge nodes")
 	page.line(".SH SYNOPSIS\n.B choir\n.I COMMAND\n.RI [ FLAGS ]")
-	page.line(".SH DESCRIPTION\n%s\nEach command explains itself with \\-\\-help.",
+	page.line(".SH DESCRIPTION\n%s\nRun any command with \\-\\-help for details.",
 		escapeRoff(k.Model.Help))
 	page.line(".SH COMMANDS")
 	for _, leaf := range k.Model.Leaves(true) {
 		page.command(leaf)
 	}
-	page.line(".SH EXIT STATUS\n0: success. 1: failure. 2: wrong usage.")
+	page.line(".SH EXIT STATUS\n0: success. 1: failure. 2: usage error.")
 	_, err := io.WriteString(t.Out, page.String())
 	return err
 }
 
-// roff is a manual page in roff.
+// roff builds a man page in the roff format.
 type roff struct{ strings.Builder }
 
 func (p *roff) line(format string, args ...any) { fmt.Fprintf(p, format+"\n", args...) }
@@ -63,7 +63,7 @@ func (p *roff) command(n *kong.Node) {
 	}
 }
 
-// paragraph writes a paragraph. man fills it, unless it is a table or an example.
+// paragraph writes a paragraph. Tables and examples keep their line breaks; man reflows other text.
 func (p *roff) paragraph(text string) {
 	switch {
 	case text == "":

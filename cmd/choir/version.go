@@ -10,11 +10,11 @@ import (
 	"choir.example/model/kernel"
 )
 
-// release and commit are set by the linker for a release: -X main.release=v1.2.3.
+// release and commit are set by the linker in release builds, as in -X main.release=v1.2.3.
 var release, commit string
 
-// version is the release, or the version that Go derives from the history: a tag, or
-// v0.0.0-TIME-COMMIT.
+// version is the release version if there is one. Otherwise it is the version that Go derives from
+// version control: a tag, or v0.0.0-TIME-COMMIT.
 var version = versionOf(debug.ReadBuildInfo())
 
 func versionOf(info *debug.BuildInfo, ok bool) string {
@@ -27,17 +27,18 @@ func versionOf(info *debug.BuildInfo, ok bool) string {
 	return "development"
 }
 
-// versionCommand is `choir version`.
+// versionCommand implements `choir version`.
 type versionCommand struct {
 	cli.OutputFlag
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (versionCommand) Help() string {
-	return `Shows the version, the platform, the protocol and the kernels in use: go, avx2, avx512 or neon.
-The environment variable CHOIR_KERNEL chooses other kernels than the fastest, for tests and bug
-reports. The protocol is the newest one that this version speaks; it speaks all older ones, too.
-With -o json it also lists the modules that the binary was built from, with their checksums.
+	return `Shows the version, the platform, the protocol version and the compute kernels in use (go, avx2,
+avx512 or neon). choir uses the fastest kernels unless the environment variable CHOIR_KERNEL selects
+others, which is useful for tests and bug reports. The protocol shown is the newest that this
+version supports; all older protocols are supported too. With -o json, the command also lists the
+modules that the binary was built from, with their checksums.
 
 Example: choir version -o json`
 }
@@ -49,7 +50,8 @@ type dependency struct {
 	Sum     string `json:"sum,omitempty"`
 }
 
-// Run prints the version, the platform, the kernels and, as JSON, the modules it was built from.
+// Run prints the version, the platform and the kernels. The JSON output also lists the modules that
+// the binary was built from.
 func (c *versionCommand) Run(t *cli.Terminal) error {
 	if !c.JSON() {
 		_, err := fmt.Fprintf(t.Out, "choir %s %s/%s %s, protocol %d, kernels %s\n", version,

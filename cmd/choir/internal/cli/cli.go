@@ -1,5 +1,6 @@
-// Package cli is what commands use to talk to people: tables and JSON, progress, durations,
-// questions on the terminal, and secrets from files.
+// Package cli provides terminal input and output for choir's commands: tables and JSON (Table,
+// OutputFlag), progress indicators (Meter, Stages, StatusLine), prompts (Confirm, AskPassphrase)
+// and reading secrets from files (ReadSecret).
 package cli
 
 import (
@@ -14,25 +15,27 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Terminal is where a command writes: data to Out, messages to Err.
+// Terminal holds a command's output streams. Data goes to Out and messages go to Err.
 type Terminal struct {
 	Out, Err   io.Writer
 	ScryptWork int // scrypt work factor for new passphrases (seal.Lock); 0 outside tests
-	// connects commands to coordinators instead of TCP; nil outside tests
+	// Dial replaces TCP for connections to coordinators. It is nil outside tests.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Version is the version of this program. A command's Run gets it by naming it as a parameter.
+// Version is the version of choir. A command's Run method receives it by declaring a parameter of
+// this type.
 type Version string
 
-// ErrSilent means exit code 1 without a message, because the command has printed all errors.
+// ErrSilent makes choir exit with code 1 without printing a message. A command returns it when it
+// has already printed its errors.
 var ErrSilent = errors.New("")
 
 // CheckOverwrite returns an error if the file exists and force is false.
 func CheckOverwrite(path string, force bool) error {
 	if _, err := os.Lstat(path); err == nil && !force {
 		return usererr.WithHint(fmt.Errorf("%s already exists", path),
-			"add --force to write over it, or name another file")
+			"add --force to overwrite it, or choose another file name")
 	}
 	return nil
 }

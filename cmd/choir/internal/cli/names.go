@@ -6,8 +6,8 @@ import (
 	"choir.example/internal/present/names"
 )
 
-// ShowNames returns a writer that shows users' own names instead of identifiers; see names.Show.
-// Each write must consist of whole words.
+// ShowNames returns a writer that replaces generated identifiers with the names that users chose;
+// see names.Show. Each write must consist of whole words.
 func ShowNames(w io.Writer) io.Writer { return nameWriter{w} }
 
 type nameWriter struct{ w io.Writer }
@@ -19,7 +19,7 @@ func (n nameWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// verbatim returns the writer that ShowNames wrapped, or else w.
+// verbatim returns the underlying writer if w came from ShowNames, and w itself otherwise.
 func verbatim(w io.Writer) io.Writer {
 	if n, ok := w.(nameWriter); ok {
 		return n.w

@@ -17,15 +17,16 @@ import (
 	"golang.org/x/term"
 )
 
-// OutputFlag is the flag -o.
+// OutputFlag adds the -o flag, which selects the output format, to a command.
 type OutputFlag struct {
 	Output string `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
 }
 
-// JSON reports whether the output is JSON.
+// JSON reports whether the user selected JSON output.
 func (o OutputFlag) JSON() bool { return o.Output == "json" }
 
-// PrintResult prints the object to t.Out if the output is JSON, otherwise the formatted line to w.
+// PrintResult prints a command's result. With JSON output it prints object to t.Out. Otherwise it
+// prints the formatted line to w.
 func (o OutputFlag) PrintResult(
 	t *Terminal, w io.Writer, object map[string]any, format string, args ...any,
 ) error {
@@ -36,17 +37,17 @@ func (o OutputFlag) PrintResult(
 	return err
 }
 
-// PrintJSON writes one JSON object and a line end.
+// PrintJSON writes v as JSON, followed by a newline.
 func PrintJSON(w io.Writer, v any) error { return format.WriteJSON(verbatim(w), v) }
 
-// Table is text in columns. An empty cell is shown as a dash.
+// Table formats rows as aligned columns. An empty cell is shown as a dash.
 type Table struct {
 	head []string
 	rows [][]string
-	data bool // the cells are users' data
+	data bool // the cells hold user data and are printed without name substitution
 }
 
-// NewTable makes a table with these column names.
+// NewTable returns an empty table with the given column headers.
 func NewTable(head ...string) *Table { return &Table{head: head} }
 
 // NewDataTable is like NewTable, but never replaces identifiers in its cells with names.
@@ -66,13 +67,13 @@ func (t *Table) Add(cells ...any) {
 	t.rows = append(t.rows, row)
 }
 
-// Print writes the table, or the text none if it has no rows.
+// Print writes the table to w. If the table has no rows, it prints the message none instead.
 func (t *Table) Print(w io.Writer, none string) error {
 	if len(t.rows) == 0 {
 		_, err := fmt.Fprintln(w, none)
 		return err
 	}
-	// text/tabwriter would count a double-width character as one column.
+	// Align the columns here, because text/tabwriter counts a double-width character as one column.
 	lines, widths := append([][]string{t.head}, t.rows...), map[int]int{}
 	for _, line := range lines {
 		for i, cell := range line {
@@ -93,7 +94,7 @@ func (t *Table) Print(w io.Writer, none string) error {
 	return err
 }
 
-// Timestamp formats Unix milliseconds as RFC 3339. 0 gives an empty text.
+// Timestamp formats Unix milliseconds as RFC 3339. It returns "" for 0.
 func Timestamp(ms int64) string {
 	if ms == 0 {
 		return ""
@@ -110,7 +111,7 @@ func FormatPairs(m map[string]string) string {
 	return strings.Join(out, ",")
 }
 
-// ShellQuote quotes a text for a command that a person may copy, if a shell would change it.
+// ShellQuote quotes text, if necessary, so that a user can paste it into a shell command.
 func ShellQuote(text string) string {
 	special := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("+,-./:@_", r)

@@ -2,5 +2,5 @@ package cli
 
 import "choir.example/internal/config/setting"
 
-// Percent is a flag that takes a whole percentage, such as 10%.
+// Percent is a flag value that holds an integer percentage, such as 10%.
 type Percent = setting.Percent

@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Meter shows the progress of a task that takes more than two seconds: with a bar on a terminal,
-// elsewhere with a line every two seconds.
+// Meter shows the progress of a task that takes more than two seconds. On a terminal it draws a
+// progress bar. Otherwise it prints a line every two seconds.
 type Meter struct {
 	w           io.Writer
 	label       string
@@ -45,7 +45,7 @@ func (m *Meter) due() bool {
 	return true
 }
 
-// Bytes shows that done of total bytes are finished. A total of 0 means unknown.
+// Bytes reports that done out of total bytes have been processed. A total of 0 means unknown.
 func (m *Meter) Bytes(done, total uint64) {
 	switch {
 	case !m.due():
@@ -58,7 +58,7 @@ func (m *Meter) Bytes(done, total uint64) {
 	}
 }
 
-// Count shows that done of total things are finished. A total of 0 means unknown.
+// Count reports that done out of total items have been processed. A total of 0 means unknown.
 func (m *Meter) Count(done, total int64, unit string) {
 	switch {
 	case !m.due():
@@ -71,8 +71,9 @@ func (m *Meter) Count(done, total int64, unit string) {
 	}
 }
 
-// Rounds shows that done of total rounds are finished, a detail of the last one, and the time
-// left. It estimates that time from the rounds since first.
+// Rounds reports that done out of total rounds have finished. It also shows detail, which describes
+// the latest round, and an estimate of the remaining time. The estimate assumes that round first
+// began when the meter was created.
 func (m *Meter) Rounds(first, done, total int, detail string) {
 	if !m.due() {
 		return
@@ -85,7 +86,7 @@ func (m *Meter) Rounds(first, done, total int, detail string) {
 		return
 	}
 	if m.bar != nil && now.Sub(m.lastPrinted) < redrawInterval {
-		return // rounds may finish faster than a terminal draws
+		return // rounds may finish faster than the terminal can redraw
 	}
 	m.lastPrinted = now
 	m.draw(uint64(done), uint64(total), progressbar.OptionShowCount(),
@@ -93,7 +94,7 @@ func (m *Meter) Rounds(first, done, total int, detail string) {
 	m.bar.Describe(m.label + ": " + detail)
 }
 
-// formatTimeLeft formats the time left. It is empty if there is none.
+// formatTimeLeft formats the remaining time. It returns "" if no time remains.
 func formatTimeLeft(left time.Duration) string {
 	switch {
 	case left <= 0:
@@ -114,31 +115,32 @@ func (m *Meter) draw(done, total uint64, options ...progressbar.Option) {
 			progressbar.OptionSetWidth(24), progressbar.OptionSetDescription(m.label))
 		m.bar = progressbar.NewOptions64(limit, options...)
 	}
-	_ = m.bar.Set64(int64(done)) // an error in drawing must not stop the task
+	_ = m.bar.Set64(int64(done)) // a drawing error must not stop the task
 }
 
-// Finish removes the bar.
+// Finish removes the progress bar.
 func (m *Meter) Finish() {
 	if m.bar != nil {
 		_ = m.bar.Finish()
 	}
 }
 
-// Stages prints the current stage every two seconds while there is nothing to count yet: on a
-// terminal in one line, which End removes, elsewhere in new lines.
+// Stages shows the progress of work that cannot be counted, by printing the current stage every two
+// seconds. On a terminal it overwrites a single line, which End clears. Otherwise it prints a new
+// line each time.
 type Stages struct {
 	w     io.Writer
 	label string
 	stop  chan struct{}
 	wg    sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	stage string
 	start time.Time
 	ended bool
 }
 
-// NewStages starts a goroutine. Call End to stop it.
+// NewStages returns a Stages and starts its printing goroutine. Call End to stop the goroutine.
 func NewStages(w io.Writer, label string) *Stages {
 	s := &Stages{w: w, label: label, stop: make(chan struct{})}
 	s.wg.Go(s.printLoop)
@@ -152,7 +154,7 @@ func (s *Stages) Begin(stage string) {
 	s.stage, s.start = stage, time.Now()
 }
 
-// End waits until nothing more is printed. It may be called again.
+// End stops printing and waits for the goroutine to exit. It is safe to call more than once.
 func (s *Stages) End() {
 	s.mu.Lock()
 	if !s.ended {
@@ -190,7 +192,8 @@ func (s *Stages) printLoop() {
 	}
 }
 
-// StatusLine shows each change at once: with a bar on a terminal, elsewhere in a new line.
+// StatusLine shows each status change immediately. On a terminal it updates a progress bar.
+// Otherwise it prints a new line.
 type StatusLine struct {
 	w    io.Writer
 	bar  *progressbar.ProgressBar // nil if w is not a terminal
@@ -207,12 +210,12 @@ func NewStatusLine(w io.Writer) *StatusLine {
 	return s
 }
 
-// Show replaces the text. The bar is at done of total.
+// Show replaces the status text and sets the progress bar to done out of total.
 func (s *StatusLine) Show(done, total int64, text string) {
 	if s.bar != nil {
 		s.bar.ChangeMax64(total)
 		s.bar.Describe(text)
-		_ = s.bar.Set64(done) // an error in drawing must not stop the task
+		_ = s.bar.Set64(done) // a drawing error must not stop the task
 		return
 	}
 	if text != s.last {
@@ -221,7 +224,7 @@ func (s *StatusLine) Show(done, total int64, text string) {
 	s.last = text
 }
 
-// Finish removes the bar.
+// Finish removes the progress bar.
 func (s *StatusLine) Finish() {
 	if s.bar != nil {
 		_ = s.bar.Finish()

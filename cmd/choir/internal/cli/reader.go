@@ -11,8 +11,8 @@ type progressReader struct {
 	done  uint64
 }
 
-// WithProgress returns a reader that shows on a meter how much of the file was read. The size of a
-// pipe is 0.
+// WithProgress returns a reader that reports to meter how much of the file has been read. Pass a
+// size of 0 for a pipe.
 func WithProgress(file io.ReadSeeker, size int64, meter *Meter) io.ReadSeeker {
 	return &progressReader{file: file, meter: meter, size: uint64(size)}
 }
@@ -20,7 +20,7 @@ func WithProgress(file io.ReadSeeker, size int64, meter *Meter) io.ReadSeeker {
 func (w *progressReader) Read(b []byte) (int, error) {
 	n, err := w.file.Read(b)
 	w.done += uint64(n)
-	if w.size == 0 { // a pipe
+	if w.size == 0 { // a pipe, whose size is unknown
 		w.meter.Bytes(w.done, 0)
 	} else {
 		w.meter.Bytes(min(w.done, w.size), w.size)

@@ -13,12 +13,12 @@ import (
 	"golang.org/x/term"
 )
 
-// MaxSecretBytes is the largest file of a secret. Tokens with many addresses and labels have a few
-// KiB.
+// MaxSecretBytes is the maximum number of bytes read from a secret file. Even tokens with many
+// addresses and labels are only a few KiB.
 const MaxSecretBytes = 64 << 10
 
-// ReadSecret reads a file that only its owner may read; "-" means standard input. label names the
-// secret in errors.
+// ReadSecret reads a secret from a file, which must be readable only by its owner. The path "-"
+// means standard input. label names the secret in error messages.
 func ReadSecret(label, path string) ([]byte, error) {
 	if path == "-" {
 		b, err := io.ReadAll(io.LimitReader(os.Stdin, MaxSecretBytes))
@@ -39,7 +39,7 @@ func ReadSecret(label, path string) ([]byte, error) {
 	return b, nil
 }
 
-// SecretHint says what to do when a secret's file cannot be read.
+// SecretHint returns the hint for an error from reading a secret file, or "" if there is no hint.
 func SecretHint(err error, path string) string {
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -63,13 +63,13 @@ func ReadSecretLine(label, path string) (string, error) {
 	return line, nil
 }
 
-// AskPassphrase asks for a passphrase on the terminal without showing it. It asks twice for a new
-// one.
+// AskPassphrase prompts for a passphrase on the terminal without echoing it. If fresh is true, the
+// passphrase is new and must be entered twice.
 func AskPassphrase(t *Terminal, prompt string, fresh bool) (string, error) {
 	fd := int(os.Stdin.Fd())
 	if !term.IsTerminal(fd) {
-		return "", usererr.Usage("there is no terminal to ask for the passphrase",
-			"give it in a file of mode 0600: --passphrase-file FILE")
+		return "", usererr.Usage("cannot prompt for the passphrase without a terminal",
+			"put it in a file with mode 0600 and pass --passphrase-file FILE")
 	}
 	ask := func(text string) (string, error) {
 		fmt.Fprint(t.Err, text)
@@ -81,23 +81,23 @@ func AskPassphrase(t *Terminal, prompt string, fresh bool) (string, error) {
 	if err != nil || !fresh {
 		return first, err
 	}
-	second, err := ask("once more: ")
+	second, err := ask("repeat the passphrase: ")
 	if err == nil && first != second {
-		err = errors.New("the two passphrases differ")
+		err = errors.New("the passphrases do not match")
 	}
 	return first, err
 }
 
-// BackupPassphrase reads or asks for the passphrase of a backup.
+// BackupPassphrase reads a backup's passphrase from file, or prompts for it if file is empty.
 func BackupPassphrase(t *Terminal, file string, fresh bool) (string, error) {
 	if file != "" {
 		return ReadSecretLine("passphrase file", file)
 	}
-	return AskPassphrase(t, "passphrase of the backup", fresh)
+	return AskPassphrase(t, "backup passphrase", fresh)
 }
 
-// errDeclined is returned when a question was not answered with yes.
-var errDeclined = errors.New("nothing was done")
+// errDeclined is returned when the user does not confirm a prompt.
+var errDeclined = errors.New("cancelled; nothing was changed")
 
 // Confirm asks a yes-or-no question on the terminal, unless yes is true. It returns an error if the
 // answer is no.
@@ -106,7 +106,8 @@ func Confirm(t *Terminal, yes bool, question string) error {
 		return nil
 	}
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return usererr.Usage("there is no terminal to ask: "+question, "add --yes if you are sure")
+		return usererr.Usage("cannot ask for confirmation without a "+
+			"terminal: "+question, "add --yes if you are sure")
 	}
 	fmt.Fprintf(t.Err, "%s [y/N] ", question)
 	line, err := bufio.NewReader(os.Stdin).ReadString('\n')

@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// WaitFlag is the flag --wait, for scripts that run a command right after they have started a
-// daemon.
+// WaitFlag adds the --wait flag to a command. It is for scripts that run the command right after
+// starting a daemon.
 type WaitFlag struct {
 	Wait time.Duration `help:"Keep trying for this long, such as 30s." placeholder:"DURATION"`
 }
 
-// Retry repeats do until it succeeds or the time is over, and returns its last error.
+// Retry calls do until it succeeds or the --wait duration has passed. It returns the result of the
+// last call.
 func (w WaitFlag) Retry(ctx context.Context, do func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, w.Wait)
 	defer cancel()

@@ -13,7 +13,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// FailedChecks names the checks that failed.
+// FailedChecks returns the names of the report's failed checks, separated by commas.
 func FailedChecks(r audit.Report) string {
 	var names []string
 	for _, c := range r.Checks {
@@ -24,19 +24,20 @@ func FailedChecks(r audit.Report) string {
 	return strings.Join(names, ", ")
 }
 
-// NewerLogHint is the hint for a log that this program cannot read to its end.
-const NewerLogHint = "the log has records that this program does not know; use the coordinators' " +
-	"release of choir, and rely on the log only if that verifies it"
+// NewerLogHint is the hint for an audit log with records that this version of choir cannot read.
+const NewerLogHint = "the log contains records that this version of choir does not recognise; " +
+	"verify it with the version that the coordinators run, and trust the log only if that succeeds"
 
-// AuditLog is a coordinator's audit log, verified with the context's root.
+// AuditLog is a coordinator's audit log that has been verified against the context's root
+// certificate.
 type AuditLog struct {
 	Bundle  []byte
 	Records []audit.Record
-	Root    string // fingerprint of the root that verified it
-	AsOf    string // last day of the log, as in 2026-03-31
+	Root    string // fingerprint of the root certificate used for verification
+	AsOf    string // last day that the log covers, such as 2026-03-31
 }
 
-// FetchAuditLog fetches the log. It is an error if the log does not verify.
+// FetchAuditLog downloads and verifies the audit log. It returns an error if verification fails.
 func FetchAuditLog(ctx context.Context, t *cli.Terminal, c ContextFlag) (*AuditLog, error) {
 	f, err := c.Open(t)
 	if err != nil {
@@ -45,7 +46,7 @@ func FetchAuditLog(ctx context.Context, t *cli.Terminal, c ContextFlag) (*AuditL
 	return FetchAuditLogFrom(ctx, t, f)
 }
 
-// FetchAuditLogFrom is FetchAuditLog for an open federation.
+// FetchAuditLogFrom is like FetchAuditLog but uses a Federation that is already open.
 func FetchAuditLogFrom(ctx context.Context, t *cli.Terminal, f *Federation) (*AuditLog, error) {
 	stream, err := f.Operators().GetBundle(ctx, &choirv1.BundleRequest{})
 	if err != nil {
@@ -61,11 +62,12 @@ func FetchAuditLogFrom(ctx context.Context, t *cli.Terminal, f *Federation) (*Au
 	return VerifyAuditLog("the coordinator's audit log", b, f.Root)
 }
 
-// VerifyAuditLog verifies and decodes a bundle. name is for errors.
+// VerifyAuditLog verifies and decodes an audit bundle. name identifies the bundle in error
+// messages.
 func VerifyAuditLog(name string, b []byte, root string) (*AuditLog, error) {
 	r := audit.Verify(b, root, clock.Now())
 	if !r.OK {
-		err := fmt.Errorf("%s does not verify: %s", name, FailedChecks(r))
+		err := fmt.Errorf("%s failed verification: %s", name, FailedChecks(r))
 		if r.Newer {
 			err = usererr.WithHint(err, NewerLogHint)
 		}

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Blob fetches a blob and checks it against its id.
+// Blob downloads a blob and checks that its digest equals id.
 func (f *Federation) Blob(
 	ctx context.Context, t *cli.Terminal, id []byte, activity string,
 ) ([]byte, error) {
@@ -30,12 +30,13 @@ func (f *Federation) Blob(
 		return nil, err
 	}
 	if got := blob.ID(body); string(got[:]) != string(id) {
-		return nil, fmt.Errorf("the coordinator sent something else: its digest is %x, not %x", got, id)
+		return nil, fmt.Errorf("the coordinator sent the wrong data: its digest is %x; expected %x",
+			got, id)
 	}
 	return body, nil
 }
 
-// ReadBlob collects a stream of chunks and reports the progress.
+// ReadBlob concatenates a stream of chunks. If progress is not nil, it is called after each chunk.
 func ReadBlob(
 	recv func() (*choirv1.BlobChunk, error), progress func(done, total uint64),
 ) ([]byte, error) {
@@ -60,15 +61,16 @@ func ReadBlob(
 	}
 }
 
-// Backup opens the stream of a coordinator's state, which ends with ctx. If no coordinator can
-// confirm that it is up to date and unconfirmed is true, it takes the first that answers.
+// Backup opens a stream with a backup of a coordinator's state. Cancelling ctx closes the stream.
+// If no coordinator can confirm that its state is up to date and unconfirmed is true, Backup uses
+// the first coordinator that responds.
 func (f *Federation) Backup(ctx context.Context, unconfirmed bool) (*BackupStream, error) {
 	s, err := f.openBackup(ctx, false)
 	if status.Code(err) == codes.Unavailable && isServerError(err) {
 		if !unconfirmed {
 			return nil, usererr.WithHint(rpc.RemoteError(err),
-				"choir cluster status shows the coordinators' state; "+
-					"if their majority is lost, add --unconfirmed to save what one of them knows")
+				"check the coordinators with choir cluster status; if a majority of them is lost, add "+
+					"--unconfirmed to back up one coordinator's state, which may be out of date")
 		}
 		s, err = f.openBackup(ctx, true)
 	}
@@ -87,12 +89,12 @@ func (f *Federation) openBackup(ctx context.Context, unconfirmed bool) (*BackupS
 	return &BackupStream{Unconfirmed: unconfirmed, recv: stream.Recv, rest: first.Data}, nil
 }
 
-// BackupStream is a backup as it arrives, not encrypted.
+// BackupStream reads an unencrypted backup as it arrives from a coordinator.
 type BackupStream struct {
-	Unconfirmed bool // it may be out of date
+	Unconfirmed bool // true if the backup may be out of date
 
 	recv func() (*choirv1.BlobChunk, error)
-	rest []byte // of the last chunk
+	rest []byte // unread part of the last chunk
 }
 
 func (s *BackupStream) Read(b []byte) (int, error) {

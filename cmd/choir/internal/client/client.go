@@ -1,11 +1,13 @@
-// Package client talks to the coordinators of a federation.
+// Package client is the client that choir's commands use to call a federation's coordinators.
+// ContextFlag.Open returns a Federation, whose calls fail over from one coordinator to the next,
+// and Explain turns their errors into messages for users.
 //
-// A context is a directory that says which federation, at which addresses, and as which person:
+// A context is a directory that identifies the federation, its addresses and the user:
 //
-//	context.yaml      the cluster's name, the root's fingerprint, addresses of coordinators
-//	root.crt          certificates of the root and of earlier roots, with links between them
-//	ROLE.crt ROLE.key certificate and key of a person; ROLE is operator, officer or auditor
-//	issued/           certificates that were issued from here, and which were revoked
+//	context.yaml      the federation's name, root fingerprint and coordinator addresses
+//	root.crt          the current and earlier root certificates, and the links between them
+//	ROLE.crt ROLE.key the user's certificate and key; ROLE is operator, officer or auditor
+//	issued/           certificates issued from this context, and revocation markers
 //	node.yaml         the configuration of this machine's node
 package client
 
@@ -28,45 +30,48 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ConnectTimeout is the time for a connection to one address. After it the next address is tried.
+// ConnectTimeout is the timeout for connecting to one address. When it expires, the client tries
+// the next address.
 const ConnectTimeout = 5 * time.Second
 
-// Operators is a client for operators' calls to any coordinator that answers.
+// Operators returns a client for the Operators service. Each call goes to the first coordinator
+// that responds.
 func (f *Federation) Operators() choirv1.OperatorsClient {
 	return choirv1.NewOperatorsClient(&failoverConn{f})
 }
 
-// Upkeep is a client for backups and deletions.
+// Upkeep returns a client for backups and deletions.
 func (f *Federation) Upkeep() choirv1.UpkeepClient {
 	return choirv1.NewUpkeepClient(&failoverConn{f})
 }
 
-// Rollouts is a client for promoting releases and taking them back.
+// Rollouts returns a client for promoting and rolling back releases.
 func (f *Federation) Rollouts() choirv1.RolloutsClient {
 	return choirv1.NewRolloutsClient(&failoverConn{f})
 }
 
-// Orders returns the calls for recalls and erasures.
+// Orders returns a client for recall orders and erasure orders.
 func (f *Federation) Orders() choirv1.OrdersClient {
 	return choirv1.NewOrdersClient(&failoverConn{f})
 }
 
-// Queries is a client for questions about the nodes' rows.
+// Queries returns a client for aggregate queries over the nodes' rows.
 func (f *Federation) Queries() choirv1.QueriesClient {
 	return choirv1.NewQueriesClient(&failoverConn{f})
 }
 
-// Officers is a client for the privacy policy and officers' decisions.
+// Officers returns a client for the privacy policy and privacy officers' decisions.
 func (f *Federation) Officers() choirv1.OfficersClient {
 	return choirv1.NewOfficersClient(&failoverConn{f})
 }
 
-// Monitoring is a client for the overview.
+// Monitoring returns a client for the federation's status overview.
 func (f *Federation) Monitoring() choirv1.MonitoringClient {
 	return choirv1.NewMonitoringClient(&failoverConn{f})
 }
 
-// Push submits a job that starts from a model file. It sends both again if a coordinator fails.
+// Push submits a job that starts from a model file. If a coordinator is unavailable, Push sends the
+// job and the model to the next coordinator.
 func (f *Federation) Push(
 	ctx context.Context, job *choirv1.SubmitJobRequest, model []byte,
 ) (reply *choirv1.SubmitJobReply, err error) {
@@ -78,8 +83,8 @@ func (f *Federation) Push(
 	return reply, err
 }
 
-// failoverConn makes a connection for each call, to the first address that answers. It tries the
-// next address only if the answer has code Unavailable.
+// failoverConn opens a new connection for each call, to the first address that responds. It tries
+// the next address only if the call fails with code Unavailable.
 type failoverConn struct{ f *Federation }
 
 func (a *failoverConn) dial(address string) (*grpc.ClientConn, error) {
@@ -93,21 +98,21 @@ func (a *failoverConn) dial(address string) (*grpc.ClientConn, error) {
 	}, a.f.TLS("h2"), rpc.ClientOptions()...)
 }
 
-// tryAll calls f with a connection to each address until one answers.
+// tryAll calls f with a connection to each address in turn, until a coordinator responds.
 func (a *failoverConn) tryAll(ctx context.Context, f func(conn *grpc.ClientConn) error) error {
 	_, err := a.tryFrom(ctx, 0, nil, f)
 	return err
 }
 
-// tryFrom is each from the i-th turn on; failed has the errors of the turns before. It returns the
-// turn that answered.
+// tryFrom is like tryAll but starts at attempt i. failed holds the errors of the earlier attempts.
+// It returns the number of the attempt that got a response.
 func (a *failoverConn) tryFrom(
 	ctx context.Context, i int, failed unavailableError, f func(conn *grpc.ClientConn) error,
 ) (int, error) {
 	for ; i < 2*len(a.f.Addresses); i++ {
 		address, waitLonger, due := a.f.addressForAttempt(i)
 		if !due || i >= len(a.f.Addresses) && isServerError(failed) {
-			// a coordinator has answered, so the silent ones need not be asked
+			// Once a coordinator has responded, do not retry the unresponsive ones.
 			continue
 		}
 		conn, err := a.connect(ctx, address, waitLonger)
@@ -127,7 +132,7 @@ func (a *failoverConn) tryFrom(
 }
 
 // connect connects to an address. Unless waitLonger is true, it first checks that the coordinator
-// answers quickly.
+// responds within probeTimeout.
 func (a *failoverConn) connect(
 	ctx context.Context, address string, waitLonger bool,
 ) (*grpc.ClientConn, error) {
@@ -142,9 +147,9 @@ func (a *failoverConn) connect(
 	return conn, nil
 }
 
-// addressForAttempt returns the address to try in the i-th turn. First all addresses come in order,
-// then again those that were silent, because they may only be slow. due is false if the address is
-// skipped in this turn.
+// addressForAttempt returns the address to try in attempt i. The first pass tries all addresses in
+// order. The second pass retries the unresponsive addresses, because they may only be slow. due is
+// false if this attempt should be skipped.
 func (f *Federation) addressForAttempt(i int) (address string, waitLonger, due bool) {
 	n := len(f.Addresses)
 	address, waitLonger = f.Addresses[i%n], i >= n
@@ -152,14 +157,15 @@ func (f *Federation) addressForAttempt(i int) (address string, waitLonger, due b
 	return address, waitLonger || n == 1, waitLonger == silent
 }
 
-// probeTimeout is the time for a coordinator's first answer.
+// probeTimeout is how long probe waits for a coordinator to respond.
 const probeTimeout = 1500 * time.Millisecond
 
-var errNoResponse = errors.New("no answer")
+var errNoResponse = errors.New("no response")
 
-// probe makes a call that every version answers at once, if only with a refusal. Without it,
-// the real call would wait for a stopped process, which still accepts connections. It returns
-// errNoResponse if there is no answer, or the error of the connection.
+// probe makes a call that coordinators of every version respond to immediately, if only with an
+// error. Without the probe, the real call would hang on a suspended process, which still accepts
+// connections. probe returns errNoResponse on a timeout, or the connection error if it cannot
+// connect.
 func probe(ctx context.Context, conn *grpc.ClientConn) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -173,7 +179,7 @@ func probe(ctx context.Context, conn *grpc.ClientConn) error {
 	return nil
 }
 
-// Invoke makes one call.
+// Invoke makes a unary call, with failover.
 func (a *failoverConn) Invoke(
 	ctx context.Context, method string, args, reply any, opts ...grpc.CallOption,
 ) error {
@@ -184,8 +190,8 @@ func (a *failoverConn) Invoke(
 	})
 }
 
-// reportWaiting prints after two seconds, and then every ten, that there is no answer yet. Call
-// done when there is one.
+// reportWaiting prints a "still waiting" message after two seconds, and then every ten seconds.
+// Call done when the response arrives.
 func reportWaiting(w io.Writer, address string) (done func()) {
 	answered, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -195,8 +201,8 @@ func reportWaiting(w io.Writer, address string) (done func()) {
 			case <-answered:
 				return
 			case <-time.After(wait):
-				fmt.Fprintf(w, "no answer from %s yet; waiting (the cluster cannot decide anything without "+
-					"a majority of its coordinators)\n", address)
+				fmt.Fprintf(w, "still waiting for a response from %s (requests need a majority of the "+
+					"coordinators)\n", address)
 			}
 		}
 	}()
@@ -206,7 +212,7 @@ func reportWaiting(w io.Writer, address string) (done func()) {
 	}
 }
 
-// NewStream opens a stream of replies to one request. The connection ends with the stream.
+// NewStream opens a server-streaming call. The connection is closed when the stream ends.
 func (a *failoverConn) NewStream(
 	ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
@@ -217,20 +223,21 @@ func (a *failoverConn) NewStream(
 	return s, s.next(0)
 }
 
-// retryStream is a stream that tries the next address until the first reply.
+// retryStream is a stream that fails over to the next address until it has received its first
+// reply.
 type retryStream struct {
 	grpc.ClientStream
 	conn *failoverConn
-	ctx  context.Context // the stream's, like grpc.ClientStream.Context
+	ctx  context.Context // the stream's context, as in grpc.ClientStream.Context
 	open func(conn *grpc.ClientConn) (grpc.ClientStream, error)
 
-	attempt  int // which turn
+	attempt  int // current attempt; see addressForAttempt
 	failed   unavailableError
 	request  any
 	gotReply bool
 }
 
-// next opens the stream in the i-th turn or a later one, and sends the request again.
+// next opens the stream, starting at attempt i, and resends the request if one was already sent.
 func (s *retryStream) next(i int) (err error) {
 	s.attempt, err = s.conn.tryFrom(s.ctx, i, s.failed, func(conn *grpc.ClientConn) error {
 		stream, err := s.open(conn)
@@ -243,7 +250,7 @@ func (s *retryStream) next(i int) (err error) {
 			return nil
 		}
 		if err := stream.SendMsg(s.request); err != nil && !errors.Is(err, io.EOF) {
-			// RecvMsg returns the reason
+			// io.EOF is ignored because RecvMsg then returns the real error.
 			return err
 		}
 		return stream.CloseSend()
@@ -256,7 +263,7 @@ func (s *retryStream) address() string {
 	return address
 }
 
-// SendMsg sends the request.
+// SendMsg sends the request and keeps it for retries.
 func (s *retryStream) SendMsg(m any) error {
 	s.request = m
 	return s.ClientStream.SendMsg(m)
@@ -277,7 +284,7 @@ func (s *retryStream) RecvMsg(m any) error {
 	}
 }
 
-// receive waits for the next reply. While it waits for the first one, it prints that.
+// receive waits for the next reply. It prints a message if the first reply is slow to arrive.
 func (s *retryStream) receive(m any) error {
 	if !s.gotReply {
 		defer reportWaiting(s.conn.f.Messages, s.address())()

@@ -22,12 +22,12 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// ContextFlag is the flag --context.
+// ContextFlag adds the --context flag, which selects the context directory, to a command.
 type ContextFlag struct {
-	Context string `help:"Directory with the cluster's addresses and your credential. Default: the one of choir up inside its folder, else ~/.config/choir." placeholder:"DIR" env:"CHOIR_CONTEXT"`
+	Context string `help:"Directory with the coordinators' addresses and your credential. Default: ~/.config/choir, or the federation's own context when run inside a choir up directory." placeholder:"DIR" env:"CHOIR_CONTEXT"`
 }
 
-// Dir is the context's directory.
+// Dir returns the context directory.
 func (c ContextFlag) Dir() (string, error) {
 	if c.Context != "" {
 		return c.Context, nil
@@ -41,7 +41,7 @@ func (c ContextFlag) Dir() (string, error) {
 	base, err := os.UserConfigDir()
 	if err != nil {
 		return "", usererr.Usage(fmt.Sprintf("cannot find the context: %v", err),
-			"give its directory with --context DIR or CHOIR_CONTEXT")
+			"specify the context directory with --context DIR or CHOIR_CONTEXT")
 	}
 	return filepath.Join(base, "choir"), nil
 }
@@ -64,29 +64,31 @@ func (c ContextFlag) Open(t *cli.Terminal) (*Federation, error) {
 	return f, nil
 }
 
-// ContextFile is context.yaml.
+// ContextFile holds the contents of context.yaml.
 type ContextFile struct {
 	Cluster   string   `yaml:"cluster"`
 	Root      string   `yaml:"root"`
 	Addresses []string `yaml:"addresses"`
 }
 
-// Federation is an opened context: a client with the credential of a person.
+// Federation is a client for the federation that a context describes. It authenticates with the
+// user's credential.
 type Federation struct {
 	ContextFile
 	Dir             string
-	RootCertificate *x509.Certificate // the current root
-	Roots           seal.Lineage      // all known roots, the oldest first
-	Messages        io.Writer         // for notes about new roots and slow coordinators
+	RootCertificate *x509.Certificate // the current root certificate
+	Roots           seal.Lineage      // all known root certificates, oldest first
+	Messages        io.Writer         // receives notices about root rotations and slow coordinators
 	Role            seal.Role
 	Name            string
 	Credential      *seal.Credential
-	unresponsive    sync.Map   // addresses that have not answered this command
-	Dial            rpc.Dialer // nil: TCP
+	unresponsive    sync.Map   // addresses that have failed to respond during this command
+	Dial            rpc.Dialer // nil means TCP
 }
 
-const contextHint = "choir coordinator --bootstrap writes a context; copy one, or give its " +
-	"directory with --context DIR or CHOIR_CONTEXT. After choir up, change to its folder"
+const contextHint = "specify a context directory with --context DIR or CHOIR_CONTEXT, or copy " +
+	"one here; choir coordinator --bootstrap creates the first context. If you use choir up, change " +
+	"to its directory"
 
 // Open reads a context without its credential.
 func Open(dir string) (*Federation, error) {
@@ -96,15 +98,15 @@ func Open(dir string) (*Federation, error) {
 	case errors.Is(err, os.ErrNotExist):
 		hint := contextHint
 		if _, err := os.Stat(filepath.Join(dir, "node.yaml")); err == nil {
-			hint = "this machine has only a node, which choir node status shows. Run the command on " +
-				"an operator's machine, or give a copy of its context with --context DIR"
+			hint = "this machine only runs a node (see choir node status). Run the command on an " +
+				"operator's machine, or pass a copy of the operator's context with --context DIR"
 		}
-		return nil, usererr.WithHint(fmt.Errorf("no context in %s", dir), hint)
+		return nil, usererr.WithHint(fmt.Errorf("no context found in %s", dir), hint)
 	case err != nil:
 		return nil, fmt.Errorf("read context: %w", err)
 	}
 	if len(f.Addresses) == 0 {
-		return nil, usererr.WithHint(fmt.Errorf("%s: addresses is empty", path),
+		return nil, usererr.WithHint(fmt.Errorf("%s: the addresses list is empty", path),
 			"list the coordinators' addresses, such as [10.0.0.1:7100]")
 	}
 	der, err := ReadPEM(filepath.Join(dir, "root.crt"), "CERTIFICATE")
@@ -115,26 +117,26 @@ func Open(dir string) (*Federation, error) {
 	if f.Roots, err = seal.Recall(der...); err != nil {
 		return nil, usererr.WithHint(fmt.Errorf("read context: %s: %w", filepath.Join(dir, "root.crt"),
 			err),
-			"copy it again from another context of this federation")
+			"copy root.crt from another context of this federation")
 	}
 	f.RootCertificate = f.Roots.Present()
 	got := seal.Fingerprint(f.RootCertificate.Raw)
 	if _, ok := f.Roots.Find(strings.ToLower(f.Root)); ok {
-		f.Root = got // an interrupted Save has written root.crt, but not context.yaml
+		f.Root = got // Save may have been interrupted after writing root.crt but before context.yaml
 	}
 	if !strings.EqualFold(got, f.Root) {
-		return nil, usererr.WithHint(fmt.Errorf("%s holds the root %s, but context.yaml names %s",
+		return nil, usererr.WithHint(fmt.Errorf("%s contains root certificate %s, but context.yaml "+
+			"expects %s",
 			filepath.Join(dir, "root.crt"), got, f.Root),
-			"one of them belongs to another federation; copy both again")
+			"one of the two files belongs to another federation; copy both again")
 	}
 	return f, nil
 }
 
-// PersonRoles are the roles of people, in the order in which a context is searched for their
-// credentials.
+// PersonRoles lists the user roles, in the order in which a context is searched for a credential.
 var PersonRoles = []seal.Role{seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor}
 
-// LoadCredential reads the person's certificate and key from the context.
+// LoadCredential reads the user's certificate and key from the context.
 func (f *Federation) LoadCredential() error {
 	for _, role := range PersonRoles {
 		crt := filepath.Join(f.Dir, string(role)+".crt")
@@ -154,32 +156,34 @@ func (f *Federation) LoadCredential() error {
 			return usererr.WithHint(fmt.Errorf("credential %s: %w", crt, err), CredentialHint(err, role))
 		}
 		if !id.Key.Equal(key.Public()) || id.Role != role {
-			return usererr.WithHint(fmt.Errorf("credential %s: the key beside it does not match, or the "+
-				"certificate is for role %s", crt, id.Role),
-				"restore the certificate and the key that were made together")
+			return usererr.WithHint(fmt.Errorf("credential %s: the key file does not match the "+
+				"certificate, or the certificate's role (%s) does not match its file name", crt, id.Role),
+				"restore the matching certificate and key")
 		}
 		f.Role, f.Name, f.Credential = role, id.Name, &seal.Credential{Chain: chain, Key: key}
 		return nil
 	}
-	return usererr.WithHint(fmt.Errorf("no credential in %s: want operator.crt and operator.key, or "+
-		"an officer's or auditor's", f.Dir),
-		"ask the person who has the root key for one: choir credential create operator --name NAME")
+	return usererr.WithHint(fmt.Errorf("no credential found in %s: expected operator.crt and "+
+		"operator.key, or the same files for an officer or auditor", f.Dir),
+		"ask the holder of the root key to run choir credential create operator --name NAME")
 }
 
-// CredentialHint says what to do about a certificate that does not verify.
+// CredentialHint returns the hint for a certificate that failed verification, or "" if there is no
+// hint.
 func CredentialHint(err error, role seal.Role) string {
 	switch {
 	case errors.Is(err, seal.ErrExpired):
-		return fmt.Sprintf("check this machine's clock: it shows %s. If it is right, renew the "+
+		return fmt.Sprintf("check this machine's clock, which shows %s. If it is correct, renew the "+
 			"credential with the root key: choir credential create %s --renew --root-key FILE",
 			clock.NowText(), role)
 	case errors.Is(err, seal.ErrForeign):
-		return "it belongs to another federation; use the context of that federation"
+		return "the credential belongs to another federation; use that federation's context"
 	}
 	return ""
 }
 
-// ExpiryWarningPeriod is how long before a certificate expires its owner is warned.
+// ExpiryWarningPeriod is how long before a certificate expires that commands start to warn about
+// it.
 const ExpiryWarningPeriod = 30 * 24 * time.Hour
 
 // warnAboutExpiry prints a warning if the credential expires soon.
@@ -188,8 +192,8 @@ func (f *Federation) warnAboutExpiry(t *cli.Terminal, now time.Time) {
 	if err != nil || leaf.NotAfter.Sub(now) >= ExpiryWarningPeriod {
 		return
 	}
-	fmt.Fprintf(t.Err, "choir: warning: the certificate of %s %s ends on %s\n"+
-		"hint: renew it with the root key: choir credential create %s --renew --root-key FILE\n",
+	fmt.Fprintf(t.Err, "choir: warning: the certificate of %s %s expires on %s\nhint: renew it with "+
+		"the root key: choir credential create %s --renew --root-key FILE\n",
 		f.Role, f.Name, leaf.NotAfter.UTC().Format("2006-01-02 15:04 MST"), f.Role)
 }
 
@@ -199,7 +203,7 @@ func Save(dir string, f ContextFile, roots seal.Lineage) error {
 		return fmt.Errorf("write context: %w", err)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "# The federation that choir's commands talk to. Written by choir; you may "+
+	fmt.Fprintf(&b, "# The federation that choir commands connect to. Written by choir; you may "+
 		"edit the addresses.\ncluster: %q\nroot: %s # fingerprint of root.crt\naddresses:\n", f.Cluster,
 		f.Root)
 	for _, a := range f.Addresses {

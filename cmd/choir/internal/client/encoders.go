@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// SendEncoders uploads those of a job's encoders that the coordinators lack. Only then does it ask
-// for their files.
+// SendEncoders uploads each of the job's encoders that the coordinators do not have yet. It calls
+// file only for those encoders.
 func (f *Federation) SendEncoders(
 	ctx context.Context, spec *choirv1.JobSpec, file func(jobspec.Encoder) ([]byte, error),
 	stderr io.Writer,
@@ -53,8 +53,9 @@ func (f *Federation) putEncoder(
 		return err
 	})
 	if status.Code(err) == codes.Unimplemented {
-		return false, usererr.WithHint(errors.New("the coordinators are too old for encoders"),
-			"upgrade all of them")
+		return false, usererr.WithHint(errors.New("the coordinators run an older version of choir that "+
+			"does not support encoders"),
+			"upgrade all coordinators")
 	}
 	return stored, Explain(err)
 }

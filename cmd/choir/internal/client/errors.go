@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Explain turns the error of a call into a message, with a hint if there is one.
+// Explain converts a gRPC error into an error for users, with a hint where one applies.
 func Explain(err error) error {
 	s, ok := status.FromError(err)
 	if err == nil || !ok {
@@ -25,17 +25,18 @@ func Explain(err error) error {
 		return unavailableHint(err, text)
 	case codes.Unauthenticated:
 		return usererr.WithHint(text,
-			"the coordinators do not accept this credential; ask the person who has the root key for a "+
-				"new one: choir credential create")
+			"the coordinators rejected this credential; ask the holder of the root key to issue a new one "+
+				"with choir credential create")
 	case codes.PermissionDenied:
-		return usererr.WithHint(text, "this command needs another role; choir credential list shows yours")
+		return usererr.WithHint(text, "this command requires a different role; run choir credential "+
+			"list to see yours")
 	case codes.Unimplemented:
 		return usererr.WithHint(text,
-			"the coordinator runs another version of choir; choir version shows yours")
+			"the coordinator runs a different version of choir; run choir version to see yours")
 	case codes.Canceled:
 		return errors.New("interrupted")
 	}
-	return text // keeps its code and reason
+	return text // text preserves the gRPC code and reason
 }
 
 // unavailableHint adds a hint to an error with code Unavailable.
@@ -45,29 +46,32 @@ func unavailableHint(err, text error) error {
 		return usererr.WithHint(text, tlsPassthroughHint)
 	case errors.Is(err, seal.ErrForeign):
 		return usererr.WithHint(text,
-			"the addresses in context.yaml belong to another federation; use the context of that federation")
+			"the addresses in context.yaml belong to another federation; use that federation's context")
 	case errors.Is(err, rpc.ErrClosed):
 		return usererr.WithHint(fmt.Errorf("a coordinator closed the connection: %w", text),
-			"the credential may be revoked or expired; choir credential list shows its state; "+
-				"after a rotation of the root, get a new one: choir credential create")
+			"the credential may be revoked or expired; check it with choir credential list. After a root "+
+				"key rotation, get a new one with choir credential create")
 	case isServerError(err):
-		return usererr.WithHint(fmt.Errorf("the coordinators cannot do that now: %w", text),
-			"a majority of them must run and reach each other; choir cluster status shows their state")
+		return usererr.WithHint(fmt.Errorf("the coordinators cannot handle the request now: %w", text),
+			"a majority of the coordinators must be running and able to reach each other; check them with "+
+				"choir cluster status")
 	case closedDuringHandshake(text):
-		return usererr.WithHint(fmt.Errorf("the connection ended during the TLS handshake: %w", text),
-			"check that the coordinators run; "+tlsPassthroughHint)
+		return usererr.WithHint(fmt.Errorf("the connection was closed during the TLS handshake: %w",
+			text),
+			"check that the coordinators are running; "+tlsPassthroughHint)
 	}
-	return usererr.WithHint(fmt.Errorf("no coordinator answers: %w", text),
-		"check that a majority of them runs, and the addresses in context.yaml; in the folder of "+
-			"choir up, start that")
+	return usererr.WithHint(fmt.Errorf("no coordinator responds: %w", text),
+		"check that a majority of the coordinators is running and that the addresses in context.yaml "+
+			"are correct; if you use choir up, start it first")
 }
 
-// tlsPassthroughHint is the cure for a load balancer that changes the stream.
-const tlsPassthroughHint = "a load balancer or proxy must pass TLS through unchanged: " +
-	"TCP mode, without the PROXY protocol"
+// tlsPassthroughHint is the hint for errors caused by a load balancer that alters the TLS stream.
+const tlsPassthroughHint = "a load balancer or proxy must pass TLS through unchanged: use TCP " +
+	"mode, without the PROXY protocol"
 
 // closedDuringHandshake reports whether a server accepted the connection and closed it without
-// showing a certificate. gRPC keeps only the text of such an error.
+// presenting a certificate. It matches the error text because gRPC does not preserve the original
+// error.
 func closedDuringHandshake(err error) bool {
 	return strings.Contains(err.Error(), "EOF") || strings.Contains(err.Error(), "connection reset")
 }
@@ -80,7 +84,7 @@ func isServerError(err error) bool {
 		func(err error) bool { return !errors.As(err, new(*rpc.NoResponseError)) })
 }
 
-// unavailableError is the error of a call that no coordinator could answer, with an error for each
+// unavailableError is returned when no coordinator could handle a call. It holds one error per
 // address.
 type unavailableError []error
 
@@ -92,7 +96,7 @@ func (u unavailableError) Error() string {
 	return strings.Join(texts, "; ")
 }
 
-// GRPCStatus has code Unavailable, as all of the errors have.
+// GRPCStatus returns a status with code Unavailable, which is the code of every wrapped error.
 func (u unavailableError) GRPCStatus() *status.Status {
 	return status.New(codes.Unavailable, u.Error())
 }
@@ -103,15 +107,16 @@ func (u unavailableError) Unwrap() []error { return u }
 func JobError(name string, err error) error {
 	switch status.Code(err) {
 	case codes.NotFound:
-		return usererr.WithHint(Explain(err), "choir job list shows the jobs")
+		return usererr.WithHint(Explain(err), "run choir job list to see the jobs")
 	case codes.AlreadyExists:
 		if rpc.Reason(err) == rpc.NameDeleted {
 			return usererr.WithHint(Explain(err),
-				"choose another name; the key model keeps the name of its releases")
+				"choose another job name; to keep releasing under the same model name, set model in the "+
+					"job file")
 		}
 		return usererr.WithHint(Explain(err),
-			"choose another name, or train more rounds of the job that has ended: "+
-				"choir job continue "+name+" --rounds N")
+			"choose another name, or add rounds to the existing job once it has ended: choir job "+
+				"continue "+name+" --rounds N")
 	}
 	return Explain(err)
 }

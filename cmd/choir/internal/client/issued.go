@@ -13,16 +13,16 @@ import (
 func SaveIssued(dir string, der []byte) error {
 	sub := filepath.Join(dir, "issued")
 	if err := os.MkdirAll(sub, 0o700); err != nil {
-		return fmt.Errorf("keep the certificate: %w", err)
+		return fmt.Errorf("save the certificate: %w", err)
 	}
 	return WritePEM(filepath.Join(sub, seal.Fingerprint(der)+".crt"), "CERTIFICATE", der)
 }
 
-// MarkRevoked stores that a certificate was revoked from this context, for choir credential list.
+// MarkRevoked records that a certificate was revoked from this context, for choir credential list.
 func MarkRevoked(dir, fingerprint string) error {
 	sub := filepath.Join(dir, "issued")
 	if err := os.MkdirAll(sub, 0o700); err != nil {
-		return fmt.Errorf("keep the revocation: %w", err)
+		return fmt.Errorf("record the revocation: %w", err)
 	}
 	return seal.WriteFile(filepath.Join(sub, fingerprint+".revoked"), nil)
 }
@@ -33,10 +33,10 @@ func IsMarkedRevoked(dir, fingerprint string) bool {
 	return err == nil
 }
 
-// FindCertificate returns a certificate that belongs to this context or was issued from it, else
-// nil.
+// FindCertificate returns the certificate with the given fingerprint if it belongs to this context
+// or was issued from it. Otherwise it returns nil.
 func FindCertificate(dir, fingerprint string) []byte {
-	paths, _ := filepath.Glob(filepath.Join(dir, "*.crt")) // the pattern is well-formed
+	paths, _ := filepath.Glob(filepath.Join(dir, "*.crt")) // Glob fails only on a malformed pattern
 	for _, path := range append(paths, filepath.Join(dir, "issued", fingerprint+".crt")) {
 		if der, err := ReadPEM(path, "CERTIFICATE"); err == nil &&
 			seal.Fingerprint(der[0]) == fingerprint {

@@ -9,7 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// NodesBelowProtocol returns the federation's status with the nodes that lack a protocol.
+// NodesBelowProtocol returns the federation's status, including the nodes whose protocol version is
+// older than version.
 func (f *Federation) NodesBelowProtocol(
 	ctx context.Context, version uint32,
 ) (*choirv1.StatusReply, error) {

@@ -6,24 +6,24 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 )
 
-// ListFlags are the flags of commands that list what the coordinators know.
+// ListFlags are the flags of commands that fetch a list from the coordinators.
 type ListFlags struct {
 	ContextFlag
 	cli.OutputFlag
 }
 
-// Listing says how to get a list from a coordinator and how to print it. E is an entry as the
-// coordinator sends it, T the row that programs get.
+// Listing describes how to fetch a list from a coordinator and how to print it. E is the type of an
+// entry as the coordinator sends it. T is the type of a row in the JSON output.
 type Listing[E, T any] struct {
-	Key       string // the list's key in JSON
+	Key       string // JSON key of the list
 	EmptyText string // printed in place of an empty table
 	Get       func(*Federation, context.Context) ([]E, error)
 	Row       func(E) T
-	Head      []string // names of the table's columns
+	Head      []string // column headers
 	Cells     func(T) []any
 }
 
-// Print gets the list and prints it as the flags say.
+// Print fetches the list, prints it in the selected output format, and returns the rows.
 func (l Listing[E, T]) Print(ctx context.Context, t *cli.Terminal, c ListFlags) ([]T, error) {
 	f, err := c.Open(t)
 	if err != nil {

@@ -13,12 +13,12 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// pageSize is the number of entries in a page. A message may have 4 MiB, and an entry with many
-// labels some KiB.
+// pageSize is the number of entries requested per page. A message is limited to 4 MiB, and an entry
+// with many labels can take several KiB.
 const pageSize = 500
 
-// allPages joins the pages of a list. get fetches the page with a token; the first page has an
-// empty one.
+// allPages fetches all pages of a list and concatenates them. get fetches the page for a page
+// token. The token of the first page is empty.
 func allPages[T any](
 	get func(token string) (page []T, next string, err error),
 ) (all []T, err error) {
@@ -53,7 +53,7 @@ func (f *Federation) Releases(ctx context.Context) ([]*choirv1.Release, error) {
 	})
 }
 
-// Joins lists the coordinators that ask to join.
+// Joins lists the join requests from new coordinators.
 func (f *Federation) Joins(ctx context.Context) ([]*choirv1.JoinStatus, error) {
 	reply, err := f.Operators().ListJoins(ctx, &choirv1.ListJoinsRequest{})
 	return reply.GetJoins(), err
@@ -77,7 +77,8 @@ func (f *Federation) Tokens(ctx context.Context) ([]*choirv1.TokenStatus, error)
 	})
 }
 
-// Status fetches the cluster's status and stores the coordinators' addresses.
+// Status fetches the federation's status and saves the coordinators' current addresses in the
+// context.
 func (f *Federation) Status(ctx context.Context) (*choirv1.StatusReply, error) {
 	s, err := f.Operators().GetStatus(ctx, &choirv1.StatusRequest{})
 	if status.Code(err) == codes.Unavailable {
@@ -96,15 +97,16 @@ func (f *Federation) Status(ctx context.Context) (*choirv1.StatusReply, error) {
 	return s, nil
 }
 
-// RefreshAddresses stores the coordinators' addresses if it can, for officers and auditors. They
-// rarely ask for the status, and would be cut off when the coordinator that they know dies.
+// RefreshAddresses updates the coordinator addresses in an officer's or auditor's context, ignoring
+// errors. These users rarely request the status, so they would otherwise lose access when the only
+// coordinator in their context fails.
 func (f *Federation) RefreshAddresses(ctx context.Context) {
 	if f.Role != seal.RoleOperator {
 		_, _ = f.Status(ctx)
 	}
 }
 
-// JoinRequest finds a coordinator's request to join.
+// JoinRequest returns the join request of the named coordinator.
 func (f *Federation) JoinRequest(ctx context.Context, name string) (*choirv1.JoinStatus, error) {
 	joins, err := f.Joins(ctx)
 	if err != nil {
@@ -118,15 +120,15 @@ func (f *Federation) JoinRequest(ctx context.Context, name string) (*choirv1.Joi
 		names = append(names, j.Name)
 	}
 	if len(names) > 0 {
-		return nil, usererr.WithHint(fmt.Errorf("no coordinator %s asks to join", name),
+		return nil, usererr.WithHint(fmt.Errorf("there is no join request from coordinator %s", name),
 			usererr.Suggest(name, names))
 	}
-	return nil, usererr.WithHint(fmt.Errorf("no coordinator %s asks to join", name),
-		"start it with choir coordinator --join TOKEN-FILE --config FILE")
+	return nil, usererr.WithHint(fmt.Errorf("there is no join request from coordinator %s", name),
+		"start the coordinator with choir coordinator --join TOKEN-FILE --config FILE")
 }
 
-// DeprioritizeAddress moves a coordinator to the end of the addresses. A coordinator that is
-// removed may stop before it answers.
+// DeprioritizeAddress moves the named coordinator's address to the end of the address list. Call it
+// before removing a coordinator, which may shut down before it can respond to the request.
 func (f *Federation) DeprioritizeAddress(ctx context.Context, name string) error {
 	s, err := f.Status(ctx)
 	if err != nil {

@@ -12,14 +12,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Officer is a federation with its current policy. It can sign one decision, because the policy
-// holds the number of the next one.
+// Officer is a Federation together with its current privacy policy. An Officer value can sign only
+// one decision, because the policy that it fetched holds the sequence number of the next decision.
 type Officer struct {
 	*Federation
-	Policy *choirv1.Policy // in force
+	Policy *choirv1.Policy // the policy currently in force
 }
 
-// OpenPolicy opens a context and fetches the policy. To decide, the context must be an officer's.
+// OpenPolicy opens a context and fetches the privacy policy. If decides is true, the context must
+// belong to a privacy officer.
 func OpenPolicy(
 	ctx context.Context, t *cli.Terminal, c ContextFlag, decides bool,
 ) (o Officer, err error) {
@@ -27,8 +28,9 @@ func OpenPolicy(
 		return o, err
 	}
 	if decides && o.Role != seal.RoleOfficer {
-		return o, usererr.WithHint(fmt.Errorf("only an officer decides this, and you are %s %s",
-			o.Role, o.Name), "give an officer's context with --context DIR")
+		return o, usererr.WithHint(fmt.Errorf("only a privacy officer can make this decision, but you "+
+			"are %s %s",
+			o.Role, o.Name), "specify an officer's context with --context DIR")
 	}
 	o.Policy, err = o.Officers().GetPolicy(ctx, &choirv1.PolicyRequest{})
 	if err == nil {
@@ -37,7 +39,7 @@ func OpenPolicy(
 	return o, Explain(err)
 }
 
-// Decide signs a decision and sends it.
+// Decide signs an officer's decision and sends it to the coordinators.
 func (o Officer) Decide(ctx context.Context, d *audit.Decision) error {
 	d.Cluster, d.Number = o.RootCertificate.Subject.CommonName, o.Policy.NextDecision
 	d.Officer, d.TimeMS = o.Name, clock.Now().UnixMilli()
@@ -46,7 +48,8 @@ func (o Officer) Decide(ctx context.Context, d *audit.Decision) error {
 	return JobError(d.Job, err)
 }
 
-// RequiredMasks returns the least that a policy allows, zero if it allows plain updates.
+// RequiredMasks returns the weakest secure aggregation settings that the policy allows. It returns
+// the zero value if the policy allows unmasked updates.
 func RequiredMasks(p *choirv1.Policy) audit.Masks {
 	return audit.Masks{HideAmong: p.HideAmong, Colluders: p.Colluders}
 }

@@ -8,7 +8,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// SubmitOrder numbers an order, signs it as this person, and commits it. secret may be nil.
+// SubmitOrder assigns the next sequence number to a recall or erasure order, signs the order with
+// the user's credential, and submits it. secret may be nil.
 func (f *Federation) SubmitOrder(ctx context.Context, o *audit.Order, secret []byte) error {
 	list, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: o.Action, Model: o.Model})
 	if err != nil {

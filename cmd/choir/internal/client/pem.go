@@ -12,7 +12,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// ReadPEM reads all blocks of a type from a file.
+// ReadPEM reads all PEM blocks from a file. Every block must have the type kind.
 func ReadPEM(path, kind string) ([][]byte, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -25,17 +25,17 @@ func parsePEM(path, kind string, b []byte) ([][]byte, error) {
 	var out [][]byte
 	for block, rest := pem.Decode(b); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != kind {
-			return nil, fmt.Errorf("%s contains a %s, want a %s", path, block.Type, kind)
+			return nil, fmt.Errorf("%s contains a %s; expected a %s", path, block.Type, kind)
 		}
 		out = append(out, block.Bytes)
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("%s contains no %s in PEM form", path, kind)
+		return nil, fmt.Errorf("%s contains no PEM-encoded %s", path, kind)
 	}
 	return out, nil
 }
 
-// WritePEM writes blocks of a type to a file of mode 0600.
+// WritePEM writes PEM blocks of the type kind to a file with mode 0600.
 func WritePEM(path, kind string, blocks ...[]byte) error {
 	var b []byte
 	for _, body := range blocks {
@@ -44,7 +44,7 @@ func WritePEM(path, kind string, blocks ...[]byte) error {
 	return seal.WriteFile(path, b)
 }
 
-// ReadKey reads a private key from a file that only its owner may read.
+// ReadKey reads a private key from a file, which must be readable only by its owner.
 func ReadKey(path string) (ed25519.PrivateKey, error) {
 	b, err := cli.ReadSecret("private key", path)
 	if err != nil {
@@ -61,7 +61,7 @@ func ReadKey(path string) (ed25519.PrivateKey, error) {
 	if k, ok := key.(ed25519.PrivateKey); ok {
 		return k, nil
 	}
-	return nil, fmt.Errorf("private key %s is a %T, want Ed25519", path, key)
+	return nil, fmt.Errorf("private key %s has type %T; expected Ed25519", path, key)
 }
 
 // SaveCredential writes a credential into a context's directory.

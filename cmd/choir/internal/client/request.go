@@ -12,18 +12,21 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// KeyFingerprint is the fingerprint of a public key, as choir coordinator --join prints it.
+// KeyFingerprint returns the fingerprint of a public key, in the format that choir coordinator
+// --join prints.
 func KeyFingerprint(key []byte) string {
 	sum := sha256.Sum256(key)
 	return hex.EncodeToString(sum[:])
 }
 
-// CertificatePath returns where the certificate for a request is written: beside it, as .crt.
+// CertificatePath returns the path of the certificate for a request file: the same path with the
+// extension .crt.
 func CertificatePath(request string) string {
 	return strings.TrimSuffix(request, filepath.Ext(request)) + ".crt"
 }
 
-// ReadRequest reads a certificate request and checks that its maker has the key.
+// ReadRequest reads a certificate signing request and verifies its signature, which proves that the
+// requester holds the private key.
 func ReadRequest(path string) (name string, key ed25519.PublicKey, err error) {
 	der, err := ReadPEM(path, "CERTIFICATE REQUEST")
 	if err != nil {
@@ -38,7 +41,8 @@ func ReadRequest(path string) (name string, key ed25519.PublicKey, err error) {
 	}
 	key, ok := req.PublicKey.(ed25519.PublicKey)
 	if !ok {
-		return "", nil, fmt.Errorf("request %s is for a %T, want Ed25519", path, req.PublicKey)
+		return "", nil, fmt.Errorf("request %s has a key of type %T; expected Ed25519",
+			path, req.PublicKey)
 	}
 	return req.Subject.CommonName, key, nil
 }

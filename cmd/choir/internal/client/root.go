@@ -17,21 +17,21 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// RootFlags are the flags for the root key's file and its passphrase.
+// RootFlags are the flags that locate the root key file and its passphrase.
 type RootFlags struct {
 	RootKey    string `name:"root-key" help:"The root key file, encrypted with age. Keep it away from the coordinators." placeholder:"FILE" default:"root.key" type:"path"`
-	Passphrase string `name:"passphrase-file" help:"File of mode 0600 with the root key's passphrase in its first line; - is standard input. Without this flag you are asked." placeholder:"FILE" env:"CHOIR_PASSPHRASE_FILE"`
+	Passphrase string `name:"passphrase-file" help:"File with mode 0600 whose first line is the root key's passphrase, or - for standard input. Without this flag, you are prompted." placeholder:"FILE" env:"CHOIR_PASSPHRASE_FILE"`
 }
 
-// ReadPassphrase reads or asks for the root key's passphrase.
+// ReadPassphrase reads the root key's passphrase from --passphrase-file, or prompts for it.
 func (r *RootFlags) ReadPassphrase(t *cli.Terminal, fresh bool) (string, error) {
 	if r.Passphrase != "" {
 		return cli.ReadSecretLine("passphrase file", r.Passphrase)
 	}
-	return cli.AskPassphrase(t, "passphrase of "+r.RootKey, fresh)
+	return cli.AskPassphrase(t, "passphrase for "+r.RootKey, fresh)
 }
 
-// ReadKey reads the root key.
+// ReadKey reads and decrypts the root key.
 func (r *RootFlags) ReadKey(t *cli.Terminal) (*seal.Root, error) {
 	if _, err := cli.ReadSecret("root key", r.RootKey); err != nil {
 		return nil, err
@@ -43,30 +43,31 @@ func (r *RootFlags) ReadKey(t *cli.Terminal) (*seal.Root, error) {
 	return seal.ReadRootKey(r.RootKey, pass)
 }
 
-// OpenRoot opens the root key file and checks that it is this federation's.
+// OpenRoot reads the root key and checks that it is the federation's current root key.
 func (r *RootFlags) OpenRoot(t *cli.Terminal, f *Federation) (*seal.Root, error) {
 	root, err := r.ReadKey(t)
 	if err != nil {
 		return nil, err
 	}
 	if f.IsEarlierRoot(root.Certificate()) {
-		return nil, usererr.WithHint(fmt.Errorf("%s is the root key %s, which was replaced by %s",
+		return nil, usererr.WithHint(fmt.Errorf("%s contains root key %s, which has been replaced by %s",
 			r.RootKey,
-			root.Fingerprint(), f.Root), "use --root-key with the key that choir cluster rotate-root made")
+			root.Fingerprint(), f.Root), "pass the key that choir cluster rotate-root created to --root-key")
 	}
 	if got := root.Fingerprint(); !strings.EqualFold(got, f.Root) {
-		return nil, usererr.WithHint(fmt.Errorf("%s is the root key %s, but this federation has %s",
-			r.RootKey, got, f.Root), "use --root-key with the key of this federation")
+		return nil, usererr.WithHint(fmt.Errorf("%s contains root key %s, but this federation's root "+
+			"key is %s",
+			r.RootKey, got, f.Root), "pass this federation's root key to --root-key")
 	}
 	return root, nil
 }
 
-// contextMutex guards changes of the context in handshakes, because the console makes several
-// connections at once.
+// contextMutex guards changes to the context during TLS handshakes, because the console opens
+// several connections concurrently.
 var contextMutex sync.Mutex
 
-// TLS is the configuration for a connection to a coordinator. If the federation has a new root, the
-// handshake stores it in the context.
+// TLS returns the TLS configuration for connecting to a coordinator. If the federation's root has
+// been rotated, the handshake saves the new root certificate in the context.
 func (f *Federation) TLS(proto string) *tls.Config {
 	config := seal.ClientTLS(f.Credential, f.RootCertificate, clock.Now, proto, nil)
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
@@ -81,7 +82,7 @@ func (f *Federation) TLS(proto string) *tls.Config {
 	return config
 }
 
-// SaveRoots stores new roots in the context and prints a note.
+// SaveRoots saves any new root certificates in the context and prints a notice.
 func (f *Federation) SaveRoots(roots seal.Lineage) error {
 	if roots.Len() <= f.Roots.Len() {
 		return nil
@@ -89,11 +90,13 @@ func (f *Federation) SaveRoots(roots seal.Lineage) error {
 	was := f.Root
 	f.Roots, f.RootCertificate, f.Root = roots, roots.Present(), seal.Fingerprint(roots.Present().Raw)
 	fmt.Fprintf(f.Messages,
-		"federation %s has a new root, certified by the old one\n  was  %s\n  is   %s\n", f.Cluster, was,
+		"federation %s has a new root certificate, signed by the old root key\n  old  %s\n  new  %s\n",
+		f.Cluster, was,
 		f.Root)
 	if err := Save(f.Dir, f.ContextFile, roots); err != nil {
-		// the next command will try again
-		fmt.Fprintf(f.Messages, "choir: warning: cannot store the new root in the context: %v\n", err)
+		// The next command will try to save the root again.
+		fmt.Fprintf(f.Messages, "choir: warning: cannot save the new root certificate in the "+
+			"context: %v\n", err)
 	}
 	return nil
 }
@@ -104,7 +107,8 @@ func (f *Federation) IsEarlierRoot(root *x509.Certificate) bool {
 	return ok && !found.Equal(f.RootCertificate)
 }
 
-// Certificates fetches the certificates of roots and coordinators and the keys of officers.
+// Certificates fetches the root certificates, the coordinators' certificates and the officers'
+// keys.
 func (f *Federation) Certificates(ctx context.Context) (*choirv1.ListCertificatesReply, error) {
 	reply, err := f.Operators().ListCertificates(ctx, &choirv1.ListCertificatesRequest{})
 	if err != nil {
@@ -112,7 +116,8 @@ func (f *Federation) Certificates(ctx context.Context) (*choirv1.ListCertificate
 	}
 	var certs []*x509.Certificate
 	for _, r := range reply.Roots {
-		// a coordinator that does not use the new root yet shows it only here
+		// A coordinator that has not switched to a new root yet reports it only in this reply, not
+		// in the TLS handshake.
 		for _, der := range [][]byte{r.Certificate, r.Cross} {
 			if cert, err := x509.ParseCertificate(der); err == nil {
 				certs = append(certs, cert)
@@ -122,10 +127,11 @@ func (f *Federation) Certificates(ctx context.Context) (*choirv1.ListCertificate
 	return reply, f.SaveRoots(f.Roots.Learn(certs, clock.Now()))
 }
 
-// PersonCertLifetime is how long a person's certificate is valid.
+// PersonCertLifetime is how long the certificate of an operator, officer or auditor is valid.
 const PersonCertLifetime = 365 * 24 * time.Hour
 
-// Recertify certifies the credential of this context with a new root, unless it has been.
+// Recertify reissues this context's certificate with a new root key. It does nothing if that root
+// key has already signed the certificate.
 func (f *Federation) Recertify(t *cli.Terminal, root *seal.Root) error {
 	id, err := f.Roots.VerifyChain(f.Credential.Chain, clock.Now())
 	if err != nil || id.Root == root.Fingerprint() {
@@ -139,7 +145,7 @@ func (f *Federation) Recertify(t *cli.Terminal, root *seal.Root) error {
 		chain...); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.Err, "the new root has certified %s %s\n", f.Role, f.Name)
+	fmt.Fprintf(t.Err, "reissued the certificate of %s %s with the new root key\n", f.Role, f.Name)
 	f.Credential = &seal.Credential{Chain: chain, Key: f.Credential.Key}
 	return SaveIssued(f.Dir, chain[0])
 }

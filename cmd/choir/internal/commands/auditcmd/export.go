@@ -8,18 +8,18 @@ import (
 	"choir.example/cmd/choir/internal/client"
 )
 
-// exportCommand is `choir audit export`.
+// exportCommand implements `choir audit export`.
 type exportCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	File  string `arg:"" help:"The bundle to write." type:"path"`
+	File  string `arg:"" help:"The audit bundle file to write." type:"path"`
 	Force bool   `help:"Overwrite an existing file."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (exportCommand) Help() string {
-	return `Writes the audit log, signed by a majority of the coordinators, for choir audit verify to check
-offline.
+	return `Exports the audit log, signed by a majority of the coordinators, as a bundle that choir audit verify
+can check offline.
 
 Example: choir audit export run.bundle`
 }
@@ -38,7 +38,7 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			"bytes": len(log.Bundle), "root": log.Root})
 	}
 	_, err = fmt.Fprintf(t.Out,
-		"%s: %d records, %d bytes; check it with choir audit verify %s --root %s\n", c.File,
+		"%s: %d records, %d bytes; verify it with choir audit verify %s --root %s\n", c.File,
 		len(log.Records),
 		len(log.Bundle), c.File, log.Root)
 	return err

@@ -9,23 +9,24 @@ import (
 	"choir.example/internal/present/oversight"
 )
 
-// logCommand is `choir audit log`.
+// logCommand implements `choir audit log`.
 type logCommand struct {
 	logSource
 	cli.OutputFlag
-	From string `help:"First day in UTC, such as 2026-01-01. Default: the founding." placeholder:"DAY"`
-	To   string `help:"Last day in UTC. Default: the end of the log." placeholder:"DAY"`
+	From string `help:"First day to include, in UTC, such as 2026-01-01. Default: the start of the log." placeholder:"DAY"`
+	To   string `help:"Last day to include, in UTC. Default: the end of the log." placeholder:"DAY"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (logCommand) Help() string {
-	return `Verifies the audit log and lists what people did, with the person and the time in UTC. Acts from
-before protocol 3 have only the log's last date before them, and often no person.
+	return `Verifies the audit log and lists each user action, with the user and the time in UTC. Actions
+recorded before protocol 3 have no timestamp and often no user; they show the latest date that
+precedes them in the log.
 
 Example: choir audit log --from 2026-01-01 --to 2026-03-31`
 }
 
-// Run lists acts.
+// Run lists the user actions in the audit log.
 func (c *logCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := checkDays(c.From, c.To); err != nil {
 		return err
@@ -39,9 +40,9 @@ func (c *logCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"records": len(log.Records), "acts": acts})
 	}
-	tab := cli.NewTable("RECORD", "TIME", "PERSON", "ACT")
+	tab := cli.NewTable("RECORD", "TIME", "PERSON", "ACTION")
 	for _, a := range acts {
 		tab.Add(a.Record, cmp.Or(a.Time, a.Day), a.By, a.Text)
 	}
-	return tab.Print(t.Out, "no acts")
+	return tab.Print(t.Out, "no actions")
 }

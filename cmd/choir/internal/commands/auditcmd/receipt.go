@@ -13,7 +13,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// readReceipt returns a file if it is the receipt of a withdrawal. It leaves a pipe unread.
+// readReceipt reads the file at path and reports whether it is a withdrawal receipt. It reads only
+// regular files, so that it does not consume a pipe.
 func readReceipt(path string) (file []byte, ok bool) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil, false
@@ -23,15 +24,15 @@ func readReceipt(path string) (file []byte, ok bool) {
 		return nil, false
 	}
 	defer f.Close()
-	file, _ = io.ReadAll(io.LimitReader(f, 1<<20)) // a cut file does not decode
+	file, _ = io.ReadAll(io.LimitReader(f, 1<<20)) // a truncated file fails to decode later
 	return file, strings.HasPrefix(string(file), audit.WithdrawalMagic)
 }
 
-// verifyReceipt is `choir audit verify` for the receipt of a withdrawal.
+// verifyReceipt implements `choir audit verify` for a withdrawal receipt.
 func (c *verifyCommand) verifyReceipt(t *cli.Terminal, file []byte, root string) error {
 	if root == "" {
-		return usererr.WithHint(errors.New("nothing shows which federation the receipt is from"),
-			"give the root's fingerprint with --root")
+		return usererr.WithHint(errors.New("cannot verify which federation issued the receipt"),
+			"pass the root fingerprint with --root")
 	}
 	var w *audit.Withdrawn
 	r, err := audit.DecodeWithdrawalReceipt(file)
@@ -39,8 +40,8 @@ func (c *verifyCommand) verifyReceipt(t *cli.Terminal, file []byte, root string)
 		w, err = r.Verify(root)
 	}
 	if err != nil {
-		return usererr.WithHint(fmt.Errorf("%s does not verify: %w", c.Bundle, err),
-			"give the fingerprint of the root at the time when the node left")
+		return usererr.WithHint(fmt.Errorf("%s failed verification: %w", c.Bundle, err),
+			"pass the fingerprint of the root that was current when the node left")
 	}
 	var names []string
 	for _, one := range r.Coordinators {
@@ -50,7 +51,7 @@ func (c *verifyCommand) verifyReceipt(t *cli.Terminal, file []byte, root string)
 	return cli.OutputFlag{Output: c.Output}.PrintResult(t, t.Out, map[string]any{"ok": true,
 		"node":    w.Node,
 		"cluster": w.Cluster, "time": at, "record": r.Proof.Leaf, "coordinators": names},
-		"ok: node %s withdrew from federation %s at %s by its own clock\n"+
-			"that is record %d of a log that a majority of these coordinators signed: %s", w.Node,
+		"ok: node %s withdrew from federation %s at %s, according to the node's clock\nthe withdrawal "+
+			"is record %d of a log signed by a majority of these coordinators: %s", w.Node,
 		w.Cluster, at, r.Proof.Leaf, strings.Join(names, ", "))
 }

@@ -13,23 +13,23 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// reportCommand is `choir audit report`.
+// reportCommand implements `choir audit report`.
 type reportCommand struct {
 	logSource
 	cli.OutputFlag
-	From  string `help:"First day in UTC, such as 2026-01-01. Default: the founding." placeholder:"DAY"`
-	To    string `help:"Last day in UTC. Default: the end of the log." placeholder:"DAY"`
-	Out   string `help:"The page to write. Default: privacy-report.html, and none with -o json." placeholder:"FILE" type:"path"`
+	From  string `help:"First day to include, in UTC, such as 2026-01-01. Default: the start of the log." placeholder:"DAY"`
+	To    string `help:"Last day to include, in UTC. Default: the end of the log." placeholder:"DAY"`
+	Out   string `help:"The HTML file to write. Default: privacy-report.html, or no file with -o json." placeholder:"FILE" type:"path"`
 	Force bool   `help:"Overwrite an existing file."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (reportCommand) Help() string {
-	return `Verifies the audit log and writes one HTML page: jobs, purposes, who approved them,
-who took part, what leaves nodes outside rounds, epsilon by round, node and period, erasures,
-recalls, withdrawals, incidents, and what was deleted. The page begins with a summary, which is
-printed too; "!" marks what to look at.
-The page has at most 1 MB, and says where it is shortened. -o json prints all.
+	return `Verifies the audit log and writes a report as one HTML page. The report covers jobs with their
+purposes, approvals and participants; the data that nodes send outside rounds; epsilon by round,
+node and period; and erasures, recalls, withdrawals, incidents and deletions. It starts with a
+summary, which is also printed; "!" marks findings that need attention.
+The page is limited to 1 MB and notes where it is truncated. -o json prints the full report.
 
 Example: choir audit report --from 2026-01-01 --to 2026-03-31 --out q1.html`
 }
@@ -60,7 +60,8 @@ func (c *reportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	printSummary(t.Out, r.Summary)
 	if c.Bundle != "" {
-		fmt.Fprintf(t.Out, "%s verifies as of %s, by the %s\n", c.Bundle, r.AsOf, r.AsOfBasis)
+		fmt.Fprintf(t.Out, "%s is valid as of %s (source of this date: the %s)\n",
+			c.Bundle, r.AsOf, r.AsOfBasis)
 	}
 	_, err = fmt.Fprintf(t.Out, "%s: %s, %s, %s\n",
 		path, format.Count(len(r.Jobs), "job"), format.Count(len(r.Nodes), "node"),
@@ -82,7 +83,7 @@ func printSummary(w io.Writer, summary []auditreport.Finding) {
 func checkDays(from, to string) error {
 	for _, f := range [][2]string{{"--from", from}, {"--to", to}} {
 		if _, err := time.Parse(time.DateOnly, f[1]); err != nil && f[1] != "" {
-			return usererr.Usage(fmt.Sprintf("%s is %q, want a day such as 2026-03-31", f[0], f[1]), "")
+			return usererr.Usage(fmt.Sprintf("%s is %q; expected a date such as 2026-03-31", f[0], f[1]), "")
 		}
 	}
 	if to != "" && to < from {

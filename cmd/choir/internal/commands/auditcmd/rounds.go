@@ -15,22 +15,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// roundsCommand is `choir audit rounds`.
+// roundsCommand implements `choir audit rounds`.
 type roundsCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Job string `help:"Only rounds of this job." placeholder:"NAME" identifier:""`
+	Job string `help:"List only the rounds of this job." placeholder:"NAME" identifier:""`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (roundsCommand) Help() string {
-	return `Fetches the audit log, verifies it with the root of your context, and lists every attempt at a
-round.
+	return `Fetches the audit log, verifies it against the root certificate in your context, and lists every
+attempt of every round.
 
 Example: choir audit rounds --job purchase`
 }
 
-// roundAttempt is one attempt at a round, gathered from its records.
+// roundAttempt summarises the audit records of one attempt of a round.
 type roundAttempt struct {
 	Job         string `json:"job"`
 	Round       uint64 `json:"round"`
@@ -42,12 +42,13 @@ type roundAttempt struct {
 	Weight      int64  `json:"weight"`
 	Model       string `json:"model,omitempty"`
 	Reason      string `json:"reason,omitempty"`
-	FirstRecord int    `json:"record"` // number of its first record
+	FirstRecord int    `json:"record"` // index of the attempt's first record
 
 	Masking *groups.Attempt `json:"masking,omitempty"`
 }
 
-// collectAttempts gathers attempts in the order in which they were opened.
+// collectAttempts returns the attempts of job, or of all jobs if job is empty, in the order in
+// which they were opened.
 func collectAttempts(records []audit.Record, job string) []*roundAttempt {
 	out := []*roundAttempt{}
 	find := func(job string, round uint64, attempt uint32) *roundAttempt {
@@ -56,7 +57,7 @@ func collectAttempts(records []audit.Record, job string) []*roundAttempt {
 				return r
 			}
 		}
-		return &roundAttempt{} // of another job
+		return &roundAttempt{} // the record belongs to another job; the result is discarded
 	}
 	maskings := auditreport.Maskings{}
 	for i, r := range records {

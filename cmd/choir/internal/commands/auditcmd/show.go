@@ -23,19 +23,20 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// showCommand is `choir audit show`.
+// showCommand implements `choir audit show`.
 type showCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Round uint64 `arg:"" help:"The round's number."`
-	Job   string `help:"The job of the round. Needed if several jobs have a round with this number." placeholder:"NAME" identifier:""`
+	Round uint64 `arg:"" help:"The round number."`
+	Job   string `help:"The job that the round belongs to. Required if several jobs have a round with this number." placeholder:"NAME" identifier:""`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (showCommand) Help() string {
-	return `Fetches the audit log, verifies it with the root of your context, and prints the records of a
-round: which nodes it invited, which updates it counted, and which model it made. Of a masked
-round it also prints groups, thresholds, sharers and survivors.
+	return `Fetches the audit log, verifies it against the root certificate in your context, and prints the
+records of a round: the nodes that were invited, the updates that were counted, and the resulting
+model. For a round with secure aggregation, it also prints the groups, thresholds, sharers and
+survivors.
 
 Example: choir audit show 7 --job purchase`
 }
@@ -70,7 +71,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	title := fmt.Sprintf("job %s, round %d", job, c.Round)
 	if terms := oversight.TermsOf(log.Records, job); terms != nil && terms.Question != "" {
 		shown["question"] = terms.Question
-		title += format.OneLine(", a query of table " + terms.Table + ": " + terms.Question)
+		title += format.OneLine(", a query on table " + terms.Table + ": " + terms.Question)
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, shown)
@@ -84,7 +85,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// jobOfRound returns the only job that has the round.
+// jobOfRound returns the job that has a round with the requested number. It returns an error unless
+// exactly one job does.
 func (c *showCommand) jobOfRound(all []*roundAttempt) (string, error) {
 	var jobs []string
 	for _, r := range all {
@@ -94,16 +96,18 @@ func (c *showCommand) jobOfRound(all []*roundAttempt) (string, error) {
 	}
 	switch len(jobs) {
 	case 0:
-		return "", usererr.WithHint(fmt.Errorf("no round %d is recorded", c.Round),
-			"choir audit rounds lists the rounds")
+		return "", usererr.WithHint(fmt.Errorf("the audit log has no round %d", c.Round),
+			"run choir audit rounds to list the rounds")
 	case 1:
 		return jobs[0], nil
 	}
-	return "", usererr.Usage(fmt.Sprintf("jobs %s have a round %d", strings.Join(jobs, ", "), c.Round),
-		"name one with --job")
+	return "", usererr.Usage(fmt.Sprintf("jobs %s each have a round %d",
+		strings.Join(jobs, ", "), c.Round),
+		"select one with --job")
 }
 
-// roundOf returns the round that a record is about.
+// roundOf returns the job and round that a record refers to. ok is false if the record does not
+// refer to a round.
 func roundOf(r audit.Record) (job string, round uint64, ok bool) {
 	v := reflect.ValueOf(r).Elem()
 	j, n := v.FieldByName("Job"), v.FieldByName("Round")
@@ -113,8 +117,8 @@ func roundOf(r audit.Record) (job string, round uint64, ok bool) {
 	return j.String(), n.Uint(), true
 }
 
-// readableRecord is readableFields with the names of nodes. The records of a masked attempt
-// identify nodes only by their index in a group.
+// readableRecord is like readableFields but also resolves node names. The records of a masked
+// attempt identify nodes only by their index within a group.
 func readableRecord(r audit.Record, m *auditreport.Masking) map[string]any {
 	out := readableFields(reflect.ValueOf(r).Elem()).(map[string]any)
 	named := func(sets []uint64) (names [][]string) {
@@ -142,7 +146,8 @@ func readableRecord(r audit.Record, m *auditreport.Masking) map[string]any {
 	return out
 }
 
-// nameSets replaces the sets within a record's groups by one list of their members' names.
+// nameSets sets out["sets"] to the fixed sets of all groups in a record, with each set as a list of
+// node names. It removes the entry if there are no sets.
 func nameSets(out map[string]any, sets [][]uint64, members func(group int) []string) {
 	var names [][]string
 	for i, within := range sets {
@@ -156,9 +161,9 @@ func nameSets(out map[string]any, sets [][]uint64, members func(group int) []str
 	}
 }
 
-// readableFields prepares a record for output: digests in hex, names in lower case, kinds by name,
-// and the loss as the mean over examples in nats. It leaves out the job, the round and empty
-// digests.
+// readableFields converts a record for output. Digests become hex strings, field names start in
+// lower case, round kinds become names, and the loss becomes the mean per example in nats. The job,
+// the round and empty digests are omitted.
 func readableFields(v reflect.Value) any {
 	switch v.Kind() {
 	case reflect.Struct:

@@ -11,17 +11,19 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// logSource are the flags of commands that read the audit log from a coordinator or a bundle.
+// logSource holds the flags of commands that read the audit log from either a coordinator or an
+// audit bundle.
 type logSource struct {
 	client.ContextFlag
-	Bundle string `help:"Read this bundle instead of asking a coordinator." placeholder:"FILE" type:"path"`
-	Root   string `help:"With --bundle: the fingerprint of the federation's root." placeholder:"FINGERPRINT"`
+	Bundle string `help:"Read this audit bundle instead of fetching the log from a coordinator." placeholder:"FILE" type:"path"`
+	Root   string `help:"Fingerprint of the federation's root certificate. Required with --bundle." placeholder:"FINGERPRINT"`
 }
 
 // load returns the verified log.
 func (c *logSource) load(ctx context.Context, t *cli.Terminal) (*client.AuditLog, error) {
 	if (c.Bundle == "") != (c.Root == "") {
-		return nil, usererr.Usage("--bundle and --root go together", "choir audit export prints the root")
+		return nil, usererr.Usage("--bundle and --root must be used together",
+			"choir audit export prints the root fingerprint")
 	}
 	if c.Bundle == "" {
 		return client.FetchAuditLog(ctx, t, c.ContextFlag)
@@ -29,7 +31,7 @@ func (c *logSource) load(ctx context.Context, t *cli.Terminal) (*client.AuditLog
 	b, err := os.ReadFile(c.Bundle)
 	if err != nil {
 		return nil, usererr.WithHint(fmt.Errorf("read bundle: %w", err),
-			"choir audit export FILE writes one")
+			"create a bundle with choir audit export FILE")
 	}
 	return client.VerifyAuditLog(c.Bundle, b, strings.ToLower(strings.TrimSpace(c.Root)))
 }

@@ -9,20 +9,20 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// traceCommand is `choir audit trace`.
+// traceCommand implements `choir audit trace`.
 type traceCommand struct {
 	logSource
 	cli.OutputFlag
-	What string `arg:"" optional:"" help:"A prediction's id, MODEL@VERSION, a model for its newest release, or the digest of a variant." identifier:""`
+	What string `arg:"" optional:"" help:"A prediction id, MODEL@VERSION, a model name (for its latest release), or the digest of a variant." identifier:""`
 	Node string `help:"Trace this node instead." placeholder:"NAME" identifier:""`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (traceCommand) Help() string {
-	return `Verifies the audit log. For a prediction or a release it prints each job behind the model, back to
-the first: its rounds, nodes and starting model, its terms, who approved it, and the epsilon that it
-spent. For a node it prints the jobs that it took part in, and the releases that have learnt from it.
-With --bundle it needs no coordinator.
+	return `Verifies the audit log and prints the provenance of a prediction or release. It lists every job that
+contributed to the model, back to the first, with the job's rounds, nodes, starting model, terms,
+approvals and epsilon spent. For a node, it prints the jobs that the node participated in and the
+releases that were trained on its data. With --bundle, no coordinator is needed.
 
 Example: choir audit trace purchase@3 --bundle run.bundle --root $(cat root.fingerprint)`
 }
@@ -30,7 +30,8 @@ Example: choir audit trace purchase@3 --bundle run.bundle --root $(cat root.fing
 // Run prints a trace.
 func (c *traceCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if (c.What == "") == (c.Node == "") {
-		return usererr.Usage("name either a prediction or release, or a node with --node", "")
+		return usererr.Usage("specify exactly one of a prediction id, a release, or a node with --node",
+			"")
 	}
 	log, err := c.load(ctx, t)
 	if err != nil {
@@ -41,8 +42,9 @@ func (c *traceCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	releases, err := auditreport.NewTracer(log.Records).Releases(c.What)
 	if err != nil {
-		return usererr.WithHint(err, "choir model list shows the releases. Ids from nodes before protocol 3 "+
-			"name no release: use model_name and model_version of the reply")
+		return usererr.WithHint(err, "run choir model list to see the releases. Prediction ids from "+
+			"nodes older than protocol 3 do not identify a release; use model_name and model_version from "+
+			"the prediction response instead")
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"releases": releases})
@@ -62,7 +64,7 @@ func (c *traceCommand) traceNode(t *cli.Terminal, log *auditreport.Tracer) error
 	n, err := log.Node(c.Node)
 	switch {
 	case err != nil:
-		return usererr.WithHint(err, "choir cluster nodes lists the nodes")
+		return usererr.WithHint(err, "run choir cluster nodes to list the nodes")
 	case c.JSON():
 		return cli.PrintJSON(t.Out, n)
 	}

@@ -17,25 +17,28 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// verifyCommand is `choir audit verify`.
+// verifyCommand implements `choir audit verify`.
 type verifyCommand struct {
-	Bundle string   `arg:"" help:"The bundle file, or the receipt of choir node leave." type:"path"`
-	Root   string   `help:"Fingerprint of the federation's root: 64 hex digits. Without it the command only checks that the bundle agrees with itself." placeholder:"FINGERPRINT"`
-	Since  []string `help:"An older bundle, or a file from choir node head: check that this bundle extends it. Repeat it to compare several." placeholder:"OLD" type:"path" sep:"none"`
+	Bundle string   `arg:"" help:"An audit bundle, or a receipt from choir node leave." type:"path"`
+	Root   string   `help:"Fingerprint of the federation's root certificate: 64 hex digits. Without it, the command checks only that the bundle is self-consistent." placeholder:"FINGERPRINT"`
+	Since  []string `help:"Check that the bundle extends this older bundle, or this file from choir node head. Can be repeated." placeholder:"OLD" type:"path" sep:"none"`
 	Output string   `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
 }
 
-// Help is the text of `choir audit verify --help`.
+// Help returns the detailed text for --help.
 func (verifyCommand) Help() string {
-	return `Checks the certificates up to the root, the Merkle tree, the signatures of a majority of the
-coordinators, and that the counts of each closed round follow from its accepted batches.
-It exits 0 only if all checks pass under the given root. It does not recompute sums or models,
-because a bundle does not contain them.
+	return `Checks the certificate chains, the Merkle tree, the signatures of a majority of the coordinators,
+and that the counts of each closed round match its accepted batches. The exit code is 0 only if all
+checks pass with the given root fingerprint. Sums and models are not recomputed, because a bundle
+does not contain them.
 
-Certificates are judged at the log's last date, so a bundle outlasts them. That date is the
-signers' claim. --since compares the log with a head that was kept elsewhere: the log extends it,
-or a restore that the root signed explains the difference, or the command fails, as for a fork.
-With the heads of several nodes it shows whether they saw one history.
+Certificates are validated as of the last date in the log, so a bundle still verifies after they
+expire. That date is only a claim by the signers.
+
+--since compares the log with a log head that was stored elsewhere. The check passes if the log
+extends that head, or if a restore signed with the root key explains the difference. Otherwise, for
+example after a fork, the command fails. Pass the heads of several nodes to check that they all saw
+the same history.
 
 Example: choir audit verify run.bundle --root $(cat root.fingerprint) --since last-year.bundle`
 }
@@ -44,15 +47,16 @@ Example: choir audit verify run.bundle --root $(cat root.fingerprint) --since la
 func (c *verifyCommand) Run(t *cli.Terminal) error {
 	root := strings.ToLower(strings.TrimSpace(c.Root))
 	if b, err := hex.DecodeString(root); err != nil || len(b) != 32 && c.Root != "" {
-		return usererr.Usage(fmt.Sprintf("--root is %q, want a fingerprint of 64 hex digits", c.Root),
-			"context.yaml has it as root, and choir audit export prints it")
+		return usererr.Usage(fmt.Sprintf("--root is %q; expected a fingerprint of 64 hex digits", c.Root),
+			"use the value of root in context.yaml, which choir audit export also prints")
 	}
 	if file, ok := readReceipt(c.Bundle); ok {
 		return c.verifyReceipt(t, file, root)
 	}
 	r, err := c.verify(root)
 	if err != nil {
-		return usererr.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
+		return usererr.WithHint(fmt.Errorf("read bundle: %w", err),
+			"create a bundle with choir audit export FILE")
 	}
 	since, failed, err := c.compareHeads(&r)
 	if err != nil {
@@ -67,24 +71,25 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	case err != nil || r.OK:
 		return err
 	case r.Self:
-		return usererr.WithHint(fmt.Errorf("self-consistent only: the bundle agrees with itself, but "+
-			"nothing shows which federation it is from"), "give the root's fingerprint with --root")
+		return usererr.WithHint(fmt.Errorf("self-consistent only: the bundle is internally consistent, "+
+			"but its origin was not verified"), "pass the root fingerprint with --root")
 	case failed[audit.VerdictFork] != "":
 		return usererr.WithHint(
 			fmt.Errorf("%s and %s show a fork of the audit log", c.Bundle, failed[audit.VerdictFork]),
-			"keep both files: they prove that coordinators signed two histories")
+			"keep both files: they prove that coordinators signed two conflicting histories")
 	case failed[audit.VerdictBehind] != "":
 		return usererr.WithHint(fmt.Errorf("%s does not extend %s", c.Bundle,
 			failed[audit.VerdictBehind]),
-			"give the older file to --since; if a fresh export fails too, records were dropped")
+			"pass the older of the two files to --since; if a fresh export also fails this check, records "+
+				"were removed from the log")
 	}
-	hint := "do not rely on this bundle: export it again, and compare the root's fingerprint with " +
-		"one from another source"
+	hint := "do not trust this bundle: export it again, and check the root fingerprint against an " +
+		"independent source"
 	if r.Newer {
 		hint = client.NewerLogHint
 	}
 	return usererr.WithHint(
-		fmt.Errorf("%s does not verify: %s", c.Bundle, client.FailedChecks(r)), hint)
+		fmt.Errorf("%s failed verification: %s", c.Bundle, client.FailedChecks(r)), hint)
 }
 
 func (c *verifyCommand) verify(root string) (audit.Report, error) {
@@ -96,8 +101,8 @@ func (c *verifyCommand) verify(root string) (audit.Report, error) {
 	return audit.VerifyFile(file, root, clock.Now())
 }
 
-// compareHeads adds a check for each head in the files of --since, if the bundle itself has passed.
-// failed names a file for each verdict that fails.
+// compareHeads adds a check to r for each log head in the --since files. It does nothing if the
+// bundle itself failed verification. failed maps each failing verdict to a file that produced it.
 func (c *verifyCommand) compareHeads(
 	r *audit.Report,
 ) (all []audit.Comparison, failed map[string]string, _ error) {
@@ -136,7 +141,7 @@ func compareWith(bundle []byte, path string) (all []audit.Comparison, _ error) {
 	}
 	if err != nil {
 		return nil, usererr.WithHint(fmt.Errorf("compare with %s: %w", path, err),
-			"--since takes a file of this federation, from choir audit export or choir node head")
+			"--since requires a file that choir audit export or choir node head wrote for this federation")
 	}
 	return all, nil
 }

@@ -14,26 +14,26 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// approveCommand is `choir cluster approve`.
+// approveCommand implements `choir cluster approve`.
 type approveCommand struct {
 	client.ContextFlag
 	client.RootFlags
 	cli.OutputFlag
 	cli.WaitFlag
 	Name string `arg:"" help:"The coordinator's name."`
-	Key  string `help:"Approve only if the key's fingerprint starts with these hex digits. The joining coordinator prints the fingerprint." placeholder:"FINGERPRINT"`
+	Key  string `help:"Approve only if the key fingerprint starts with these hex digits. The joining coordinator prints its fingerprint." placeholder:"FINGERPRINT"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (approveCommand) Help() string {
-	return `Certifies a coordinator that waits in choir coordinator --join, and makes it a voter. First
-compare the key's fingerprint with the one that this coordinator prints: anybody who has a token
-could ask under any name.
+	return `Issues certificates to a coordinator that is waiting in choir coordinator --join, and makes it a
+voting member. First compare the key fingerprint with the one that the new coordinator prints,
+because anyone with a token can request to join under any name.
 
 Example: choir cluster approve c2 --root-key root.key`
 }
 
-// Run approves a request.
+// Run approves a join request.
 func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	f, err := c.ContextFlag.Open(t)
 	if err != nil {
@@ -47,11 +47,12 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	fingerprint := client.KeyFingerprint(join.PublicKey)
-	fmt.Fprintf(t.Err, "%s at %s asks to join; fingerprint of its key: %s\n", join.Name, join.Address,
+	fmt.Fprintf(t.Err, "join request from %s at %s; key fingerprint: %s\n", join.Name, join.Address,
 		fingerprint)
 	if !strings.HasPrefix(fingerprint, strings.ToLower(c.Key)) {
-		return usererr.WithHint(fmt.Errorf("the key's fingerprint does not start with %s", c.Key),
-			"do not approve it: somebody else may have the token; revoke the token with choir token revoke")
+		return usererr.WithHint(fmt.Errorf("the key fingerprint does not start with %s", c.Key),
+			"do not approve this request: someone else may have the token. Revoke the token with choir "+
+				"token revoke")
 	}
 	root, err := c.OpenRoot(t, f)
 	if err != nil {
@@ -76,6 +77,6 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		"key": fingerprint}, "%s is now a coordinator", join.Name); err != nil {
 		return err
 	}
-	_, err = f.Status(ctx) // stores its address
+	_, err = f.Status(ctx) // saves the new coordinator's address in the context
 	return err
 }

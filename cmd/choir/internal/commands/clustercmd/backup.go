@@ -15,20 +15,20 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// backupCommand is `choir cluster backup`.
+// backupCommand implements `choir cluster backup`.
 type backupCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	backupfile.WriteFlags
-	Unconfirmed bool `help:"Without a majority, save what the first coordinator that answers knows. It may be out of date."`
+	Unconfirmed bool `help:"If no majority is available, back up the state of the first coordinator that responds. It may be out of date."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (backupCommand) Help() string {
-	return `The backup holds the state that the coordinators agreed on, the audit log and the models that jobs
-keep, encrypted with age. It does not hold the root key or a coordinator's key. The command works
-while the cluster runs. It checks the backup before it replaces an existing file. If you lose all
-coordinators, choir cluster restore reads the backup.
+	return `Writes a backup, encrypted with age, of the coordinators' replicated state, the audit log and the
+models that jobs retain. The backup does not contain the root key or any coordinator's key. You can
+take it while the cluster is running. The new backup is verified before it replaces an existing
+file. If you lose all coordinators, recover with choir cluster restore.
 
 Example: choir cluster backup --recipient age1qz… shop.backup`
 }
@@ -55,7 +55,8 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			return err
 		}
 		if stream.Unconfirmed {
-			fmt.Fprintln(t.Err, "choir: warning: no majority confirms this backup; it may be out of date")
+			fmt.Fprintln(t.Err, "choir: warning: this backup was not confirmed by a majority of the "+
+				"coordinators and may be out of date")
 		}
 		if err := copyVerified(sealed, stream, t.Err); err != nil {
 			return err
@@ -64,8 +65,9 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	})
 }
 
-// copyVerified copies a cluster's backup and verifies it on the way, because the command cannot
-// decrypt a file that it wrote for a recipient.
+// copyVerified copies a cluster backup to w and verifies it while copying. It cannot be verified
+// afterwards, because the command cannot decrypt a file that it encrypted to a recipient's public
+// key.
 func copyVerified(w io.Writer, backup io.Reader, warnings io.Writer) error {
 	copied := &errTrackingReader{r: io.TeeReader(backup, w)}
 	_, err := coordinator.VerifyBackup(copied)
@@ -73,17 +75,18 @@ func copyVerified(w io.Writer, backup io.Reader, warnings io.Writer) error {
 	case copied.err != nil:
 		return fmt.Errorf("write backup: %w", copied.err)
 	case errors.Is(err, state.ErrNewer):
-		fmt.Fprintln(warnings, "choir: warning: the backup is not checked, because the coordinators "+
-			"run a newer version; use that version for choir cluster verify-backup")
+		fmt.Fprintln(warnings, "choir: warning: the backup was not verified, because the coordinators "+
+			"run a newer version of choir; run choir cluster verify-backup with that version")
 		_, err = io.Copy(w, backup)
 	case err != nil:
-		return usererr.WithHint(fmt.Errorf("check what the coordinator sent: %w", err),
-			"no file was written; try again with another coordinator's address first in context.yaml")
+		return usererr.WithHint(fmt.Errorf("verify the backup received from the coordinator: %w", err),
+			"no file was written; put another coordinator's address first in context.yaml and try again")
 	}
 	return err
 }
 
-// errTrackingReader remembers a read error, to tell a broken line or disk from damaged content.
+// errTrackingReader records read errors, so that a connection or disk failure can be distinguished
+// from corrupt content.
 type errTrackingReader struct {
 	r   io.Reader
 	err error

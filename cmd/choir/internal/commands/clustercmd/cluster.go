@@ -1,24 +1,24 @@
-// Package clustercmd is `choir cluster`: a federation's members, its privacy policy, its root key
-// and its backups.
+// Package clustercmd implements `choir cluster`, which manages a federation's coordinators, nodes,
+// privacy policy, root key and backups.
 package clustercmd
 
 import "choir.example/coordinator"
 
-// Command is `choir cluster`.
+// Command implements `choir cluster`.
 type Command struct {
 	Status  statusCommand  `cmd:"" help:"Show the leader and the state of each coordinator."`
-	Joins   joinsCommand   `cmd:"" help:"List coordinators that ask to join."`
-	Approve approveCommand `cmd:"" help:"Admit a coordinator that asks to join, with the root key."`
+	Joins   joinsCommand   `cmd:"" help:"List join requests from new coordinators."`
+	Approve approveCommand `cmd:"" help:"Approve a coordinator's join request, using the root key."`
 	Remove  removeCommand  `cmd:"" help:"Remove a coordinator."`
-	Nodes   nodesCommand   `cmd:"" help:"List nodes with their labels, state and charged rounds."`
+	Nodes   nodesCommand   `cmd:"" help:"List nodes with their labels, state and privacy spending."`
 	Revoke  revokeCommand  `cmd:"" help:"Revoke a node."`
-	Policy  policyCommand  `cmd:"" help:"Show the privacy policy, or set it as an officer."`
-	Renew   renewCommand   `cmd:"" help:"Renew a coordinator's certificates, with the root key."`
+	Policy  policyCommand  `cmd:"" help:"Show the privacy policy, or change it as a privacy officer."`
+	Renew   renewCommand   `cmd:"" help:"Renew a coordinator's certificates, using the root key."`
 
-	Backup  backupCommand  `cmd:"" help:"Write the cluster's state to an encrypted file."`
-	Restore restoreCommand `cmd:"" help:"Restore the federation from a backup when all coordinators are lost."`
+	Backup  backupCommand  `cmd:"" help:"Back up the cluster's state to an encrypted file."`
+	Restore restoreCommand `cmd:"" help:"Restore the federation from a backup after losing all coordinators."`
 
-	VerifyBackup verifyBackupCommand `cmd:"" help:"Check a backup, without the root key."`
+	VerifyBackup verifyBackupCommand `cmd:"" help:"Verify a backup. The root key is not needed."`
 
 	RotateRoot rotateRootCommand `cmd:"" help:"Replace the root key."`
 }

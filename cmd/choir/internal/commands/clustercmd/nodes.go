@@ -16,16 +16,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// nodesCommand is `choir cluster nodes`.
+// nodesCommand implements `choir cluster nodes`.
 type nodesCommand struct{ client.ListFlags }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (nodesCommand) Help() string {
-	return `Lists each node with its last contact, the version of its program, the end of its certificate, and
-the releases that it serves. Lines below the table say why a node lacks a release, and name damage
-to its files. A node is resting while it is connected but takes no tasks: outside its hours, on
-battery or paused. A node that is away is shown as it last reported; nodes before protocol 3 send no
-report.
+	return `Lists each node with its last contact, its version of choir, its certificate expiry and the releases
+that it serves. Notes below the table explain why a node is missing a release, and report damaged
+files. The state "resting" means that a node is connected but accepts no tasks, because it is
+outside its training hours, on battery or paused. An offline node is shown with its last report.
+Nodes older than protocol 3 send no reports.
 
 Example: choir cluster nodes -o json`
 }
@@ -37,24 +37,25 @@ type nodeRow struct {
 	Labels  map[string]string `json:"labels"`
 	Key     string            `json:"key"`
 	Spent   uint32            `json:"spent"`
-	Epsilon float64           `json:"epsilon"` // charged over all private jobs
-	// NewRows and Periods are as in view.Spending
+	Epsilon float64           `json:"epsilon"` // total charged by all private jobs
+	// NewRows and Periods have the same meaning as in view.Spending.
 	NewRows float64            `json:"epsilon_of_new_rows"`
 	Periods []node.SpentPeriod `json:"periods,omitempty"`
 
-	Protocol uint32         `json:"protocol"`  // the newest that it speaks; 0 if it is away
-	TookPart uint64         `json:"took_part"` // training rounds that counted its update
-	Rounds   uint64         `json:"rounds"`    // training rounds that it could have taken part in
+	Protocol uint32         `json:"protocol"`  // newest protocol version it supports; 0 if offline
+	TookPart uint64         `json:"took_part"` // training rounds that included the node's update
+	Rounds   uint64         `json:"rounds"`    // training rounds that the node was eligible for
 	LeftOut  []jobExclusion `json:"left_out,omitempty"`
 
-	LastContact string          `json:"last_contact,omitempty"`
-	Expires     string          `json:"certificate_expires,omitempty"`
-	Reported    bool            `json:"reported"`
-	Version     string          `json:"version,omitempty"`
-	Trouble     string          `json:"trouble,omitempty"` // why it cannot take releases
-	Damage      string          `json:"damage,omitempty"`  // the worst that it has not mended
-	Repaired    bool            `json:"mended,omitempty"`  // it has mended files in the last 30 days
-	Releases    []view.Delivery `json:"releases,omitempty"`
+	LastContact string `json:"last_contact,omitempty"`
+	Expires     string `json:"certificate_expires,omitempty"`
+	Reported    bool   `json:"reported"`
+	Version     string `json:"version,omitempty"`
+	Trouble     string `json:"trouble,omitempty"` // why the node cannot install releases
+	Damage      string `json:"damage,omitempty"`  // the most severe unrepaired file damage
+	// Repaired is true if the node repaired files in the last 30 days.
+	Repaired bool            `json:"mended,omitempty"`
+	Releases []view.Delivery `json:"releases,omitempty"`
 
 	status *choirv1.NodeStatus
 }
@@ -85,8 +86,8 @@ func newNodeRow(n *choirv1.NodeStatus) nodeRow {
 func (c *nodesCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	nodes, err := client.Listing[*choirv1.NodeStatus, nodeRow]{
 		Key: "nodes", EmptyText: "no nodes", Get: (*client.Federation).Nodes, Row: newNodeRow,
-		Head: []string{"NODE", "STATE", "TOOK PART", "ROUNDS CHARGED", "PROTOCOL", "VERSION",
-			"LAST CONTACT", "CERTIFICATE ENDS", "EPSILON", "SERVES", "LABELS"},
+		Head: []string{"NODE", "STATE", "PARTICIPATION", "ROUNDS CHARGED", "PROTOCOL", "VERSION",
+			"LAST CONTACT", "CERTIFICATE EXPIRES", "EPSILON", "SERVES", "LABELS"},
 		Cells: func(n nodeRow) []any {
 			return []any{n.Name, n.state(), n.participation(), n.Spent, formatProtocol(n.Protocol),
 				n.Version, n.LastContact, n.Expires, fmt.Sprintf("%.2f", n.Epsilon),
@@ -101,7 +102,7 @@ func (c *nodesCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// printNodeNotes says what does not fit into the table.
+// printNodeNotes prints the details that do not fit in the table.
 func printNodeNotes(w io.Writer, nodes []nodeRow) {
 	verified := false
 	var spending []view.Spending
@@ -109,7 +110,7 @@ func printNodeNotes(w io.Writer, nodes []nodeRow) {
 		spending = append(spending, view.Spending{Node: n.Name, Epsilon: n.Epsilon,
 			NewRows: n.NewRows, Periods: n.Periods})
 		for _, job := range n.LeftOut {
-			fmt.Fprintf(w, "%s is left out of %s: %s\n", n.Name, job.Job, job.Reason)
+			fmt.Fprintf(w, "%s is excluded from job %s: %s\n", n.Name, job.Job, job.Reason)
 		}
 		if damage := rollout.Damage(n.status); damage != "" {
 			fmt.Fprintf(w, "%s: %s\n", n.Name, damage)
@@ -127,13 +128,14 @@ func printNodeNotes(w io.Writer, nodes []nodeRow) {
 	}
 }
 
-// jobExclusion is a running job that does not invite a node although it is present.
+// jobExclusion explains why a running job does not invite a node that is online.
 type jobExclusion struct {
 	Job    string `json:"job"`
 	Reason string `json:"reason"`
 }
 
-// state adds damage to the state of a member.
+// state returns the node's state, with ", damaged" appended if the node has damaged files and is
+// not revoked.
 func (n *nodeRow) state() string {
 	if n.Damage != "" && !n.status.Revoked {
 		return n.State + ", damaged"
@@ -141,7 +143,7 @@ func (n *nodeRow) state() string {
 	return n.State
 }
 
-// participation formats the share of training rounds that counted the node's update.
+// participation formats the share of training rounds that included the node's update.
 func (n *nodeRow) participation() string {
 	if n.Rounds == 0 {
 		return ""

@@ -18,25 +18,26 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// policyCommand is `choir cluster policy`.
+// policyCommand implements `choir cluster policy`.
 type policyCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Officer string `help:"Whether every job needs an officer's approval: required or optional." placeholder:"RULE"`
-	Epsilon string `help:"The most that a node may spend over all jobs, or none." placeholder:"E"`
-	Delta   string `help:"The delta of that cap; at first 1e-5." placeholder:"D"`
+	Officer string `help:"Whether every job needs a privacy officer's approval: required or optional." placeholder:"RULE"`
+	Epsilon string `help:"Maximum epsilon that a node may spend across all jobs, or none." placeholder:"E"`
+	Delta   string `help:"Delta for the epsilon cap. Initially 1e-5." placeholder:"D"`
 
-	Masks     string  `help:"Whether every round needs secure aggregation: required or optional." placeholder:"RULE"`
-	HideAmong *uint32 `help:"The least hide_among of jobs, if masks are required; at first 2." placeholder:"N"`
-	Colluders *uint32 `help:"The least colluders of jobs, if masks are required; at first 1." placeholder:"N"`
+	Masks     string  `help:"Whether every round must use secure aggregation: required or optional." placeholder:"RULE"`
+	HideAmong *uint32 `help:"Minimum hide_among for jobs when secure aggregation is required. Initially 2." placeholder:"N"`
+	Colluders *uint32 `help:"Minimum colluders for jobs when secure aggregation is required. Initially 1." placeholder:"N"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (policyCommand) Help() string {
-	return `Without flags it shows the policy. Only an officer changes it; the rest stays. The cap
-counts all that a row has ever spent; -o json lists that by node and day. Under a cap, a job without
-protection always needs an approval. Where masks are required, a job with plain updates or lower
-thresholds is refused, and one that is running opens no further round.
+	return `Without flags, shows the privacy policy. Only a privacy officer can change it, and settings that you
+do not specify stay as they are. The epsilon cap applies to the total ever spent on a row; -o json
+lists the spending by node and day. While a cap is set, a job without differential privacy always
+needs approval. While secure aggregation is required, a job with unmasked updates or lower
+thresholds is rejected; if such a job is already running, it starts no more rounds.
 
 Example: choir cluster policy --officer required --epsilon 8 --masks required --context olga`
 }
@@ -65,7 +66,7 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if d.Epsilon != "" {
 		all["epsilon"], all["delta"] = json.Number(d.Epsilon), json.Number(d.Delta)
-		epsilon, _ := strconv.ParseFloat(d.Epsilon, 64) // decision has read both
+		epsilon, _ := strconv.ParseFloat(d.Epsilon, 64) // c.decision has validated both values
 		delta, _ := strconv.ParseFloat(d.Delta, 64)
 		view.WarnIfWeak(t.Err, epsilon, delta)
 	}
@@ -83,17 +84,19 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.PrintResult(t, t.Out, all, "%s", text)
 }
 
-// applyMaskFlags adds the masks in force to a decision, changed by the flags. Where none are or
-// were required it adds nothing, because older coordinators could not read that.
+// applyMaskFlags sets the decision's secure aggregation requirement to the current one (old), as
+// modified by the flags. If secure aggregation is required neither before nor after the change, it
+// sets nothing, because older coordinators cannot read those fields.
 func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error {
 	hadMasks := old != audit.Masks{}
 	switch {
 	case c.Masks != "" && c.Masks != "required" && c.Masks != "optional":
-		return usererr.Usage(fmt.Sprintf("--masks is %q, want required or optional", c.Masks), "")
+		return usererr.Usage(fmt.Sprintf("--masks is %q; expected required or optional", c.Masks), "")
 	case c.Masks == "required" || c.Masks == "" && hadMasks:
 	case c.HideAmong != nil || c.Colluders != nil:
-		return usererr.Usage("--hide-among and --colluders are for required masks",
-			"give --masks required")
+		return usererr.Usage("--hide-among and --colluders apply only when secure aggregation is "+
+			"required",
+			"add --masks required")
 	default:
 		d.LiftsMasks = hadMasks
 		return nil
@@ -107,10 +110,11 @@ func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error
 	return nil
 }
 
-// decision returns the policy in force, changed by the flags.
+// decision returns a decision that holds the current policy, as modified by the flags.
 func (c *policyCommand) decision(old *choirv1.Policy) (*audit.Decision, error) {
 	if c.Officer != "" && c.Officer != "required" && c.Officer != "optional" {
-		return nil, usererr.Usage(fmt.Sprintf("--officer is %q, want required or optional", c.Officer),
+		return nil, usererr.Usage(fmt.Sprintf("--officer is %q; expected required or optional",
+			c.Officer),
 			"")
 	}
 	d := &audit.Decision{Action: audit.DecidePolicy,
@@ -121,13 +125,15 @@ func (c *policyCommand) decision(old *choirv1.Policy) (*audit.Decision, error) {
 	}
 	epsilon, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(epsilon > 0 && epsilon <= 1e6) {
-		return nil, usererr.Usage(fmt.Sprintf("--epsilon is %q, want above 0 and at most 1e6", text),
-			"--epsilon none, without --delta, removes the cap")
+		return nil, usererr.Usage(fmt.Sprintf("--epsilon is %q; expected a number above 0 and at "+
+			"most 1e6", text),
+			"to remove the cap, pass --epsilon none without --delta")
 	}
 	delta, err := strconv.ParseFloat(cmp.Or(c.Delta, old.Delta, "1e-5"), 64)
 	if err != nil || !(delta > 0) || c.Delta != "" && delta > mechanism.MaxDelta {
-		return nil, usererr.Usage(fmt.Sprintf("--delta is %q, want above 0 and at most %v", c.Delta,
-			mechanism.MaxDelta), "a larger delta makes any epsilon look small; usual is 1e-5")
+		return nil, usererr.Usage(fmt.Sprintf("--delta is %q; expected a number above 0 and at most %v",
+			c.Delta,
+			mechanism.MaxDelta), "a larger delta makes any epsilon look small; 1e-5 is typical")
 	}
 	d.SetCap(epsilon, delta)
 	return d, nil

@@ -8,7 +8,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// removeCommand is `choir cluster remove`.
+// removeCommand implements `choir cluster remove`.
 type removeCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
@@ -16,11 +16,11 @@ type removeCommand struct {
 	Yes  bool   `help:"Do not ask for confirmation."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (removeCommand) Help() string {
-	return `The coordinator loses its vote and its certificate. The command fails if the remaining
-coordinators would lack a majority for data that is still needed. To bring back a coordinator that
-lost its disk, remove it and let it join with a new token.
+	return `Removes the coordinator's vote and revokes its certificate. The command fails if data that is still
+needed would no longer be stored on a majority of the remaining coordinators. To bring back a
+coordinator that lost its disk, remove it and then join it again with a new token.
 
 Example: choir cluster remove c2 --yes`
 }
@@ -31,7 +31,7 @@ func (c *removeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if err := cli.Confirm(t, c.Yes, "remove coordinator "+c.Name+" for good?"); err != nil {
+	if err := cli.Confirm(t, c.Yes, "remove coordinator "+c.Name+" permanently?"); err != nil {
 		return err
 	}
 	if err := f.DeprioritizeAddress(ctx, c.Name); err != nil {

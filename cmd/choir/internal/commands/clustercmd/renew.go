@@ -16,7 +16,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// certifyCoordinator certifies a coordinator's keys with a root.
+// certifyCoordinator issues new certificates for a coordinator's existing keys, signed by root.
 func certifyCoordinator(
 	root *seal.Root, c *choirv1.CertifiedCoordinator, now time.Time,
 ) (*choirv1.CertifiedCoordinator, error) {
@@ -25,8 +25,8 @@ func certifyCoordinator(
 		return nil, fmt.Errorf("coordinator %s: %w", c.Name, err)
 	}
 	if len(keys.Issuer) == 0 {
-		return nil, usererr.WithHint(fmt.Errorf("coordinator %s does not answer, and no other one knows "+
-			"its issuing key", c.Name), "start it, and try again")
+		return nil, usererr.WithHint(fmt.Errorf("coordinator %s is not responding, and no other "+
+			"coordinator has a record of its issuing key", c.Name), "start that coordinator and try again")
 	}
 	out := &choirv1.CertifiedCoordinator{Name: c.Name}
 	if out.Chain, err = root.Certify(seal.RoleCoordinator, c.Name, ed25519.PublicKey(keys.Key), now,
@@ -38,7 +38,7 @@ func certifyCoordinator(
 	return out, err
 }
 
-// renewCommand is `choir cluster renew`.
+// renewCommand implements `choir cluster renew`.
 type renewCommand struct {
 	client.ContextFlag
 	client.RootFlags
@@ -46,11 +46,11 @@ type renewCommand struct {
 	Name string `arg:"" help:"The coordinator's name."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (renewCommand) Help() string {
-	return `Renews the certificates of a coordinator for five years; choir cluster status shows when they
-expire. The coordinator keeps its keys. It takes the new certificates while it runs, or at its
-next start if the old ones are still valid then.
+	return `Renews a coordinator's certificates for five years. choir cluster status shows when they expire. The
+coordinator keeps its keys. A running coordinator loads the new certificates without a restart. A
+stopped coordinator loads them at its next start, provided that the old ones are still valid.
 
 Example: choir cluster renew c2 --root-key root.key`
 }

@@ -21,35 +21,36 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// restoreCommand is `choir cluster restore`.
+// restoreCommand implements `choir cluster restore`.
 type restoreCommand struct {
 	client.ContextFlag
 	client.RootFlags
 	cli.OutputFlag
-	File     string `arg:"" help:"The backup." type:"path"`
-	Config   string `help:"Configuration of the new coordinator, YAML. Its dir must be empty." required:"" placeholder:"FILE" type:"path"`
-	Identity string `help:"File of mode 0600 with the age identity that opens the backup." placeholder:"FILE" xor:"unlock"`
-	Opens    string `name:"backup-passphrase-file" help:"File of mode 0600 with the backup's passphrase in its first line. Without this flag and --identity you are asked." placeholder:"FILE" xor:"unlock"`
-	Number   uint64 `help:"Number of this restore. Default: one more than the backup knows. Needed if you have restored this backup, or an older one, before." placeholder:"N"`
-	Operator string `help:"Name of the operator who gets a credential if there is no context yet. Default: your user name." placeholder:"NAME"`
+	File     string `arg:"" help:"The backup file." type:"path"`
+	Config   string `help:"YAML configuration file of the new coordinator. The directory in its dir setting must be empty." required:"" placeholder:"FILE" type:"path"`
+	Identity string `help:"File with mode 0600 that holds the age identity for decrypting the backup." placeholder:"FILE" xor:"unlock"`
+	Opens    string `name:"backup-passphrase-file" help:"File with mode 0600 whose first line is the backup's passphrase. Without this flag or --identity, you are prompted." placeholder:"FILE" xor:"unlock"`
+	Number   uint64 `help:"Sequence number of this restore. Default: one more than the last restore recorded in the backup. Required if you have already restored this backup or an older one." placeholder:"N"`
+	Operator string `help:"Name of the operator to create a credential for if no context exists yet. Default: your user name." placeholder:"NAME"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (restoreCommand) Help() string {
-	return `Makes the directory of a new coordinator from the backup. Start this coordinator, then let others
-join it. Give it the address of a lost coordinator, because running nodes look for it there. The
-lost coordinators are no longer members; keep them switched off.
+	return `Creates the data directory of a new coordinator from a backup. Start this coordinator, then let
+other coordinators join it. Give it the address of one of the lost coordinators, because running
+nodes still connect to those addresses. The lost coordinators are no longer members; keep them
+switched off.
 
 Example: choir cluster restore shop.backup --identity key.txt --config c1.yaml --root-key root.key`
 }
 
-// Run makes the directory.
+// Run restores the backup into a new coordinator directory.
 func (c *restoreCommand) Run(t *cli.Terminal, version cli.Version) error {
 	conf, err := coordinatorfile.Read(c.Config)
 	if err != nil {
 		return err
 	}
-	file, size, unlock, err := backupfile.Open(t, c.File, "choir cluster backup writes one",
+	file, size, unlock, err := backupfile.Open(t, c.File, "create a backup with choir cluster backup",
 		c.Identity, c.Opens)
 	if err != nil {
 		return err
@@ -83,20 +84,21 @@ func (c *restoreCommand) Run(t *cli.Terminal, version cli.Version) error {
 	}
 	if !r.Known {
 		fmt.Fprintf(t.Err,
-			"choir: warning: no coordinator of the backup had the address %s; point the address of a "+
-				"lost coordinator there, or running nodes will not find it\n", cfg.Address)
+			"choir: warning: no coordinator in the backup had the address %s; redirect a lost "+
+				"coordinator's address to it, or running nodes will not find the new coordinator\n",
+			cfg.Address)
 	}
-	fmt.Fprintln(t.Err, "repeat each recall and erasure that was ordered after the backup; "+
-		"choir cluster nodes names the recalls that nodes remember")
+	fmt.Fprintln(t.Err, "repeat every recall and erasure that was ordered after the backup was "+
+		"taken; choir cluster nodes shows the recalls that nodes have on record")
 	return c.PrintResult(t, t.Err, map[string]any{"cluster": r.Cluster, "number": r.Number,
 		"records": r.Records, "lost": r.Lost},
-		"federation %s is restored (restore %d, %d records); no longer members: %s\n"+
-			"start it: choir coordinator --config %s", r.Cluster, r.Number, r.Records,
+		"restored federation %s (restore %d, %d records); removed coordinators: %s\nstart the new "+
+			"coordinator with: choir coordinator --config %s", r.Cluster, r.Number, r.Records,
 		strings.Join(r.Lost, ", "), c.Config)
 }
 
-// updateContext adds the new coordinator's address to the operator's context, or makes the context
-// if there is none.
+// updateContext adds the new coordinator's address to the operator's context, or creates the
+// context if it does not exist.
 func (c *restoreCommand) updateContext(cfg coordinator.Config, root *seal.Root) error {
 	dir, err := c.ContextFlag.Dir()
 	if err != nil {
@@ -107,16 +109,17 @@ func (c *restoreCommand) updateContext(cfg coordinator.Config, root *seal.Root) 
 	}
 	f, err := client.Open(dir)
 	if err != nil || f.Cluster != cfg.Cluster || slices.Contains(f.Addresses, cfg.Address) {
-		return nil // it belongs to another federation, or has the address already
+		return nil // the context is unreadable, is for another federation, or already has the address
 	}
 	return f.SaveAddresses(append(f.Addresses, cfg.Address))
 }
 
-// restoreHint adds a hint to an error about a cluster's backup.
+// restoreHint adds a hint to an error from reading or restoring a cluster backup.
 func restoreHint(err error) error {
 	switch {
 	case errors.Is(err, seal.ErrRecipient):
-		return usererr.WithHint(err, "name the right one with --identity or --backup-passphrase-file")
+		return usererr.WithHint(err, "pass the correct identity or passphrase with --identity or "+
+			"--backup-passphrase-file")
 	case errors.Is(err, coordinator.ErrBadBackup), errors.Is(err, seal.ErrSealed):
 		return usererr.WithHint(err, "use another copy of the backup, or an older backup")
 	case errors.Is(err, state.ErrNewer):
@@ -124,10 +127,11 @@ func restoreHint(err error) error {
 			"install the version of choir that the lost coordinators ran, or a newer one")
 	case errors.Is(err, coordinator.ErrUsed):
 		return usererr.WithHint(err,
-			"name another dir in the configuration; if an interrupted restore left this one, empty it")
+			"set dir in the configuration to another directory; if an interrupted restore left files in "+
+				"this one, empty it")
 	case errors.Is(err, seal.ErrForeign):
 		return usererr.WithHint(err,
-			"name the root key that was in use at the time of the backup with --root-key")
+			"use --root-key to pass the root key that was current when the backup was taken")
 	}
 	return backupfile.WithHint(err)
 }

@@ -8,7 +8,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// revokeCommand is `choir cluster revoke`.
+// revokeCommand implements `choir cluster revoke`.
 type revokeCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
@@ -16,10 +16,10 @@ type revokeCommand struct {
 	Yes  bool   `help:"Do not ask for confirmation."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (revokeCommand) Help() string {
-	return `Closes the node's connections and refuses its certificate from then on. No other node can take its
-name.
+	return `Closes the node's connections and permanently rejects its certificate. The node's name cannot be
+reused.
 
 Example: choir cluster revoke n3 --yes`
 }
@@ -30,13 +30,13 @@ func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if err := cli.Confirm(t, c.Yes, "revoke node "+c.Node+" for good?"); err != nil {
+	if err := cli.Confirm(t, c.Yes, "revoke node "+c.Node+" permanently?"); err != nil {
 		return err
 	}
 	if _, err := f.Operators().RevokeNode(ctx, &choirv1.RevokeNodeRequest{Name: c.Node}); err != nil {
 		return client.Explain(err)
 	}
 	return c.PrintResult(t, t.Err, map[string]any{"name": c.Node, "state": "revoked"},
-		"node %s is revoked",
+		"revoked node %s",
 		c.Node)
 }

@@ -17,42 +17,42 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// rotateRootCommand is `choir cluster rotate-root`.
+// rotateRootCommand implements `choir cluster rotate-root`.
 type rotateRootCommand struct {
 	client.ContextFlag
 	client.RootFlags
 	cli.OutputFlag
-	New           string `name:"new-root-key" help:"The new root key file to write. If an interrupted rotation has written it, it is used." required:"" placeholder:"FILE" type:"path"`
+	New           string `name:"new-root-key" help:"File to write the new root key to. If an interrupted rotation already wrote this file, it is reused." required:"" placeholder:"FILE" type:"path"`
 	NewPassphrase string `name:"new-passphrase-file" help:"Like --passphrase-file, for the new root key. Default: the same file." placeholder:"FILE"`
-	Retire        bool   `name:"retire-old" help:"Use this if the old root key was stolen: it invalidates its certificates for people and nodes, and unused tokens."`
+	Retire        bool   `name:"retire-old" help:"Invalidate unused tokens and the user and node certificates issued under the old root key. Use this if the old key was stolen."`
 	Yes           bool   `help:"Do not ask for confirmation."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (rotateRootCommand) Help() string {
-	return `Makes a new root key, certifies it with the old one, certifies all coordinators with it, and
-replaces the old root. Coordinators, nodes and people learn the new root by themselves.
-Certificates by the old root stay valid until they expire. Every coordinator must have answered at
-least once since it was added; coordinators that are down now catch up later. After an
-interruption, run the same command again.
+	return `Creates a new root key, signs it with the old one, reissues every coordinator's certificates with
+it, and makes it the federation's root. Coordinators, nodes and users pick up the new root
+automatically. Certificates issued under the old root stay valid until they expire. Every
+coordinator must have responded at least once since it was added; coordinators that are down now
+catch up later. If the command is interrupted, run it again with the same flags.
 
-With --retire-old, certificates by the old root stop being valid at once: people need new ones
-(yours is made here), nodes get new ones by themselves.
+With --retire-old, certificates issued under the old root become invalid immediately. Nodes get new
+certificates automatically. Users need new credentials; this command reissues yours.
 
 Example: choir cluster rotate-root --root-key root.key --new-root-key root-2.key`
 }
 
-// Run rotates the root.
+// Run rotates the root key.
 func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.New == c.RootKey {
-		return usererr.Usage("--new-root-key is the file of the current root key",
+		return usererr.Usage("--new-root-key names the current root key file",
 			"choose a file that does not exist yet")
 	}
 	f, err := c.ContextFlag.Open(t)
 	if err != nil {
 		return err
 	}
-	if err := cli.Confirm(t, c.Yes, "rotate the root of federation "+f.Cluster+"?"); err != nil {
+	if err := cli.Confirm(t, c.Yes, "rotate the root key of federation "+f.Cluster+"?"); err != nil {
 		return err
 	}
 	next, err := c.openNewRoot(t, f)
@@ -62,13 +62,14 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	list, err := f.Certificates(ctx)
 	switch done := bytes.Equal(f.RootCertificate.Raw, next.Certificate().Raw); {
 	case done:
-		// even if err is not nil: the coordinators may refuse this certificate, which the old root made
-		fmt.Fprintf(t.Err, "%s is already the federation's root\n", c.New)
+		// Ignore err: the coordinators may reject this context's certificate, because the old root
+		// issued it.
+		fmt.Fprintf(t.Err, "%s is already the federation's root key\n", c.New)
 	case err != nil:
 		return err
 	case f.IsEarlierRoot(next.Certificate()):
-		return usererr.WithHint(fmt.Errorf("%s is an earlier root key of the federation", c.New),
-			"choose a file that does not exist for --new-root-key")
+		return usererr.WithHint(fmt.Errorf("%s is a previous root key of the federation", c.New),
+			"pass --new-root-key a file that does not exist yet")
 	default:
 		if err := c.rotateRoot(ctx, t, f, next, list); err != nil {
 			return err
@@ -79,12 +80,11 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	return c.PrintResult(t, t.Err, map[string]any{"cluster": f.Cluster, "root": next.Fingerprint(),
 		"root_key": c.New},
-		"the new root of federation %s\n"+
-			"  root key     %s (keep it off this machine, and destroy copies of the old one)\n"+
-			"  fingerprint  %s", f.Cluster, c.New, next.Fingerprint())
+		"federation %s has a new root key\n  root key     %s (keep it off this machine, and destroy "+
+			"all copies of the old key)\n  fingerprint  %s", f.Cluster, c.New, next.Fingerprint())
 }
 
-// rotateRoot replaces the federation's root.
+// rotateRoot makes next the federation's root key.
 func (c *rotateRootCommand) rotateRoot(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, next *seal.Root,
 	list *choirv1.ListCertificatesReply,
@@ -108,14 +108,15 @@ func (c *rotateRootCommand) rotateRoot(
 	}
 	_, err = f.Operators().RotateRoot(ctx, req)
 	if err != nil {
-		_, _ = f.Certificates(ctx) // the handshake shows whether it worked despite the error
+		_, _ = f.Certificates(ctx) // a new handshake shows whether the rotation succeeded anyway
 	}
 	if bytes.Equal(f.RootCertificate.Raw, req.Root) {
-		return nil // a handshake showed the new root, so it worked
+		return nil // a handshake presented the new root, so the rotation succeeded
 	}
 	if err != nil {
 		return usererr.WithHint(client.Explain(err),
-			"run the same command again to continue with "+c.New+", or to learn that it is done")
+			"run the same command again to resume the "+
+				"rotation with "+c.New+", or to confirm that it has finished")
 	}
 	roots, err := f.Roots.Succeed(req.Cross, req.Root, now)
 	if err != nil {
@@ -124,7 +125,7 @@ func (c *rotateRootCommand) rotateRoot(
 	return f.SaveRoots(roots)
 }
 
-// openNewRoot opens or makes the new root key.
+// openNewRoot opens the new root key file, or creates it if it does not exist.
 func (c *rotateRootCommand) openNewRoot(t *cli.Terminal, f *client.Federation) (*seal.Root, error) {
 	flags := client.RootFlags{RootKey: c.New, Passphrase: c.NewPassphrase}
 	if flags.Passphrase == "" && c.Passphrase != "-" {
@@ -137,14 +138,14 @@ func (c *rotateRootCommand) openNewRoot(t *cli.Terminal, f *client.Federation) (
 				root.Certificate().Subject.CommonName)
 		}
 		if err != nil {
-			return nil, usererr.WithHint(err, "choose a file that does not exist for --new-root-key")
+			return nil, usererr.WithHint(err, "pass --new-root-key a file that does not exist yet")
 		}
 		return root, nil
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
 	if _, err := cli.ReadSecret("root key", c.RootKey); err != nil {
-		return nil, err // before making a key in vain
+		return nil, err // fail before creating a key that could not be used
 	}
 	pass, err := flags.ReadPassphrase(t, true)
 	if err != nil {

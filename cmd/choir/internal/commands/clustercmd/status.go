@@ -17,23 +17,23 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// statusCommand is `choir cluster status`.
+// statusCommand implements `choir cluster status`.
 type statusCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (statusCommand) Help() string {
-	return `Asks the coordinators of your context, one after the other, for a status that the leader confirms.
-If no answer is confirmed, the first coordinator that answers shows what it knows, and the reason
-is printed on standard error. The context learns the addresses of new coordinators for later
-commands.
+	return `Queries the coordinators in your context, one at a time, for a status that the leader has confirmed.
+If none can provide one, the command shows the local state of the first coordinator that responds,
+and prints the reason on standard error. It also saves the addresses of new coordinators in the
+context for later commands.
 
 Example: choir cluster status -o json`
 }
 
-// Run shows the cluster.
+// Run prints the cluster's status.
 func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	f, err := c.Open(t)
 	if err != nil {
@@ -47,12 +47,12 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintf(t.Err, "choir: warning: this status may be out of date: %s\n", s.Unconfirmed)
 	}
 	replicas := []replicaStatus{}
-	tab := cli.NewTable("COORDINATOR", "ADDRESS", "STATE", "APPLIED", "ON DISK", "CERTIFIED UNTIL",
+	tab := cli.NewTable("COORDINATOR", "ADDRESS", "STATE", "APPLIED", "ON DISK", "CERTIFICATE EXPIRES",
 		"PROTOCOL", "VERSION")
 	for _, r := range s.Replicas {
 		replicas = append(replicas, replicaStatus{r.Name, r.Address, r.State, r.Applied,
 			cli.Timestamp(r.ExpiresMs), r.Version, r.Protocol, r.Trouble, r.DiskBytes})
-		onDisk := "" // unknown for older coordinators
+		onDisk := "" // older coordinators do not report their disk usage
 		if r.DiskBytes > 0 {
 			onDisk = format.Bytes(r.DiskBytes)
 		}
@@ -91,7 +91,7 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// replicaStatus is a coordinator in JSON.
+// replicaStatus is a coordinator's entry in the JSON output.
 type replicaStatus struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
@@ -100,29 +100,31 @@ type replicaStatus struct {
 	Expires string `json:"certificate_expires"`
 
 	Version  string `json:"version"`           // empty if unknown
-	Protocol uint32 `json:"protocol"`          // the newest that it speaks; 0 if it does not answer
-	Trouble  string `json:"trouble,omitempty"` // why it is not ready, or what was wrong with its disk
+	Protocol uint32 `json:"protocol"`          // newest protocol version it supports; 0 if unreachable
+	Trouble  string `json:"trouble,omitempty"` // why it is not ready, or a disk problem it has had
 
-	DiskBytes uint64 `json:"disk_bytes,omitempty"` // size of its directory
+	DiskBytes uint64 `json:"disk_bytes,omitempty"` // size of the coordinator's data directory
 }
 
-// printStatus prints what the cluster agrees on.
+// printStatus prints the cluster-wide part of the status: the leader, the log, the root and the
+// officers' keys.
 func printStatus(
 	w io.Writer, s *choirv1.StatusReply, root, rootExpiry string, officers []string,
 ) {
 	leader := s.Leader
 	if leader == "" {
-		leader = "nobody"
+		leader = "none"
 	}
-	fmt.Fprintf(w, "%s: %s leads in term %d; ", s.Cluster, leader, s.Term)
+	fmt.Fprintf(w, "%s: leader %s, term %d; ", s.Cluster, leader, s.Term)
 	if s.Applied > 0 || s.Unread == 0 {
-		fmt.Fprintf(w, "%d entries applied, %d records, %d nodes, protocol %d\n", s.Applied,
+		fmt.Fprintf(w, "%d log entries applied, %d audit records, %d nodes, protocol %d\n", s.Applied,
 			s.Records, s.Nodes, protocol.Of(s.Protocol))
 	}
 	away := func(r *choirv1.ReplicaStatus) bool { return r.State == "unreachable" }
 	if s.Unread > 0 && slices.ContainsFunc(s.Replicas, away) {
 		fmt.Fprintf(w,
-			"%d log entries wait until a majority of the coordinators runs: start the others\n", s.Unread)
+			"%d log entries cannot be applied until a majority of the coordinators is running; start the "+
+				"other coordinators\n", s.Unread)
 	}
 	fmt.Fprintf(w, "root %s, valid until %s\n", root, rootExpiry)
 	for _, key := range officers {
@@ -130,7 +132,7 @@ func printStatus(
 	}
 }
 
-// formatProtocol formats a protocol version for a table. It is empty for 0.
+// formatProtocol formats a protocol version for a table cell. It returns "" for 0.
 func formatProtocol(version uint32) string {
 	if version == 0 {
 		return ""

@@ -11,23 +11,24 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// verifyBackupCommand is `choir cluster verify-backup`.
+// verifyBackupCommand implements `choir cluster verify-backup`.
 type verifyBackupCommand struct {
 	cli.OutputFlag
 	backupfile.ReadFlags
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (verifyBackupCommand) Help() string {
-	return `Decrypts the whole backup and checks its state and the digest of every model. It needs no root key,
-context or coordinator, and writes nothing. It prints the root whose key a restore needs.
+	return `Decrypts the whole backup and verifies its state and the digest of every model. It needs no root
+key, context or coordinator, and writes nothing. It prints the fingerprint of the root key that a
+restore requires.
 
 Example: choir cluster verify-backup shop.backup --identity key.txt`
 }
 
 // Run verifies a backup.
 func (c *verifyBackupCommand) Run(t *cli.Terminal) error {
-	file, size, unlock, err := backupfile.Open(t, c.File, "choir cluster backup writes one",
+	file, size, unlock, err := backupfile.Open(t, c.File, "create a backup with choir cluster backup",
 		c.Identity, c.Passphrase)
 	if err != nil {
 		return err
@@ -41,13 +42,13 @@ func (c *verifyBackupCommand) Run(t *cli.Terminal) error {
 	}
 	meter.Finish()
 	if errors.Is(err, seal.ErrRecipient) {
-		return backupfile.WithHint(err) // restore has another flag for the passphrase
+		return backupfile.WithHint(err) // restoreHint would name the passphrase flag of restore
 	} else if err != nil {
 		return restoreHint(fmt.Errorf("verify %s: %w", c.File, err))
 	}
 	return c.PrintResult(t, t.Out, map[string]any{"file": c.File, "cluster": b.Cluster, "root": b.Root,
 		"records": b.Records, "nodes": b.Nodes, "jobs": b.Jobs, "blobs": b.Blobs},
-		"%s is intact: federation %s, %d records, %d nodes, %d jobs, %d blobs\n"+
-			"a restore needs the key of root %s",
+		"%s is intact: federation %s, %d records, %d nodes, %d jobs, %d blobs\nrestoring it requires "+
+			"the root key with fingerprint %s",
 		c.File, b.Cluster, b.Records, b.Nodes, b.Jobs, b.Blobs, b.Root)
 }

@@ -1,5 +1,5 @@
-// Package consolecmd is `choir console`, which opens the read-only pages of a federation in a
-// browser. Package console serves them.
+// Package consolecmd implements `choir console`, which opens a federation's read-only web console
+// in a browser. Package console serves the pages.
 package consolecmd
 
 import (
@@ -14,32 +14,32 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Command is `choir console`.
+// Command implements `choir console`.
 type Command struct {
 	client.ContextFlag
 	cli.OutputFlag
-	NoBrowser bool `help:"Print the address, and do not open a browser."`
+	NoBrowser bool `help:"Print the URL without opening a browser."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (Command) Help() string {
-	return `Opens read-only pages: what choir status shows, with curves of live quality; each node;
-jobs, releases, audit records and the coordinators.
-They come from a coordinator over mutual TLS, with the credential of your context. The printed
-address is on this machine, and only the browser that opens it first can use it. If the
-coordinator dies, another one answers. Ctrl-C ends the console.
+	return `Opens a read-only web console. It shows the same overview as choir status, with charts of live
+metrics, and has pages for nodes, jobs, releases, audit records and coordinators.
+The pages are fetched from a coordinator over mutual TLS, using the credential in your context. The
+printed URL is local to this machine, and only the first browser that opens it can use it. If the
+coordinator fails, the console switches to another one. Press Ctrl-C to stop the console.
 
 Example: choir console --context ~/.config/choir`
 }
 
-// Run serves the pages until ctx ends.
+// Run serves the console until ctx is cancelled.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	f, err := c.Open(t)
 	if err != nil {
 		return err
 	}
 	if f.Role == seal.RoleOperator {
-		// stores new addresses; other roles may not ask for the status
+		// Status saves new coordinator addresses. Only operators make this call here.
 		if _, err := f.Status(ctx); err != nil {
 			return err
 		}
@@ -53,19 +53,20 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(t.Err, "console of %s, for %s %s; Ctrl-C ends it\n", f.Cluster, f.Role, f.Name)
+	fmt.Fprintf(t.Err, "console for federation %s, as %s %s; press Ctrl-C to stop\n",
+		f.Cluster, f.Role, f.Name)
 	if err := c.PrintResult(t, t.Out, map[string]any{"url": p.URL()}, "%s", p.URL()); err != nil {
 		return err
 	}
 	if !c.NoBrowser {
 		if err := openBrowser(p.URL()); err != nil {
-			fmt.Fprintf(t.Err, "cannot open a browser (%v): open the address yourself\n", err)
+			fmt.Fprintf(t.Err, "cannot open a browser (%v); open the URL yourself\n", err)
 		}
 	}
 	return p.Serve(ctx, l)
 }
 
-// openBrowser shows an address to the person at this machine.
+// openBrowser opens url in the user's default browser.
 func openBrowser(url string) error {
 	command := []string{"xdg-open", url}
 	switch runtime.GOOS {
@@ -78,5 +79,5 @@ func openBrowser(url string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	return cmd.Process.Release() // do not wait: some commands run as long as the browser
+	return cmd.Process.Release() // do not wait: some launchers run until the browser exits
 }

@@ -16,18 +16,19 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// FoundFederation makes the root key, the first operator's context and the coordinator's
-// directory. After a crash in between, the same command completes the rest.
+// FoundFederation bootstraps a federation. It creates the root key, the first operator's context
+// and the coordinator's directory. If it is interrupted, running the same command again completes
+// the remaining steps.
 func (c *runCommand) FoundFederation(
 	t *cli.Terminal, cfg coordinator.Config, deps coordinator.Deps,
 ) error {
 	if coordinator.Furnished(cfg.Dir) {
-		return usererr.WithHint(fmt.Errorf("%s already belongs to a coordinator of a federation",
-			cfg.Dir), "start it without --bootstrap: choir coordinator --config "+c.Config)
+		return usererr.WithHint(fmt.Errorf("%s already holds the data of a coordinator",
+			cfg.Dir), "start that coordinator without --bootstrap: choir coordinator --config "+c.Config)
 	}
 	if cfg.Cluster == "" {
-		return usererr.WithHint(fmt.Errorf("%s: cluster is missing", c.Config),
-			"give the federation a name, such as cluster: shop")
+		return usererr.WithHint(fmt.Errorf("%s: the cluster setting is missing", c.Config),
+			"set the federation's name, for example cluster: shop")
 	}
 	dir, err := c.ContextFlag.Dir()
 	if err != nil {
@@ -43,15 +44,14 @@ func (c *runCommand) FoundFederation(
 	if err := coordinator.Found(cfg, deps, root); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.Err, "federation %s is founded\n"+
-		"  root key     %s (keep it off this machine; it certifies coordinators and people)\n"+
-		"  fingerprint  %s\n"+
-		"  context      %s\n",
+	fmt.Fprintf(t.Err, "created federation %s\n  root key     %s (keep it off this machine; it "+
+		"signs coordinator and user certificates)\n  fingerprint  %s\n  context      %s\n",
 		cfg.Cluster, c.RootKey, root.Fingerprint(), dir)
 	return nil
 }
 
-// certifyOfficers certifies the officers' requests and returns the fingerprints of their keys.
+// certifyOfficers issues certificates for the officers' requests and returns the fingerprints of
+// their keys.
 func (c *runCommand) certifyOfficers(
 	t *cli.Terminal, root *seal.Root,
 ) (fingerprints [][]byte, err error) {
@@ -77,7 +77,8 @@ func (c *runCommand) certifyOfficers(
 	return slices.CompactFunc(fingerprints, bytes.Equal), nil
 }
 
-// openOrCreateRoot makes the root key and the context, or opens those of an interrupted bootstrap.
+// openOrCreateRoot creates the root key and the context, or opens the ones left by an interrupted
+// bootstrap.
 func (c *runCommand) openOrCreateRoot(
 	t *cli.Terminal, cfg coordinator.Config, dir string,
 ) (*seal.Root, error) {
@@ -92,13 +93,14 @@ func (c *runCommand) openOrCreateRoot(
 			noRoot != nil):
 		return nil, usererr.WithHint(fmt.Errorf("%s is already the context of federation %s", dir,
 			old.Cluster),
-			"name another directory with --context; to add a coordinator to that federation, use --join")
+			"choose another directory with --context; to add a coordinator to that federation, use --join")
 	case noContext == nil:
 		return c.OpenRoot(t, old)
 	case noRoot == nil:
-		return nil, usererr.WithHint(fmt.Errorf("%s already exists: it is the root key of a federation",
+		return nil, usererr.WithHint(fmt.Errorf("root key file %s already exists",
 			c.RootKey),
-			"name another file with --root-key; to add a coordinator to that federation, use --join")
+			"choose another file with --root-key; to add a coordinator to the existing federation, "+
+				"use --join")
 	}
 	pass, err := c.ReadPassphrase(t, true)
 	if err != nil {

@@ -8,21 +8,21 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 )
 
-// readyCommand is `choir coordinator ready`.
+// readyCommand implements `choir coordinator ready`.
 type readyCommand struct {
 	cli.WaitFlag
 	daemon.AliveFlag
-	Config string `help:"The coordinator's configuration." required:"" placeholder:"FILE" type:"path"`
+	Config string `help:"The coordinator's configuration file." required:"" placeholder:"FILE" type:"path"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (readyCommand) Help() string {
 	return daemon.ReadyHelp + `
 
 Example: choir coordinator ready --config c1.yaml`
 }
 
-// Run asks the coordinator.
+// Run probes the coordinator's health endpoint.
 func (c *readyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	file, err := coordinatorfile.Read(c.Config)
 	if err != nil {

@@ -8,18 +8,18 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 )
 
-// resealCommand is `choir coordinator reseal`.
+// resealCommand implements `choir coordinator reseal`.
 type resealCommand struct {
 	daemon.ResealFlags
-	Config string `help:"The coordinator's configuration." required:"" placeholder:"FILE" type:"path"`
+	Config string `help:"The coordinator's configuration file." required:"" placeholder:"FILE" type:"path"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (resealCommand) Help() string {
 	return daemon.ResealHelp + "Example: choir coordinator reseal --config c1.yaml"
 }
 
-// Run changes how the coordinator's keys are sealed.
+// Run changes how the coordinator's keys are encrypted.
 func (c *resealCommand) Run(_ context.Context, t *cli.Terminal) error {
 	file, err := coordinatorfile.Read(c.Config)
 	if err != nil {

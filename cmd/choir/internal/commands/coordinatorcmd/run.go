@@ -17,34 +17,34 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// runCommand is `choir coordinator [run]`.
+// runCommand implements `choir coordinator [run]`.
 type runCommand struct {
 	client.ContextFlag
 	client.RootFlags
-	Config    string   `help:"Configuration, YAML. docs/reference/configuration.md explains the keys." required:"" placeholder:"FILE" type:"path"`
-	Bootstrap bool     `help:"Found a federation: make the root key and the first operator's credential, then run." xor:"how"`
-	Join      string   `help:"Join a federation with the token in FILE: ask to join, wait until an operator approves, then run. - reads the token from standard input. You can also give the token itself, but others on this machine can then read it in the process list." placeholder:"FILE" xor:"how"`
-	Officers  []string `name:"officer-request" help:"With --bootstrap: a request from choir credential request, for an officer. The certificate is written beside it, and the audit log's first record pins the key. Repeat it for several officers." placeholder:"FILE" type:"path"`
+	Config    string   `help:"YAML configuration file; see docs/reference/configuration.md." required:"" placeholder:"FILE" type:"path"`
+	Bootstrap bool     `help:"Create a federation, with its root key and the first operator's credential, and then run." xor:"how"`
+	Join      string   `help:"Request to join a federation with the token in FILE, wait for an operator's approval, and then run. Use - to read the token from standard input. You can also pass the token itself, but other users of this machine can then see it in the process list." placeholder:"FILE" xor:"how"`
+	Officers  []string `name:"officer-request" help:"With --bootstrap: an officer's request file from choir credential request. The certificate is written next to the file, and the officer's key is pinned in the first audit record. Can be repeated." placeholder:"FILE" type:"path"`
 	Operator  string   `help:"Name of the first operator. Default: your user name." placeholder:"NAME"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (runCommand) Help() string {
-	return `Give --bootstrap or --join once, to make the coordinator's directory; later start it with --config
-alone. You may repeat --join: a coordinator that has joined continues where it was.
+	return `On the first start, pass --bootstrap or --join to create the coordinator's directory. After that,
+--config is enough. Repeating --join is harmless: a coordinator that has already joined just starts.
 
-SIGTERM stops the coordinator; if it leads, it hands leadership over first. SIGHUP reads the
-configuration again: a new log level takes effect at once, and the log names the keys that need a
-restart. If CHOIR_NAME and CHOIR_ADDRESS are set in the environment, they replace name and address
+SIGTERM stops the coordinator; a leader transfers leadership first. SIGHUP reloads the
+configuration: a new log level takes effect immediately, and the log lists the changed settings that
+require a restart. The environment variables CHOIR_NAME and CHOIR_ADDRESS override name and address
 in the configuration, so that several coordinators can share one file.
 
 Example: choir coordinator --bootstrap --config c1.yaml --root-key root.key`
 }
 
-// Run runs the coordinator until it is told to stop.
+// Run runs the coordinator until ctx is cancelled.
 func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if len(c.Officers) > 0 && !c.Bootstrap {
-		return usererr.Usage("--officer-request goes with --bootstrap",
+		return usererr.Usage("--officer-request requires --bootstrap",
 			"to add an officer later, use choir credential create officer --request FILE")
 	}
 	file, err := coordinatorfile.Read(c.Config)
@@ -58,16 +58,17 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	log = log.With("coordinator", file.Name)
 	cfg, deps := file.Config(), file.Deps(t, log, version)
 	if !coordinator.Furnished(cfg.Dir) && (c.Bootstrap || c.Join != "") {
-		// Listen before anything is written or sent that fixes the address.
+		// Listen first, so that an unusable address fails before it is stored or sent to the
+		// federation.
 		if deps.Listener, err = net.Listen("tcp", cmp.Or(cfg.Listen, cfg.Address)); err != nil {
 			return c.addHint(file, err)
 		}
-		defer deps.Listener.Close() // Run closes it, unless something fails before
+		defer deps.Listener.Close() // for errors before replica.Run, which also closes it
 	}
 	switch {
 	case c.Bootstrap:
 		err = c.FoundFederation(t, cfg, deps)
-		debug.FreeOSMemory() // gives back 256 MiB of scrypt
+		debug.FreeOSMemory() // release the 256 MiB that scrypt used
 	case c.Join != "":
 		err = c.JoinFederation(ctx, cfg, deps)
 	}
@@ -80,29 +81,30 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	}
 	daemon.ReloadOnHangup(ctx, log, level, file,
 		func() (any, error) { return coordinatorfile.Read(c.Config) })
-	log.Info("coordinator starts", "address", file.Address, "version", string(version))
+	log.Info("coordinator starting", "address", file.Address, "version", string(version))
 	if err := replica.Run(ctx); err != nil {
 		return c.addHint(file, err)
 	}
-	log.Info("coordinator has stopped")
+	log.Info("coordinator stopped")
 	return nil
 }
 
-// addHint adds the file, the line and a hint to an error.
+// addHint adds a hint to a startup error and, where possible, its location in the configuration
+// file.
 func (c *runCommand) addHint(file coordinatorfile.File, err error) error {
 	if errors.Is(err, coordinator.ErrNoIdentity) {
 		return usererr.WithHint(err,
-			"start it the first time with choir coordinator --bootstrap or --join TOKEN-FILE")
+			"on the first start, run choir coordinator with --bootstrap or --join TOKEN-FILE")
 	}
 	if errors.Is(err, state.ErrNewer) {
 		return usererr.WithHint(err,
-			"install the version that the other coordinators run and start again; no data is lost")
+			"install the version of choir that the other coordinators run and start again; no data is lost")
 	}
 	return daemon.StartError(daemon.LocateError(c.Config, file, err))
 }
 
-// JoinFederation asks to join and waits for the approval. It does nothing if the coordinator has
-// joined before.
+// JoinFederation sends a join request and waits for an operator to approve it. It does nothing if
+// the coordinator has already joined.
 func (c *runCommand) JoinFederation(
 	ctx context.Context, cfg coordinator.Config, deps coordinator.Deps,
 ) error {
@@ -119,6 +121,6 @@ func (c *runCommand) JoinFederation(
 	if err := coordinator.Join(ctx, cfg, deps, token); err != nil {
 		return daemon.JoinError(err)
 	}
-	deps.Log.Info("this coordinator has joined")
+	deps.Log.Info("coordinator joined the federation")
 	return nil
 }

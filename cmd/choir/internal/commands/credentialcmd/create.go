@@ -20,34 +20,34 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// createCommand is `choir credential create`.
+// createCommand implements `choir credential create`.
 type createCommand struct {
 	client.ContextFlag
 	client.RootFlags
 	cli.OutputFlag
 	Role    string        `arg:"" help:"${enum}." enum:"operator,officer,auditor"`
-	Name    string        `help:"The person's name. Default: the name in the request, or in the credential to renew." placeholder:"NAME"`
+	Name    string        `help:"The user's name. Default: the name in the request, or in the credential being renewed." placeholder:"NAME"`
 	Out     string        `help:"Directory of the new context; it must be empty or not exist." placeholder:"DIR" type:"path"`
-	Request string        `help:"Certify the key in this request instead of making a key. --out is then the certificate's file." placeholder:"FILE" type:"path"`
+	Request string        `help:"Issue a certificate for the key in this request instead of generating a key. --out then names the certificate file." placeholder:"FILE" type:"path"`
 	Renew   bool          `help:"Renew the credential of this context."`
 	Replace string        `name:"replaces" help:"Fingerprint of an officer's lost key, which the new key replaces." placeholder:"FINGERPRINT"`
 	Life    time.Duration `help:"How long the certificate is valid." default:"8760h"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (createCommand) Help() string {
-	return `Only the root key certifies people, so this command needs the root key file. --out is a new
-context for the person, who must keep its key secret. Officers make their own key with choir
-credential request and send you the request. To replace a lost credential, make a new one and
-revoke the lost one. --renew extends the credential in this context.
+	return `User certificates are signed with the root key, so this command needs the root key file. It writes a
+new context for the user to --out; the user must keep the key in it secret. Officers generate their
+own key with choir credential request and send you the request. To replace a lost credential, create
+a new one and revoke the lost one. --renew extends the credential in this context.
 
 Example: choir credential create operator --name ada --root-key root.key --out ada-context`
 }
 
-// Run certifies a person.
+// Run issues or renews a user's certificate.
 func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Life < time.Minute || c.Life > 5*client.PersonCertLifetime {
-		return usererr.Usage(fmt.Sprintf("--life is %v, want 1m to 43800h", c.Life), "")
+		return usererr.Usage(fmt.Sprintf("--life is %v; expected 1m to 43800h", c.Life), "")
 	}
 	dir, err := c.ContextFlag.Dir()
 	if err != nil {
@@ -60,33 +60,33 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	f.Dial = t.Dial
 	switch {
 	case c.Replace != "" && (c.Role != string(seal.RoleOfficer) || c.Request == ""):
-		return usererr.Usage("--replaces needs role officer and --request",
-			"the federation registers only the keys of officers")
+		return usererr.Usage("--replaces requires the officer role and --request",
+			"only officers' keys are registered with the federation; for other roles, omit --replaces")
 	case c.Renew && (c.Request != "" || c.Out != ""):
 		return usererr.Usage("--renew cannot be used with --request or --out",
-			"it renews the credential of this context")
+			"omit those flags; --renew updates the credential in this context")
 	case c.Renew:
 		return c.renew(t, f)
 	case c.Out == "":
 		return usererr.Usage("--out is missing",
-			"name the directory of the new context, or with --request the file of the certificate")
+			"specify the directory for the new context or, with --request, the certificate file")
 	case c.Request != "":
 		return c.certifyRequest(ctx, t, f)
 	case c.Role == string(seal.RoleOfficer):
-		return usererr.Usage("officers make their own keys",
-			"the officer runs choir credential request officer --name NAME --out FILE and sends you the "+
-				"file for --request")
+		return usererr.Usage("officers must generate their own keys",
+			"ask the officer to run choir credential request officer --name NAME --out FILE, then pass "+
+				"that file to --request")
 	case c.Name == "":
-		return usererr.Usage("--name is missing", "say whose credential it is")
+		return usererr.Usage("--name is missing", "specify the user's name with --name NAME")
 	}
 	return c.createCredential(t, f)
 }
 
-// createCredential makes a key and a context for it.
+// createCredential generates a key, issues its certificate, and writes both to a new context.
 func (c *createCommand) createCredential(t *cli.Terminal, f *client.Federation) error {
 	if entries, err := os.ReadDir(c.Out); err == nil && len(entries) > 0 {
 		return usererr.WithHint(fmt.Errorf("%s is not empty", c.Out),
-			"name a directory that does not exist yet")
+			"choose a directory that does not exist yet")
 	}
 	key, err := seal.NewKey(rand.Reader)
 	if err != nil {
@@ -112,7 +112,7 @@ func (c *createCommand) renew(t *cli.Terminal, f *client.Federation) error {
 	old, err := client.ReadPEM(crt, "CERTIFICATE")
 	if err != nil {
 		return usererr.WithHint(fmt.Errorf("renew: %w", err),
-			"there is no credential to renew; make one with --name and --out")
+			"there is no credential to renew; create one with --name and --out")
 	}
 	cert, err := x509.ParseCertificate(old[0])
 	if err != nil {
@@ -124,8 +124,8 @@ func (c *createCommand) renew(t *cli.Terminal, f *client.Federation) error {
 	}
 	name := cert.Subject.CommonName
 	if c.Name != "" && c.Name != name {
-		return usererr.Usage(fmt.Sprintf("the credential is %s's, not %s's", name, c.Name),
-			"leave --name out")
+		return usererr.Usage(fmt.Sprintf("the credential belongs to %s, not %s", name, c.Name),
+			"omit --name")
 	}
 	chain, err := c.certify(t, f, name, key.Public().(ed25519.PublicKey))
 	if err != nil {
@@ -137,7 +137,7 @@ func (c *createCommand) renew(t *cli.Terminal, f *client.Federation) error {
 	return c.printCreated(t, chain, f.Dir)
 }
 
-// certifyRequest certifies the key in a request.
+// certifyRequest issues a certificate for the key in a request file.
 func (c *createCommand) certifyRequest(
 	ctx context.Context, t *cli.Terminal, f *client.Federation,
 ) error {
@@ -146,10 +146,10 @@ func (c *createCommand) certifyRequest(
 		return err
 	}
 	if c.Name != "" && c.Name != name {
-		return usererr.Usage(fmt.Sprintf("the request is %s's, not %s's", name, c.Name),
-			"leave --name out, or ask for a request with that name")
+		return usererr.Usage(fmt.Sprintf("the request is for %s, not %s", name, c.Name),
+			"omit --name, or ask for a new request with that name")
 	}
-	fmt.Fprintf(t.Err, "request of %s; fingerprint of the key: %s\n", name, client.KeyFingerprint(key))
+	fmt.Fprintf(t.Err, "request from %s; key fingerprint: %s\n", name, client.KeyFingerprint(key))
 	root, err := c.OpenRoot(t, f)
 	if err != nil {
 		return err
@@ -214,8 +214,8 @@ func (c *createCommand) registerOfficer(
 	if c.Replace != "" {
 		b, err := hex.DecodeString(strings.ToLower(c.Replace))
 		if err != nil || len(b) != len(replaces) {
-			return usererr.Usage(fmt.Sprintf("--replaces is %q, want the fingerprint of an officer's key: "+
-				"64 hex digits", c.Replace), "choir cluster status lists the officers' keys")
+			return usererr.Usage(fmt.Sprintf("--replaces is %q; expected the fingerprint of an officer's "+
+				"key (64 hex digits)", c.Replace), "run choir cluster status to list the officers' keys")
 		}
 		replaces = [32]byte(b)
 	}
@@ -234,9 +234,10 @@ func (c *createCommand) registerOfficer(
 			return nil
 		}
 	}
-	if root.Fingerprint() != f.Root { // Certificates may just have stored a new root
-		return usererr.WithHint(fmt.Errorf("%s is the root key %s, which was replaced by %s", c.RootKey,
-			root.Fingerprint(), f.Root), "name the new root key with --root-key")
+	if root.Fingerprint() != f.Root { // f.Certificates may have just saved a new root
+		return usererr.WithHint(fmt.Errorf("%s contains root key %s, which has been replaced by %s",
+			c.RootKey,
+			root.Fingerprint(), f.Root), "pass the new root key to --root-key")
 	}
 	req := &choirv1.AdmitOfficerRequest{Key: fingerprint[:], Name: name,
 		Signature: root.AdmitOfficer(fingerprint, replaces, name)}
@@ -246,6 +247,6 @@ func (c *createCommand) registerOfficer(
 	if _, err := f.Operators().AdmitOfficer(ctx, req); err != nil {
 		return client.Explain(err)
 	}
-	_, err = fmt.Fprintf(t.Err, "the federation now accepts the key of officer %s\n", name)
+	_, err = fmt.Fprintf(t.Err, "registered the key of officer %s with the federation\n", name)
 	return err
 }

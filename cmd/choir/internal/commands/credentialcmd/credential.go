@@ -1,12 +1,12 @@
-// Package credentialcmd is `choir credential`: the keys and certificates of operators, officers and
-// auditors.
+// Package credentialcmd implements `choir credential`, which manages the keys and certificates of
+// operators, officers and auditors.
 package credentialcmd
 
-// Command is `choir credential`.
+// Command implements `choir credential`.
 type Command struct {
-	Create  createCommand  `cmd:"" help:"Make a credential for an operator, officer or auditor, with the root key."`
-	Request requestCommand `cmd:"" help:"Make your own key and a request for its certificate."`
-	Install installCommand `cmd:"" help:"Install the certificate for your request in your context."`
+	Create  createCommand  `cmd:"" help:"Create a credential for an operator, officer or auditor, using the root key."`
+	Request requestCommand `cmd:"" help:"Generate your own key and a certificate request."`
+	Install installCommand `cmd:"" help:"Install the certificate that was issued for your request."`
 	List    listCommand    `cmd:"" help:"List your credential and those issued from this context."`
-	Revoke  revokeCommand  `cmd:"" help:"Revoke a person's certificate."`
+	Revoke  revokeCommand  `cmd:"" help:"Revoke a user's certificate."`
 }

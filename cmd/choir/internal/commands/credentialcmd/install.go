@@ -11,17 +11,17 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// installCommand is `choir credential install`.
+// installCommand implements `choir credential install`.
 type installCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Certificate string `arg:"" help:"The certificate for your request." type:"path"`
-	From        string `help:"Copy the addresses and the root from this context, if yours has none yet." placeholder:"DIR" type:"path"`
+	Certificate string `arg:"" help:"The certificate file that was issued for your request." type:"path"`
+	From        string `help:"Copy the coordinator addresses and root certificate from this context. Use this if your context has none yet." placeholder:"DIR" type:"path"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (installCommand) Help() string {
-	return `The certificate must be for the key that choir credential request made in this context.
+	return `The certificate must match the key that choir credential request generated in this context.
 
 Example: choir credential install olga.crt --from shared-context`
 }
@@ -55,7 +55,8 @@ func (c *installCommand) Run(t *cli.Terminal) error {
 			client.CredentialHint(err, id.Role))
 	}
 	if !slices.Contains(client.PersonRoles, id.Role) {
-		return fmt.Errorf("certificate %s is for a %s, not for a person", c.Certificate, id.Role)
+		return fmt.Errorf("certificate %s has role %s; expected operator, officer or auditor",
+			c.Certificate, id.Role)
 	}
 	key, err := client.ReadKey(filepath.Join(dir, string(id.Role)+".key"))
 	if err != nil {
@@ -63,7 +64,7 @@ func (c *installCommand) Run(t *cli.Terminal) error {
 	}
 	if !id.Key.Equal(key.Public()) {
 		return usererr.WithHint(fmt.Errorf("certificate %s does not match %s.key in %s", c.Certificate,
-			id.Role, dir), "install it in the context that made the request")
+			id.Role, dir), "install the certificate in the context where the request was created")
 	}
 	if err := client.WritePEM(filepath.Join(dir, string(id.Role)+".crt"), "CERTIFICATE",
 		chain...); err != nil {

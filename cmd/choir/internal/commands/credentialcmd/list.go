@@ -18,23 +18,23 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// listCommand is `choir credential list`.
+// listCommand implements `choir credential list`.
 type listCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (listCommand) Help() string {
 	return `Lists your own credential and those that were issued from this context. Coordinators keep no list
-of people: they trust everybody whom the root certified. Operators also see which credentials the
-cluster has revoked. If the cluster does not answer, the command says so and shows only what was
-revoked from this context.
+of users: they trust any certificate signed by the root key. Operators also see which credentials
+the federation has revoked. If no coordinator responds, the command prints a notice and shows only
+the revocations made from this context.
 
 Example: choir credential list`
 }
 
-// certificateView is a person's certificate for programs.
+// certificateView describes a user's certificate in the command's output.
 type certificateView struct {
 	Name        string `json:"name"`
 	Role        string `json:"role"`
@@ -100,7 +100,7 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 	}
 	if why != nil {
-		fmt.Fprintf(t.Err, "the cluster did not say what was revoked elsewhere: %s\n", why)
+		fmt.Fprintf(t.Err, "cannot check for revocations made from other contexts: %s\n", why)
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"credentials": views, "confirmed": revoked != nil})
@@ -113,8 +113,8 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return tab.Print(t.Out, "no credentials in "+dir)
 }
 
-// fetchRevoked asks the cluster for the fingerprints of revoked certificates, for a few seconds. It
-// returns nil if the cluster does not answer, or if the person is not an operator.
+// fetchRevoked fetches the fingerprints of revoked certificates, with a timeout of a few seconds.
+// It returns a nil map if no coordinator responds or if the user is not an operator.
 func (c *listCommand) fetchRevoked(ctx context.Context, t *cli.Terminal) (map[string]bool, error) {
 	f, err := c.Open(t)
 	if err != nil || f.Role != seal.RoleOperator {

@@ -20,30 +20,31 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// requestCommand is `choir credential request`.
+// requestCommand implements `choir credential request`.
 type requestCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Role string        `arg:"" help:"${enum}." enum:"operator,officer,auditor"`
 	Name string        `help:"Your name." required:"" placeholder:"NAME"`
-	Out  string        `help:"The request to write." required:"" placeholder:"FILE" type:"path"`
-	Wait time.Duration `help:"Wait this long for the certificate, and install it. It is the file beside the request that ends in .crt." placeholder:"DURATION"`
-	From string        `help:"With --wait: copy the addresses and the root from this context, if yours has none yet." placeholder:"DIR" type:"path"`
+	Out  string        `help:"The request file to write." required:"" placeholder:"FILE" type:"path"`
+	Wait time.Duration `help:"Wait this long for the certificate to appear, and install it. Its path is the request's path with the extension .crt." placeholder:"DURATION"`
+	From string        `help:"With --wait: copy the coordinator addresses and root certificate from this context. Use this if your context has none yet." placeholder:"DIR" type:"path"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (requestCommand) Help() string {
-	return `Makes your key in your context; it never leaves this machine. Send the request to the person who
-has the root key, and tell them the fingerprint in another way, such as by phone. Then run choir
-credential install, or let --wait do that when the certificate arrives.
+	return `Generates your key in your context; the key never leaves this machine. Send the request file to the
+holder of the root key, and give them the fingerprint through a separate channel, such as by phone.
+When the certificate arrives, run choir credential install, or use --wait to do so automatically.
 
 Example: choir credential request officer --name olga --out olga.csr`
 }
 
-// Run makes a key and a request.
+// Run generates a key, if the context has none, and writes a certificate request.
 func (c *requestCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.From != "" && c.Wait <= 0 || c.Wait > 0 && client.CertificatePath(c.Out) == c.Out {
-		return usererr.Usage("--from needs --wait, and --wait a request that does not end in .crt",
+		return usererr.Usage("--from requires --wait, and --wait requires an --out file that does not "+
+			"end in .crt",
 			"for example: --out olga.csr --wait 1h --from shared-context")
 	}
 	if err := seal.CheckName(seal.Role(c.Role), c.Name); err != nil {
@@ -64,13 +65,13 @@ func (c *requestCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	der, err := x509.CreateCertificateRequest(rand.Reader,
 		&x509.CertificateRequest{Subject: pkix.Name{CommonName: c.Name}}, key)
 	if err != nil {
-		return fmt.Errorf("make request: %w", err)
+		return fmt.Errorf("create request: %w", err)
 	}
 	if err := client.WritePEM(c.Out, "CERTIFICATE REQUEST", der); err != nil {
 		return err
 	}
 	fingerprint := client.KeyFingerprint(key.Public().(ed25519.PublicKey))
-	text := fmt.Sprintf("%s: request of %s; fingerprint of the key: %s", c.Out, c.Name, fingerprint)
+	text := fmt.Sprintf("%s: request for %s; key fingerprint: %s", c.Out, c.Name, fingerprint)
 	if c.Wait > 0 {
 		fmt.Fprintf(t.Err, "%s\nwaiting for %s\n", text, client.CertificatePath(c.Out))
 		return c.install(ctx, t)
@@ -85,13 +86,13 @@ func (c *requestCommand) install(ctx context.Context, t *cli.Terminal) error {
 	defer cancel()
 	path := client.CertificatePath(c.Out)
 	for {
-		_, err := client.ReadPEM(path, "CERTIFICATE") // it may be half copied
+		_, err := client.ReadPEM(path, "CERTIFICATE") // retry on any error: the file may be partly copied
 		if err == nil {
 			return (&installCommand{c.ContextFlag, c.OutputFlag, path, c.From}).Run(t)
 		}
 		if pause.For(ctx, 250*time.Millisecond) != nil {
-			return usererr.WithHint(fmt.Errorf("no certificate has come: %w", err),
-				"the request stays valid; run this command again, or choir credential install FILE")
+			return usererr.WithHint(fmt.Errorf("the certificate did not arrive: %w", err),
+				"the request is still valid; run this command again, or run choir credential install FILE")
 		}
 	}
 }

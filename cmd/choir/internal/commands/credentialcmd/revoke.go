@@ -12,7 +12,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// revokeCommand is `choir credential revoke`.
+// revokeCommand implements `choir credential revoke`.
 type revokeCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
@@ -20,15 +20,15 @@ type revokeCommand struct {
 	Yes         bool   `help:"Do not ask for confirmation."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (revokeCommand) Help() string {
-	return `All coordinators refuse the certificate from then on and close its open connections. You cannot
-undo this; to let the person back in, make a new credential with the root key.
+	return `All coordinators close the certificate's open connections and reject it from then on. You cannot
+undo this. To restore the user's access, create a new credential with the root key.
 
 Example: choir credential revoke 25af50c6c6531dd12378979c4c968f2f5a2eeadedeedded391b4ac399d578ad0`
 }
 
-// Run revokes a person's certificate.
+// Run revokes a user's certificate.
 func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	f, err := c.Open(t)
 	if err != nil {
@@ -36,16 +36,16 @@ func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	fingerprint := strings.ToLower(c.Fingerprint)
 	if fingerprint == seal.Fingerprint(f.Credential.Chain[0]) && !c.Yes {
-		return usererr.Usage("this is the credential you are using",
-			"add --yes to confirm; you will need the root key for a new one")
+		return usererr.Usage("you are about to revoke the credential that you are using",
+			"add --yes to confirm; you will need the root key to create a new credential")
 	}
 	certificate := client.FindCertificate(f.Dir, fingerprint)
 	if certificate == nil {
 		fmt.Fprintln(t.Err,
-			"no certificate with this fingerprint was issued from this context; check it, because the "+
-				"cluster also accepts unknown fingerprints")
+			"no certificate with this fingerprint was issued from this context; check it for typos, "+
+				"because revoking an unknown fingerprint does not fail")
 	}
-	if err := cli.Confirm(t, c.Yes, "revoke the certificate "+fingerprint+" for good?"); err != nil {
+	if err := cli.Confirm(t, c.Yes, "revoke the certificate "+fingerprint+" permanently?"); err != nil {
 		return err
 	}
 	if _, err := f.Operators().RevokePerson(ctx,
@@ -56,5 +56,5 @@ func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	return c.PrintResult(t, t.Err, map[string]any{"fingerprint": fingerprint, "state": "revoked"},
-		"the certificate %s is revoked", fingerprint)
+		"revoked certificate %s", fingerprint)
 }

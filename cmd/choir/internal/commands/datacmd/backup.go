@@ -12,25 +12,26 @@ import (
 	"choir.example/node/store"
 )
 
-// backupCommand is `choir data backup`.
+// backupCommand implements `choir data backup`.
 type backupCommand struct {
 	localnode.Flag
 	cli.OutputFlag
 	backupfile.WriteFlags
 	Table string `help:"Back up only this table. Default: all." placeholder:"NAME" identifier:""`
 
-	SkipDamaged bool `help:"Leave out damaged blocks of rows, and say how many rows the backup lacks."`
+	SkipDamaged bool `help:"Skip damaged blocks of rows, and report how many rows are missing from the backup."`
 
-	Successor string `help:"Make it the final backup: retire this node from private jobs for ever, and pass its ledger to the node of this name." placeholder:"NAME" identifier:""`
+	Successor string `help:"Make this the final backup: permanently retire this node from private jobs, and transfer its privacy ledger to the named node." placeholder:"NAME" identifier:""`
 	Yes       bool   `help:"With --successor: do not ask for confirmation."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (backupCommand) Help() string {
-	return `The backup holds all tables, with schema, rows and feedback, and the privacy ledger, encrypted with
-age. It does not hold the node's key and certificate. The command works while the node runs.
+	return `Writes a backup, encrypted with age, of the privacy ledger and all tables, including their schemas,
+rows and feedback. The backup does not contain the node's key and certificate. You can take it while
+the node is running.
 
-To move a node that takes part in private jobs, name the new node with --successor. See choir node
+To move a node that participates in private jobs, name the new node with --successor. See choir node
 retire --help.
 
 Example: choir data backup --recipient age1qz… n1.backup`
@@ -51,8 +52,8 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {
 	case c.Successor != "" && err == nil:
 		_, err = localnode.Retire(ctx, t, b, c.Successor, c.Yes)
-	case c.Successor == "" && err != nil: // the rows are worth saving all the same
-		fmt.Fprintf(t.Err, "choir: warning: the backup lacks the privacy ledger: %v\n", err)
+	case c.Successor == "" && err != nil: // back up the rows even without the ledger
+		fmt.Fprintf(t.Err, "choir: warning: the backup does not include the privacy ledger: %v\n", err)
 		err = nil
 	}
 	if err != nil {
@@ -69,7 +70,8 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		}
 		c.Facts = map[string]any{"lacks": append([]store.Loss{}, lacks...)}
 		for _, l := range lacks {
-			fmt.Fprintf(t.Err, "choir: warning: table %s: the backup lacks %s\n", l.Table, describeLoss(l))
+			fmt.Fprintf(t.Err, "choir: warning: table %s: the backup is missing %s\n",
+				l.Table, describeLoss(l))
 		}
 		return nil
 	})

@@ -14,7 +14,7 @@ import (
 	"choir.example/node/store"
 )
 
-// deleteCommand is `choir data delete`.
+// deleteCommand implements `choir data delete`.
 type deleteCommand struct {
 	localnode.Flag
 	cli.OutputFlag
@@ -23,17 +23,18 @@ type deleteCommand struct {
 	tableimport.TableFlag
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (deleteCommand) Help() string {
-	return `Destroys the key of the rows, so that nobody can read what is left of them on the disk or in a
-copy of it. Backups that were written before still hold the rows.
+	return `Destroys the encryption key of the imported rows, so that any remnants on the disk, or in a copy of
+the disk, are unreadable. Earlier backups still contain the rows.
 
 Example: choir data delete 3f9a01bc --yes`
 }
 
 // Run deletes an import.
 func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
-	if err := cli.Confirm(t, c.Yes, "delete import "+c.ID+" and destroy its key?"); err != nil {
+	if err := cli.Confirm(t, c.Yes, "delete import "+c.ID+" and destroy its "+
+		"encryption key?"); err != nil {
 		return err
 	}
 	h, done, err := c.OpenData(ctx, t)
@@ -45,12 +46,12 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if errors.Is(err, store.ErrWhichTable) {
 		return tableimport.TableHint(err)
 	} else if err != nil {
-		return usererr.WithHint(err, "choir data list shows the imports")
+		return usererr.WithHint(err, "run choir data list to see the imports")
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, removed)
 	}
-	_, err = fmt.Fprintf(t.Out, "import %s is deleted: %s of %s\n", removed.ID,
+	_, err = fmt.Fprintf(t.Out, "deleted import %s: %s from %s\n", removed.ID,
 		format.Count(removed.Rows, "row"), removed.File)
 	return err
 }

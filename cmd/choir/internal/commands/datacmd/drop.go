@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// dropCommand is `choir data drop`.
+// dropCommand implements `choir data drop`.
 type dropCommand struct {
 	localnode.Flag
 	cli.OutputFlag
@@ -20,10 +20,10 @@ type dropCommand struct {
 	Yes   bool   `help:"Do not ask for confirmation."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (dropCommand) Help() string {
-	return `Removes a table with its schema, imports and feedback, also a damaged one, and destroys its
-keys. Backups that were written before still hold the rows. The node goes on serving its models.
+	return `Removes a table, even a damaged one, with its schema, imports and feedback, and destroys its
+encryption keys. Earlier backups still contain the rows. The node continues to serve its models.
 
 Example: choir data drop visits --yes`
 }
@@ -31,7 +31,7 @@ Example: choir data drop visits --yes`
 // Run drops a table.
 func (c *dropCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if c.Table == "" {
-		return usererr.Usage("the name of the table is empty", "choir data list shows the tables")
+		return usererr.Usage("the table name is empty", "run choir data list to see the tables")
 	}
 	if err := cli.Confirm(t, c.Yes, "drop table "+c.Table+" and destroy all its rows?"); err != nil {
 		return err
@@ -48,9 +48,9 @@ func (c *dropCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case c.JSON():
 		return cli.PrintJSON(t.Out, removed)
 	case len(removed.Rows) == 0:
-		_, err = fmt.Fprintf(t.Out, "table %s is dropped\n", removed.Name)
+		_, err = fmt.Fprintf(t.Out, "dropped table %s\n", removed.Name)
 	default:
-		_, err = fmt.Fprintf(t.Out, "table %s is dropped: %s\n", removed.Name,
+		_, err = fmt.Fprintf(t.Out, "dropped table %s: %s\n", removed.Name,
 			format.Count(tableimport.CountRows(removed), "row"))
 	}
 	return err

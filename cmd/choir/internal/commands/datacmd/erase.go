@@ -15,25 +15,27 @@ import (
 	"choir.example/node/store"
 )
 
-// eraseCommand is `choir data erase`.
+// eraseCommand implements `choir data erase`.
 type eraseCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	Owner     string `xor:"who" required:"" help:"The customer's id, as files have it in a column with owner: true." placeholder:"ID"`
-	Ownerless bool   `xor:"who" required:"" help:"Erase all rows whose owner column is empty, which no customer's erasure can find."`
-	Yes       bool   `help:"Erase. Without it the command only shows what would go."`
+	Owner     string `xor:"who" required:"" help:"The customer's id, as it appears in the column marked owner: true." placeholder:"ID"`
+	Ownerless bool   `xor:"who" required:"" help:"Erase all rows whose owner column is empty. Erasing a customer never finds these rows."`
+	Yes       bool   `help:"Perform the erasure. Without this flag, the command only shows what would be erased."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (eraseCommand) Help() string {
-	return `Destroys what choir data show shows, with the keys to it, and keeps the customer's earlier
-rows out of later imports and restores. If the node is killed meanwhile, its next start finishes the
-erasure. It warns if rows may be out of reach, and exits 1 if a table cannot be searched. Older
-backups still hold the rows, and no shared model changes. Personal models are destroyed, and
-trained again. See docs/how-to/retention.md.
+	return `Destroys the data that choir data show lists for the customer, together with its encryption keys,
+and blocks the customer's earlier rows from later imports and restores. If the node is killed during
+the erasure, it finishes the erasure at its next start. The command warns if some rows may have been
+missed, and exits with code 1 if a table cannot be searched. Older backups still contain the rows,
+and federated models do not change. Personal models are destroyed and retrained. See
+docs/how-to/retention.md.
 
-In the folder of choir up it acts on one shop. Without --node that is the first; if another shop
-holds the id, it erases nothing, names that shop and exits 1.
+In a choir up directory, the command acts on one shop, which is the first shop unless you pass
+--node. Without --node, if another shop holds the id, the command erases nothing, names that shop
+and exits with code 1.
 
 Example: choir data erase --owner u247 --yes`
 }
@@ -65,8 +67,8 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.WithHint(errors.Join(errors.New("nothing was erased"), o.Err()),
 			"add --yes if you are sure")
 	}
-	fmt.Fprintln(t.Err, "older backups still hold the rows, and no shared model has changed; "+
-		"these answer until the node has trained its personal models again")
+	fmt.Fprintln(t.Err, "older backups still contain the rows, and the federated models are "+
+		"unchanged; the node predicts with them until it has retrained its personal models")
 	var reasons, hints []string
 	for _, name := range o.Gaps() {
 		reasons, hints = append(reasons, oversight.GapOf(name).Why), append(hints, gapHint(name, c.Node))
@@ -74,17 +76,18 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if len(reasons) == 0 || c.Ownerless {
 		return nil
 	}
-	partial := "the erasure is partial, and rows of the customer may remain: " +
+	partial := "the erasure is partial, and some of the customer's rows may remain: " +
 		strings.Join(reasons, "; ")
 	if len(o.Unowned)+len(o.Colliding) > 0 {
 		return usererr.WithHint(errors.New(partial), hints[0])
 	}
-	// The other gaps are everyday ones, such as a guest's row, and scripts must go on beside them.
+	// The remaining kinds of gap, such as rows of guest customers, are routine. Only warn about
+	// them, so that scripts do not fail.
 	fmt.Fprintln(t.Err, "warning: "+partial)
 	return nil
 }
 
-// commandLine returns the command for a hint.
+// commandLine returns this command as the user would type it, for use in a hint.
 func (c *eraseCommand) commandLine() string {
 	line := "choir data erase --owner " + cli.ShellQuote(c.Owner)
 	if c.Yes {
@@ -101,15 +104,15 @@ func (c *eraseCommand) print(w io.Writer, node string, o *store.Owned) {
 	if c.Ownerless {
 		which = " without an owner"
 	} else if len(o.Gaps()) > 0 {
-		which = ", and cannot search everything"
+		which = ", but some data could not be searched"
 	}
 	fmt.Fprintf(w, "node %s %s %s%s\n", node, verb, format.Count(o.Count(), "row"), which)
 	for _, table := range o.Tables {
-		fmt.Fprintf(w, "table %s, by %s: %s\n", table.Name, strings.Join(table.Owners, " and "),
+		fmt.Fprintf(w, "table %s, matched on %s: %s\n", table.Name, strings.Join(table.Owners, " and "),
 			format.Count(table.Count, "row"))
 	}
 	for _, model := range o.Predictions {
-		fmt.Fprintf(w, "model %s: %s\n", model.Name, format.Count(model.Count, "remembered prediction"))
+		fmt.Fprintf(w, "model %s: %s\n", model.Name, format.Count(model.Count, "stored prediction"))
 	}
 	printLimits(w, o, c.Node)
 }

@@ -10,18 +10,19 @@ import (
 	"choir.example/node/store"
 )
 
-// expireCommand is `choir data expire`.
+// expireCommand implements `choir data expire`.
 type expireCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	Yes bool `help:"Confirm keep and the clock, and destroy all expired rows now."`
+	Yes bool `help:"Confirm that the keep setting and the clock are correct, and destroy all expired rows now."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (expireCommand) Help() string {
-	return `With keep in its configuration, a running node destroys old rows by itself. After a jump of the
-clock, or if most of a table would go, it only hides them and waits. This command shows these rows.
-Check the times that it prints, and then add --yes. See docs/how-to/retention.md.
+	return `If the node's configuration sets keep, the running node destroys expired rows automatically. If the
+clock has jumped, or if most of a table would be destroyed, the node only hides the rows and waits
+for confirmation. This command shows those rows. Check the times that it prints, and then add --yes.
+See docs/how-to/retention.md.
 
 Example: choir data expire --yes`
 }
@@ -44,7 +45,8 @@ func (c *expireCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	for _, e := range all {
 		tab.Add(e.Table, e.Before.Format(time.RFC3339), e.Rows, e.Hidden, e.Destroyed)
 	}
-	err = tab.Print(t.Out, "no table of node "+name+" expires; keep in its configuration sets that")
+	err = tab.Print(t.Out, "no table on node "+name+
+		" has a retention period; set keep in the node's configuration to add one")
 	view.PrintHiddenRows(t.Out, all)
 	return err
 }

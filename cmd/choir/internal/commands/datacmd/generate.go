@@ -11,24 +11,24 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// generateCommand is `choir data generate`.
+// generateCommand implements `choir data generate`.
 type generateCommand struct {
 	cli.OutputFlag
 	What     string `arg:"" help:"What to generate: ${enum}." enum:"orders,shop"`
-	Seed     uint64 `help:"Random seed: the same flags give the same data. Use several seeds for several nodes." default:"1"`
-	Users    int    `help:"shop: how many users." default:"500"`
-	Items    int    `help:"shop: how many items." default:"200"`
-	Sessions int    `help:"shop: how many sessions, which are the rows to learn from." default:"4000"`
-	To       string `help:"Directory for the files; it must not have them yet. Default: orders or shop." placeholder:"DIR" type:"path" aliases:"out"`
+	Seed     uint64 `help:"Random seed. The same flags always produce the same data. Use a different seed for each node." default:"1"`
+	Users    int    `help:"For shop: the number of users." default:"500"`
+	Items    int    `help:"For shop: the number of items." default:"200"`
+	Sessions int    `help:"For shop: the number of sessions, which are the training rows." default:"4000"`
+	To       string `help:"Output directory; it must not already contain the files. Default: orders or shop." placeholder:"DIR" type:"path" aliases:"out"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (generateCommand) Help() string {
-	return `orders are the exports of a chain: north.csv, south.csv and west.csv with 5,000 orders each,
-open-orders.csv to be scored, and the next day's exports in day2.
+	return `"orders" generates the order exports of a retail chain: north.csv, south.csv and west.csv with 5,000
+orders each, open-orders.csv for batch prediction, and the next day's exports in day2.
 
-shop is one web shop: sessions.csv, purchases.csv, users.csv, items.csv, and shop.yaml, the schema
-of the sessions. The type Shop in package model/data documents the formula.
+"shop" generates one web shop: sessions.csv, purchases.csv, users.csv, items.csv, and shop.yaml, the
+schema of the sessions. The type Shop in package model/data documents how the data is generated.
 
 Example: choir data generate shop --seed 7 --to shop7`
 }
@@ -54,7 +54,7 @@ func (c *generateCommand) Run(t *cli.Terminal) error {
 	return nil
 }
 
-const otherDirectoryHint = "name another directory with --to"
+const otherDirectoryHint = "choose another directory with --to"
 
 func (c *generateCommand) writeShop(t *cli.Terminal, dir string) ([]string, error) {
 	shop, err := samples.GenerateShop(c.Seed, c.Users, c.Items, c.Sessions)
@@ -75,7 +75,7 @@ func (c *generateCommand) writeOrders(_ *cli.Terminal, dir string) (paths []stri
 	for _, f := range files {
 		path := filepath.Join(dir, f.Path)
 		if _, err := os.Lstat(path); err == nil {
-			return nil, usererr.WithHint(fmt.Errorf("%s exists", path), otherDirectoryHint)
+			return nil, usererr.WithHint(fmt.Errorf("%s already exists", path), otherDirectoryHint)
 		}
 		paths = append(paths, path)
 	}

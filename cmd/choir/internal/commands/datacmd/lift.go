@@ -9,25 +9,26 @@ import (
 	"choir.example/node/store"
 )
 
-// liftCommand is `choir data lift`.
+// liftCommand implements `choir data lift`.
 type liftCommand struct {
 	ownerFlags
-	Earlier bool `help:"Let earlier rows in too, to undo an erasure by importing them again."`
+	Earlier bool `help:"Also allow rows from before the erasure, so that you can undo it by importing them again."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (liftCommand) Help() string {
-	return `After an erasure the node cannot tell whether a row without a time is old or new, and keeps it out.
-Use this command when the customer has come back, and old exports without times are gone. Rows with
-an earlier time stay out, unless you add --earlier.
+	return `After an erasure, the node rejects the customer's rows that have no timestamp, because it cannot
+determine whether they are old or new. Use this command to allow them again when the customer has
+returned and the old exports without timestamps are gone. Rows dated before the erasure stay blocked
+unless you add --earlier.
 
 Example: choir data lift --owner u247`
 }
 
-// Run lifts a tombstone.
+// Run lifts the tombstone of an erased customer.
 func (c *liftCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	var tombstone *store.Tombstone
-	name, err := c.WithEraser(ctx, t, "lifting", func(h localnode.Eraser) (err error) {
+	name, err := c.WithEraser(ctx, t, "lifting the tombstone", func(h localnode.Eraser) (err error) {
 		tombstone, err = h.LiftTombstone(ctx, c.Owner, c.Earlier)
 		return err
 	})

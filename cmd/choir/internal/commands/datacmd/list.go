@@ -15,13 +15,14 @@ import (
 	"choir.example/node/store"
 )
 
-// tableImport is an import and its table.
+// tableImport is an import together with the name of its table.
 type tableImport struct {
 	node.Import
 	Table string `json:"table"`
 }
 
-// listData returns all tables and their imports, or the named one.
+// listData returns all tables and their imports. If only is not empty, it returns just that table
+// and its imports.
 func listData(
 	ctx context.Context, h localnode.Data, only string,
 ) ([]store.Table, []tableImport, error) {
@@ -33,7 +34,7 @@ func listData(
 	tables = slices.DeleteFunc(tables,
 		func(t store.Table) bool { return only != "" && t.Name != only })
 	if only != "" && len(tables) == 0 {
-		_, err := h.WithTable(only).List(ctx) // its error lists the tables
+		_, err := h.WithTable(only).List(ctx) // called for its error, which lists the existing tables
 		return nil, nil, tableimport.TableHint(err)
 	}
 	for _, table := range tables {
@@ -52,10 +53,11 @@ func listData(
 	return tables, imports, nil
 }
 
-// tableOfImport returns the table that has an import with exactly this id. It is empty for
-// feedback, which all tables may have, and if there is no choice.
+// tableOfImport returns the name of the table that has an import with exactly this id. It returns
+// "" if the node has fewer than two tables, if the id does not match exactly one import, or if the
+// id is that of feedback, which every table may have.
 func tableOfImport(ctx context.Context, h localnode.Data, id string) string {
-	tables, imports, _ := listData(ctx, h, "") // the deletion reports errors
+	tables, imports, _ := listData(ctx, h, "") // the deletion that follows reports any error
 	imports = slices.DeleteFunc(imports, func(i tableImport) bool { return i.ID != id })
 	if len(tables) < 2 || len(imports) != 1 || id == node.FeedbackID {
 		return ""
@@ -63,14 +65,14 @@ func tableOfImport(ctx context.Context, h localnode.Data, id string) string {
 	return imports[0].Table
 }
 
-// listCommand is `choir data list`.
+// listCommand implements `choir data list`.
 type listCommand struct {
 	localnode.Flag
 	cli.OutputFlag
 	Table string `help:"List only this table. Default: all." placeholder:"NAME" identifier:""`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (listCommand) Help() string { return "Example: choir data list" }
 
 // Run lists imports.
@@ -94,17 +96,17 @@ func printData(
 	if out.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"imports": imports, "tables": tables})
 	}
-	from := 1 // the imports of one table need no column for it
+	from := 1 // omit the TABLE column if all imports belong to one table
 	if len(imports) > 0 && imports[0].Table != imports[len(imports)-1].Table {
 		from = 0
 	}
 	tab := cli.NewTable([]string{"TABLE", "IMPORT", "FILE", "TIME", "ROWS", "TRAIN", "VALIDATION",
-		"HELD", "LEFT OUT", "SHA-256"}[from:]...)
+		"TEST", "SKIPPED", "SHA-256"}[from:]...)
 	for _, i := range imports {
 		tab.Add([]any{i.Table, i.ID, i.File, i.Time.UTC().Format(time.RFC3339), i.Rows, i.Train,
 			i.Validation, i.Held, i.Skipped, i.Digest[:min(len(i.Digest), 16)]}[from:]...)
 	}
-	none := "nothing is imported"
+	none := "no imports"
 	if slices.ContainsFunc(tables, func(t store.Table) bool { return t.Damaged != "" }) {
 		none = "the imports of a damaged table cannot be listed"
 	}

@@ -16,10 +16,10 @@ import (
 	"choir.example/node/store"
 )
 
-// checkOtherShops returns an error if --node was left out in the folder of choir up, and a shop
-// other than the first holds the id or cannot be searched. An id may mean another customer in each
-// shop, so only the user can choose. command is what the hint repeats with --node. It changes
-// nothing.
+// checkOtherShops returns an error if the command runs in a choir up directory without --node, and
+// a shop other than the first holds the id or cannot be searched. The same id may belong to a
+// different customer in each shop, so the user must choose the shop. The hint repeats command with
+// --node added. checkOtherShops does not modify any data.
 func checkOtherShops(
 	ctx context.Context, t *cli.Terminal, flag localnode.Flag, id, command string,
 ) error {
@@ -30,20 +30,21 @@ func checkOtherShops(
 	first := shops[0]
 	own := searchShop(ctx, t, first.Flag, id)
 	var findings, commands []string
-	elsewhere := false // another shop is known to hold the id
+	elsewhere := false // true if another shop definitely holds the id
 	for _, shop := range shops[1:] {
 		switch found := searchShop(ctx, t, shop.Flag, id); {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case found.found != "":
-			findings = append(findings, fmt.Sprintf("shop %s holds %s of this id", shop.Name, found.found))
+			findings = append(findings, fmt.Sprintf("shop %s holds %s for this id", shop.Name, found.found))
 			commands, elsewhere = append(commands, command+" "+shop.Option), true
 		case found.err != nil:
 			findings = append(findings,
 				fmt.Sprintf("shop %s cannot be searched: %v", shop.Name, found.err))
-		case found.ownerless && own.found == "": // otherwise those rows are probably guests'
-			findings = append(findings, fmt.Sprintf("shop %s has rows without an owner, which may be "+
-				"this customer's", shop.Name))
+		// If the first shop has the id, rows without a customer id are probably guests' rows.
+		case found.ownerless && own.found == "":
+			findings = append(findings, fmt.Sprintf("shop %s has rows without a customer id, which may "+
+				"belong to this customer", shop.Name))
 			commands = append(commands, command+" "+shop.Option)
 		}
 	}
@@ -57,15 +58,15 @@ func checkOtherShops(
 		commands = slices.Insert(commands, 0, command+" "+first.Option)
 	}
 	return usererr.WithHint(errors.New(strings.Join(findings, "; ")),
-		"the same id may be another customer in another shop, so name the shop:\n  "+
+		"the same id may belong to a different customer in each shop, so specify the shop:\n  "+
 			strings.Join(commands, "\n  "))
 }
 
 // shopSearchResult is the result of searching a shop for an id.
 type shopSearchResult struct {
-	found     string // what was found; empty if nothing
-	ownerless bool   // the shop has rows that no search for an owner finds
-	err       error  // why not everything was searched
+	found     string // description of the matches; empty if there are none
+	ownerless bool   // the shop has rows that a search by customer id cannot find
+	err       error  // why the search was incomplete
 }
 
 func searchShop(
@@ -91,14 +92,15 @@ func searchShop(
 		predictions += model.Count
 	}
 	if predictions > 0 {
-		parts = append(parts, format.Count(predictions, "remembered prediction"))
+		parts = append(parts, format.Count(predictions, "stored prediction"))
 	}
 	ownerless := len(o.Unowned)+len(o.Colliding) > 0 ||
 		slices.ContainsFunc(o.Tables, func(r store.OwnedRows) bool { return r.Ownerless > 0 })
 	return shopSearchResult{strings.Join(parts, " and "), ownerless, o.Err()}
 }
 
-// hasNoRows reports whether a shop was never started, or has left and destroyed its rows.
+// hasNoRows reports whether a shop was never started, or has left the federation and destroyed its
+// rows.
 func hasNoRows(shop localnode.Flag) bool {
 	file, err := shop.ReadConfig()
 	if err == nil {
@@ -107,6 +109,6 @@ func hasNoRows(shop localnode.Flag) bool {
 	if err != nil {
 		return errors.Is(err, os.ErrNotExist)
 	}
-	left, _ := node.HasLeft(file.Dir) // opening the node reports the error
+	left, _ := node.HasLeft(file.Dir) // any error is reported later, when the node is opened
 	return left != nil && left.Finished && !left.KeepRows
 }

@@ -15,18 +15,18 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// ownerFlags are the flags of the commands about one customer.
+// ownerFlags are the flags of commands that act on one customer.
 type ownerFlags struct {
 	localnode.Flag
 	cli.OutputFlag
-	Owner string `required:"" help:"The customer's id, as files have it in a column with owner: true." placeholder:"ID"`
+	Owner string `required:"" help:"The customer's id, as it appears in the column marked owner: true." placeholder:"ID"`
 }
 
-// ownerQuery is a call that finds or erases rows.
+// ownerQuery is a call to the node that finds or erases a customer's rows.
 type ownerQuery func(localnode.Eraser) (*store.Owned, error)
 
-// runOwnerQuery calls the node. With -o json it also prints the result, which includes the rows
-// only if values is set.
+// runOwnerQuery runs do on the node and returns the node's name and the result. With -o json it
+// also prints the result, which includes the rows only if values is true.
 func runOwnerQuery(
 	ctx context.Context, t *cli.Terminal, node localnode.Flag, out cli.OutputFlag, do ownerQuery,
 	erases, values bool,
@@ -57,19 +57,20 @@ func runOwnerQuery(
 	}{name, erases, o.Gaps(), o})
 }
 
-// printLimits says which rows could not be searched and what to do about it, and what the
-// customer's tombstone keeps out. shop is the value of --node.
+// printLimits prints which rows could not be searched and how to fix that, and which rows the
+// customer's tombstone blocks from imports. shop is the value of --node.
 func printLimits(w io.Writer, o *store.Owned, shop string) {
 	for _, gap := range o.Gaps() {
-		fmt.Fprintf(w, "%s\n  cure: %s\n", gapText(gap, o), gapHint(gap, shop))
+		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, shop))
 	}
 	if o.Tombstone != nil {
 		fmt.Fprintln(w, tombstoneText(o.Tombstone))
 	}
 }
 
-// gapHint says how to close a gap. Some fixes end in a command, which without --node would act on
-// the first shop.
+// gapHint returns the fix for a gap, which is a reason why some data could not be searched. If the
+// fix ends in a command, gapHint appends --node, because the command would otherwise act on the
+// first shop.
 func gapHint(gap, shop string) string {
 	fix := oversight.GapOf(gap).Fix
 	if shop != "" && (gap == audit.GapRows || gap == audit.GapDamage) {
@@ -78,46 +79,48 @@ func gapHint(gap, shop string) string {
 	return fix
 }
 
-// gapText tells the node's owner more about a gap than an officer learns.
+// gapText describes a gap for the node owner, in more detail than privacy officers receive.
 func gapText(gap string, o *store.Owned) string {
 	switch gap {
 	case audit.GapColumn:
-		return "not searched, because they have no column with owner: true: tables " +
+		return "tables not searched, because they have no column marked owner: true: " +
 			strings.Join(o.Unowned, ", ")
 	case audit.GapCollisions:
-		return "not searched, because a min or max makes customers share the values of the owner " +
-			"column: tables " + strings.Join(o.Colliding, ", ")
+		return "tables not searched, because a min or max on the owner column maps different customers " +
+			"to the same value: " + strings.Join(o.Colliding, ", ")
 	case audit.GapRows:
 		var lines []string
 		for _, table := range o.Tables {
 			if table.Ownerless > 0 {
-				lines = append(lines, fmt.Sprintf("table %s has %s without an owner, such as feedback or "+
-					"rows from before it had the column; they cannot be found", table.Name,
+				lines = append(lines, fmt.Sprintf("table %s has %s without a customer id, such as feedback "+
+					"or rows imported before the owner column was added; a search by customer cannot find them",
+					table.Name,
 					format.Count(table.Ownerless, "row")))
 			}
 		}
 		return strings.Join(lines, "\n")
 	case audit.GapPredictions:
-		return "the node has " + format.Count(o.OwnerlessPredictions, "remembered prediction") +
-			" without an owner; they cannot be found"
+		return "the node has " + format.Count(o.OwnerlessPredictions, "stored prediction") +
+			" without a customer id; a search by customer cannot find them"
 	}
-	return "not everything was searched, because " + oversight.GapOf(gap).Why
+	return "the search was incomplete, because " + oversight.GapOf(gap).Why
 }
 
 func tombstoneText(t *store.Tombstone) string {
-	text := "this owner was erased at " + t.Erased.Format(time.RFC3339)
+	text := "this customer was erased at " + t.Erased.Format(time.RFC3339)
 	until := t.Until.Format(time.RFC3339)
 	if t.UntilZoneless.After(t.Until) {
-		until += " (without a zone, up to " + t.UntilZoneless.Format(time.DateTime) + ")"
+		until += " (for times without a time zone, up to " + t.UntilZoneless.Format(time.DateTime) + ")"
 	}
 	switch {
 	case t.Unfinished:
-		return text + "; that is not finished, and choir data erase says why"
+		return text + "; the erasure is unfinished; run choir data erase to see why"
 	case t.Undated:
-		return text + "; rows up to " + until + " are kept out, and so are rows without a time " +
-			"until choir data lift"
+		return text + "; rows " +
+			"dated up to " + until + " are blocked from imports, as are rows without a " +
+			"timestamp until you run choir data lift"
 	case !t.Until.IsZero():
-		return text + "; rows up to " + until + " are kept out"
+		return text + "; rows dated up to " + until + " are blocked from imports"
 	}
-	return text + "; no rows are kept out any more"
+	return text + "; the customer's rows are no longer blocked from imports"
 }

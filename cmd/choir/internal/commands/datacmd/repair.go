@@ -13,25 +13,25 @@ import (
 	"choir.example/node/store"
 )
 
-// repairCommand is `choir data repair`.
+// repairCommand implements `choir data repair`.
 type repairCommand struct {
 	localnode.Flag
 	cli.OutputFlag
 	Table  string `help:"Repair only this table. Default: all." placeholder:"NAME" identifier:""`
-	DryRun bool   `help:"Show what would be dropped, and change nothing."`
-	Yes    bool   `help:"Drop damaged rows without asking."`
+	DryRun bool   `help:"Show what would be dropped without changing anything."`
+	Yes    bool   `help:"Drop damaged rows without asking for confirmation."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (repairCommand) Help() string {
-	return `Reads the whole store, drops the damaged blocks of rows, and writes other damaged parts
-anew. A block has up to 1,024 rows. Importing their file again brings back the lost rows. The
-command works while the node runs, and can be interrupted at any time.
+	return `Reads the whole store, drops damaged blocks of rows, and rewrites any other damaged parts. A block
+holds up to 1,024 rows. To recover lost rows, import their file again. You can run the command while
+the node is running, and interrupt it at any time.
 
 Example: choir data repair --dry-run`
 }
 
-// Run repairs the store. It asks before it drops rows.
+// Run repairs the store. It asks for confirmation before dropping rows.
 func (c *repairCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	h, done, err := c.OpenData(ctx, t)
 	if err != nil {
@@ -58,13 +58,14 @@ func (c *repairCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			err = errors.Join(err, fmt.Errorf("repair table %s: %s", r.Table, r.Failed))
 		}
 	}
-	if len(all) > 0 && all[0].Blocked != "" { // it is the same for all tables
-		err = errors.Join(err, fmt.Errorf("a repair cannot mend this: %s", all[0].Blocked))
+	if len(all) > 0 && all[0].Blocked != "" { // Blocked has the same value for all tables
+		err = errors.Join(err, fmt.Errorf("this damage cannot be repaired: %s", all[0].Blocked))
 	}
 	return err
 }
 
-// confirmLoss shows what a repair would lose, and asks. It does not ask if that is nothing.
+// confirmLoss shows the data that a repair would drop and asks for confirmation. It does not ask if
+// nothing would be lost.
 func confirmLoss(ctx context.Context, t *cli.Terminal, h localnode.Data) error {
 	all, err := h.Repair(ctx, true)
 	if err != nil {
@@ -73,23 +74,23 @@ func confirmLoss(ctx context.Context, t *cli.Terminal, h localnode.Data) error {
 	for _, r := range all {
 		if len(r.Lost)+len(r.Warnings) > 0 {
 			printRepairs(t.Err, all, true)
-			return cli.Confirm(t, false, "drop what is damaged?")
+			return cli.Confirm(t, false, "drop the damaged data?")
 		}
 	}
 	return nil
 }
 
 func printRepairs(w io.Writer, all []store.Repair, dryRun bool) {
-	dropped, repaired := "dropped", "mended"
+	dropped, repaired := "dropped", "repaired"
 	if dryRun {
-		dropped, repaired = "would drop", "would mend"
+		dropped, repaired = "would drop", "would repair"
 	}
 	if len(all) == 0 {
-		fmt.Fprintln(w, "nothing is imported")
+		fmt.Fprintln(w, "no imports")
 	}
 	for _, r := range all {
 		if r.Sound() {
-			fmt.Fprintf(w, "table %s is sound: %s\n", r.Table, format.Count(r.Rows, "row"))
+			fmt.Fprintf(w, "table %s is intact: %s\n", r.Table, format.Count(r.Rows, "row"))
 		}
 		if r.Sound() || r.Failed != "" {
 			continue
@@ -102,7 +103,7 @@ func printRepairs(w io.Writer, all []store.Repair, dryRun bool) {
 		}
 		fmt.Fprintf(w, "table %s keeps %s\n", r.Table, format.Count(r.Rows, "row"))
 		if len(r.Lost) > 0 && !dryRun {
-			fmt.Fprintln(w, "if a file has the lost rows, import it again")
+			fmt.Fprintln(w, "to recover the lost rows, import their file again if you still have it")
 		}
 		for _, warning := range r.Warnings {
 			fmt.Fprintf(w, "warning: table %s: %s\n", r.Table, warning)

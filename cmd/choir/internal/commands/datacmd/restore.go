@@ -14,33 +14,35 @@ import (
 	"choir.example/node"
 )
 
-// restoreCommand is `choir data restore`.
+// restoreCommand implements `choir data restore`.
 type restoreCommand struct {
 	localnode.Flag
 	cli.OutputFlag
 	backupfile.ReadFlags
 	localnode.ClaimFlags
-	Table string `help:"Restore only this table. Default: all that the backup has." placeholder:"NAME" identifier:""`
+	Table string `help:"Restore only this table. Default: all tables in the backup." placeholder:"NAME" identifier:""`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (restoreCommand) Help() string {
-	return `Restores the tables of a backup. They must have no rows here; other tables stay as they are. If the
-backup is damaged or made for somebody else, it restores nothing.
+	return `Restores the tables in a backup. These tables must have no rows on this node; other tables are not
+changed. If the backup is damaged or was encrypted for another recipient, nothing is restored.
 
-A restore gives no privacy budget back. On another node the rows count as spent in private jobs,
-unless the backup is final, or a flag says what the old node has spent. See choir node succeed --help.
+A restore never refunds privacy budget. On a different node, private jobs treat the budget of the
+restored rows as fully spent, unless the backup is a final backup or a flag states how much the old
+node spent. See choir node succeed --help.
 
 Example: choir data restore --identity key.txt n1.backup`
 }
 
-// Run reads a backup.
+// Run restores tables from a backup.
 func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	claim, err := c.Claim()
 	if err != nil {
 		return err
 	}
-	file, size, unlock, err := backupfile.Open(t, c.File, "choir data backup writes one", c.Identity,
+	file, size, unlock, err := backupfile.Open(t, c.File, "create a backup with choir data backup",
+		c.Identity,
 		c.Passphrase)
 	if err != nil {
 		return err
@@ -65,9 +67,10 @@ func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	spent, err := b.Succeed(ctx, claim)
 	if err != nil && c.Given() {
 		return usererr.WithHint(err,
-			"the rows are restored, and count as spent; go on with choir node succeed")
-	} else if err != nil { // a running node of an earlier version
-		fmt.Fprintf(t.Err, "choir: warning: the privacy ledger may not be restored: %v\n", err)
+			"the rows were restored, but their privacy budget counts as fully spent; run choir node "+
+				"succeed to finish")
+	} else if err != nil { // the running node is an older version
+		fmt.Fprintf(t.Err, "choir: warning: the privacy ledger may not have been restored: %v\n", err)
 	}
 	return c.print(ctx, t, h, spent)
 }

@@ -19,30 +19,31 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// schemaCommand is `choir data schema`.
+// schemaCommand implements `choir data schema`.
 type schemaCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	File string `arg:"" optional:"" help:"Set this schema, in YAML or JSON. If its table holds rows, it may only add to the old one." type:"path"`
+	File string `arg:"" optional:"" help:"A YAML or JSON schema to set. If the table already has rows, the new schema may only extend the old one." type:"path"`
 	tableimport.TableFlag
-	All    bool   `help:"Also show the rare and personal values that a table with grow has taken from its rows."`
-	Draft  string `help:"Print a draft schema for this file of rows: CSV, JSON lines, Parquet or .xlsx; or for a folder of Parquet parts or of images. It needs no node." placeholder:"FILE" type:"path"`
-	Format string `help:"Format of the file for --draft: csv or jsonl. Default: detected." enum:"csv,jsonl," default:""`
+	All    bool   `help:"Also show the rare and personal values that a table with grow: true has collected from its rows."`
+	Draft  string `help:"Infer and print a draft schema for a CSV, JSON Lines, Parquet or .xlsx file, or for a directory of Parquet files or images. No node is needed." placeholder:"FILE" type:"path"`
+	Format string `help:"Format of the --draft file: csv or jsonl. Default: detected automatically." enum:"csv,jsonl," default:""`
 
-	Label   string `help:"For --draft: the column to predict. Default: guessed." placeholder:"COLUMN"`
-	NodesBy string `help:"For --draft: a column that only says which node holds the row. The schema ignores it." placeholder:"COLUMN"`
-	Encoder string `help:"For --draft: a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2, or its folder. Default: hashed n-grams." placeholder:"NAME"`
+	Label   string `help:"For --draft: the column to predict. Default: inferred from the data." placeholder:"COLUMN"`
+	NodesBy string `help:"For --draft: a column that only identifies the node that holds the row. The schema ignores this column." placeholder:"COLUMN"`
+	Encoder string `help:"For --draft: the name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME"`
 	rowsfile.Flags
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (schemaCommand) Help() string {
-	return `--draft reads a file as choir data import does, with the same flags, and prints a schema that its
-rows fit. Comments mark what only you can decide. FILE sets the schema of the table with its
-name, or makes that table. While a table holds rows, a new schema may only add categories, ids,
-optional columns, a key or an owner, and widen ranges. A table with grow keeps what the schema
-lacks. --table gives the schema another name. A table with rows keeps its time zone; only --zone
-changes it, with or without FILE.
+	return `--draft reads a file in the same way as choir data import, with the same flags, and prints a schema
+that fits its rows. Comments in the draft mark the choices that you need to make.
+
+FILE sets the schema of the table that it names, creating the table if necessary. --table overrides
+that name. Once a table has rows, a new schema may only add categories, ids, optional columns, a key
+or an owner column, and widen ranges. A table with grow: true keeps the values that the new schema
+omits. A table with rows also keeps its time zone; to change it, use --zone, with or without FILE.
 
 Example: choir data schema --draft visits.csv --label bought > visits.yaml`
 }
@@ -54,11 +55,11 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return usererr.Usage("--draft prints a schema in YAML and cannot be used with FILE or -o json",
 			"choir data schema --draft "+filepath.Base(c.Draft)+" > schema.yaml")
 	case c.Draft != "" && c.Table != "":
-		return usererr.Usage("--draft needs no node, and cannot be used with --table",
-			"give --table to choir data import")
+		return usererr.Usage("--draft does not use a node, so it cannot be combined with --table",
+			"pass --table to choir data import instead")
 	case c.Encoder != "" && (c.Draft == "" || rowsfile.IsImageFolder(c.Draft)):
-		return usererr.Usage("--encoder needs --draft with a file of texts",
-			"in a schema's file, write encoder: NAME into the text column")
+		return usererr.Usage("--encoder requires --draft with a file that has text columns",
+			"in an existing schema file, add encoder: NAME to the text column")
 	case rowsfile.IsImageFolder(c.Draft):
 		text, err := rowsfile.DraftFolder(c.Draft, cmp.Or(c.Label, "class"))
 		if err == nil {
@@ -76,7 +77,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		}
 		return err
 	case c.Format != "" || c.Label != "" || c.NodesBy != "" || c.Flags != rowsfile.Flags{Zone: c.Zone}:
-		return usererr.Usage("flags about rows need --draft", "")
+		return usererr.Usage("flags that describe a data file require --draft", "")
 	}
 	if _, err := timezone.Load(cmp.Or(c.Zone, "UTC")); err != nil {
 		return usererr.Usage(fmt.Sprintf("--zone is %q, %v", c.Zone, err), "")
@@ -95,24 +96,26 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	if schema == nil {
 		return usererr.WithHint(errors.New("the store has no schema yet"),
-			"choir data schema FILE sets one; so does choir data import --schema FILE")
+			"set one with choir data schema FILE or choir data import --schema FILE")
 	}
 	noRows := func(func(schemas.Row)) error { return nil }
-	if schema, err = infer.ToShare(schema, schema, noRows); err != nil { // all but blanked places
+	// With these arguments, ToShare drops only the placeholders of removed values.
+	if schema, err = infer.ToShare(schema, schema, noRows); err != nil {
 		return err
 	}
 	if !c.All {
 		if schema, err = shareableSchema(ctx, t, h, schema); err != nil {
-			return usererr.WithHint(err, "--all shows the schema without reading its rows")
+			return usererr.WithHint(err, "add --all to show the schema without reading the table's rows")
 		}
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, schema)
 	}
-	fmt.Fprintf(t.Out, "schema %s: a row is a %s; %s is predicted; digest %x\n", schema.Name,
+	fmt.Fprintf(t.Out, "schema %s: each row is a %s; the label is %s; digest %x\n", schema.Name,
 		schema.Unit, schema.Label, schema.Digest())
 	if schema.Grow {
-		fmt.Fprintln(t.Out, "grow: true; the table takes new categories and wider ranges from its rows")
+		fmt.Fprintln(t.Out, "grow: true; the table adds new categories and widens ranges as rows are "+
+			"imported")
 	}
 	tab := cli.NewDataTable("COLUMN", "KIND", "VALUES", "REQUIRED")
 	pixels := schema.Image != nil &&
@@ -123,7 +126,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	for _, col := range schema.Columns {
 		if pixels && col.Name != schema.Label {
-			continue // a pixel
+			continue // skip the pixel columns
 		}
 		tab.Add(col.Name, col.Kind, rowsfile.ColumnValues(&col),
 			map[bool]string{true: "yes", false: ""}[col.Required])
@@ -131,7 +134,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	return tab.Print(t.Out, "no columns")
 }
 
-// shareableSchema returns a table's schema as it may go into a job, and says what that leaves out.
+// shareableSchema returns a table's schema without rare and personal values, so that it can be used
+// in a job. It prints a note about the omitted values.
 func shareableSchema(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, whole *schemas.Schema,
 ) (*schemas.Schema, error) {
@@ -140,12 +144,12 @@ func shareableSchema(
 		return nil, err
 	}
 	if left := countListedValues(whole) - countListedValues(shared); left > 0 {
-		fmt.Fprintf(t.Err, "note: the table also has %s that came with rows; --all shows them\n",
+		fmt.Fprintf(t.Err, "note: the table also has %s from imported rows; add --all to show them\n",
 			format.Count(left, "rare or personal value"))
 	}
 	if shared.Grow && countListedValues(shared) > 0 {
-		fmt.Fprintln(t.Err, "note: in a job, every value listed here reaches all nodes and "+
-			"coordinators; check that none is personal")
+		fmt.Fprintln(t.Err, "note: a job sends every value listed here to all nodes and coordinators; "+
+			"check that none of them is personal data")
 	}
 	return shared, nil
 }

@@ -16,19 +16,19 @@ import (
 	"choir.example/node/store"
 )
 
-// showCommand is `choir data show`.
+// showCommand implements `choir data show`.
 type showCommand struct{ ownerFlags }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (showCommand) Help() string {
-	return `Searches every table with an owner column, and the predictions that the node remembers. It shows
-hidden rows too, and names what it cannot search, with the cure. Keys and hashed ids are stored
-only as hashes, and so are texts unless their column keeps them. It names the models that have
-learnt from the rows, for which it asks a coordinator about the whole node. The command works
-whether the node runs or not.
+	return `Searches every table that has an owner column, and the node's stored predictions. The output
+includes hidden rows, and lists any data that could not be searched, with a fix. Keys and hashed ids
+are stored only as hashes, as are texts unless their column is set to keep them. The command also
+lists the models that were trained on the rows. For this it queries a coordinator about the whole
+node, not about the customer. It works whether or not the node is running.
 
-In the folder of choir up it shows one shop. Without --node that is the first; if another shop
-holds the id, it names that shop and exits 1.
+In a choir up directory, the command shows one shop, which is the first shop unless you pass --node.
+Without --node, if another shop holds the id, the command names that shop and exits with code 1.
 
 Example: choir data show --owner u247`
 }
@@ -45,12 +45,12 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return errors.Join(o.Err(), elsewhere)
 	}
-	fmt.Fprintf(t.Out, "node %s holds %s of this owner\n", name, format.Count(o.Count(), "row"))
+	fmt.Fprintf(t.Out, "node %s holds %s of this customer\n", name, format.Count(o.Count(), "row"))
 	for _, table := range o.Tables {
 		err = errors.Join(err, printOwned(t.Out, "table", table))
 	}
 	for _, model := range o.Predictions {
-		err = errors.Join(err, printOwned(t.Out, "remembered predictions of model", model))
+		err = errors.Join(err, printOwned(t.Out, "stored predictions of model", model))
 	}
 	printLimits(t.Out, o, c.Node)
 	printTrainedModels(t.Out, name, o)
@@ -67,10 +67,10 @@ func printOwned(w io.Writer, what string, rows store.OwnedRows) error {
 		fmt.Fprintf(w, "; stored only as hashes: %s", strings.Join(rows.Hashed, ", "))
 	}
 	if len(rows.Encoded) > 0 {
-		fmt.Fprintf(w, "; also cached as vectors: %s", strings.Join(rows.Encoded, ", "))
+		fmt.Fprintf(w, "; also cached as embeddings: %s", strings.Join(rows.Encoded, ", "))
 	}
 	fmt.Fprintln(w)
-	tab := cli.NewDataTable(append([]string{"FROM", "ARRIVED", "PART"}, rows.Columns...)...)
+	tab := cli.NewDataTable(append([]string{"FROM", "ARRIVED", "SPLIT"}, rows.Columns...)...)
 	for _, row := range rows.Rows {
 		part := string(row.Part)
 		if row.Hidden {
@@ -91,9 +91,10 @@ func valueText(value any) string {
 		return ""
 	case string:
 		if strings.HasPrefix(v, "data:image/png;") {
-			return "(an image; -o json has it)"
+			return "(image; use -o json to get it)"
 		}
-		if strings.ContainsFunc(v, unicode.IsControl) { // a customer wrote it
+		// Text from customers must not send control characters to the terminal.
+		if strings.ContainsFunc(v, unicode.IsControl) {
 			return strconv.Quote(v)
 		}
 	case float64:

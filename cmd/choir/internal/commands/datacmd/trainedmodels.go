@@ -8,28 +8,29 @@ import (
 	"choir.example/node/store"
 )
 
-// printTrainedModels names the releases and jobs whose models were trained on a customer's rows.
+// printTrainedModels lists the releases and jobs whose models were trained on a customer's rows.
 func printTrainedModels(w io.Writer, node string, o *store.Owned) {
 	switch {
 	case o.Count() == 0:
 		return
 	case o.ReleasesUnknown != "":
-		fmt.Fprintf(w, "no coordinator said which releases have learnt from these rows (%s); "+
-			"choir audit trace --node %s lists all that have learnt from this node\n", o.ReleasesUnknown,
+		fmt.Fprintf(w, "cannot determine which releases were trained on these rows (%s); run choir "+
+			"audit trace --node %s to list all releases trained on this node's data\n", o.ReleasesUnknown,
 			node)
 	case len(o.Releases)+len(o.DoubtfulReleases) == 0:
-		fmt.Fprintln(w, "no release has learnt from these rows")
+		fmt.Fprintln(w, "no release was trained on these rows")
 	case len(o.Releases) > 0:
-		fmt.Fprintf(w, "releases that have learnt from these rows: %s\nerasure does not change them; "+
-			"recall and retraining do\n", releaseNames(o.Releases))
+		fmt.Fprintf(w, "releases trained on these rows: %s\nerasure does not change these releases; to "+
+			"replace them, recall them and retrain\n", releaseNames(o.Releases))
 	}
 	if len(o.DoubtfulReleases) > 0 {
-		fmt.Fprintf(w, "releases that may have learnt from them, as copies of older models whose "+
-			"weights the audit log lacks: %s\n", releaseNames(o.DoubtfulReleases))
+		fmt.Fprintf(w, "releases that may have been trained on these rows, because they may be copies "+
+			"of older models whose weights the audit log does not record: %s\n",
+			releaseNames(o.DoubtfulReleases))
 	}
 	if len(o.Jobs) > 0 {
-		fmt.Fprintf(w, "jobs whose stored models have learnt from them: %s; choir job delete removes "+
-			"those that are no releases\n", strings.Join(o.Jobs, ", "))
+		fmt.Fprintf(w, "jobs with stored models trained on these rows: %s; choir job delete removes "+
+			"these models, except for releases\n", strings.Join(o.Jobs, ", "))
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package democmd is `choir demo`: its flags and its output. Package simulate/demo runs the
-// federation.
+// Package democmd implements the flags and output of `choir demo`. Package simulate/demo runs the
+// demo's federation.
 package democmd
 
 import (
@@ -20,55 +20,56 @@ import (
 	"choir.example/simulate/demo"
 )
 
-// Command is `choir demo`.
+// Command implements `choir demo`.
 type Command struct {
-	Name         string   `arg:"" optional:"" help:"What to show, see above. Default: purchase." placeholder:"NAME"`
-	Keep         string   `help:"Keep all files in DIR, which must be empty or not exist. The released models are in DIR/models. Default: keep only the page." placeholder:"DIR" type:"path"`
+	Name         string   `arg:"" optional:"" help:"Which of the demos listed above to run. Default: purchase." placeholder:"NAME"`
+	Keep         string   `help:"Keep all files in DIR, which must be empty or not exist. The released models are in DIR/models. Default: keep only the HTML report." placeholder:"DIR" type:"path"`
 	Output       string   `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
-	Rounds       *uint64  `help:"Training rounds. Default: 20 for purchase, what others need in a minute."`
-	Seed         uint64   `help:"Random seed. The same seed gives the same model; keys and timing differ." default:"0"`
-	Nodes        *int     `help:"Edge nodes. Default: one for each region or other owner of rows. Fewer merge owners, more split the largest."`
-	Coordinators int      `help:"Coordinators; one or two only with --no-kill." default:"3"`
-	Epsilon      *float64 `help:"Train purchase with differential privacy, and show what that costs." placeholder:"E"`
-	Masked       bool     `help:"Use secure aggregation, and kill the leader between cut and unmasking."`
-	NoKill       bool     `help:"Do not kill the leading coordinator in the middle of a round."`
+	Rounds       *uint64  `help:"Number of training rounds. Default: 20 for purchase; for the other demos, enough to run for about a minute."`
+	Seed         uint64   `help:"Random seed. The same seed produces the same model, although keys and timings differ." default:"0"`
+	Nodes        *int     `help:"Number of nodes. Default: one per data owner, such as a region. With fewer nodes, owners are merged; with more, the largest are split."`
+	Coordinators int      `help:"Number of coordinators. Fewer than three requires --no-kill." default:"3"`
+	Epsilon      *float64 `help:"Train the purchase demo with differential privacy at this epsilon, and show the cost in model quality." placeholder:"E"`
+	Masked       bool     `help:"Use secure aggregation, and kill the leader after the updates are collected but before their sum is unmasked."`
+	NoKill       bool     `help:"Do not kill the leader in the middle of a round."`
 	Verbose      bool     `short:"v" help:"Print the logs of coordinators and nodes on standard error."`
 }
 
-// Help is the text of `choir demo --help`.
+// Help returns the detailed text for --help.
 func (Command) Help() string {
 	var demos strings.Builder
 	for _, d := range demo.Descriptions() {
 		fmt.Fprintf(&demos, "  %-10s %s\n", d.Name, d.About)
 	}
 	return `Starts coordinators and nodes in this process, each with its own certificates, tokens and
-encrypted store. They train a model on public data, of which each node holds its own part:
+encrypted store. They train a model on a public data set that is partitioned among the nodes:
 ` + demos.String() + `The demo kills the
-leading coordinator in the middle of a round, publishes compressed variants of the model, and asks
-a node for a prediction. Then it checks that the audit log counts every update that a node has a
-receipt for, verifies the log, and writes a page with the curves. It exits 1 if a check fails.
+leader in the middle of a round, publishes compressed variants of the model, and requests a
+prediction from a node. It then checks that the audit log counts every update for which a node has a
+receipt, verifies the log, and writes an HTML report with training curves. It exits with code 1 if
+a check fails.
 
-With -o json it prints one object with the keys
+With -o json it prints one object with these keys:
   seed, coordinators, nodes, rounds_committed, seconds
   model: name, version, digest (of the float32 variant)
-  metrics: federated, local_mean and central, each with figures on the held-out
-    rows: for purchase auc and accuracy
-  variants: a list of name, bytes, the first figure, such as auc, p50_us and
-    p99_us of the published variants
+  metrics: federated, local_mean and central, each with metrics on the held-out
+    rows (auc and accuracy for purchase)
+  variants: for each published variant, name, bytes, the primary metric (such
+    as auc), p50_us and p99_us
   uplink_bytes_per_node_round
-  failover: round and seconds (0 with --no-kill); of all rounds receipts,
-    counted, lost and twice
-  prediction: model_version, and the answer: for purchase probability
+  failover: round and seconds (0 with --no-kill); receipts, counted, lost and
+    twice, as totals over all rounds
+  prediction: model_version and the prediction (probability for purchase)
   audit: records, verified
-  report: the path of the page
-  privacy: with --epsilon, epsilon, delta, auc_unprotected and mean_ratio
-  masks: with --masked, groups, and size and threshold of the smallest
+  report: the path of the HTML report
+  privacy (with --epsilon): epsilon, delta, auc_unprotected and mean_ratio
+  masks (with --masked): groups, and size and threshold of the smallest group
 Failed checks are printed on standard error.
 
 Example: choir demo --rounds 10 --keep /tmp/choir-demo`
 }
 
-// checkFlags refuses what cannot work.
+// checkFlags fills in the selected demo's defaults and rejects invalid flag values.
 func (c *Command) checkFlags() error {
 	description, err := demo.Find(c.Name)
 	if err != nil {
@@ -82,21 +83,24 @@ func (c *Command) checkFlags() error {
 	}
 	switch {
 	case *c.Rounds < 1 || *c.Rounds > 1000:
-		return usererr.Usage(fmt.Sprintf("--rounds is %d, want 1 to 1000", *c.Rounds), "")
+		return usererr.Usage(fmt.Sprintf("--rounds is %d; expected 1 to 1000", *c.Rounds), "")
 	case c.Epsilon != nil && !(*c.Epsilon > 0):
-		return usererr.Usage(fmt.Sprintf("--epsilon is %v, want more than 0", *c.Epsilon), "")
+		return usererr.Usage(fmt.Sprintf("--epsilon is %v; expected a number above 0", *c.Epsilon), "")
 	case *c.Nodes < 1 || *c.Nodes > 100:
-		return usererr.Usage(fmt.Sprintf("--nodes is %d, want 1 to 100", *c.Nodes), "")
+		return usererr.Usage(fmt.Sprintf("--nodes is %d; expected 1 to 100", *c.Nodes), "")
 	case c.Masked && *c.Nodes < secagg.MinGroup:
-		return usererr.Usage(fmt.Sprintf("--nodes is %d, and masks need at least %d", *c.Nodes,
-			secagg.MinGroup), "of two nodes, each could subtract its own update from the sum")
+		return usererr.Usage(fmt.Sprintf("--nodes is %d, but secure aggregation requires at least %d",
+			*c.Nodes,
+			secagg.MinGroup), "use more nodes: with only two, each could subtract its own update from the "+
+			"sum to get the other's")
 	case c.Coordinators < 1 || c.Coordinators > 7:
-		return usererr.Usage(fmt.Sprintf("--coordinators is %d, want 1 to 7", c.Coordinators), "")
+		return usererr.Usage(fmt.Sprintf("--coordinators is %d; expected 1 to 7", c.Coordinators), "")
 	case c.Coordinators < 3 && !c.NoKill:
-		return usererr.Usage(fmt.Sprintf("with %d coordinators there is no majority after one is killed",
+		return usererr.Usage(fmt.Sprintf("with %d coordinators, no majority remains after one is killed",
 			c.Coordinators), "add --no-kill, or use three coordinators")
 	case *c.Nodes < 2 && !c.NoKill:
-		return usererr.Usage("the demo needs two nodes to kill the leader in the middle of a round",
+		return usererr.Usage("the demo needs at least two nodes to kill the leader in the middle "+
+			"of a round",
 			"add --no-kill, or use two nodes")
 	}
 	return nil
@@ -137,7 +141,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		err = json.NewEncoder(t.Out).Encode(r)
 	} else {
 		err = printDemo(t.Out, r, c.Keep)
-		fmt.Fprintln(t.Err, "next: README.md shows an experiment, and how to use your own CSV file")
+		fmt.Fprintln(t.Err, "next: see README.md for how to run an experiment and how to use your own "+
+			"CSV file")
 	}
 	if err == nil && len(r.Problems) > 0 {
 		for _, p := range r.Problems {
@@ -148,8 +153,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	return err
 }
 
-// workDir returns the directory for the files: --keep, or a temporary one. cleanup removes the
-// temporary one, but not a finished page.
+// workDir returns the demo's working directory, which is either --keep or a temporary directory,
+// and the path of the HTML report. cleanup removes the temporary directory. It keeps the report if
+// made is true.
 func (c *Command) workDir() (dir, report string, cleanup func(made bool) error, err error) {
 	if c.Keep != "" {
 		if entries, err := os.ReadDir(c.Keep); err == nil && len(entries) > 0 {
@@ -157,12 +163,12 @@ func (c *Command) workDir() (dir, report string, cleanup func(made bool) error, 
 				"choose a directory that is empty or does not exist")
 		}
 		if err := osfile.MkdirAll(c.Keep); err != nil {
-			return "", "", nil, fmt.Errorf("make %s: %w", c.Keep, err)
+			return "", "", nil, fmt.Errorf("create %s: %w", c.Keep, err)
 		}
 		return c.Keep, filepath.Join(c.Keep, "report.html"), func(bool) error { return nil }, nil
 	}
 	if dir, err = os.MkdirTemp("", "choir-demo-"); err != nil {
-		return "", "", nil, usererr.WithHint(fmt.Errorf("make a temporary directory: %w", err),
+		return "", "", nil, usererr.WithHint(fmt.Errorf("create a temporary directory: %w", err),
 			"choose another directory with --keep or TMPDIR")
 	}
 	page := dir + ".html"

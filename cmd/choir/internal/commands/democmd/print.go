@@ -9,23 +9,24 @@ import (
 	"choir.example/simulate/demo"
 )
 
-// printDemo prints the result for people.
+// printDemo prints the demo's result as human-readable text.
 func printDemo(w io.Writer, r *demo.DemoResult, keep string) error {
 	fmt.Fprintf(w, "%s, %s, %s, seed %d: %.1f s\n", format.Count(r.Coordinators, "coordinator"),
 		format.Count(r.Nodes, "node"), format.Count(r.Rounds, "round"), r.Seed, r.Seconds)
 	if r.About != nil && r.About.Smaller != "" {
-		fmt.Fprintf(w, "to end soon, the demo has %s\n", r.About.Smaller)
+		fmt.Fprintf(w, "to finish quickly, the demo uses %s\n", r.About.Smaller)
 	}
 	f := r.Failover
 	failover := "leader %s killed in round %d: the next batch was committed after %.2f s\n"
 	if r.Masks != nil {
-		fmt.Fprintf(w, "masks: %v\n", r.Masks)
-		failover = "leader %s killed in round %d, between cut and unmasking: it went on after %.2f s\n"
+		fmt.Fprintf(w, "secure aggregation: %v\n", r.Masks)
+		failover = "leader %s killed in round %d, just before unmasking: the round resumed after %.2f s\n"
 	}
 	if f.Victim != "" {
 		fmt.Fprintf(w, failover, f.Victim, f.Round, f.Seconds)
 	}
-	fmt.Fprintf(w, "recount: %d receipts, %d counted, %d lost, %d twice\n", f.Receipts, f.Counted,
+	fmt.Fprintf(w, "updates: %d receipts, %d counted, %d lost, %d counted twice\n",
+		f.Receipts, f.Counted,
 		f.Lost, f.Twice)
 	fmt.Fprintf(w, "audit log: %d records, verified offline: %v\n\n", r.Audit.Records,
 		r.Audit.Verified)
@@ -35,7 +36,8 @@ func printDemo(w io.Writer, r *demo.DemoResult, keep string) error {
 	}
 	if len(r.Released) > 0 {
 		title, width := r.Released[0].Figure.Title, columnWidth(r.Released[0].Figure)
-		fmt.Fprintf(w, "\n%-14s  %7s  %*s  %9s  %9s   in process, one core\n", "variant", "bytes", width,
+		fmt.Fprintf(w, "\n%-14s  %7s  %*s  %9s  %9s   in-process latency, one core\n",
+			"variant", "bytes", width,
 			title, "p50", "p99")
 		for _, v := range r.Released {
 			fmt.Fprintf(w, "%-14s  %7d  %*s  %6.1f µs  %6.1f µs\n", v.Name, v.Bytes, width, v.Figure, v.P50,
@@ -44,19 +46,20 @@ func printDemo(w io.Writer, r *demo.DemoResult, keep string) error {
 		fmt.Fprintf(w, "%-14s  %7s  %*s  %6.1f µs  %6.1f µs   %s over HTTP\n\n", "", "", width, "",
 			r.HTTP.P50, r.HTTP.P99, r.HTTPVariant)
 	}
-	fmt.Fprintf(w, "uplink: %d bytes for each node and round, including TLS; %s\n", r.Uplink,
+	fmt.Fprintf(w, "uplink: %d bytes per node per round, including TLS; %s\n", r.Uplink,
 		r.SumsGap())
-	fmt.Fprintf(w, "prediction of a node: %s\nin words: %s\n\n", r.Answer, r.Said())
+	fmt.Fprintf(w, "prediction from a node: %s\nmeaning: %s\n\n", r.Answer, r.Said())
 	if keep != "" {
-		fmt.Fprintf(w, "check it yourself: choir audit verify %s --root %s\n",
+		fmt.Fprintf(w, "verify the audit log yourself: choir audit verify %s --root %s\n",
 			filepath.Join(keep, "audit", "run.bundle"),
 			"$(cat "+filepath.Join(keep, "audit", "root.fingerprint")+")")
 	}
-	_, err := fmt.Fprintf(w, "page: %s\n", r.Report)
+	_, err := fmt.Fprintf(w, "report: %s\n", r.Report)
 	return err
 }
 
-// printTrained prints how good the federation is beside models trained without one.
+// printTrained prints a table that compares the metrics of the federated model with those of models
+// trained without a federation.
 func printTrained(w io.Writer, trained []demo.Training) {
 	for i, t := range trained {
 		if i == 0 {
@@ -74,7 +77,7 @@ func printTrained(w io.Writer, trained []demo.Training) {
 	}
 }
 
-// columnWidth is the width of a figure's column.
+// columnWidth returns the width of a metric's column.
 func columnWidth(f demo.Figure) int {
 	return max(len(f.Title), len("0.0099"))
 }

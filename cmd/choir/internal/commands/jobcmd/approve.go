@@ -18,22 +18,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// approveCommand is `choir job approve`.
+// approveCommand implements `choir job approve`.
 type approveCommand struct {
 	decisionFlags
-	Until string `help:"The approval's last day in UTC, such as 2027-03-31, or never. Default: a year from today for a recurring job, otherwise the end date that the job has." placeholder:"DAY"`
-	Yes   bool   `help:"Do not ask before signing. Without a terminal the command never asks."`
+	Until string `help:"Last day on which the approval is valid, in UTC, such as 2027-03-31, or never. Default: one year from today for a recurring job, otherwise the job's existing end date." placeholder:"DAY"`
+	Yes   bool   `help:"Do not ask for confirmation before signing. Without a terminal, the command never asks."`
 
-	WithoutUpdate bool `help:"Approve only the job's present terms, and not its pending update."`
+	WithoutUpdate bool `help:"Approve only the job's current terms, not its pending update."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (approveCommand) Help() string {
-	return `Verifies the audit log, prints the job's terms from it, and signs them with your key: purpose,
-columns, label, nodes, rounds, recurrence, protection and end date. choir job show prints the same
-terms. If operators add rounds, or the end date passes, the job waits for a new approval. Approving
-a halted job lets operators continue it. If an update is pending, the command prints what it
-changes, and the approval covers it.
+	return `Verifies the audit log, prints the job terms recorded in it, and signs them with your key. The terms
+are the purpose, columns, label, nodes, rounds, recurrence, privacy protection and end date; choir
+job show also prints them. If operators add rounds, or the end date passes, the job waits for a new
+approval. Approving a halted job lets operators continue it. If a job update is pending, the command
+prints its changes, and the approval includes them.
 
 Example: choir job approve purchase --until 2027-03-31 --context olga`
 }
@@ -51,7 +51,7 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	terms := oversight.TermsOf(log.Records, c.Name)
 	if terms == nil {
 		return usererr.WithHint(fmt.Errorf("job %q does not exist", c.Name),
-			"choir job list shows the jobs")
+			"run choir job list to see the jobs")
 	}
 	d := &audit.Decision{Action: audit.DecideApprove, Job: c.Name, Terms: terms.Digest(),
 		Reason: c.Reason}
@@ -64,17 +64,17 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	terms.Decide(d)
-	fmt.Fprintf(t.Err, "the terms of job %s, from the verified audit log:\n%s", c.Name, terms)
+	fmt.Fprintf(t.Err, "terms of job %s, from the verified audit log:\n%s", c.Name, terms)
 	if terms.Update != nil {
 		status, err := o.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
 		if err != nil {
 			return client.JobError(c.Name, err)
 		}
-		fmt.Fprintf(t.Err, "all that its pending update changes, as the coordinator tells:\n")
+		fmt.Fprintf(t.Err, "all changes in the pending update, as reported by the coordinator:\n")
 		newUpdateView(status.Update).printChanges(t.Err)
 	}
 	view.WarnIfWeak(t.Err, terms.Epsilon, terms.Delta)
-	// scripts from before this question give no --yes
+	// Do not require --yes without a terminal: scripts that predate this prompt do not pass it.
 	if err := cli.Confirm(t, c.Yes || !cli.IsTerminal(os.Stdin), "sign these terms?"); err != nil {
 		return err
 	}
@@ -83,17 +83,18 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "approved_by": o.Name,
 		"terms": terms},
-		"job %s is approved", c.Name)
+		"approved job %s", c.Name)
 }
 
-// limits returns the limits of the approval, none if the coordinators could not read them.
+// limits returns the approval's end date and the number of added rounds that it covers. It returns
+// no limits if the coordinators' protocol version does not support them.
 func (c *approveCommand) limits(
 	terms *oversight.Terms, protocolVersion uint32, now time.Time,
 ) (audit.Limits, error) {
 	if !protocol.ScopedApprovals.In(protocolVersion) {
 		if c.Until != "" && c.Until != "never" {
 			return audit.Limits{}, usererr.WithHint(
-				fmt.Errorf("an end date needs protocol %d", protocol.ScopedApprovals.Version()),
+				fmt.Errorf("an end date requires protocol %d", protocol.ScopedApprovals.Version()),
 				"upgrade all coordinators, or approve without --until")
 		}
 		return audit.Limits{}, nil
@@ -102,7 +103,8 @@ func (c *approveCommand) limits(
 	until := c.Until
 	switch {
 	case until != "":
-	case terms.EveryRounds > 0 || !terms.Complete: // an older job may recur
+	// A job from an older version has incomplete terms and may be recurring.
+	case terms.EveryRounds > 0 || !terms.Complete:
 		until = now.UTC().AddDate(1, 0, 0).Format(time.DateOnly)
 	case terms.Until >= today:
 		until = terms.Until
@@ -112,7 +114,8 @@ func (c *approveCommand) limits(
 	}
 	day, err := time.Parse(time.DateOnly, until)
 	if err != nil || until < today {
-		return limits, usererr.Usage(fmt.Sprintf("--until is %q, want a day from %s on, or never",
+		return limits, usererr.Usage(fmt.Sprintf("--until is %q; expected a date on or after %s, "+
+			"or never",
 			until, today), "to end an approval now, use choir job halt")
 	}
 	limits.Until = int64(dp.DayOf(day))

@@ -12,14 +12,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// jobNameFlags is the argument of commands that control a job.
+// jobNameFlags holds the job name argument and the common flags of commands that control a job.
 type jobNameFlags struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Name string `arg:"" help:"The job's name." identifier:""`
 }
 
-// control asks for the action and prints what will happen.
+// control sends an action for the job to the coordinators and prints what will happen.
 func (c jobNameFlags) control(
 	ctx context.Context, t *cli.Terminal, action string, rounds uint64, message string,
 ) error {
@@ -34,7 +34,7 @@ func (c jobNameFlags) control(
 	}
 	client.PrintWarnings(t.Err, reply.Warnings)
 	if reply.Early {
-		message = "begins its next run"
+		message = "is starting its next run"
 	} else if action == state.ActionResume || action == state.ActionContinue {
 		message += fmt.Sprintf(" to round %d", reply.Rounds)
 	}
@@ -42,32 +42,32 @@ func (c jobNameFlags) control(
 		"last_round": reply.Rounds}, "job %s %s", c.Name, message)
 }
 
-// stopCommand is `choir job stop`.
+// stopCommand implements `choir job stop`.
 type stopCommand struct{ jobNameFlags }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (stopCommand) Help() string { return "Example: choir job stop purchase" }
 
 // Run stops the job.
 func (c *stopCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	return c.control(ctx, t, state.ActionStop, 0, "stops after the current round")
+	return c.control(ctx, t, state.ActionStop, 0, "will stop after the current round")
 }
 
-// pauseCommand is `choir job pause`.
+// pauseCommand implements `choir job pause`.
 type pauseCommand struct{ jobNameFlags }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (pauseCommand) Help() string { return "Example: choir job pause purchase" }
 
 // Run pauses the job.
 func (c *pauseCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	return c.control(ctx, t, state.ActionPause, 0, "rests after the current round")
+	return c.control(ctx, t, state.ActionPause, 0, "will pause after the current round")
 }
 
-// resumeCommand is `choir job resume`.
+// resumeCommand implements `choir job resume`.
 type resumeCommand struct{ jobNameFlags }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (resumeCommand) Help() string { return "Example: choir job resume purchase" }
 
 // Run resumes the job.
@@ -75,21 +75,21 @@ func (c *resumeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.control(ctx, t, state.ActionResume, 0, "continues")
 }
 
-// continueCommand is `choir job continue`.
+// continueCommand implements `choir job continue`.
 type continueCommand struct {
 	jobNameFlags
 	Rounds uint64 `help:"Extra rounds to train. 0 resumes a job that was stopped or has failed, and finishes its planned rounds." default:"0" placeholder:"N"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (continueCommand) Help() string {
 	return `A job that was stopped after round 5 of 10 trains five more rounds without --rounds, and six more
-with --rounds 1. A failed job tries the failed round again, up to max_attempts times. A finished
-job needs --rounds; its new rounds are numbered after its evaluation, and it publishes another
-release. Where the policy asks for approvals, a job with added rounds waits for a new one.
+with --rounds 1. A failed job retries the failed round, up to max_attempts times. A finished job
+requires --rounds; its new rounds are numbered after its evaluation round, and it publishes another
+release. If the privacy policy requires approvals, a job with added rounds waits for a new approval.
 
-A recurring job that rests begins its next run now. If it is private, masked or approved by an
-officer, it keeps its calendar, and only a failed run is tried again.
+A recurring job that is waiting for its next run starts that run now. However, if the job is
+private, masked or approved by an officer, it keeps its schedule, and only a failed run is retried.
 
 Example: choir job continue purchase --rounds 10`
 }
@@ -97,11 +97,11 @@ Example: choir job continue purchase --rounds 10`
 // Run continues the job.
 func (c *continueCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Rounds > 1e6 {
-		return usererr.Usage(fmt.Sprintf("--rounds is %d, want 0 to 1000000", c.Rounds), "")
+		return usererr.Usage(fmt.Sprintf("--rounds is %d; expected 0 to 1000000", c.Rounds), "")
 	}
 	err := c.control(ctx, t, state.ActionContinue, c.Rounds, "continues")
 	if rpc.Reason(err) == rpc.NoRounds {
-		return usererr.WithHint(err, "add --rounds N, the number of extra rounds")
+		return usererr.WithHint(err, "add --rounds N to train N extra rounds")
 	}
 	return err
 }

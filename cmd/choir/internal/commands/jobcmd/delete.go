@@ -8,16 +8,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// deleteCommand is `choir job delete`.
+// deleteCommand implements `choir job delete`.
 type deleteCommand struct {
 	jobNameFlags
 	Yes bool `help:"Do not ask for confirmation."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (deleteCommand) Help() string {
-	return `Deletes the rounds of a job that has ended, and their models. Its releases, its records in the
-audit log and its name stay.
+	return `Deletes the rounds of a job that has ended, along with their models. The job's releases and audit
+records are kept, and its name cannot be reused.
 
 Example: choir job delete purchase --yes`
 }
@@ -36,5 +36,5 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return client.JobError(c.Name, err)
 	}
 	return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "deleted": true},
-		"job %s is deleted; its releases and records stay", c.Name)
+		"deleted job %s; its releases and audit records are kept", c.Name)
 }

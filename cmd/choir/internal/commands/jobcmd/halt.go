@@ -8,20 +8,21 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// decisionFlags has the arguments of an officer's commands about a job.
+// decisionFlags holds the arguments of the commands with which a privacy officer approves or halts
+// a job.
 type decisionFlags struct {
 	jobNameFlags
 	Reason string `help:"A note for the audit log." placeholder:"TEXT"`
 }
 
-// haltCommand is `choir job halt`.
+// haltCommand implements `choir job halt`.
 type haltCommand struct{ decisionFlags }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (haltCommand) Help() string {
-	return `Stops the job after the current round, without a release. Operators cannot continue it
-until an officer approves it. Its earlier releases stay, but nobody can promote them or roll back
-to them.
+	return `Stops the job after the current round, without publishing a release. Operators cannot continue the
+job until an officer approves it. Its earlier releases are kept, but nobody can promote them or roll
+back to them.
 
 Example: choir job halt purchase --reason complaint --context olga`
 }
@@ -37,5 +38,5 @@ func (c *haltCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "halted_by": o.Name},
-		"job %s is halted and opens no further round", c.Name)
+		"halted job %s; it will start no more rounds", c.Name)
 }

@@ -1,22 +1,22 @@
-// Package jobcmd is `choir job`: it submits, follows, controls and approves training jobs. Package
-// jobfile reads their files.
+// Package jobcmd implements `choir job`, which submits, monitors, controls and approves training
+// jobs. Package jobfile reads the job files.
 package jobcmd
 
-// Command is `choir job`.
+// Command implements `choir job`.
 type Command struct {
 	Submit   submitCommand   `cmd:"" help:"Submit a job from a file."`
-	Update   updateCommand   `cmd:"" help:"Give a recurring job a grown schema or other settings."`
+	Update   updateCommand   `cmd:"" help:"Update a recurring job with an extended schema or new settings."`
 	List     listCommand     `cmd:"" help:"List jobs."`
 	Show     showCommand     `cmd:"" help:"Show a job and its rounds."`
-	Watch    WatchCommand    `cmd:"" help:"Follow a job until it ends."`
-	Model    modelCommand    `cmd:"" help:"Fetch the model of a round."`
+	Watch    WatchCommand    `cmd:"" help:"Follow a job's progress until it ends."`
+	Model    modelCommand    `cmd:"" help:"Download the model of a round."`
 	Stop     stopCommand     `cmd:"" help:"Stop a job after the current round."`
 	Pause    pauseCommand    `cmd:"" help:"Pause a job after the current round."`
 	Resume   resumeCommand   `cmd:"" help:"Resume a paused job."`
-	Continue continueCommand `cmd:"" help:"Train more rounds, or begin a recurring job's next run now."`
-	Regroup  regroupCommand  `cmd:"" help:"Give the nodes of a masked job new fixed sets. This can reveal single nodes."`
-	Approve  approveCommand  `cmd:"" help:"Approve a job, as an officer."`
-	Halt     haltCommand     `cmd:"" help:"Halt a job, as an officer."`
+	Continue continueCommand `cmd:"" help:"Train more rounds, or start a recurring job's next run now."`
+	Regroup  regroupCommand  `cmd:"" help:"Assign the nodes of a masked job to new fixed sets. This can reveal data of individual nodes."`
+	Approve  approveCommand  `cmd:"" help:"Approve a job, as a privacy officer."`
+	Halt     haltCommand     `cmd:"" help:"Halt a job, as a privacy officer."`
 	Keep     keepCommand     `cmd:"" help:"Set how many past models a job keeps."`
 	Delete   deleteCommand   `cmd:"" help:"Delete a job that has ended, and its models."`
 }

@@ -11,17 +11,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// keepCommand is `choir job keep`.
+// keepCommand implements `choir job keep`.
 type keepCommand struct {
 	jobNameFlags
 	Models uint32 `help:"How many past models to keep." required:"" placeholder:"N"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (keepCommand) Help() string {
-	return `Coordinators delete the models of older rounds. A new job keeps 8, or the number in keep_models of
-its file. Jobs that were submitted before this limit existed keep all their models until you set
-one.
+	return `Coordinators delete the models of older rounds. A new job keeps 8 models, unless its job file sets
+keep_models. Jobs that were submitted before this limit existed keep all their models until you set
+a limit.
 
 Example: choir job keep purchase --models 8`
 }
@@ -29,7 +29,7 @@ Example: choir job keep purchase --models 8`
 // Run changes how many models the job keeps.
 func (c *keepCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Models < 1 || c.Models > 1e6 {
-		return usererr.Usage(fmt.Sprintf("--models is %d, want 1 to 1000000", c.Models), "")
+		return usererr.Usage(fmt.Sprintf("--models is %d; expected 1 to 1000000", c.Models), "")
 	}
 	f, err := c.Open(t)
 	if err != nil {

@@ -10,10 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// listCommand is `choir job list`.
+// listCommand implements `choir job list`.
 type listCommand struct{ client.ListFlags }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (listCommand) Help() string { return "Example: choir job list" }
 
 // jobRow is a job as choir job list shows it.
@@ -24,7 +24,7 @@ type jobRow struct {
 	Round   uint64 `json:"round"`
 	Release uint64 `json:"release"`
 
-	Usage *timing.Usage `json:"usage,omitempty"` // of its present or last run, if it was measured
+	Usage *timing.Usage `json:"usage,omitempty"` // for the current or last run, if measured
 }
 
 // Run lists jobs.

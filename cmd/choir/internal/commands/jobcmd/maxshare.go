@@ -7,18 +7,20 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxShareView is the largest part of a masked sum that one node can be, in the rounds that are
-// shown.
+// maxShareView describes the largest share of a masked sum that a single node can contribute, over
+// the rounds that are shown.
 type maxShareView struct {
 	Node  string  `json:"node"`
 	Share float64 `json:"share"`
-	Round uint64  `json:"round"` // the last with that share
-	// the node's rows reach weight_cap, which did not limit that sum; Share is then 1
+	Round uint64  `json:"round"` // the last round with that share
+	// Unknown is true if the node has at least weight_cap rows and the cap did not apply to that
+	// sum. Share is then 1.
 	Unknown bool `json:"unknown,omitempty"`
-	Left    bool `json:"left,omitempty"` // the node left that round, and is not in its sum
+	Left    bool `json:"left,omitempty"` // the node left that round and is not in its sum
 }
 
-// newMaxShareView returns nil if no round has groups with shares.
+// newMaxShareView finds the largest share in a job's rounds. It returns nil if no group reports a
+// share.
 func newMaxShareView(s *choirv1.JobStatus) (v *maxShareView) {
 	for _, r := range s.Rounds {
 		for _, g := range r.Masking.GetGroups() {
@@ -39,22 +41,24 @@ func (v *maxShareView) text() []string {
 	if v == nil {
 		return nil
 	}
-	const uncapped = "weight_cap limits evaluations, statistics, counts and trees only on nodes " +
-		"with policy.max_share"
+	const uncapped = "weight_cap limits a node's share of evaluations, statistics, counts and trees " +
+		"only if the node sets policy.max_share"
 	percent := weight.Percent(v.Share)
 	switch {
 	case v.Unknown:
-		return []string{fmt.Sprintf("%s reaches weight_cap, so its share of the masked sum of round %d "+
-			"is unknown; raise the cap to see it, or bound it on the node", v.Node, v.Round), uncapped}
+		return []string{fmt.Sprintf("%s has at least weight_cap rows, so its share of the masked sum "+
+			"in round %d is unknown; raise weight_cap to see the share, or limit it on the node",
+			v.Node, v.Round), uncapped}
 	case v.Share <= weight.DominantShare:
-		return []string{fmt.Sprintf("a node with at most weight_cap rows can be at most %d %% of a "+
-			"masked sum", percent), uncapped}
+		return []string{fmt.Sprintf("a node with at most weight_cap rows contributes at most %d %% of "+
+			"a masked sum", percent), uncapped}
 	case v.Left:
-		return []string{fmt.Sprintf("%s left round %d, where it could have been %d %% of a masked sum; "+
-			"if its policy.max_share is the cause, choir node status there names a weight_cap that "+
-			"lets it take part", v.Node, v.Round, percent), uncapped}
+		return []string{fmt.Sprintf("%s left round %d, in which it could have contributed %d %% of a "+
+			"masked sum; if its policy.max_share is the cause, run choir node status on that node to see "+
+			"a weight_cap that would let it participate", v.Node, v.Round, percent), uncapped}
 	}
-	return []string{fmt.Sprintf("%s can be %d %% of a masked sum of round %d, so masks hide little "+
-		"of it; set weight_cap near the number of rows of its peers, and policy.max_share on %[1]s",
+	return []string{fmt.Sprintf("%s can contribute %d %% of a masked sum in round %d, so secure "+
+		"aggregation hides little of its contribution; set weight_cap close to the other nodes' row "+
+		"counts, and set policy.max_share on %[1]s",
 		v.Node, percent, v.Round), uncapped}
 }

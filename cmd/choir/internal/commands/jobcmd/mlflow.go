@@ -13,22 +13,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// tracker reports a job to MLflow. Without a server it does nothing.
+// tracker reports a job's progress to MLflow. It does nothing if server is nil.
 type tracker struct {
 	server  *mlflow.Server
 	stderr  io.Writer
 	cluster string
-	root    string // tells federations of the same name apart
+	root    string // distinguishes federations with the same name
 
 	run    *mlflow.Run // nil before the first status
-	round  uint64      // the last that was reported
-	model  []byte      // that it made
+	round  uint64      // the last round that was reported
+	model  []byte      // digest of that round's model
 	status mlflow.Status
-	// the release whose variants were reported, by its first blob
+	// released identifies the last release that was reported, by the blob id of its first variant.
 	released []byte
 }
 
-// reportStatus reports what is new in a status.
+// reportStatus reports to MLflow what has changed since the previous status.
 func (t *tracker) reportStatus(s *choirv1.JobStatus) {
 	if t.server == nil {
 		return
@@ -37,11 +37,12 @@ func (t *tracker) reportStatus(s *choirv1.JobStatus) {
 		t.run = t.server.Start(s.Name, t.root+" "+s.Name, t.stderr)
 	}
 	if plan := newPlanView(s); plan != nil {
-		plan.LastRound = plan.Rounds // a setting must not move with each run
+		plan.LastRound = plan.Rounds // logged settings must not change from run to run
 		t.run.Settings(plan)
 	}
 	t.reportRounds(s.Rounds)
-	// A tag stays until it is replaced, so each digest comes with its release, or with 0.
+	// MLflow keeps a tag until it is overwritten, so always set release together with model_digest.
+	// Release 0 means that the model is not released.
 	tags := map[string]any{"federation": t.cluster, "job": s.Name, "state": s.State,
 		"release": 0, "model_digest": hex.EncodeToString(t.model)}
 	if s.Epsilon > 0 {
@@ -61,7 +62,7 @@ func (t *tracker) reportStatus(s *choirv1.JobStatus) {
 		t.status = mlflow.Finished
 	case s.State == state.JobFinished, s.State == state.JobFailed:
 		t.status = mlflow.Failed
-	default: // it was stopped, or the command ends before it
+	default: // the job was stopped, or is still running when the command exits
 		t.status = mlflow.Killed
 	}
 }
@@ -77,7 +78,8 @@ func (t *tracker) reportRounds(rounds []*choirv1.RoundStatus) {
 	}
 }
 
-// reportVariants reports the figures of a release at the round that made its model.
+// reportVariants reports the metrics of a release's variants, using the round that produced the
+// model as the MLflow step.
 func (t *tracker) reportVariants(s *choirv1.JobStatus, variants []view.Variant) {
 	var at time.Time
 	for _, r := range s.Rounds {
@@ -98,7 +100,8 @@ func producedModel(r *choirv1.RoundStatus) bool {
 	return r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && r.State == state.PhaseClosed
 }
 
-// closedAt is the same for all who watch a job. It is zero if the round's time was not measured.
+// closedAt returns the time at which a round closed. It uses the coordinator's timings, so that all
+// watchers of a job report the same time. It returns the zero time if the round was not timed.
 func closedAt(r *choirv1.RoundStatus) time.Time {
 	if r.Time == nil {
 		return time.Time{}

@@ -14,20 +14,21 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// modelCommand is `choir job model`.
+// modelCommand implements `choir job model`.
 type modelCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Name  string `arg:"" help:"The job's name." identifier:""`
-	Round uint64 `help:"The round whose model to fetch. Default: the newest." placeholder:"N"`
-	To    string `help:"File to write. Default: NAME-roundN.safetensors here." placeholder:"FILE" type:"path"`
+	Round uint64 `help:"The round whose model to download. Default: the latest." placeholder:"N"`
+	To    string `help:"File to write. Default: NAME-roundN.safetensors in the current directory." placeholder:"FILE" type:"path"`
 	Force bool   `help:"Overwrite an existing file."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (modelCommand) Help() string {
-	return `Fetches the global model that a training round made. Use it for jobs that make no release, or to
-look at a job that still runs. choir model describe and choir model export take the file.
+	return `Downloads the model that a training round produced. Use it for jobs that publish no release, or to
+inspect a job that is still running. You can pass the file to choir model describe and choir model
+export.
 
 Example: choir job model kinds --to kinds.safetensors`
 }
@@ -67,7 +68,8 @@ func (c *modelCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// findRoundWithModel finds the closed training round with this number, or the newest one for 0.
+// findRoundWithModel returns the closed training round with the given number, or the latest one if
+// number is 0.
 func findRoundWithModel(s *choirv1.JobStatus, number uint64) (*choirv1.RoundStatus, error) {
 	for _, r := range slices.Backward(s.Rounds) {
 		if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.State != "closed" || number != 0 &&
@@ -75,15 +77,18 @@ func findRoundWithModel(s *choirv1.JobStatus, number uint64) (*choirv1.RoundStat
 			continue
 		}
 		if r.Deleted {
-			return nil, usererr.WithHint(fmt.Errorf("the model of round %d of job %s was deleted by retention",
-				r.Round, s.Name), "choir job keep sets how many models are kept")
+			return nil, usererr.WithHint(fmt.Errorf("the model of round %d of job %s was deleted, because "+
+				"the job keeps only its latest models",
+				r.Round, s.Name), "use choir job keep to set how many models the job keeps")
 		}
 		return r, nil
 	}
-	hint := fmt.Sprintf("choir job show %s lists its rounds", s.Name)
+	hint := fmt.Sprintf("run choir job show %s to list its rounds", s.Name)
 	if number == 0 {
-		return nil, usererr.WithHint(fmt.Errorf("job %s has closed no training round yet", s.Name), hint)
+		return nil, usererr.WithHint(fmt.Errorf("job %s has not completed a training round yet",
+			s.Name), hint)
 	}
-	return nil, usererr.WithHint(fmt.Errorf("job %s has closed no training round %d", s.Name, number),
+	return nil, usererr.WithHint(fmt.Errorf("job %s has no completed training round %d",
+		s.Name, number),
 		hint)
 }

@@ -14,25 +14,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// planView is how a job trains, with its defaults, in the keys of a job's file.
+// planView holds a job's training settings, including defaults, under the same keys as in a job
+// file.
 type planView struct {
 	fedavg.Settings
 	Personalise bool `json:"personalise,omitempty" yaml:"personalise"`
 
 	Rounds    uint64        `json:"-" yaml:"rounds"` // see configuredRounds
-	LastRound uint64        `json:"rounds" yaml:"-"` // as planned now
+	LastRound uint64        `json:"rounds" yaml:"-"` // the last round as currently planned
 	StopEarly job.StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
 	Release   string        `json:"release,omitempty" yaml:"release"`
 }
 
-// newPlanView returns nil if the status has no settings that this program can read.
+// newPlanView returns the settings in a job's status. It returns nil if the status has no settings
+// that this version of choir can read.
 func newPlanView(s *choirv1.JobStatus) *planView {
 	p := &planView{Rounds: configuredRounds(s), LastRound: s.LastRound, Personalise: s.Personalise,
 		StopEarly: job.StopEarlyOf(stopping.Rule{Patience: s.Patience, MinGain: s.MinGainPpm})}
 	if json.Unmarshal(s.Algorithm, &p.Settings) != nil {
 		return nil
 	}
-	// A file that left these out would get the codec and coarse histograms.
+	// Set these explicitly, because a job file that omits them gets compression and coarse
+	// histograms by default.
 	p.Compression.Codec = cmp.Or(p.Compression.Codec, job.NoCodec)
 	job.SetExactHistograms(&p.Settings)
 	if s.ReleasesBest {
@@ -41,9 +44,10 @@ func newPlanView(s *choirv1.JobStatus) *planView {
 	return p
 }
 
-// configuredRounds returns the rounds of a job's file: those of one run if it recurs, and otherwise
-// with those that operators added. The last planned round moves with each run and each early end,
-// so it serves only where the status has no terms.
+// configuredRounds returns the value of rounds for a job's file. For a recurring job, it is the
+// number of rounds per run. For other jobs, it includes the rounds that operators added.
+// s.LastRound changes with every run and with early stopping, so it is only a fallback for a status
+// without job terms.
 func configuredRounds(s *choirv1.JobStatus) uint64 {
 	t, err := termsOf(s)
 	if err != nil || t == nil || t.Rounds == 0 {
@@ -52,29 +56,31 @@ func configuredRounds(s *choirv1.JobStatus) uint64 {
 	return cmp.Or(t.EveryRounds, t.Rounds+t.Added)
 }
 
-// String returns one line of YAML. Long lists of layers are cut.
+// String returns the settings as one line of YAML. Long output, such as a long list of layers, is
+// truncated.
 func (p *planView) String() string {
 	const longest = 600
 	text, err := yamlfile.Inline(*p)
 	if err != nil || len(text) > longest {
-		return fmt.Sprintf("%.*s… (-o json has all)", longest, text)
+		return fmt.Sprintf("%.*s… (use -o json to see all)", longest, text)
 	}
 	return text
 }
 
-// termsCache fetches a job's terms, which the statuses of a watch lack.
+// termsCache fetches and caches a job's terms, which the statuses in a watch stream do not include.
 type termsCache struct {
 	fetch  func(context.Context) (*choirv1.JobStatus, error)
-	cached *choirv1.JobStatus // nil before the first answer
+	cached *choirv1.JobStatus // nil until the first successful fetch
 }
 
-// addTo gives a status the terms, which it fetches whenever the plan has moved. Until it has them,
-// it removes the status's settings, because their rounds would be wrong.
+// addTo adds the job terms to s. It fetches them again whenever the job's last round or settings
+// have changed. Until a fetch has succeeded, it clears the settings in s, because they would show
+// the wrong number of rounds.
 func (w *termsCache) addTo(ctx context.Context, s *choirv1.JobStatus) {
 	if w.cached == nil || w.cached.LastRound != s.LastRound ||
 		!bytes.Equal(w.cached.Algorithm, s.Algorithm) {
 		got, err := w.fetch(ctx)
-		if err == nil { // otherwise the next status tries again
+		if err == nil { // after an error, the next call retries
 			w.cached = got
 		}
 	}

@@ -10,27 +10,33 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// runView is the present or last run of a recurring job, and its next.
+// runView describes the current or last run of a recurring job, and when the next run starts.
 type runView struct {
-	Train       *windowView `json:"train,omitempty"` // absent: all rows
-	Validation  *windowView `json:"judge,omitempty"` // absent: all validation rows
-	FromScratch bool        `json:"anew,omitempty"`  // it begins with new statistics and a new model
-	Trial       bool        `json:"trial,omitempty"` // it follows another run at once
-	Lost        bool        `json:"lost,omitempty"`  // it was a trial, and the job does not keep its windows
-	Why         string      `json:"why,omitempty"`
-	Rows        int64       `json:"train_rows,omitempty"` // in Train, over all nodes; only once it has ended
+	Train      *windowView `json:"train,omitempty"` // nil means all rows
+	Validation *windowView `json:"judge,omitempty"` // nil means all validation rows
+	// FromScratch is true if the run starts with new statistics and a new model.
+	FromScratch bool `json:"anew,omitempty"`
+	// Trial is true if the run is a trial, which directly follows another run.
+	Trial bool `json:"trial,omitempty"`
+	// Lost is true if the run was a trial whose windows the job did not adopt.
+	Lost bool   `json:"lost,omitempty"`
+	Why  string `json:"why,omitempty"`
+	// Rows is the number of rows in Train across all nodes. It is set once the run has ended.
+	Rows int64 `json:"train_rows,omitempty"`
 
 	Next   time.Time `json:"next,omitzero"`
-	Failed uint32    `json:"failed,omitempty"` // runs in a row
+	Failed uint32    `json:"failed,omitempty"` // number of consecutive failed runs
 }
 
-// windowView is the newest share of the rows that each node had at a time, and all later ones.
+// windowView describes a window of recent rows: the newest fraction Share of the rows that each
+// node had at time At, plus all rows added since.
 type windowView struct {
 	Share float64   `json:"share"`
 	At    time.Time `json:"at"`
 }
 
-// newRunView returns nil if there is nothing to say, as of a job that runs once.
+// newRunView returns the run information in a job's status. It returns nil if there is none, as for
+// a job that runs only once.
 func newRunView(s *choirv1.JobStatus) *runView {
 	p := review.PlanOf(s.Plan)
 	v := runView{Train: newWindowView(p.Train), Validation: newWindowView(p.Judge),
@@ -39,7 +45,7 @@ func newRunView(s *choirv1.JobStatus) *runView {
 	if p.Why != review.Due {
 		v.Why = p.Why
 	}
-	if s.NextRunMs > 0 && s.FailedRuns == 0 { // otherwise the review may be of an earlier run
+	if s.NextRunMs > 0 && s.FailedRuns == 0 { // otherwise s.Review may describe an earlier run
 		v.Rows = s.Review.GetWindowRows()
 	}
 	if s.NextRunMs > 0 {
@@ -58,31 +64,31 @@ func newWindowView(w review.Window) *windowView {
 	return &windowView{float64(w.Newest) / review.WholePPM, time.UnixMilli(w.At).UTC()}
 }
 
-// text names the window by its rows, which are 0 if unknown. Its share would mislead: the window
-// has grown since, and nodes widen one that is too small.
+// text describes the window by its number of rows; rows is 0 if unknown. Printing Share would be
+// misleading, because the window has grown since At, and nodes widen a window that is too small.
 func (w *windowView) text(rows int64) string {
 	switch {
 	case w == nil:
 		return "all rows"
 	case rows == 0:
-		return "the newest rows"
+		return "the most recent rows"
 	}
-	return "the newest rows, about " + strconv.FormatInt(rows, 10) + " over all nodes"
+	return "the most recent rows, about " + strconv.FormatInt(rows, 10) + " across all nodes"
 }
 
-// windowText says what the job learns from and is judged on.
+// windowText describes the rows that the job trains on and is validated on.
 func (v *runView) windowText() []string {
 	train := v.Train.text(v.Rows)
 	switch {
 	case v.Lost:
 		return nil
 	case v.Train == v.Validation || v.Train != nil && v.Validation != nil && *v.Train == *v.Validation:
-		return []string{"learns from and is judged on " + train}
+		return []string{"the job trains and validates on " + train}
 	}
-	return []string{"learns from " + train, "is judged on " + v.Validation.text(0)}
+	return []string{"the job trains on " + train, "the job validates on " + v.Validation.text(0)}
 }
 
-// text says it in lines. v may be nil.
+// text returns the lines that describe the run. v may be nil.
 func (v *runView) text() (lines []string) {
 	if v == nil {
 		return nil
@@ -92,14 +98,14 @@ func (v *runView) text() (lines []string) {
 		if !v.Next.IsZero() {
 			is, trains = "was", "trained"
 		}
-		line := "its latest run " + trains + " anew, with new statistics"
+		line := "the latest run " + trains + " from scratch, with new statistics"
 		switch {
 		case v.Lost:
-			line = "its latest run was a trial, and lost"
+			line = "the latest run was a trial whose settings the job did not adopt"
 		case v.Trial && v.FromScratch:
-			line = "its latest run " + is + " a trial, and " + trains + " anew with new statistics"
+			line = "the latest run " + is + " a trial, and " + trains + " from scratch with new statistics"
 		case v.Trial:
-			line = "its latest run " + is + " a trial"
+			line = "the latest run " + is + " a trial"
 		}
 		if v.Why != "" {
 			line += ": " + string(format.ShowBidi([]byte(v.Why)))
@@ -108,10 +114,10 @@ func (v *runView) text() (lines []string) {
 	}
 	lines = append(lines, v.windowText()...)
 	if v.Failed > 0 {
-		lines = append(lines, format.Count(v.Failed, "run")+" in a row failed")
+		lines = append(lines, format.Count(v.Failed, "run")+" failed in a row")
 	}
 	if !v.Next.IsZero() {
-		lines = append(lines, "runs next at "+v.Next.Format(time.RFC3339))
+		lines = append(lines, "the next run starts at "+v.Next.Format(time.RFC3339))
 	}
 	return lines
 }

@@ -8,27 +8,29 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// regroupWarning is the price of a regrouping. The command prints it, also with --yes.
-const regroupWarning = `Sums over the old sets and the new ones can be subtracted. Coordinators can then work out, exactly,
-the label totals, evaluations and statistics of a node that has left or joined a set. The same holds
-for its histograms of trees and a recommender's item counts, which can show single rows. Readers of
-the audit log can work out some of this. It cannot be undone.
-Plain reports count as sums over single nodes. So nodes that have sent none get a set only if they
-are enough to hide each other; until then their rows are in no evaluation, statistics or tree.
-A regrouping also ends an officer's approval: a job that needs one waits for a new one.`
+// regroupWarning describes the privacy cost of regrouping. The command always prints it, even with
+// --yes.
+const regroupWarning = `Sums over the old sets can be subtracted from sums over the new sets. Coordinators can then compute
+the exact label totals, evaluations and statistics of any node that has left or joined a set. The
+same applies to that node's tree histograms and recommender item counts, which can reveal individual
+rows. Anyone who reads the audit log can compute some of this too. Regrouping cannot be undone.
+An unmasked report is a sum over a single node, so it can be subtracted in the same way. Nodes that
+have never sent one therefore get a set only if there are enough of them to hide each other. Until
+then, their rows are excluded from evaluations, statistics and trees.
+Regrouping also cancels an officer's approval: a job that requires approval waits for a new one.`
 
-// regroupCommand is `choir job regroup`.
+// regroupCommand implements `choir job regroup`.
 type regroupCommand struct {
 	jobNameFlags
 	Yes bool `help:"Do not ask for confirmation."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (regroupCommand) Help() string {
-	return `A masked job sums evaluations and statistics only over fixed sets of nodes. A set counts only while
-all its members take part. Regroup the job if a member has moved, or is gone for good. From the next
-round on, the nodes of incomplete sets and nodes without a set get new ones, or join a whole set.
-An update that switches a job to masks waits for this command, too.
+	return `A job with secure aggregation sums evaluations and statistics only over fixed sets of nodes. A set
+is counted only while all its members participate. Regroup the job if a member has moved or has left
+permanently. From the next round on, nodes in incomplete sets and nodes without a set form new sets
+or join a complete set. A job update that enables secure aggregation also waits for this command.
 
 ` + regroupWarning + `
 
@@ -41,5 +43,5 @@ func (c *regroupCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.Confirm(t, c.Yes, "regroup job "+c.Name+"?"); err != nil {
 		return err
 	}
-	return c.control(ctx, t, state.ActionRegroup, 0, "forms new sets in its next round")
+	return c.control(ctx, t, state.ActionRegroup, 0, "will form new sets in its next round")
 }

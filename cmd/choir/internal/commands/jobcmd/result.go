@@ -13,30 +13,32 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// endText explains how the training ended. With min_gain the coordinator's notes say why.
+// endText returns lines that explain how training ended. If the job sets min_gain, the
+// coordinator's notes already give the reason for stopping early.
 func (v *jobView) endText() []string {
 	if v.EarlyRound == 0 || v.Plan != nil && v.Plan.StopEarly.MinGain > 0 {
 		return v.Notes
 	}
 	return append([]string{fmt.Sprintf(
-		"training ended early, with round %d: no round since %d was better (stop_early)",
+		"training stopped early at round %d: no improvement since round %d (stop_early)",
 		v.EarlyRound, v.BestRound)}, v.Notes...)
 }
 
-// failureHint says what to do about a job that did not finish.
+// failureHint returns the hint for a job that did not finish.
 func (v *jobView) failureHint() string {
 	if !v.why.Has(reasons.TrainingDiverged) && !v.why.Has(reasons.StepDiverged) {
-		return "choir job show " + v.Name + " tells its rounds"
+		return "run choir job show " + v.Name + " to see its rounds"
 	}
 	hint := "submit the job under another name; " + stopping.DivergenceHint
 	if v.BestRound > 0 {
-		hint += fmt.Sprintf("; choir job model %s --round %d fetches its best model", v.Name, v.BestRound)
+		hint += fmt.Sprintf("; run choir job model %s --round %d to download its best model",
+			v.Name, v.BestRound)
 	}
 	return hint
 }
 
-// qualityText says how good the released variants are, and adds a line if an earlier round was
-// better.
+// qualityText returns lines with the metrics of the released variants. It adds a line if an earlier
+// round had a better model.
 func (v *jobView) qualityText() (lines []string) {
 	if !view.AnyPublished(v.Variants) {
 		return nil
@@ -60,14 +62,14 @@ func (v *jobView) qualityText() (lines []string) {
 		each = append(each, text)
 	}
 	if v.Variants[0].Synthetic {
-		return []string{first.Title + " on made-up rows: " + strings.Join(each, ", "), view.SyntheticNote}
+		return []string{first.Title + " on synthetic rows: " + strings.Join(each, ", "), view.SyntheticNote}
 	}
 	lines = append(lines, first.Title+" on validation rows: "+strings.Join(each, ", "))
 	if others := v.Variants[0].Metrics.Others(); others != "" {
 		lines = append(lines, v.Variants[0].Name+": "+others)
 	}
 	if own := v.Variants[0].Metrics.OfTrainers(); own != "" {
-		lines = append(lines, v.Variants[0].Name+", by the trainers: "+own)
+		lines = append(lines, v.Variants[0].Name+", as reported by the trainers: "+own)
 	}
 	for _, f := range v.Variants[0].Metrics.Figures {
 		if f.Key == "r2" && f.Millionths < 0 {
@@ -80,16 +82,17 @@ func (v *jobView) qualityText() (lines []string) {
 	}
 	if better {
 		lines = append(lines,
-			fmt.Sprintf("round %d was better, with %s %s; to publish the best model, "+
-				"set release: best in the job's file; to fetch this one, use choir job model %s --round %d",
+			fmt.Sprintf("round %d was better, with %s %s; to publish the best model, set release: best in "+
+				"the job file; to download that round's model, run choir job model %s --round %d",
 				round, best.Title, bestText, v.Name, round))
 	}
 	return lines
 }
 
-// bestRound returns the training round whose model was the best, with its first figure, or 0 if
-// none was measured. Each round measures the model of the round before. A masked round counts only
-// if it measured as many rows as the release has, since other sets of nodes give other figures.
+// bestRound returns the training round that produced the best model, and that model's primary
+// metric. It returns 0 if no model was evaluated. Each round evaluates the model of the previous
+// round. A masked round is considered only if it evaluated the same number of rows as the release
+// did, because metrics from different sets of nodes are not comparable.
 func (v *jobView) bestRound() (round uint64, best *choirv1.Figure) {
 	made := uint64(0)
 	for _, r := range v.Rounds {
@@ -105,7 +108,8 @@ func (v *jobView) bestRound() (round uint64, best *choirv1.Figure) {
 	return round, best
 }
 
-// withheldText says why each variant has missed its gate, and what to do about it.
+// withheldText returns lines that explain why each withheld variant failed its quality gate, and
+// how to fix that.
 func (v *jobView) withheldText() (lines []string) {
 	if !view.AnyPublished(v.Variants) {
 		return nil

@@ -17,21 +17,21 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// showCommand is `choir job show`.
+// showCommand implements `choir job show`.
 type showCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Name string `arg:"" help:"The job's name." identifier:""`
-	Last *int   `help:"Show only the latest N attempts at rounds; 0 shows all that the job keeps. A recurring job keeps the last 512 or more, and choir audit log has the rest. Default: 100 in a table, all in JSON." placeholder:"N"`
+	Last *int   `help:"Show only the last N round attempts; 0 shows all stored attempts. A recurring job stores at least its last 512; earlier ones are in the audit log. Default: 100 in a table, all in JSON." placeholder:"N"`
 }
 
-// defaultTableRounds is the default number of attempts in a table.
+// defaultTableRounds is the number of round attempts that the table shows by default.
 const defaultTableRounds = 100
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (showCommand) Help() string { return "Example: choir job show purchase --last 10" }
 
-// maxAttempts is how many attempts to show; 0 means all.
+// maxAttempts returns the number of round attempts to show; 0 means all.
 func (c *showCommand) maxAttempts() int {
 	switch {
 	case c.Last != nil:
@@ -45,7 +45,7 @@ func (c *showCommand) maxAttempts() int {
 // Run shows a job.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.maxAttempts() < 0 {
-		return usererr.Usage(fmt.Sprintf("--last is %d, want 0 or more", c.maxAttempts()), "")
+		return usererr.Usage(fmt.Sprintf("--last is %d; expected 0 or more", c.maxAttempts()), "")
 	}
 	f, err := c.Open(t)
 	if err != nil {
@@ -70,7 +70,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		parenthesized(v.Reason), v.releaseText())
 	if v.Terms != nil {
 		fmt.Fprint(t.Out, v.Terms)
-	} else if s.Terms != "" { // older coordinators tell less, or nothing
+	} else if s.Terms != "" { // older coordinators send only a summary, or nothing
 		fmt.Fprintln(t.Out, s.Terms)
 	}
 	if v.ApprovedBy != "" {
@@ -94,41 +94,43 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintln(t.Out, f)
 	}
 	for _, n := range v.LeftOut {
-		fmt.Fprintf(t.Out, "%s is left out: %s\n", n.Node, n.Reason)
+		fmt.Fprintf(t.Out, "%s is excluded: %s\n", n.Node, n.Reason)
 	}
 	if i := slices.IndexFunc(v.Rounds, func(r roundView) bool { return r.Cut > 0 }); i >= 0 {
 		fmt.Fprintf(t.Out,
-			"since round %d compression.range has been too small: %.3g %% of the updates' coordinates "+
-				"were cut in that round; set a larger range\n",
+			"compression.range has been too small since round %d: %.3g %% of the updates' coordinates "+
+				"were clipped in that round; set a larger range\n",
 			v.Rounds[i].Round, 100*v.Rounds[i].Cut)
 	}
 	if i := slices.IndexFunc(v.Rounds, func(r roundView) bool { return r.Erased > 0 }); i >= 0 {
 		fmt.Fprintln(t.Out, v.Rounds[i].zeroedText())
 	}
 	if s.Earlier > 0 {
-		fmt.Fprintf(t.Out, "%d earlier attempts at rounds are not shown; --last 0 shows them\n",
+		fmt.Fprintf(t.Out, "%d earlier round attempts are not shown; use --last 0 to show them\n",
 			s.Earlier)
 	}
 	return v.printRounds(t.Out)
 }
 
-// termsOf returns a job's terms, nil if the coordinator is too old to send their records.
+// termsOf returns a job's terms. It returns nil if the coordinator is too old to send their audit
+// records.
 func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
 	records, err := (&audit.Bundle{Records: s.TermRecords}).Decoded()
 	if err != nil {
 		return nil, usererr.WithHint(fmt.Errorf("terms of job %s: %w", s.Name, err),
-			"upgrade this program")
+			"upgrade choir on this machine")
 	}
 	return oversight.TermsOf(records, s.Name), nil
 }
 
-// printRounds prints a line for each attempt. Times, groups and the metrics of trainers have
-// columns only if the job has some.
+// printRounds prints a table with one row per attempt. The columns for times, groups and trainer
+// metrics appear only if the job has such data.
 func (v *jobView) printRounds(out io.Writer) error {
-	head := []string{"ROUND", "ATTEMPT", "KIND", "STATE", "INVITED", "ACCEPTED", "REJECTED", "BEFORE"}
+	head := []string{"ROUND", "ATTEMPT", "KIND", "STATE", "INVITED", "ACCEPTED", "REJECTED",
+		"METRIC BEFORE"}
 	timed := slices.ContainsFunc(v.Rounds, func(r roundView) bool { return r.Time != nil })
 	if timed {
-		head = append(head, "TIME", "FOR NODES", "WAITED FOR")
+		head = append(head, "TIME", "NODE TIME", "WAITED FOR")
 	}
 	masked := slices.ContainsFunc(v.Rounds, func(r roundView) bool { return r.Masking != nil })
 	if masked {

@@ -11,15 +11,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// straggler is a node for which a round waits.
+// straggler is a node that the open round is waiting for.
 type straggler struct {
 	Node    string `json:"node"`
 	Stage   string `json:"stage"`           // unknown, downloading, computing or uploading
 	Job     string `json:"job,omitempty"`   // set if the node is busy with another job
-	Done    uint64 `json:"done,omitempty"`  // bytes of its transfer
-	Total   uint64 `json:"total,omitempty"` // bytes
-	Stalled uint64 `json:"stalled_seconds"` // since its last progress
-	Away    bool   `json:"away,omitempty"`  // it has no connection
+	Done    uint64 `json:"done,omitempty"`  // bytes transferred so far
+	Total   uint64 `json:"total,omitempty"` // size of the transfer in bytes
+	Stalled uint64 `json:"stalled_seconds"` // seconds since the node last made progress
+	Away    bool   `json:"away,omitempty"`  // the node is not connected
 }
 
 func newStragglers(s *choirv1.JobStatus) (out []straggler) {
@@ -42,7 +42,7 @@ func newStragglers(s *choirv1.JobStatus) (out []straggler) {
 func (n straggler) String() string {
 	text := n.Stage
 	if text == "unknown" {
-		text = "it has reported no progress"
+		text = "no progress reported"
 	}
 	if n.Job != "" {
 		text += " for job " + n.Job
@@ -51,7 +51,7 @@ func (n straggler) String() string {
 		text += fmt.Sprintf(", %s of %s (%d %%)", format.Bytes(n.Done), format.Bytes(n.Total),
 			100*n.Done/n.Total)
 	}
-	if n.Stalled >= 20 { // reports come some seconds apart
+	if n.Stalled >= 20 { // shorter gaps between progress reports are normal
 		text += fmt.Sprintf(", stalled for %d s", n.Stalled)
 	}
 	if n.Away {
@@ -60,21 +60,23 @@ func (n straggler) String() string {
 	return n.Node + ": " + text
 }
 
-// stragglersText names the first nodes for which the open round waits.
+// stragglersText lists the first five nodes that the open round is waiting for, and counts the
+// rest.
 func (v *jobView) stragglersText() (lines []string) {
 	for _, n := range v.Slow[:min(len(v.Slow), 5)] {
-		lines = append(lines, "waits for "+n.String())
+		lines = append(lines, "waiting for "+n.String())
 	}
 	if more := int(v.SlowNodes) - len(lines); more > 0 {
-		lines = append(lines, "waits for "+format.Count(more, "more node"))
+		lines = append(lines, "waiting for "+format.Count(more, "more node"))
 	}
 	return lines
 }
 
-// stragglerInterval is the least time between two lists of slow nodes.
+// stragglerInterval is the minimum time between two printed lists of slow nodes.
 const stragglerInterval = 10 * time.Second
 
-// printStragglers prints the slow nodes if they have changed, but not too often.
+// printStragglers prints the slow nodes if the list has changed, at most once per
+// stragglerInterval.
 func (w *watcher) printStragglers(v jobView, now time.Time) error {
 	lines := v.stragglersText()
 	if len(lines) == 0 || slices.Equal(lines, w.stragglerLines) ||

@@ -11,28 +11,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// submitCommand is `choir job submit`.
+// submitCommand implements `choir job submit`.
 type submitCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	jobfile.Overrides
-	File string `arg:"" help:"A job's YAML file, or an experiment's." type:"path"`
+	File string `arg:"" help:"A YAML job file or experiment file." type:"path"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (submitCommand) Help() string {
-	return `deploy/local/job.yaml is an example, and docs/reference/configuration.md explains all keys.
-Paths in a job file are relative to the file.
+	return `See deploy/local/job.yaml for an example, and docs/reference/configuration.md for all keys. Paths in
+a job file are relative to the file.
 
-A job that names none of architecture, local and strategy gets settings that suit its schema.
-Without rounds it trains until it stops improving, and releases its best round. The command prints
-what it chose, and the job keeps that. If the federation has older nodes or coordinators, the job
-gets the earlier defaults.
+If the job sets none of the keys architecture, local and strategy, choir chooses settings that suit
+its schema. If it does not set rounds, it trains until the model stops improving and releases the
+best round's model. The command prints the chosen settings, and the job keeps them. If the
+federation has older nodes or coordinators, the job gets the defaults of earlier versions.
 
-You can also submit an experiment's file, which choir simulate run tries out. The job takes its
+You can also submit an experiment file, as used by choir simulate run. The job uses the experiment's
 rounds, its first seed, cohort.nodes as goal, fleet.least as minimum_cohort, fleet.over_selection,
-and the sections from architecture to privacy. Nodes use their own data and evaluation; --schema
-says what the columns mean.
+and the sections from architecture to privacy. Nodes train and evaluate on their own data; use
+--schema to describe its columns.
 
 Example: choir job submit job.yaml`
 }
@@ -58,7 +58,7 @@ func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.PrintJSON(t.Out, map[string]any{"name": spec.Name, "plan": plan})
 	}
 	if req.Resolved {
-		fmt.Fprintln(t.Err, "choir: with defaults, the job's settings are", plan)
+		fmt.Fprintln(t.Err, "choir: the job's settings, including defaults, are", plan)
 	} else if note := req.CompressionNote(); note != "" {
 		fmt.Fprintln(t.Err, "choir:", note)
 	}
@@ -67,7 +67,7 @@ func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		atMost = "at most "
 	}
 	_, err = fmt.Fprintf(t.Out,
-		"job %s is submitted with %s%d rounds; follow it with choir job watch %s\n",
+		"submitted job %s with %s%d rounds; follow it with choir job watch %s\n",
 		spec.Name, atMost, spec.Rounds, spec.Name)
 	return err
 }

@@ -8,7 +8,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// trainerFailure has the last lines of a node's trainer, which its owner shares.
+// trainerFailure holds the last output lines of a node's failed external trainer, if the node owner
+// has chosen to share them.
 type trainerFailure struct {
 	Node  string    `json:"node"`
 	Round uint64    `json:"round"`
@@ -23,9 +24,11 @@ func newTrainerFailures(s *choirv1.JobStatus) (all []trainerFailure) {
 	return all
 }
 
-// String marks each line, so that none passes for the command's own.
+// String formats the failure. It prefixes each line of trainer output, so that the line cannot be
+// mistaken for choir's own output.
 func (f trainerFailure) String() string {
-	text := fmt.Sprintf("the trainer of %s failed in round %d, at %s; its last lines may hold rows:",
+	text := fmt.Sprintf("the trainer on %s failed in round %d at %s; its last output follows and "+
+		"may contain private rows:",
 		format.OneLine(f.Node), f.Round, f.Time.Format(time.RFC3339))
 	for _, line := range f.Lines {
 		text += "\n  | " + format.OneLine(line)

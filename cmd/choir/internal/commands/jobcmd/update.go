@@ -16,29 +16,31 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// updateCommand is `choir job update`.
+// updateCommand implements `choir job update`.
 type updateCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	jobfile.Overrides
 	Name string `arg:"" help:"The job's name." identifier:""`
-	File string `arg:"" help:"The job's YAML file, with the changes." type:"path"`
+	File string `arg:"" help:"The changed YAML job file." type:"path"`
 
-	RenewStatistics bool `help:"Ask for terms that let a masked or private job gather its statistics again, and a masked one use windows and trials. An update that trains anew asks for them anyway."`
-	Narrow          bool `help:"Allow a schema that lacks columns, values or a part of a range that the job's schema has."`
+	RenewStatistics bool `help:"Request job terms that let a masked or private job recompute its statistics, and that let a masked job use windows of recent rows and trial runs. An update that retrains from scratch always requests these terms."`
+	Narrow          bool `help:"Allow a schema that removes columns or values from the job's schema, or narrows a range."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (updateCommand) Help() string {
-	return `Reads the file as choir job submit does, and prints what changes. A run under way ends under its old
-settings. A second update replaces a pending one, and the job's present file withdraws it. Once an
-officer has approved an update that narrows the terms, it stays, and no round opens without it.
+	return `Reads the file in the same way as choir job submit, and prints the changes. A run in progress
+finishes with its old settings. A second update replaces a pending one. To withdraw a pending
+update, pass the job's current file. Once an officer has approved an update that narrows the job
+terms, it cannot be withdrawn, and no round starts without it.
 
-With another schema or architecture the next run trains anew. Its model must still beat the served
-one, if the two can be compared. Name, model, table and label stay, and protection cannot get
-weaker. If the update goes beyond the approved terms, it waits for an officer while the job goes on
-as before. Stronger masks end a run under way, and a switch to masks waits for choir job regroup.
-After --schema, name that schema in the job's file, too.
+If the schema or architecture changes, the next run trains from scratch. Its model must still beat
+the served model, if the two are comparable. The name, model, table and label cannot change, and
+privacy protection cannot be weakened. An update that exceeds the approved terms waits for an
+officer's approval, while the job continues with its old settings. Stronger secure aggregation
+settings end a run in progress, and enabling secure aggregation waits for choir job regroup. If you
+use --schema, also set that schema in the job file.
 
 Example: choir job update purchase job.yaml --schema grown.yaml`
 }
@@ -50,8 +52,8 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return c.addSchemaHint(err)
 	}
 	if file.Spec.Name != c.Name {
-		return usererr.WithHint(fmt.Errorf("%s is the file of job %s, not of %s", c.File, file.Spec.Name,
-			c.Name), "write name: "+c.Name+" in it, or start another job with choir job submit")
+		return usererr.WithHint(fmt.Errorf("%s defines job %s, not %s", c.File, file.Spec.Name,
+			c.Name), "set name: "+c.Name+" in the file, or start a new job with choir job submit")
 	}
 	f, err := c.Open(t)
 	if err != nil {
@@ -67,36 +69,37 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	v := newUpdateView(reply.Update)
 	if c.Schema != "" && v.Pending {
-		fmt.Fprintf(t.Err, "choir: later updates need this schema, too: write schema: %s in %s\n",
+		fmt.Fprintf(t.Err, "choir: later updates also need this schema; set schema: %s in %s\n",
 			c.Schema, c.File)
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, struct {
 			Name    string `json:"name"`
-			Changed bool   `json:"changed"` // by this command
+			Changed bool   `json:"changed"` // whether this command changed anything
 			*updateView
 		}{c.Name, !reply.Update.Repeated, v})
 	}
 	switch {
 	case !v.Pending && reply.Update.Repeated:
-		fmt.Fprintf(t.Out, "job %s has these settings already; nothing changes\n", c.Name)
+		fmt.Fprintf(t.Out, "job %s already has these settings; nothing was changed\n", c.Name)
 	case !v.Pending:
-		fmt.Fprintf(t.Out, "job %s keeps its settings; its pending update is withdrawn\n", c.Name)
+		fmt.Fprintf(t.Out, "job %s keeps its settings; its pending update was withdrawn\n", c.Name)
 	case reply.Update.Repeated:
-		fmt.Fprintf(t.Out, "job %s has this update already:\n", c.Name)
+		fmt.Fprintf(t.Out, "job %s already has this update:\n", c.Name)
 	default:
-		fmt.Fprintf(t.Out, "job %s is updated:\n", c.Name)
+		fmt.Fprintf(t.Out, "updated job %s:\n", c.Name)
 	}
 	v.print(t.Out)
 	return nil
 }
 
-// addSchemaHint replaces the error of reading the job's file if that is a schema.
+// addSchemaHint returns a more helpful error than err if the user passed a schema instead of a job
+// file. Otherwise it returns err.
 func (c *updateCommand) addSchemaHint(err error) error {
 	if _, notSchema := rowsfile.ReadSchema(c.File); notSchema != nil {
 		return err
 	}
-	return usererr.WithHint(fmt.Errorf("%s is a schema, not a job's file", c.File),
+	return usererr.WithHint(fmt.Errorf("%s is a schema, not a job file", c.File),
 		fmt.Sprintf("run choir job update %s JOBFILE --schema %s", c.Name, c.File))
 }
 
@@ -105,9 +108,10 @@ type updateView struct {
 	Pending     bool         `json:"pending"`
 	Changes     []changeView `json:"changes"`
 	FromScratch bool         `json:"trains_anew"`
-	Replaces    bool         `json:"replaces_release"` // without a comparison
-	Waits       string       `json:"waits,omitempty"`
-	Begins      time.Time    `json:"begins,omitzero"`
+	// Replaces is true if the new model is released without being compared with the served one.
+	Replaces bool      `json:"replaces_release"`
+	Waits    string    `json:"waits,omitempty"`
+	Begins   time.Time `json:"begins,omitzero"`
 }
 
 type changeView struct {
@@ -134,7 +138,8 @@ func (v *updateView) printChanges(out io.Writer) {
 	}
 }
 
-// print says what changes, and when. It prints nothing unless an update is pending.
+// print prints the update's changes and when they take effect. It prints nothing if no update is
+// pending.
 func (v *updateView) print(out io.Writer) {
 	if !v.Pending {
 		return
@@ -144,16 +149,20 @@ func (v *updateView) print(out io.Writer) {
 	case v.Waits != "":
 		fmt.Fprintln(out, "the update waits", v.Waits)
 	case v.Begins.IsZero():
-		fmt.Fprintln(out, "it takes effect with the next run; the present one keeps the old settings")
+		fmt.Fprintln(out, "the update takes effect with the next run; the current run keeps the old "+
+			"settings")
 	case v.Begins.After(clock.Now()):
-		fmt.Fprintln(out, "it takes effect with the next run, at", v.Begins.Format("2006-01-02 15:04 MST"))
+		fmt.Fprintln(out, "the update takes effect with the next run, at",
+			v.Begins.Format("2006-01-02 15:04 MST"))
 	default:
-		fmt.Fprintln(out, "it takes effect with the next run, which begins now")
+		fmt.Fprintln(out, "the update takes effect with the next run, which starts now")
 	}
 	switch {
 	case v.Replaces:
-		fmt.Fprintln(out, "that run's model is released without a comparison with an earlier one")
+		fmt.Fprintln(out, "that run's model will be released without being compared with an "+
+			"earlier release")
 	case v.FromScratch:
-		fmt.Fprintln(out, "that run trains anew; its model is released if it beats the served one")
+		fmt.Fprintln(out, "that run trains from scratch; its model will be released if it beats the "+
+			"served model")
 	}
 }

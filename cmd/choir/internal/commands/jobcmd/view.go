@@ -16,7 +16,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// jobView is a job in JSON.
+// jobView is a job as choir job show and choir job watch print it, as text or JSON.
 type jobView struct {
 	Name    string         `json:"name"`
 	State   string         `json:"state"`
@@ -26,8 +26,9 @@ type jobView struct {
 	Rounds  []roundView    `json:"rounds"`
 	LeftOut []excludedNode `json:"left_out,omitempty"`
 
-	Slow      []straggler `json:"slow,omitempty"`       // the nodes that are furthest behind
-	SlowNodes uint32      `json:"slow_nodes,omitempty"` // how many nodes the open round waits for
+	Slow []straggler `json:"slow,omitempty"` // the nodes that are furthest behind
+	// SlowNodes is the number of nodes that the open round is waiting for.
+	SlowNodes uint32 `json:"slow_nodes,omitempty"`
 
 	EarlyRound uint64 `json:"early_round,omitempty"` // last round before stop_early ended the job
 	BestRound  uint64 `json:"best_round,omitempty"`
@@ -35,37 +36,40 @@ type jobView struct {
 	ReleasedRound uint64 `json:"released_round,omitempty"` // round of the published model
 	releasesBest  bool
 
-	ReleaseRecalled bool `json:"release_recalled,omitempty"` // the reason says what nodes get
+	// ReleaseRecalled is true if the release was recalled. Reason then explains what nodes serve.
+	ReleaseRecalled bool `json:"release_recalled,omitempty"`
 
-	Terms *oversight.Terms `json:"terms,omitempty"` // older coordinators do not send it
+	Terms *oversight.Terms `json:"terms,omitempty"` // nil with older coordinators
 
 	Purpose    string  `json:"purpose,omitempty"`
 	ApprovedBy string  `json:"approved_by,omitempty"`
-	Epsilon    float64 `json:"epsilon,omitempty"` // most that a node has spent in this job
-	// with shared noise, the epsilon if peers were honest
+	Epsilon    float64 `json:"epsilon,omitempty"` // the maximum that any node has spent in this job
+	// HonestPeers is the epsilon of a job with shared noise, assuming that the other nodes are
+	// honest.
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
 
-	Plan   *planView   `json:"plan,omitempty"`   // older coordinators do not send it
-	Update *updateView `json:"update,omitempty"` // only if one is pending
-	Notes  []string    `json:"notes,omitempty"`  // how the training ended, and what to do about it
+	Plan   *planView   `json:"plan,omitempty"`   // nil with older coordinators
+	Update *updateView `json:"update,omitempty"` // nil unless an update is pending
+	Notes  []string    `json:"notes,omitempty"`  // how training ended, and suggested next steps
 
-	Run *runView       `json:"run,omitempty"` // of a recurring job
-	Fit *schemafit.Job `json:"fit,omitempty"` // absent if all rows fit; the notes word it
+	Run *runView `json:"run,omitempty"` // set only for recurring jobs
+	// Fit is nil if all rows fit the schema. Otherwise Notes also describes the mismatch.
+	Fit *schemafit.Job `json:"fit,omitempty"`
 
-	TrainerFailures []trainerFailure `json:"trainer_failures,omitempty"` // only for operators
+	TrainerFailures []trainerFailure `json:"trainer_failures,omitempty"` // sent only to operators
 
-	Share *maxShareView `json:"largest_share,omitempty"` // of a masked job
+	Share *maxShareView `json:"largest_share,omitempty"` // set only for masked jobs
 
-	// variants of its last release, published or not
+	// Variants lists the variants of the job's last release, including withheld ones.
 	Variants []view.Variant `json:"variants,omitempty"`
 
-	Usage      *timing.Usage `json:"usage,omitempty"`       // of its present or last run, if measured
-	TotalUsage *timing.Usage `json:"total_usage,omitempty"` // if it has had several runs
+	Usage      *timing.Usage `json:"usage,omitempty"`       // for the current or last run, if measured
+	TotalUsage *timing.Usage `json:"total_usage,omitempty"` // set if the job has had several runs
 
-	why *reasons.Reason // Reason with its code
+	why *reasons.Reason // structured form of Reason, including its code
 }
 
-// excludedNode is a node that is present but not invited.
+// excludedNode is a node that is online but not invited to the job's rounds.
 type excludedNode struct {
 	Node   string `json:"node"`
 	Reason string `json:"reason"`
@@ -81,15 +85,17 @@ type roundView struct {
 	Invited  uint32 `json:"invited"`
 	Accepted uint32 `json:"accepted"`
 	Rejected uint32 `json:"rejected"`
-	// figures of the model before the round, on the nodes' validation rows
+	// Metrics holds the metrics of the round's starting model on the nodes' validation rows.
 	Metrics metricfmt.Quality `json:"metrics"`
-	// share of the updates' coordinates that lay outside compression.range
+	// Cut is the fraction of the updates' coordinates that were outside compression.range and were
+	// clipped.
 	Cut float64 `json:"cut"`
-	// share of the coordinates that a coarse grid rounded to zero in all updates
+	// Erased is the fraction of coordinates that a coarse quantisation grid rounded to zero in all
+	// updates.
 	Erased float64 `json:"erased,omitempty"`
 
 	Masking *groups.Attempt `json:"masking,omitempty"`
-	Time    *timing.Round   `json:"time,omitempty"` // absent if it was not measured
+	Time    *timing.Round   `json:"time,omitempty"` // nil if the round was not timed
 }
 
 func newJobView(s *choirv1.JobStatus) jobView {
@@ -120,7 +126,8 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	return v
 }
 
-// stepText says how far the open round is, if it is masked.
+// stepText describes the current step of the open round. It returns nil unless the round uses
+// secure aggregation.
 func (v *jobView) stepText() []string {
 	if len(v.Rounds) == 0 {
 		return nil
@@ -129,7 +136,7 @@ func (v *jobView) stepText() []string {
 	if r.Masking == nil || r.Masking.Step == "" {
 		return nil
 	}
-	return []string{fmt.Sprintf("round %d is at the step %s%s", r.Round, r.Masking.Step,
+	return []string{fmt.Sprintf("round %d is at step %s%s", r.Round, r.Masking.Step,
 		parenthesized(r.Masking.Summary()))}
 }
 
@@ -145,7 +152,8 @@ func (v *jobView) releaseText() string {
 	case v.Release == 0 || v.ReleaseRecalled:
 		return ""
 	case v.ReleasedRound > 0 && v.ReleasedRound != v.Round:
-		return fmt.Sprintf(", published as release %d, the model of round %d", v.Release, v.ReleasedRound)
+		return fmt.Sprintf(", published as release %d (the model of round %d)",
+			v.Release, v.ReleasedRound)
 	}
 	return fmt.Sprintf(", published as release %d", v.Release)
 }
@@ -154,7 +162,7 @@ func (v *jobView) epsilonText() string {
 	text := fmt.Sprintf("each node has spent at most epsilon %.3f in this job",
 		math.Ceil(v.Epsilon*1e3)/1e3)
 	if v.HonestPeers > 0 {
-		text += fmt.Sprintf(", and %.3f if its peers were honest", math.Ceil(v.HonestPeers*1e3)/1e3)
+		text += fmt.Sprintf(", or %.3f if the other nodes were honest", math.Ceil(v.HonestPeers*1e3)/1e3)
 	}
 	return text
 }

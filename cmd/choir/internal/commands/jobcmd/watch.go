@@ -22,7 +22,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// WatchCommand is `choir job watch`. choir model push follows its job with it.
+// WatchCommand implements `choir job watch`. choir model push also uses it to follow the job that
+// it submits.
 type WatchCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
@@ -30,18 +31,18 @@ type WatchCommand struct {
 	Name string `arg:"" help:"The job's name." identifier:""`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (WatchCommand) Help() string {
-	return `Prints the state of the job, what it waits for, and a line for each round that closes or is
-abandoned. With -o json it prints the whole job as one line whenever it changes. If a coordinator
-dies, it continues with another one. At the end it prints how good the released variants are. It
-exits 0 when the job has finished, and 1 when the job failed, was stopped, or should have
-published a release and did not. A job with the key every rests between its runs, and this command
-waits, and names each release.
+	return `Prints the job's state, what it is waiting for, and a line for each round that closes or is
+abandoned. With -o json, it prints the whole job on one line whenever the job changes. If a
+coordinator fails, the command switches to another one. At the end it prints the metrics of the
+released variants. The exit code is 0 if the job finished, and 1 if the job failed, was stopped, or
+did not publish an expected release. For a recurring job (one that sets every), the command keeps
+waiting between runs and reports each release.
 
-When a round takes more than five seconds, it names the slow nodes and shows their progress. Of a
-masked round it shows groups, thresholds and survivors, and the step at which it waits. It warns
-once if the job's compression clips or erases much of the updates.
+When a round takes more than five seconds, the command lists the slow nodes and their progress. For
+a round with secure aggregation, it shows the groups, thresholds, survivors and current step. It
+warns once if the job's compression clips much of the updates or rounds them to zero.
 
 Example: choir job watch purchase`
 }
@@ -63,7 +64,7 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
 	}}
 	last, err := watchJob(ctx, f, c.Name, func(s *choirv1.JobStatus) error {
-		if server != nil { // only MLflow gets the given rounds
+		if server != nil { // only MLflow needs the configured number of rounds
 			terms.addTo(ctx, s)
 		}
 		track.reportStatus(s)
@@ -107,14 +108,14 @@ type watcher struct {
 	out               io.Writer
 	state             string // last printed state
 	printed           map[[2]uint64]bool
-	excluded          map[excludedNode]bool // nodes that were printed as left out
+	excluded          map[excludedNode]bool // exclusions that have already been printed
 	stragglerLines    []string              // last printed lines about slow nodes
 	stragglersPrinted time.Time
-	warned            bool   // whether it has printed a quantisationWarning
-	release           uint64 // the job's, in the last status
+	warned            bool   // whether a quantisationWarning has been printed
+	release           uint64 // the job's release in the previous status
 }
 
-// print prints the job's state and the finished attempts that it has not printed before.
+// print prints the job's state and any finished attempts that have not been printed yet.
 func (w *watcher) print(v jobView) error {
 	for _, r := range v.Rounds {
 		key := [2]uint64{r.Round, uint64(r.Attempt)}
@@ -128,7 +129,7 @@ func (w *watcher) print(v jobView) error {
 			line += fmt.Sprintf(", %d rejected", r.Rejected)
 		}
 		if f := r.Metrics.First(); f != nil {
-			line += fmt.Sprintf(", %s before %s", f.Title, metricfmt.Text(f))
+			line += fmt.Sprintf(", %s %s before the round", f.Title, metricfmt.Text(f))
 		}
 		if text := r.Metrics.OfTrainers(); text != "" {
 			line += "; trainers: " + text
@@ -152,13 +153,13 @@ func (w *watcher) print(v jobView) error {
 			w.excluded = map[excludedNode]bool{}
 		}
 		w.excluded[n] = true
-		if _, err := fmt.Fprintf(w.out, "%s: %s is left out: %s\n", v.Name, n.Node,
+		if _, err := fmt.Fprintf(w.out, "%s: %s is excluded: %s\n", v.Name, n.Node,
 			n.Reason); err != nil {
 			return err
 		}
 	}
 	if slices.Contains([]string{"finished", "failed", "stopped"}, v.State) {
-		return nil // the command prints the end
+		return nil // WatchCommand.Run prints the final state
 	}
 	if w.state != "" && v.Release > w.release {
 		if _, err := fmt.Fprintf(w.out, "%s: published release %d\n", v.Name, v.Release); err != nil {
@@ -185,31 +186,33 @@ func (w *watcher) print(v jobView) error {
 	return nil
 }
 
-// clippedShareThreshold is the share of clipped coordinates that harms a model. It is small,
-// because clipping hits the largest coordinates.
+// clippedShareThreshold is the fraction of clipped coordinates at which a model is harmed. It is
+// small because clipping affects the largest coordinates.
 const clippedShareThreshold = .001
 
-// quantisationWarning returns a warning if quantisation spoilt the round's updates, and ""
+// quantisationWarning returns a warning if quantisation degraded the round's updates, and ""
 // otherwise.
 func (r roundView) quantisationWarning() string {
 	switch {
 	case r.Erased > 0:
 		return "warning: " + r.zeroedText()
 	case r.Cut >= clippedShareThreshold:
-		return fmt.Sprintf("warning: in round %d the grid clipped %.3g %% of the updates' coordinates; "+
-			"set a larger compression.range, or compression: {codec: adaptive}", r.Round, 100*r.Cut)
+		return fmt.Sprintf("warning: in round %d, quantisation clipped %.3g %% of the updates' "+
+			"coordinates; set a larger compression.range, or set compression: {codec: adaptive}",
+			r.Round, 100*r.Cut)
 	}
 	return ""
 }
 
 func (r roundView) zeroedText() string {
-	return fmt.Sprintf("in round %d the grid rounded %.3g %% of the coordinates to zero in all "+
-		"updates; set compression: {codec: adaptive}, or more bits, a smaller range or rounding: "+
+	return fmt.Sprintf("in round %d, quantisation rounded %.3g %% of the coordinates to zero in all "+
+		"updates; set compression: {codec: adaptive}, or use more bits, a smaller range or rounding: "+
 		"stochastic", r.Round, 100*r.Erased)
 }
 
-// watchJob calls each with every status of a job until the job ends. If a coordinator dies, it asks
-// another one; it gives up after a minute without an answer.
+// watchJob calls each with every status of a job until the job ends, and returns the last status.
+// If a coordinator fails, watchJob switches to another one. It gives up after a minute without a
+// response.
 func watchJob(
 	ctx context.Context, f *client.Federation, name string, each func(*choirv1.JobStatus) error,
 ) (*choirv1.JobStatus, error) {
@@ -228,14 +231,14 @@ func watchJob(
 		}
 		switch {
 		case ctx.Err() != nil:
-			return nil, errors.New("interrupted; the job goes on")
+			return nil, errors.New("interrupted; the job continues to run")
 		case errors.Is(err, io.EOF) && last != nil:
 			return last, nil
 		case status.Code(err) != codes.Unavailable || last == nil ||
 			time.Since(lastStatusAt) > time.Minute:
 			return nil, client.JobError(name, err)
 		}
-		f.Addresses = append(f.Addresses[1:], f.Addresses[0]) // ask another one first
+		f.Addresses = append(f.Addresses[1:], f.Addresses[0]) // try a different coordinator first
 		select {
 		case <-ctx.Done():
 		case <-time.After(200 * time.Millisecond):
