@@ -9,18 +9,18 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A draft measures on its sample how well one column alone predicts the label.
+// This file measures how well a single column predicts the label on the sampled rows.
 
-// target is the label in the rows of the sample, as vectors with one entry that is not 0: a class
-// is a 1 at its index, and a number is its rank at index 0.
+// target holds the label of each sampled row as a vector with one non-zero entry. A class is
+// one-hot encoded, and a numeric label is stored as its normalised rank at index 0.
 type target struct {
-	class []int // -1 if the label is missing
+	class []int // index of the non-zero entry, or -1 if the label is missing
 	value []float64
-	sums  []float64 // by class
-	rows  float64   // with a label
+	sums  []float64 // sum of value for each class
+	rows  float64   // number of rows that have a label
 }
 
-// newTarget reads the label from its column, whose kind is decided.
+// newTarget builds the target from the label column, whose kind must already be inferred.
 func newTarget(label *profile) *target {
 	t := &target{class: make([]int, len(label.sample)), value: make([]float64, len(label.sample))}
 	if label.column.Kind == schemas.Numeric {
@@ -48,14 +48,15 @@ func newTarget(label *profile) *target {
 	return t
 }
 
-// sortedNumbers returns those that are not missing, in order.
+// sortedNumbers returns a sorted copy of numbers without the missing (NaN) values.
 func sortedNumbers(numbers []float64) []float64 {
 	sorted := slices.DeleteFunc(slices.Clone(numbers), math.IsNaN)
 	slices.Sort(sorted)
 	return sorted
 }
 
-// wordGroups numbers the different words from 1. A missing one is 0.
+// wordGroups returns a group index for each word. Distinct words are numbered from 1, and missing
+// values are group 0.
 func wordGroups(words []string) []int {
 	groups, numbers := make([]int, len(words)), map[string]int{"": 0}
 	for i, word := range words {
@@ -67,8 +68,9 @@ func wordGroups(words []string) []int {
 	return groups
 }
 
-// numberGroups puts neighbouring numbers into small groups, so that even a threshold that few rows
-// pass shows. A frequent number has its own group, and missing ones are group 0.
+// numberGroups bins the numbers and returns the bin of each. Bins are small, so that a threshold
+// effect is detected even if it affects few rows. A frequent number gets its own bin, and missing
+// values are bin 0.
 func numberGroups(numbers []float64) []int {
 	sorted := sortedNumbers(numbers)
 	size := min(max(len(sorted)/20, 2), 10)
@@ -94,12 +96,12 @@ func numberGroups(numbers []float64) []int {
 	return groups
 }
 
-// minSampleRows is the number of rows below which a sample shows nothing.
+// minSampleRows is the minimum sample size for computing statistics about a column.
 const minSampleRows = 20
 
-// explainedBy returns the share of the label's variance that a column explains: R² of ranks, or the
-// Brier skill score for classes. It also tries whether the column has a value at all, which is all
-// that can be learnt from the date of a refund.
+// explainedBy returns the fraction of the label's variance that a column explains: R² of ranks for
+// a numeric label, or the Brier skill score for classes. It also tests whether the mere presence of
+// a value predicts the label, as it does for a column such as a refund date.
 func (t *target) explainedBy(p *profile) float64 {
 	if t.rows < minSampleRows {
 		return 0
@@ -112,14 +114,17 @@ func (t *target) explainedBy(p *profile) float64 {
 	switch p.column.Kind {
 	case schemas.Numeric:
 		groups = numberGroups(p.sampled(schemas.Numeric))
-	case schemas.Time, schemas.Text: // equal texts have equal labels
+	// use only presence: duplicate texts would trivially predict the label
+	case schemas.Time, schemas.Text:
 		groups = present
 	}
 	return max(t.explained(present, .1), t.explained(groups, .1), t.explained(groups, 10))
 }
 
-// explained predicts each row by the mean of the other rows in its group, so that a column of
-// unique values explains nothing. The overall mean joins each group with the weight of prior rows.
+// explained returns the fraction of variance explained by leave-one-out target encoding: each row
+// is predicted by the mean label of the other rows in its group, so a column of unique values
+// explains nothing. Group means are smoothed towards the overall mean, which has the weight of
+// prior rows.
 func (t *target) explained(groups []int, prior float64) float64 {
 	type group struct{ rows, square, overlap float64 } // Σ sum², and Σ sum·mean, over the classes
 	all, sums, meanSquare := make([]group, len(groups)+1), map[[2]int]float64{}, 0.
@@ -152,12 +157,12 @@ func (t *target) explained(groups []int, prior float64) float64 {
 	return 1 - loss/variance
 }
 
-// level is the label among the rows in which a column has one number.
+// level holds statistics of the label over the rows in which a column has the value x.
 type level struct{ x, rows, sum, square float64 }
 
-// jumps reports whether the label jumps between neighbouring numbers of a column, as it does for
-// codes. Along a measured number it changes smoothly, or at a few steps. Of a label with classes it
-// looks at the first three.
+// jumps reports whether the label changes erratically between adjacent values of a numeric column,
+// which suggests that the values are categorical codes. With a real quantity, the label changes
+// smoothly or in a few steps. For a categorical label, only the first three classes are tested.
 func (t *target) jumps(numbers []float64) bool {
 	for class := range min(3, len(t.sums)) {
 		byNumber := map[float64]level{}
@@ -179,19 +184,20 @@ func (t *target) jumps(numbers []float64) bool {
 	return false
 }
 
-// jagged reports whether many levels lie above or below both of their neighbours, by more than
-// chance explains. A trend, a bend and a step have no such peak, and a band has one.
+// jagged reports whether the mean label of many levels is significantly above or below that of both
+// adjacent levels. A trend, a bend or a step has no such peak, and a single raised interval has
+// only one.
 func jagged(levels []level) bool {
 	const (
 		minRows = 10
-		margin  = 2 // by chance, about 1 % of the levels are so many standard errors from both
+		margin  = 2 // standard errors; noise puts about 1 % of levels this far from both neighbours
 	)
 	levels = slices.DeleteFunc(levels, func(l level) bool { return l.rows < minRows })
 	var rows, within float64
 	for _, l := range levels {
 		rows, within = rows+l.rows-1, within+l.square-l.sum*l.sum/l.rows
 	}
-	noise := func(l level) float64 { // of its mean
+	noise := func(l level) float64 { // variance of the level's mean
 		return (max(within/rows, (l.square-l.sum*l.sum/l.rows)/l.rows) + 1e-9) / l.rows
 	}
 	apart := func(a, b level) float64 {

@@ -9,16 +9,17 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Whole numbers may be codes, such as those of branches, whose order means nothing.
+// Thresholds for detecting integers that are unordered categorical codes, such as branch numbers.
 
 const (
-	shortCode    = 999 // longer numbers may be those of customers, unless the header says otherwise
-	rowsPerCode  = 5   // codes repeat at least so often, on average
-	manyCodes    = 255 // more long codes stay numbers: neighbours are alike, as with postcodes
-	longestCycle = 24  // hours; days of the month are too many to learn one by one
+	shortCode    = 999 // larger values may be customer ids, unless the name suggests otherwise
+	rowsPerCode  = 5   // minimum average number of rows per code
+	manyCodes    = 255 // with more distinct large codes, the column stays numeric (like postcodes)
+	longestCycle = 24  // covers hours; days of the month are too many to use as categories
 )
 
-// detectCodes makes a numeric column a category if its name or its values say that it holds codes.
+// detectCodes turns a numeric column into a category or a hashed id if its name or values suggest
+// that the numbers are codes.
 func (p *profile) detectCodes(rows int, label *target) {
 	h := p.header
 	if p.column.Kind != schemas.Numeric || !p.whole || p.hasUnits() || p.rounded || h.Measure ||
@@ -45,14 +46,15 @@ func (p *profile) detectCodes(rows int, label *target) {
 	case h.ID && !h.Code, h.Item, h.Code && p.high-p.low < 3*float64(len(p.words)):
 		p.asHashedID(rows)
 	default:
-		p.note = "if these are codes, not measured numbers, list them as categories"
+		p.note = "if these numbers are codes rather than quantities, list them as categories"
 		return
 	}
-	p.note = joinNotes("numbers are taken for codes", p.note)
+	p.note = joinNotes("the numbers are treated as codes", p.note)
 }
 
-// listRange lists all whole numbers from the least to the largest. That does not show which are
-// rare, and takes in those that only other files have.
+// listRange makes the column a category that lists every integer from its minimum to its maximum.
+// Listing the whole range does not reveal which values are rare, and covers values that occur only
+// in other files.
 func (p *profile) listRange() {
 	p.column = schemas.Column{Name: p.name, Kind: schemas.Category}
 	for x := int(p.low); x <= int(p.high); x++ {
@@ -60,7 +62,7 @@ func (p *profile) listRange() {
 	}
 	for word := range p.words {
 		if !slices.Contains(p.column.Categories, schemas.WithoutPoint(word)) {
-			p.column.Open = true // for NA and the like
+			p.column.Open = true // accept markers such as NA
 		}
 	}
 }
@@ -73,8 +75,8 @@ func frequencies(numbers []float64) map[float64]float64 {
 	return counts
 }
 
-// smooth reports whether some numbers are much more frequent than others, and neighbours are alike
-// in that, as with counts and ages.
+// smooth reports whether the frequencies of the numbers vary widely but are similar for adjacent
+// numbers, as is typical of counts and ages.
 func smooth(counts map[float64]float64) bool {
 	var pairs, sum, squares, products float64
 	for _, x := range slices.Sorted(maps.Keys(counts)) {
@@ -88,8 +90,8 @@ func smooth(counts map[float64]float64) bool {
 	return pairs >= 8 && variance > .5 && covariance > .65*variance
 }
 
-// scattered reports whether the frequencies of many neighbouring numbers are far apart. Measured
-// numbers have such heaps only at round numbers, dozens and prices that end in 9.
+// scattered reports whether many adjacent numbers have very different frequencies. Real quantities
+// have such spikes only at round numbers, dozens and prices that end in 9.
 func scattered(counts map[float64]float64) bool {
 	round := func(x float64) bool {
 		return math.Mod(x, 5) == 0 || math.Mod(x, 6) == 0 || math.Mod(x, 10) == 9
@@ -106,9 +108,9 @@ func scattered(counts map[float64]float64) bool {
 	return pairs >= 8 && 5*apart >= 2*pairs
 }
 
-// longTail reports whether few large values would dwarf the others, unless the logarithm is taken.
+// longTail reports whether the column is so right-skewed that it should be log-transformed.
 func (p *profile) longTail() bool {
-	const skewed = 2 // that of an exponential distribution
+	const skewed = 2 // skewness of an exponential distribution
 	if p.low < 0 || p.high <= 10 || p.values < minSampleRows {
 		return false
 	}

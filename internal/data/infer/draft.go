@@ -1,11 +1,12 @@
-// Package infer drafts a schema from the rows of files: the kind and range of each column, the
-// label, the key and the owner.
+// Package infer infers a draft schema from data files: the kind and range of each column, the
+// label, the key and the owner column. The CLI uses it in choir data schema --draft and choir try.
 //
-// It reads a file as an import would, and keeps a profile of each column (profile.go). From these
-// it chooses kinds (kind.go), the label (label.go) and features (features.go). The files named
-// joint draft one schema for the files of several nodes.
+// [FromReader] and [FromFile] read one file as an import would, and build a profile of each column
+// (profile.go). The profiles determine the column kinds (kind.go), the label (label.go) and the
+// features (features.go). [FromFiles] infers one schema, called a joint draft, for the files of
+// several nodes (joint*.go).
 //
-// A schema reaches every node, so a draft lists no value that may be personal (personal.go).
+// A schema is sent to every node, so a draft omits values that may be personal data (personal.go).
 package infer
 
 import (
@@ -22,46 +23,48 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// Draft is a schema that the rows of a file fit, with notes about what only a person can decide.
+// Draft is a schema inferred from a file, with notes on the decisions that the user should review.
 type Draft struct {
 	Schema  *schemas.Schema
-	Rows    int               // rows that were read
-	Skipped validate.Skipped  // bad rows that were left out
-	Labels  []string          // other columns that could be predicted
-	Notes   map[string]string // what a person should check, by column
-	Ignored []Ignored         // the columns in the schema's Ignore, with reasons
-	Parts   []schemas.Column  // more columns that could be derived from the time column
+	Rows    int               // number of rows read
+	Skipped validate.Skipped  // invalid rows that were skipped
+	Labels  []string          // other columns that could be the label
+	Notes   map[string]string // notes for the user to review, by column name
+	Ignored []Ignored         // the columns in Schema.Ignore, with reasons
+	Parts   []schemas.Column  // additional columns that could be derived from the time column
 
-	// how the file must be read: the caller's settings, and those that were found
+	// How holds the format options needed to read the file: the caller's options plus the detected
+	// ones.
 	How      readers.CSV
-	Warnings []string // what a person must know before using the schema
+	Warnings []string // warnings that the user should read before using the schema
 
-	// Suggestions that the schema does not follow: the columns that seem to identify a row, and an
-	// ignored one that seems to say whose it is. Either may be empty.
+	// Key and Owner are suggestions that are not applied to the schema. Key lists the columns that
+	// seem to identify a row. Owner is an ignored column that seems to identify the row owner.
+	// Either may be empty.
 	Key   []string
 	Owner string
 }
 
-// DraftOptions say what the caller knows about the columns of a file.
+// DraftOptions holds the caller's options for inferring a schema.
 type DraftOptions struct {
-	Label   string // the column to predict; empty to guess it
-	NodesBy string // a column that only says which node holds the row; the schema ignores it
-	// Assume also chooses settings without which the file can be read, but less well, such as the
-	// word for true in a label of two words. It is for callers that read the file by Draft.How.
+	Label   string // the column to predict; if empty, the label is guessed
+	NodesBy string // a column that only assigns rows to nodes; the schema ignores it
+	// Assume allows guessing format options that are helpful but not required, such as the positive
+	// class of a label with two values. Set it only if the file will be read with Draft.How.
 	Assume bool
 }
 
-// Ignored is a column of the file that the draft leaves out.
+// Ignored describes a column of the file that the draft schema excludes.
 type Ignored struct {
 	Name string
 	Why  string
-	As   *schemas.Column // how it could be included; nil if it cannot
+	As   *schemas.Column // a definition that would include the column, or nil if there is none
 }
 
-// FromReader reads a whole file and drafts a schema for it. The file can then be read with this
-// schema and the same how. A value with two possible readings is an error here as well. Memory is
-// bounded for files of any length. The schema lists no values that look personal, and rare ones
-// only of the label.
+// FromReader reads a whole file and infers a schema for it. The file can then be read with this
+// schema and the same format options. As in an import, an ambiguous value is an error. Memory use
+// is bounded regardless of the file's length. The schema lists no values that look like personal
+// data, and lists rare values only for the label.
 func FromReader(f readers.Format, r io.Reader, name string, how readers.CSV) (*Draft, error) {
 	d := &drafter{name: name, how: how, byName: map[string]int{}}
 	if err := d.read(f, r); err != nil {
@@ -70,9 +73,9 @@ func FromReader(f readers.Format, r io.Reader, name string, how readers.CSV) (*D
 	return d.draft()
 }
 
-// FromFile is FromReader with options. Where the whole file shows its encoding, or how it writes
-// numbers and dates, it reads it again with that setting, if r can seek. The file must be read with
-// the draft's How.
+// FromFile is like [FromReader] but accepts options. If it detects the file's encoding, number
+// format or date format and r can seek, it rereads the file with the detected options. The file
+// must then be read with the options in Draft.How.
 func FromFile(
 	f readers.Format, r io.ReadSeeker, name string, how readers.CSV, want DraftOptions,
 ) (*Draft, error) {
@@ -83,7 +86,8 @@ func FromFile(
 	return d.draft()
 }
 
-// profileFile reads a file until its settings are complete. blank has seen no rows.
+// profileFile profiles a file, rereading it until no more format options are detected. Each pass
+// starts from a copy of blank, which must not have read any rows.
 func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, error) {
 	how := blank.how
 	start, stuck := r.Seek(0, io.SeekCurrent)
@@ -93,7 +97,7 @@ func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, er
 		}
 		return stuck == nil
 	}
-	for { // each turn fills a setting that was empty
+	for { // terminates because each repeated pass sets an option that was unset
 		d := blank
 		d.how, d.byName = how, map[string]int{}
 		err := d.read(f, r)
@@ -112,7 +116,7 @@ func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, er
 	}
 }
 
-// drafter holds what is known about a file.
+// drafter holds the column profiles of a file and the state for reading it.
 type drafter struct {
 	name        string
 	how         readers.CSV
@@ -121,20 +125,21 @@ type drafter struct {
 	columns     []*profile
 	byName      map[string]int
 	rows        int
-	line        int // of the present row
+	line        int // line number of the current row
 	sampler     sampler
 	skipped     validate.Skipped
-	keepsValues bool // whether its columns keep all their values
-	isJSON      bool // whether it is JSON
+	keepsValues bool // whether the profiles record every value
+	isJSON      bool // whether the file is in JSON Lines format
 
-	// In a file of a joint draft: where each row stands, and the cells that are not looked at.
+	// These fields are used only in joint drafts. They hold the position of each row in the file,
+	// and the invalid cells that profiling skips.
 	lines       []int
 	locator     parse.Locator
 	outliers    []*outliers
-	outlierRows int // rows that an import leaves out for such cells
+	outlierRows int // number of rows that an import skips because of outliers
 }
 
-// read observes all rows.
+// read adds all rows of the file to the column profiles.
 func (d *drafter) read(f readers.Format, r io.Reader) (err error) {
 	parser := readers.NewParser(d.how)
 	parser.Sample = &parse.EncodingSample{}
@@ -146,7 +151,7 @@ func (d *drafter) read(f readers.Format, r io.Reader) (err error) {
 		d.isJSON = true
 		err = d.readObjects(parser, r)
 	default:
-		err = fmt.Errorf("draft a schema of %s: format %q has no names of columns, want csv or jsonl",
+		err = fmt.Errorf("draft a schema for %s: format %q has no column names; expected csv or jsonl",
 			d.name, f)
 	}
 	if err == nil && d.rows == 0 {
@@ -158,7 +163,7 @@ func (d *drafter) read(f readers.Format, r io.Reader) (err error) {
 	return err
 }
 
-// draft turns this into a schema.
+// draft builds a schema from the column profiles.
 func (d *drafter) draft() (*Draft, error) {
 	if err := d.inferKinds(); err != nil {
 		return nil, err
@@ -176,7 +181,8 @@ func (d *drafter) draft() (*Draft, error) {
 	}
 	if len(label.column.Categories) > 0 && !label.namesItems() &&
 		(label.withheld || label.mayBePersonal()) {
-		const warning = "a label lists all its values; make sure that none is a person's name or id"
+		const warning = "the schema lists all values of the label; make sure that none is a person's " +
+			"name or id"
 		label.note = joinNotes("warning: "+warning, label.note)
 		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", label.name, warning))
 	}
@@ -186,7 +192,7 @@ func (d *drafter) draft() (*Draft, error) {
 	d.setZone(out)
 	out.Schema.Complete()
 	if out.Schema.Features() == 0 {
-		return nil, fmt.Errorf("%s: no column is left to predict %s from%s", d.name, label.name,
+		return nil, fmt.Errorf("%s: no usable column is left for predicting %s%s", d.name, label.name,
 			out.reasons())
 	}
 	if err := out.Schema.Validate(); err != nil {
@@ -199,7 +205,7 @@ func (d *drafter) draft() (*Draft, error) {
 	return out, nil
 }
 
-// inferKinds chooses the kinds of the columns, and what of them is personal.
+// inferKinds infers the kind of each column and hides values that may identify a person.
 func (d *drafter) inferKinds() error {
 	if err := d.inferEachKind(); err != nil {
 		return err
@@ -208,7 +214,7 @@ func (d *drafter) inferKinds() error {
 	return nil
 }
 
-// inferEachKind chooses the kind of each column by its own values.
+// inferEachKind infers the kind of each column independently of the other columns.
 func (d *drafter) inferEachKind() error {
 	nodes, err := d.findColumn(d.options.NodesBy)
 	if err != nil {
@@ -222,7 +228,7 @@ func (d *drafter) inferEachKind() error {
 			continue
 		}
 		if p == nodes {
-			p.namesNodes, p.ignored = true, "it says which node holds the row"
+			p.namesNodes, p.ignored = true, "the column only assigns rows to nodes"
 			continue
 		}
 		if err := p.checkAmbiguous(); err != nil {
@@ -231,14 +237,15 @@ func (d *drafter) inferEachKind() error {
 		p.inferKind(d.rows)
 		p.applyFileEvidence()
 		if p.nameIsValue() {
-			return fmt.Errorf("%s begins with a row of data, which holds %s; "+
-				"put a line with the columns' names above it", d.name, p.personal)
+			return fmt.Errorf("%s starts with a data row (containing %s) instead of a header; add a first "+
+				"line with the column names", d.name, p.personal)
 		}
 	}
 	return errors.Join(ambiguities...)
 }
 
-// reasons says why the first columns are ignored.
+// reasons lists the first few ignored columns with their reasons, for appending to an error
+// message.
 func (d *Draft) reasons() (text string) {
 	const maxListed = 5
 	for _, c := range d.Ignored[:min(len(d.Ignored), maxListed)] {
@@ -247,7 +254,8 @@ func (d *Draft) reasons() (text string) {
 	return text
 }
 
-// findColumn returns the column that an option names; nil for an empty name.
+// findColumn returns the column with the given name, ignoring case if there is no exact match. It
+// returns nil if name is empty.
 func (d *drafter) findColumn(name string) (*profile, error) {
 	if name == "" {
 		return nil, nil
@@ -261,13 +269,14 @@ func (d *drafter) findColumn(name string) (*profile, error) {
 		at = slices.IndexFunc(names, func(own string) bool { return strings.EqualFold(own, name) })
 	}
 	if at < 0 {
-		return nil, fmt.Errorf("%s has no column %s among %.500s", d.name, schemas.Quoted(name),
+		return nil, fmt.Errorf("%s has no column %s; its columns are %.500s",
+			d.name, schemas.Quoted(name),
 			strings.Join(names, ", "))
 	}
 	return d.columns[at], nil
 }
 
-// unusedName returns a name like this one that no column of the file has.
+// unusedName appends underscores to name until it differs from every column name in the file.
 func (d *drafter) unusedName(name string) string {
 	for slices.ContainsFunc(d.columns, func(p *profile) bool { return p.name == name }) {
 		name += "_"
@@ -275,7 +284,7 @@ func (d *drafter) unusedName(name string) string {
 	return name
 }
 
-// schemaName returns the file's name without its extension, as a name for the schema.
+// schemaName derives the schema's name from the file name, without directory and extension.
 func (d *drafter) schemaName() string {
 	title, _, _ := strings.Cut(schemas.Composed(d.name[strings.LastIndexAny(d.name, `/\`)+1:]), ".")
 	if title = strings.TrimSpace(title); !schemas.Readable(title) {
@@ -296,7 +305,7 @@ func (d *Draft) take(p *profile) {
 	}
 }
 
-// add adds a new column.
+// add adds a profile for a new column. among is the expected total number of columns.
 func (d *drafter) add(name string, among int) *profile {
 	d.byName[name] = len(d.columns)
 	p := newProfile(name, readers.NewParser(d.how).NewProbe(d.separator == ';'), among, &d.sampler)
@@ -308,7 +317,7 @@ func (d *drafter) add(name string, among int) *profile {
 	return p
 }
 
-// readTable observes a CSV file, a Parquet file or a workbook.
+// readTable profiles a CSV file, a Parquet file or a workbook.
 func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 	t, err := parser.OpenTable(r, d.name, nil)
 	if err != nil {
@@ -337,7 +346,7 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 		declared := t.Declared(i)
 		p.zone, p.lists = declared.Zone, declared.List
 		if declared.Unreadable != "" {
-			p.unusable = "it holds " + declared.Unreadable
+			p.unusable = "the column contains " + declared.Unreadable
 		}
 	}
 	defer takeWarnings(t, columns)
@@ -347,7 +356,7 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 			p.probe.LearnDateOrder(strings.TrimSpace(row[i]))
 		}
 	})
-	// columns without a name are not read
+	// Skip unnamed columns.
 	d.columns = slices.DeleteFunc(slices.Clone(columns),
 		func(p *profile) bool { return p.name == "" })
 	return d.readRows(func() (int, schemas.Row, error) {
@@ -372,7 +381,7 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 	})
 }
 
-// readRows reads all rows and leaves out as many bad ones as allowed.
+// readRows reads all rows, skipping up to how.SkipBad invalid rows.
 func (d *drafter) readRows(next func() (int, schemas.Row, error)) error {
 	limit := validate.BadRowLimit{Max: d.how.SkipBad}
 	var skipped validate.Skipped

@@ -8,21 +8,22 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Shares of the label's variance that one column explains.
+// Thresholds on the fraction of the label's variance that a single column explains.
 const (
-	minExplained    = .02 // ids that explain less only let a model learn its rows by heart
-	leakShare       = .7  // of classes
-	leakShareOfRank = .95 // of a number; a distance explains most of a duration, and rightly so
+	minExplained    = .02 // below this, an id column would only cause overfitting
+	leakShare       = .7  // above this, warn of label leakage in classification
+	leakShareOfRank = .95 // the same in regression, where distance may rightly predict duration well
 )
 
-// rowsPerID is how often ids must recur, on average, for a model to learn them.
+// rowsPerID is the minimum average number of rows per id for an id column to be a useful feature.
 const rowsPerID = 3
 
-// chooseFeatures fills the schema with the label and the columns that a model can learn from.
+// chooseFeatures adds the label and the useful feature columns to the schema, and ignores the rest.
 func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 	if label.column.Kind == schemas.ID {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: jobs predict one of more than %d "+
-			"values only from a history; add columns for the customer and the time, or group the values",
+		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: a label with more than %d distinct "+
+			"values can only be predicted from a customer's history; add customer and time columns, or "+
+			"merge values into fewer classes",
 			label.name, schemas.MaxCategories))
 	}
 	target, when := newTarget(label), d.timeColumn()
@@ -43,7 +44,7 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 	bare := !slices.ContainsFunc(others,
 		func(p *profile) bool { return p.ignored == "" && !p.oneDay })
 	for _, p := range d.columns {
-		if p.namesNodes && d.keepsValues && !p.owner { // for choir try
+		if p.namesNodes && d.keepsValues && !p.owner { // only in joint drafts (choir try)
 			p.listNodes(d.rows)
 		}
 		switch {
@@ -51,8 +52,8 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 			out.take(p)
 		case p.hasPhrases():
 			p.asText()
-			out.ignore(Ignored{p.name, "its texts are short, and may be names", &p.column})
-		case p.optional && p.column.Categories == nil: // a comment shows no values
+			out.ignore(Ignored{p.name, "the column contains short texts, which may be names", &p.column})
+		case p.optional && p.column.Categories == nil: // a suggestion must not list values
 			out.ignore(Ignored{p.name, p.ignored, &p.column})
 		default:
 			out.ignore(Ignored{p.name, p.ignored, nil})
@@ -63,64 +64,67 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 	}
 }
 
-// hasPhrases reports whether what was taken for ids are mostly several words, as in short notes.
+// hasPhrases reports whether a column that was inferred to hold ids mostly contains several words
+// per value, as short notes do.
 func (p *profile) hasPhrases() bool {
 	return p.column.Kind == schemas.ID && p.personal == "" && !p.header.ID && !p.header.Reference &&
 		!p.numbers && 2*p.digits < p.values && 2*p.blanks >= p.values
 }
 
-// listNodes makes the column that says which node holds a row an input, if it names a few shops. A
-// node alone knows which shop it is, so the shared model must know it, too.
+// listNodes turns the column that assigns rows to nodes into a feature, if it names a small number
+// of shops. A local model is implicitly specific to its shop, so the federated model needs the shop
+// as an input to match it.
 func (p *profile) listNodes(rows int) {
 	const maxShops, rowsPerShop = 100, 10
 	shops := len(p.words)
 	plain := schemas.Readable(p.name) && p.unusable == "" && !p.lists && !p.booleans && !p.rounded
 	few := shops > 1 && shops <= min(maxShops, rows/rowsPerShop)
 	if !p.aboutPeople() && plain && few && p.asCategory(rows) {
-		p.ignored, p.column.Open = "", true // for shops that join later
-		p.note = joinNotes("it says which node holds the row, so that models tell them apart",
+		p.ignored, p.column.Open = "", true // accept shops that join later
+		p.note = joinNotes("the column identifies each row's node, so that models can distinguish "+
+			"the nodes",
 			p.note)
 	}
 }
 
-// choose leaves a column out if it would not help. enough says that there are other columns than
-// ids to learn from.
+// choose marks the column as ignored if it is unlikely to be a useful feature. enough is true if
+// the file has usable features other than ids.
 func (p *profile) choose(explained float64, enough bool, when *profile) {
 	switch kind := p.column.Kind; {
 	case p.ignored != "":
 	case kind == schemas.Time && p != when:
-		p.ignore("a schema has one time column")
+		p.ignore("a schema can have only one time column")
 	case !enough:
 	case kind == schemas.Sequence:
-		p.ignore("it holds lists of ids")
+		p.ignore("the column contains lists of ids")
 	case p.personal != "" &&
 		(p.words == nil || len(p.words) > fewWords || explained < minExplained):
 		p.ignore(personalReason(p.personal))
 	case kind == schemas.ID && (explained < minExplained || rowsPerID*len(p.words) > p.values):
-		p.ignore("its ids say little about the label")
+		p.ignore("the ids in this column do not help to predict the label")
 	case len(p.column.Categories) > 2*fewIDs && explained < minExplained/10:
 		p.asHashedID(0)
-		p.ignore("its many values say little about the label")
+		p.ignore("the column has many distinct values that do not help to predict the label")
 	}
 	if p.ignored == "" && p.column.Hashed {
-		p.note = joinNotes(p.note, "hashed, so that no value is listed")
+		p.note = joinNotes(p.note, "hashed, so that the schema lists no values")
 	}
 }
 
-// warnOfLeak warns of a column that alone predicts the label.
+// warnOfLeak warns of label leakage if the column predicts the label well on its own.
 func (p *profile) warnOfLeak(explained float64, label *profile, out *Draft) {
 	if explained < leakShare ||
 		label.column.Kind == schemas.Numeric && explained < leakShareOfRank {
 		return
 	}
-	text := fmt.Sprintf("it alone explains %.0f %% of the label, so it may give the label away; "+
-		"ignore it unless it is known at the time of a prediction", 100*explained)
+	text := fmt.Sprintf("possible label leakage: this column alone explains %.0f %% of the label's "+
+		"variance; ignore the column unless its value is known at prediction time", 100*explained)
 	p.note = joinNotes("warning: "+text, p.note)
 	out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", p.name, text))
 }
 
-// timeColumn returns the time column of the schema: the first of those with dates and most values.
-// A date that all rows share counts only if no other varies.
+// timeColumn chooses the schema's time column. It prefers dates that vary, then a constant date,
+// then times of day without a date. Ties go to the first column with the fewest missing values.
 func (d *drafter) timeColumn() (best *profile) {
 	for _, p := range d.columns {
 		if p.column.Kind == schemas.Time && p.ignored == "" &&
@@ -142,8 +146,9 @@ func (p *profile) timeRank() int {
 	return 0
 }
 
-// addTimeParts adds the parts of the time that vary in the file, and offers the others. Months are
-// added only if the file spans nearly a year: a model would not know those to come.
+// addTimeParts adds derived columns for the time components (hour, weekday, month) that vary in the
+// file, and suggests the others in out.Parts. The month is added only if the file spans nearly a
+// year, because the model would otherwise meet months that it was not trained on.
 func (d *drafter) addTimeParts(when *profile, out *Draft) {
 	const day = 24 * time.Hour
 	var first, last time.Time

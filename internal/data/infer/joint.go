@@ -14,9 +14,10 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// Several nodes each export a file, and need one schema. Each file is first read alone,
-// which shows how it is written. Then the rows of all are observed together, in one spelling, and
-// drafted like those of one file. Last, each file is read as an import would read it.
+// A joint draft is one schema for the files exported by several nodes. It is built in three steps.
+// First, each file is read separately to detect its format options. Then the rows of all files are
+// normalised to one format, pooled and profiled like a single file. Finally, each file is validated
+// as an import would validate it.
 
 // File is one of several files that need a common schema.
 type File struct {
@@ -25,41 +26,41 @@ type File struct {
 	How    readers.CSV
 }
 
-// JointOptions say what the caller knows about several files.
+// JointOptions holds the options of [FromFiles].
 type JointOptions struct {
 	DraftOptions
-	Schema  *schemas.Schema // that the files must fit; nil to infer one
-	Owner   string          // the owner column; empty to detect it
-	NoOwner bool            // the schema is to have no owner
+	Schema  *schemas.Schema // the schema that the files must match; if nil, one is inferred
+	Owner   string          // the owner column; if empty, it is detected
+	NoOwner bool            // if true, the schema gets no owner column
 }
 
-// JointDraft is a schema that several files fit. Unlike the draft of one file, the schema has its
-// key and its owner, and Key is empty.
+// JointDraft is a schema that matches several files. Unlike in a single-file draft, the key and the
+// owner column are applied to the schema rather than suggested, so Draft.Key is empty.
 type JointDraft struct {
 	*Draft
-	Settings       []readers.CSV // how each file must be read
-	NodesArePeople bool          // whether the column of DraftOptions.NodesBy seems to name people
+	Settings       []readers.CSV // the format options of each file
+	NodesArePeople bool          // whether the DraftOptions.NodesBy column seems to identify people
 }
 
-// collection drafts one schema for several files.
+// collection holds the state for inferring one schema from several files.
 type collection struct {
 	format  readers.Format
 	options DraftOptions
 	files   []*nodeFile
-	columns []*sharedColumn // the columns of all files
+	columns []*sharedColumn // the union of the columns of all files
 
-	owner   string // see JointOptions
+	owner   string // JointOptions.Owner
 	noOwner bool
 }
 
-// nodeFile is the file of one shop.
+// nodeFile is one node's file with its column profiles.
 type nodeFile struct {
 	*drafter
 	file io.ReadSeeker
 }
 
-// FromFiles infers one schema for the files of several nodes, or finds the settings with which they
-// fit a given one.
+// FromFiles infers one schema for the files of several nodes. If options.Schema is set, it instead
+// detects the format options with which each file matches that schema.
 func FromFiles(f readers.Format, files []File, options JointOptions) (*JointDraft, error) {
 	c := &collection{format: f, options: options.DraftOptions, owner: options.Owner,
 		noOwner: options.NoOwner}
@@ -116,7 +117,8 @@ func (c *collection) draft() (*Draft, error) {
 	return out, nil
 }
 
-// draftRows drafts the rows of all files. It also returns what it has observed of them.
+// draftRows infers a schema from the rows of all files. It also returns the drafter that holds the
+// pooled column profiles.
 func (c *collection) draftRows() (*drafter, *Draft, error) {
 	if len(c.files) == 1 {
 		e := c.files[0]
@@ -149,7 +151,7 @@ func (c *collection) draftRows() (*drafter, *Draft, error) {
 	return all, out, nil
 }
 
-// profileFile reads a file alone, with the settings that its values call for.
+// profileFile profiles a single file and detects its format options.
 func (c *collection) profileFile(e *nodeFile) error {
 	if _, err := e.file.Seek(0, io.SeekStart); err != nil {
 		return fmt.Errorf("read %s: %w", e.name, err)
@@ -162,8 +164,9 @@ func (c *collection) profileFile(e *nodeFile) error {
 	return err
 }
 
-// borrowDateOrder settles dates that can be read in two ways, as a small shop has them, by the
-// files that are written alike and show their order. It returns a warning for each such guess.
+// borrowDateOrder resolves an ambiguous day/month order, which is common in small files. It uses
+// the order of the other files that have the same date separator, if they agree. It returns a
+// warning for each such guess.
 func (c *collection) borrowDateOrder() (warnings []string, err error) {
 	for _, e := range c.files {
 		at := slices.IndexFunc(e.columns,
@@ -185,8 +188,8 @@ func (c *collection) borrowDateOrder() (warnings []string, err error) {
 			e.how.Dates = ""
 			continue
 		}
-		warnings = append(warnings, fmt.Sprintf("%s: column %s: no date shows the order of day and "+
-			"month, so they are read %s, as in %s", e.name, e.columns[at].name, e.how.Dates, from))
+		warnings = append(warnings, fmt.Sprintf("%s: column %s: the order of day and month is "+
+			"ambiguous; assuming %s, as in %s", e.name, e.columns[at].name, e.how.Dates, from))
 		if err := c.profileFile(e); err != nil {
 			return nil, err
 		}
@@ -194,7 +197,7 @@ func (c *collection) borrowDateOrder() (warnings []string, err error) {
 	return warnings, nil
 }
 
-// dateSeparator returns the sign between day and month; 0 if the dates begin with the year.
+// dateSeparator returns the character between day and month, or 0 if the dates start with the year.
 func (p *profile) dateSeparator() byte {
 	if n := len(leadingDigits(p.previous)); n <= 2 && n < len(p.previous) {
 		return p.previous[n]
@@ -202,7 +205,8 @@ func (p *profile) dateSeparator() byte {
 	return 0
 }
 
-// skipUndated lets each file leave out its rows without a time, if the schema requires one.
+// skipUndated raises each file's SkipBad limit so that rows without a time are skipped, if the
+// schema requires a time.
 func (c *collection) skipUndated(s *schemas.Schema) {
 	at := slices.IndexFunc(s.Columns,
 		func(c schemas.Column) bool { return c.Kind == schemas.Time && c.Required })
@@ -213,7 +217,8 @@ func (c *collection) skipUndated(s *schemas.Schema) {
 	}
 }
 
-// fit finds the settings with which each file fits a schema. Those of the caller come first.
+// fit detects the format options with which each file matches a schema. The caller's options take
+// precedence.
 func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	out := &Draft{Schema: s}
 	positive := c.files[0].how.Positive
@@ -227,7 +232,7 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	for _, e := range c.files {
 		given := e.how
 		if err := c.profileFile(e); err != nil || !slices.Contains(unfit, e) {
-			e.how = given // if it could not be observed, the check says why
+			e.how = given // if profiling failed, the check below reports the error
 		}
 	}
 	err := c.hideOutliers(unfit, s)
@@ -246,10 +251,10 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	}
 	for _, e := range unfit {
 		_, err := c.check(e, s)
-		if err != nil && len(c.files) == 1 { // one file can be tried, whatever its keys are
+		if err != nil && len(c.files) == 1 { // a single file can be tried even with invalid keys
 			refusal := err
 			if _, err = c.check(e, s.WithoutKeys()); err == nil {
-				out.Warnings = append(out.Warnings, "an import would refuse the file: "+refusal.Error())
+				out.Warnings = append(out.Warnings, "an import would reject the file: "+refusal.Error())
 			}
 		}
 		if err != nil {
@@ -259,7 +264,8 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	return out, nil
 }
 
-// checkAll reads all files as imports would, and notes what those would say.
+// checkAll validates all files as an import would, and records the skipped rows and warnings in
+// out.
 func (c *collection) checkAll(out *Draft) error {
 	var all validate.Skipped
 	var unlabelled []string
@@ -282,17 +288,17 @@ func (c *collection) checkAll(out *Draft) error {
 			unlabelled = append(unlabelled, fmt.Sprintf("%d in %s", s.NoOutcome, e.name))
 		}
 	}
-	if len(c.files) > 1 { // the draft of a single file has said the same
+	if len(c.files) > 1 { // a single file's draft already has these warnings
 		out.Skipped = all
 	}
 	if unlabelled != nil {
-		out.Skipped.Notes = append(out.Skipped.Notes, fmt.Sprintf("rows without a value of %s are "+
-			"left out: %s", out.Schema.Label, strings.Join(unlabelled, ", ")))
+		out.Skipped.Notes = append(out.Skipped.Notes, fmt.Sprintf(
+			"skipping rows with no value for %s: %s", out.Schema.Label, strings.Join(unlabelled, ", ")))
 	}
 	return nil
 }
 
-// check reads a file as the first import into a table would.
+// check validates a file as if it were imported into an empty table.
 func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, error) {
 	if _, err := e.file.Seek(0, io.SeekStart); err != nil {
 		return validate.Skipped{}, fmt.Errorf("read %s: %w", e.name, err)
@@ -308,10 +314,10 @@ func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, er
 		if keys == nil {
 			return nil
 		}
-		key, _ := keys.Of(row) // reading refuses a row without one
+		key, _ := keys.Of(row) // cannot fail: Read rejects rows without a key
 		if first, seen := lines[key]; seen {
-			return fmt.Errorf("the key, %s, is that of line %d; add the columns that tell "+
-				"such rows apart to the schema's key", strings.Join(keys.Columns(), " and "), first)
+			return fmt.Errorf("the key (%s) has the same value as in line %d; add columns that "+
+				"distinguish these rows to the schema's key", strings.Join(keys.Columns(), " and "), first)
 		}
 		lines[key] = line
 		return nil

@@ -13,16 +13,16 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// sharedColumn is a column in the files of a joint draft.
+// sharedColumn is one column of a joint draft, matched across all files.
 type sharedColumn struct {
-	name string     // in the schema
-	in   []*profile // by file; nil where it is absent
-	all  *profile   // of the rows of all files
+	name string     // the column's name in the schema
+	in   []*profile // the profile in each file; nil if the file lacks the column
+	all  *profile   // the profile over the pooled rows of all files
 
-	clash string // a warning, if its kind differs between files
+	clash string // a warning, set if the column's kind differs between files
 }
 
-// each calls a function for the files in which the column has values.
+// each calls do for every file in which the column has values.
 func (c *collection) each(column *sharedColumn, do func(e *nodeFile, p *profile)) {
 	for i, p := range column.in {
 		if p != nil && p.values > p.nullWords {
@@ -31,7 +31,7 @@ func (c *collection) each(column *sharedColumn, do func(e *nodeFile, p *profile)
 	}
 }
 
-// every reports whether the column is so in every file in which it has values.
+// every reports whether the predicate holds in every file in which the column has values.
 func (s *sharedColumn) every(is func(*profile) bool) bool {
 	return !slices.ContainsFunc(s.in,
 		func(p *profile) bool { return p != nil && p.values > p.nullWords && !is(p) })
@@ -39,13 +39,15 @@ func (s *sharedColumn) every(is func(*profile) bool) bool {
 
 var nameSeparators = strings.NewReplacer(" ", "", "_", "", "-", "")
 
-// sameName reports whether two names differ only as Order ID and order_id do.
+// sameName reports whether two names are equal apart from case and separators, such as "Order ID"
+// and "order_id".
 func sameName(a, b string) bool {
 	return strings.EqualFold(nameSeparators.Replace(schemas.Composed(a)),
 		nameSeparators.Replace(schemas.Composed(b)))
 }
 
-// match finds each column in all files. Equal names go before those that are only alike.
+// match matches the columns across files by name. Exact matches take precedence over matches by
+// sameName.
 func (c *collection) match() {
 	c.columns = nil
 	for i, e := range c.files {
@@ -72,7 +74,8 @@ func (c *collection) match() {
 	c.nameAsCaller()
 }
 
-// nameAsCaller takes the names from the first file that writes the label as the caller does.
+// nameAsCaller takes the column names from the first file whose label column has exactly the name
+// that the caller gave.
 func (c *collection) nameAsCaller() {
 	at := slices.IndexFunc(c.files, func(e *nodeFile) bool {
 		_, has := e.byName[schemas.Composed(c.options.Label)]
@@ -86,7 +89,8 @@ func (c *collection) nameAsCaller() {
 	}
 }
 
-// column returns the column of this name, or of one that is alike; nil if no file has one.
+// column returns the column with the given name, falling back to a match by sameName. It returns
+// nil if no file has such a column.
 func (c *collection) column(name string) *sharedColumn {
 	at := slices.IndexFunc(c.columns, func(s *sharedColumn) bool { return s.name == name })
 	if at < 0 {
@@ -99,12 +103,12 @@ func (c *collection) column(name string) *sharedColumn {
 	return c.columns[at]
 }
 
-// pool observes the rows of all files together. The label may be nil.
+// pool profiles the rows of all files as if they were one file. label may be nil.
 func (c *collection) pool(label *sharedColumn) *drafter {
 	first := c.files[0]
 	d := &drafter{name: fmt.Sprintf("%s and the other files", first.name), options: c.options,
 		how: readers.CSV{Zone: first.how.Zone}, byName: map[string]int{}}
-	d.options.Assume = false // each file has its own word for true
+	d.options.Assume = false // the positive class is chosen per file
 	if label != nil {
 		d.options.Label = label.name
 	}
@@ -125,7 +129,7 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 			d.sampleRow()
 			for k, s := range c.columns {
 				if next[k] != nil {
-					_ = s.all.observe(next[k]()) // it has been seen before, so it is valid
+					_ = s.all.observe(next[k]()) // cannot fail: the value was profiled before
 				}
 			}
 			d.rows++
@@ -138,11 +142,11 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 	return d
 }
 
-// normalizer writes the values that a column has in all files in one way.
+// normalizer converts a column's values from different files to one common format.
 type normalizer struct {
 	label     bool
-	booleans  bool              // whether the files have words for yes and no
-	canonical map[string]string // the first spelling of each word, by its lower case
+	booleans  bool              // whether the files use words such as yes and no
+	canonical map[string]string // maps each lower-cased word to the form in which it first occurred
 }
 
 func newNormalizer(s *sharedColumn, label bool) normalizer {
@@ -159,7 +163,8 @@ func (p *profile) isBoolean() bool {
 			func(word string) bool { return !schemas.IsBoolean(word) })
 }
 
-// reader returns the values of one file, row by row. positive is the file's word for true.
+// reader returns a function that yields one file's normalised values row by row. positive is the
+// file's positive label class.
 func (s normalizer) reader(p *profile, positive string) func() string {
 	next, numbers, times := p.recorded.reader(), p.fits(schemas.Numeric), p.fits(schemas.Time)
 	return func() string {
@@ -171,11 +176,11 @@ func (s normalizer) reader(p *profile, positive string) func() string {
 			return strconv.FormatBool(text == schemas.Composed(positive))
 		case s.booleans:
 			var x [1]float64
-			// all its words are booleans
+			// This cannot fail, because all values of the column are booleans.
 			_ = schemas.FromText(&schemas.Column{Kind: schemas.Boolean}, text, x[:])
 			return strconv.FormatBool(x[0] == 1)
 		case numbers:
-			text, _ = p.probe.Number(text) // all its values are numbers
+			text, _ = p.probe.Number(text) // cannot fail: all values are numbers
 		case times:
 			return p.probe.YearFirst(text)
 		case !s.label && p.column.Kind == schemas.Category && p.words != nil:
@@ -187,10 +192,11 @@ func (s normalizer) reader(p *profile, positive string) func() string {
 	}
 }
 
-// inherit gives the pooled column what only the single files show.
+// inherit copies to the pooled profile the properties that can only be detected in individual
+// files.
 func (c *collection) inherit(s *sharedColumn, label bool) {
 	all := s.all
-	all.checks = validate.Column{} // each file is flagged alone, when it is checked
+	all.checks = validate.Column{} // validation warnings are produced per file, in checkAll
 	var numbers, words *nodeFile
 	largest := 0
 	c.each(s, func(e *nodeFile, p *profile) {
@@ -218,9 +224,9 @@ func (c *collection) inherit(s *sharedColumn, label bool) {
 	case label, all.owner:
 	case numbers != nil && words != nil && !s.every((*profile).isBoolean):
 		all.unusable = cmp.Or(all.unusable,
-			"it holds numbers or dates in some files, and words in others")
-		s.clash = fmt.Sprintf("column %s holds numbers or dates in %s, but words in %s, so it is "+
-			"ignored", s.name, numbers.name, words.name)
+			"the column contains numbers or dates in some files but text in others")
+		s.clash = fmt.Sprintf("column %s is ignored because it contains numbers or dates in %s but "+
+			"text in %s", s.name, numbers.name, words.name)
 	case largest >= minKeyRows && s.every(func(p *profile) bool { return p.unique }):
 		all.serials = true
 	}
@@ -229,14 +235,16 @@ func (c *collection) inherit(s *sharedColumn, label bool) {
 // hasFewValues reports whether the column has so few distinct values that they may be classes.
 func (p *profile) hasFewValues() bool { return p.words != nil && len(p.words) <= fewNumbers }
 
-// hasOnlyGapWords reports whether all values of the column are words such as unknown.
+// hasOnlyGapWords reports whether all values of the column are missing-value markers such as
+// "unknown".
 func (p *profile) hasOnlyGapWords() bool {
 	return p.hasFewValues() &&
 		!slices.ContainsFunc(p.nonNullWords(), func(word string) bool { return !isGap(word) })
 }
 
-// applyFileEvidence overrules the decision about a pooled column where a single file knows better.
-// Names in a small file, or numbers that start again in each, do not show among all rows.
+// applyFileEvidence overrides the kind inferred for a pooled column with evidence from individual
+// files. Pooling hides personal names that occur only in a small file, and serial numbers that
+// restart in each file.
 func (p *profile) applyFileEvidence() {
 	switch in := p.personalIn; {
 	case in != nil && p.personal == "" &&
@@ -250,8 +258,8 @@ func (p *profile) applyFileEvidence() {
 	}
 }
 
-// checkCommon returns an error for a file that has no column in common with the others, beside the
-// label.
+// checkCommon returns an error if a file has no column in common with the other files, apart from
+// the label.
 func (c *collection) checkCommon(label *sharedColumn) error {
 	for i, e := range slices.Backward(c.files) {
 		var own []string
@@ -267,15 +275,17 @@ func (c *collection) checkCommon(label *sharedColumn) error {
 				(s.in[i].ignored != allDistinct || s.in[i].column.Kind == schemas.Text)
 		}
 		if !common {
-			return fmt.Errorf("%s: beside the label %s, no other file has its columns with values of "+
-				"the same kind: %.500s; %s", e.name, label.name, schemas.QuotedList(own), aliasHint)
+			return fmt.Errorf("%s: apart from the label %s, none of its columns (%.500s) appears in "+
+				"another file with the same kind of values; %s",
+				e.name, label.name, schemas.QuotedList(own), aliasHint)
 		}
 	}
 	return nil
 }
 
-// addAliases adds the other names that files have for the schema's columns. Only tables are read
-// in any case, and JSON is not.
+// addAliases adds the alternative names that the files use for the schema's columns. A name that
+// differs only in case needs an alias only for JSON files, because other formats match names
+// case-insensitively.
 func (c *collection) addAliases(out *Draft) {
 	for _, s := range c.columns {
 		k := schemas.ColumnIndex(out.Schema, s.name)
@@ -283,7 +293,7 @@ func (c *collection) addAliases(out *Draft) {
 			if k >= 0 {
 				out.Schema.Columns[k].Aliases = append(out.Schema.Columns[k].Aliases, name)
 			} else {
-				out.ignore(Ignored{Name: name, Why: "another name of " + strconv.Quote(s.name)})
+				out.ignore(Ignored{Name: name, Why: "an alias of " + strconv.Quote(s.name)})
 			}
 		}
 	}
@@ -299,11 +309,13 @@ func (c *collection) otherNames(s *sharedColumn) (names []string) {
 	return names
 }
 
-// maxScaleRatio is the ratio of two shops' typical values from which they probably have other
-// units. Real shops differ tenfold, and cents a hundredfold.
+// maxScaleRatio is the ratio between two files' median values above which the files probably use
+// different units. Real shops can differ by a factor of 10, while cents instead of euros give a
+// factor of 100.
 const maxScaleRatio = 30
 
-// differenceWarnings returns warnings about columns in which files differ more than shops do.
+// differenceWarnings returns warnings about differences between files that suggest inconsistent
+// exports rather than real differences between shops.
 func (c *collection) differenceWarnings(schema *schemas.Schema) (warnings []string) {
 	for _, s := range c.columns {
 		k := schemas.ColumnIndex(schema, s.name)
@@ -320,8 +332,8 @@ func (c *collection) differenceWarnings(schema *schemas.Schema) (warnings []stri
 			}
 		}
 		if without != nil {
-			warnings = append(warnings, fmt.Sprintf("column %s is absent or empty in %s, and counts as "+
-				"missing there", s.name, strings.Join(without, ", ")))
+			warnings = append(warnings, fmt.Sprintf("column %s is absent or empty in %s; its values there "+
+				"are treated as missing", s.name, strings.Join(without, ", ")))
 		}
 		if schema.Columns[k].Kind == schemas.Numeric {
 			warnings = append(warnings, c.unitWarnings(s)...)
@@ -333,7 +345,7 @@ func (c *collection) differenceWarnings(schema *schemas.Schema) (warnings []stri
 	return slices.Concat(warnings, c.aliasWarnings(schema), c.overlapWarnings())
 }
 
-// unitWarnings compares each file's typical value and currency with those of the middle file.
+// unitWarnings warns of files whose median value or currency differs from that of the median file.
 func (c *collection) unitWarnings(s *sharedColumn) (warnings []string) {
 	type typical struct {
 		file, unit string
@@ -357,13 +369,13 @@ func (c *collection) unitWarnings(s *sharedColumn) (warnings []string) {
 	for _, one := range all {
 		switch usual := all[(len(all)-1)/2]; {
 		case one.size > maxScaleRatio*usual.size || usual.size > maxScaleRatio*one.size:
-			warnings = append(warnings, fmt.Sprintf("%s: column %s: a typical value is %v, "+
-				"but %v in %s; if one has another unit, such as cents, convert it, or it "+
-				"spoils the model of all", one.file, s.name, schemas.RoundDigits(one.size),
+			warnings = append(warnings, fmt.Sprintf("%s: column %s: the typical value is %v here but %v "+
+				"in %s; if the files use different units, such as cents, convert them to one unit, or the "+
+				"mismatch will degrade the federated model", one.file, s.name, schemas.RoundDigits(one.size),
 				schemas.RoundDigits(usual.size), usual.file))
 		case one.unit != usual.unit && one.unit != "" && usual.unit != "":
-			warnings = append(warnings, fmt.Sprintf("%s: column %s is in %s, but in %s in %s; "+
-				"convert one of them", one.file, s.name, one.unit, usual.unit, usual.file))
+			warnings = append(warnings, fmt.Sprintf("%s: column %s uses the unit %s here but %s in %s; "+
+				"convert the files to one unit", one.file, s.name, one.unit, usual.unit, usual.file))
 		}
 	}
 	return warnings

@@ -10,13 +10,13 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// aliasHint says how a file with other names for its columns can take part.
-const aliasHint = "if its columns only have other names, try the other files without it, add " +
-	"its names to the columns in their schema.yaml, as in {name: price, aliases: [Preis], …}, and " +
-	"try all files with --schema"
+// aliasHint explains how to include a file that uses different column names.
+const aliasHint = "if this file only uses different column names, run choir try without it, add " +
+	"its names to the resulting schema.yaml as aliases, as in {name: price, aliases: [Preis], …}, " +
+	"then try all files with --schema"
 
-// aliasWarnings warns of two columns that may be one: they have the same kind, and each file has
-// just one.
+// aliasWarnings warns of pairs of columns that may be the same column under different names: they
+// have the same kind, and no file has both.
 func (c *collection) aliasWarnings(schema *schemas.Schema) (warnings []string) {
 	paired := map[*sharedColumn]bool{}
 	for i, a := range c.columns {
@@ -27,9 +27,9 @@ func (c *collection) aliasWarnings(schema *schemas.Schema) (warnings []string) {
 				continue
 			}
 			paired[a], paired[b] = true, true
-			warnings = append(warnings, fmt.Sprintf("no file has both %s and %s; if they are one "+
-				"column, delete the line of %[2]s in schema.yaml, give %[1]s aliases: [%[3]q], and try "+
-				"again with --schema", a.name, b.name, b.name))
+			warnings = append(warnings, fmt.Sprintf("no file has both %s and %s; if they are the same "+
+				"column, delete the line for %[2]s from schema.yaml, add to %[1]s the setting aliases: "+
+				"[%[3]q], and try again with --schema", a.name, b.name, b.name))
 		}
 	}
 	return warnings
@@ -45,8 +45,9 @@ func (s *sharedColumn) isDisjoint(other *sharedColumn) bool {
 	return true
 }
 
-// vocabularyWarnings warns of a file that shares no value of a category with the others. That is
-// normal for codes such as postcodes, and if each of many shops has its own values.
+// vocabularyWarnings warns of files that share no value of a category column with the other files.
+// It does not warn for codes such as postcodes, or if each of three or more files has its own
+// values, because both cases are normal.
 func (c *collection) vocabularyWarnings(s *sharedColumn) (warnings []string) {
 	files, compared := map[string]int{}, 0
 	words := func(p *profile) (all []string) {
@@ -66,9 +67,9 @@ func (c *collection) vocabularyWarnings(s *sharedColumn) (warnings []string) {
 		own := words(p)
 		if len(own) > 1 && len(own) < len(files) && 2*p.digits < p.values &&
 			!slices.ContainsFunc(own, func(word string) bool { return files[word] > 1 }) {
-			warnings = append(warnings, fmt.Sprintf("%s: column %s has no value in common with the "+
-				"other files; if their words mean the same, write them alike, or the shops learn "+
-				"nothing about it from each other", e.name, s.name))
+			warnings = append(warnings, fmt.Sprintf("%s: column %s has no value in common with the other "+
+				"files; if different values have the same meaning, use the same values in all files, or the "+
+				"shops cannot learn about this column from each other", e.name, s.name))
 		}
 	})
 	if len(warnings) == compared && compared > 2 {
@@ -77,8 +78,9 @@ func (c *collection) vocabularyWarnings(s *sharedColumn) (warnings []string) {
 	return warnings[:min(len(warnings), max(compared-1, 0))]
 }
 
-// overlapWarnings warns of a file whose rows are mostly those of another, as in two exports of one
-// shop. Files whose own rows repeat show nothing: they have too few columns to differ.
+// overlapWarnings warns of two files that share most of their rows, as two exports from one shop
+// do. It skips files with many duplicate rows of their own, because they have too few columns to
+// distinguish rows.
 func (c *collection) overlapWarnings() (warnings []string) {
 	var columns []*sharedColumn
 	for _, s := range c.columns {
@@ -86,7 +88,8 @@ func (c *collection) overlapWarnings() (warnings []string) {
 			columns = append(columns, s)
 		}
 	}
-	seed, first := maphash.MakeSeed(), map[uint64]int{} // the first file with each row
+	// maps a row hash to the first file with that row
+	seed, first := maphash.MakeSeed(), map[uint64]int{}
 	for i, e := range c.files {
 		rows, equal := c.countRows(i, columns, seed), make([]int, i)
 		for row := range rows {
@@ -99,16 +102,16 @@ func (c *collection) overlapWarnings() (warnings []string) {
 		for j, n := range equal {
 			other := c.files[j]
 			if n >= minKeyRows && 2*n > min(e.rows, other.rows) && 10*len(rows) >= 9*e.rows {
-				warnings = append(warnings, fmt.Sprintf("%s and %s have %d rows in common, but count as "+
-					"two shops, which makes federating look better than it is; if they are exports of one "+
-					"shop, name one of them, and import the other later", other.name, e.name, n))
+				warnings = append(warnings, fmt.Sprintf("%s and %s have %d rows in common but are treated as "+
+					"two shops, which overstates the benefit of federated training; if both are exports from "+
+					"one shop, pass only one of them and import the other later", other.name, e.name, n))
 			}
 		}
 	}
 	return warnings
 }
 
-// countRows counts the rows of a file by the hash of their values in some of its columns.
+// countRows counts the rows of a file, grouped by the hash of their values in the given columns.
 func (c *collection) countRows(
 	file int, columns []*sharedColumn, seed maphash.Seed,
 ) map[uint64]int {
@@ -119,7 +122,7 @@ func (c *collection) countRows(
 	return rows
 }
 
-// rowHashes returns, for each row of a file, the hash of its values in some of its columns.
+// rowHashes yields, for each row of a file, the hash of its values in the given columns.
 func (c *collection) rowHashes(
 	file int, columns []*sharedColumn, seed maphash.Seed,
 ) iter.Seq[uint64] {
@@ -133,7 +136,7 @@ func (c *collection) rowHashes(
 		for range c.files[file].rows {
 			hash.Reset()
 			for _, next := range values {
-				_, _ = hash.WriteString(next() + "\x00") // it never fails
+				_, _ = hash.WriteString(next() + "\x00") // maphash writes never fail
 			}
 			if !yield(hash.Sum64()) {
 				return

@@ -10,31 +10,34 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A wrong key shows on the second day. If rows can share it, an export is refused, or its rows
-// replace others. No key only counts overlapping rows twice, with a warning. So columns become the
-// key only if their names or their structure say why no two rows agree in them.
+// A wrong key causes harm only at a later import: if different rows can share a key, the export is
+// rejected or its rows overwrite others. Having no key is safer, because overlapping rows are only
+// counted twice, with a warning. Columns therefore become the key only if their names or structure
+// imply that they are unique.
 
 const (
-	minKeyRows    = 20  // fewer rows differ by chance
-	minPeopleRows = 100 // and fewer customers may each have come once
-	// A column names series if chance would have given it one value in so many pairs of rows that
-	// agree in the rest of the key.
+	minKeyRows    = 20  // with fewer rows, values may be unique by coincidence
+	minPeopleRows = 100 // with fewer rows, each customer may appear once by coincidence
+	// seriesEvidence is the minimum evidence that a column identifies a time series: the number of
+	// duplicate keys that would be expected if the column's values were random.
 	seriesEvidence = 10
-	seriesColumns  = 8 // most columns among which those of a series are sought
+	seriesColumns  = 8 // maximum number of candidate columns for a time series key
 )
 
 var (
 	rowNumbers = regexp.MustCompile(
 		`(?i)^(row|zeile|index|idx|unnamed|lfd|序号|行号)([^a-z]|$|id|n[our])`)
-	// rowCount matches a count with a word for row before it, or with signs between its thousands.
+	// rowCount matches a row number, optionally with a prefix such as "row" or with thousands
+	// separators.
 	rowCount = regexp.MustCompile(
 		`(?i)^(?:row|zeile|line|rec|record|index|idx)?[ _#-]*(\d{1,3}(?:\D\d{3})+|\d+)(?:[.,]0+)?$`)
 	lineNames = regexp.MustCompile(
 		`(?i)(^|[^a-z]|order|invoice)(line|pos|position|行号)([^a-z]|$|id|n[our])`)
 )
 
-// setKey gives the schema the first key that all files can be imported with, or none. It returns
-// an error if they cannot be imported at all.
+// setKey gives the schema the first candidate key with which all files can be imported. If there is
+// none, the schema gets no key. It returns an error if the files cannot be imported even without a
+// key.
 func (c *collection) setKey(all *drafter, out *Draft) error {
 	out.Key = nil
 	for _, key := range c.keys(all, out.Schema) {
@@ -52,8 +55,8 @@ func (c *collection) setKey(all *drafter, out *Draft) error {
 	return c.checkAll(out)
 }
 
-// keys returns the columns that could be the key, the likeliest first: an id with the number of its
-// line, an id, an id with the item or shop, the columns of a log, and the day of a series.
+// keys returns the candidate keys, most likely first: an id with a line number, an id alone, an id
+// with the item or shop, the columns of an interaction log, and the date of a time series.
 func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColumn) {
 	if all.rows < minKeyRows {
 		return nil
@@ -92,7 +95,7 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 			}
 		}
 	}
-	// an item's number goes before its name, and both before what only describes the row
+	// Prefer an item's number to its name, and both to columns that only describe the row.
 	slices.SortStableFunc(things,
 		func(a, b *sharedColumn) int { return b.all.identifierRank() - a.all.identifierRank() })
 	for _, id := range ids {
@@ -119,7 +122,8 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 	return keys
 }
 
-// identifierRank ranks how surely a column names a thing.
+// identifierRank scores how likely the column is to identify an entity such as an item or a shop.
+// Higher is more likely.
 func (p *profile) identifierRank() (rank int) {
 	for _, says := range []bool{p.header.Item, p.header.ID, p.header.Item || p.header.Code,
 		p.namesNodes} {
@@ -130,10 +134,11 @@ func (p *profile) identifierRank() (rank int) {
 	return rank
 }
 
-// isRowCounter reports whether a column may only count the rows or orders of an export, so that the
-// next export starts again: in some file its numbers start near 1, and leave few gaps.
+// isRowCounter reports whether a column may be a row or order counter that restarts in each export.
+// This is the case if its name suggests a row number, or if in some file its numbers start near 1
+// and have few gaps.
 func (c *collection) isRowCounter(s *sharedColumn, rows int) bool {
-	const start, sparse = 10, 10 // a filter may have removed rows
+	const start, sparse = 10, 10 // tolerate gaps, since the export may have been filtered
 	counts := rowNumbers.MatchString(s.name)
 	c.each(s, func(e *nodeFile, p *profile) {
 		low, high, next := math.Inf(1), math.Inf(-1), p.recorded.reader()
@@ -149,7 +154,7 @@ func (c *collection) isRowCounter(s *sharedColumn, rows int) bool {
 	return counts
 }
 
-// countIn reads a number that may count rows, such as 7, #7, Row7 or 1,007.
+// countIn parses a possible row number, such as 7, #7, Row7 or 1,007.
 func countIn(text string) (n float64, ok bool) {
 	if n, err := strconv.ParseFloat(text, 64); err == nil {
 		return n, true
@@ -166,7 +171,8 @@ func countIn(text string) (n float64, ok bool) {
 	return n, true
 }
 
-// series returns the time with the fewest columns, up to three, that name a series.
+// series returns a key for time series data: the time column plus the fewest columns (up to three)
+// that identify a series. It returns nil if there is no such key.
 func (c *collection) series(
 	when *sharedColumn, things []*sharedColumn, events bool,
 ) [][]*sharedColumn {
@@ -176,7 +182,7 @@ func (c *collection) series(
 	if !c.regular(when) || slices.ContainsFunc(c.columns, (*sharedColumn).groupsLines) {
 		return nil
 	}
-	level := [][]int{nil} // places in things
+	level := [][]int{nil} // combinations of indices into things
 	for range 3 {
 		var wider [][]int
 		for _, places := range level {
@@ -199,7 +205,7 @@ func (c *collection) series(
 	return nil
 }
 
-// daily reports whether each file is one series, with a row for most of its days or weeks.
+// daily reports whether each file is a single time series with a row for most days or most weeks.
 func (c *collection) daily(when *sharedColumn) bool {
 	const day = 24 * 60 * 60
 	daily := c.identifies([]*sharedColumn{when})
@@ -216,15 +222,16 @@ func (c *collection) daily(when *sharedColumn) bool {
 	return daily
 }
 
-// groupsLines reports whether the column names orders with several rows. Those share their time
-// and differ in their items, but another order may have the same time and item.
+// groupsLines reports whether the column identifies orders that span several rows. Time and item
+// are then unique within an order but are not a key, because another order may have the same time
+// and item.
 func (s *sharedColumn) groupsLines() bool {
 	return s.all.header.Reference && s.all.column.Kind == schemas.ID &&
 		!s.every(func(p *profile) bool { return p.unique })
 }
 
-// regular reports whether the times are periods such as days or months, and not moments: most of
-// them follow the one before by the same step.
+// regular reports whether the times denote periods, such as days or months, rather than instants.
+// This is the case if most consecutive times are the same distance apart.
 func (c *collection) regular(when *sharedColumn) bool {
 	const day, month = 24 * 60 * 60, 30 * 24 * 60 * 60
 	all, usual := 0, 0
@@ -246,12 +253,12 @@ func (c *collection) regular(when *sharedColumn) bool {
 	return 2*usual >= all
 }
 
-// fillsGrid reports whether the rows fill so much of the grid of times and series that no two of
-// them would share a cell only by design. Each column must show that: one that parts a few equal
-// rows may do so by chance.
+// fillsGrid reports whether the rows fill the grid of times and series so densely that the absence
+// of duplicates cannot be a coincidence. Each column in of is tested separately, because a column
+// that distinguishes only a few otherwise equal rows may do so by coincidence.
 func (c *collection) fillsGrid(when *sharedColumn, of []*sharedColumn) bool {
 	const minFilled = .2
-	clashes := make([]float64, len(of)) // expected, if the column had its values at random
+	clashes := make([]float64, len(of)) // expected duplicates if the column's values were random
 	for i, e := range c.files {
 		rows, series := float64(e.rows), float64(c.countDistinct(i, of, false))
 		filled := rows / series / float64(c.countDistinct(i, []*sharedColumn{when}, false))
@@ -266,7 +273,7 @@ func (c *collection) fillsGrid(when *sharedColumn, of []*sharedColumn) bool {
 	return slices.Min(clashes) >= seriesEvidence
 }
 
-// pairs counts the pairs of a file's rows that agree in some columns.
+// pairs counts the pairs of rows in a file that have equal values in the given columns.
 func (c *collection) pairs(file int, columns []*sharedColumn) (pairs float64) {
 	for _, n := range c.countRows(file, columns, maphash.MakeSeed()) {
 		pairs += float64(n) * float64(n-1) / 2
@@ -274,7 +281,7 @@ func (c *collection) pairs(file int, columns []*sharedColumn) (pairs float64) {
 	return pairs
 }
 
-// identifies reports whether no two rows of a file agree in some columns.
+// identifies reports whether the key is unique within every file.
 func (c *collection) identifies(key []*sharedColumn) bool {
 	for i, e := range c.files {
 		if c.countDistinct(i, key, true) < e.rows {
@@ -284,8 +291,8 @@ func (c *collection) identifies(key []*sharedColumn) bool {
 	return true
 }
 
-// countDistinct counts the combinations of some columns in a file, if wanted only up to the first
-// that repeats.
+// countDistinct counts the distinct combinations of values of the given columns in a file. If
+// untilRepeat is true, it stops at the first duplicate.
 func (c *collection) countDistinct(file int, columns []*sharedColumn, untilRepeat bool) int {
 	if slices.ContainsFunc(columns, func(s *sharedColumn) bool { return s.in[file] == nil }) {
 		return 0
@@ -300,7 +307,8 @@ func (c *collection) countDistinct(file int, columns []*sharedColumn, untilRepea
 	return len(seen)
 }
 
-// keyed returns a draft's schema with a key, and the columns that are then still ignored.
+// keyed returns a copy of the draft's schema with the given key, and the columns that remain
+// ignored.
 func (c *collection) keyed(d *Draft, key []*sharedColumn) (*schemas.Schema, []Ignored) {
 	s, ignored := d.Schema, d.Ignored
 	for _, one := range slices.Backward(key) {
@@ -315,9 +323,10 @@ func (c *collection) keyed(d *Draft, key []*sharedColumn) (*schemas.Schema, []Ig
 	return s, ignored
 }
 
-// asKey makes a feature a part of the key, which must tell all values apart. A list that is not
-// open does, since a table grows by the values that it lacks. Things can be listed; other hashed
-// ids stay as they are, which no valid schema has.
+// asKey makes a feature column part of the key. A key column must preserve distinct values. A
+// category list that is not open does, because a table adds new values to it. Hashed ids of
+// non-personal entities are therefore converted to listed ids. Other hashed ids are left unchanged,
+// so the resulting schema fails validation.
 func (p *profile) asKey(c schemas.Column) schemas.Column {
 	c.Key, c.Open = true, false
 	if c.Hashed && !c.Owner && p.header.Thing() && p.personal == "" {
@@ -330,7 +339,7 @@ func (p *profile) asKey(c schemas.Column) schemas.Column {
 		slices.SortFunc(words, compareNatural)
 		c.Hashed, c.Categories, c.Min, c.Max = false, words, 1, float64(len(words))
 	}
-	// it would soon be full
+	// The category list is nearly full, so switch to listed ids, which allow more values.
 	if c.Kind == schemas.Category && 10*len(p.words) > 9*schemas.MaxCategories {
 		c.Kind, c.Min, c.Max = schemas.ID, 1, float64(len(c.Categories))
 	}

@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// label returns the column to predict, and gives each file its word for true.
+// label returns the label column and sets each file's positive class.
 func (c *collection) label() (label *sharedColumn, warnings []string, err error) {
 	if label, err = c.findLabel(); err != nil {
 		return nil, nil, err
@@ -19,10 +19,12 @@ func (c *collection) label() (label *sharedColumn, warnings []string, err error)
 		e := c.files[i]
 		if p == nil {
 			_, err := e.findColumn(label.name)
-			return nil, nil, fmt.Errorf("%w; every shop's file needs the label; %s", err, aliasHint)
+			return nil, nil, fmt.Errorf("%w; every shop's file must have the label column; %s",
+				err, aliasHint)
 		}
 		if p.values == p.nullWords {
-			return nil, nil, fmt.Errorf("%s: column %s has no value; every shop's file needs the label",
+			return nil, nil, fmt.Errorf("%s: column %s is empty; every shop's file must have values for "+
+				"the label",
 				e.name, p.name)
 		}
 	}
@@ -37,7 +39,7 @@ func (c *collection) label() (label *sharedColumn, warnings []string, err error)
 	return label, nil, c.givePositive(label, positive)
 }
 
-// findLabel returns the column that the caller names, or else the most likely one.
+// findLabel returns the label column that the caller named, or else the most likely candidate.
 func (c *collection) findLabel() (*sharedColumn, error) {
 	if c.options.Label != "" {
 		if label := c.column(c.options.Label); label != nil {
@@ -52,17 +54,18 @@ func (c *collection) findLabel() (*sharedColumn, error) {
 	}
 	guess := all.guessLabel()
 	for _, e := range c.files {
-		if e.how.Positive != "" && e.guessLabel() != nil { // the column that has this word
+		if e.how.Positive != "" && e.guessLabel() != nil { // the column with the positive class
 			guess = e.guessLabel()
 		}
 	}
 	if guess == nil {
-		return nil, fmt.Errorf("%s: %w: none has numbers or classes", all.name, ErrLabel)
+		return nil, fmt.Errorf("%s: %w: no column contains numbers or classes", all.name, ErrLabel)
 	}
 	return c.column(guess.name), nil
 }
 
-// hasWord returns how a column writes a word, in any case; empty if it does not have it.
+// hasWord looks up word case-insensitively and returns it as written in the column. It returns ""
+// if the column does not contain the word.
 func (p *profile) hasWord(word string) string {
 	for _, own := range p.nonNullWords() {
 		if strings.EqualFold(own, schemas.Composed(word)) {
@@ -72,8 +75,9 @@ func (p *profile) hasWord(word string) string {
 	return ""
 }
 
-// guessPositive returns the word for true if all files have the same two words of their own; empty
-// otherwise. An import needs a row with that word, so without one the words stay classes.
+// guessPositive guesses the positive class if the label has the same two non-boolean values in all
+// files. Otherwise it returns "". It also returns "" if a file has no positive row, because an
+// import requires one; the label then stays a category.
 func (c *collection) guessPositive(label *sharedColumn) string {
 	if !c.options.Assume || label.every((*profile).isBoolean) {
 		return ""
@@ -95,8 +99,9 @@ func (c *collection) guessPositive(label *sharedColumn) string {
 	return word
 }
 
-// givePositive gives a word for true to the files that have it. The others must say yes and no, in
-// other words than those files: 1 is false beside 2.
+// givePositive sets the positive class for the files whose label contains it. The other files must
+// use boolean values that do not conflict with those of the first group. For example, 1 means false
+// in a file whose positive class is 2.
 func (c *collection) givePositive(label *sharedColumn, positive string) error {
 	var theirs []string
 	c.each(label, func(e *nodeFile, p *profile) {
@@ -113,15 +118,16 @@ func (c *collection) givePositive(label *sharedColumn, positive string) error {
 			func(word string) bool { return !slices.Contains(theirs, word) })
 		if e.how.Positive == "" &&
 			(theirs == nil || !p.isBoolean() || !own && !schemas.IsBoolean(positive)) {
-			return fmt.Errorf("%s: column %s: no row has the label %s, which was to count as true",
+			return fmt.Errorf("%s: column %s: no row has the value %s, which was given as the "+
+				"positive class",
 				e.name, p.name, schemas.Quoted(positive))
 		}
 	}
 	return nil
 }
 
-// compareLabels returns an error if two files have labels of different kinds, and a warning if
-// they have no class in common.
+// compareLabels returns an error if the label has different kinds in two files, and a warning if
+// two files have no class in common.
 func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err error) {
 	if label.every((*profile).isBoolean) {
 		return nil, nil
@@ -134,16 +140,17 @@ func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err 
 			switch here, there := c.files[i].name, c.files[j].name; {
 			case a.isBoolean() && !b.isBoolean() && unknown && (!a.fits(schemas.Numeric) ||
 				!b.fits(schemas.Numeric) || len(a.words) == 2 && len(b.words) == 2):
-				return nil, usererr.WithKind(fmt.Errorf("%s: column %s has other values than yes "+
-					"and no, unlike in %s", there, b.name, here), validate.ErrLabelWords)
+				return nil, usererr.WithKind(fmt.Errorf("%s: column %s contains values other than yes and "+
+					"no, but is boolean in %s", there, b.name, here), validate.ErrLabelWords)
 			case a.fits(schemas.Numeric) && !b.fits(schemas.Numeric) && !b.isBoolean() &&
 				(!a.hasFewValues() || b.digits == 0):
-				return nil, usererr.WithKind(fmt.Errorf("%s: column %s holds words, but "+
-					"numbers in %s", there, b.name, here), validate.ErrMissingWord)
+				return nil, usererr.WithKind(fmt.Errorf("%s: column %s contains text, but is numeric in %s",
+					there, b.name, here), validate.ErrMissingWord)
 			case i < j && !a.fits(schemas.Numeric) && len(a.words) > 1 && len(b.words) > 1 &&
 				warnings == nil && !slices.ContainsFunc(a.nonNullWords(), known):
 				warnings = append(warnings, fmt.Sprintf("column %s: %s and %s have no class in common; if "+
-					"their words mean the same, write them alike", label.name, here, there))
+					"different values have the same meaning, use the same values in both files",
+					label.name, here, there))
 			}
 		}
 	}

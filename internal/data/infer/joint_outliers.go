@@ -16,25 +16,28 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// One cell such as tbd must not cost a column of prices, nor one yse give the label a third class.
-// A joint draft does not look at such cells. Their words become words for a missing value,
-// which a table remembers. Where that would change other cells, their rows are left out.
+// A single invalid cell such as "tbd" should not make a price column unusable, and a typo such as
+// "yse" should not add a third class to the label. A joint draft calls such cells outliers and
+// skips them when profiling. Their values become missing-value markers, which the table stores for
+// later imports. If a marker would also affect valid cells, the rows with outliers are skipped
+// instead.
 
 const (
-	valuesPerOutlier    = 100 // a column has at most one outlier in so many values, or a single one
-	minValues           = 10  // fewer do not show the kind of a column
-	maxMissingWordBytes = 30  // bytes in a word for a missing value
+	valuesPerOutlier    = 100 // a column may have one outlier per this many values (at least one)
+	minValues           = 10  // minimum number of values needed to determine a column's kind
+	maxMissingWordBytes = 30  // maximum length of a missing-value marker
 )
 
-// outliers are the few cells of a file's column that are not of its kind.
+// outliers holds the few cells in one column of a file that do not match the column's kind.
 type outliers struct {
 	column string
-	want   string           // what they are not
-	rows   map[string][]int // by word
-	empty  map[string]bool  // the words that can stand for a missing value
+	want   string           // description of a valid value, such as "a number"
+	rows   map[string][]int // the row indices of each invalid value
+	empty  map[string]bool  // the invalid values that can be used as missing-value markers
 }
 
-// hideOutliers observes files again without their outliers. The schema may be nil.
+// hideOutliers finds the outliers in the files and profiles the files again without them. s may be
+// nil.
 func (c *collection) hideOutliers(files []*nodeFile, s *schemas.Schema) error {
 	c.match()
 	for _, e := range files {
@@ -58,7 +61,8 @@ func (c *collection) hideOutliers(files []*nodeFile, s *schemas.Schema) error {
 	return nil
 }
 
-// outliersOf returns nil if a column has no outliers, or too many.
+// outliersOf returns the outliers of a column in one file. It returns nil if there are none, or too
+// many to be mistakes.
 func (c *collection) outliersOf(
 	e *nodeFile, column *sharedColumn, p *profile, s *schemas.Schema,
 ) *outliers {
@@ -71,7 +75,7 @@ func (c *collection) outliersOf(
 		e.how.Positive != "" && p.hasWord(e.how.Positive) != ""
 	names := !h.Measure && (h.Reference || h.ID || h.Item || h.Code || h.Person || h.Contact)
 	found := e.unreadable(p, schemas.Time, "a date")
-	if found == nil && !names { // 85123A is as good an id as 85123
+	if found == nil && !names { // an id column may mix values such as 85123A and 85123
 		found = e.unreadable(p, schemas.Numeric, "a number")
 	}
 	if p.hasFewValues() && (label || !names) {
@@ -91,7 +95,8 @@ func (c *collection) outliersOf(
 	return found
 }
 
-// hasFrequentWord reports whether one of the words is a class, as the column shows in some file.
+// hasFrequentWord reports whether one of the outlier values is frequent enough in some file to be a
+// real class.
 func (s *outliers) hasFrequentWord(column *sharedColumn) bool {
 	for word := range s.rows {
 		if slices.ContainsFunc(column.in, func(p *profile) bool {
@@ -103,7 +108,7 @@ func (s *outliers) hasFrequentWord(column *sharedColumn) bool {
 	return false
 }
 
-// unreadable returns the cells that an import would refuse in a column of numbers or times.
+// unreadable returns the cells that an import would reject in a numeric or time column.
 func (e *nodeFile) unreadable(p *profile, kind schemas.Kind, want string) *outliers {
 	probe, t, other := readers.NewParser(e.how).NewProbe(false), p.candidate(kind), false
 	found := e.misfits(p, want, func(text string) bool {
@@ -119,8 +124,9 @@ func (e *nodeFile) unreadable(p *profile, kind schemas.Kind, want string) *outli
 	return found
 }
 
-// misfits returns the cells of a column that do not fit; nil if there are none, or too many. Among
-// many different values, words without digits may be more frequent.
+// misfits returns the cells of a column for which fits returns false. It returns nil if there are
+// none or too many. The limit is higher for words without digits in a column with many distinct
+// values.
 func (e *nodeFile) misfits(p *profile, want string, fits func(string) bool) *outliers {
 	s := &outliers{column: p.name, want: want, rows: map[string][]int{}}
 	next, all, unusual, few := p.recorded.reader(), 0, 0, max(1, p.values/valuesPerOutlier)
@@ -143,15 +149,16 @@ func (e *nodeFile) misfits(p *profile, want string, fits func(string) bool) *out
 	return s
 }
 
-// plainWord reports whether a list of words for a missing value may show this one.
+// plainWord reports whether text is safe to list as a missing-value marker: it is short, has no
+// digits or commas, and does not look like personal data.
 func plainWord(text string) bool {
 	return len(text) <= maxMissingWordBytes && !strings.Contains(text, ",") &&
 		!strings.ContainsFunc(text, unicode.IsDigit) && coltype.Personal(text) == "" &&
 		!coltype.Named(text)
 }
 
-// findEmpty finds the outliers that can stand for a missing value in the whole file: no other
-// column needs their word.
+// findEmpty determines which outlier values can be missing-value markers. Markers apply to the
+// whole file, so a value qualifies only if it is not valid data in another column.
 func (e *nodeFile) findEmpty() {
 	needed := map[string]bool{}
 	for _, s := range e.outliers {
@@ -177,7 +184,7 @@ func (e *nodeFile) findEmpty() {
 	}
 }
 
-// outlierWords returns the words of a column's outliers, in the order of their first rows.
+// outlierWords returns the distinct values of a column's outliers in order of first occurrence.
 func (d *drafter) outlierWords(column string) []string {
 	at := slices.IndexFunc(d.outliers, func(s *outliers) bool { return s.column == column })
 	if at < 0 {
@@ -188,8 +195,8 @@ func (d *drafter) outlierWords(column string) []string {
 		func(a, b string) int { return cmp.Compare(rows[a][0], rows[b][0]) })
 }
 
-// skipOutliers gives each file the settings that get an import past the outliers in a schema's
-// columns, and returns a warning for each column.
+// skipOutliers sets each file's format options so that an import tolerates the outliers in the
+// schema's columns. It returns a warning for each affected column.
 func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
 	for _, e := range c.files {
 		bad := map[int]bool{}
@@ -210,12 +217,12 @@ func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
 			}
 			if empty != nil {
 				e.addMissing(empty)
-				warnings = append(warnings, e.describe(s, empty)+"; such cells count as empty, also in "+
-					"later imports, as with "+dialects.FlagText("missing", e.how.Missing))
+				warnings = append(warnings, e.describe(s, empty)+"; such cells are treated as missing, also "+
+					"in later imports, as if you had passed "+dialects.FlagText("missing", e.how.Missing))
 			}
 			if others != nil {
-				warnings = append(warnings, e.describe(s, others)+"; such rows are left out; correct "+
-					"them, or later imports need --skip-bad N")
+				warnings = append(warnings, e.describe(s, others)+
+					"; such rows are skipped; correct them, or pass --skip-bad N to later imports")
 			}
 		}
 		if len(bad) > 0 {
@@ -226,7 +233,7 @@ func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
 	return warnings
 }
 
-// matters reports whether the schema reads the column, and in a kind that the outliers do not have.
+// matters reports whether the schema reads the column as a kind for which the outliers are invalid.
 func (s *outliers) matters(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool {
 		named := sameName(c.Name, s.column) || slices.Contains(c.Aliases, s.column)
@@ -244,7 +251,8 @@ func (e *nodeFile) addMissing(words []string) {
 	}
 }
 
-// describe names the first cell with one of some words, and counts the others.
+// describe returns a message that locates the first outlier with one of the given values and counts
+// the rest.
 func (e *nodeFile) describe(s *outliers, words []string) string {
 	more, first := -1, math.MaxInt
 	for _, word := range words {
@@ -254,13 +262,13 @@ func (e *nodeFile) describe(s *outliers, words []string) string {
 	text := fmt.Sprintf("%s:%d: column %s: %s is not %s", name, line, s.column,
 		schemas.Quoted(words[0]), s.want)
 	if more > 0 {
-		text += ", like " + format.Count(more, "more cell")
+		text += ", and the same applies to " + format.Count(more, "more cell")
 	}
 	return text
 }
 
-// rareClassWarnings warns of classes of the label that may be none: one with hardly any rows among
-// a few large ones, or one beside yes and no.
+// rareClassWarnings warns of label classes that are probably mistakes: a very rare class next to a
+// few large classes, or an extra class next to yes and no.
 func (c *collection) rareClassWarnings(s *schemas.Schema) (warnings []string) {
 	label, k := c.column(s.Label), schemas.LabelIndex(s)
 	if s.Columns[k].Kind != schemas.Category || !label.all.hasFewValues() {
@@ -285,13 +293,13 @@ func (c *collection) rareClassWarnings(s *schemas.Schema) (warnings []string) {
 			row++
 		}
 		name, line := e.locator.Place(e.name, e.lines[row])
-		hint := "if it is none, correct the file"
+		hint := "if this is a mistake, correct the file"
 		if plainWord(word) {
-			hint += ", or leave such rows out with " +
+			hint += ", or skip such rows with " +
 				dialects.FlagText("missing", strings.TrimPrefix(e.how.Missing+","+word, ","))
 		}
 		warnings = append(warnings,
-			fmt.Sprintf("%s:%d: column %s: %s, in %s, is a class of its own; %s", name, line,
+			fmt.Sprintf("%s:%d: column %s: the value %s (%s) is treated as a separate class; %s", name, line,
 				label.in[at].name, schemas.Quoted(word), format.Count(n, "row"), hint))
 	}
 	return warnings

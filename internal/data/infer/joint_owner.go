@@ -10,11 +10,11 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// A joint draft sets the owner column, because no customer can be erased without one. The
-// draft of one file only suggests it.
+// A joint draft sets the owner column, because a customer's rows cannot be erased without one. A
+// single-file draft only suggests the column.
 
-// markOwner finds the column that the caller has named as the owner. The draft then treats it as
-// personal, whatever its name and values suggest.
+// markOwner marks the column that the caller named as the owner column. The draft then treats it as
+// personal data, regardless of its name and values.
 func (c *collection) markOwner() error {
 	if c.owner == "" {
 		return nil
@@ -25,7 +25,8 @@ func (c *collection) markOwner() error {
 		return fmt.Errorf("--owner: %w", err)
 	}
 	if owner == c.column(c.options.Label) {
-		return fmt.Errorf("--owner: column %s is the label, and no model predicts the owner", owner.name)
+		return fmt.Errorf("--owner: column %s is the label, so it cannot also be the owner column",
+			owner.name)
 	}
 	if err := c.checkOwnerInAll(owner); err != nil {
 		return fmt.Errorf("--owner: %w", err)
@@ -36,17 +37,18 @@ func (c *collection) markOwner() error {
 	return nil
 }
 
-// checkOwnerInAll returns an error if a file lacks the column, since an import would refuse it.
+// checkOwnerInAll returns an error if a file lacks the owner column, because an import would reject
+// that file.
 func (c *collection) checkOwnerInAll(owner *sharedColumn) error {
 	if at := slices.Index(owner.in, nil); at >= 0 {
-		return fmt.Errorf("%s has no column %s, and every file needs the owner column",
+		return fmt.Errorf("%s has no column %s; every file must have the owner column",
 			c.files[at].name, owner.name)
 	}
 	return nil
 }
 
-// setOwnerAndKey gives the schema its owner, if it is to have one, and then its key. An owner that
-// the draft has chosen itself is left out with a warning if the files cannot be imported with it.
+// setOwnerAndKey sets the schema's owner column, if any, and then its key. If the owner column was
+// detected automatically and the files cannot be imported with it, it is dropped with a warning.
 func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 	owner, err := c.chooseOwner(all, out)
 	if err != nil {
@@ -69,19 +71,20 @@ func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 	if c.owner != "" {
 		return refusal
 	}
-	out.Warnings = append(out.Warnings, fmt.Sprintf("column %s seems to identify customers, but "+
-		"cannot be the owner: %v", owner.name, refusal))
+	out.Warnings = append(out.Warnings, fmt.Sprintf(
+		"column %s seems to identify customers, but cannot be the owner column: %v", owner.name, refusal))
 	return c.setKey(all, out)
 }
 
-// chooseOwner returns the ignored column that is to become the owner, or nil.
+// chooseOwner returns the ignored column that should become the owner column, or nil if there is
+// none.
 func (c *collection) chooseOwner(all *drafter, out *Draft) (*sharedColumn, error) {
 	s, named := out.Schema, c.column(c.owner)
 	has := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Owner })
 	switch {
 	case has >= 0 && (c.noOwner || c.owner != "" && named.name != s.Columns[has].Name):
-		return nil, fmt.Errorf("--owner: a recommender needs its customer as the owner, and that is "+
-			"column %s; leave out --owner", s.Columns[has].Name)
+		return nil, fmt.Errorf("--owner: a recommender must use its customer column, %s, as the owner "+
+			"column; omit --owner", s.Columns[has].Name)
 	case has >= 0, c.noOwner:
 		return nil, nil
 	case c.owner != "":
@@ -93,14 +96,14 @@ func (c *collection) chooseOwner(all *drafter, out *Draft) (*sharedColumn, error
 			candidates = append(candidates, c.column(p.name))
 		} else if p.identifiesCustomers() && p.name != s.Label && out.Owner == "" {
 			out.Warnings = append(out.Warnings,
-				fmt.Sprintf("column %s seems to identify customers, but the model reads it; "+
-					"--owner makes it the owner instead, which no model reads", p.name))
+				fmt.Sprintf("column %s seems to identify customers, but is used as a model input; pass it to "+
+					"--owner to make it the owner column, which models do not read", p.name))
 		}
 	}
 	if candidates == nil {
 		return nil, nil
 	}
-	// A column that all files have goes first, then one that is named like an id.
+	// Prefer a column that all files have, and among those a column whose name suggests an id.
 	rank := func(s *sharedColumn) int {
 		switch {
 		case slices.Contains(s.in, nil):
@@ -114,8 +117,8 @@ func (c *collection) chooseOwner(all *drafter, out *Draft) (*sharedColumn, error
 		nil
 }
 
-// setOwner replaces a draft's schema by one in which an ignored column is the owner. The column is
-// not required, so that the rows of guests still count.
+// setOwner replaces the draft's schema with a copy in which the given ignored column is the owner
+// column. The column is optional, so that rows of guest customers are still imported.
 func (c *collection) setOwner(d *Draft, owner *sharedColumn) {
 	d.Schema, d.Ignored = c.withoutIgnoring(d.Schema, d.Ignored, owner)
 	d.Schema.Columns = slices.Insert(d.Schema.Columns, 0,
@@ -124,7 +127,8 @@ func (c *collection) setOwner(d *Draft, owner *sharedColumn) {
 	d.Owner = ""
 }
 
-// withoutIgnoring returns copies of a schema and its ignored columns without any name of a column.
+// withoutIgnoring returns copies of schema and ignored in which the column and its aliases are no
+// longer ignored.
 func (c *collection) withoutIgnoring(
 	schema *schemas.Schema, ignored []Ignored, column *sharedColumn,
 ) (*schemas.Schema, []Ignored) {
@@ -136,11 +140,12 @@ func (c *collection) withoutIgnoring(
 		func(c Ignored) bool { return slices.Contains(names, c.Name) })
 }
 
-// explainOwner warns of rows without an owner, and of other columns that could be the owner.
+// explainOwner warns of rows without an owner, and of other candidates for the owner column.
 func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	if empty := all.rows - owner.all.values; empty > 0 {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s; models learn from such "+
-			"rows, but every erasure is partial while a node has one; give guests an id such as guest",
+		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s; these rows are used for "+
+			"training, but while a node has such rows, every erasure on it is partial; give guest "+
+			"customers an id such as guest",
 			owner.name, format.Count(empty, "row")))
 	}
 	var others []string
@@ -150,14 +155,14 @@ func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 		}
 	}
 	if others != nil {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("beside column %s, customers may also be "+
-			"identified by %.200s; --owner COLUMN chooses the owner", owner.name,
+		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is the owner column, but %.200s may "+
+			"also identify customers; pass --owner COLUMN to choose", owner.name,
 			strings.Join(others, ", ")))
 	}
 }
 
-// nodesArePeople reports whether the column of DraftOptions.NodesBy is the schema's owner, or seems
-// to name people in the first file.
+// nodesArePeople reports whether the DraftOptions.NodesBy column is the schema's owner column, or
+// seems to identify people in the first file.
 func (c *collection) nodesArePeople(s *schemas.Schema) bool {
 	name := c.options.NodesBy
 	isOwner := func(col schemas.Column) bool {
@@ -168,8 +173,8 @@ func (c *collection) nodesArePeople(s *schemas.Schema) bool {
 		return true
 	}
 	first := *c.files[0]
-	if first.columns == nil { // the file has fitted a given schema
-		_ = c.profileFile(&first) // if no draft can read it, the column's name decides
+	if first.columns == nil { // the file matched a given schema, so it was not profiled
+		_ = c.profileFile(&first) // if this fails, fall back to the column's name
 	}
 	if nodes, _ := first.findColumn(name); nodes != nil {
 		return nodes.aboutPeople()

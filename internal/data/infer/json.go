@@ -14,11 +14,11 @@ import (
 	"choir.example/internal/encoding/jsonvalue"
 )
 
-// objectColumns is the assumed number of columns in JSON objects, which determines the memory for
-// each.
+// objectColumns is the number of columns assumed for a JSON file, where the real number is not
+// known in advance. It determines the memory limit of each column's profile.
 const objectColumns = 64
 
-// readObjects observes a file of JSON objects.
+// readObjects profiles a JSON Lines file.
 func (d *drafter) readObjects(parser parse.Parser, r io.Reader) error {
 	f, err := parser.OpenLines(r, d.name, &schemas.Schema{})
 	if err != nil {
@@ -30,7 +30,8 @@ func (d *drafter) readObjects(parser parse.Parser, r io.Reader) error {
 			return f.Line, nil, err
 		}
 		d.line = f.Line
-		if err = d.object(text); errors.Is(err, parse.ErrTooWide) { // no row is to blame
+		// an error of the file, not of this row
+		if err = d.object(text); errors.Is(err, parse.ErrTooWide) {
 			err = fmt.Errorf("%s:%d: %w", d.name, f.Line, err)
 		} else if err != nil {
 			err = validate.NewBadRow(d.name, f.Line, validate.Fault{Err: err})
@@ -39,7 +40,7 @@ func (d *drafter) readObjects(parser parse.Parser, r io.Reader) error {
 	})
 }
 
-// object observes one object after reading it completely.
+// object parses one JSON object completely and then adds its values to the profiles.
 func (d *drafter) object(text []byte) error {
 	names, values, err := parse.Members(text)
 	if err != nil {
@@ -57,7 +58,7 @@ func (d *drafter) member(name string, v any) error {
 	at, known := d.byName[name]
 	if !known {
 		if len(d.columns) == schemas.MaxColumns {
-			return fmt.Errorf("it is one too many: %w", parse.ErrTooWide)
+			return fmt.Errorf("too many distinct keys: %w", parse.ErrTooWide)
 		}
 		d.add(name, objectColumns)
 		at = len(d.columns) - 1
@@ -80,18 +81,19 @@ func (d *drafter) member(name string, v any) error {
 	case []any:
 		return p.observeList(x)
 	}
-	p.unusable = "it holds objects"
+	p.unusable = "the column contains JSON objects"
 	return nil
 }
 
-// observeList observes a list of ids in the form that sequences have in CSV.
+// observeList adds a list of ids to the profile as a space-separated string, the format of
+// sequences in CSV.
 func (p *profile) observeList(list []any) error {
 	p.lists = true
 	texts := make([]string, len(list))
 	for i, v := range list {
 		x, ok := v.(float64)
 		if !ok {
-			p.unusable = "it holds lists of other things than ids"
+			p.unusable = "the column contains lists whose elements are not ids"
 			return nil
 		}
 		texts[i] = strconv.FormatFloat(x, 'f', -1, 64)

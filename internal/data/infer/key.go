@@ -7,11 +7,12 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// The draft of one file only suggests the key. With ids that start again in each export, a key
-// would replace the wrong rows. A joint draft sets it, by the stricter rules of setKey.
+// A single-file draft only suggests a key. If the ids restart in each export, a key would overwrite
+// the wrong rows. A joint draft sets the key, using the stricter rules of setKey.
 
-// suggestKey returns the columns that seem to identify a row; nil if there are none. These are an
-// id, or an id with the line or item within it, or the customer, time and item of a log.
+// suggestKey returns the columns that seem to identify a row, or nil if there are none. The
+// candidates are an id, an id with a line number or item, and the customer, time and item of an
+// interaction log.
 func (d *drafter) suggestKey(s *schemas.Schema) []string {
 	if d.rows < fewRows {
 		return nil
@@ -49,7 +50,7 @@ func (d *drafter) suggestKey(s *schemas.Schema) []string {
 	return nil
 }
 
-// mayBeKey reports whether every row has the column, and a schema can make it a part of the key.
+// mayBeKey reports whether the column has a value in every row and is valid as part of the key.
 func (d *drafter) mayBeKey(p *profile, s *schemas.Schema) bool {
 	if p.values-p.nullWords < d.rows || p.rounded || p.lists || p.booleans || p.long ||
 		p.fits(schemas.Numeric) && !p.whole || p.header.Measure || p.column.Kind == schemas.Time {
@@ -63,8 +64,9 @@ func (d *drafter) mayBeKey(p *profile, s *schemas.Schema) bool {
 	return with.Validate() == nil
 }
 
-// identifying returns the names of some columns, unless two rows are known to agree in all of them.
-// For several columns, and for very many values, it knows only the sample.
+// identifying returns the names of the columns, or nil if two rows are known to have equal values
+// in all of them. For several columns, or for a column with very many values, only the sample is
+// checked.
 func identifying(columns []*profile) (names []string) {
 	if len(columns) == 1 && !columns[0].unique {
 		return nil
@@ -86,8 +88,8 @@ func identifying(columns []*profile) (names []string) {
 	return names
 }
 
-// suggestOwner returns an ignored column that seems to say whose a row is; empty if there is none,
-// or if the schema has an owner.
+// suggestOwner returns the name of an ignored column that seems to identify the row owner. It
+// returns "" if there is none, or if the schema already has an owner column.
 func (d *drafter) suggestOwner(s *schemas.Schema) string {
 	if slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Owner }) {
 		return ""
@@ -100,7 +102,8 @@ func (d *drafter) suggestOwner(s *schemas.Schema) string {
 	return ""
 }
 
-// identifiesCustomers reports whether the column seems to say whose a row is.
+// identifiesCustomers reports whether the column seems to identify the customer that a row belongs
+// to.
 func (p *profile) identifiesCustomers() bool {
 	h := p.header
 	person := h.Person || p.namesNodes && h.Contact && p.personalValues() != ""

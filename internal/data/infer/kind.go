@@ -13,36 +13,36 @@ import (
 )
 
 const (
-	fewRows            = 5  // with fewer rows, distinct values mean nothing
-	fewIDs             = 50 // up to this many words with digits are classes, more are ids
-	fewNumbers         = 10 // up to this many distinct numbers may be classes
-	minCoverage        = .7 // share of the values that the categories of a column cover
+	fewRows            = 5  // with fewer rows, uniqueness and frequencies are not meaningful
+	fewIDs             = 50 // more distinct values that contain digits are ids, not classes
+	fewNumbers         = 10 // maximum number of distinct numbers that may be classes
+	minCoverage        = .7 // minimum fraction of a column's values that its categories must cover
 	maxHashedIDs       = 1_000_000
-	bucketsPerID       = 4 // numbers for each hashed id, so that few ids share one
+	bucketsPerID       = 4 // hash buckets per distinct id, to keep collisions rare
 	minHashedIDs       = 1000
-	minTextWords       = 3  // average number of words from which values are texts
-	rowsPerText        = 2  // texts have at least one distinct value for this many rows
-	valuesPerNonNumber = 10 // in a numeric column at most one of this many values is not a number
+	minTextWords       = 3  // minimum average number of words per value in a text column
+	rowsPerText        = 2  // a text column has more than one distinct value per this many rows
+	valuesPerNonNumber = 10 // a mostly numeric column has at most 1 non-number in this many values
 )
 
-// inferKind chooses the column's kind, or ignores the column.
+// inferKind infers the column's kind, or marks the column as ignored.
 func (p *profile) inferKind(rows int) {
 	p.column = schemas.Column{Name: p.name}
 	switch {
 	case p.unusable != "":
 		p.ignored = p.unusable
 	case !schemas.Readable(p.name):
-		p.ignored = "its name is empty or has blanks around it"
+		p.ignored = "the column name is empty or has leading or trailing spaces"
 	case p.values == 0, p.values == p.nullWords:
-		p.ignored = "it has no value"
+		p.ignored = "the column has no values"
 	case p.lists && (p.numbers || p.booleans || !p.fits(schemas.Sequence)):
-		p.ignored = "it holds lists among other values"
+		p.ignored = "the column mixes lists with other values"
 	case p.lists:
 		p.asSequence()
 	case p.fits(schemas.Boolean) && !(p.fits(schemas.Numeric) && p.low == p.high):
 		p.column.Kind = schemas.Boolean
 	case p.booleans:
-		p.ignored = "it holds true and false among other values"
+		p.ignored = "the column mixes booleans with other values"
 	case p.fits(schemas.Time) && p.header.Contact:
 		p.ignorePersonal("dates of birth")
 	case p.fits(schemas.Time), p.isTimestamp():
@@ -54,37 +54,39 @@ func (p *profile) inferKind(rows int) {
 	}
 	switch {
 	case p.rounded && (p.column.Kind == schemas.ID || p.column.Kind == schemas.Category):
-		p.ignored, p.optional = "its numbers are too large for ids; write them as texts", false
+		p.ignored, p.optional = "the numbers are too large to be read exactly as ids; export "+
+			"them as text", false
 	case p.ignored == "" && len(p.words) == 1 && p.values == rows && rows >= fewRows:
 		p.handleConstant()
 	}
 }
 
 var (
-	// aboutTheFile matches the names of dates that say when a file was made.
+	// aboutTheFile matches the names of columns that hold the date on which the file was exported.
 	aboutTheFile = regexp.MustCompile(`(?i)export|extract|snapshot|generated|printed|as.?of|导出`)
 	midnight     = regexp.MustCompile(`[ T]0?0:00`)
 )
 
-// handleConstant ignores a column with one value, unless that is the date of one day's export.
+// handleConstant ignores a constant column, unless it holds the date of a single day's export.
 func (p *profile) handleConstant() {
-	const same = "the same in every row"
+	const same = "the value is the same in every row"
 	switch {
 	case p.column.Kind == schemas.Time && p.isDay():
 		p.oneDay = true
-		p.note = same + "; if it only says when the file was made, move it to ignore"
+		p.note = same + "; if it is only the export date, move the column to the ignore list"
 	case p.column.Kind == schemas.Time, p.personal != "":
 		p.ignore(same)
 	case p.column.Kind == schemas.Category:
-		p.ignore(same + "; if later files differ, move it to columns, with kind: category and " +
-			"its value under categories")
+		p.ignore(same + "; if it varies in later files, move the column to the columns list, with " +
+			"kind: category and its values under categories")
 	default:
-		p.ignore(same + "; if later files differ, move it to columns")
+		p.ignore(same + "; if it varies in later files, move the column to the columns list")
 	}
 }
 
-// isDay reports whether a time column's one value is clearly the day of its rows. A placeholder
-// such as 9999-12-31 is not, nor is a moment that all rows share.
+// isDay reports whether the single value of a constant time column is the date that the rows
+// describe. It returns false for a placeholder such as 9999-12-31, and for a timestamp with a time
+// of day other than midnight.
 func (p *profile) isDay() bool {
 	times, texts := sortedNumbers(p.sampled(schemas.Time)), p.distinct(1)
 	if len(times) == 0 || len(texts) == 0 || p.clock || p.fits(schemas.Numeric) && !p.header.Time ||
@@ -97,17 +99,18 @@ func (p *profile) isDay() bool {
 
 func ofThisCentury(t time.Time) bool { return t.Year() >= 1995 && t.Year() <= 2040 }
 
-// ignore ignores a column that a model could read.
+// ignore marks the column as ignored, but as one that the user could add as a feature.
 func (p *profile) ignore(why string) { p.ignored, p.optional = why, true }
 
-// personalReason is why a column with a kind of personal values is ignored.
-func personalReason(what string) string { return "personal: " + what }
+// personalReason returns the reason for ignoring a column that holds the given kind of personal
+// data.
+func personalReason(what string) string { return "personal data: " + what }
 
-// ignorePersonal ignores a column of personal values.
+// ignorePersonal marks the column as ignored because it holds the given kind of personal data.
 func (p *profile) ignorePersonal(what string) { p.personal, p.ignored = what, personalReason(what) }
 
-// isTimestamp reports whether the numbers are times of this century, such as 1767225600 or
-// 20260101.
+// isTimestamp reports whether the numbers are plausible timestamps or dates between 1995 and 2040,
+// such as 1767225600 or 20260101.
 func (p *profile) isTimestamp() bool {
 	h := p.header
 	if !p.fits(schemas.Numeric) || !p.bare ||
@@ -122,7 +125,8 @@ func (p *profile) isTimestamp() bool {
 		})
 }
 
-// inferFromNumbers tells measured numbers from those that identify something. See also detectCodes.
+// inferFromNumbers decides whether a column of numbers holds quantities or identifiers. See also
+// detectCodes.
 func (p *profile) inferFromNumbers(rows int) {
 	h, many := p.header, p.words == nil || len(p.words) > fewIDs
 	if p.whole && !p.hasUnits() && !h.Measure {
@@ -141,7 +145,7 @@ func (p *profile) inferFromNumbers(rows int) {
 			return
 		case p.longNumbers():
 			if !h.Thing() && !h.ID {
-				p.personal = "numbers as long as those of phones and accounts"
+				p.personal = "numbers that look like phone or account numbers"
 			}
 			p.asHashedID(rows)
 			return
@@ -151,13 +155,13 @@ func (p *profile) inferFromNumbers(rows int) {
 	p.column.Min, p.column.Max = schemas.PaddedRange(p.low, p.high)
 }
 
-// isSerial reports whether whole numbers only count the rows, perhaps in another order.
+// isSerial reports whether an integer column only numbers the rows, possibly out of order.
 func (p *profile) isSerial(rows int) bool {
 	return p.values == rows && rows >= fewRows && (p.rising ||
 		p.unique && (p.header.ID || rows >= fewIDs && p.high-p.low < 2*float64(rows)))
 }
 
-// inferFromWords tells categories, ids and texts apart.
+// inferFromWords decides whether a non-numeric column holds categories, ids or text.
 func (p *profile) inferFromWords(rows int) {
 	switch what := p.personalValues(); {
 	case what != "":
@@ -173,13 +177,13 @@ func (p *profile) inferFromWords(rows int) {
 		p.asSequence()
 	case p.nonNumbers > 0 && p.nonNumbers*valuesPerNonNumber <= min(p.values, maxNonNumbers) &&
 		!p.header.Item && (p.words == nil || len(p.words) > fewNumbers):
-		p.ignored = "holds numbers and " + format.Count(p.nonNumbers, "other value")
+		p.ignored = "the column contains numbers and " + format.Count(p.nonNumbers, "non-numeric value")
 		if isQuotable(p.firstNonNumber) {
 			p.ignored += fmt.Sprintf(", such as %q", p.firstNonNumber)
 		}
-		p.ignored += "; if that is a missing value, draft again with --missing"
+		p.ignored += "; if that marks a missing value, draft the schema again with --missing"
 	case p.isText() && p.numbers:
-		p.ignored = "it holds numbers among texts"
+		p.ignored = "the column mixes numbers with text"
 	case p.isText():
 		p.asText()
 	case p.header.Reference && 2*p.digits > p.values, p.mayBePersonal(), !p.asCategory(rows):
@@ -187,9 +191,9 @@ func (p *profile) inferFromWords(rows int) {
 	}
 }
 
-// isText reports whether the values are sentences. Two letters of a script without blanks count as
-// a word. Short phrases that repeat are classes, and so are a few long ones, unless people say
-// them.
+// isText reports whether the values are free text. In scripts without spaces, two characters count
+// as one word. Short phrases that repeat, or a small set of long phrases, are classes rather than
+// text, unless they are conversational.
 func (p *profile) isText() bool {
 	words := float64(p.values+p.blanks+p.unspaced/2) / float64(p.values)
 	different := p.words == nil || len(p.words) > schemas.MaxCategories ||
@@ -199,8 +203,9 @@ func (p *profile) isText() bool {
 		words >= 2 && p.isConversational()
 }
 
-// isConversational reports whether many values are questions or requests. Question marks, and the
-// particles and pronouns of Chinese, tell these from the names of places and goods.
+// isConversational reports whether at least a quarter of the values are questions or requests.
+// These are distinguished from place and product names by question marks and by Chinese particles
+// and pronouns.
 func (p *profile) isConversational() bool {
 	values := p.distinct(maxInspected)
 	return len(values) > fewWords && shareOf(values, func(value string) bool {
@@ -208,10 +213,10 @@ func (p *profile) isConversational() bool {
 	}) >= .25
 }
 
-// asText makes the column a text with room for the n-grams of most values.
+// asText makes the column a text column that is long enough for the n-grams of most values.
 func (p *profile) asText() {
 	const (
-		perLetter = 3 // a text has about 1.5 n-grams for each letter, and long ones twice the mean
+		perLetter = 3 // about 1.5 n-grams per letter, for texts of up to twice the mean length
 		step      = 32
 	)
 	length := (perLetter*p.runes/p.values + step - 1) / step * step
@@ -225,7 +230,8 @@ func (p *profile) asSequence() {
 		min(schemas.RoundUp(p.topID), schemas.MaxID)
 }
 
-// counts returns how often each word occurred. Among numbers, 77.0 is 77 and NA is no word.
+// counts returns the frequency of each value. In a numeric column, 77.0 is counted as 77 and
+// markers such as NA are omitted.
 func (p *profile) counts() map[string]int {
 	if !p.fits(schemas.Numeric) {
 		return p.words
@@ -239,8 +245,8 @@ func (p *profile) counts() map[string]int {
 	return counts
 }
 
-// asCategory makes the column a category of its frequent and harmless words. It reports false if
-// these are too many, or too many rows have others.
+// asCategory makes the column a category that lists its frequent, non-personal values. It returns
+// false if there are too many such values, or if they cover too few rows.
 func (p *profile) asCategory(rows int) bool {
 	var words []string
 	covered, withheld, counts := 0, 0, p.counts()
@@ -253,7 +259,7 @@ func (p *profile) asCategory(rows int) bool {
 			words, covered = append(words, word), covered+n
 		}
 	}
-	// Where every fourth value is personal, the others may be too.
+	// If more than a quarter of the values look personal, the others may be personal too.
 	if len(words) == 0 || len(words) > schemas.MaxCategories || 3*withheld > len(words) ||
 		float64(covered) < minCoverage*float64(p.values-p.nullWords) {
 		return false
@@ -263,7 +269,7 @@ func (p *profile) asCategory(rows int) bool {
 		Open: covered < p.values}
 	p.withheld, p.note = withheld > 0, ""
 	if left := len(counts) - len(words); left > 0 {
-		p.note = fmt.Sprintf("%d rare or personal values are not listed, and count as missing",
+		p.note = fmt.Sprintf("%d rare or personal values are not listed and are treated as missing",
 			left)
 	}
 	p.noteMissingWords()
@@ -272,12 +278,12 @@ func (p *profile) asCategory(rows int) bool {
 
 func (p *profile) noteMissingWords() {
 	if i := slices.IndexFunc(p.column.Categories, schemas.IsMissingWord); i >= 0 {
-		p.note = joinNotes(p.note, fmt.Sprintf("is %s a missing value? Then draft again with "+
-			"--missing %[1]s", p.column.Categories[i]))
+		p.note = joinNotes(p.note, fmt.Sprintf("if %s marks a missing value, draft the schema again "+
+			"with --missing %[1]s", p.column.Categories[i]))
 	}
 }
 
-// joinNotes joins two notes, of which either may be empty.
+// joinNotes joins two notes with a semicolon. Either note may be empty.
 func joinNotes(a, b string) string {
 	if a == "" || b == "" {
 		return a + b
@@ -285,9 +291,10 @@ func joinNotes(a, b string) string {
 	return a + "; " + b
 }
 
-const allDistinct = "differs in every row"
+const allDistinct = "the value is different in every row"
 
-// asHashedID makes the values hashed ids, of which a schema shows nothing.
+// asHashedID makes the column a hashed id, so that the schema lists none of its values. It marks
+// the column as ignored if its values are unique or identify transactions.
 func (p *profile) asHashedID(rows int) {
 	different := p.values
 	if p.words != nil {
@@ -299,9 +306,9 @@ func (p *profile) asHashedID(rows int) {
 	case p.unique && rows >= fewRows && p.values == rows:
 		p.ignored = allDistinct
 	case p.unique && rows >= fewRows:
-		p.ignored = "no value repeats"
+		p.ignored = "no value occurs more than once"
 	case p.header.Reference:
-		p.ignored = "it identifies an order, a payment or a visit"
+		p.ignored = "the column identifies an order, a payment or a visit"
 	}
 }
 
@@ -311,7 +318,8 @@ func (p *profile) isPlainFeature() bool {
 		schemas.Category}, p.column.Kind)
 }
 
-// compareNatural compares words, with digits in them compared as numbers: u9 comes before u10.
+// compareNatural compares strings in natural order, treating runs of digits as numbers: u9 comes
+// before u10.
 func compareNatural(a, b string) int {
 	for a != "" && b != "" {
 		x, y := leadingDigits(a), leadingDigits(b)

@@ -12,10 +12,12 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// ErrLabel is wrapped by errors about a file whose label must be named, or named otherwise.
-var ErrLabel = errors.New("no column can be the label")
+// ErrLabel is wrapped by the error returned when no label column can be guessed. The caller must
+// then name the label.
+var ErrLabel = errors.New("cannot choose a label column")
 
-// chooseLabel returns the column to predict, with the kind that it has as a label.
+// chooseLabel returns the column to predict, after converting it to a kind that is valid for a
+// label.
 func (d *drafter) chooseLabel() (*profile, error) {
 	p, err := d.findColumn(d.options.Label)
 	if p == nil && err == nil {
@@ -25,10 +27,11 @@ func (d *drafter) chooseLabel() (*profile, error) {
 	case err != nil:
 		return nil, err
 	case positive != "" && (p == nil || !p.isBinaryWith(positive)):
-		return nil, fmt.Errorf("%s: no column has two words, one of them %s, which is to count as true",
+		return nil, fmt.Errorf("%s: found no label column with two values, one of which is the "+
+			"positive class %s",
 			d.name, schemas.Quoted(positive))
 	case p == nil:
-		return nil, fmt.Errorf("%s: %w: none has numbers or classes",
+		return nil, fmt.Errorf("%s: %w: no column contains numbers or classes",
 			d.name, ErrLabel)
 	case positive == "" && d.options.Assume && !p.fits(schemas.Boolean):
 		d.how.Positive = p.positive()
@@ -37,13 +40,13 @@ func (d *drafter) chooseLabel() (*profile, error) {
 		return nil, fmt.Errorf("%s: column %s cannot be the label: %w", d.name, p.name, err)
 	}
 	if n := p.missing(d.rows); n > 0 {
-		p.note = joinNotes(format.Plural(fmt.Sprint(n), "row has none, and is",
-			"rows have none, and are")+" left out", p.note)
+		p.note = joinNotes(format.Plural(fmt.Sprint(n), "row has no label and is",
+			"rows have no label and are")+" skipped", p.note)
 	}
 	return p, nil
 }
 
-// guessLabel returns the most likely label, or nil.
+// guessLabel returns the column that is most likely the label, or nil if there is no candidate.
 func (d *drafter) guessLabel() *profile {
 	if d.how.Positive != "" {
 		return d.lastColumn(func(p *profile) bool {
@@ -63,7 +66,8 @@ func (d *drafter) guessLabel() *profile {
 	if item := d.itemColumn(); boolean == nil && item != nil {
 		return item
 	}
-	// A boolean that nothing predicts is more likely a feature of the number in the last column.
+	// Prefer the last column. If there is also a boolean column, do so only if the last column is
+	// numeric and predictable and the boolean is not, which suggests that the boolean is a feature.
 	if end != nil && end.canBeLabel(d.rows) &&
 		(boolean == nil || end.column.Kind == schemas.Numeric && d.predictable(end) > .1 &&
 			d.predictable(boolean) < .01) {
@@ -83,7 +87,7 @@ func (d *drafter) guessLabel() *profile {
 	return nil
 }
 
-// lastColumn returns the last column that fits, or nil.
+// lastColumn returns the last column for which fits returns true, or nil if there is none.
 func (d *drafter) lastColumn(fits func(*profile) bool) *profile {
 	for _, p := range slices.Backward(d.columns) {
 		if fits(p) {
@@ -93,7 +97,8 @@ func (d *drafter) lastColumn(fits func(*profile) bool) *profile {
 	return nil
 }
 
-// predictable returns how much of a column's variance the best other column explains.
+// predictable returns the largest fraction of the given column's variance that any single other
+// column explains.
 func (d *drafter) predictable(label *profile) (best float64) {
 	t := newTarget(label)
 	for _, p := range d.columns {
@@ -104,7 +109,8 @@ func (d *drafter) predictable(label *profile) (best float64) {
 	return best
 }
 
-// missing is the number of rows without a value of the column's kind.
+// missing returns the number of rows in which the column's value is missing. Markers such as NA
+// count as missing unless the column lists non-numeric categories.
 func (p *profile) missing(rows int) int {
 	if len(p.column.Categories) > 0 && !p.fits(schemas.Numeric) {
 		return rows - p.values
@@ -112,8 +118,8 @@ func (p *profile) missing(rows int) int {
 	return rows - p.values + p.nullWords
 }
 
-// canBeLabel reports whether the column has classes or numbers, with more than one distinct
-// value and none missing.
+// canBeLabel reports whether the column holds classes or numbers, is not constant, and has no
+// missing or personal values.
 func (p *profile) canBeLabel(rows int) bool {
 	return p.isPlainFeature() && !p.withheld && p.missing(rows) == 0 && len(p.words) != 1
 }
@@ -125,13 +131,14 @@ func (p *profile) mayBeClasses() bool {
 		len(p.words) < p.values
 }
 
-// nonNullWords returns the column's words, without those for a missing value.
+// nonNullWords returns the column's distinct values in natural order, without missing-value
+// markers.
 func (p *profile) nonNullWords() []string {
 	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(p.words), compareNatural),
 		schemas.IsMissingWord)
 }
 
-// isBinaryWith reports whether the column has at most two words, of which this is one.
+// isBinaryWith reports whether the column has at most two distinct values, one of which is word.
 func (p *profile) isBinaryWith(word string) bool {
 	if len(p.words) > fewNumbers || p.booleans || p.lists || p.unusable != "" {
 		return false
@@ -140,8 +147,8 @@ func (p *profile) isBinaryWith(word string) bool {
 	return len(words) <= 2 && slices.Contains(words, word)
 }
 
-// positive returns the word for true in a label of two words: one that means yes, or else the rarer
-// one. It is empty for other labels.
+// positive guesses the positive class of a label with two values: the value that means yes, or else
+// the rarer value. It returns "" for other labels.
 func (p *profile) positive() string {
 	words := p.nonNullWords()
 	if len(words) != 2 || !p.isBinaryWith(words[0]) || p.fits(schemas.Numeric) && p.header.Measure {
@@ -159,24 +166,26 @@ func (p *profile) positive() string {
 	return words[1]
 }
 
-// asLabel turns the column into one that can be the label.
+// asLabel converts the column to a kind that is valid for a label, or returns an error if there is
+// none. positive is true if a positive class is set.
 func (p *profile) asLabel(rows int, positive bool) error {
 	was, why := p.column, p.ignored
 	p.column, p.ignored, p.note = schemas.Column{Name: p.name, Required: true}, "", ""
 	h := p.header
-	// Many whole numbers are classes only if the name says so. A "target" may be a count.
+	// Many distinct integers are classes only if the column name suggests it. A column named
+	// "target" may hold counts.
 	classes := p.mayBeClasses() || p.whole && !p.hasUnits() &&
 		(h.Code || h.Item || h.ID || strings.EqualFold(p.name, "label"))
 	switch {
 	case p.personal != "":
-		return fmt.Errorf("it holds %s, which a schema would show to every node; "+
+		return fmt.Errorf("the column contains %s, which the schema would reveal to every node; "+
 			"predict a class or a code instead", p.personal)
 	case p.namesNodes, was.Kind == "":
 		return errors.New(why)
 	case was.Kind == schemas.Sequence:
-		return errors.New("it holds lists of ids")
+		return errors.New("the column contains lists of ids")
 	case was.Kind == schemas.Time:
-		return errors.New("it holds times; predict a duration instead")
+		return errors.New("the column contains dates or times; predict a duration instead")
 	case positive, p.fits(schemas.Boolean):
 		p.column.Kind = schemas.Boolean
 	case p.fits(schemas.Numeric) && !classes:
@@ -188,20 +197,21 @@ func (p *profile) asLabel(rows int, positive bool) error {
 	return nil
 }
 
-// listClasses lists all words of a label, because predictions must name them.
+// listClasses lists all values of the label as classes, because predictions must be able to name
+// each class.
 func (p *profile) listClasses(rows int) error {
 	if p.words == nil || p.unique && rows >= fewRows || p.rounded {
-		return fmt.Errorf("want numbers, or up to %d values that repeat", schemas.MaxNames)
+		return fmt.Errorf("expected numbers, or at most %d distinct values that repeat", schemas.MaxNames)
 	}
 	counts := p.counts()
 	words := slices.SortedFunc(maps.Keys(counts), compareNatural)
 	if p.fits(schemas.Numeric) {
-		p.note = "numbers are taken for classes"
+		p.note = "the numbers are treated as classes"
 	}
 	few := 0
 	for _, word := range words {
 		if what := p.personalValue(word); what != "" {
-			return fmt.Errorf("it holds %s, which a schema would show to every node", what)
+			return fmt.Errorf("the column contains %s, which the schema would reveal to every node", what)
 		}
 		if counts[word] < minFrequency(rows) {
 			few++
@@ -213,17 +223,18 @@ func (p *profile) listClasses(rows int) error {
 	case len(words) > schemas.MaxCategories:
 		p.asItem()
 	case len(words) == 2:
-		p.note = fmt.Sprintf("with --positive %.40q here and at the import it is true or false",
+		p.note = fmt.Sprintf("to make the label boolean, pass --positive %.40q when drafting and when "+
+			"importing",
 			cmp.Or(p.positive(), words[0]))
 	}
 	if few > 0 {
 		p.note = joinNotes(p.note,
-			fmt.Sprintf("a label lists all its values, also %d rare ones", few))
+			fmt.Sprintf("all values of the label are listed, including %d rare ones", few))
 	}
 	return nil
 }
 
-// asItem turns listed classes into listed ids.
+// asItem converts a category column to an id column with the same listed values.
 func (p *profile) asItem() {
 	c := &p.column
 	c.Kind, c.Min, c.Max = schemas.ID, 1, float64(len(c.Categories))

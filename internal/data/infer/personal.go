@@ -11,16 +11,18 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A schema reaches every node and coordinator, so a draft lists no value that may be about one
-// person. What certainly is gets ignored; what may be gets hashed.
+// A schema is sent to every node and coordinator, so a draft must not list values that may identify
+// a person. Columns that are clearly personal are ignored, and columns that may be personal are
+// hashed.
 
 const (
-	maxInspected  = 300 // distinct values by which a column is checked
-	fewWords      = 12  // up to this many capitalised words are classes, such as Second Class
-	sentenceRunes = 80  // from this mean size, values are texts even if they contain addresses
+	maxInspected  = 300 // number of distinct values inspected per column
+	fewWords      = 12  // up to this many name-like values, such as "Second Class", are classes
+	sentenceRunes = 80  // values of this mean length are free text, even if they contain addresses
 )
 
-// personalValues says what personal values the column evidently holds; empty if none.
+// personalValues returns the kind of personal data that the column's values clearly are, or "" if
+// they do not look personal.
 func (p *profile) personalValues() string {
 	values := p.distinct(maxInspected)
 	if p.runes >= sentenceRunes*p.values {
@@ -37,7 +39,8 @@ func (p *profile) personalValues() string {
 	if 2*counts[commonest] > len(values) {
 		return commonest
 	}
-	// Many places and brands have a name in them, and many Chinese words begin like one.
+	// Use a higher threshold where false positives are likely: many places and brands contain a
+	// person's name, and many Chinese words start like a name.
 	enough := .3
 	if p.header.Thing() || p.unspaced > 0 {
 		enough = .65
@@ -48,29 +51,29 @@ func (p *profile) personalValues() string {
 	return ""
 }
 
-// personalValue says what kind of personal value a word is; empty if none.
+// personalValue returns the kind of personal data that word contains, or "" if it contains none.
 func (p *profile) personalValue(word string) string {
 	if what := coltype.Personal(word); what != coltype.Phones || !p.header.Item {
 		return what
 	}
-	return "" // a bar code
+	return "" // in a product column, this is a barcode
 }
 
-// namesPeople reports whether the column's name, or the prefix of its ids, says that it identifies
-// people.
+// namesPeople reports whether the column's name, or the prefix of its ids, suggests that it
+// identifies people.
 func (p *profile) namesPeople() bool {
 	return p.header.Person || p.header.Contact || !p.header.Thing() &&
 		shareOf(p.distinct(fewIDs), func(id string) bool { return coltype.Prefix(id).Person }) > .5
 }
 
-// aboutPeople reports whether the column that says which node holds a row seems to name people, and
-// not shops.
+// aboutPeople reports whether the column, which assigns rows to nodes, seems to identify people
+// rather than shops.
 func (p *profile) aboutPeople() bool {
 	return p.owner || p.header.Staff || p.namesPeople() || p.personalValues() != ""
 }
 
-// mayBePersonal reports whether the column's words could be names or keys of people, for all that
-// its name says.
+// mayBePersonal reports whether the column's values could be people's names or ids, and the
+// column's name does not rule that out.
 func (p *profile) mayBePersonal() bool {
 	values := p.distinct(maxInspected)
 	switch {
@@ -87,17 +90,19 @@ func (p *profile) mayBePersonal() bool {
 		(len(values) > fewWords || p.header.Name || p.header.Empty)
 }
 
-// isOpaqueKey reports whether a word looks like a key that a program made. One of a few values that
-// has many rows is a class all the same, unless the column's name says that it is somebody's.
+// isOpaqueKey reports whether word looks like a machine-generated id. A frequent value in a column
+// with few distinct values counts as a class instead, unless the column's name suggests a person,
+// contact details or a transaction.
 func (p *profile) isOpaqueKey(word string) bool {
-	const often = 20 // rows
+	const often = 20 // minimum number of rows for a class
 	h := p.header
 	class := len(p.words) <= fewWords && p.words[word] >= often && !h.Person && !h.Contact &&
 		!h.Reference
 	return !class && coltype.Opaque(word)
 }
 
-// listable reports whether a schema may show a word of a column that is not personal as a whole.
+// listable reports whether the schema may list word. It is for checking individual values of a
+// column that is not personal as a whole.
 func (p *profile) listable(word string) bool {
 	switch {
 	case p.personalValue(word) != "", !p.header.Item && coltype.FullName(word):
@@ -105,11 +110,12 @@ func (p *profile) listable(word string) bool {
 	case p.header.Thing():
 		return true
 	}
-	// Most Chinese words of two characters that begin like a name are none.
+	// Most two-character Chinese words that start like a name are not names.
 	return !p.isOpaqueKey(word) && !(coltype.Named(word) && utf8.RuneCountInString(word) > 2)
 }
 
-// minFrequency returns the number of rows below which a value may point to somebody.
+// minFrequency returns the minimum number of rows that a value needs to be listed. A rarer value
+// could identify a person.
 func minFrequency(rows int) int {
 	if rows < fewRows {
 		return 0
@@ -117,9 +123,9 @@ func minFrequency(rows int) int {
 	return min(max(rows/100, 2), 5)
 }
 
-// hidePrivateValues takes the words that only one person has out of the categories, if some column
-// says whose row it is. A regular customer's postcode is not rare in the file, but it points to
-// them.
+// hidePrivateValues removes the categories that occur for only one person, if some column
+// identifies the person of each row. For example, a regular customer's postcode is frequent in the
+// file but still identifies that customer.
 func (d *drafter) hidePrivateValues() {
 	var who *profile
 	for _, p := range d.columns {
@@ -148,23 +154,24 @@ func (d *drafter) hidePrivateValues() {
 		}
 		p.private = map[string]bool{}
 		for word := range first {
-			// one row of a sample shows nothing
+			// A value that occurs once in a partial sample may occur for others outside the sample.
 			p.private[word] = !shared[word] && (rows[word] > 1 || len(p.sample) == d.rows)
 		}
 		if !p.asCategory(d.rows) {
 			p.asHashedID(d.rows)
-			p.personal = "values that only one person has"
+			p.personal = "values that each belong to a single person"
 		}
 	}
 }
 
-// longNumbers reports whether whole numbers have as many digits as phone, card and account numbers.
-// Amounts of that size differ in length, or are round.
+// longNumbers reports whether an integer column looks like phone, card or account numbers: most
+// values have the same length of at least 7 digits. Real amounts of that size vary in length or are
+// round numbers.
 func (p *profile) longNumbers() bool {
 	if !p.whole || p.header.Measure {
 		return false
 	}
-	const phone, longest = 7, 10 // digits; longer numbers count as equally long
+	const phone, longest = 7, 10 // in digits; longer numbers are counted as 10 digits long
 	numbers, lengths := sortedNumbers(p.sampled(schemas.Numeric)), [longest + 1]int{}
 	for _, x := range numbers {
 		if x > 0 && math.Mod(x, 100) != 0 {
@@ -174,13 +181,15 @@ func (p *profile) longNumbers() bool {
 	return 5*slices.Max(lengths[phone:]) > 4*len(numbers)
 }
 
-// isQuotable reports whether a comment may quote a word that stands among numbers.
+// isQuotable reports whether a non-numeric value from a mostly numeric column is safe to quote in
+// the draft's comments.
 func isQuotable(word string) bool {
 	return len(word) <= 20 && strings.Trim(word, "abcdefghijklmnopqrstuvwxyz ?-./") == "" &&
 		!coltype.Named(word)
 }
 
-// nameIsValue reports whether the column's name is one of its personal values.
+// nameIsValue reports whether the column's name looks like the personal data in the column, which
+// suggests that the file has no header.
 func (p *profile) nameIsValue() bool {
 	return p.personal != "" && !p.header.Person && !p.header.Contact &&
 		(coltype.Personal(p.name) == p.personal || p.personal == "names" && coltype.Named(p.name))

@@ -15,71 +15,73 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// profile holds what is known about a column whose kind is not yet decided.
+// profile holds the statistics of a column from which its kind is inferred, and the result of the
+// inference.
 type profile struct {
 	name         string
 	header       coltype.Header
-	zone         string // that the file has noted for its times
+	zone         string // the time zone that the file declares for this column
 	offsets      offsets
 	probe        *parse.Probe
-	unit         string // of pooled columns, whose numbers have lost it: that of the first file
+	unit         string // for a pooled column, the first file's unit (pooling strips units)
 	sampler      *sampler
-	sample       []string // its values in the sample's rows; empty if missing
+	sample       []string // the value in each sampled row; empty if missing
 	numberCounts parse.NumberCounts
 	dates        dateOrders
-	candidates   []candidate // kinds that all values so far may have
+	candidates   []candidate // the kinds against which each value is tested
 
 	checks   validate.Column
-	warnings []validate.Warning // by the reader of the file
-	line     *int               // of the present row
+	warnings []validate.Warning // warnings from the file reader
+	line     *int               // line number of the current row
 
-	values int // number of values that are not missing
-	// number of those that are words such as NA, which count as missing unless the column is a
-	// category
+	values int // number of non-missing values
+	// nullWords is the number of values that are markers such as NA. They are included in values,
+	// but are treated as missing unless the column is a category.
 	nullWords      int
-	words          map[string]int // how often each occurred; nil once there is no more room
-	bytesLeft      int            // bytes left for words
-	unique         bool           // whether no word occurred twice, as far as words are known
+	words          map[string]int // frequency of each value; nil once a limit is exceeded
+	bytesLeft      int            // remaining memory budget for the words map
+	unique         bool           // whether the words map has seen no duplicate
 	runes          int            // number of characters in all values
-	blanks         int            // number of blanks in all values
-	unspaced       int            // number of their letters in scripts without blanks
+	blanks         int            // number of spaces in all values
+	unspaced       int            // number of characters from scripts written without spaces
 	digits         int            // number of values with a digit
-	runs           int            // number of values that equal the one before
-	previous       string         // that one
-	long           bool           // whether a value is longer than categories may be
-	clock          bool           // whether a time has no date
-	bare           bool           // whether all numbers are only digits and a point
-	last           float64        // last number
-	low            float64        // least number
-	high           float64        // largest number
-	whole          bool           // whether all numbers are whole
-	rising         bool           // whether each number is larger than the last
-	falls          bool           // whether some number is smaller than the last
+	runs           int            // number of values equal to the previous value
+	previous       string         // the previous value
+	long           bool           // whether a value exceeds maxCategoryBytes
+	clock          bool           // whether a value is a time of day without a date
+	bare           bool           // whether all numbers have only digits and a decimal point
+	last           float64        // the previous number
+	low            float64        // the smallest number
+	high           float64        // the largest number
+	whole          bool           // whether all numbers are integers
+	rising         bool           // whether the numbers are strictly increasing
+	falls          bool           // whether any number is smaller than the previous number
 	nonNumbers     int            // number of values that are not numbers, up to maxNonNumbers
-	firstNonNumber string         // the first of them
+	firstNonNumber string         // the first value that is not a number
 	length         int            // largest number of ids in a sequence
 	topID          float64        // largest id in any sequence
 
 	numbers, booleans, lists bool   // whether JSON values of these types occurred
 	rounded                  bool   // whether a JSON number may have lost digits
-	unusable                 string // why it cannot be a column, if so
+	unusable                 string // why the column cannot be read; empty if it can
 
-	column     schemas.Column  // the decision
-	note       string          // what a person should look at
-	ignored    string          // why the column is ignored, if so
-	optional   bool            // whether it could be included all the same
-	oneDay     bool            // whether it holds one date, which is that of its rows
-	personal   string          // what personal values it holds, if any
-	private    map[string]bool // words that only one person has
-	withheld   bool            // whether some of its values are personal
-	namesNodes bool            // whether it says which node holds the row
-	owner      bool            // whether the caller has named it as the owner
+	column     schemas.Column  // the inferred column definition
+	note       string          // a note for the user to review
+	ignored    string          // why the column is ignored; empty if it is not
+	optional   bool            // whether the user could include the ignored column
+	oneDay     bool            // whether the column is the constant date of a daily export
+	personal   string          // the kind of personal data in the column, if any
+	private    map[string]bool // values that occur for only one person
+	withheld   bool            // whether values were omitted because they look personal
+	namesNodes bool            // whether the column assigns rows to nodes
+	owner      bool            // whether the caller named this column as the owner column
 
-	// In a file of a joint draft: all its values, and the number of the present row.
+	// In a joint draft, recorded holds all values of the column in one file, and row points to the
+	// index of the current row.
 	recorded *valueLog
 	row      *int
-	// For the rows of all files together: the same column in a file where it is personal, and
-	// whether it differs in every row of each file.
+	// These fields are set only for pooled columns. personalIn is the column's profile in a file
+	// where it holds personal data. serials is true if the values are unique within each file.
 	personalIn *profile
 	serials    bool
 }
@@ -87,18 +89,19 @@ type profile struct {
 // candidate is a kind that a column may have.
 type candidate struct {
 	schema    *schemas.Schema
-	rejected  bool  // whether some value does not have this kind
-	ambiguity error // about the first value with two possible readings
+	rejected  bool  // whether any value failed to parse as this kind
+	ambiguity error // the error for the first ambiguous value
 }
 
 const (
-	maxWordBytesTotal = 32 << 20 // bytes for the words of all columns
-	// bytes for the words of one column: a schema with this many can still be read
+	maxWordBytesTotal = 32 << 20 // memory limit for the distinct values of all columns
+	// maxWordBytes is the memory limit for the distinct values of one column. A schema that lists
+	// this much is still small enough to be read.
 	maxWordBytes     = 2 << 20
-	wordOverhead     = 16    // bytes for a word beside its text
-	maxCategoryBytes = 200   // bytes in a category
-	maxNumber        = 1e100 // larger numbers count as words
-	maxNonNumbers    = 1000  // largest count of outliers
+	wordOverhead     = 16    // bytes charged per distinct value, in addition to its text
+	maxCategoryBytes = 200   // maximum length of a category
+	maxNumber        = 1e100 // larger numbers are treated as text
+	maxNonNumbers    = 1000  // counting of non-numeric values stops here
 )
 
 func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile {
@@ -117,7 +120,7 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 	return p
 }
 
-// observe observes a value.
+// observe adds a value to the profile.
 func (p *profile) observe(text string) error {
 	text = strings.TrimSpace(text)
 	if text == "" || p.probe.IsMissing(text) {
@@ -149,7 +152,8 @@ func (p *profile) observe(text string) error {
 	return nil
 }
 
-// countNonNumber counts a value that is not a number. It is called only after the first one.
+// countNonNumber counts text if it is not a number. It is called only once the column has failed to
+// parse as numeric.
 func (p *profile) countNonNumber(text string) {
 	if hasLeadingZero(text) {
 		p.nonNumbers = maxNonNumbers
@@ -158,7 +162,7 @@ func (p *profile) countNonNumber(text string) {
 	}
 }
 
-// countCharacters notes what a value is made of.
+// countCharacters updates the character statistics with a value.
 func (p *profile) countCharacters(text string) {
 	p.blanks += strings.Count(text, " ")
 	p.long = p.long || len(text) > maxCategoryBytes
@@ -177,13 +181,14 @@ func (p *profile) countCharacters(text string) {
 	p.previous = text
 }
 
-// countWord stores a word as long as there is room.
+// countWord counts an occurrence of a value. It discards all counts when a size limit is exceeded.
 func (p *profile) countWord(text string) {
 	if p.words == nil {
 		return
 	}
 	if n := p.words[text]; n > 0 {
-		// an assignment replaces the key, which must not hold on to its whole row
+		// Assigning to a map entry also replaces its key. Clone the text so that the key does not
+		// keep the whole row in memory.
 		p.words[strings.Clone(text)], p.unique = n+1, false
 		return
 	}
@@ -195,7 +200,8 @@ func (p *profile) countWord(text string) {
 	p.words[strings.Clone(text)] = 1
 }
 
-// try reads a value as one kind, in the same way as an import.
+// try parses a value as the candidate's kind, as an import would, and updates the statistics for
+// that kind.
 func (p *profile) try(t *candidate, text string) {
 	c := &t.schema.Columns[0]
 	into := make([]float64, schemas.Length(c))
@@ -210,8 +216,9 @@ func (p *profile) try(t *candidate, text string) {
 		t.ambiguity = cmp.Or(t.ambiguity, err)
 	case err != nil:
 		t.rejected = true
-	case math.IsNaN(into[0]): // a word for a missing value
-	// ja is also a language, so only other files' words make it a boolean
+	case math.IsNaN(into[0]): // a missing-value marker
+	// "ja" is also a language code, so a column of German ja/nein is not inferred as boolean. Only a
+	// joint draft of several files converts these words to true and false (see normalizer).
 	case c.Kind == schemas.Boolean:
 		t.rejected = strings.EqualFold(text, "ja") || strings.EqualFold(text, "nein")
 	case c.Kind == schemas.Numeric:
@@ -230,7 +237,8 @@ func (p *profile) try(t *candidate, text string) {
 	}
 }
 
-// hasLeadingZero reports whether the digits are a code and not a number, such as 01067.
+// hasLeadingZero reports whether text starts with a zero followed by a digit, as in 01067. Such a
+// value is a code, not a number.
 func hasLeadingZero(text string) bool {
 	return len(text) > 1 && text[0] == '0' && parse.IsDigit(text[1])
 }
@@ -254,23 +262,23 @@ func (p *profile) sequence(text string) {
 	}
 }
 
-// candidate returns the trial of a kind that has one.
+// candidate returns the candidate for kind, which must be Boolean, Numeric, Time or Sequence.
 func (p *profile) candidate(kind schemas.Kind) *candidate {
 	return &p.candidates[slices.IndexFunc(p.candidates,
 		func(t candidate) bool { return t.schema.Columns[0].Kind == kind })]
 }
 
-// fits reports whether all values have a kind.
+// fits reports whether all values parse unambiguously as the given kind.
 func (p *profile) fits(kind schemas.Kind) bool {
 	t := p.candidate(kind)
 	return !t.rejected && t.ambiguity == nil
 }
 
-// hasUnits reports whether numbers have a currency or a per cent sign.
+// hasUnits reports whether the numbers have a currency or a percent sign.
 func (p *profile) hasUnits() bool { return p.unit != "" || p.probe.Unit() != "" }
 
-// checkAmbiguous returns an error if the column has no kind until a person says how its values are
-// written.
+// checkAmbiguous returns an error if the column's values are ambiguous, so that the user must
+// specify the number or date format.
 func (p *profile) checkAmbiguous() error {
 	if p.fits(schemas.Boolean) && !p.lists {
 		return nil

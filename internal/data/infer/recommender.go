@@ -9,17 +9,17 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A log has a row for each item that a customer chose at some time. Its draft is that of a
-// recommender: the item is the label, and the customer's history is the only feature.
+// An interaction log has one row for each time that a customer chose an item. It is drafted as a
+// recommender schema: the item is the label, and the customer's history is the only feature.
 
 const (
 	historyLength = 20
-	minItems      = 10 // fewer are classes
-	narrowLog     = 5  // a file with more columns is a log only if their names say so
+	minItems      = 10 // fewer distinct values are classes, not items
+	narrowLog     = 5  // with more columns, a log must be recognisable by its column names
 )
 
-// repeats reports whether the column could hold customers or items: many words or whole numbers,
-// which recur.
+// repeats reports whether the column could identify customers or items: it has many distinct
+// strings or integers, and they recur.
 func (p *profile) repeats() bool {
 	if p.namesNodes || p.column.Kind == "" && p.personal == "" || p.lists || p.booleans ||
 		p.rounded || p.column.Kind == schemas.Time || p.header.Measure || p.header.Reference ||
@@ -32,14 +32,16 @@ func (p *profile) repeats() bool {
 	return len(p.words) >= minItems && 5*len(p.words) <= 4*p.values
 }
 
-// namesItems reports whether the column's name, or the prefix of its ids, says that it holds items.
+// namesItems reports whether the column's name, or the prefix of its ids, suggests that it
+// identifies items.
 func (p *profile) namesItems() bool {
 	return p.header.Item ||
 		shareOf(p.distinct(fewIDs), func(id string) bool { return coltype.Prefix(id).Item }) > .5
 }
 
-// itemColumn returns the items of a log, or nil if the file is none. It does not guess between two
-// columns that nothing tells apart, because the schema would list the customers if it erred.
+// itemColumn returns the item column of an interaction log, or nil if the file is not such a log.
+// It also returns nil if it cannot distinguish the item column from the customer column, because a
+// wrong guess would list the customers in the schema.
 func (d *drafter) itemColumn() *profile {
 	var named, others []*profile
 	for _, p := range d.columns {
@@ -53,14 +55,15 @@ func (d *drafter) itemColumn() *profile {
 	}
 	if ids := slices.DeleteFunc(slices.Clone(named),
 		func(p *profile) bool { return !p.header.ID }); len(ids) > 0 {
-		named = ids // rather than the items' names
+		named = ids // prefer item ids to item names
 	}
 	slices.SortStableFunc(named, func(a, b *profile) int { return len(b.words) - len(a.words) })
 	if len(named) == 0 && len(d.columns) <= narrowLog {
 		switch {
 		case len(others) == 1:
 			named = others
-		case len(others) == 2 && others[0].runs > 2*others[1].runs+d.rows/10: // a basket's rows
+		// the customer column has longer runs
+		case len(others) == 2 && others[0].runs > 2*others[1].runs+d.rows/10:
 			named = others[1:]
 		case len(others) == 2 && others[1].runs > 2*others[0].runs+d.rows/10:
 			named = others[:1]
@@ -72,12 +75,12 @@ func (d *drafter) itemColumn() *profile {
 	return named[0]
 }
 
-// isEventLog reports whether the file says who chose an item, and when.
+// isEventLog reports whether the file records who chose each item and when.
 func (d *drafter) isEventLog(item *profile) bool {
 	return d.customerColumn(item) != nil && d.orderColumn(item) != nil
 }
 
-// customerColumn returns the column that says who chose an item, or nil.
+// customerColumn returns the column that identifies who chose an item, or nil if there is none.
 func (d *drafter) customerColumn(item *profile) *profile {
 	var found, others []*profile
 	for _, p := range d.columns {
@@ -103,8 +106,9 @@ func (d *drafter) customerColumn(item *profile) *profile {
 	return found[0]
 }
 
-// orderColumn returns the column that orders a log: a date, a number that is named like a time, or
-// in a narrow file the rising numbers of its orders. It returns nil if there is none.
+// orderColumn returns the column that orders an interaction log in time: a date, a numeric column
+// with a time-like name or, in a file with few columns, non-decreasing order numbers. It returns
+// nil if there is none.
 func (d *drafter) orderColumn(item *profile) *profile {
 	if p := d.timeColumn(); p != nil && !p.clock {
 		return p
@@ -119,8 +123,8 @@ func (d *drafter) orderColumn(item *profile) *profile {
 		}))
 }
 
-// draftRecommender drafts the schema of a log. It reports false if the file is none, or the label
-// is not its item.
+// draftRecommender drafts a recommender schema. It returns false if the file is not an interaction
+// log or the label is not its item column.
 func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	if len(item.column.Categories) < 2 || !item.repeats() || !item.namesItems() &&
 		(item.header.Thing() || len(d.columns) > narrowLog) || !d.isEventLog(item) {
@@ -128,29 +132,29 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	}
 	customer, when := d.customerColumn(item), d.orderColumn(item)
 	item.asItem()
-	item.note = joinNotes("the catalogue; add the items of other nodes", item.note)
+	item.note = joinNotes("the item catalogue; add the items that only other nodes have", item.note)
 	customer.column = schemas.Column{Name: customer.name, Kind: schemas.ID, Hashed: true,
 		Owner: true, Required: true}
 	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true}
 	when.note, customer.note = "", ""
 	if guests := d.rows - customer.values; guests > 0 {
-		customer.note = fmt.Sprintf("%d rows have none, and are left out", guests)
+		customer.note = fmt.Sprintf("%d rows have no customer and are skipped", guests)
 	}
 	undated := when.missing(d.rows)
 	if undated > 0 {
-		when.note = fmt.Sprintf("%d rows have none, which --skip-bad leaves out", undated)
+		when.note = fmt.Sprintf("%d rows have no time; --skip-bad skips them", undated)
 	}
 	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+undated)
 	if customer.nullWords > 0 {
 		customer.note = joinNotes(customer.note,
-			"NA and the like count as one customer without --missing")
+			"markers such as NA count as a customer unless you list them in --missing")
 	}
 	for _, p := range d.columns {
 		if p == item || p == customer || p == when {
 			out.take(p)
 		} else {
 			out.ignore(Ignored{p.name,
-				cmp.Or(p.ignored, "a recommender reads only the history"), nil})
+				cmp.Or(p.ignored, "a recommender uses only the customer's history"), nil})
 		}
 	}
 	out.Schema.Columns = append(out.Schema.Columns,

@@ -9,19 +9,19 @@ import (
 )
 
 const (
-	sampleRows  = 20_000  // most rows in a sample
-	sampleCells = 1 << 19 // most values in it
-	sampleBytes = 96      // of each value
+	sampleRows  = 20_000  // maximum number of rows in the sample
+	sampleCells = 1 << 19 // maximum number of values in the sample
+	sampleBytes = 96      // sampled values are truncated to this length
 )
 
-// sampler draws a uniform sample of a file's rows (Vitter 1985, algorithm R), the same one in every
-// run. Each column holds its own part.
+// sampler draws a uniform reservoir sample of a file's rows (Vitter 1985, algorithm R) with a fixed
+// seed. Each column's profile stores its own sampled values.
 type sampler struct {
-	slot int // place of the present row; -1 if it is not drawn
+	slot int // index of the current row in the sample, or -1 if it is not sampled
 	rng  *rand.Rand
 }
 
-// sampleRow decides whether the next row joins the sample, and clears its place.
+// sampleRow decides whether the next row is sampled, and if so clears its slot in every column.
 func (d *drafter) sampleRow() {
 	s := &d.sampler
 	if s.rng == nil {
@@ -35,7 +35,7 @@ func (d *drafter) sampleRow() {
 		s.slot = -1
 	}
 	for _, p := range d.columns {
-		if len(p.sample) > limit { // JSON objects have brought more columns
+		if len(p.sample) > limit { // the limit shrinks when JSON objects add columns
 			p.resize(limit)
 		}
 		if s.slot >= 0 && s.slot < len(p.sample) {
@@ -44,10 +44,10 @@ func (d *drafter) sampleRow() {
 	}
 }
 
-// sampleSize returns the largest number of rows in the sample.
+// sampleSize returns the maximum number of rows in the sample.
 func (d *drafter) sampleSize() int { return min(sampleRows, sampleCells/max(len(d.columns), 1)) }
 
-// addToSample puts a value into the sample, if its row is drawn.
+// addToSample stores a value in the sample if the current row is sampled.
 func (p *profile) addToSample(text string) {
 	if slot := p.sampler.slot; slot >= 0 {
 		p.resize(max(slot+1, len(p.sample)))
@@ -55,7 +55,7 @@ func (p *profile) addToSample(text string) {
 	}
 }
 
-// resize cuts the sample to so many rows, or adds missing values.
+// resize truncates the sample to the given number of rows, or pads it with missing values.
 func (p *profile) resize(rows int) {
 	if rows < len(p.sample) {
 		clear(p.sample[rows:])
@@ -63,7 +63,7 @@ func (p *profile) resize(rows int) {
 	p.sample = append(p.sample, make([]string, max(0, rows-len(p.sample)))...)[:rows]
 }
 
-// sampled returns the sample as numbers, read as a kind that fits; NaN for a missing value.
+// sampled returns the sampled values parsed as the given kind. Missing and invalid values are NaN.
 func (p *profile) sampled(kind schemas.Kind) []float64 {
 	numbers, s := make([]float64, len(p.sample)), p.candidate(kind).schema
 	for i, text := range p.sample {
@@ -74,7 +74,7 @@ func (p *profile) sampled(kind schemas.Kind) []float64 {
 	return numbers
 }
 
-// distinct returns up to so many different values of the sample, without words for a missing one.
+// distinct returns up to limit distinct values from the sample, without missing-value markers.
 func (p *profile) distinct(limit int) (values []string) {
 	seen := map[string]bool{"": true}
 	for _, text := range p.sample {
@@ -85,7 +85,8 @@ func (p *profile) distinct(limit int) (values []string) {
 	return values
 }
 
-// shareOf returns the share of values for which a function is true; 0 if there are none.
+// shareOf returns the fraction of values that satisfy the predicate. It returns 0 if values is
+// empty.
 func shareOf[T any](values []T, is func(T) bool) float64 {
 	n := 0
 	for _, v := range values {

@@ -12,10 +12,10 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// An import reads a file once, so it refuses a value with two readings. A draft has seen all
-// values, and often some of them tell.
+// An import reads a file in one pass, so it rejects ambiguous numbers and dates. A draft has seen
+// all values, and can often infer the format from the unambiguous ones.
 
-// dateOrders counts the dates that can have only one order of day and month.
+// dateOrders counts the dates that are unambiguously day-first or month-first.
 type dateOrders struct{ dayFirst, monthFirst int }
 
 func (s *dateOrders) add(text string) {
@@ -27,7 +27,8 @@ func (s *dateOrders) add(text string) {
 	}
 }
 
-// settings returns the settings that the file's values call for, and whether any is new.
+// settings returns the format options implied by the file's values, and reports whether any of them
+// changed.
 func (d *drafter) settings() (readers.CSV, bool) {
 	var numbers parse.NumberCounts
 	var dates dateOrders
@@ -56,7 +57,8 @@ func (d *drafter) settings() (readers.CSV, bool) {
 		how.Numbers != d.how.Numbers || how.Dates != d.how.Dates || how.Missing != d.how.Missing
 }
 
-// order returns the order that all dates agree on; empty if there is none.
+// order returns the day/month order of the unambiguous dates. It returns "" if there are no such
+// dates or they disagree.
 func (s *dateOrders) order() string {
 	switch {
 	case s.dayFirst > 0 && s.monthFirst == 0:
@@ -67,13 +69,13 @@ func (s *dateOrders) order() string {
 	return ""
 }
 
-// gapWords are what people write among numbers when they have none.
+// gapWords are common missing-value markers in numeric columns.
 var gapWords = []string{"?", "-", "--", "—", ".", "unknown", "missing", "n.a.", "k.a.", "无", "未知"}
 
 func isGap(word string) bool { return slices.Contains(gapWords, strings.ToLower(word)) }
 
-// missingWords returns those that keep a column from being numeric, in the form of
-// readers.CSV.Missing.
+// missingWords returns the gapWords that prevent a column from being numeric, as a comma-separated
+// list for readers.CSV.Missing.
 func (d *drafter) missingWords() string {
 	var all []string
 	for _, p := range d.columns {

@@ -8,10 +8,12 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// ToShare returns a table's schema with only those words that people have set, or that a draft of
-// its rows might list: frequent ones that do not look personal. A label keeps its rare classes. set
-// has the words of people. rows is called at most once, and passes on all rows of the table.
-// The result never has the placeholders of removed words, even if set is the table's schema.
+// ToShare returns a version of a table's schema that is suitable for sharing. It keeps only the
+// categories and listed ids that a user configured, which are those in set, or that a draft would
+// list: frequent values that do not look personal. The label keeps its rare classes.
+//
+// The rows function must call each for every row of the table. It is called at most once. The
+// result never contains the placeholders of removed values, even if set is the table's own schema.
 func ToShare(
 	table, set *schemas.Schema, rows func(each func(schemas.Row)) error,
 ) (*schemas.Schema, error) {
@@ -45,7 +47,8 @@ func ToShare(
 	return &shared, nil
 }
 
-// ownerPlace returns the place of the owner in a row, or -1.
+// ownerPlace returns the offset of the owner column in a row, or -1 if the schema has no owner
+// column.
 func ownerPlace(s *schemas.Schema) int {
 	k := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Owner })
 	if k < 0 {
@@ -54,7 +57,8 @@ func ownerPlace(s *schemas.Schema) int {
 	return schemas.Places(s)[k]
 }
 
-// shrinkIDs gives a column of listed ids, and its histories, the range of its list.
+// shrinkIDs sets the Max of a listed id column, and of the history columns derived from it, to the
+// length of its list.
 func shrinkIDs(s *schemas.Schema, of *schemas.Column) {
 	was := of.Max
 	of.Max = float64(len(of.Categories))
@@ -65,21 +69,22 @@ func shrinkIDs(s *schemas.Schema, of *schemas.Column) {
 	}
 }
 
-// tally counts the rows of each word of a column.
+// tally counts the rows and row owners of each listed value of a column.
 type tally struct {
 	column, place int
-	first         float64 // the value of the first word
+	first         float64 // the number that encodes the first listed value
 	words         []wordTally
 }
 
 type wordTally struct {
-	set    bool // by a person
+	set    bool // whether a user configured the value
 	rows   int
-	owner  float64 // of the first row that has one
-	owners int     // 0, 1, or 2 for more
+	owner  float64 // the first row owner seen with the value
+	owners int     // number of distinct row owners, capped at 2
 }
 
-// newTally returns nil unless column k has words that no person has set.
+// newTally returns a tally for column k, or nil if the column lists only values that a user
+// configured.
 func newTally(table *schemas.Schema, k int, set *schemas.Schema) *tally {
 	c, known := &table.Columns[k], map[string]bool{}
 	if len(c.Categories) == 0 || c.Part != "" {
@@ -122,8 +127,9 @@ func (t *tally) observe(row schemas.Row, owner int) {
 	}
 }
 
-// listable returns the column's words that may be shared. minRows is the number of rows that a word
-// needs. The first word always stays, because a list cannot be empty; it came with the column.
+// listable returns the column's listed values that may be shared. minRows is the minimum number of
+// rows per value. The first value is always kept: a list cannot be empty, and that value was
+// configured when the column was created.
 func (t *tally) listable(c *schemas.Column, label bool, minRows int) (words []string) {
 	p := &profile{header: coltype.Of(c.Name), words: map[string]int{}}
 	for i, word := range c.Categories {

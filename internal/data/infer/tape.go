@@ -2,14 +2,14 @@ package infer
 
 import "encoding/binary"
 
-// valueLog holds the values of a column in all rows, in about as many bytes as the file has for
-// them.
+// valueLog stores all values of a column compactly, in about as many bytes as they take in the
+// file.
 type valueLog struct {
-	bytes []byte // each value after its length
+	bytes []byte // the values, each prefixed with its length as a uvarint
 	rows  int
 }
 
-// add adds the value of a row. Rows that were passed over have none.
+// add appends the value of the given row. Any skipped rows get empty values.
 func (t *valueLog) add(row int, text string) {
 	for ; t.rows < row; t.rows++ {
 		t.bytes = append(t.bytes, 0)
@@ -20,7 +20,7 @@ func (t *valueLog) add(row int, text string) {
 	}
 }
 
-// reader returns a function that returns the value of one row after the other; empty for none.
+// reader returns a function that yields the values row by row. A missing value is "".
 func (t *valueLog) reader() func() string {
 	rest := t.bytes
 	return func() string {

@@ -12,8 +12,9 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// setZone gives a draft's time column its zone. If none is known, it takes one that keeps the
-// file's hours as they are written, and says so: without a zone one instant would have many hours.
+// setZone sets the time zone of the draft's time column. If the zone is unknown, it chooses one
+// that preserves the hours as written in the file, and adds a note. Without a zone, the same
+// instant would give different hours depending on how it is written.
 func (d *drafter) setZone(out *Draft) {
 	columns := out.Schema.Columns
 	at := slices.IndexFunc(columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
@@ -26,17 +27,18 @@ func (d *drafter) setZone(out *Draft) {
 	if columns[at].Zone != "" || !schemas.HasParts(out.Schema) {
 		return
 	}
-	const hint = "draft again with --zone, such as --zone Asia/Shanghai"
+	const hint = "draft the schema again with --zone, such as --zone Asia/Shanghai"
 	zone := when.offsets.zone()
 	columns[at].Zone = cmp.Or(zone, "UTC")
-	note := "its times name no zone, so they count as UTC; if requests will name one, " + hint
+	note := "the times have no time zone and are treated as UTC; if prediction requests will " +
+		"include a time zone, " + hint
 	t, named := parse.Instant(when.previous)
 	switch {
 	case zone != "":
-		note = fmt.Sprintf("its zone, %s, is guessed from the offsets of its times; for a place with "+
-			"another summer time, %s", zone, hint)
+		note = fmt.Sprintf("the time zone %s was guessed from the UTC offsets; if your location has "+
+			"different daylight saving rules, %s", zone, hint)
 	case named:
-		note = "its times are in UTC, and so are their hours and days; for local ones, " + hint
+		note = "the times are in UTC, so hours and days are derived in UTC; to use local time, " + hint
 	}
 	if slices.ContainsFunc(columns,
 		func(c schemas.Column) bool { return c.Part == schemas.PartHour }) || zone != "" ||
@@ -46,10 +48,10 @@ func (d *drafter) setZone(out *Draft) {
 	out.Notes[when.name] = joinNotes(out.Notes[when.name], note)
 }
 
-// offsets has the earliest and the latest time that a column has with each offset from UTC.
+// offsets maps each UTC offset in a column to the earliest and latest time with that offset.
 type offsets map[int][2]time.Time
 
-// observe takes a time. One that names no zone is left out.
+// observe records the offset of a time. Times without a zone are skipped.
 func (o offsets) observe(text string) {
 	if schemas.Zoneless(text) {
 		return
@@ -69,14 +71,14 @@ func (o offsets) observe(text string) {
 	o[offset] = span
 }
 
-// likelyZones are the zones in which most people have summer time. +03:00 has none, and stands
-// before Athens because more people have it.
+// likelyZones lists the most populous time zones with daylight saving time, in order of preference.
+// The fixed offset +03:00 comes before Athens because more people use it.
 var likelyZones = []string{"Europe/Berlin", "Europe/London", "+03:00", "Europe/Athens",
 	"America/New_York", "America/Chicago", "America/Los_Angeles", "America/Denver",
 	"Australia/Sydney", "Pacific/Auckland"}
 
-// zone returns the first likely zone that has all the offsets at their times, or else the offset of
-// the latest time. It is empty if the times name no zone but UTC.
+// zone returns the first of likelyZones that matches all observed offsets, or else the offset of
+// the latest time. It returns "" if no time has a non-zero offset.
 func (o offsets) zone() string {
 	var latest time.Time
 	for offset, span := range o {
@@ -109,7 +111,7 @@ func (o offsets) fit(name string) bool {
 	return true
 }
 
-// localTime returns a drafted column's time on the clock of its file.
+// localTime converts a value of the time column to a time in the file's time zone.
 func (d *drafter) localTime(when *profile, x float64) time.Time {
 	t, unit := schemas.TimeOf(x)
 	zone, _ := parse.LoadZone(readers.NewParser(d.how).FileZone(when.zone))

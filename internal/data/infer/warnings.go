@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// validateFile is that of reading, for the columns as the draft has decided them. A column that the
-// schema leaves out stops nothing.
+// validateFile runs the data validation of an import on the columns of the draft schema. Problems
+// in ignored columns produce at most a warning, never an error.
 func (d *drafter) validateFile(out *Draft) error {
 	var r validate.Review
 	var all []validate.Warning
@@ -20,7 +20,7 @@ func (d *drafter) validateFile(out *Draft) error {
 		suggested := p.name == out.Owner || slices.Contains(out.Key, p.name)
 		for _, one := range found {
 			one.Column = p.name
-			if one.Kind == validate.Units && d.how.SkipBad > 0 { // the import leaves such rows out
+			if one.Kind == validate.Units && d.how.SkipBad > 0 { // the import skips such rows
 				one.Level = validate.Possible
 			}
 			switch {
@@ -41,7 +41,8 @@ func (d *drafter) validateFile(out *Draft) error {
 	return err
 }
 
-// takeWarnings takes a table's own warnings after its last row. columns are all its fields.
+// takeWarnings copies the reader's validation warnings to the column profiles. Call it after the
+// last row. columns must have one profile per field, including unnamed fields.
 func takeWarnings(t *parse.Table, columns []*profile) {
 	for field, p := range columns {
 		t.ReportRounded(field, &p.checks)
@@ -53,7 +54,8 @@ func takeWarnings(t *parse.Table, columns []*profile) {
 	}
 }
 
-// markUnreadable marks, after the last row, the columns whose cells cannot be read as they stand.
+// markUnreadable marks the columns whose cells are rounded or unreadable. Call it after the last
+// row.
 func markUnreadable(t *parse.Table, columns []*profile) {
 	for field, p := range columns {
 		p.rounded = p.rounded || t.Rounded(field)

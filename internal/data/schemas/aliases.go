@@ -7,8 +7,9 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// WithoutGrowth returns the schema without Grow and aliases, which concern only tables and their
-// files, and which older programs cannot read. It returns s itself if s has neither.
+// WithoutGrowth returns a copy of s without Grow and column aliases. These settings apply only to
+// tables and imports, and older versions of choir cannot parse them. It returns s itself if s has
+// neither.
 func WithoutGrowth(s *Schema) *Schema {
 	if !s.Grow && !slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Aliases != nil }) {
 		return s
@@ -21,12 +22,12 @@ func WithoutGrowth(s *Schema) *Schema {
 	return &out
 }
 
-// files is what the schema of a job remembers of its table's, to read the same files. It is not
-// encoded.
+// files holds the import settings that a job's schema keeps from its table's schema, so that it can
+// read the same files. It is not serialised.
 type files struct {
 	grow    bool
-	aliases map[string][]string // by column
-	ignore  []string            // the aliases of keys
+	aliases map[string][]string // keyed by column name
+	ignore  []string            // the aliases of the removed key columns
 }
 
 func filesOf(s *Schema) *files {
@@ -41,8 +42,8 @@ func filesOf(s *Schema) *files {
 	return f
 }
 
-// ForFiles returns a job's schema with the Grow and the aliases that WithoutKeys took from it; nil
-// if there were none.
+// ForFiles returns a copy of a job's schema with Grow and the aliases that [Schema.WithoutKeys]
+// removed. It returns nil if there were none.
 func ForFiles(s *Schema) *Schema {
 	if s.files == nil {
 		return nil
@@ -56,9 +57,10 @@ func ForFiles(s *Schema) *Schema {
 	return &out
 }
 
-// checkAliases returns an error unless each field of a file can mean only one thing.
+// checkAliases returns an error if an alias is invalid or would make a file's column name
+// ambiguous.
 func (s *Schema) checkAliases() error {
-	of := map[string]string{} // the column of each alias so far
+	of := map[string]string{} // maps each alias seen so far to its column
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		for _, alias := range c.Aliases {
@@ -72,20 +74,20 @@ func (s *Schema) checkAliases() error {
 	return nil
 }
 
-// aliasProblem says why a column cannot have an alias, which another column may have taken. It is
-// empty if the column can.
+// aliasProblem returns the reason why column c cannot have the alias, or "" if it can. takenBy is
+// the column that already has this alias, if any.
 func (s *Schema) aliasProblem(c *Column, alias, takenBy string) string {
 	switch {
 	case c.Of != "":
-		return "names no field, because the column is derived from " + c.Of
+		return "cannot be used, because the column is not read from files but derived from " + c.Of
 	case !Readable(alias):
-		return "is empty or padded"
+		return "is empty or has leading or trailing spaces"
 	case s.column(alias) >= 0:
-		return "is the name of a column"
+		return "is already the name of a column"
 	case takenBy != "":
 		return "is already an alias of " + takenBy
 	case slices.Contains(s.Ignore, alias):
-		return "is ignored; take it out of ignore"
+		return "is also listed under ignore; remove it from that list"
 	}
 	return ""
 }

@@ -6,12 +6,13 @@ import (
 	"unicode/utf8"
 )
 
-// currencies are those that files write in letters, before or after an amount.
+// currencies lists the currency codes and abbreviations that may precede or follow an amount.
 var currencies = strings.Fields(
 	"USD EUR GBP CNY RMB JPY CHF INR BRL CAD AUD Rs. Rs kr zł Kč 元 円 원")
 
-// CutUnit divides an amount such as $2.39, -12,50 € or 12% into its number and its unit.
-// Accountants write a negative one as ($2.39). Any other text is returned as it is, without a unit.
+// CutUnit splits an amount such as $2.39, -12,50 € or 12% into its number and its unit.
+// Parentheses, as in ($2.39), denote a negative amount. Any other text is returned unchanged, with
+// an empty unit.
 func CutUnit(text string) (number, unit string) {
 	sign, rest := "", text
 	if len(rest) > 2 && rest[0] == '(' && rest[len(rest)-1] == ')' {
@@ -36,7 +37,8 @@ func CutUnit(text string) (number, unit string) {
 	return text, ""
 }
 
-// isCurrency reports whether a text is a currency's sign, perhaps with its country, or its code.
+// isCurrency reports whether text is a currency code or a currency symbol with an optional country
+// prefix, such as US$.
 func isCurrency(text string) bool {
 	sign, size := utf8.DecodeLastRuneInString(text)
 	country := text[:len(text)-size]

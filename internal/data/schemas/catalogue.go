@@ -11,24 +11,25 @@ import (
 	"choir.example/internal/encoding/jsonvalue"
 )
 
-// Callers name several items in a list, or in one text, because tensors and parameters of the
-// prediction protocol hold no lists. The text is a JSON array, or has blanks between the names. If
-// a listed name has blanks itself, the longest one that fits is meant.
+// A prediction request can name several items either as a list or as one string, because tensors
+// and parameters in the prediction protocol cannot hold lists. The string is a JSON array or a
+// space-separated list of names. If listed item names contain spaces, the longest matching name
+// wins.
 
-// Catalogue finds a recommender's items by name. It is safe for concurrent use.
+// Catalogue looks up a recommender's items by name. It is safe for concurrent use.
 type Catalogue struct {
 	label   *Column
-	ids     map[string]float64 // of listed items
+	ids     map[string]float64 // maps each listed item name to its id
 	phrases phrases
 }
 
-// NewCatalogue indexes the items of a label of kind id.
+// NewCatalogue indexes the items of a label column of kind ID.
 func NewCatalogue(label *Column) *Catalogue {
 	return &Catalogue{label, label.words(), label.phrases(func(string) bool { return true })}
 }
 
-// Find returns the ids of the items in a JSON value, and the names that are no items. The ids are
-// not nil unless there is an error.
+// Find looks up the items named in a decoded JSON value. It returns the ids of the known items and
+// the names of the unknown ones. ids is non-nil unless there is an error.
 func (c *Catalogue) Find(items any) (ids []int32, unknown []string, err error) {
 	names, err := namesIn(items, func(string) phrases { return c.phrases })
 	if err != nil {
@@ -58,14 +59,14 @@ func (c *Catalogue) id(name string) (id float64, known bool) {
 	return id, known
 }
 
-// namesIn returns the names in a list, a text or a single number. phrasesIn is called only for a
-// text with blanks between names.
+// namesIn returns the item names in a list, a string or a single number. It calls phrasesIn only if
+// it needs to split a string that contains spaces.
 func namesIn(v any, phrasesIn func(text string) phrases) (names []string, err error) {
 	if text, ok := v.(string); ok {
 		text = Composed(strings.TrimSpace(text))
 		switch {
 		case strings.HasPrefix(text, "[") && json.Valid([]byte(text)):
-			v, _ = jsonvalue.Value([]byte(text)) // it is valid
+			v, _ = jsonvalue.Value([]byte(text)) // cannot fail: the JSON was validated above
 		case strings.Contains(text, " "):
 			return phrasesIn(text).split(text), nil
 		default:
@@ -96,15 +97,15 @@ func nameIn(v any) (string, error) {
 	case bool:
 		return strconv.FormatBool(v), nil
 	case nil:
-		return "", nil // no item has this name
+		return "", nil // null matches no item
 	}
-	return "", errors.New("neither a text nor a number")
+	return "", errors.New("expected a string or a number")
 }
 
-// phrases has listed names with blanks, by their first word.
+// phrases indexes the listed names that contain spaces by their first word.
 type phrases map[string][]string
 
-// phrases returns the wanted ones of the column's names with blanks.
+// phrases indexes the column's listed names that contain spaces and for which want returns true.
 func (c *Column) phrases(want func(name string) bool) phrases {
 	p := phrases{}
 	for _, name := range c.Categories {
@@ -118,7 +119,7 @@ func (c *Column) phrases(want func(name string) bool) phrases {
 	return p
 }
 
-// split divides a trimmed text into names.
+// split splits a trimmed, space-separated string into names, preferring the longest listed name.
 func (p phrases) split(text string) (names []string) {
 	for text != "" {
 		name := firstWord(text)
@@ -133,7 +134,7 @@ func (p phrases) split(text string) (names []string) {
 	return names
 }
 
-// firstWord returns a text up to its first blank.
+// firstWord returns text up to its first whitespace character.
 func firstWord(text string) string {
 	if i := strings.IndexFunc(text, unicode.IsSpace); i >= 0 {
 		return text[:i]

@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// A schema can grow by additional categories, ids and wider ranges, and by optional columns, keys
-// and owners. Rows of the older schema are then valid in the grown one if the old words keep their
-// positions; they lack the values of new columns. In the other direction, Terms converts rows to an
-// older schema.
+// A schema can grow by gaining categories, ids, wider ranges, optional columns, keys and owner
+// columns. Rows of the older schema stay valid in the grown schema as long as the old categories
+// keep their indices. They have no values for the new columns. In the other direction, Terms
+// converts rows to an older schema.
 
-// Covers reports whether the schema is a grown form of the older one: it has all values of that
-// one, may have more optional columns, keys and owners, and is otherwise equal. What the two ignore
-// does not matter, nor do Grow, aliases and zones.
+// Covers reports whether s is a backward-compatible extension of older: it accepts all values that
+// older accepts, may have additional optional, key and owner columns, and is otherwise equal.
+// Ignore, Grow, aliases and time zones are not compared.
 func (s *Schema) Covers(older *Schema) bool {
 	if s.Name != older.Name || s.Unit != older.Unit || s.Label != older.Label ||
 		!slices.Equal(s.Image, older.Image) {
@@ -28,7 +28,7 @@ func (s *Schema) Covers(older *Schema) bool {
 			continue
 		case !has || !c.Covers(&older.Columns[k]):
 			return false
-		case c.isIdentifier(): // it may stand anywhere
+		case c.isIdentifier(): // key and owner columns may be in any position
 		case k < last:
 			return false
 		default:
@@ -39,7 +39,7 @@ func (s *Schema) Covers(older *Schema) bool {
 	return shared == len(older.Columns)
 }
 
-// columnsByName returns the index of each column.
+// columnsByName maps each column name to its index.
 func (s *Schema) columnsByName() map[string]int {
 	places := make(map[string]int, len(s.Columns))
 	for i := range s.Columns {
@@ -48,18 +48,18 @@ func (s *Schema) columnsByName() map[string]int {
 	return places
 }
 
-// Covers reports whether the column is a grown form of the older one. The order of words does not
-// matter.
+// Covers reports whether c is a backward-compatible extension of the older column. The order of the
+// categories does not matter.
 func (c *Column) Covers(older *Column) bool {
 	grown := *older
 	grown.Key = older.Key || c.Key
 	if c.Owner {
-		grown.Required = c.Required // see After
+		grown.Required = c.Required // Schema.After adjusts Required for owner columns
 	}
 	switch {
-	case c.KeepsText() && older.Kind == Text: // a text gives any n-grams and any vector
+	case c.KeepsText() && older.Kind == Text: // stored text can yield any n-grams or embedding
 		return c.Required == older.Required
-	case c.Hashed || c.Part != "": // hashes depend on the range
+	case c.Hashed || c.Part != "": // must be equal: hashes depend on the range
 	case len(older.Categories) > 0:
 		words := c.words()
 		for _, word := range older.Categories {
@@ -70,26 +70,27 @@ func (c *Column) Covers(older *Column) bool {
 		grown.Categories, grown.Max = c.Categories, c.Max
 	case c.Min <= older.Min && c.Max >= older.Max:
 		grown.Min, grown.Max = c.Min, c.Max
-		grown.LongTail = older.LongTail && c.Min >= 0 // it has no logarithm of negative numbers
+		grown.LongTail = older.LongTail && c.Min >= 0 // LongTail requires Min ≥ 0
 	}
 	return slices.Equal(c.Categories, grown.Categories) &&
 		reflect.DeepEqual(essence(*c), essence(grown))
 }
 
-// same reports whether two columns are equal, whether or not they are keys.
+// same reports whether two columns are equal, ignoring Key, Aliases and Zone.
 func (c *Column) same(other *Column) bool {
 	a, b := essence(*c), essence(*other)
 	a.Key = b.Key
 	return slices.Equal(c.Categories, other.Categories) && reflect.DeepEqual(a, b)
 }
 
-// essence returns the column without its words, and without what only says how to read a file.
+// essence returns the column without its categories and without the settings that only affect how
+// files are read.
 func essence(c Column) Column {
 	c.Categories, c.Aliases, c.Zone = nil, nil, ""
 	return c
 }
 
-// words maps categories or listed ids to their values in a row.
+// words maps each category or listed id to the number that encodes it in a row.
 func (c *Column) words() map[string]float64 {
 	values := make(map[string]float64, len(c.Categories))
 	for i, word := range c.Categories {
@@ -98,7 +99,7 @@ func (c *Column) words() map[string]float64 {
 	return values
 }
 
-// firstWord is the value of the first category or id.
+// firstWord returns the number that encodes the first category (0) or listed id (1).
 func (c *Column) firstWord() float64 {
 	if c.Kind == ID {
 		return 1
@@ -106,9 +107,10 @@ func (c *Column) firstWord() float64 {
 	return 0
 }
 
-// After returns the schema with its columns and words in the positions of an older schema, which it
-// covers, and new words, keys and owners behind them. Other new columns follow the column that they
-// followed before. An owner is required only if the older rows have one.
+// After returns a copy of s, which must cover older, reordered so that the columns and categories
+// of older keep their positions. New categories, key columns and owner columns are appended. Any
+// other new column stays after the column that precedes it in s. An owner column is required only
+// if it is required in older.
 func (s *Schema) After(older *Schema) *Schema {
 	grown := *s
 	grown.Columns = nil
@@ -124,13 +126,14 @@ func (s *Schema) After(older *Schema) *Schema {
 		})
 		c.Categories = append(slices.Clip(before.Categories), added...)
 		c.Required = c.Required && before.Required
-		if c.KeepsText() && before.Buckets > 0 { // older rows may hold these hashes
+		// existing rows may hold n-grams hashed with the old settings
+		if c.KeepsText() && before.Buckets > 0 {
 			c.Length, c.Buckets, c.Words = before.Length, before.Buckets, before.Words
 			c.Characters, c.Seed = before.Characters, before.Seed
 		}
 		grown.Columns = append(grown.Columns, c)
 	}
-	next := 0 // the place behind the last column that is no identifier
+	next := 0 // position after the last column that is not a key or owner column
 	for _, c := range s.Columns {
 		k := next
 		if k == len(grown.Columns) || grown.Columns[k].Name != c.Name {
@@ -151,8 +154,8 @@ func (s *Schema) After(older *Schema) *Schema {
 	return &grown
 }
 
-// SameInputs reports whether a model of one schema is also a model of the other: they differ only
-// in keys, owners, Grow, aliases, zones and what they ignore.
+// SameInputs reports whether a model for one schema also works with the other. The schemas may
+// differ only in key and owner columns, Grow, aliases, time zones and Ignore.
 func SameInputs(a, b *Schema) bool {
 	own := func(s *Schema) *Schema {
 		s = s.WithoutKeys()
@@ -168,9 +171,9 @@ func SameInputs(a, b *Schema) bool {
 	return a.view == b.view && own(a).Digest() == own(b).Digest()
 }
 
-// Renumbering returns the id in a recommender's schema for each id of an older one, from 0. It is
-// nil unless the schemas differ at most in their catalogue, which has lost no item, and the history
-// of the label is the only feature with ids.
+// Renumbering maps item ids between two versions of a recommender's schema: element i of the result
+// is the id in s of item i in older. It returns nil unless the schemas differ at most in their item
+// catalogue, no item was removed, and the label's history is the only feature that holds ids.
 func Renumbering(s, older *Schema) []int {
 	if s.LabelColumn().Kind != ID || len(s.Tables()) != 1 || !s.Covers(older) ||
 		s.ownColumns() != older.ownColumns() || s.Inputs() != older.Inputs() {

@@ -11,16 +11,16 @@ import (
 // Terms converts rows from one schema to another. It matches columns, categories and listed ids by
 // name, so their order does not matter. It is safe for concurrent use.
 //
-// A schema with Grow has whatever its rows brought. So the other schema decides more: a number
-// beyond its range becomes the nearest end, as in a prediction, and its categories are found
-// whatever their case and blanks.
+// If the source schema has Grow, its ranges and categories come from the imported data, so
+// conversion is more lenient. Numbers are clamped to the target's range, as in a prediction, and
+// categories are matched regardless of case and whitespace.
 type Terms struct {
 	from, to           *Schema
 	fromPlaces, places []int
-	// by column of to:
-	source []int       // the column of from with the same meaning, or -1
-	words  [][]float64 // the new value for each word of the source; nil without words
-	same   []bool      // whether the values stay as they are
+	// The following slices are indexed by target column.
+	source []int       // index of the matching source column, or -1
+	words  [][]float64 // target value of each source category; nil if there are no categories
+	same   []bool      // whether values can be copied unchanged
 }
 
 // NewTerms returns the conversion from one schema to another.
@@ -40,7 +40,7 @@ func NewTerms(from, to *Schema) *Terms {
 		}
 	}
 	for i := range to.Columns {
-		if c := &to.Columns[i]; c.gathered() { // a history holds the ids of another column
+		if c := &to.Columns[i]; c.gathered() { // a history uses the id mapping of its source column
 			of := to.column(c.Of)
 			t.words[i], t.same[i] = t.words[of], t.same[i] && t.same[of]
 			if t.source[of] < 0 {
@@ -51,7 +51,8 @@ func NewTerms(from, to *Schema) *Terms {
 	return t
 }
 
-// Confining returns the conversion to a schema from one that is still growing from it.
+// Confining returns a conversion that restricts rows to the categories and ranges of s. The rows
+// may come from a schema that started as s and is still growing.
 func Confining(s *Schema) *Terms {
 	growing := *s
 	growing.Grow = true
@@ -62,7 +63,7 @@ func Confining(s *Schema) *Terms {
 	return t
 }
 
-// Alike reports whether the values of two columns can be converted into each other.
+// Alike reports whether values can be converted between the two columns.
 func (c *Column) Alike(other *Column) bool {
 	if c.Kind == other.Kind && (c.KeepsText() || other.KeepsText()) {
 		return true
@@ -78,7 +79,8 @@ func (c *Column) Alike(other *Column) bool {
 	return c.named() == other.named() && reflect.DeepEqual(meaning(*c), meaning(*other))
 }
 
-// valuesOf returns the column's value for each word, NaN for an unknown one.
+// valuesOf returns the number that encodes each word in this column, or NaN if the word is not
+// listed.
 func (c *Column) valuesOf(words []string) (values []float64) {
 	known := c.words()
 	for _, word := range words {
@@ -91,9 +93,11 @@ func (c *Column) valuesOf(words []string) (values []float64) {
 	return values
 }
 
-// respell gives the words of a growing table the values of the column's words in another spelling.
-// The table's spelling is that of the first row, and must not decide what later rows do. So the
-// column's first spelling wins, unless the table lists several, which only a person can have done.
+// respell updates values so that the categories of a growing table (words) match this column's
+// categories regardless of case and whitespace. The table lists whichever variant it imported
+// first, and that accident must not affect the conversion of later rows. The column's first
+// matching variant is therefore used. An exact match takes precedence only if the table lists
+// several variants, which only a user can configure.
 func (c *Column) respell(words []string, values []float64) {
 	first, variants := map[string]float64{}, map[string]int{}
 	for i, word := range slices.Backward(c.Categories) {
@@ -110,8 +114,8 @@ func (c *Column) respell(words []string, values []float64) {
 	}
 }
 
-// Related reports whether the schemas are versions of one data set: they have the same name, unit
-// and label, and all columns that they share can be converted.
+// Related reports whether the two schemas are versions of the same data set: they have the same
+// name, unit and label, and all columns that they share can be converted.
 func (t *Terms) Related() bool {
 	for i, k := range t.source {
 		if k < 0 && t.from.column(t.to.Columns[i].Name) >= 0 {
@@ -121,8 +125,8 @@ func (t *Terms) Related() bool {
 	return t.from.Name == t.to.Name && t.from.Unit == t.to.Unit && t.from.Label == t.to.Label
 }
 
-// Keep reports whether every row stays valid: no row can lack a value that the other schema
-// requires.
+// Keep reports whether the conversion keeps every row valid, meaning that no converted row can lack
+// a value that the target schema requires.
 func (t *Terms) Keep() bool {
 	for i, k := range t.source {
 		c := &t.to.Columns[i]
@@ -144,37 +148,37 @@ func (t *Terms) Keep() bool {
 	return true
 }
 
-// takesAll reports whether column i has a value for each value of its source.
+// takesAll reports whether target column i can represent every value of its source column.
 func (t *Terms) takesAll(i int, from *Column) bool {
 	switch c := &t.to.Columns[i]; {
 	case t.words[i] != nil:
 		return !slices.ContainsFunc(t.words[i], math.IsNaN)
 	case c.Kind == Numeric && t.from.Grow:
 		return true
-	case from.KeepsText() && !c.KeepsText(): // a text may have no word
+	case from.KeepsText() && !c.KeepsText(): // a text without words hashes to a missing value
 		return false
 	default:
 		return c.Min <= from.Min && c.Max >= from.Max
 	}
 }
 
-// Convert returns a row of the first schema as a new row of the second. Values that the second does
-// not know, and columns that the first lacks, are missing, even if they are required. Unknown ids
-// are removed from sequences.
+// Convert converts a row of the source schema to a new row of the target schema. Values that the
+// target does not accept and columns that the source lacks become missing, even if they are
+// required. Unknown ids are removed from sequences.
 func (t *Terms) Convert(row Row) Row {
 	out := make(Row, t.places[len(t.source)])
 	t.Into(out, row)
 	return out
 }
 
-// Into is Convert for a valid row, without allocating. out has the length of the second schema's
-// rows, and must not overlap row. It reports false if the label or a required value is missing,
-// or if the row has hashes where the second schema needs the text.
+// Into is like Convert for a valid row, but writes to out instead of allocating. out must have the
+// length of a target row and must not overlap row. Into returns false if the label or a required
+// value is missing, or if the row has only hashed n-grams where the target schema needs the text.
 func (t *Terms) Into(out, row Row) (valid bool) {
 	valid = true
 	for i := 0; i < len(t.source); i++ {
 		k, first := t.source[i], i
-		if t.same[i] { // with all unchanged neighbours at once
+		if t.same[i] { // copy a run of unchanged columns in one step
 			for i+1 < len(t.source) && t.same[i+1] && t.source[i+1] == t.source[i]+1 {
 				i++
 			}
@@ -198,8 +202,8 @@ func (t *Terms) Into(out, row Row) (valid bool) {
 	return valid
 }
 
-// Put is Convert in place, for schemas whose rows have the same length. It reports false if the
-// label or a required value is missing afterwards.
+// Put is like Convert but modifies row in place. It returns false if the schemas' rows differ in
+// length, or if the converted row lacks the label or a required value.
 func (t *Terms) Put(row Row) bool {
 	if len(row) != t.places[len(t.source)] || len(row) != t.fromPlaces[len(t.from.Columns)] {
 		return false
@@ -208,10 +212,11 @@ func (t *Terms) Put(row Row) bool {
 	return t.to.Check(row) == nil
 }
 
-// convert writes the values of column i into zeros. values is nil if the column has no source.
+// convert writes the converted values of target column i to into, which must be zeroed. values is
+// nil if the column has no source.
 func (t *Terms) convert(i int, values, into []float64) {
 	switch c := &t.to.Columns[i]; {
-	case c.Kind == Text: // it has no source
+	case c.Kind == Text: // reached only without a source; zeros mean missing
 	case c.Kind == Sequence:
 		free := len(into)
 		for _, id := range slices.Backward(values) {
@@ -225,7 +230,7 @@ func (t *Terms) convert(i int, values, into []float64) {
 	default:
 		into[0] = t.word(i, values[0], c.firstWord())
 		if c.Kind == Numeric && t.from.Grow {
-			into[0] = min(max(into[0], c.Min), c.Max) // NaN stays
+			into[0] = min(max(into[0], c.Min), c.Max) // preserves NaN
 		}
 		if (c.Kind == Numeric || c.Kind == ID) && (into[0] < c.Min || into[0] > c.Max) {
 			into[0] = math.NaN()
@@ -233,7 +238,8 @@ func (t *Terms) convert(i int, values, into []float64) {
 	}
 }
 
-// word converts a value of column i, whose words are numbered from first. Other values stay.
+// word maps a source category or listed id, numbered from first, to its value in target column i.
+// If the column has no such list, x is returned unchanged.
 func (t *Terms) word(i int, x, first float64) float64 {
 	switch words := t.words[i]; {
 	case words == nil:

@@ -1,9 +1,10 @@
 package schemas
 
-// Complete fills in what people may leave out of a schema that they write: the range of ids that
-// are listed or hashed, the kind and categories of a part of a time, the kind of a key or an owner,
-// and the pixels of an image. It also normalises its words to Unicode's form C, as is done for the
-// words of files. It corrects nothing that was given; Validate checks that.
+// Complete fills in the defaults that a hand-written schema may omit: the range of listed or hashed
+// ids, the kind and categories of a column derived from the time, the kind of a key or owner
+// column, and the pixel columns of an image. It also normalises names and categories to Unicode
+// NFC, like the values read from files. It does not correct explicit settings; use Validate to
+// check them.
 func (s *Schema) Complete() {
 	for _, word := range []*string{&s.Name, &s.Unit, &s.Label} {
 		*word = Composed(*word)

@@ -2,23 +2,24 @@ package schemas
 
 import "slices"
 
-// HasParts reports whether a schema derives columns, such as the hour, from its time.
+// HasParts reports whether a schema has columns derived from its time column, such as the hour.
 func HasParts(s *Schema) bool {
 	return slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Part != "" })
 }
 
-// IsOptional reports whether a row can do without a column that its file lacks, or without a value
-// that the column cannot take.
+// IsOptional reports whether a row stays valid without a value for column c, for example because
+// the file lacks the column or the value is not accepted.
 func IsOptional(s *Schema, c *Column) bool {
 	return !c.Required && !c.Key && !c.Owner && c.Name != s.Label
 }
 
-// FillsPixel reports whether a row's image fills column k.
+// FillsPixel reports whether column k of an image schema gets its value from the row's image.
 func FillsPixel(s *Schema, k int) bool {
 	return s.Columns[k].Name != s.Label && s.Columns[k].Feature()
 }
 
-// AppendWithParts appends column k to a list, and the parts of it if it is a time.
+// AppendWithParts appends the column index k to list. If k is the time column, it also appends the
+// indices of the columns derived from it.
 func AppendWithParts(s *Schema, list []int, k int) []int {
 	list = append(list, k)
 	for i := 0; s.Columns[k].Kind == Time && i < len(s.Columns); i++ {
@@ -29,7 +30,8 @@ func AppendWithParts(s *Schema, list []int, k int) []int {
 	return list
 }
 
-// AbsentColumns returns the columns that a file should have, and does not.
+// AbsentColumns returns the indices of the non-derived columns that a file lacks. has[k] is true if
+// the file has column k.
 func AbsentColumns(s *Schema, has []bool) (absent []int) {
 	for k := range s.Columns {
 		if !has[k] && s.Columns[k].Of == "" {
@@ -39,7 +41,8 @@ func AbsentColumns(s *Schema, has []bool) (absent []int) {
 	return absent
 }
 
-// NamesOf returns the names that a column may have in a file. It need not be the schema's.
+// NamesOf returns the names under which a column may appear in a file, including its aliases. The
+// column does not have to be in the schema.
 func NamesOf(s *Schema, column string) []string {
 	names := []string{column, Composed(column)}
 	if k := FieldIndex(s, column); k >= 0 {

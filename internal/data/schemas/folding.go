@@ -5,19 +5,20 @@ import (
 	"strings"
 )
 
-// Folded returns what all spellings of a category have in common: they may differ in case, and in
-// the number and kind of the blanks between their words.
+// Folded returns the normalised form of a category, for comparisons that ignore case and
+// differences in whitespace.
 func Folded(word string) string {
 	return strings.ToLower(strings.ToUpper(strings.Join(strings.Fields(Composed(word)), " ")))
 }
 
-// Folds reports whether the spellings of a category are one value in a column. Classes of the
-// label, keys and ids are always compared exactly.
+// Folds reports whether column c matches categories regardless of case and whitespace. Label
+// classes, keys and ids are always compared exactly.
 func Folds(s *Schema, c *Column) bool { return c.Kind == Category && !c.Key && c.Name != s.Label }
 
-// asListed returns values in which other spellings of a category are replaced by the column's.
+// asListed returns the values with each variant of a category (in case or whitespace) replaced by
+// the form that the column lists. It does not modify v.
 func (c *Column) asListed(v *Values) *Values {
-	var first map[string]string // the column's spelling, by folded form
+	var first map[string]string // maps each folded category to its listed form
 	out := v
 	for k := range v.Len() {
 		text := ""

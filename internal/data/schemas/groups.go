@@ -7,9 +7,9 @@ import (
 	"choir.example/internal/data/imagefile"
 )
 
-// Groups returns the rows' groups for each column with few distinct values, by column name. A group
-// is 0 if the value is missing, and otherwise a number for each category, each id, or false and
-// true.
+// Groups returns, for each category, boolean and id column, the group number of every row. The map
+// is keyed by column name. Group 0 means that the value is missing, and each distinct value has its
+// own positive number.
 func (s *Schema) Groups(rows []Row) map[string][]int32 {
 	all, places := map[string][]int32{}, s.places()
 	for i := range s.Columns {
@@ -33,8 +33,8 @@ func (s *Schema) Groups(rows []Row) map[string][]int32 {
 	return all
 }
 
-// GroupName returns the value that a group of a column stands for, as files write it; empty if it
-// is missing.
+// GroupName returns the value of a group from [Schema.Groups], formatted as in a file. It returns
+// "" for the group of missing values.
 func (s *Schema) GroupName(column string, group int32) string {
 	k := s.field(column)
 	if k < 0 || group == 0 {
@@ -43,7 +43,7 @@ func (s *Schema) GroupName(column string, group int32) string {
 	return s.Columns[k].text([]float64{float64(group - 1)})
 }
 
-// text returns a value as read accepts it.
+// text formats a column's values as a string that Column.read accepts.
 func (c *Column) text(values []float64) string {
 	switch c.Kind {
 	case Sequence:

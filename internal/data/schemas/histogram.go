@@ -8,29 +8,33 @@ import (
 	"slices"
 )
 
-// Quantiles come from one histogram of each number, summed over the nodes. A grid over the column's
-// range would not do: one outlier or a careless range puts all rows into one cell. So the grid is
-// that of float32, and the histogram is folded to stay small.
+// Quantiles are estimated from one histogram per numeric column, summed over the nodes. Equal-width
+// cells over the column's range would not work, because one outlier or an overly wide range would
+// put all rows in one cell. The cells therefore follow the float32 representation, and share
+// counters to keep the histogram small.
 //
-// A value's key is the first 28 bits of its float32, changed so that keys sort like values. A cell
-// of level 0 holds the keys with the same first 8 bits. Each further level cuts every cell into 16.
-// A level has 256 counts, by the last 8 bits of its cells, so cells that lie 256 apart share one.
-// Values that lie close together share no counts, however narrow their range. Values that are
-// spread out share counts only on levels below those that tell them apart.
+// A value's key is the first 28 bits of its float32, transformed so that keys sort like values. A
+// cell of level 0 holds the keys with the same first 8 bits. Each further level splits every cell
+// into 16. Each level has 256 counters, indexed by the last 8 bits of the cell number, so cells
+// that are 256 apart share a counter. Values that are close together never share counters, however
+// narrow their range. Values that are spread out share counters only on levels finer than those
+// that separate them.
 //
-// Small whole numbers have counts of their own. They are often frequent, such as 0 and 1, and would
-// hide the cells that share their counts.
+// Small integers have their own counters. They are often frequent, especially 0 and 1, and would
+// swamp the cells that share their counters.
 const (
 	minWhole, wholes = -128, 512
 	levels, levelLen = 6, 256
 	histogramLen     = wholes + levels*levelLen
 )
 
-// maxMagnitude bounds values, so that the difference of any two is a finite float32.
+// maxMagnitude bounds the absolute value of positions, so that the difference of any two is a
+// finite float32.
 const maxMagnitude = 0x1p126
 
-// origin is subtracted from a column's values before they are rounded to float32. It is 0, except
-// in a narrow range far from 0, such as the seconds of one day since 1970.
+// origin returns the offset that is subtracted from the column's values to preserve precision when
+// they are rounded to float32. It is 0 unless the range is narrow and far from 0, such as the Unix
+// times of a single day.
 func (c *Column) origin() float64 {
 	if far := math.Abs(c.Min); c.Max-c.Min < far/1024 && far < maxMagnitude {
 		return float64(float32(c.Min))
@@ -38,7 +42,8 @@ func (c *Column) origin() float64 {
 	return 0
 }
 
-// position returns a value as histograms, bins and ramps see it.
+// position converts a value to the float32 coordinate used by histograms, bins and ramps: it
+// subtracts origin and clamps the result.
 func position(x, origin float64) float32 {
 	return float32(min(max(x-origin, -maxMagnitude), maxMagnitude))
 }
@@ -58,52 +63,55 @@ func countIn(histogram []int64, x float32) {
 	}
 }
 
-// shiftOf is the number of a key's bits that vary within a cell of the level.
+// shiftOf returns the number of low key bits that vary within one cell of the given level.
 func shiftOf(level int) int { return 24 - 4*level }
 
-// checkHistogram returns an error if no values give these counts.
+// checkHistogram returns an error if the histogram is inconsistent with itself or with the given
+// number of values.
 func checkHistogram(histogram []int64, values int64) error {
 	var total int64
 	for i, n := range histogram {
 		if n < 0 || n > values {
-			return fmt.Errorf("its histogram has a count of %d among %d values", n, values)
+			return fmt.Errorf("the histogram has a count of %d for %d values", n, values)
 		}
 		if i < wholes+levelLen {
 			total += n
 		}
 	}
 	if total != values {
-		return fmt.Errorf("its histogram has %d values, want %d", total, values)
+		return fmt.Errorf("the histogram has %d values; expected %d", total, values)
 	}
 	for at := wholes + levelLen; at < histogramLen; at += levelLen {
-		var surplus [16]int64 // by the four bits that a level shares with the one before
+		var surplus [16]int64 // indexed by the four bits shared with the previous level
 		for i := range levelLen {
 			surplus[i/16] += histogram[at+i]
 			surplus[i%16] -= histogram[at-levelLen+i]
 		}
 		if surplus != [16]int64{} {
-			return errors.New("the levels of its histogram contradict each other")
+			return errors.New("the levels of the histogram are inconsistent")
 		}
 	}
 	return nil
 }
 
-// atom is the lower end of a cell, with an estimate of the number of values in it.
+// atom is a point mass: the lower bound of a histogram cell and the estimated number of values in
+// it.
 type atom struct {
 	at    float32
 	count float64
 }
 
-// minCellShare is the share of the values below which a cell is not cut again: an eighth of a bin.
+// minCellShare is the fraction of all values below which a cell is not subdivided. It is an eighth
+// of a bin.
 const minCellShare = 1.0 / 2048
 
-// atomsOf unfolds a checked histogram into atoms in rising order. It divides a cell's values among
-// its parts in proportion to their counts. That is exact unless the parts share their counts with
-// other cells that hold values.
+// atomsOf decodes a validated histogram into atoms in increasing order. It distributes a cell's
+// values among its subcells in proportion to their counters. The result is exact unless the
+// subcells share counters with other non-empty cells.
 func (c *Column) atomsOf(histogram []int64, values int64) (atoms []atom) {
 	origin := c.origin()
 	low, high := position(c.Min, origin), position(c.Max, origin)
-	add := func(at float32, count float64) { // a cell may begin outside the range
+	add := func(at float32, count float64) { // clamp, since a cell may start outside the range
 		atoms = append(atoms, atom{min(max(at, low), high), count})
 	}
 	var unfold func(level int, cell uint32, count float64)
@@ -134,7 +142,7 @@ func (c *Column) atomsOf(histogram []int64, values int64) (atoms []atom) {
 	return merged(atoms)
 }
 
-// lowerEnd returns the value of a key. Keys that are no numbers give infinities.
+// lowerEnd returns the float32 that a key encodes. Keys that encode NaN yield an infinity.
 func lowerEnd(key uint32) float32 {
 	const infinity = 0xff << 23
 	if key>>31 == 0 {
@@ -143,7 +151,7 @@ func lowerEnd(key uint32) float32 {
 	return math.Float32frombits(min(key&^(1<<31), infinity))
 }
 
-// merged sorts atoms, and joins those at one position.
+// merged sorts the atoms and merges those that have the same position.
 func merged(atoms []atom) (out []atom) {
 	slices.SortStableFunc(atoms, func(a, b atom) int { return cmp.Compare(a.at, b.at) })
 	for _, a := range atoms {
@@ -156,8 +164,8 @@ func merged(atoms []atom) (out []atom) {
 	return out
 }
 
-// divide cuts atoms into at most n groups of about equal counts. A frequent value gets a group of
-// its own, and so does every value if there are at most n.
+// divide splits the atoms into at most n groups of roughly equal count. A frequent value gets its
+// own group. If there are at most n atoms, each gets its own group.
 func divide(atoms []atom, n int) [][]atom {
 	pack := func(limit float64) (groups [][]atom) {
 		from, count := 0, 0.0
@@ -171,7 +179,7 @@ func divide(atoms []atom, n int) [][]atom {
 		}
 		return append(groups, atoms[from:])
 	}
-	tooFew, enough := 0.0, countOf(atoms) // values in a group
+	tooFew, enough := 0.0, countOf(atoms) // bisection bounds on the number of values per group
 	for range 40 {
 		if middle := (tooFew + enough) / 2; len(pack(middle)) > n {
 			tooFew = middle
@@ -189,7 +197,8 @@ func countOf(atoms []atom) (count float64) {
 	return count
 }
 
-// quantile returns the first position up to which the atoms have a share of their count.
+// quantile returns the first position at which the cumulative count reaches the given fraction of
+// the total.
 func quantile(atoms []atom, share float64) float32 {
 	rest := float64(share * countOf(atoms))
 	for _, a := range atoms {

@@ -7,19 +7,20 @@ import (
 	"sort"
 )
 
-// Holdings knows which items each owner has, and since when. A history holds only the newest of
-// them, but a recommender must offer none of them again. Holdings never leave their node. They are
-// not safe for concurrent use.
+// Holdings records which items each row owner already has, and when they were acquired. A history
+// column holds only the newest items, but a recommender must not recommend any of them again.
+// Holdings never leave their node. A Holdings is not safe for concurrent use.
 type Holdings struct {
-	Owner string // name of the column that says whose a row is
+	Owner string // name of the column that identifies the row owner
 
-	owner, item, time int // places in a row
-	from, to          int // of the history
+	owner, item, time int // offsets of these columns in a row
+	from, to          int // the history is row[from:to]
 	byOwner           map[float64]holding
-	latest            float64 // the largest time
+	latest            float64 // the latest time of any row
 }
 
-// holding has an owner's items, the oldest first. Only appending changes the slices in place.
+// holding lists one owner's items and their times, oldest first. Existing elements of items are
+// never modified in place, because callers may hold the slice.
 type holding struct {
 	items []int32
 	times []float64
@@ -43,7 +44,8 @@ func NewHoldings(s *Schema, rows []Row) *Holdings {
 	return h
 }
 
-// Add adds a row that arrived after all others. It skips a row without owner or item.
+// Add records the item of a row. Rows must be added in order of arrival. A row without an owner or
+// item is skipped.
 func (h *Holdings) Add(row Row) {
 	owner := row[h.owner]
 	if math.IsNaN(owner) || math.IsNaN(row[h.item]) {
@@ -55,31 +57,32 @@ func (h *Holdings) Add(row Row) {
 	of := h.byOwner[owner]
 	at := of.after(row[h.time])
 	if at < len(of.items) {
-		of.items = slices.Clone(of.items) // a caller may still read the old ones
+		of.items = slices.Clone(of.items) // a caller may still hold the old slice
 	}
 	h.byOwner[owner] = holding{slices.Insert(of.items, at, int32(row[h.item])),
 		slices.Insert(of.times, at, row[h.time])}
 }
 
-// Remove takes back a row that was added.
+// Remove undoes an earlier Add of the row.
 func (h *Holdings) Remove(row Row) {
 	of := h.byOwner[row[h.owner]]
 	for at, item := range of.items {
 		if float64(item) == row[h.item] && of.times[at] == row[h.time] {
-			h.byOwner[row[h.owner]] = holding{slices.Concat(of.items[:at], of.items[at+1:]), // see Add
+			// copy, as in Add
+			h.byOwner[row[h.owner]] = holding{slices.Concat(of.items[:at], of.items[at+1:]),
 				slices.Delete(of.times, at, at+1)}
 			return
 		}
 	}
 }
 
-// after returns the place of the first item that came after a time.
+// after returns the index of the first item that is later than the given time.
 func (of holding) after(time float64) int {
 	return sort.Search(len(of.times), func(i int) bool { return cmp.Less(time, of.times[i]) })
 }
 
-// Before returns for each stored row the items that its owner had already. It returns nil if h is
-// nil. The items are read only.
+// Before returns, for each of the given stored rows, the items that its owner had before that row.
+// It returns nil if h is nil. The caller must not modify the item slices.
 func (h *Holdings) Before(rows []Row) (items [][]int32) {
 	if h == nil {
 		return nil
@@ -93,9 +96,10 @@ func (h *Holdings) Before(rows []Row) (items [][]int32) {
 	return items
 }
 
-// Complete prepares a row for a prediction: an empty history becomes the owner's newest items, and
-// a missing time becomes now, in seconds. It returns all items of the owner, read only. stranger
-// says that the row has no history, and names an owner without items.
+// Complete prepares a row for prediction. It fills an empty history with the owner's newest items,
+// and a missing time with now, which is in Unix seconds. It returns all of the owner's items, which
+// the caller must not modify. stranger is true if the row has no history and names an owner who has
+// no items.
 func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool) {
 	if row[h.time] != row[h.time] {
 		row[h.time] = h.present(row[h.owner], now)
@@ -110,8 +114,8 @@ func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool)
 	return items, len(items) == 0 && row[h.owner] == row[h.owner]
 }
 
-// present converts now from seconds to the unit of the rows. The result is never before the owner's
-// last row, so feedback is the newest item even if a file's clock was ahead.
+// present converts now from Unix seconds to the time unit of the rows. The result is always after
+// the owner's last row, so that feedback becomes the newest item even if a file's clock was ahead.
 func (h *Holdings) present(owner, now float64) float64 {
 	_, unit := TimeOf(h.latest)
 	now = unit.number(now)

@@ -10,30 +10,31 @@ import (
 	"choir.example/internal/encoding/jsonvalue"
 )
 
-// Ids may be texts, such as u247 or SKU-12. Either the schema lists them, and the position is the
-// number, or they are hashed to numbers.
+// Ids may be strings, such as u247 or SKU-12. They are converted to numbers either by their
+// position in the schema's list or by hashing.
 
-// MaxNames is the largest number of ids that a schema may list.
+// MaxNames is the maximum number of ids that a column may list.
 const MaxNames = 1 << 16
 
-// named reports whether the column's ids are texts.
+// named reports whether the column's ids are strings, either listed or hashed.
 func (c *Column) named() bool { return c.Kind == ID && (c.Hashed || len(c.Categories) > 0) }
 
-// OwnerHashes is the usual max of a hashed owner. No model reads it, so it need not fit a float32.
-// Among a million owners, two share a number with a chance of 1 in 2,000.
+// OwnerHashes is the default Max of a hashed owner column. Models do not read this column, so its
+// values need not fit in a float32. With a million owners, the probability of any collision is 1 in
+// 2,000.
 const OwnerHashes = 1e15
 
-// wide reports whether the column is an owner that is hashed to so many numbers.
+// wide reports whether the column is a hashed owner column with the full range of OwnerHashes.
 func (c *Column) wide() bool { return c.Hashed && c.Owner && c.Max == OwnerHashes }
 
-// idOf returns the number of an id that is a text. The hash is 64-bit FNV-1a over the text,
-// finished like a Tokeniser's. Two texts may get the same number, less often the more numbers there
-// are.
+// idOf returns the number that encodes a string id: its position in the list, or its hash. The hash
+// is 64-bit FNV-1a of the string, with the same finaliser as in Tokeniser. Hashes can collide; a
+// larger range makes that less likely.
 func (c *Column) idOf(text string) (float64, error) {
 	if !c.Hashed {
 		i := c.listed(text)
 		if i < 0 {
-			return 0, &unseenError{why: fmt.Sprintf("%s is not one of its %d ids", Quoted(text),
+			return 0, &unseenError{why: fmt.Sprintf("%s is not one of the column's %d ids", Quoted(text),
 				len(c.Categories)), instead: []float64{math.NaN()}, newID: true}
 		}
 		return float64(i + 1), nil
@@ -46,7 +47,7 @@ func (c *Column) idOf(text string) (float64, error) {
 	return c.Min + float64(high), nil
 }
 
-// listed returns the place of a text among the categories, or -1. 77.0 also finds 77.
+// listed returns the index of text in the column's categories, or -1. "77.0" also matches "77".
 func (c *Column) listed(text string) int {
 	i := indexOf(c.Categories, text)
 	if i < 0 && !plainText(text) {
@@ -60,8 +61,8 @@ func (c *Column) listed(text string) int {
 	return i
 }
 
-// indexOf is slices.Index. The codes of a catalogue are equally long and begin alike, so comparing
-// their last bytes first saves most of the time.
+// indexOf is a faster slices.Index for catalogue codes. These usually have the same length and
+// prefix, so it compares the last byte first.
 func indexOf(words []string, text string) int {
 	last := len(text) - 1
 	for i, word := range words {
@@ -77,29 +78,32 @@ func (c *Column) validateNamed() error {
 	case !c.named():
 		return nil
 	case c.Hashed && len(c.Categories) > 0:
-		return fmt.Errorf("ids are hashed or listed, not both")
+		return fmt.Errorf("an id column cannot have both hashed and categories")
 	case c.Hashed:
 		return nil
 	case len(c.Categories) > MaxNames || c.Min != 1 || int(c.Max) != len(c.Categories):
-		return fmt.Errorf("%d ids are listed for the numbers %v to %v, want 1 to as many, at most %d",
+		return fmt.Errorf("the column lists %d ids but has the range %v to %v; the range must be from "+
+			"1 to the number of ids, which is at most %d",
 			len(c.Categories), c.Min, c.Max, MaxNames)
 	}
 	return c.checkWords()
 }
 
-// checkWords returns an error for words that no field of a file can equal, and for duplicates.
+// checkWords returns an error if the categories contain duplicates, or a value that no field of a
+// file can match.
 func (c *Column) checkWords() error {
 	if sorted := slices.Sorted(slices.Values(c.Categories)); len(slices.Compact(sorted)) != len(c.Categories) {
-		return fmt.Errorf("categories are not distinct")
+		return fmt.Errorf("the categories contain duplicates")
 	}
 	if i := slices.IndexFunc(c.Categories, func(v string) bool { return !Readable(v) }); i >= 0 {
-		return fmt.Errorf("category %d: %q is empty or padded", i+1, c.Categories[i])
+		return fmt.Errorf("category %d: %q is empty or has leading or trailing spaces",
+			i+1, c.Categories[i])
 	}
 	return nil
 }
 
-// numbered replaces the names in histories by their numbers, if column c is a history of ids that
-// are texts. Otherwise it returns v. For unseen see ReadInputs.
+// numbered converts the string ids in history values to numbers. It returns v unchanged unless c is
+// a history of string ids. See ReadInputs for the meaning of unseen.
 func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) {
 	if !c.gathered() || !s.Columns[s.column(c.Of)].named() {
 		return v, nil
@@ -131,7 +135,7 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 	return out, nil
 }
 
-// names returns the names of a column's ids in value k; see namesIn.
+// names returns the ids of column of that are named in the value of row k. See namesIn.
 func (v *Values) names(k int, of *Column) ([]string, error) {
 	var value any = v.text(k)
 	if v.Mixed != nil && v.Mixed[k] != nil {
@@ -142,11 +146,11 @@ func (v *Values) names(k int, of *Column) ([]string, error) {
 	})
 }
 
-// HashOwner returns the value of an id in a hashed owner column with the range 1 to OwnerHashes. It
-// is NaN for an empty id.
+// HashOwner returns the hash of id in a hashed owner column with the range 1 to [OwnerHashes]. It
+// returns NaN for an empty id.
 func HashOwner(id string) float64 {
 	var value [1]float64
 	column := Column{Kind: ID, Hashed: true, Owner: true, Min: 1, Max: OwnerHashes}
-	_ = FromText(&column, id, value[:]) // every text has a hash
+	_ = FromText(&column, id, value[:]) // hashing cannot fail
 	return value[0]
 }

@@ -9,15 +9,15 @@ import (
 	"choir.example/internal/data/imagefile"
 )
 
-// A column of kind Image holds all pixels of an image, as imagefile.Pack writes them. So code that
-// copies, hashes or compares rows needs to know nothing of images. The column has no statistics.
+// A column of kind Image holds all pixels of an image, packed by imagefile.Pack. Code that copies,
+// hashes or compares rows therefore needs no special case for images. The column has no statistics.
 
-// imageName is the name of an image in files and requests, unless its column has another.
+// imageName is the default name of the image input in files and requests.
 const imageName = "image"
 
-// ImageInput returns the name under which files and requests give a row's image as PNG or JPEG:
-// that of the image column, or "image", which then fills the numeric columns of all pixels. It is
-// empty if rows are no images, or no such file can fill them.
+// ImageInput returns the name of the input through which files and requests supply a row's image as
+// PNG or JPEG. This is the name of the image column, or "image" if the schema has a numeric column
+// per pixel. It returns "" if the rows are not images or cannot be filled from an image file.
 func (s *Schema) ImageInput() string {
 	if s.Image == nil {
 		return ""
@@ -32,8 +32,8 @@ func (s *Schema) ImageInput() string {
 	return imageName
 }
 
-// SetImage decodes a file into a row of a schema that has an ImageInput. Numeric columns get their
-// Min for black and their Max for white.
+// SetImage decodes an image file into a row. The schema must have an ImageInput. In numeric pixel
+// columns, black becomes the column's Min and white its Max.
 func SetImage(s *Schema, row Row, f *imagefile.File) error {
 	pixels, err := f.Decode(imagefile.SizeOf(s.Image))
 	if err != nil {
@@ -52,13 +52,14 @@ func SetImage(s *Schema, row Row, f *imagefile.File) error {
 	return nil
 }
 
-// readImages reads the input ImageInput of a request, and marks the columns that it fills as given.
+// readImages decodes the images of a prediction request into rows, and marks the columns that they
+// fill in given.
 func (s *Schema) readImages(v *Values, rows []Row, given []bool) error {
 	name := s.ImageInput()
 	for i := range s.Columns {
 		if c := &s.Columns[i]; c.Name != s.Label && c.Feature() {
 			if given[i] {
-				return fmt.Errorf("input %s: given twice, or beside single pixels", name)
+				return fmt.Errorf("input %s: given twice, or together with individual pixel columns", name)
 			}
 			given[i] = true
 		}
@@ -75,24 +76,26 @@ func (s *Schema) readImages(v *Values, rows []Row, given []bool) error {
 	return nil
 }
 
-// errImage is the error for a value of an image column that reaches the readers of other columns.
-var errImage = errors.New("the image is missing; want a PNG or JPEG file, or its base64")
+// errImage is returned when the value of an image column is read as an ordinary field instead of
+// being decoded as an image.
+var errImage = errors.New("the image is missing; expected a PNG or JPEG file, or its base64 " +
+	"encoding")
 
-// checkPixels returns an error unless the values are packed pixels.
+// checkPixels returns an error if the values are not valid packed pixels.
 func (c *Column) checkPixels(values []float64) error {
 	left := pixelsOf(c.Shape)
 	for _, x := range values {
 		limit := float64(uint64(1) << (8 * min(left, imagefile.Packed)))
 		if math.Signbit(x) || !(x < limit) || x != math.Trunc(x) {
-			return errors.New("its values are not the pixels of an image")
+			return errors.New("the values are not valid image pixels")
 		}
 		left -= imagefile.Packed
 	}
 	return nil
 }
 
-// imageFeatures writes the pixels of each row as shares of 255, with the bits that numeric columns
-// would give. The arguments are those of columnStats.features.
+// imageFeatures writes the pixels of each row scaled to [0, 1]. The result is bit-identical to that
+// of numeric pixel columns. The arguments are the same as for columnStats.features.
 func (c *Column) imageFeatures(rows []Row, from int, x []float32, width int) {
 	for k, row := range rows {
 		imagefile.Unpack(row[from:from+c.values()], x[k*width:][:pixelsOf(c.Shape)], 1./255)

@@ -9,23 +9,23 @@ import (
 	"strconv"
 )
 
-// Values are the values that a caller of predictions gives for one column, one for each row. Only
-// one of the four fields is set.
+// Values holds one column of a prediction request, with one value per row. Only one of the four
+// fields is set.
 type Values struct {
-	// JSON values: numbers, strings, booleans, lists of ids; nil for a missing value. A json.Number
-	// keeps the digits of a large integer.
+	// Mixed holds decoded JSON values: numbers, strings, booleans and lists of ids, or nil for a
+	// missing value. Use json.Number to preserve all digits of a large integer.
 	Mixed    []any
 	Numbers  []float64 // NaN for a missing value
 	Texts    []string  // empty for a missing value
 	Booleans []bool
 }
 
-// Len is the number of rows.
+// Len returns the number of rows.
 func (v *Values) Len() int {
 	return max(len(v.Mixed), len(v.Numbers), len(v.Texts), len(v.Booleans))
 }
 
-// text returns a value as files write it, to derive the parts of a time.
+// text returns the value of row k as a string, formatted as in a file.
 func (v *Values) text(k int) string {
 	switch {
 	case v.Texts != nil:
@@ -41,13 +41,13 @@ func (v *Values) text(k int) string {
 	return ""
 }
 
-// RowBuffer is reusable memory for rows. The zero value is ready.
+// RowBuffer is reusable memory for rows. The zero value is ready to use.
 type RowBuffer struct {
 	values []float64
 	rows   []Row
 }
 
-// make returns n rows of width values, all 0.
+// make returns n zeroed rows of the given width.
 func (b *RowBuffer) make(n, width int) []Row {
 	if cap(b.values) < n*width {
 		b.values = make([]float64, n*width)
@@ -63,14 +63,14 @@ func (b *RowBuffer) make(n, width int) []Row {
 	return rows
 }
 
-// Unseen is called for a value that a column does not know, such as a new category or a number out
-// of range. It receives the reason, and what was used instead.
+// Unseen is a callback for a value that a column does not accept, such as a new category or an
+// out-of-range number. why describes the problem, and taken describes what was used instead.
 type Unseen func(column string, row int, why, taken string)
 
-// RowsFromInputs makes n rows from columns of n values, as a caller of predictions gives them:
-// numbers, strings, booleans, or nil for a missing value. The label and the names in Ignore are
-// not read. If another column is absent, its values are missing, which a required one allows only
-// if models do not read it. Errors name the input and, if possible, the row. The rows share one
+// RowsFromInputs builds n rows from the inputs of a prediction request. Each input is a column of n
+// values: numbers, strings, booleans, or nil for a missing value. The label and the names in Ignore
+// are skipped. An absent column is treated as missing, which is an error if the column is required
+// and models read it. Errors name the input and, if possible, the row. The rows share one backing
 // array.
 func (s *Schema) RowsFromInputs(n int, inputs iter.Seq2[string, []any]) ([]Row, error) {
 	return s.ReadInputs(n, func(yield func(string, *Values) bool) {
@@ -78,12 +78,16 @@ func (s *Schema) RowsFromInputs(n int, inputs iter.Seq2[string, []any]) ([]Row, 
 	}, nil, &RowBuffer{})
 }
 
-// ReadInputs is RowsFromInputs for values of any form. If unseen is nil, a value that its column
-// does not know is an error. Otherwise it is replaced, as in the model's ONNX file: a category or
-// an id counts as missing, even in a required column; a number becomes the nearest end of its
-// range; a sequence loses the id. The input ImageInput takes strings with PNG or JPEG files, or
-// with their base64. With Grow, case and blanks of a category do not matter. The rows are valid
-// until the buffer is used again.
+// ReadInputs is like RowsFromInputs but accepts typed columns and writes to a reusable buffer. The
+// rows are valid until the buffer is used again.
+//
+// If unseen is nil, a value that its column does not accept is an error. Otherwise unseen is called
+// and the value is replaced, as in the model's ONNX export: an unknown category or id becomes
+// missing, even in a required column, a number is clamped to the column's range, and an unknown id
+// is removed from a sequence.
+//
+// The input named by ImageInput accepts strings that hold PNG or JPEG files, raw or in base64. If
+// the schema has Grow, categories are matched regardless of case and whitespace.
 func (s *Schema) ReadInputs(
 	n int, inputs iter.Seq2[string, *Values], unseen Unseen, into *RowBuffer,
 ) ([]Row, error) {
@@ -143,7 +147,7 @@ func (s *Schema) ReadInputs(
 			continue
 		}
 		for _, row := range rows {
-			if !c.Feature() { // a model does not need it, even if files must have it
+			if !c.Feature() { // models do not read the column, so it may be absent even if required
 				setMissing(row[places[i]:places[i+1]])
 				continue
 			}
@@ -155,7 +159,8 @@ func (s *Schema) ReadInputs(
 	return rows, nil
 }
 
-// indexIfWide returns columnsByName, or nil if the columns are so few that a search is faster.
+// indexIfWide returns columnsByName, or nil if there are so few columns that a linear search is
+// faster.
 func (s *Schema) indexIfWide() map[string]int {
 	const few = 64
 	if len(s.Columns) <= few {
@@ -170,8 +175,9 @@ func setMissing(values []float64) {
 	}
 }
 
-// plain reads the values up to the first one that is missing, unknown or of another type than the
-// column's, and returns their number. It is the fast path for many rows; fromValues reads anything.
+// plain is the fast path for reading many rows. It stops at the first value that is missing,
+// unknown or of a different type than the column, and returns the number of values read. fromValues
+// handles the rest.
 func (c *Column) plain(v *Values, rows []Row, place int) int {
 	switch {
 	case c.Kind == Numeric && v.Numbers != nil:
@@ -201,7 +207,8 @@ func (c *Column) plain(v *Values, rows []Row, place int) int {
 	return min(len(rows), v.Len())
 }
 
-// fromValues reads the value of row k into the column's values in that row.
+// fromValues parses the value of row k and writes the result to into. If unseen is not nil, it
+// replaces and reports a value that the column does not accept.
 func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (err error) {
 	switch {
 	case v.Mixed != nil:
@@ -228,16 +235,18 @@ func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (er
 	return nil
 }
 
-// unseenError says that a value has the right type, but is unknown to the column.
+// unseenError is the error for a value that has the right type but is not among the column's
+// categories or within its range.
 type unseenError struct {
 	why string
-	// replacement at the end of the column's values; nil if there is none
+	// instead is the replacement value, right-aligned in the column's values. It is nil if the
+	// value cannot be replaced.
 	instead []float64
-	newID   bool // an id that a grown schema would have
+	newID   bool // whether the value is an id that a grown schema would accept
 }
 
-// ErrNewID is wrapped by errors about an id that the schema does not have yet.
-var ErrNewID = errors.New("the schema does not have the id")
+// ErrNewID is wrapped by errors about an id that is not in the schema yet.
+var ErrNewID = errors.New("the id is not in the schema")
 
 func (e *unseenError) Error() string        { return e.why }
 func (e *unseenError) Is(target error) bool { return e.newID && target == ErrNewID }
@@ -249,7 +258,7 @@ func (c *Column) outside(x float64) error {
 	switch {
 	case c.Kind == Numeric:
 		e.instead = []float64{min(max(x, c.Min), c.Max)}
-	case c.Min > 0 && x == math.Trunc(x): // if ids begin with 0, a missing one cannot be written as 0
+	case c.Min > 0 && x == math.Trunc(x): // a missing id is encoded as 0, which needs Min > 0
 		e.instead = []float64{math.NaN()}
 	}
 	return e
@@ -257,7 +266,7 @@ func (c *Column) outside(x float64) error {
 
 // notInSequence returns the error for an invalid id in a sequence.
 func (c *Column) notInSequence(ids []float64, at int) error {
-	e := &unseenError{why: fmt.Sprintf("id %d: %v is not a whole number from 1 to %v",
+	e := &unseenError{why: fmt.Sprintf("id %d: %v is not an integer from 1 to %v",
 		at+1, ids[at], c.Max)}
 	if slices.ContainsFunc(ids, func(x float64) bool { return !(x >= 1 && x == math.Trunc(x)) }) {
 		return e
@@ -267,13 +276,13 @@ func (c *Column) notInSequence(ids []float64, at int) error {
 	return e
 }
 
-// taken describes the replacement of a value.
+// taken describes, for a warning, what was used in place of an unaccepted value.
 func (c *Column) taken(instead []float64) string {
 	switch {
 	case c.Kind == Numeric:
-		return "taken as " + strconv.FormatFloat(instead[0], 'g', -1, 64)
+		return "treated as " + strconv.FormatFloat(instead[0], 'g', -1, 64)
 	case c.Kind == Sequence:
-		return "left out"
+		return "skipped"
 	}
-	return "taken as missing"
+	return "treated as missing"
 }

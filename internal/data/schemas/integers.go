@@ -11,7 +11,8 @@ import (
 	"choir.example/internal/encoding/jsonvalue"
 )
 
-// fromDigits reads a number that a float64 may not hold. A name keeps all its digits.
+// fromDigits reads a JSON number that may not fit exactly in a float64. For string ids, categories
+// and keys, all digits are preserved.
 func (c *Column) fromDigits(n json.Number, into []float64) error {
 	if x, ok := jsonvalue.Number(string(n)).(float64); ok {
 		return c.fromFloat(x, into)
@@ -21,14 +22,16 @@ func (c *Column) fromDigits(n json.Number, into []float64) error {
 	}
 	x, err := n.Float64()
 	if err != nil {
-		return fmt.Errorf("%s is not a number of 64 bits", Quoted(string(n)))
+		return fmt.Errorf("%s does not fit in a 64-bit number", Quoted(string(n)))
 	}
 	return c.fromFloat(x, into)
 }
 
-var errRounded = errors.New("may have lost digits as a float; give it as an integer or a text")
+var errRounded = errors.New("may have lost digits as a floating-point number; pass it as an " +
+	"integer or a string")
 
-// nameOf returns the id or category that a number stands for.
+// nameOf formats a number as a string id or category. It returns an error if the number may have
+// been rounded.
 func nameOf(x float64) (string, error) {
 	if jsonvalue.IsInexactInteger(x) {
 		return "", fmt.Errorf("%v %w", x, errRounded)
@@ -39,18 +42,21 @@ func nameOf(x float64) (string, error) {
 // floatForm matches integers that pandas or a spreadsheet wrote as floats: 77.0, 1.23457E+18.
 var floatForm = regexp.MustCompile(`^-?\d+\.(0+|\d+[eE]\+\d+)$`)
 
-// WrittenAsFloat reports whether a text has that form.
+// WrittenAsFloat reports whether text is an integer in floating-point notation, such as 77.0 or
+// 1.23457E+18.
 func WrittenAsFloat(text string) bool {
 	return strings.Contains(text, ".") && floatForm.MatchString(text)
 }
 
-// withoutPoint returns 77 for 77.0. It reports false for other forms.
+// withoutPoint strips an all-zero fraction, turning "77.0" into "77". It returns false if text has
+// no such fraction.
 func withoutPoint(text string) (string, bool) {
 	whole, rest, _ := strings.Cut(text, ".")
 	return whole, WrittenAsFloat(text) && strings.Trim(rest, "0") == ""
 }
 
-// WithoutPoint returns 77 for 77.0, and any other text as it is.
+// WithoutPoint strips an all-zero fraction, turning "77.0" into "77". It returns any other text
+// unchanged.
 func WithoutPoint(text string) string {
 	if whole, ok := withoutPoint(text); ok {
 		return whole

@@ -2,10 +2,10 @@ package schemas
 
 import "slices"
 
-// Join returns the schema with all that a table has gained beyond it: words, ranges, keys and
-// columns. So a first draft stays good for a table that has grown from it. held is the table's
-// schema. older is held with the schema's Open and LongTail, on which no stored value depends. If
-// the two go together, joined covers older.
+// Join merges s with held, the current schema of a table, so that the original draft can still be
+// used after the table has grown. joined is s plus the categories, ranges, keys and columns that
+// the table has gained. older is held with Open and LongTail taken from s, which is safe because
+// stored values do not depend on them. If the schemas are compatible, joined covers older.
 func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	out, was := *s, *held
 	out.Columns, was.Columns = nil, slices.Clone(held.Columns)
@@ -35,8 +35,8 @@ func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	return &out, &was
 }
 
-// mayRename reports whether the schema has a new column, and says nothing of one that the table
-// reads. Keeping both might split one column in two.
+// mayRename reports whether s may have renamed a column of held: each schema has a column that the
+// other neither lists nor ignores. Keeping both could split one column's data in two.
 func (s *Schema) mayRename(held *Schema) bool {
 	beyond := func(s, other *Schema) bool {
 		return slices.ContainsFunc(s.Columns, func(c Column) bool {
@@ -46,7 +46,8 @@ func (s *Schema) mayRename(held *Schema) bool {
 	return beyond(s, held) && beyond(held, s)
 }
 
-// join is Join for one of the schema's columns. It changes old.
+// join merges column c of the schema with the table's column old, as described for Join. It
+// modifies old.
 func (s *Schema) join(c Column, old *Column) Column {
 	if c.Kind != old.Kind || c.Hashed != old.Hashed || c.named() != old.named() {
 		return c
@@ -67,8 +68,9 @@ func (s *Schema) join(c Column, old *Column) Column {
 	return c
 }
 
-// wordsBeyond returns the column's words that the table's column lacks. A growing table keeps the
-// spelling in which a category came first, unless the column lists that as well.
+// wordsBeyond returns the categories of c that the table's column old lacks. In a growing table, a
+// category that differs from an existing one only in case or whitespace is not new, unless c lists
+// both variants.
 func (s *Schema) wordsBeyond(c, old *Column) []string {
 	known, listed, folded := old.words(), c.words(), map[string]bool{}
 	for word := range known {

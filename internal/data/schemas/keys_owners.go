@@ -9,60 +9,64 @@ import (
 	"slices"
 )
 
-// The columns with Key together identify a row. They may be features, such as an item or a time. A
-// column of kind Key is nothing else: it holds a hash of its text, and no model reads it.
+// The columns with Key set together identify a row. They may also be ordinary columns, such as an
+// item or a time. A column of kind Key serves only as a key: it stores a hash of its text, and
+// models do not read it.
 
-// A column of kind Key has keyValues whole numbers of keyBits each. Two of a billion texts share
-// these 104 bits with a chance below 1e-13.
+// A column of kind Key stores a 104-bit hash as keyValues integers of keyBits each. With a billion
+// distinct keys, the probability of any collision is below 1e-13.
 const (
 	keyValues = 2
 	keyBits   = 52
 )
 
-// isIdentifier reports whether the column only says which row it is, or whose. A schema can gain
-// such columns.
+// isIdentifier reports whether the column only identifies the row or its owner. Such columns can be
+// added to an existing schema.
 func (c *Column) isIdentifier() bool { return c.Kind == Key || c.Owner }
 
-// completeIdentity fills in the kind of a key or an owner that has none.
+// completeIdentity sets the default kind of a key or owner column that does not specify one.
 func (c *Column) completeIdentity() {
 	bare := (c.Kind == "" || c.Kind == ID) && c.Max == 0 && c.Categories == nil && c.Part == ""
 	switch {
 	case c.Owner && bare:
 		c.Kind, c.Hashed = ID, true
-	case c.Key && bare, c.Kind == Key: // files must have it; earlier rows and feedback need not
+	case c.Key && bare, c.Kind == Key: // required in files, but not in older rows or feedback
 		c.Kind, c.Key, c.Hashed, c.Required = Key, true, false, false
 	}
 }
 
-// checkKeyColumn returns an error if the column is part of the key, but different fields of a file
-// can give it the same value.
+// checkKeyColumn returns an error if the column is part of the key but unsuitable for it, mainly
+// because distinct values in a file could be stored as the same value.
 func (c *Column) checkKeyColumn(label bool) error {
-	const alone = "leave out all but name and key, which makes it a key and no feature"
+	const alone = "remove all settings except name and key, so that the column is only a key and " +
+		"not a feature"
 	switch {
 	case c.Kind == Key && (!c.Key || c.Required):
-		return errors.New("kind key needs key: true, and has no required")
+		return errors.New("a column of kind key must have key: true and must not set required")
 	case !c.Key:
 	case label && c.Kind != ID:
 		return errors.New("the label cannot be part of the key: a corrected row would count twice")
 	case c.Part != "":
-		return fmt.Errorf("a part of a time cannot be a key; give key: true to column %s", c.Of)
+		return fmt.Errorf("a column derived from the time cannot be a key; set key: true on column "+
+			"%s instead", c.Of)
 	case c.Hashed && !c.wide():
-		return fmt.Errorf("ids that are hashed to %.0f numbers collide, so they cannot be a key; "+
-			"list them in categories, or %s", c.Max, alone)
+		return fmt.Errorf("ids hashed into %.0f buckets can collide, so they cannot be a key; list "+
+			"them in categories, or %s", c.Max, alone)
 	case c.Open:
-		return errors.New("an open category cannot be a key, because unlisted values are lost; " +
-			"list them all and leave out open, or " + alone)
+		return errors.New("an open category cannot be a key, because unlisted values are lost; list " +
+			"all values and remove open, or " + alone)
 	case c.Kind == Image:
-		return errors.New("an image cannot be a key; add a column with its name, and give that key: true")
+		return errors.New("an image cannot be a key; add a column with the image's name and set key: " +
+			"true on that column")
 	case c.Kind == Text, c.Kind == Sequence:
-		return fmt.Errorf("a %s is stored in part, so it cannot be a key; %s", c.Kind, alone)
+		return fmt.Errorf("a %s column may be truncated, so it cannot be a key; %s", c.Kind, alone)
 	case c.Kind == Numeric && max(-c.Min, c.Max) > 1<<53:
 		return errors.New("numbers beyond 2^53 lose digits, so they cannot be a key; " + alone)
 	}
 	return nil
 }
 
-// readKey writes the hash of a text. 77 and 77.0 are one key.
+// readKey writes the hash of text to into. "77" and "77.0" are the same key.
 func (c *Column) readKey(text string, into []float64) error {
 	whole, plain := withoutPoint(text)
 	switch {
@@ -72,7 +76,8 @@ func (c *Column) readKey(text string, into []float64) error {
 	case plain:
 		text = whole
 	case WrittenAsFloat(text):
-		return fmt.Errorf("%s has lost digits; export keys as integers or texts", Quoted(text))
+		return fmt.Errorf("%s has lost digits in floating-point notation; export keys as "+
+			"integers or text", Quoted(text))
 	}
 	sum := sha256.Sum256(append(append(make([]byte, 0, 64), "choir/key/v1|"...), text...))
 	for i := range keyValues {
@@ -81,19 +86,19 @@ func (c *Column) readKey(text string, into []float64) error {
 	return nil
 }
 
-// checkKeyValues returns an error unless the values are a hash, or all missing.
+// checkKeyValues returns an error unless the values are a valid key hash or are all missing.
 func checkKeyValues(values []float64) error {
 	missing := math.IsNaN(values[0])
 	for _, x := range values {
 		hash := !math.Signbit(x) && x < 1<<keyBits && x == math.Trunc(x)
 		if math.IsNaN(x) != missing || !missing && !hash {
-			return fmt.Errorf("%v is not part of a key", x)
+			return fmt.Errorf("%v is not valid in a key hash", x)
 		}
 	}
 	return nil
 }
 
-// Keyed reports whether the schema has columns that identify a row.
+// Keyed reports whether the schema has key columns.
 func (s *Schema) Keyed() bool {
 	for i := range s.Columns {
 		if s.Columns[i].Key {
@@ -103,9 +108,10 @@ func (s *Schema) Keyed() bool {
 	return false
 }
 
-// WithoutKeys returns the schema as jobs and models have it. Columns that are only keys move to
-// Ignore, and others lose their mark. Grow and aliases are left out too, but this copy still reads
-// the files that a table would take. It returns s itself if s has none of these.
+// WithoutKeys returns the form of the schema that jobs and models use. Columns of kind Key move to
+// Ignore, and Key is cleared on the other columns. Grow and aliases are also removed, but are
+// retained internally so that the result can still read the same files as the table. It returns s
+// itself if s has no keys, Grow or aliases.
 func (s *Schema) WithoutKeys() *Schema {
 	if plain := WithoutGrowth(s); plain != s {
 		plain.files = filesOf(s)
@@ -129,15 +135,15 @@ func (s *Schema) WithoutKeys() *Schema {
 
 // Keys computes the keys of rows. It is safe for concurrent use.
 type Keys struct {
-	columns []keyColumn // by name, so that their order in the schema does not matter
+	columns []keyColumn // sorted by name, so that their order in the schema does not matter
 }
 
 type keyColumn struct {
 	*Column
-	from, to int // in a row
+	from, to int // the column's values are row[from:to]
 }
 
-// NewKeys returns nil if the schema has no key.
+// NewKeys returns a Keys for the schema, or nil if the schema has no key.
 func NewKeys(s *Schema) *Keys {
 	var names []string
 	for i := range s.Columns {
@@ -165,9 +171,9 @@ func (k *Keys) Columns() (names []string) {
 	return names
 }
 
-// Of returns the key of a valid row: a cryptographic hash of its key columns, of which the first 13
-// bytes are uniform. It is the same on every node, and stays when the schema's lists and ranges
-// grow. ok is false if a value is missing.
+// Of returns the key of a valid row: a cryptographic hash of its key columns, whose first 13 bytes
+// are uniformly distributed. The key is the same on every node, and does not change when the
+// schema's lists and ranges grow. ok is false if a key column's value is missing.
 func (k *Keys) Of(row Row) (key [16]byte, ok bool) {
 	b := append(make([]byte, 0, 128), "choir/row/v1|"...)
 	for _, c := range k.columns {
@@ -175,7 +181,7 @@ func (k *Keys) Of(row Row) (key [16]byte, ok bool) {
 		switch {
 		case math.IsNaN(x):
 			return key, false
-		case c.Kind == Key && len(k.columns) == 1: // it is a hash already
+		case c.Kind == Key && len(k.columns) == 1: // the value is already a hash
 			high, low := uint64(x), uint64(row[c.from+1])
 			binary.BigEndian.PutUint64(key[:], high<<(64-keyBits)|low>>(2*keyBits-64))
 			binary.BigEndian.PutUint64(key[8:], low<<(128-2*keyBits))
@@ -186,7 +192,7 @@ func (k *Keys) Of(row Row) (key [16]byte, ok bool) {
 		default:
 			for _, x := range row[c.from:c.to] {
 				if x == 0 {
-					x = 0 // not -0
+					x = 0 // normalise -0 to 0
 				}
 				b = binary.BigEndian.AppendUint64(b, math.Float64bits(x))
 			}

@@ -2,11 +2,11 @@ package schemas
 
 import "strings"
 
-// IsMissingWord reports whether programs write a missing value with this word. No number, date or
-// boolean is written this way.
+// IsMissingWord reports whether text is a common missing-value marker, such as NA or NULL. No
+// marker is a valid number, date or boolean.
 func IsMissingWord(text string) bool {
 	if text == "" || !strings.ContainsRune(`nN#\`, rune(text[0])) {
-		// most values end here, without a look at their other letters
+		// Fast path: the first byte rules out most values.
 		return false
 	}
 	switch strings.ToUpper(text) {
@@ -16,12 +16,12 @@ func IsMissingWord(text string) bool {
 	return false
 }
 
-// IsBoolean reports whether a boolean column accepts a text.
+// IsBoolean reports whether text is a valid value for a boolean column.
 func IsBoolean(text string) bool {
 	return text != "" && FromText(&Column{Kind: Boolean}, text, make([]float64, 1)) == nil
 }
 
-// QuotedList returns Quoted words, separated by commas.
+// QuotedList formats each name with [Quoted] and joins them with commas.
 func QuotedList(names []string) string {
 	var all []string
 	for _, name := range names {
@@ -30,5 +30,5 @@ func QuotedList(names []string) string {
 	return strings.Join(all, ", ")
 }
 
-// MaxWordBytes is the number of bytes from which a value is a text, and no new category.
+// MaxWordBytes limits the length of new categories. A value of this length or more is free text.
 const MaxWordBytes = 256

@@ -6,18 +6,20 @@ import (
 	"strconv"
 )
 
-// Rows can be images. Schema.Image then has their shape. Beside the label there is either one
-// column of kind Image, or a numeric column for each pixel, row by row. A model sees pixels as
-// shares of their range, not standardised: a pixel that is hardly ever set would get huge values.
+// Rows can be images, whose shape is in Schema.Image. Apart from the label, such a schema has
+// either one column of kind Image or one numeric column per pixel, in row-major order. Pixels are
+// scaled to [0, 1] rather than standardised, because standardising a pixel that is rarely set would
+// produce huge values.
 
-// MaxPixels is the largest number of numeric columns for pixels, and the longest side of an image.
+// MaxPixels is the maximum number of numeric pixel columns, and the maximum height and width of an
+// image.
 const MaxPixels = 4095
 
-// maxImageValues is the largest product of height, width and channels.
+// maxImageValues is the maximum product of an image's height, width and channels.
 const maxImageValues = 1 << 20
 
-// Input returns the shape of a row's features: height, width and channels of an image, or their
-// number.
+// Input returns the shape of a row's features: the height, width and channels for an image, or
+// otherwise the number of features.
 func (s *Schema) Input() []int {
 	switch len(s.Image) {
 	case 0:
@@ -28,8 +30,9 @@ func (s *Schema) Input() []int {
 	return s.Image
 }
 
-// completeImage adds the pixels if only the label is there, beside keys and owners: the columns p0,
-// p1 and so on from 0 to 255, or an image column if these would be too many.
+// completeImage adds the pixel columns to an image schema that lists only the label and any key and
+// owner columns. It adds the columns p0, p1 and so on with the range 0 to 255, or a single image
+// column if there would be more than MaxPixels.
 func (s *Schema) completeImage() {
 	if len(s.Image) == 0 {
 		return
@@ -63,7 +66,7 @@ func (s *Schema) imageColumn() *Column {
 	return nil
 }
 
-// ownColumns counts the columns without those that are only keys or owners.
+// ownColumns returns the number of columns, excluding owner columns and columns of kind Key.
 func (s *Schema) ownColumns() (n int) {
 	for i := range s.Columns {
 		if !s.Columns[i].isIdentifier() {
@@ -83,27 +86,29 @@ func pixelsOf(shape []int) int {
 
 func (s *Schema) checkImageShape() error {
 	if n := len(s.Image); n != 2 && n != 3 {
-		return fmt.Errorf("image %v, want height and width, and channels if there are several", s.Image)
+		return fmt.Errorf("image is %v; expected [height, width] or [height, width, channels]", s.Image)
 	}
 	for _, side := range s.Image {
 		if side < 1 || side > MaxPixels {
-			return fmt.Errorf("image %v, want sides from 1 to %d", s.Image, MaxPixels)
+			return fmt.Errorf("image is %v; each dimension must be between 1 and %d", s.Image, MaxPixels)
 		}
 	}
 	if n := int64(pixelsOf(s.Image[:2])) * int64(pixelsOf(s.Image[2:])); n > maxImageValues {
-		return fmt.Errorf("image %v has %d values, want at most %d", s.Image, n, maxImageValues)
+		return fmt.Errorf("image %v has %d values; expected at most %d", s.Image, n, maxImageValues)
 	}
 	return nil
 }
 
-// checkImage returns an error unless every column but the label is a pixel.
+// checkImage validates an image schema: the shape must be valid, and every feature column must hold
+// pixels.
 func (s *Schema) checkImage() error {
 	c := s.imageColumn()
 	switch {
 	case s.Image == nil && c == nil:
 		return nil
 	case s.Image == nil:
-		return fmt.Errorf("column %s needs its size beside the columns, such as image: [224, 224, 3]",
+		return fmt.Errorf("image column %s needs a size; add a top-level setting such as image: "+
+			"[224, 224, 3]",
 			c.Name)
 	}
 	if err := s.checkImageShape(); err != nil {
@@ -115,12 +120,13 @@ func (s *Schema) checkImage() error {
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		if c.Name != s.Label && !c.isIdentifier() && (c.Kind != Numeric || c.LongTail) {
-			return fmt.Errorf("column %s is no pixel; with image, all columns but the label are numeric",
+			return fmt.Errorf("column %s cannot be a pixel; if image is set, all columns except the label "+
+				"must be numeric, without longTail",
 				c.Name)
 		}
 	}
 	if got, want := s.ownColumns()-1, pixelsOf(s.Image); got != want {
-		return fmt.Errorf("%d columns beside the label for an image of %d values", got, want)
+		return fmt.Errorf("the schema has %d pixel columns, but the image has %d values", got, want)
 	}
 	return nil
 }
@@ -128,13 +134,14 @@ func (s *Schema) checkImage() error {
 func (s *Schema) checkImageColumn(c *Column) error {
 	switch channels := pixelsOf(s.Image[2:]); {
 	case s.ownColumns() != 2:
-		return fmt.Errorf("beside image column %s, want only the label, keys and owners; "+
-			"list other columns under ignore", c.Name)
+		return fmt.Errorf("apart from image column %s, the schema may have only the label, key and "+
+			"owner columns; list other columns under ignore", c.Name)
 	case !slices.Equal(c.Shape, s.Image) || !c.Required:
-		return fmt.Errorf("column %s needs shape %v and required; leave out both to get them",
+		return fmt.Errorf("column %s must have shape %v and required: true; omit both settings to use "+
+			"these defaults",
 			c.Name, s.Image)
 	case channels != 1 && channels != 3:
-		return fmt.Errorf("image %v has %d channels, want 1 or 3, and the channels last",
+		return fmt.Errorf("image %v has %d channels; expected 1 or 3 channels, as the last dimension",
 			s.Image, channels)
 	}
 	return nil

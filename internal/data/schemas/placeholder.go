@@ -6,17 +6,20 @@ import (
 	"strings"
 )
 
-// placeholderMark is a Unicode noncharacter, so no text has it by accident.
+// placeholderMark is the prefix of placeholders. It is a Unicode noncharacter, so it does not occur
+// in real data.
 const placeholderMark = "\ufdd0"
 
-// Placeholder returns placeholder number n. A placeholder replaces a removed category or id in a
-// table's schema: stored rows refer to words by index, so no word may move. Users never see one.
+// Placeholder returns the nth placeholder. A placeholder replaces a removed category or id in a
+// table's schema, because stored rows refer to list entries by index and the remaining entries must
+// not move. Placeholders are never shown to users.
 func Placeholder(n int) string { return placeholderMark + strconv.Itoa(n) }
 
 // IsPlaceholder reports whether a word is a placeholder.
 func IsPlaceholder(word string) bool { return strings.HasPrefix(word, placeholderMark) }
 
-// WithoutPlaceholders returns a list without its placeholders; the list itself if it has none.
+// WithoutPlaceholders returns a copy of words without placeholders. It returns words itself if
+// there are none.
 func WithoutPlaceholders(words []string) []string {
 	if !slices.ContainsFunc(words, IsPlaceholder) {
 		return words

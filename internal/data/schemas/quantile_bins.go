@@ -7,25 +7,31 @@ import (
 	"slices"
 )
 
-// Pieces cut a numeric column at its quantiles. They are all that a model keeps of the histogram.
+// Pieces divides a numeric column at its quantiles, into either bins or ramps (the segments of a
+// piecewise linear encoding). A model stores only the Pieces, not the histogram from which they
+// were computed.
 type Pieces struct {
-	Origin float64 // is subtracted from a value before it is compared with edges
-	// Edges rise. Bin k+1 begins at edge k, and bin 1 also has the values below it. Ramp k rises from
-	// edge k to edge k+1.
+	Origin float64 // subtracted from a value before it is compared with Edges
+	// Edges is in increasing order. Bin k+1 starts at edge k, and bin 1 also holds the values below
+	// the first edge. Ramp k rises from edge k to edge k+1.
 	Edges []float32
-	// A ramp's input is (x − centre)·slope, for the nearest x between its edges.
+	// Centres and Slopes define the ramps. The model input for a ramp is (x − centre)·slope, where
+	// x is clamped to the ramp's edges.
 	Centres, Slopes []float32
-	// Missing is the input for a missing value beside ramps. It is 0 if no value was missing: no row
-	// would have trained its weights, and the ramps then stand for an average value.
+	// Missing is the value of the missing-value indicator that accompanies the ramps. It is 0 if
+	// the column had no missing values, because the indicator's weights would be untrained. A
+	// missing value is then treated as an average value.
 	Missing float32
 
-	// shares of the values at each edge, and between it and the next one, in turns
+	// shares alternates between the fraction of values at each edge and the fraction between that
+	// edge and the next.
 	shares []float32
-	// for each edge, the inputs of all ramps there. Up to the next edge only one of them changes.
+	// atEdges caches the values of all ramps at each edge. Between two edges, only one ramp
+	// changes.
 	atEdges []float32
 }
 
-// binsOf returns at most n bins.
+// binsOf divides the atoms into at most n quantile bins.
 func binsOf(atoms []atom, n int) *Pieces {
 	p := &Pieces{}
 	for _, group := range divide(atoms, n) {
@@ -36,19 +42,20 @@ func binsOf(atoms []atom, n int) *Pieces {
 }
 
 const (
-	// The outer ramps rise by 1 over all but this share of their values. So an outlier does not
-	// flatten them.
+	// outerShare is the fraction of the most extreme values that is excluded when choosing the
+	// slope of the first and last ramp, so that an outlier does not flatten them.
 	outerShare = 1.0 / 16
-	// They go on to this height, if there are values so far out: a label may grow with a long tail.
+	// outerHeight is the maximum height to which the first and last ramp extend to cover extreme
+	// values, because the label may keep growing along a long tail.
 	outerHeight = 4
-	// maxSlope keeps the slope between two tiny values finite.
+	// maxSlope keeps the slope finite when two edges are extremely close.
 	maxSlope = 0x1p100
 )
 
-// rampsOf returns at most n ramps, each with the mean 0, that rise by height between quantiles.
+// rampsOf returns at most n ramps. Each ramp has mean 0 and rises by height between two quantiles.
 func rampsOf(atoms []atom, n int, height float64) *Pieces {
 	groups := divide(atoms, n)
-	if len(atoms) == n+1 { // the last value needs no group to be an edge
+	if len(atoms) == n+1 { // n ramps have n+1 edges, so every value can be an edge
 		groups = divide(atoms, n+1)
 	}
 	edges := []float32{quantile(groups[0], outerShare)}
@@ -86,23 +93,25 @@ func (p *Pieces) tabulate() {
 	}
 }
 
-// ramp returns the input of ramp k for a position.
+// ramp returns the value of ramp k at a position.
 func (p *Pieces) ramp(k int, at float32) float32 {
 	return (min(max(at, p.Edges[k]), p.Edges[k+1]) - p.Centres[k]) * p.Slopes[k]
 }
 
-// stretched returns where an outer ramp has outerHeight.
+// stretched returns the position at which an outer ramp, extended beyond its outer edge, reaches
+// outerHeight.
 func stretched(inner, outer float32) float32 {
 	return position(float64(inner)+float64(outerHeight*(float64(outer)-float64(inner))), 0)
 }
 
-// rampHeight keeps the summed variance of all ramps bounded, so that one learning rate suits narrow
-// and wide tables. A column with 16 ramps of height 1 has a variance of about 3.
+// rampHeight returns a ramp height that bounds the total variance of all ramps, so that one
+// learning rate suits tables with few and with many columns. A column with 16 ramps of height 1 has
+// a variance of about 3.
 func rampHeight(numbers, ramps int) float64 {
 	return min(1, math.Sqrt(16*maxRamps/float64(numbers*ramps)))
 }
 
-// share records how the values lie around the edges.
+// share fills p.shares with the fractions of values at and between the edges.
 func (p *Pieces) share(atoms []atom) {
 	counts := make([]float64, 2*len(p.Edges))
 	for _, a := range atoms {
@@ -119,7 +128,7 @@ func (p *Pieces) share(atoms []atom) {
 	}
 }
 
-// bin returns the index of the last edge that is at most x, or else 0.
+// bin returns the index of the last edge that is at most x, or 0 if there is none.
 func (p *Pieces) bin(x float32) int {
 	k := 0
 	for n := len(p.Edges); n > 1; n -= n / 2 {
@@ -130,8 +139,8 @@ func (p *Pieces) bin(x float32) int {
 	return k
 }
 
-// writeRows is write for a column of at most chunkRows rows, whose values may be missing. It
-// searches for all of them at once and without a branch, which is several times as fast.
+// writeRows is like write for up to chunkRows rows, and also handles missing values. It runs a
+// branch-free binary search for all rows together, which is several times faster.
 func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int) {
 	var at [chunkRows]float32
 	var found [chunkRows]uint8
@@ -166,7 +175,7 @@ func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int)
 	}
 }
 
-// write writes the inputs for a position into zeros.
+// write writes the model inputs for a position to x, which must be zeroed.
 func (p *Pieces) write(v view, at float32, x []float32) {
 	if v.bins > 0 {
 		x[0] = float32(p.bin(at) + 1)
@@ -177,7 +186,7 @@ func (p *Pieces) write(v view, at float32, x []float32) {
 	}
 }
 
-// draw returns a position by the shares. Between two edges it is uniform.
+// draw samples a position according to p.shares, uniformly between adjacent edges.
 func (p *Pieces) draw(rng *rand.Rand) float32 {
 	u := rng.Float32()
 	for i, share := range p.shares[:len(p.shares)-2] {
@@ -193,7 +202,8 @@ func (p *Pieces) draw(rng *rand.Rand) float32 {
 	return p.Edges[len(p.Edges)-1]
 }
 
-// check returns an error unless decoded pieces fit the view, and give small inputs.
+// check returns an error if decoded pieces do not match the view or could produce excessively large
+// inputs.
 func (p *Pieces) check(v view) error {
 	n, ramps := len(p.Edges), 0
 	if v.ramps > 0 {
@@ -201,22 +211,22 @@ func (p *Pieces) check(v view) error {
 	}
 	if n < 1 || n > max(v.bins, v.ramps+1) || len(p.shares) != 2*n || len(p.Centres) != ramps ||
 		len(p.Slopes) != ramps {
-		return errors.New("the numbers of its edges, ramps and shares do not fit")
+		return errors.New("the numbers of edges, ramps and shares are inconsistent")
 	}
 	for k, edge := range p.Edges {
 		if !(edge >= -maxMagnitude && edge <= maxMagnitude) || k > 0 && edge <= p.Edges[k-1] {
-			return errors.New("its edges do not rise")
+			return errors.New("the edges are out of range or not strictly increasing")
 		}
 	}
 	for k, slope := range p.Slopes {
 		from, to := p.Edges[k], p.Edges[k+1]
 		if !(p.Centres[k] >= from && p.Centres[k] <= to && slope >= 0 &&
 			(to-from)*slope <= 2*outerHeight) {
-			return errors.New("a ramp is too steep, or not centred between its edges")
+			return errors.New("a ramp is too steep, or its centre is not between its edges")
 		}
 	}
 	if slices.ContainsFunc(p.shares, func(share float32) bool { return !(share >= 0 && share <= 1) }) {
-		return errors.New("a share is not between 0 and 1")
+		return errors.New("the fraction of values in a bin is not between 0 and 1")
 	}
 	return nil
 }

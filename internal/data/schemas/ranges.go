@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// PaddedRange returns a range of round numbers that includes the values with some margin.
+// PaddedRange returns a range with round endpoints that contains [low, high] with some margin.
 func PaddedRange(low, high float64) (from, to float64) {
 	const margin = .1
 	if low >= 0 && high <= 1 {
@@ -22,13 +22,13 @@ func PaddedRange(low, high float64) (from, to float64) {
 	return min(RoundDigits(from), low), max(RoundDigits(to), high)
 }
 
-// RoundDigits removes the digits that multiplying by a power of ten adds.
+// RoundDigits rounds x to 12 significant digits, which removes floating-point noise.
 func RoundDigits(x float64) float64 {
 	x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', 12, 64), 64)
 	return x + 0 // avoids -0
 }
 
-// RoundUp rounds up to 1, 2, 5, 10, 20 and so on.
+// RoundUp rounds x up to the next number in the series 1, 2, 5, 10, 20, 50 and so on.
 func RoundUp(x float64) float64 {
 	for step := 1.; ; step *= 10 {
 		for _, n := range []float64{1, 2, 5} {

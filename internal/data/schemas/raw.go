@@ -6,16 +6,18 @@ import (
 	"slices"
 )
 
-// Models from other programs read raw inputs, because they scale or encode values themselves. The
-// statistics of raw inputs are the standard sums. They give stand-ins and synthetic rows.
+// Imported models use raw inputs, because they scale or encode values themselves. Raw inputs use
+// the same statistics as standard inputs, but only to impute missing values and to generate
+// synthetic rows.
 
-// IsRaw reports whether the inputs of a view are raw, with or without NaN.
+// IsRaw reports whether the schema's inputs are [InputsRaw] or [InputsRawNaN].
 func IsRaw(s *Schema) bool { return s.view.raw != "" }
 
-// isRaw reports whether a column is one raw input. Ids are the same in every view.
+// isRaw reports whether the column is passed to the model as a single raw input. Id columns are
+// not, because they are encoded in the same way in every view.
 func (s *Schema) isRaw(c *Column) bool { return IsRaw(s) && (c.Kind == Numeric || c.choices() > 0) }
 
-// rawFeatures is features for raw column i.
+// rawFeatures is like columnStats.features for raw column i.
 func (t *Statistics) rawFeatures(i int, rows []Row, from int, x []float32, width int) {
 	missing := MissingOf(t, i)
 	for k, row := range rows {
@@ -27,7 +29,7 @@ func (t *Statistics) rawFeatures(i int, rows []Row, from int, x []float32, width
 	}
 }
 
-// MissingOf returns the raw input of column i when its value is missing.
+// MissingOf returns the raw input that is used when the value of column i is missing.
 func MissingOf(t *Statistics, i int) float32 {
 	if t.schema.view.raw == InputsRawNaN {
 		return float32(math.NaN())
@@ -38,7 +40,8 @@ func MissingOf(t *Statistics, i int) float32 {
 	return t.standIn(i)
 }
 
-// StandIns returns the raw inputs of a row whose values are all replaced by their stand-ins.
+// StandIns returns the raw inputs of a row in which every value is imputed: the mean for a number,
+// the most frequent category, and otherwise 0.
 func StandIns(t *Statistics) []float32 {
 	s := t.schema
 	x, at := make([]float32, s.Features()), 0
@@ -51,8 +54,8 @@ func StandIns(t *Statistics) []float32 {
 	return x
 }
 
-// standIn returns an ordinary value of column i: the mean of a number, the most frequent category,
-// and otherwise 0.
+// standIn returns the default imputed value of column i: the mean for a number, the most frequent
+// category, and otherwise 0.
 func (t *Statistics) standIn(i int) float32 {
 	switch c, cs := &t.schema.Columns[i], &t.columns[i]; c.Kind {
 	case Numeric:
@@ -63,7 +66,7 @@ func (t *Statistics) standIn(i int) float32 {
 	return 0
 }
 
-// unscaled returns the number that is v when it is scaled to [0, 1].
+// unscaled converts a value scaled to [0, 1] back to the column's original range.
 func (cs *columnStats) unscaled(c *Column, v float64) float32 {
 	x := float64(v*cs.span) + cs.low
 	if c.LongTail {
@@ -72,7 +75,8 @@ func (cs *columnStats) unscaled(c *Column, v float64) float32 {
 	return float32(min(max(x, c.Min), c.Max))
 }
 
-// rawDraw is draw for raw column i. Values are missing as often as in the rows.
+// rawDraw draws a synthetic value for raw column i. Values are missing at the same rate as in the
+// real rows.
 func (t *Statistics) rawDraw(i int, rng *rand.Rand) float32 {
 	c, cs := &t.schema.Columns[i], &t.columns[i]
 	switch {
@@ -84,8 +88,8 @@ func (t *Statistics) rawDraw(i int, rng *rand.Rand) float32 {
 	return float32(max(cs.drawChoice(c, rng), 0))
 }
 
-// TargetOf returns the label's column as models see it. A model of raw inputs gives the number
-// itself, so no logarithm is taken.
+// TargetOf returns the label column as models use it. With raw inputs, the model predicts the
+// untransformed number, so LongTail is cleared.
 func TargetOf(s *Schema) *Column {
 	c := s.LabelColumn()
 	if !IsRaw(s) || !c.LongTail {
@@ -96,26 +100,27 @@ func TargetOf(s *Schema) *Column {
 	return &linear
 }
 
-// withoutLogarithm returns a linear scaling for a column with a long tail. Its unit is the step
-// from the mean to one deviation above it.
+// withoutLogarithm converts the statistics of a long-tailed column to a linear scale. The new
+// standard deviation is the distance between the back-transformed values of the mean and of the
+// mean plus one standard deviation.
 func (cs *columnStats) withoutLogarithm(c *Column) columnStats {
-	// rounded to float32, which hides that processors differ in the last bit of exp
+	// Rounding to float32 hides differences between processors in the last bit of exp.
 	mean, high := float64(cs.unscaled(c, cs.mean)), float64(cs.unscaled(c, cs.mean+cs.std))
 	span := c.Max - c.Min
 	return columnStats{low: c.Min, span: span, mean: (mean - c.Min) / span,
 		std: max((high-mean)/span, 1./StatGrid)}
 }
 
-// ParseBoolean reads a word for yes or no, as files have it.
+// ParseBoolean parses a boolean value from a file, such as "true", "yes" or "0".
 func ParseBoolean(word string) (yes bool, err error) {
 	x, err := parseBoolean(word)
 	return x == 1, err
 }
 
-// Spread says where the values of a raw input lie. It is zero for ids.
+// Spread holds the mean and standard deviation of a raw input. Both are zero for ids.
 type Spread struct{ Mean, Deviation float64 }
 
-// Spreads returns about the mean and the deviation of each raw input.
+// Spreads returns the approximate mean and standard deviation of each raw input.
 func Spreads(t *Statistics) (all []Spread) {
 	s := t.schema
 	for i := range s.Columns {
@@ -125,7 +130,7 @@ func Spreads(t *Statistics) (all []Spread) {
 			all = append(all, make([]Spread, s.width(c))...)
 		case c.Kind == Numeric:
 			all = append(all, t.columns[i].spread(c))
-		default: // an index
+		default: // a boolean or a category index
 			half := float64(max(c.choices()-1, 1)) / 2
 			all = append(all, Spread{half, half})
 		}
@@ -133,12 +138,13 @@ func Spreads(t *Statistics) (all []Spread) {
 	return all
 }
 
-// spread is that of a number. With a long tail, the upper side counts.
+// spread returns the Spread of a numeric column. For a skewed column, the deviation is taken from
+// the wider side.
 func (cs *columnStats) spread(c *Column) Spread {
 	mean := float64(cs.unscaled(c, cs.mean))
 	deviation := max(float64(cs.unscaled(c, cs.mean+2*cs.std))-mean,
 		mean-float64(cs.unscaled(c, cs.mean-2*cs.std))) / 2
-	if deviation < 1e-30 { // its inverse would be no float32
+	if deviation < 1e-30 { // the inverse could overflow a float32
 		return Spread{}
 	}
 	return Spread{mean, deviation}

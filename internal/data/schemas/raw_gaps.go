@@ -7,9 +7,10 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// WithGaps returns statistics of raw inputs whose model has its own values for gaps, by the name of
-// the column: what its imputer fills in, or for a category the place after the last. Other columns
-// keep their stand-ins.
+// WithGaps returns a copy of raw-input statistics that uses an imported model's own fill values for
+// missing inputs. gaps is keyed by column name. A fill value is the constant of the model's imputer
+// or, for a category, the index after the last category. Other columns keep their default imputed
+// values.
 func WithGaps(t *Statistics, gaps map[string]float32) *Statistics {
 	own := *t
 	own.columns = slices.Clone(t.columns)
@@ -27,7 +28,7 @@ func (s *Schema) takesGap(c *Column, gap float32) bool {
 		(c.Kind != Category || gap == float32(len(c.Categories)))
 }
 
-// gapColumns returns the columns that have their own value for a gap.
+// gapColumns returns the indices of the columns that have a model-specific fill value.
 func (t *Statistics) gapColumns() (columns []int) {
 	for i := range t.columns {
 		if t.columns[i].gap != nil {
@@ -37,8 +38,8 @@ func (t *Statistics) gapColumns() (columns []int) {
 	return columns
 }
 
-// writeGaps names columns by their place among the model's inputs, because a model may get a schema
-// with other keys and owners.
+// writeGaps encodes the fill values. It identifies columns by their position among the model's
+// inputs, because the model may later be given a schema with different key and owner columns.
 func (t *Statistics) writeGaps(w *canon.Writer) {
 	if t.gapColumns() == nil {
 		return
@@ -55,21 +56,21 @@ func (t *Statistics) writeGaps(w *canon.Writer) {
 func (t *Statistics) readGaps(r *canon.Reader) {
 	columns, next, n := t.schema.rawColumns(), uint64(0), r.Len(2)
 	if n == 0 {
-		r.Fail("version 3 without values for gaps")
+		r.Fail("version 3 requires at least one fill value")
 	}
 	for range n {
 		at, bits := r.Uint(), r.Uint()
 		gap := math.Float32frombits(uint32(bits))
 		if at < next || at >= uint64(len(columns)) || bits > math.MaxUint32 ||
 			!t.schema.takesGap(&t.schema.Columns[columns[at]], gap) {
-			r.Fail("a value for gaps does not fit its column")
+			r.Fail("a fill value for missing inputs does not match its column")
 			return
 		}
 		t.columns[columns[at]].gap, next = &gap, at+1
 	}
 }
 
-// rawColumns returns the columns that are one raw input each.
+// rawColumns returns the indices of the columns that become a single raw input.
 func (s *Schema) rawColumns() (columns []int) {
 	for i := range s.Columns {
 		if c := &s.Columns[i]; c.Name != s.Label && s.isRaw(c) {

@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// Standardised turns rows of raw features into standard ones, and returns the statistics that
-// belong to them. It also converts labels or outputs y, since raw inputs do not take the logarithm
-// of a label with a long tail. With any other inputs it returns t, x and y.
+// Standardised converts rows of raw features x to standard features, and returns them with the
+// matching statistics. It also converts the labels or outputs y, because a long-tailed label is
+// log-transformed with standard inputs but not with raw inputs. If the inputs are not raw, it
+// returns t, x and y unchanged.
 func (t *Statistics) Standardised(x, y []float32) (_ *Statistics, _, _ []float32, _ error) {
 	if !IsRaw(t.schema) {
 		return t, x, y, nil
@@ -37,7 +38,7 @@ func (t *Statistics) Standardised(x, y []float32) (_ *Statistics, _, _ []float32
 	return standard, out, y, nil
 }
 
-// rawRow writes the values that raw features stand for into a row.
+// rawRow converts the raw features x back to values in row.
 func (s *Schema) rawRow(row Row, places []int, x []float32) {
 	for i := range s.Columns {
 		c := &s.Columns[i]
@@ -50,9 +51,9 @@ func (s *Schema) rawRow(row Row, places []int, x []float32) {
 		}
 		switch v := values[0]; {
 		case c.Kind == Numeric:
-			values[0] = min(max(v, c.Min), c.Max) // float32 may round it beyond
+			values[0] = min(max(v, c.Min), c.Max) // float32 rounding may leave the range
 		case c.choices() > 0 && (v < 0 || v >= float64(c.choices()) || v != math.Trunc(v)):
-			values[0] = math.NaN() // the model's own value for a gap
+			values[0] = math.NaN() // the model's fill value for a missing input
 		}
 		x = x[len(values):]
 	}

@@ -1,44 +1,47 @@
 package schemas
 
-// The readers of files need these methods. They are functions here, because
-// an exported method would be public through the alias of its type.
+// This file exposes unexported methods to the file readers. The wrappers are functions because an
+// exported method would become public API through the type aliases in model/data.
 
-// ColumnIndex returns the index of a column by name, or -1.
+// ColumnIndex returns the index of the named column, or -1 if there is none.
 func ColumnIndex(s *Schema, name string) int { return s.column(name) }
 
-// FieldIndex returns the index of the column that a file's field or key names, or -1.
+// FieldIndex returns the index of the column that matches a file's column name or JSON key, by name
+// or alias. It returns -1 if there is none.
 func FieldIndex(s *Schema, name string) int { return s.field(name) }
 
-// LabelIndex is the index of the label's column.
+// LabelIndex returns the index of the label column.
 func LabelIndex(s *Schema) int { return s.label() }
 
-// Places returns the index in a row at which each column begins, and finally the row's length.
+// Places returns the offset in a row at which each column starts, followed by the row's length.
 func Places(s *Schema) []int { return s.places() }
 
-// CheckRow returns an error if a row does not fit the schema.
+// CheckRow returns an error if a row does not match the schema.
 func CheckRow(s *Schema, r Row) error { return s.Check(r) }
 
-// SetParts writes the parts of a time into a row.
+// SetParts parses a time and writes the columns derived from it (hour, weekday, month) to a row.
+// places is the result of [Places].
 func SetParts(s *Schema, r Row, places []int, text string, zones Zones) error {
 	return s.setParts(r, places, text, zones)
 }
 
-// Named reports whether a column's ids are texts.
+// Named reports whether a column's ids are strings, either listed or hashed.
 func Named(c *Column) bool { return c.named() }
 
-// Gathered reports whether a column is a sequence that is gathered from earlier rows.
+// Gathered reports whether a column is a history: a sequence that is built from earlier rows.
 func Gathered(c *Column) bool { return c.gathered() }
 
-// Length is the number of values that a column has in a row.
+// Length returns the number of values that a column occupies in a row.
 func Length(c *Column) int { return c.values() }
 
-// FromText reads a field of a file into a column's values in a row.
+// FromText parses a field of a file and writes the column's values to into.
 func FromText(c *Column, text string, into []float64) error { return c.read(text, into) }
 
-// FromJSON reads a JSON value into a column's values in a row.
+// FromJSON converts a decoded JSON value and writes the column's values to into.
 func FromJSON(c *Column, v any, into []float64) error { return c.fromInput(v, into) }
 
-// FromInput reads a JSON value into the values of column k, as ReadInputs does.
+// FromInput converts a decoded JSON value for column k as [Schema.ReadInputs] does, and writes the
+// column's values to into.
 func FromInput(s *Schema, k int, v any, into []float64, unseen Unseen) error {
 	c := &s.Columns[k]
 	values, err := s.numbered(c, &Values{Mixed: []any{v}}, unseen)
@@ -48,8 +51,8 @@ func FromInput(s *Schema, k int, v any, into []float64, unseen Unseen) error {
 	return c.fromValues(values, 0, into, unseen)
 }
 
-// InRange returns x, or an error if a column of numbers or ids does not take it.
+// InRange returns x if it is valid for a numeric or id column, and an error otherwise.
 func InRange(c *Column, x float64) (float64, error) { return c.number(x) }
 
-// ToText returns a column's values as FromText reads them.
+// ToText formats a column's values as a string that [FromText] accepts.
 func ToText(c *Column, values []float64) string { return c.text(values) }

@@ -9,27 +9,28 @@ import (
 	"strconv"
 )
 
-// Row is one example: the values of all columns, in the schema's order. Most columns have one
-// value: a number or an id, the index of a category, 0 or 1 for a boolean, or seconds for a time;
-// NaN if it is missing. A text or sequence has Length values, which are ids. Unused places are 0:
-// after the ids of a text, and before those of a sequence. A key has two values, a hash of its
-// text. An image column has six pixels in each value, and a kept text six bytes. In a stored row the
-// label is never missing.
+// Row is one example: the values of all columns, in the schema's order.
+//
+// Most columns have one value: a number, an id, the index of a category, 0 or 1 for a boolean, or
+// seconds for a time. NaN means that the value is missing. A text or sequence has Length ids,
+// padded with zeros at the end for a text and at the start for a sequence. A key has two values,
+// which hold a hash of its text. An image column packs six pixels into each value, and a kept text
+// six bytes. In a stored row, the label is never missing.
 type Row []float64
 
-// ParseNumber reads a number as Go writes it.
+// ParseNumber parses text with [strconv.ParseFloat] and stores the result in x.
 func ParseNumber(text string, x *float64) (err error) {
 	*x, err = strconv.ParseFloat(text, 64)
 	return err
 }
 
-// Label is the row's label: 0 or 1, the index of a category, or an id.
+// Label returns the row's label: 0 or 1, the index of a category, an id or a number.
 func (r Row) Label(s *Schema) float32 { return float32(r[s.labelPlace()]) }
 
-// LabelPlace is the index of the label in a row.
+// LabelPlace returns the offset of the label in a row.
 func (s *Schema) LabelPlace() int { return s.labelPlace() }
 
-// labelPlace is the index of the label in a row.
+// labelPlace returns the offset of the label in a row.
 func (s *Schema) labelPlace() int {
 	at := 0
 	for i := range s.Columns {
@@ -41,10 +42,11 @@ func (s *Schema) labelPlace() int {
 	return at
 }
 
-// Check returns an error if a row does not fit the schema. The error may contain a value.
+// Check returns an error if a row does not match the schema. The error message may contain a value
+// from the row.
 func (s *Schema) Check(r Row) error {
 	if want := s.Values(); len(r) != want {
-		return fmt.Errorf("%d values, want %d", len(r), want)
+		return fmt.Errorf("the row has %d values; expected %d", len(r), want)
 	}
 	at := 0
 	for i := range s.Columns {
@@ -72,8 +74,9 @@ func (c *Column) check(values []float64, label bool) error {
 	return c.checkValue(values[0], label)
 }
 
-// checkIDs returns an error for invalid ids and for gaps between them: the ids of a text come
-// first, those of a sequence last.
+// checkIDs returns an error if an id is invalid or the ids are not contiguous. If front is true, as
+// for a text, the ids must be at the start of values. Otherwise, as for a sequence, they must be at
+// the end.
 func (c *Column) checkIDs(values []float64, top int, front bool) error {
 	used := 0
 	for _, x := range values {
@@ -89,7 +92,7 @@ func (c *Column) checkIDs(values []float64, top int, front bool) error {
 		ids = values[len(values)-used:]
 	}
 	if slices.Contains(ids, 0) {
-		return fmt.Errorf("a place among its ids is empty")
+		return fmt.Errorf("the list of ids has a gap")
 	}
 	if used == 0 && c.Required {
 		return fmt.Errorf("the value is missing")
@@ -110,7 +113,7 @@ func (c *Column) checkValue(x float64, label bool) error {
 		return err
 	case Time:
 		if math.IsInf(x, 0) {
-			return fmt.Errorf("%v is not a time", x)
+			return fmt.Errorf("%v is not a valid time", x)
 		}
 	case Category:
 		if x != math.Trunc(x) || x < 0 || x >= float64(len(c.Categories)) {
@@ -127,7 +130,8 @@ func (c *Column) checkValue(x float64, label bool) error {
 // missingBits is the only valid bit pattern of a missing value.
 var missingBits = math.Float64bits(math.NaN())
 
-// EncodeRow returns the row with eight bytes for each value. The row must fit the schema.
+// EncodeRow encodes a row with eight bytes per value. It returns an error if the row does not match
+// the schema.
 func (s *Schema) EncodeRow(r Row) ([]byte, error) {
 	if err := s.Check(r); err != nil {
 		return nil, fmt.Errorf("encode row: %w", err)
@@ -143,18 +147,19 @@ func (s *Schema) EncodeRow(r Row) ([]byte, error) {
 	return b, nil
 }
 
-// DecodeRow reads what EncodeRow wrote, and nothing else.
+// DecodeRow decodes the output of EncodeRow. It rejects any other input.
 func (s *Schema) DecodeRow(b []byte) (Row, error) {
 	n := s.Values()
 	if len(b) != 8*n {
-		return nil, fmt.Errorf("decode row: %d bytes, want %d", len(b), 8*n)
+		return nil, fmt.Errorf("decode row: got %d bytes; expected %d", len(b), 8*n)
 	}
 	r := make(Row, n)
 	for i := range r {
 		bits := binary.LittleEndian.Uint64(b[8*i:])
 		r[i] = math.Float64frombits(bits)
 		if math.IsNaN(r[i]) && bits != missingBits {
-			return nil, fmt.Errorf("decode row: column %s: not a value", s.columnAt(i))
+			return nil, fmt.Errorf("decode row: column %s: invalid encoding of a missing value",
+				s.columnAt(i))
 		}
 	}
 	if err := s.Check(r); err != nil {
@@ -163,7 +168,7 @@ func (s *Schema) DecodeRow(b []byte) (Row, error) {
 	return r, nil
 }
 
-// columnAt returns the name of the column at an index of a row.
+// columnAt returns the name of the column at the given offset in a row.
 func (s *Schema) columnAt(place int) string {
 	i, found := slices.BinarySearch(s.places(), place)
 	if !found {
@@ -172,8 +177,8 @@ func (s *Schema) columnAt(place int) string {
 	return s.Columns[i].Name
 }
 
-// WithLabel returns a copy of the row with a label that became known later: a number, string or
-// boolean.
+// WithLabel returns a copy of the row with its label set to v, which is a number, string or
+// boolean. It is used when the label becomes known after the prediction.
 func (s *Schema) WithLabel(r Row, v any) (Row, error) {
 	if v == nil {
 		return nil, fmt.Errorf("label %s: the value is missing", s.Label)
@@ -184,12 +189,13 @@ func (s *Schema) WithLabel(r Row, v any) (Row, error) {
 		return nil, fmt.Errorf("label %s: %w", s.Label, err)
 	}
 	if err := s.Check(r); err != nil {
-		return nil, fmt.Errorf("the row cannot be an example: %w", err)
+		return nil, fmt.Errorf("the row is not a valid training example: %w", err)
 	}
 	return r, nil
 }
 
-// fromInput reads a value from a caller or a line of JSON into the column's values in a row.
+// fromInput converts a decoded JSON value from a request or file, and writes the column's values to
+// into.
 func (c *Column) fromInput(v any, into []float64) error {
 	switch x := v.(type) {
 	case nil:
@@ -200,7 +206,7 @@ func (c *Column) fromInput(v any, into []float64) error {
 		return c.ids(x, into)
 	case bool:
 		if c.Kind != Boolean {
-			return fmt.Errorf("a boolean for a %s column", c.Kind)
+			return fmt.Errorf("a boolean is not valid for a column of kind %s", c.Kind)
 		}
 		into[0] = 0
 		if x {
@@ -212,10 +218,10 @@ func (c *Column) fromInput(v any, into []float64) error {
 	case float64:
 		return c.fromFloat(x, into)
 	}
-	return fmt.Errorf("neither number, string nor boolean")
+	return fmt.Errorf("expected a number, string or boolean")
 }
 
-// fromFloat reads a number into the column's values in a row.
+// fromFloat converts a number and writes the column's values to into.
 func (c *Column) fromFloat(x float64, into []float64) (err error) {
 	if c.Kind != Key {
 		into[0], err = c.fromNumber(x)
@@ -240,7 +246,7 @@ func (c *Column) fromNumber(x float64) (float64, error) {
 	case Numeric, ID:
 		return c.number(x)
 	case Text, Sequence, Image:
-		return 0, fmt.Errorf("a number for a %s column", c.Kind)
+		return 0, fmt.Errorf("a number is not valid for a column of kind %s", c.Kind)
 	}
 	return x, c.checkValue(x, true)
 }

@@ -1,11 +1,11 @@
-// Package schemas has schemas, rows, and the statistics that turn rows into features: all that a
-// model needs to predict. It reads no data files and embeds no data set, so programs that only
-// predict stay small.
+// Package schemas defines the data model that nodes, coordinators and models share. A [Schema]
+// describes the columns of a data set, a [Row] holds one example, and [Statistics] converts rows to
+// model features. The package reads no data files and embeds no data sets, so that programs that
+// only predict stay small.
 //
-// Package model/data has aliases of its types, so their exported methods and fields are public.
-// What only the readers of files need is a function in readers.go.
-//
-// A function that package model/data offers under the same name has its comment there.
+// Package model/data re-exports these types as aliases, so their exported methods and fields are
+// public API. Helpers that only the file readers need are therefore functions, in readers.go.
+// Functions that model/data re-exports under the same name are documented there.
 package schemas
 
 import (
@@ -26,8 +26,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// MaxFeatures is the largest length of a feature vector that is no image. It keeps a schema from an
-// untrusted source from causing excessive allocations.
+// MaxFeatures is the maximum length of a feature vector, except for images. It keeps a schema from
+// an untrusted source from causing excessive allocations.
 const MaxFeatures = 1 << 16
 
 // Kind is the type of a column's values.
@@ -38,100 +38,113 @@ const (
 	Numeric  Kind = "numeric"  // a number in [Min, Max]
 	Category Kind = "category" // one of Categories
 	Boolean  Kind = "boolean"  // true or false
-	// a whole number in [Min, Max] that identifies something, such as a user or an item
+	// ID is an integer in [Min, Max] that identifies something, such as a user or an item.
 	ID Kind = "id"
-	// words, stored as up to Length hashed n-grams: ids 1 to Buckets; with Keep or an Encoder, as
-	// the text itself
+	// Text is free text. It is stored as up to Length hashed n-grams with ids from 1 to Buckets, or
+	// as the text itself if the column has Keep or an Encoder.
 	Text Kind = "text"
-	// up to Length ids, 1 to Max, of earlier events, the newest last
+	// Sequence is a list of up to Length ids of earlier events, from 1 to Max, with the newest
+	// last.
 	Sequence Kind = "sequence"
-	// time of the row, a number or RFC 3339; it orders sequences and is not a feature
+	// Time is the time of the row, as a number or in RFC 3339 format. It orders sequences and is
+	// not a feature.
 	Time Kind = "time"
-	// hash of a text that identifies the row, such as an order's id; it is not a feature
+	// Key is the hash of a string that identifies the row, such as an order id. It is not a
+	// feature.
 	Key Kind = "key"
-	// all pixels of an image, packed into values; see Schema.Image
+	// Image holds all pixels of an image in packed form. See Schema.Image.
 	Image Kind = "image"
 )
 
-// Largest numbers of columns in a schema, and of categories in a column.
+// Maximum number of columns in a schema, and of categories in a column.
 const (
 	MaxColumns    = 4096
 	MaxCategories = 1024
 )
 
-// MaxID is the largest id. A float32 represents every whole number up to it.
+// MaxID is the largest valid id. A float32 represents every integer up to MaxID exactly.
 const MaxID = 1<<24 - 1
 
-// MaxLength is the largest number of ids in one value.
+// MaxLength is the maximum number of ids in one text or sequence value.
 const MaxLength = 4096
 
 // Column describes one column.
 type Column struct {
-	Name string `json:"name"` // unique in the schema, neither empty nor padded
-	Kind Kind   `json:"kind"` // determines which of the fields below are set
-	// numeric, id: inclusive range, both ends finite, Min < Max; for ids within [0, 2^24)
+	Name string `json:"name"` // unique, non-empty, and without leading or trailing spaces
+	Kind Kind   `json:"kind"` // determines which of the fields below apply
+	// Min is the inclusive lower bound of a numeric or id column. Min and Max must be finite, with
+	// Min < Max. For ids, they must be within [0, 2^24).
 	Min float64 `json:"min,omitempty"`
-	// the same; sequence: largest id, in [1, 2^24)
+	// Max is the inclusive upper bound of a numeric or id column. For a sequence, it is the largest
+	// id, in [1, 2^24).
 	Max float64 `json:"max,omitempty"`
-	// category: 1 to 1024 distinct values; id: the texts that the ids 1, 2, … stand for, at most 65536
+	// Categories lists the 1 to 1024 distinct values of a category column. For an id column, it
+	// lists up to 65536 string ids, which are numbered from 1.
 	Categories []string `json:"categories,omitempty"`
-	// numeric: whether log(1+x) is taken before standardising; needs Min ≥ 0
+	// LongTail applies log(1+x) to a numeric column before standardising. It requires Min ≥ 0.
 	LongTail bool `json:"longTail,omitempty"`
-	// whether a missing value is an error
+	// Required makes a missing value an error.
 	Required bool `json:"required,omitempty"`
-	Length   int  `json:"length,omitempty"` // text, sequence: largest number of ids, 1 to 4096
-	// text: n-grams are hashed to ids 1 to Buckets, 2 to 2^24-1
+	Length   int  `json:"length,omitempty"` // text, sequence: maximum number of ids, 1 to 4096
+	// Buckets is the number of hash buckets for the n-grams of a text column, from 2 to 2^24-1.
 	Buckets int `json:"buckets,omitempty"`
-	Words   int `json:"words,omitempty"` // text: longest n-gram of words, 1 to 3; 0 for none
-	// text: longest n-gram of characters, 3 to 6; 0 for none
+	Words   int `json:"words,omitempty"` // text: longest word n-gram, 1 to 3; 0 disables them
+	// Characters is the length of the longest character n-gram of a text column, from 3 to 6. 0
+	// disables character n-grams.
 	Characters int    `json:"characters,omitempty"`
-	Seed       uint64 `json:"seed,omitempty"` // text: seed of the hash
-	// id: whether ids are texts that are hashed to whole numbers from Min to Max
+	Seed       uint64 `json:"seed,omitempty"` // text: seed of the n-gram hash
+	// Hashed makes an id column accept strings and hash them to integers from Min to Max.
 	Hashed bool `json:"hashed,omitempty"`
-	// sequence: id column that it is gathered from, or empty if files contain the sequence; category
-	// with Part: time column
+	// Of names the source of a derived column. For a sequence, it is the id column from which the
+	// history is built, or empty if files contain the sequence. For a category with Part, it is the
+	// time column.
 	Of string `json:"of,omitempty"`
-	// sequence with Of: id column that groups the rows, such as the user
+	// By names the id column that groups rows into histories, such as the user. It applies to a
+	// sequence with Of.
 	By string `json:"by,omitempty"`
-	// category: hour, weekday or month of the time column Of
+	// Part derives a category from the time column Of. It is hour, weekday or month.
 	Part string `json:"part,omitempty"`
-	// id: whether it says whose row it is; it groups rows and is not a feature
+	// Owner marks an id column as identifying the customer that a row belongs to. The column groups
+	// rows and is not a feature.
 	Owner bool `json:"owner,omitempty"`
-	// category: whether values that Categories does not list count as missing, not as errors
+	// Open makes a category column treat unlisted values as missing instead of as errors.
 	Open bool `json:"open,omitempty"`
-	// whether it identifies the row, together with the other columns that have Key
+	// Key marks the column as part of the key. All key columns together identify a row.
 	Key bool `json:"key,omitempty"`
-	// image: the same as Schema.Image
+	// Shape is the shape of an image column. It must equal Schema.Image.
 	Shape []int `json:"shape,omitempty"`
-	// other names that files have for the column
+	// Aliases lists other names that the column may have in files.
 	Aliases []string `json:"aliases,omitempty"`
-	// time: the zone, or an offset such as +08:00, in which hour, weekday and month are taken
+	// Zone is the time zone of a time column, as a name or an offset such as +08:00. The hour,
+	// weekday and month are derived in this zone.
 	Zone string `json:"zone,omitempty"`
-	// text: whether rows hold the text itself, for a trainer or a later encoder
+	// Keep stores the text of a text column itself, for an external trainer or a later encoder.
 	Keep bool `json:"keep,omitempty"`
-	// text: name or folder of the pretrained encoder whose vectors models read; it implies Keep
+	// Encoder is the name or directory of the pretrained encoder that converts a text column to
+	// embeddings. It implies Keep.
 	Encoder string `json:"encoder,omitempty"`
-	// text: digest of the encoder's file, in hex; commands set it in the schema of a job
+	// Digest is the hex digest of the encoder's file. The CLI sets it in a job's schema.
 	Digest string `json:"digest,omitempty"`
-	Dim    int    `json:"dim,omitempty"` // text: length of that encoder's vectors
+	Dim    int    `json:"dim,omitempty"` // text: dimension of the encoder's embeddings
 }
 
 // Schema describes the rows of one data set.
 type Schema struct {
-	Name    string   `json:"name"`    // not empty
-	Columns []Column `json:"columns"` // 2 to 4096, in the order of a row
-	// name of the column to predict: a boolean, category, id or number
+	Name    string   `json:"name"`    // must not be empty
+	Columns []Column `json:"columns"` // 2 to 4096 columns, in row order
+	// Label names the column to predict, which must be a boolean, category, id or numeric column.
 	Label string `json:"label"`
-	// unit of privacy: what one row describes, e.g. "session"
+	// Unit is the unit of privacy: what one row describes, such as "session".
 	Unit   string   `json:"unit"`
-	Ignore []string `json:"ignore,omitempty"` // columns in files that are not read
-	// height, width and perhaps channels, if rows are images; nil otherwise
+	Ignore []string `json:"ignore,omitempty"` // file columns that are not read
+	// Image is the height, width and optionally the number of channels if rows are images.
+	// Otherwise it is nil.
 	Image []int `json:"image,omitempty"`
-	// whether a table takes new categories and wider ranges from the rows that it gets
+	// Grow lets a table add categories and widen ranges as it receives rows.
 	Grow bool `json:"grow,omitempty"`
 
-	view  view   // see WithInputs
-	files *files // see WithoutKeys
+	view  view   // set by WithInputs
+	files *files // set by WithoutKeys
 }
 
 func ParseSchema(b []byte) (*Schema, error) {
@@ -157,7 +170,7 @@ func (s *Schema) Validate() error {
 	}
 	if len(s.Columns) < 2 || len(s.Columns) > MaxColumns {
 		return setting.At("columns",
-			fmt.Errorf("schema %s: %d columns, want 2 to %d", s.Name, len(s.Columns), MaxColumns))
+			fmt.Errorf("schema %s has %d columns; expected 2 to %d", s.Name, len(s.Columns), MaxColumns))
 	}
 	seen, ignored := map[string]bool{}, map[string]bool{}
 	for _, name := range s.Ignore {
@@ -165,13 +178,14 @@ func (s *Schema) Validate() error {
 	}
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		if ignored[c.Name] && c.Kind != Key { // jobs have a key there; see WithoutKeys
+		if ignored[c.Name] && c.Kind != Key { // jobs list key columns in Ignore; see WithoutKeys
 			return columnError(i, fmt.Errorf("schema %s: column %d: %w", s.Name, i+1,
-				setting.Errorf("name", " %q is not unique: ignore lists it too; remove it there", c.Name)))
+				setting.Errorf("name", " %q is also listed under ignore; remove it from that list", c.Name)))
 		}
 		if !Readable(c.Name) || seen[c.Name] {
 			return columnError(i, fmt.Errorf("schema %s: column %d: %w", s.Name, i+1,
-				setting.Errorf("name", " %q is empty, padded or not unique", c.Name)))
+				setting.Errorf("name", " %q is empty, has leading or trailing spaces, or is not unique",
+					c.Name)))
 		}
 		seen[c.Name] = true
 		if err := cmp.Or(c.validate(), c.checkKeyColumn(c.Name == s.Label)); err != nil {
@@ -191,7 +205,7 @@ func (s *Schema) Validate() error {
 	}
 	if s.LabelColumn().Owner {
 		return setting.At("label",
-			fmt.Errorf("schema %s: label %s is the owner, which no model predicts", s.Name, s.Label))
+			fmt.Errorf("schema %s: label %s cannot also be the owner column", s.Name, s.Label))
 	}
 	if label := &s.Columns[s.label()]; label.Hashed {
 		return setting.At("label",
@@ -205,16 +219,17 @@ func (s *Schema) Validate() error {
 	}
 	if n := s.Features(); n < 1 || n > MaxFeatures && s.Image == nil {
 		return fmt.Errorf("schema %s: %w", s.Name,
-			setting.Errorf("columns", ": %d features, want at least 1 and at most %d", n, MaxFeatures))
+			setting.Errorf("columns", ": the columns produce %d features; expected 1 to %d", n, MaxFeatures))
 	}
 	return nil
 }
 
-// columnError is an error about column i, from 0.
+// columnError attaches the location of column i (zero-based) to err.
 func columnError(i int, err error) error { return setting.At(fmt.Sprintf("columns.%d", i), err) }
 
-// Readable reports whether a file's field can equal the text: importers trim fields, and an empty
-// one is a missing value.
+// Readable reports whether text can match a field read from a file. It must be valid UTF-8,
+// non-empty and without surrounding whitespace, because imports trim fields and treat empty ones as
+// missing.
 func Readable(text string) bool {
 	return text != "" && strings.TrimSpace(text) == text && utf8.ValidString(text)
 }
@@ -226,7 +241,7 @@ func (c *Column) validate() error {
 	switch c.Kind {
 	case Numeric:
 		if c.Min >= 0 && c.Max == 0 {
-			return fmt.Errorf("range [%v, 0] is empty: max, the largest value, is missing", c.Min)
+			return fmt.Errorf("range [%v, 0] is empty; set max to the largest allowed value", c.Min)
 		}
 		finite := !math.IsNaN(c.Min) && !math.IsInf(c.Min, 0) && !math.IsNaN(c.Max) &&
 			!math.IsInf(c.Max, 0)
@@ -234,31 +249,35 @@ func (c *Column) validate() error {
 			return fmt.Errorf("range [%v, %v] is empty or not finite", c.Min, c.Max)
 		}
 		if c.LongTail && c.Min < 0 {
-			return fmt.Errorf("longTail needs min ≥ 0, not %v", c.Min)
+			return fmt.Errorf("longTail requires min ≥ 0, got %v", c.Min)
 		}
 		if width := c.transform(c.Max) - c.transform(c.Min); width <= 0 || math.IsInf(width, 0) {
 			return fmt.Errorf("range [%v, %v] cannot be scaled to [0, 1]", c.Min, c.Max)
 		}
 	case Category:
 		if c.Part != "" && PartCategories(c.Part) == nil {
-			return fmt.Errorf("part is %q, want %s, %s or %s", c.Part, PartHour, PartWeekday, PartMonth)
+			return fmt.Errorf("part is %q; expected %s, %s or %s", c.Part, PartHour, PartWeekday, PartMonth)
 		}
 		if c.Open && c.Required {
-			return errors.New("it cannot be both open and required: an unlisted value counts as missing")
+			return errors.New("the column cannot be both open and required, because open treats unlisted " +
+				"values as missing")
 		}
 		if len(c.Categories) < 1 || len(c.Categories) > MaxCategories {
-			return fmt.Errorf("%d categories, want 1 to %d", len(c.Categories), MaxCategories)
+			return fmt.Errorf("the column has %d categories; expected 1 to %d",
+				len(c.Categories), MaxCategories)
 		}
 		return c.checkWords()
 	case ID:
 		if c.Max == 0 {
-			return errors.New("max, the largest id, is missing")
+			return errors.New("max is missing; set it to the largest id")
 		}
 		if !IsID(c.Min, 0) || !IsID(c.Max, 0) && !c.wide() || c.Min >= c.Max {
-			return fmt.Errorf("range [%v, %v] of ids, want whole numbers from 0 to %d", c.Min, c.Max, MaxID)
+			return fmt.Errorf("the id range is [%v, %v]; expected integers from 0 to %d, with min below max",
+				c.Min, c.Max, MaxID)
 		}
 		if c.Min == 0 && !c.Required {
-			return fmt.Errorf("it needs min ≥ 1 or required: a missing id is 0")
+			return fmt.Errorf("an id column must have min ≥ 1 or be required, because 0 represents a " +
+				"missing id")
 		}
 		return c.validateNamed()
 	case Time:
@@ -267,23 +286,25 @@ func (c *Column) validate() error {
 		return c.validateText()
 	case Sequence:
 		if !IsID(c.Max, 1) {
-			return fmt.Errorf("max %v, want a whole number from 1 to %d", c.Max, MaxID)
+			return fmt.Errorf("max is %v; expected an integer from 1 to %d", c.Max, MaxID)
 		}
 		if c.Length < 1 || c.Length > MaxLength {
-			return fmt.Errorf("length %d, want 1 to %d", c.Length, MaxLength)
+			return fmt.Errorf("length is %d; expected 1 to %d", c.Length, MaxLength)
 		}
 	}
 	return nil
 }
 
-// IsID reports whether x is a whole number in [low, 2^24).
+// IsID reports whether x is an integer in [low, 2^24).
 func IsID(x float64, low float64) bool { return x >= low && x <= MaxID && x == math.Trunc(x) }
 
-// checkFields returns an error for fields that belong to other kinds.
+// checkFields returns an error if the kind is unknown or the column sets a field that does not
+// apply to its kind.
 func (c *Column) checkFields() error {
 	if !slices.Contains([]Kind{Numeric, Category, Boolean, ID, Text, Sequence, Time, Key, Image},
 		c.Kind) {
-		return fmt.Errorf("kind %q, want numeric, category, boolean, id, text, sequence or time", c.Kind)
+		return fmt.Errorf("kind is %q; expected numeric, category, boolean, id, text, sequence or time",
+			c.Kind)
 	}
 	for _, f := range []struct {
 		set    bool
@@ -298,17 +319,17 @@ func (c *Column) checkFields() error {
 		{c.Max != 0, "max", []Kind{Numeric, ID, Sequence}},
 		{c.Length != 0, "length", []Kind{Text, Sequence}},
 		{c.Buckets != 0 || c.Words != 0 || c.Characters != 0 || c.Seed != 0,
-			"buckets, words, characters and seed", []Kind{Text}},
-		{c.Keep || c.Encoder != "" || c.Digest != "" || c.Dim != 0, "keep, encoder, digest and dim",
+			"buckets, words, characters or seed", []Kind{Text}},
+		{c.Keep || c.Encoder != "" || c.Digest != "" || c.Dim != 0, "keep, encoder, digest or dim",
 			[]Kind{Text}},
 		{c.Shape != nil, "shape", []Kind{Image}},
 		{c.Open, "open", []Kind{Category}},
 		{c.Part != "", "part", []Kind{Category}},
 		{c.Zone != "", "zone", []Kind{Time}},
-		{c.Part == "" && (c.Of != "" || c.By != ""), "of and by", []Kind{Sequence}},
+		{c.Part == "" && (c.Of != "" || c.By != ""), "of or by", []Kind{Sequence}},
 	} {
 		if f.set && !slices.Contains(f.belong, c.Kind) {
-			return fmt.Errorf("kind %s has no %s", c.Kind, f.names)
+			return fmt.Errorf("a column of kind %s cannot set %s", c.Kind, f.names)
 		}
 	}
 	return nil
@@ -323,12 +344,12 @@ func (s *Schema) Encode() []byte {
 	return b
 }
 
-// Digest identifies the schema.
+// Digest returns the SHA-256 hash of the schema's canonical encoding.
 func (s *Schema) Digest() [32]byte { return sha256.Sum256(s.Encode()) }
 
-// column returns the index of a column by name, or -1.
+// column returns the index of the named column, or -1 if there is none.
 func (s *Schema) column(name string) int {
-	for i := range s.Columns { // a Column is large: slices.IndexFunc would copy each
+	for i := range s.Columns { // slices.IndexFunc would copy each Column, which is large
 		if s.Columns[i].Name == name {
 			return i
 		}
@@ -336,8 +357,8 @@ func (s *Schema) column(name string) int {
 	return -1
 }
 
-// field returns the index of the column that a file's field or key names, by its name or by an
-// alias, or -1.
+// field returns the index of the column that matches a file's column name or JSON key, by name or
+// alias. It returns -1 if there is none.
 func (s *Schema) field(name string) int {
 	if i := s.column(name); i >= 0 {
 		return i
@@ -352,13 +373,13 @@ func (s *Schema) field(name string) int {
 	return -1
 }
 
-// label is the index of the label's column.
+// label returns the index of the label column.
 func (s *Schema) label() int { return s.column(s.Label) }
 
-// LabelColumn is the column to predict.
+// LabelColumn returns the column to predict.
 func (s *Schema) LabelColumn() *Column { return &s.Columns[s.label()] }
 
-// Classes is the number of classes of the label; 1 for a boolean one.
+// Classes returns the number of label classes. It returns 1 for a boolean or numeric label.
 func (s *Schema) Classes() int {
 	switch c := &s.Columns[s.label()]; c.Kind {
 	case Category:
@@ -369,7 +390,7 @@ func (s *Schema) Classes() int {
 	return 1
 }
 
-// Values is the length of a row.
+// Values returns the length of a row.
 func (s *Schema) Values() (n int) {
 	for i := range s.Columns {
 		n += s.Columns[i].values()
@@ -377,8 +398,8 @@ func (s *Schema) Values() (n int) {
 	return n
 }
 
-// Place returns where a column's values are in a row: row[from:to]. Both are 0 if the schema has no
-// such column.
+// Place returns the offsets of a column's values in a row, which are row[from:to]. Both are 0 if
+// the schema has no such column.
 func (s *Schema) Place(column string) (from, to int) {
 	for i := range s.Columns {
 		from, to = to, to+s.Columns[i].values()
@@ -389,7 +410,7 @@ func (s *Schema) Place(column string) (from, to int) {
 	return 0, 0
 }
 
-// places returns the index in a row at which each column begins, and finally the length of the row.
+// places returns the offset in a row at which each column starts, followed by the row's length.
 func (s *Schema) places() []int {
 	places := make([]int, len(s.Columns)+1)
 	for i := range s.Columns {
@@ -398,7 +419,7 @@ func (s *Schema) places() []int {
 	return places
 }
 
-// values is the number of values that the column has in a row.
+// values returns the number of values that the column occupies in a row.
 func (c *Column) values() int {
 	switch c.Kind {
 	case Text, Sequence:
@@ -414,7 +435,8 @@ func (c *Column) values() int {
 	return 1
 }
 
-// Tables returns the number of rows in the embedding table for each column of ids, in order.
+// Tables returns the number of embedding table rows for each id, sequence or hashed text feature,
+// in column order.
 func (s *Schema) Tables() (tables []int) {
 	for i := range s.Columns {
 		switch c := &s.Columns[i]; {
@@ -428,8 +450,9 @@ func (s *Schema) Tables() (tables []int) {
 	return tables
 }
 
-// IDColumn returns the index of the first column beside the label that holds ids or texts, and that
-// of the first one with plain features; -1 if there is none.
+// IDColumn returns the index of the first feature column that needs an embedding (ids, sequences or
+// hashed text), and the index of the first other feature column. An index is -1 if there is no such
+// column.
 func (s *Schema) IDColumn() (ids, plain int) {
 	ids, plain = -1, -1
 	for i := range s.Columns {
@@ -447,32 +470,33 @@ func (s *Schema) IDColumn() (ids, plain int) {
 	return ids, plain
 }
 
-// CheckPlain returns an error if a classifier without embeddings cannot learn from the schema: the
-// label must have two or more classes, and no column may hold ids.
+// CheckPlain returns an error if a classifier without embeddings cannot be trained on the schema.
+// The label must have at least two classes, and no feature may hold ids.
 func (s *Schema) CheckPlain() error {
 	return s.checkPlain(func(label *Column) error {
 		switch {
 		case label.Kind == Category && len(label.Categories) < 2:
-			return fmt.Errorf("label %s has one category, want at least two", label.Name)
+			return fmt.Errorf("label %s has only one category; expected at least two", label.Name)
 		case label.Kind != Boolean && label.Kind != Category:
-			return fmt.Errorf("label %s is a %s column, want a boolean or a category",
+			return fmt.Errorf("label %s has kind %s; expected boolean or category",
 				label.Name, label.Kind)
 		}
 		return nil
 	})
 }
 
-// CheckBinary is CheckPlain for a binary classifier, whose label must be boolean.
+// CheckBinary is like CheckPlain but requires a boolean label.
 func (s *Schema) CheckBinary() error {
 	return s.checkPlain(func(label *Column) error {
 		if label.Kind != Boolean {
-			return fmt.Errorf("label %s is a %s column, want a boolean one", label.Name, label.Kind)
+			return fmt.Errorf("label %s has kind %s; expected boolean", label.Name, label.Kind)
 		}
 		return nil
 	})
 }
 
-// checkPlain checks the columns in order, the label with the given function.
+// checkPlain returns an error for the first feature that holds ids, or if check rejects the label
+// column.
 func (s *Schema) checkPlain(check func(label *Column) error) error {
 	for i := range s.Columns {
 		c := &s.Columns[i]
@@ -482,15 +506,15 @@ func (s *Schema) checkPlain(check func(label *Column) error) error {
 			}
 		}
 		if c.Feature() && c.holdsIDs() {
-			return fmt.Errorf("column %s holds ids, for which the model has no embedding", c.Name)
+			return fmt.Errorf("column %s holds ids, but the model has no embedding for them", c.Name)
 		}
 	}
 	return nil
 }
 
-// Features is the length of the feature vector: one feature for a numeric, boolean or id column,
-// one for each category, and one for each id of a text or sequence. The label and times have none.
-// That holds for standard inputs; see WithInputs.
+// Features returns the length of the feature vector. With standard inputs, there is one feature per
+// numeric, boolean or id column, one per category, and one per id of a text or sequence. The label
+// and the time column have no features. See WithInputs for other inputs.
 func (s *Schema) Features() int {
 	n := 0
 	for i := range s.Columns {
@@ -512,10 +536,11 @@ func (s *Schema) FeatureColumns() []Column {
 	return of
 }
 
-// Feature reports whether models read the column, if it is not the label.
+// Feature reports whether the column can be a model input. It is false for time and owner columns
+// and for kind Key. It does not check whether the column is the label.
 func (c *Column) Feature() bool { return c.Kind != Time && !c.isIdentifier() }
 
-// width is the number of the column's standard features.
+// width returns the number of features that the column has with standard inputs.
 func (c *Column) width() int {
 	switch {
 	case !c.Feature():
@@ -525,14 +550,14 @@ func (c *Column) width() int {
 	case c.Kind == Image:
 		return pixelsOf(c.Shape)
 	case c.Encoder != "":
-		return max(c.Dim, 1) // a table does not know the length
+		return max(c.Dim, 1) // Dim is 0 in a table's schema
 	case c.Kind == Text:
 		return c.Length
 	}
 	return c.values()
 }
 
-// transform returns the value before scaling: log(1+x) if the column has a long tail.
+// transform returns log(1+x) if the column has LongTail, and x otherwise.
 func (c *Column) transform(x float64) float64 {
 	if c.LongTail {
 		return math.Log1p(x)
@@ -546,7 +571,8 @@ func (c *Column) scale(x float64) float64 {
 	return (c.transform(x) - low) / (high - low)
 }
 
-// read reads a field of a file into the column's values in a row. An empty text is a missing value.
+// read parses a field of a file and writes the column's values to into. An empty field is a missing
+// value.
 func (c *Column) read(text string, into []float64) (err error) {
 	if c.Kind == Image {
 		return errImage
@@ -568,14 +594,14 @@ func (c *Column) read(text string, into []float64) (err error) {
 	return c.parseSequence(text, into)
 }
 
-// none writes a missing value with several ids.
+// none writes a missing text or sequence value. It returns an error if the column is required.
 func (c *Column) none(into []float64) error {
 	clear(into)
 	_, err := c.missing()
 	return err
 }
 
-// parse reads one value from text. An empty text is a missing value.
+// parse parses a field of a single-valued column. An empty field is a missing value.
 func (c *Column) parse(text string) (float64, error) {
 	if text == "" {
 		return c.missing()
@@ -593,8 +619,8 @@ func (c *Column) parse(text string) (float64, error) {
 		}
 		switch {
 		case err != nil && c.Kind == ID:
-			return 0, fmt.Errorf("%s is not a number; ids that are texts need hashed: true "+
-				"in the schema, or a list of categories", Quoted(text))
+			return 0, fmt.Errorf("%s is not a number; for string ids, set hashed: true on the column or "+
+				"list the ids in categories", Quoted(text))
 		case err != nil:
 			return 0, fmt.Errorf("%s is not a number", Quoted(text))
 		}
@@ -609,12 +635,13 @@ func (c *Column) parse(text string) (float64, error) {
 	return 0, fmt.Errorf("columns of kind %s cannot be read", c.Kind)
 }
 
-// ErrNotBoolean is wrapped by errors about a word that is no boolean.
+// ErrNotBoolean is wrapped by errors about a value that is not a valid boolean.
 var ErrNotBoolean = errors.New("neither true nor false")
 
-// parseBoolean reads the words that programs and spreadsheets write in several languages.
+// parseBoolean parses the words for true and false that programs and spreadsheets write in several
+// languages.
 func parseBoolean(text string) (float64, error) {
-	switch text { // as spreadsheets and Python write them; lowering the case allocates
+	switch text { // fast path for spreadsheets and Python, since strings.ToLower allocates
 	case "TRUE", "True":
 		return 1, nil
 	case "FALSE", "False":
@@ -646,7 +673,7 @@ func (c *Column) number(x float64) (float64, error) {
 		return 0, fmt.Errorf("%v is outside [%v, %v]", x, c.Min, c.Max)
 	}
 	if c.Kind == ID && x != math.Trunc(x) {
-		return 0, fmt.Errorf("%v is not a whole number", x)
+		return 0, fmt.Errorf("%v is not an integer", x)
 	}
 	return x, nil
 }
@@ -657,7 +684,8 @@ func (c *Column) category(text string) (float64, error) {
 		return math.NaN(), nil
 	}
 	if i < 0 {
-		return 0, &unseenError{why: fmt.Sprintf("%s is not one of its %d categories", Quoted(text),
+		return 0, &unseenError{why: fmt.Sprintf("%s is not one of the column's %d categories",
+			Quoted(text),
 			len(c.Categories)), instead: []float64{math.NaN()}}
 	}
 	return float64(i), nil

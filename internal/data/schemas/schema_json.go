@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// schemaKeys lists the keys of a schema and its columns in their exact form.
+// schemaKeys lists the valid JSON keys of a schema and its columns. They are case-sensitive.
 var schemaKeys = []string{
 	"name", "columns", "label", "unit", "ignore", "image", "grow",
 	"kind", "min", "max", "categories", "longTail", "required",
@@ -18,19 +18,20 @@ var schemaKeys = []string{
 }
 
 // checkKeys returns an error for JSON that encoding/json would silently accept: keys in the wrong
-// case, duplicate keys, null, and text after the end.
+// case, duplicate keys, null values and trailing data.
 func checkKeys(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	if err := checkValue(d, 0); err != nil {
 		return err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("text after the end")
+		return errors.New("unexpected text after the JSON value")
 	}
 	return nil
 }
 
-// checkValue reads one value. A schema nests four deep: object, columns, column, categories.
+// checkValue checks one JSON value recursively. A schema has at most four levels: the object, its
+// columns, a column and its categories.
 func checkValue(d *json.Decoder, depth int) error {
 	t, err := d.Token()
 	if errors.Is(err, io.EOF) {
@@ -40,14 +41,14 @@ func checkValue(d *json.Decoder, depth int) error {
 		return err
 	}
 	if t == nil {
-		return errors.New("null is not a value")
+		return errors.New("null is not allowed")
 	}
 	open, nested := t.(json.Delim)
 	if !nested {
 		return nil
 	}
 	if depth == 4 {
-		return errors.New("nested too deep")
+		return errors.New("the JSON is nested too deeply")
 	}
 	var seen []string
 	for d.More() {
@@ -66,7 +67,8 @@ func checkValue(d *json.Decoder, depth int) error {
 	return err
 }
 
-// ErrUnknownField says that a schema has a key that this version does not know.
+// ErrUnknownField is wrapped by errors about a schema key that this version of choir does not
+// recognise.
 var ErrUnknownField = errors.New("unknown field")
 
 func checkKey(d *json.Decoder, seen []string) (string, error) {

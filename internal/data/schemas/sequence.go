@@ -12,19 +12,20 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// A sequence holds the ids of earlier events, the newest last, with 0 in front if there are fewer
-// than its length. A file may contain it, as whole numbers with the oldest first; if there are too
-// many, the newest are kept.
+// A sequence holds the ids of earlier events, newest last, padded with leading zeros to its length.
+// A file may contain the sequence as a list of integers, oldest first. If the list is too long, the
+// newest ids are kept.
 //
-// Otherwise it is gathered from a file of events, each for instance with a user, an item and a
-// time. The sequence of an event consists of the ids in column Of of earlier events with the same
-// id in column By. Events are sorted by the schema's time column; without one, or at equal times,
-// they keep the order of the file. A store gathers them anew from all of its files. If the label is
-// boolean, only events with the label true count, so that a history contains what was bought and
-// not what was merely shown. An event without a value for By has no history, and one without a
-// value for Of is in none.
+// Otherwise the sequence is a history, which is built ("gathered") from a file of events, each with
+// a user, an item and a time, for example. An event's history consists of the ids in column Of of
+// the earlier events that have the same id in column By. Events are sorted by the schema's time
+// column. Without a time column, or at equal times, they stay in file order. A store rebuilds the
+// histories across all of its files. If the label is boolean, only events whose label is true
+// count, so that a history contains what was bought and not what was merely shown. An event without
+// a value for By has no history, and an event without a value for Of is not added to any history.
 
-// checkSequences checks sequences against the columns that they are gathered from.
+// checkSequences validates each derived column against its source columns, and checks that there is
+// at most one time column.
 func (s *Schema) checkSequences() error {
 	times := 0
 	for i := range s.Columns {
@@ -37,7 +38,7 @@ func (s *Schema) checkSequences() error {
 		}
 	}
 	if times > 1 {
-		return setting.Errorf("columns", ": %d time columns, want at most one", times)
+		return setting.Errorf("columns", ": found %d time columns; expected at most one", times)
 	}
 	return nil
 }
@@ -52,29 +53,33 @@ func (s *Schema) checkSequence(c *Column) error {
 	of, by := s.column(c.Of), s.column(c.By)
 	switch {
 	case of < 0 || s.Columns[of].Kind != ID:
-		return fmt.Errorf("of %q is not an id column", c.Of)
+		return fmt.Errorf("of is %q; expected the name of an id column", c.Of)
 	case c.By == "":
-		return errors.New("by is missing: the id column that says whose history it is")
+		return errors.New("by is missing; set it to the id column that identifies the user of " +
+			"each history")
 	case by < 0 || s.Columns[by].Kind != ID || by == of:
-		return fmt.Errorf("by %q is not another id column", c.By)
+		return fmt.Errorf("by is %q; expected the name of an id column other than the source column",
+			c.By)
 	case s.Columns[of].Min < 1 || s.Columns[of].Max > c.Max:
-		return fmt.Errorf("of %q has ids from %v to %v, want them from 1 to max, %v", c.Of,
+		return fmt.Errorf("source column %q has ids from %v to %v; they must be between 1 and this "+
+			"column's max, %v", c.Of,
 			s.Columns[of].Min, s.Columns[of].Max, c.Max)
 	case c.Required:
-		return errors.New("a gathered sequence cannot be required, because the first one is empty")
+		return errors.New("a history cannot be required, because each user's first row has an " +
+			"empty history")
 	}
 	return nil
 }
 
-// maxGathered is the largest number of values in all rows that are held to gather sequences: 256
-// MiB.
+// maxGathered is the maximum number of row values held in memory to build histories (256 MiB).
 const maxGathered = 1 << 25
 
-// Gathering holds the rows of a file until the last is read.
+// Gathering buffers the rows of a file in order to build their histories once the whole file has
+// been read.
 type Gathering struct {
 	schema *Schema
 	places []int
-	values int // number of values in all rows held
+	values int // total number of values in the buffered rows
 	events []event
 }
 
@@ -83,10 +88,10 @@ type event struct {
 	row  Row
 }
 
-// gathered reports whether the column is a sequence that is gathered from earlier rows.
+// gathered reports whether the column is a history: a sequence that is built from earlier rows.
 func (c *Column) gathered() bool { return c.Kind == Sequence && c.Of != "" }
 
-// NewGathering returns nil if the schema gathers nothing.
+// NewGathering returns an empty Gathering, or nil if the schema has no history columns.
 func NewGathering(s *Schema) *Gathering {
 	if !slices.ContainsFunc(s.Columns, func(c Column) bool { return c.gathered() }) {
 		return nil
@@ -94,12 +99,13 @@ func NewGathering(s *Schema) *Gathering {
 	return &Gathering{schema: s, places: s.places()}
 }
 
-// Gathers reports whether the schema has sequences that are gathered from earlier rows.
+// Gathers reports whether the schema has history columns: sequences that are built from earlier
+// rows.
 func (s *Schema) Gathers() bool { return NewGathering(s) != nil }
 
-// Gather gathers the sequences of rows from several files anew, as if these were one file in which
-// the rows have this order. It writes into the rows. A sequence that is longer already, because
-// somebody asked for a prediction with it, stays.
+// Gather rebuilds the histories of rows from several files in place, as if they came from one file
+// in this order. If a row already has a longer history, because it was supplied in a prediction
+// request, that history is kept.
 func (s *Schema) Gather(rows []Row) {
 	g := NewGathering(s)
 	if g == nil {
@@ -108,19 +114,20 @@ func (s *Schema) Gather(rows []Row) {
 	for _, row := range rows {
 		g.events = append(g.events, event{row: row})
 	}
-	_ = g.Each(func(int, Row) error { return nil }) // fails only if the function does
+	_ = g.Each(func(int, Row) error { return nil }) // fails only if the callback fails
 }
 
-// Add holds a row.
+// Add buffers a row. It returns an error if the memory limit is exceeded.
 func (g *Gathering) Add(line int, row Row) error {
 	if g.values += len(row); g.values > maxGathered {
-		return fmt.Errorf("line %d: to gather sequences, all rows of a file are held in memory, at most %d values; divide the file", line, maxGathered)
+		return fmt.Errorf("line %d: the file is too large for building histories, which holds all rows "+
+			"in memory (at most %d values); split the file", line, maxGathered)
 	}
 	g.events = append(g.events, event{line, row})
 	return nil
 }
 
-// Each calls do for every row with its sequences, sorted by time.
+// Each fills in the history of every row and calls do for it, in time order.
 func (g *Gathering) Each(do func(line int, row Row) error) error {
 	if at := g.time(); at >= 0 {
 		slices.SortStableFunc(g.events, func(a, b event) int { return cmp.Compare(a.row[at], b.row[at]) })
@@ -139,7 +146,8 @@ func (g *Gathering) Each(do func(line int, row Row) error) error {
 	return nil
 }
 
-// time returns the index of the time in a row, or -1. A missing time is NaN, which sorts first.
+// time returns the offset of the time column in a row, or -1 if there is none. A missing time is
+// NaN, which sorts first.
 func (g *Gathering) time() int {
 	for i := range g.schema.Columns {
 		if g.schema.Columns[i].Kind == Time {
@@ -149,7 +157,8 @@ func (g *Gathering) time() int {
 	return -1
 }
 
-// gather writes the history so far into column i of the row, and adds the row to the history.
+// gather writes the current history to column i of the row, and then appends the row's id to that
+// history.
 func (g *Gathering) gather(i int, histories *map[float64][]float64, row Row) {
 	c := &g.schema.Columns[i]
 	by, of := row[g.places[g.schema.column(c.By)]], row[g.places[g.schema.column(c.Of)]]
@@ -161,7 +170,8 @@ func (g *Gathering) gather(i int, histories *map[float64][]float64, row Row) {
 	}
 	old := (*histories)[by]
 	into := row[g.places[i]:g.places[i+1]]
-	if empty := len(into) - len(old); empty == 0 || into[empty-1] == 0 { // else the caller knew more
+	// otherwise keep the longer history
+	if empty := len(into) - len(old); empty == 0 || into[empty-1] == 0 {
 		copy(into[empty:], old)
 	}
 	label := g.schema.label()
@@ -174,7 +184,7 @@ func (g *Gathering) gather(i int, histories *map[float64][]float64, row Row) {
 	}
 }
 
-// parseSequence reads ids that are separated by blanks.
+// parseSequence parses a whitespace-separated list of ids.
 func (c *Column) parseSequence(text string, into []float64) error {
 	fields := strings.Fields(text)
 	ids := make([]float64, len(fields))
@@ -186,10 +196,10 @@ func (c *Column) parseSequence(text string, into []float64) error {
 	return c.newest(ids, into)
 }
 
-// ids reads a list of numbers.
+// ids converts a JSON list of numbers to a sequence.
 func (c *Column) ids(list []any, into []float64) error {
 	if c.Kind != Sequence {
-		return fmt.Errorf("a list for a %s column", c.Kind)
+		return fmt.Errorf("a list is not valid for a column of kind %s", c.Kind)
 	}
 	ids := make([]float64, len(list))
 	for i, v := range list {
@@ -202,7 +212,8 @@ func (c *Column) ids(list []any, into []float64) error {
 	return c.newest(ids, into)
 }
 
-// newest writes the newest ids to the end of into.
+// newest validates the ids and writes the newest ones to the end of into, padded with leading
+// zeros.
 func (c *Column) newest(ids, into []float64) error {
 	if len(ids) == 0 {
 		return c.none(into)

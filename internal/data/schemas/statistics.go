@@ -10,18 +10,23 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// StatGrid is the fixed-point unit of statistics: a value is scaled to [0, 1] by its column's range
-// and counted in units of 2^-22. Sums and sums of squares over 2^20 rows then stay below 2^43 and
-// add up exactly over any number of nodes.
+// StatGrid is the fixed-point scale of statistics: a value is scaled to [0, 1] by its column's
+// range and stored in units of 2^-22. Sums and sums of squares over 2^20 rows then stay below 2^43,
+// and can be added exactly across any number of nodes.
 const StatGrid = 1 << 22
 
-// StatLen is the number of integers in a node's statistics. For each column except the label, in
-// order, these are: four for a numeric column (count, count at the minimum, sum, sum of squares),
-// one for each category, two for a boolean (count, ones), and none for ids and times, which are not
-// standardised. A text with an encoder has a count and a vector, which Collect leaves 0.
-// Last come those of the label if it is numeric or boolean, or else its count.
-// Piecewise inputs and bins add the counts of a category label's classes, and a histogram
-// of each number.
+// StatLen returns the number of integers in a node's statistics. Each column except the label
+// contributes, in order:
+//
+//   - numeric: four (count, count at the minimum, sum, sum of squares)
+//   - category: one count per category
+//   - boolean: two (count, count of true)
+//   - text with an encoder: a count and a vector, which Collect leaves at 0
+//   - ids and times: none, because they are not standardised
+//
+// The label's statistics follow if it is numeric or boolean; otherwise only its count follows. With
+// piecewise inputs or bins, there are also the class counts of a category label and a histogram of
+// each numeric column.
 func (s *Schema) StatLen() int { return s.standardLen() + s.classLen() + s.histogramsLen() }
 
 func (s *Schema) standardLen() int {
@@ -48,7 +53,7 @@ func (c *Column) statLen() int {
 	return 0
 }
 
-// labelLen is the number of integers for the label.
+// labelLen returns the number of integers in the label's statistics.
 func (s *Schema) labelLen() int {
 	switch c := &s.Columns[s.label()]; c.Kind {
 	case Boolean, Numeric:
@@ -104,32 +109,32 @@ func (c *Column) collect(sums []int64, x float64) {
 	}
 }
 
-// Statistics holds federated sums and what follows from them: how each column is standardised, and
-// how synthetic rows are drawn.
+// Statistics holds column statistics summed over the nodes, and the parameters derived from them
+// for standardising columns and for generating synthetic rows.
 type Statistics struct {
 	schema      *Schema
-	sums        []int64 // without histograms
+	sums        []int64 // the summed statistics, without histograms
 	rows        int64
 	columns     []columnStats
 	labelShares []float64
-	target      columnStats // of a numeric label
+	target      columnStats // statistics of the label, if it is numeric
 }
 
 type columnStats struct {
 	low, span float64   // numeric: start and width of the transformed range
-	mean, std float64   // numeric: of the scaled value
-	zeros     float64   // numeric: share of values at the minimum
-	midMean   float64   // numeric: mean and deviation of the values above the minimum
+	mean, std float64   // numeric: mean and standard deviation of the value scaled to [0, 1]
+	zeros     float64   // numeric: fraction of values at the minimum
+	midMean   float64   // numeric: mean and standard deviation of the values above the minimum
 	midStd    float64   //
-	shares    []float64 // category: share of each; boolean: share of true
-	pixel     bool      // numeric: not standardised, as a pixel of an image
+	shares    []float64 // category: fraction of each category; boolean: fraction of true
+	pixel     bool      // numeric: whether this is an image pixel, which is not standardised
 	values    int64     // number of rows in which the value is not missing
-	pieces    *Pieces   // numeric: nil for standard inputs
-	centre    []float32 // text with an encoder: the mean of its features; nil if they are not centred
-	gap       *float32  // raw inputs: what the model takes for a missing value; nil for the stand-in
+	pieces    *Pieces   // numeric: the quantile bins or ramps; nil for standard inputs
+	centre    []float32 // text with an encoder: the mean embedding; nil if there is no centring
+	gap       *float32  // raw inputs: the model's own fill value; nil means use standIn
 }
 
-// maxStatRows is the largest number of rows in statistics. Every sum then stays below 2^62.
+// maxStatRows is the maximum number of rows in statistics. It keeps every sum below 2^62.
 const maxStatRows = 1 << 40
 
 func NewStatistics(s *Schema, sums []int64) (*Statistics, error) {
@@ -149,12 +154,13 @@ func NewStatistics(s *Schema, sums []int64) (*Statistics, error) {
 
 func (s *Schema) checkLen(sums []int64, want int) error {
 	if len(sums) != want {
-		return fmt.Errorf("statistics of schema %s: %d sums, want %d", s.Name, len(sums), want)
+		return fmt.Errorf("statistics of schema %s: got %d sums; expected %d", s.Name, len(sums), want)
 	}
 	return nil
 }
 
-// fromSums returns the statistics for the sums before the histograms. They have no pieces yet.
+// fromSums builds statistics from the sums that precede the histograms. The caller must add the
+// Pieces.
 func fromSums(s *Schema, sums []int64) (_ *Statistics, err error) {
 	t := &Statistics{schema: s, sums: slices.Clone(sums)}
 	sums, classes := sums[:s.standardLen()], sums[s.standardLen():]
@@ -164,11 +170,11 @@ func fromSums(s *Schema, sums []int64) (_ *Statistics, err error) {
 		ones = label[1]
 	}
 	if rows <= 0 || rows > maxStatRows {
-		return nil, fmt.Errorf("statistics of schema %s: %d rows, want 1 to %d",
+		return nil, fmt.Errorf("statistics of schema %s: got %d rows; expected 1 to %d",
 			s.Name, rows, int64(maxStatRows))
 	}
 	if ones < 0 || ones > rows {
-		return nil, fmt.Errorf("statistics of schema %s: %d of %d labels are positive",
+		return nil, fmt.Errorf("statistics of schema %s: %d positive labels are impossible for %d rows",
 			s.Name, ones, rows)
 	}
 	switch t.rows = rows; s.LabelColumn().Kind {
@@ -205,7 +211,8 @@ func fromSums(s *Schema, sums []int64) (_ *Statistics, err error) {
 	return t, nil
 }
 
-// standard returns a column's statistics, and how its numbers are standardised.
+// standard validates a column's sums and returns its statistics, including the parameters for
+// standardising a numeric column.
 func (c *Column) standard(sums []int64, rows int64) (columnStats, error) {
 	cs, err := c.statistics(sums, rows)
 	if c.Kind == Numeric {
@@ -221,7 +228,7 @@ func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
 	}
 	for i, v := range sums {
 		if v < 0 || v > rows*StatGrid || (c.Kind != Numeric || i < 2) && v > rows {
-			return columnStats{}, fmt.Errorf("sum %d is %d over %d rows", i, v, rows)
+			return columnStats{}, fmt.Errorf("sum %d is %d, which is impossible for %d rows", i, v, rows)
 		}
 	}
 	switch c.Kind {
@@ -238,7 +245,8 @@ func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
 			total += v
 		}
 		if total > rows {
-			return columnStats{}, fmt.Errorf("%d categories over %d rows", total, rows)
+			return columnStats{}, fmt.Errorf("the category counts add up to %d, but there are only %d rows",
+				total, rows)
 		}
 		cs := columnStats{shares: make([]float64, len(sums)), values: total}
 		for i, v := range sums {
@@ -247,35 +255,38 @@ func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
 		return cs, nil
 	}
 	if sums[1] > sums[0] {
-		return columnStats{}, fmt.Errorf("%d of %d values are true", sums[1], sums[0])
+		return columnStats{}, fmt.Errorf("%d values are true, but there are only %d values",
+			sums[1], sums[0])
 	}
 	return columnStats{values: sums[0],
 		shares: []float64{float64(sums[1]) / float64(max(sums[0], 1))}}, nil
 }
 
-// checkNumeric checks the sums against each other: values at the minimum add nothing, others at
-// most StatGrid, and v² ≤ v in [0, 1] even after rounding.
+// checkNumeric checks that the sums of a numeric column are consistent. Values at the minimum
+// contribute 0 to the sum, other values contribute at most StatGrid, and v² ≤ v holds in [0, 1]
+// even after rounding.
 func checkNumeric(sums []int64) error {
 	count, atMin, sum, squares := sums[0], sums[1], sums[2], sums[3]
 	switch {
 	case atMin > count:
-		return fmt.Errorf("%d of %d values are at the minimum", atMin, count)
+		return fmt.Errorf("%d values are at the minimum, but there are only %d values", atMin, count)
 	case sum > (count-atMin)*StatGrid:
 		return fmt.Errorf("sum %d is too large for %d values above the minimum", sum, count-atMin)
 	case squares > sum:
-		return fmt.Errorf("sum of squares %d is above the sum %d", squares, sum)
+		return fmt.Errorf("the sum of squares %d exceeds the sum %d", squares, sum)
 	}
 	return nil
 }
 
-// resolution is the smallest variance that the grid can represent. A value and its square are each
-// off by at most half a unit, so the variance is off by at most 1.5 units: 0.5 from the square and
-// 2·mean·0.5 ≤ 1 from the mean.
+// resolution is the smallest variance that the fixed-point sums can represent. A value and its
+// square are each off by at most half a unit, so the variance is off by at most 1.5 units: 0.5 from
+// the square and 2·mean·0.5 ≤ 1 from the mean.
 const resolution = 1.5 / StatGrid
 
-// numericStatistics returns the mean and deviation that standardise a column. If the variance is
-// below the resolution, a constant column gets the deviation 1, so that it standardises to zero. A
-// column with a far too wide range gets the smallest deviation that is not rounding noise.
+// numericStatistics computes the mean and standard deviation for standardising a column. If the
+// variance is below the resolution, there are two cases. A constant column gets a standard
+// deviation of 1, so that it standardises to zero. A column whose declared range is far too wide
+// gets the smallest standard deviation that is not rounding noise.
 func numericStatistics(sums []int64) columnStats {
 	n := float64(max(sums[0], 1))
 	above := float64(max(sums[0]-sums[1], 1))
@@ -294,9 +305,10 @@ func numericStatistics(sums []int64) columnStats {
 // Schema returns the schema that the statistics belong to.
 func (t *Statistics) Schema() *Schema { return t.schema }
 
-// Encode returns the canonical encoding: the sums. For other inputs than the standard ones it has
-// version 2, names them, and has the edges of bins or ramps in place of the histograms. Version 3
-// adds a model's own values for gaps.
+// Encode returns the canonical encoding of the statistics. Version 1, for standard inputs, holds
+// only the sums. Version 2, for other inputs, adds the name of the inputs and the edges of the bins
+// or ramps, which replace the histograms. Version 3 adds a model's own fill values for missing
+// inputs.
 func (t *Statistics) Encode() []byte {
 	var w canon.Writer
 	switch {
@@ -318,7 +330,8 @@ func (t *Statistics) Encode() []byte {
 	return w.Buf
 }
 
-// DecodeStatistics reads what Encode wrote for the same schema, with any inputs.
+// DecodeStatistics decodes the output of [Statistics.Encode] for the same schema. The result uses
+// the inputs named in the encoding, regardless of the inputs of s.
 func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	r, inputs := canon.NewReader(b), ""
 	v := r.Uint()
@@ -326,14 +339,15 @@ func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	case v == 2 || v == 3:
 		inputs = r.String()
 		if inputs == "" || inputs == InputsStandard {
-			r.Fail("version 2 with standard inputs")
+			r.Fail("version 2 is not valid for standard inputs")
 		}
 	case v != 1 && r.Err() == nil:
-		return nil, fmt.Errorf("decode statistics: version %d is not known", v)
+		return nil, fmt.Errorf("decode statistics: unknown version %d", v)
 	}
 	s, err := s.WithInputs(inputs)
 	if err != nil {
-		return nil, fmt.Errorf("decode statistics: %v", err) // it is not about a key of a file
+		// %v, so that it is not reported as a bad setting
+		return nil, fmt.Errorf("decode statistics: %v", err)
 	}
 	var sums []int64
 	for n := r.Len(1); len(sums) < n && r.Err() == nil; {
@@ -359,14 +373,15 @@ func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	return t, nil
 }
 
-// Features writes the row's features to x, of length Schema.Features: numeric columns are
-// standardised over the federation, categories are one-hot, booleans are 0 or 1, and ids are whole
-// numbers for an embedding. A missing number becomes the mean; a missing category, boolean or id
-// becomes 0. Times are left out. Schema.WithInputs chooses other features.
+// Features writes the row's features to x, which must have length Schema.Features. Numeric columns
+// are standardised with the federation's statistics, categories are one-hot encoded, booleans are 0
+// or 1, and ids are integer indices into an embedding. A missing number becomes the mean, and a
+// missing category, boolean or id becomes 0. Times are omitted. Schema.WithInputs selects other
+// encodings.
 func (t *Statistics) Features(row Row, x []float32) { t.RowFeatures([]Row{row}, x) }
 
-// RowFeatures writes the features of all rows to x, one row after the other. It works column by
-// column, which is several times as fast for many rows.
+// RowFeatures writes the features of all rows to x in row-major order. It processes one column at a
+// time, which is several times faster for many rows.
 func (t *Statistics) RowFeatures(rows []Row, x []float32) {
 	clear(x)
 	width := t.schema.Features()
@@ -375,7 +390,8 @@ func (t *Statistics) RowFeatures(rows []Row, x []float32) {
 	}
 }
 
-// chunkRows is how many rows stay in the processor's cache while their columns are read.
+// chunkRows is the number of rows processed together. It is small enough for them to stay in the
+// CPU cache.
 const chunkRows = 128
 
 func (t *Statistics) chunkFeatures(rows []Row, x []float32, width int) {
@@ -402,16 +418,16 @@ func (t *Statistics) chunkFeatures(rows []Row, x []float32, width int) {
 	}
 }
 
-// Standardisation returns how Features standardises numeric column i: (t(x) - shift)·scale, with
-// t(x) = log(1+x) if it has a long tail.
+// Standardisation returns the parameters with which Features standardises numeric column i. The
+// feature is (t(x) - shift)·scale, where t(x) is log(1+x) for a LongTail column and x otherwise.
 func (t *Statistics) Standardisation(i int) (shift, scale float64) {
 	c, cs := &t.schema.Columns[i], t.columns[i]
 	low, width := c.transform(c.Min), c.transform(c.Max)-c.transform(c.Min)
 	return low + cs.mean*width, 1 / (width * cs.std)
 }
 
-// features writes a column's features to x, in which rows are width apart. from is the index of its
-// first value in a row.
+// features writes one column's features for all rows to x, whose row stride is width. The column's
+// values are row[from:from+n].
 func (cs *columnStats) features(c *Column, rows []Row, from, n int, x []float32, width int) {
 	switch c.Kind {
 	case Image:
@@ -423,7 +439,7 @@ func (cs *columnStats) features(c *Column, rows []Row, from, n int, x []float32,
 			}
 		}
 	case Numeric:
-		if cs.pixel { // the same bits as in data sets of images
+		if cs.pixel { // bit-identical to the features of image data sets
 			share := float32(1 / cs.span)
 			for k, row := range rows {
 				if v := row[from]; !math.IsNaN(v) {
@@ -452,8 +468,8 @@ func (cs *columnStats) features(c *Column, rows []Row, from, n int, x []float32,
 	}
 }
 
-// Matrix returns the features of all rows, one row after the other, and their labels. Numeric
-// labels are standardised like columns.
+// Matrix returns the features of all rows in row-major order, and their labels. Numeric labels are
+// standardised like numeric features.
 func (t *Statistics) Matrix(rows []Row) (x, y []float32) {
 	n := t.schema.Features()
 	x, y = make([]float32, len(rows)*n), make([]float32, len(rows))
@@ -462,7 +478,7 @@ func (t *Statistics) Matrix(rows []Row) (x, y []float32) {
 	return x, y
 }
 
-// RowLabels writes the label of each row to y, as Matrix returns them.
+// RowLabels writes the label of each row to y, encoded as in Matrix.
 func (t *Statistics) RowLabels(rows []Row, y []float32) {
 	label, place := TargetOf(t.schema), t.schema.labelPlace()
 	if label.Kind == Numeric {
@@ -475,14 +491,16 @@ func (t *Statistics) RowLabels(rows []Row, y []float32) {
 	}
 }
 
-// TargetScale returns how Value scales a standardised label: y·scale + shift, before the inverse of
-// log(1+x) if it has a long tail and the inputs are not raw.
+// TargetScale returns the parameters with which Value undoes the standardisation of a label:
+// y·scale + shift. For a LongTail label, Value then applies the inverse of log(1+x), unless the
+// inputs are raw.
 func (t *Statistics) TargetScale() (shift, scale float64) {
 	cs := &t.target
 	return cs.low + float64(cs.mean*cs.span), cs.std * cs.span
 }
 
-// Value turns a standardised numeric label back into a number of the label's range.
+// Value converts a standardised numeric label back to its original scale, clamped to the label's
+// range.
 func (t *Statistics) Value(y float32) float64 {
 	c := TargetOf(t.schema)
 	shift, scale := t.TargetScale()
@@ -493,16 +511,18 @@ func (t *Statistics) Value(y float32) float64 {
 	return min(max(x, c.Min), c.Max)
 }
 
-// Synthetic draws n rows of features from the columns' marginal distributions, independently of
-// each other. A number is at its minimum with the observed share, and otherwise normal with the
-// mean and deviation of the other values, within its range. Categories and booleans follow their
-// shares. Ids, for which there are no sums, are uniform, each place of a text or sequence
-// separately. With piecewise inputs and bins, numbers follow their quantiles, and values
-// may be missing. Only the federated sums enter, and no private row.
+// Synthetic draws n rows of features, sampling each column independently from its marginal
+// distribution. It uses only the federated sums, never a private row.
 //
-// Cutting the normal distribution at the ends of the range changes the moments of a skewed column a
-// little: in the built-in data by a tenth of a deviation for the two rates, and by less for all
-// others. A Beta distribution with the exact moments did not improve students.
+// A number is at its minimum with the observed probability. Otherwise it is drawn from a normal
+// distribution with the mean and standard deviation of the other values, and clamped to its range.
+// Categories and booleans follow their observed frequencies. Ids have no statistics and are drawn
+// uniformly, independently for each position of a text or sequence. With piecewise inputs or bins,
+// numbers follow their quantiles, and values may be missing.
+//
+// Clamping the normal distribution slightly changes the moments of a skewed column: in the built-in
+// data, by a tenth of a standard deviation for the two rate columns and by less for all others. A
+// Beta distribution with the exact moments did not improve distilled students.
 func (t *Statistics) Synthetic(n int, seed uint64) []float32 {
 	rng := rand.New(rand.NewPCG(seed, 0x73796e7468))
 	width := t.schema.Features()

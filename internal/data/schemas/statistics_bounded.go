@@ -8,15 +8,17 @@ import (
 	"choir.example/model/codec"
 )
 
-// Bounded are statistics that one unit, a row or all rows of a user, can move only so far. So noise
-// can hide the unit. They have the layout of Collect, but count missing values in place of present
-// ones, and all are in units of 1/boundedGrid.
+// Bounded holds statistics with bounded sensitivity for differential privacy: one privacy unit (a
+// row, or all rows of a user) can change them only by a limited amount, which noise can then hide.
+// The sums have the same layout as those of Collect, but count missing values instead of present
+// ones. All sums are in units of 1/boundedGrid.
 type Bounded struct {
 	Sums            []int64
-	Moments, Shares BoundedPart // all other sums are 0
+	Moments, Shares BoundedPart // sums that are in neither part are 0
 }
 
-// BoundedPart names some of the sums, and the largest L2 norm of what a unit adds to them.
+// BoundedPart describes a subset of the sums. Places holds their indices, and Norm is the maximum
+// L2 norm of one privacy unit's contribution to them.
 type BoundedPart struct {
 	Places []int
 	Norm   float64
@@ -24,12 +26,13 @@ type BoundedPart struct {
 
 const (
 	boundedGrid = mechanism.StatisticsGrid
-	// minDeviation of a column, as a share of its range. Noise can make a variance vanish, and
-	// features would then be huge.
+	// minDeviation is the lower bound on a column's standard deviation, as a fraction of its range.
+	// Noise could otherwise reduce a variance to zero, which would make the standardised features
+	// huge.
 	minDeviation = .03
 )
 
-// eachStat calls do for each column with statistics, with the place of its first sum.
+// eachStat calls do for each column that has statistics, with the index of the column's first sum.
 func (s *Schema) eachStat(do func(c *Column, at int)) {
 	at := 0
 	for i := range s.Columns {
@@ -43,8 +46,8 @@ func (s *Schema) eachStat(do func(c *Column, at int)) {
 	}
 }
 
-// Users returns the rows of each value of an id column, in the order of their first rows. It is nil
-// if the name is empty.
+// Users groups the row indices by the value of an id column. The groups are in order of first
+// occurrence. It returns nil if column is empty.
 func (s *Schema) Users(rows []Row, column string) [][]int32 {
 	if column == "" {
 		return nil
@@ -81,10 +84,10 @@ func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 			}
 		}
 	})
-	// Few numbers lie near the top of their range, so clipping them costs less than more noise would.
-	// Of a column's shares a row has at most one.
+	// Few numbers are near the top of their range, so clipping the moments costs less accuracy than
+	// more noise would. In Shares, a row contributes at most 1 per column.
 	norm := max(1.5, math.Sqrt(moments)/3)
-	if vectors > 0 { // each has the length 1
+	if vectors > 0 { // each embedding has unit length
 		norm = math.Sqrt(vectors + min(moments, 1)*norm*norm)
 	}
 	b.Moments.Norm = boundedGrid * norm
@@ -113,8 +116,8 @@ func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	return b
 }
 
-// add adds a part of one unit's sums, in which one stands for 1. It clips integers, so the bound is
-// exact.
+// add clips one privacy unit's contribution to a part of the sums and adds it. The unit's sums are
+// divided by the parameter named one. Clipping is done on integers, so the bound holds exactly.
 func (b *Bounded) add(part BoundedPart, sums []int64, one int64) {
 	q := make([]int32, len(part.Places))
 	for k, at := range part.Places {
@@ -128,7 +131,8 @@ func (b *Bounded) add(part BoundedPart, sums []int64, one int64) {
 
 func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, error) {
 	if len(noised) != s.StatLen() || units < 1 {
-		return nil, fmt.Errorf("statistics of schema %s: %d sums of %d units, want %d of at least 1",
+		return nil, fmt.Errorf("statistics of schema %s: got %d sums over %d privacy units; expected "+
+			"%d sums over at least 1 unit",
 			s.Name, len(noised), units, s.StatLen())
 	}
 	sums := make([]int64, len(noised))
@@ -160,7 +164,8 @@ func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, erro
 	return NewStatistics(s, sums)
 }
 
-// nearestMoments completes the sums of a numeric column, whose counts are there.
+// nearestMoments sets the sum and sum of squares of a numeric column to the nearest feasible values
+// to the noisy ones. The counts in sums must already be set.
 func nearestMoments(sums []int64, sum, squares float64) {
 	const minVariance = minDeviation * minDeviation
 	n := float64(sums[0])

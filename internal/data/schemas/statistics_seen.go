@@ -2,27 +2,29 @@ package schemas
 
 import "slices"
 
-// Seen is what statistics know of one column.
+// Seen summarises the distribution of one column, as recorded in the statistics.
 type Seen struct {
-	Values int64 // rows in which it has a value; 0 for kinds without sums, such as ids
-	// Shares of each category, or of false and true, among the values. They are nil for other
-	// kinds, and for a label's categories under standard inputs.
+	Values int64 // number of non-missing values; 0 for kinds without statistics, such as ids
+	// Shares holds the fraction of the values in each category, or the fractions of false and true.
+	// It is nil for other kinds, and for a category label with standard inputs.
 	Shares []float64
 
-	// The other fields are for numbers. Mean and Variance are taken after log(1+x) for a long tail.
-	// The grid of the sums leaves them uncertain by Grain and Blur.
+	// The remaining fields apply to numeric columns. For a LongTail column, Mean and Variance are
+	// those of log(1+x). Grain and Blur are the fixed-point rounding errors of Mean and Variance
+	// respectively.
 	Mean, Variance, Grain, Blur float64
-	AtMin                       float64 // share of the values that are the column's minimum
-	// Quantiles are nil unless the inputs are piecewise or bins. Models do not tell values apart
-	// that lie beyond the first or the last.
+	AtMin                       float64 // fraction of the values that equal the column's minimum
+	// Quantiles is nil unless the inputs are piecewise or bins. Models cannot distinguish values
+	// below the first quantile, or values above the last.
 	Quantiles []Quantile
 }
 
-// Quantile is an edge of a bin or ramp, with the shares of the values that are at it, and between
-// it and the next. The first also stands for the values below it.
+// Quantile describes the edge of a bin or ramp. At is the fraction of values equal to Value, and
+// Above is the fraction between Value and the next edge. For the first edge, At includes smaller
+// values.
 type Quantile struct{ Value, At, Above float64 }
 
-// Seen returns what the statistics know of the column with an index in their schema.
+// Seen returns a summary of the distribution of column i of the schema.
 func (t *Statistics) Seen(i int) Seen {
 	c, cs := &t.schema.Columns[i], t.columns[i]
 	sums := t.sums[t.schema.standardLen()-t.schema.labelLen():]
@@ -48,7 +50,7 @@ func (t *Statistics) Seen(i int) Seen {
 	return Seen{Values: cs.values, Shares: slices.Clone(cs.shares)}
 }
 
-// seenIn reads the four sums of a number.
+// seenIn computes the summary of a numeric column from its four sums.
 func (c *Column) seenIn(sums []int64) Seen {
 	low, n := c.transform(c.Min), float64(max(sums[0], 1))
 	span := c.transform(c.Max) - low
@@ -58,7 +60,7 @@ func (c *Column) seenIn(sums []int64) Seen {
 		Grain:    span / StatGrid, Blur: resolution * span * span}
 }
 
-// quantiles is nil if p is.
+// quantiles returns the edges as Quantiles. It returns nil if p is nil.
 func (p *Pieces) quantiles() (all []Quantile) {
 	for k := 0; p != nil && k < len(p.Edges); k++ {
 		all = append(all, Quantile{p.Origin + float64(p.Edges[k]), float64(p.shares[2*k]),

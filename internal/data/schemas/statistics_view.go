@@ -9,10 +9,10 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// The statistics of a view have more sums behind the standard ones: the count of each class of a
-// category label, and a histogram of each number.
+// With piecewise inputs or bins, the standard sums are followed by the class counts of a category
+// label and a histogram of each numeric column.
 
-// classLen is the number of counts of classes.
+// classLen returns the number of class counts in the statistics.
 func (s *Schema) classLen() int {
 	if label := s.LabelColumn(); s.view.cuts() && label.Kind == Category {
 		return len(label.Categories)
@@ -20,7 +20,7 @@ func (s *Schema) classLen() int {
 	return 0
 }
 
-// histogramsLen is the number of counts in all histograms.
+// histogramsLen returns the total number of counters in all histograms.
 func (s *Schema) histogramsLen() int {
 	if !s.view.cuts() {
 		return 0
@@ -28,7 +28,7 @@ func (s *Schema) histogramsLen() int {
 	return s.numbers() * histogramLen
 }
 
-// collectView adds rows to the sums behind the standard ones.
+// collectView adds the rows to the class counts and histograms in sums.
 func (s *Schema) collectView(sums []int64, rows []Row) {
 	places, classes := s.places(), s.classLen()
 	label := places[s.label()]
@@ -52,23 +52,23 @@ func (s *Schema) collectView(sums []int64, rows []Row) {
 	}
 }
 
-// setClasses checks the counts of a category label's classes, and keeps their shares.
+// setClasses validates the label's class counts and stores them as fractions.
 func (t *Statistics) setClasses(counts []int64) error {
 	var total int64
 	for _, n := range counts {
 		total += n
 		if n < 0 || n > t.rows {
-			return fmt.Errorf("a class has %d of %d rows", n, t.rows)
+			return fmt.Errorf("a class count of %d is impossible for %d rows", n, t.rows)
 		}
 		t.labelShares = append(t.labelShares, float64(n)/float64(t.rows))
 	}
 	if len(counts) > 0 && total != t.rows {
-		return fmt.Errorf("its classes have %d rows, want %d", total, t.rows)
+		return fmt.Errorf("the class counts add up to %d; expected %d", total, t.rows)
 	}
 	return nil
 }
 
-// cutColumns gives pieces to each column that needs them, in order.
+// cutColumns sets the Pieces of each column that needs them, calling next for each in column order.
 func (t *Statistics) cutColumns(next func(c *Column, values int64) (*Pieces, error)) error {
 	for i := range t.schema.Columns {
 		c, cs := &t.schema.Columns[i], &t.columns[i]
@@ -87,7 +87,7 @@ func (t *Statistics) cutColumns(next func(c *Column, values int64) (*Pieces, err
 	return nil
 }
 
-// cutAtQuantiles makes the pieces from the histograms.
+// cutAtQuantiles computes each numeric column's Pieces from its histogram.
 func (t *Statistics) cutAtQuantiles(histograms []int64) error {
 	v, numbers := t.schema.view, t.schema.numbers()
 	return t.cutColumns(func(c *Column, values int64) (*Pieces, error) {
@@ -107,7 +107,7 @@ func (t *Statistics) cutAtQuantiles(histograms []int64) error {
 	})
 }
 
-// lists returns what an encoding holds of pieces.
+// lists returns pointers to the fields of p that are serialised, in encoding order.
 func (p *Pieces) lists() []*[]float32 {
 	return []*[]float32{&p.Edges, &p.Centres, &p.Slopes, &p.shares}
 }
@@ -133,7 +133,7 @@ func (t *Statistics) readPieces(r *canon.Reader) error {
 			for range r.Len(1) {
 				bits := r.Uint()
 				if bits > math.MaxUint32 {
-					r.Fail("%d is no float32", bits)
+					r.Fail("%d is not a valid float32 bit pattern", bits)
 				}
 				*list = append(*list, math.Float32frombits(uint32(bits)))
 			}
@@ -149,25 +149,26 @@ func (t *Statistics) readPieces(r *canon.Reader) error {
 	})
 }
 
-// PiecesOf returns the pieces of column i, or nil if it has none. They must not be changed.
+// PiecesOf returns the Pieces of column i, or nil if it has none. The caller must not modify them.
 func PiecesOf(t *Statistics, i int) *Pieces { return t.columns[i].pieces }
 
-// WidthOf returns the number of a column's features.
+// WidthOf returns the number of features that a column has with the schema's inputs.
 func WidthOf(s *Schema, c *Column) int { return s.width(c) }
 
-// LabelShares returns the share of each class among the rows: of no and yes for a boolean label,
-// and of each category if the inputs are piecewise or bins. Otherwise it is nil.
+// LabelShares returns the fraction of rows in each label class: false and true for a boolean label,
+// or each category if the inputs are piecewise or bins. Otherwise it returns nil.
 func (t *Statistics) LabelShares() []float64 { return slices.Clone(t.labelShares) }
 
 // Rows returns the number of rows that the statistics sum over.
 func (t *Statistics) Rows() int64 { return t.rows }
 
-// changes reports whether a column has ramps, bins or the one-hot of such a view.
+// changes reports whether a piecewise or bins view encodes the column differently from standard
+// inputs.
 func (s *Schema) changes(c *Column) bool {
 	return s.hasQuantiles(c) || s.view.cuts() && c.choices() > 0
 }
 
-// viewFeatures is features for a column that the view changes.
+// viewFeatures is like features for a column that a piecewise or bins view encodes differently.
 func (cs *columnStats) viewFeatures(v view, rows []Row, from int, x []float32, width int) {
 	if cs.pieces != nil {
 		cs.pieces.writeRows(v, rows, from, x, width)
@@ -180,7 +181,7 @@ func (cs *columnStats) viewFeatures(v view, rows []Row, from int, x []float32, w
 	}
 }
 
-// choose writes the inputs for a boolean or the index of a category into zeros.
+// choose writes the model inputs for a boolean or category index i to x, which must be zeroed.
 func (v view) choose(i int, x []float32) {
 	if v.bins > 0 {
 		x[0] = float32(i + 1)
@@ -189,7 +190,8 @@ func (v view) choose(i int, x []float32) {
 	}
 }
 
-// viewDraw is draw for a column that the view changes. Values are missing as often as in the rows.
+// viewDraw is like draw for a column that a piecewise or bins view encodes differently. Values are
+// missing at the same rate as in the real rows.
 func (cs *columnStats) viewDraw(t *Statistics, c *Column, rng *rand.Rand, x []float32) {
 	v, missing := t.schema.view, rng.Int64N(t.rows) >= cs.values
 	switch {
@@ -205,7 +207,8 @@ func (cs *columnStats) viewDraw(t *Statistics, c *Column, rng *rand.Rand, x []fl
 	}
 }
 
-// drawChoice draws a boolean or the index of a category. It is -1 if rounding left no share for it.
+// drawChoice samples a boolean or a category index. It returns -1 if the probabilities add up to
+// less than 1, because of rounding, and the sample falls in the remainder.
 func (cs *columnStats) drawChoice(c *Column, rng *rand.Rand) int {
 	shares := cs.shares
 	if c.Kind == Boolean {

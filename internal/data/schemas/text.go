@@ -10,50 +10,58 @@ import (
 	"unicode/utf8"
 )
 
-// Tokeniser turns text into the ids of its n-grams without a vocabulary: every n-gram is hashed
-// into one of Buckets ids (Weinberger et al. 2009). So no words must be collected to agree on ids,
-// and rows contain numbers instead of words. This does not hide the words from somebody who guesses
-// and hashes them. The same text gives the same ids on every machine, except for characters that
-// Unicode has not yet assigned.
+// Tokeniser converts text to n-gram ids with the hashing trick: every n-gram is hashed to one of
+// Buckets ids (Weinberger et al. 2009). Nodes therefore need no shared vocabulary, and rows contain
+// numbers instead of words. This does not hide the words from somebody who guesses and hashes them.
+// The same text gives the same ids on every machine, except for characters that Unicode has not yet
+// assigned.
 //
 // Words are lower-cased rune by rune with unicode.ToLower, without other normalisation. A word is a
-// run of letters, marks and numbers. It includes an apostrophe between two of them, with ’ written
-// as '. Symbols such as £ or +, the sign %, and each rune of Han, Hiragana and Katakana are words
-// of their own. All other runes separate words.
+// run of letters, marks and numbers. An apostrophe between two such runes is part of the word, and
+// ’ is converted to '. Symbols such as £ or +, the sign %, and each rune of Han, Hiragana and
+// Katakana are words of their own. All other runes separate words.
 //
-// The n-grams are in this order, and those that exceed the available length are dropped: all words,
-// all pairs of neighbouring words, all triples; then for each word, written as <word>, its n-grams
-// of 3 to Characters characters, short ones first, without <word> itself (Bojanowski et al. 2017,
-// §3.2). The words of an n-gram are joined by a blank.
+// The n-grams are generated in the following order, and those that exceed the available length are
+// dropped: all words, all pairs of adjacent words, all triples, and then the character n-grams of
+// each word. These are taken from the string <word>, have 3 to Characters characters, shortest
+// first, and exclude <word> itself (Bojanowski et al. 2017, §3.2). The words of an n-gram are
+// joined by a space.
 //
-// The id of an n-gram is 1 + ⌊h · Buckets / 2^64⌋. Here h is 64-bit FNV-1a over the seed as 8
-// bytes, little-endian, one byte, 'w' for words or 'c' for characters, and the n-gram as UTF-8. It
-// is finished by h ^= h>>33, h *= 0xff51afd7ed558ccd, h ^= h>>33, h *= 0xc4ceb9fe1a85ec53, h ^=
-// h>>33, because the upper bits of FNV-1a alone depend too little on the last bytes. Id 0 means
-// none.
+// The id of an n-gram is 1 + ⌊h · Buckets / 2^64⌋, and id 0 is padding. Here h is the 64-bit FNV-1a
+// hash of the seed (8 bytes, little-endian), one byte ('w' for words or 'c' for characters) and the
+// n-gram in UTF-8. The upper bits of FNV-1a depend too little on the last bytes, so h is finalised
+// as follows:
+//
+//	h ^= h >> 33
+//	h *= 0xff51afd7ed558ccd
+//	h ^= h >> 33
+//	h *= 0xc4ceb9fe1a85ec53
+//	h ^= h >> 33
 type Tokeniser struct {
-	Buckets    int    // ids are 1 to Buckets, which is in [2, 2^24)
-	Words      int    // longest n-gram of words, 1 to 3; 0 for none
-	Characters int    // longest n-gram of characters, 3 to 6; 0 for none
-	Seed       uint64 // of the hash
+	Buckets    int    // number of hash buckets, in [2, 2^24); ids are 1 to Buckets
+	Words      int    // longest word n-gram, 1 to 3; 0 disables them
+	Characters int    // longest character n-gram, 3 to 6; 0 disables them
+	Seed       uint64 // seed of the hash
 }
 
-// Validate returns an error that names a field out of range.
+// Validate returns an error if a field is out of range.
 func (t Tokeniser) Validate() error {
 	switch {
 	case t.Buckets < 2 || t.Buckets > MaxID:
-		return fmt.Errorf("%d buckets, want 2 to %d", t.Buckets, MaxID)
+		return fmt.Errorf("buckets is %d; expected 2 to %d", t.Buckets, MaxID)
 	case t.Words < 0 || t.Words > 3:
-		return fmt.Errorf("words %d, want 0 to 3", t.Words)
+		return fmt.Errorf("words is %d; expected 0 to 3", t.Words)
 	case t.Characters != 0 && (t.Characters < 3 || t.Characters > 6):
-		return fmt.Errorf("characters %d, want 3 to 6, or 0 for none", t.Characters)
+		return fmt.Errorf("characters is %d; expected 3 to 6, or 0 to disable character n-grams",
+			t.Characters)
 	case t.Words == 0 && t.Characters == 0:
-		return errors.New("neither words nor characters are set")
+		return errors.New("at least one of words and characters must be set")
 	}
 	return nil
 }
 
-// IDs writes the first ids of the text to into, followed by zeros, and returns their number.
+// IDs writes up to len(into) n-gram ids of the text to into and pads the rest with zeros. It
+// returns the number of ids written.
 func (t Tokeniser) IDs(text string, into []float32) int {
 	n := 0
 	for id := range t.ids(text) {
@@ -91,7 +99,7 @@ func (t Tokeniser) ids(text string) iter.Seq[int] {
 	}
 }
 
-// id is the id of an n-gram.
+// id returns the id of an n-gram. what is 'w' for a word n-gram or 'c' for a character n-gram.
 func (t Tokeniser) id(what byte, parts ...string) int {
 	h := uint64(fnvOffset)
 	for i := range 8 {
@@ -164,7 +172,8 @@ func after(text string) rune {
 	return r
 }
 
-// characters returns the n-grams of 3 to limit runes of <word>, without the whole.
+// characters yields the character n-grams of "<word>" with 3 to limit runes, excluding the whole
+// string.
 func characters(word string, limit int) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		framed := []rune("<" + word + ">")
@@ -191,20 +200,20 @@ func (c *Column) validateText() error {
 	}
 	err := c.tokeniser().Validate()
 	if c.Length < 1 || c.Length > MaxLength {
-		err = fmt.Errorf("length %d, want 1 to %d", c.Length, MaxLength)
+		err = fmt.Errorf("length is %d; expected 1 to %d", c.Length, MaxLength)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; a usual text is {name: %s, kind: text, length: 64, buckets: 20000, "+
-			"words: 2, characters: 4}", err, Quoted(c.Name))
+		return fmt.Errorf("%w; a typical text column is {name: %s, kind: text, length: 64, buckets: "+
+			"20000, words: 2, characters: 4}", err, Quoted(c.Name))
 	}
 	return nil
 }
 
-// hash converts a text to ids. A text without a word counts as missing; where one is required,
-// predictions treat it like an unknown category.
+// hash converts a text to n-gram ids. A text without words counts as missing. In a required column,
+// predictions treat such a text like an unknown category.
 func (c *Column) hash(text string, into []float64) error {
 	if !utf8.ValidString(text) {
-		return errors.New("the text is not UTF-8")
+		return errors.New("the text is not valid UTF-8")
 	}
 	n := 0
 	for id := range c.tokeniser().ids(text) {
@@ -214,8 +223,8 @@ func (c *Column) hash(text string, into []float64) error {
 		into[n] = float64(id)
 		n++
 	}
-	if n == 0 && c.Required && strings.TrimSpace(text) != "" { // a customer may well type ???
-		return &unseenError{why: "the value is missing: " + Quoted(text) + " has no word",
+	if n == 0 && c.Required && strings.TrimSpace(text) != "" { // real input can be just "???"
+		return &unseenError{why: "the value is missing: " + Quoted(text) + " contains no words",
 			instead: []float64{}}
 	}
 	if n == 0 {

@@ -11,30 +11,34 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// A text column with Keep or an Encoder holds the text itself, as package textvalue lays it out.
-// With an Encoder its features are the text's vector. This package runs no encoder: whoever has one
-// puts vectors in place of the texts, before the rows become features.
+// A text column with Keep or an Encoder stores the text itself, in the layout defined by package
+// textvalue. With an Encoder, its features are the text's embedding vector. This package does not
+// run encoders: the caller must replace texts with their embeddings before converting rows to
+// features.
 
-// vectorGain is the length of a vector among a row's features. It weighs as much as sixteen
-// standardised numbers, so that one learning rate suits both. Releases depend on it.
+// vectorGain is the L2 norm to which an embedding is scaled in a row's features. The embedding then
+// weighs as much as sixteen standardised numbers, so that one learning rate suits both. Existing
+// releases depend on this value.
 const vectorGain = 4
 
-// KeepsText reports whether the column's rows hold texts, and not only their hashed n-grams.
+// KeepsText reports whether rows store the column's text itself, rather than only its hashed
+// n-grams.
 func (c *Column) KeepsText() bool { return c.Kind == Text && (c.Keep || c.Encoder != "") }
 
 // hashesText reports whether the column's features are hashed n-grams.
 func (c *Column) hashesText() bool { return c.Kind == Text && c.Encoder == "" }
 
-// keepsForTrainer reports whether a trainer gets the column's texts.
+// keepsForTrainer reports whether the column's text is kept for an external trainer rather than for
+// an encoder.
 func (c *Column) keepsForTrainer() bool { return c.Keep && c.hashesText() }
 
 // passesText reports whether the column's features in this view are the text itself.
 func (s *Schema) passesText(c *Column) bool { return s.view.texts && c.keepsForTrainer() }
 
-// holdsIDs reports whether the column's features are ids.
+// holdsIDs reports whether the column's features are ids, which need an embedding table.
 func (c *Column) holdsIDs() bool { return c.Kind == ID || c.Kind == Sequence || c.hashesText() }
 
-// completeKept gives the usual n-grams to a column that says only that it keeps its texts.
+// completeKept sets the default n-gram settings for a text column that specifies only Keep.
 func (c *Column) completeKept() {
 	if c.Keep && c.hashesText() && c.Length == 0 && c.tokeniser() == (Tokeniser{}) {
 		c.Length, c.Buckets, c.Words, c.Characters = 64, 20_000, 2, 4
@@ -45,43 +49,44 @@ func (c *Column) validateEncoder() error {
 	digest, err := hex.DecodeString(c.Digest)
 	switch {
 	case c.Encoder == "" && (c.Digest != "" || c.Dim != 0):
-		return errors.New("digest and dim describe an encoder, but the column names none")
+		return errors.New("digest and dim are only valid together with encoder")
 	case c.Encoder != "" && (!Readable(c.Encoder) || len(c.Encoder) > 1024):
-		return fmt.Errorf("encoder %.40q is padded or too long", c.Encoder)
+		return fmt.Errorf("encoder %.40q is too long or has leading or trailing spaces", c.Encoder)
 	case c.Digest == "" && c.Dim == 0:
 		return nil
 	case err != nil || len(digest) != 32 || hex.EncodeToString(digest) != c.Digest ||
 		c.Dim < 1 || c.Dim > textvalue.MaxDim:
-		return errors.New("digest and dim are not those of an encoder; leave both out")
+		return errors.New("digest and dim are not valid for an encoder; remove both")
 	}
 	return nil
 }
 
-// keep writes a text that is not empty into the column's values.
+// keep stores a non-empty text in into.
 func (c *Column) keep(text string, into []float64) error {
 	if !utf8.ValidString(text) {
-		return errors.New("the text is not UTF-8")
+		return errors.New("the text is not valid UTF-8")
 	}
 	textvalue.PutText(into, text)
 	return nil
 }
 
-// checkText returns an error unless the values are a text in a form that the column may have.
+// checkText returns an error unless the values encode a text in a representation that the column
+// allows.
 func (c *Column) checkText(values []float64) error {
 	if c.KeepsText() && textvalue.FormOf(values) >= textvalue.Text {
 		if !textvalue.IsValid(values, c.Dim) {
-			return errors.New("its values are not a text")
+			return errors.New("the values are not a valid encoding of a text")
 		}
 		return nil
 	}
 	if len(values) > c.Length && values[c.Length] != 0 {
-		return fmt.Errorf("it has more than %d ids", c.Length)
+		return fmt.Errorf("the text has more than %d n-gram ids", c.Length)
 	}
 	return c.checkIDs(values, c.Buckets, true)
 }
 
-// keptFeatures is columnStats.features for a column that keeps its texts. A text that nobody has
-// encoded becomes NaN, which stops training and predictions.
+// keptFeatures is like columnStats.features for a column that stores its text. If the column has an
+// encoder, a text that has not been encoded becomes NaN, which makes training and prediction fail.
 func (cs *columnStats) keptFeatures(c *Column, rows []Row, from int, x []float32, width int) {
 	for k, row := range rows {
 		values, into := row[from:from+c.values()], x[k*width:][:c.width()]
@@ -104,7 +109,8 @@ func (cs *columnStats) keptFeatures(c *Column, rows []Row, from int, x []float32
 	}
 }
 
-// textFeatures is keptFeatures for a view that passes the text on. Hashes become NaN.
+// textFeatures is like keptFeatures for a view that passes the text itself to the model. A row that
+// has only hashed n-grams gets NaN.
 func textFeatures(rows []Row, from int, x []float32, width int) {
 	for k, row := range rows {
 		switch textvalue.FormOf(row[from:]) {
@@ -117,25 +123,26 @@ func textFeatures(rows []Row, from int, x []float32, width int) {
 	}
 }
 
-// drawText draws the features of a text of one letter.
+// drawText generates the features of a random one-letter text.
 func drawText(rng *rand.Rand, x []float32) { x[0], x[1] = 1, float32('a'+rng.IntN(26)) }
 
-// drawVector draws the features of a column with an encoder.
+// drawVector generates a random embedding for a column with an encoder.
 func drawVector(rng *rand.Rand, x []float32) {
 	for i := range x {
 		x[i] = float32(rng.NormFloat64() * vectorGain / math.Sqrt(float64(len(x))))
 	}
 }
 
-// convertText writes the values of another text column into zeros. It reports false for hashes that
-// this column cannot read, and for another encoder's vector.
+// convertText converts the values of another text column and writes them to into, which must be
+// zeroed. It returns false for n-grams hashed with different settings, and for an embedding from a
+// different encoder.
 func (c *Column) convertText(from *Column, values, into []float64) bool {
 	switch form := textvalue.FormOf(values); {
 	case form == textvalue.Missing:
 	case form == textvalue.Hashes && c.readsHashesOf(from):
 		copy(into[:c.Length], values)
 	case form == textvalue.Text && !c.KeepsText():
-		_ = c.hash(textvalue.TextOf(values), into) // a text without words is missing
+		_ = c.hash(textvalue.TextOf(values), into) // a text without words becomes missing
 	case form == textvalue.Text, form == textvalue.Vector && c.Digest == from.Digest:
 		copy(into, values)
 	default:
@@ -144,8 +151,9 @@ func (c *Column) convertText(from *Column, values, into []float64) bool {
 	return true
 }
 
-// readsHashesOf reports whether the column can take the hashed n-grams of another. A table's column
-// can hold them beside an encoder; a job's, which has the encoder's digest, cannot use them.
+// readsHashesOf reports whether the column accepts the hashed n-grams of column from. A table's
+// column can store n-grams even if it has an encoder. A job's column with an encoder, recognisable
+// by its digest, cannot use them.
 func (c *Column) readsHashesOf(from *Column) bool {
 	return c.Digest == "" && c.tokeniser() == from.tokeniser()
 }

@@ -7,12 +7,14 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// An encoder's vectors share a large part, which says nothing about the label and yet uses up the
-// clip norm of DP-SGD. So a private job subtracts their noised mean, and gives the rest the full
-// length again. Only bounded statistics sum vectors, because with few rows an exact sum reveals
-// texts. Other jobs have zeros in their place, and read vectors as they are.
+// The embeddings from an encoder share a large common component, which carries no information about
+// the label but uses up the clipping norm of DP-SGD. A private job therefore subtracts their noisy
+// mean and rescales the result to the original length. Only bounded statistics include sums of
+// embeddings, because an exact sum over few rows reveals the texts. Other jobs leave these sums at
+// zero and use the embeddings unchanged.
 
-// collectVectors adds the count and the sum of each encoded column's vectors to Collect's sums.
+// collectVectors adds the count and the sum of the embeddings of each encoded text column to sums,
+// which has the layout of Collect.
 func (s *Schema) collectVectors(sums []int64, rows []Row) {
 	s.eachStat(func(c *Column, at int) {
 		if c.Dim == 0 {
@@ -33,8 +35,9 @@ func (s *Schema) collectVectors(sums []int64, rows []Row) {
 	})
 }
 
-// nearestCentre completes the sums of an encoded column, whose count is there. No mean of unit
-// vectors is longer than 1. A longer one is mostly noise, and shrinks the more the longer it is.
+// nearestCentre sets the embedding sums of an encoded column from the noisy sums. The count in
+// sums[0] must already be set. A mean of unit vectors cannot be longer than 1, so a longer noisy
+// mean is mostly noise, and is divided by its squared length.
 func nearestCentre(sums, noised []int64) {
 	all, squares := float64(sums[0])*boundedGrid, 0.
 	for _, v := range noised {
@@ -46,15 +49,16 @@ func nearestCentre(sums, noised []int64) {
 	}
 }
 
-// vectorStatistics reads the count and the sum of an encoded column's vectors.
+// vectorStatistics validates the count and sum of an encoded column's embeddings, and computes
+// their mean.
 func vectorStatistics(sums []int64, rows int64) (cs columnStats, _ error) {
 	count := sums[0]
 	if count < 0 || count > rows {
-		return cs, fmt.Errorf("%d vectors over %d rows", count, rows)
+		return cs, fmt.Errorf("a count of %d embeddings is impossible for %d rows", count, rows)
 	}
 	for i, v := range sums[1:] {
 		if v < -count*StatGrid || v > count*StatGrid {
-			return cs, fmt.Errorf("sum %d is %d over %d vectors", 1+i, v, count)
+			return cs, fmt.Errorf("sum %d is %d, which is impossible for %d embeddings", 1+i, v, count)
 		}
 		if count > 0 {
 			cs.centre = append(cs.centre, float32(float64(v)/float64(count)*vectorGain/StatGrid))
@@ -63,7 +67,7 @@ func vectorStatistics(sums []int64, rows int64) (cs columnStats, _ error) {
 	return cs, nil
 }
 
-// centreVector centres the features of one text in place, and keeps their length.
+// centreVector subtracts the mean embedding from x in place, and rescales x to its original length.
 func (cs *columnStats) centreVector(x []float32) {
 	if cs.centre == nil {
 		return
@@ -73,7 +77,7 @@ func (cs *columnStats) centreVector(x []float32) {
 		x[i] -= mean
 		squares += float64(float64(x[i]) * float64(x[i]))
 	}
-	const shortest = vectorGain / 100. // what is nearer to the centre is the rounding of the vector
+	const shortest = vectorGain / 100. // do not amplify differences that are only rounding error
 	scale := float32(vectorGain / max(math.Sqrt(squares), shortest))
 	for i := range x {
 		x[i] *= scale

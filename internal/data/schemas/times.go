@@ -11,24 +11,25 @@ import (
 	"time"
 )
 
-// Values of parse.Config.Dates, for dates such as 03/04/2026.
+// Values of parse.Config.Dates, which select the day/month order of dates such as 03/04/2026.
 const (
 	DatesDayFirst   = "day-first"
 	DatesMonthFirst = "month-first"
 )
 
-// ErrDates is wrapped by errors about dates in which day and month could be swapped.
-var ErrDates = errors.New("day and month could be swapped")
+// ErrDates is wrapped by errors about dates whose day/month order is ambiguous.
+var ErrDates = errors.New("the order of day and month is ambiguous")
 
-// The accepted forms of dates with the year first, after blanks are replaced by T. Those without a
-// zone are in the order of their number of colons.
+// The accepted layouts for year-first dates, after the space before the time is replaced by T.
+// localForms is indexed by the number of colons.
 var (
 	localForms = []string{"2006-01-02", "2006-01-02T15:04", "2006-01-02T15:04:05"}
 	zonedForms = []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07",
 		"2006-01-02T15:04Z07:00"}
 )
 
-// isNumber reads a time that is a number. Most are none, and the error about that is costly.
+// isNumber parses a numeric time into x and reports whether it succeeded. It rules out dates first,
+// because most times are not numbers and a parse error is expensive.
 func isNumber(text string, x *float64) bool {
 	return !isYearFirst(text) && !strings.Contains(text, ":") && ParseNumber(text, x) == nil
 }
@@ -37,8 +38,8 @@ func isYearFirst(text string) bool {
 	return len(text) >= len(time.DateOnly) && text[4] == '-' && text[7] == '-'
 }
 
-// parseTime reads a number, or a date and time as seconds since 1970. A text that names no zone is
-// in the column's, or else in UTC.
+// parseTime returns a numeric time unchanged, and converts a date and time to Unix seconds. A time
+// without a zone is interpreted in the column's zone, or in UTC if the column has none.
 func (c *Column) parseTime(text string) (float64, error) {
 	var x float64
 	if isNumber(text, &x) && !math.IsNaN(x) && !math.IsInf(x, 0) {
@@ -54,7 +55,7 @@ func (c *Column) parseTime(text string) (float64, error) {
 	return float64(t.Unix()) + float64(t.Nanosecond())/1e9, nil
 }
 
-// ReadTime reads a date and time. zone applies if the text names none.
+// ReadTime parses a date and time. zone is used if the text does not specify one.
 func ReadTime(text string, zone *time.Location) (time.Time, error) {
 	plain := strings.ToUpper(text)
 	if bare := strings.TrimSuffix(strings.TrimSuffix(plain, " UTC"), " GMT"); bare != plain {
@@ -62,7 +63,7 @@ func ReadTime(text string, zone *time.Location) (time.Time, error) {
 	}
 	loose := plain
 	if date, rest, found := strings.Cut(plain, " "); found {
-		plain = date + "T" + strings.ReplaceAll(rest, " ", "") // there may be a blank before the zone
+		plain = date + "T" + strings.ReplaceAll(rest, " ", "") // drops any space before the zone
 	}
 	if len(plain) >= 10 && plain[4] == '/' && plain[7] == '/' {
 		plain = strings.ReplaceAll(plain[:10], "/", "-") + plain[10:]
@@ -84,7 +85,7 @@ func ReadTime(text string, zone *time.Location) (time.Time, error) {
 			Quoted(text))
 }
 
-// Zoneless reports whether a text is a date, or a date and time, that names no zone.
+// Zoneless reports whether text is a date, or a date and time, without a time zone.
 func Zoneless(text string) bool {
 	var x float64
 	if text = strings.TrimSpace(text); text == "" || strings.HasSuffix(text, "Z") ||
@@ -95,7 +96,8 @@ func Zoneless(text string) bool {
 	return err == nil && t.Location() == sentinelZone
 }
 
-// sentinelZone has an offset that no text can name.
+// sentinelZone marks parsed times that had no zone. Its offset of one second cannot be written in
+// any accepted format.
 var sentinelZone = time.FixedZone("", 1)
 
 func inForms(text string, zone *time.Location) (time.Time, bool) {
@@ -114,9 +116,10 @@ func inForms(text string, zone *time.Location) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// splitDate splits a date with the year last, such as 4.3.2026 or 04/03/26, and the time that may
-// follow it. The parts are the text, a number, the sign after it, a number, the year and the time.
-// A regular expression would take most of the time in which a file is read.
+// splitDate splits a date that ends with the year, such as 4.3.2026 or 04/03/26, optionally
+// followed by a time. The elements of m are the whole text, the first number, the separator, the
+// second number, the year and the time. It is hand-written because a regular expression would
+// dominate the time spent reading a file.
 func splitDate(text string) (m [6]string, ok bool) {
 	digits := func(rest string) (number, after string) {
 		n := 0
@@ -140,7 +143,8 @@ func splitDate(text string) (m [6]string, ok bool) {
 	return m, ok && (len(m[4]) == 2 || len(m[4]) == 4)
 }
 
-// yearLast returns the parts of splitDate, or nil. 1.2.10 is a version, not a date.
+// yearLast returns the result of splitDate if text is a plausible date that ends with the year, and
+// nil otherwise. For example, 1.2.10 is treated as a version number.
 func yearLast(text string) []string {
 	parts, ok := splitDate(text)
 	if !ok {
@@ -158,12 +162,13 @@ func yearLast(text string) []string {
 }
 
 func digitsValue(digits string) int {
-	n, _ := strconv.Atoi(digits) // they are digits
+	n, _ := strconv.Atoi(digits) // cannot fail: the input has only digits
 	return n
 }
 
-// DateOrder returns the order of day and month in a date with the year last, if one is above 12.
-// It is not certain for 21/03/15, which may begin with the year.
+// DateOrder infers the day/month order of a date that ends with the year. It returns "" unless
+// exactly one of the two numbers is above 12. certain is false for a date such as 21/03/15, which
+// could also start with the year.
 func DateOrder(text string) (order string, certain bool) {
 	switch m := yearLast(text); {
 	case m == nil:
@@ -175,14 +180,16 @@ func DateOrder(text string) (order string, certain bool) {
 	return "", false
 }
 
-// SameEitherWay reports whether a text is a date such as 11.11.2026, which needs no order.
+// SameEitherWay reports whether text is a date whose day equals its month, such as 11.11.2026, so
+// that the order does not matter.
 func SameEitherWay(text string) bool {
 	m := yearLast(text)
 	return m != nil && len(m[4]) == 4 && digitsValue(m[1]) == digitsValue(m[3])
 }
 
-// YearFirst rewrites a date with the year last to have the year first, if the order of day and
-// month is given. Years of two digits are from 1969 to 2068, as in POSIX.
+// YearFirst converts a date that ends with the year to year-first format, using the given day/month
+// order. It returns text unchanged if order is empty or text is not such a date. Two-digit years
+// map to 1969 to 2068, as in POSIX.
 func YearFirst(text, order string) string {
 	if order == "" {
 		return text
@@ -202,6 +209,6 @@ func YearFirst(text, order string) string {
 	default:
 		year = "20" + year
 	}
-	dash := func(number string) string { return "-0"[:3-len(number)] } // and a zero, if it is short
+	dash := func(number string) string { return "-0"[:3-len(number)] } // zero-pads a single digit
 	return strings.TrimSpace(year + dash(month) + month + dash(day) + day + " " + m[5])
 }

@@ -9,32 +9,33 @@ import (
 	"time"
 )
 
-// Spreadsheets and shops write times in many ways. These are the ones that have only one reading.
+// Patterns for the unambiguous date and time formats that spreadsheets and shop systems commonly
+// write.
 var (
-	// 2020/3/4, 2020.3.4 and 2020年3月4日
+	// looseDate matches 2020/3/4, 2020.3.4 and 2020年3月4日.
 	looseDate = regexp.MustCompile(
 		`^(\d{4})(?:[-/.]|年 ?)(\d\d?)(?:[-/.]|月 ?)(\d\d?)(?:日 ?|[T ] *|, |$)(.*)$`)
-	// Wed, 4 Mar 2020 and 04-MAR-2020
+	// dayAndName matches "Wed, 4 Mar 2020" and "04-MAR-2020".
 	dayAndName = regexp.MustCompile(
 		`^(?:[A-Z]{3,9},? )?(\d\d?)[ -]([A-Z]{3,9})[ -](\d{4})(?:,? (.*))?$`)
-	// March 4, 2020
+	// nameAndDay matches "March 4, 2020".
 	nameAndDay = regexp.MustCompile(
 		`^(?:[A-Z]{3,9},? )?([A-Z]{3,9})\.? (\d\d?),? (\d{4})(?:,? (.*))?$`)
-	// 02, 4:30 PM, 下午4:30 and 16时30分, and then a zone
+	// looseClock matches 02, 4:30 PM, 下午4:30 and 16时30分, optionally followed by a zone.
 	looseClock = regexp.MustCompile(
 		`^(上午|下午)? ?(\d\d?)(?:[:时](\d\d)(?:[:分](\d\d(?:\.\d+)?))?)?[时分秒]?` +
 			`[ \x{202f}]?(AM|PM)? ?(Z|[+-]\d\d(?::?\d\d)?)?$`)
 )
 
-// ClockOnly reports whether a text is a time of day without a date. It counts as one of 1 January
-// 1970, and has an hour, but no weekday or month.
+// ClockOnly reports whether text is a time of day without a date. Such a time is placed on 1
+// January 1970. It has an hour, but no weekday or month.
 func ClockOnly(text string) bool {
 	at := strings.IndexByte(text, ':')
 	return at > 0 && at <= len("下午 12") && looseClock.MatchString(strings.ToUpper(text))
 }
 
-// strictTime rewrites a time in upper case to an accepted form. It returns an empty text if it
-// knows no such form.
+// strictTime rewrites an upper-case date or time in one of the layouts that inForms accepts. It
+// returns "" if it does not recognise the format.
 func strictTime(text string) string {
 	var year, month, day, clock string
 	if m := looseDate.FindStringSubmatch(text); m != nil {
@@ -65,7 +66,8 @@ func strictTime(text string) string {
 	return fmt.Sprintf("%s-%02s-%02sT%02d:%02s:%02s%s", year, month, day, hour, m[3], m[4], m[6])
 }
 
-// monthNumber returns the number of a month's English name or its abbreviation; 0 for other words.
+// monthNumber returns the number of the month with the given upper-case English name or
+// abbreviation. It returns "0" for other words.
 func monthNumber(name string) string {
 	for month := time.January; month <= time.December; month++ {
 		if strings.HasPrefix(strings.ToUpper(month.String()), name) {

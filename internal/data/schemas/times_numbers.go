@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// TimeUnit says how a number stands for a time. Rows keep the number as their file has it, because
-// it may also be a mere counter, whose order must stay.
+// TimeUnit describes how a number encodes a time. Rows store the number exactly as it appears in
+// the file, because it may be just a counter whose order must be preserved.
 type TimeUnit struct {
-	perSecond float64 // for a count since 1970
-	layout    string  // otherwise, for the digits of a date
+	perSecond float64 // ticks per second, for a Unix timestamp
+	layout    string  // time layout, for a date written as digits
 }
 
-// TimeOf reads 20200304, 202003041630 or 20200304163000 as a date from 1900 to 2099. It reads other
-// numbers as seconds, milliseconds, microseconds or nanoseconds since 1970, by their size. The
-// results are zero if nothing fits.
+// TimeOf interprets a number as a time. It reads 20200304, 202003041630 or 20200304163000 as a date
+// between 1900 and 2099. It reads other numbers as Unix seconds, milliseconds, microseconds or
+// nanoseconds, depending on their magnitude. It returns zero values if the number is too large for
+// all of these.
 func TimeOf(x float64) (time.Time, TimeUnit) {
 	for _, layout := range []string{"20060102", "200601021504", "20060102150405"} {
 		if year := x / math.Pow10(len(layout)-4); year >= 1900 && year < 2100 {
@@ -32,19 +33,21 @@ func TimeOf(x float64) (time.Time, TimeUnit) {
 	return time.Time{}, TimeUnit{}
 }
 
-// SinceEpoch reports whether numbers count from 1970, and so name an instant.
+// SinceEpoch reports whether the numbers are Unix timestamps, which denote an instant regardless of
+// time zone.
 func (u TimeUnit) SinceEpoch() bool { return u.perSecond > 0 }
 
-// number converts seconds since 1970 to the unit.
+// number converts Unix seconds to this unit.
 func (u TimeUnit) number(seconds float64) float64 {
 	if u.layout == "" {
 		return seconds * max(u.perSecond, 1)
 	}
-	x, _ := strconv.ParseFloat(time.Unix(int64(seconds), 0).UTC().Format(u.layout), 64) // all digits
+	// cannot fail: the layout has only digits
+	x, _ := strconv.ParseFloat(time.Unix(int64(seconds), 0).UTC().Format(u.layout), 64)
 	return x
 }
 
-// StoredTime is TimeOf without the unit.
+// StoredTime is like [TimeOf] but returns only the time.
 func StoredTime(x float64) time.Time {
 	t, _ := TimeOf(x)
 	return t

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Parts of a time, for Column.Part.
+// Time components that can be derived as columns. These are the values of Column.Part.
 const (
 	PartHour    = "hour"
 	PartWeekday = "weekday"
@@ -35,15 +35,16 @@ func PartCategories(part string) []string {
 
 func (s *Schema) checkPart(c *Column) error {
 	if of := s.column(c.Of); of < 0 || s.Columns[of].Kind != Time {
-		return fmt.Errorf("of %q is not a time column", c.Of)
+		return fmt.Errorf("of is %q; expected the name of the time column", c.Of)
 	}
 	if want := PartCategories(c.Part); !slices.Equal(c.Categories, want) {
-		return fmt.Errorf("categories of part %s are from %s to %s", c.Part, want[0], want[len(want)-1])
+		return fmt.Errorf("the categories for part %s must be %s to %s",
+			c.Part, want[0], want[len(want)-1])
 	}
 	return nil
 }
 
-// partOf returns the category index of a time's part.
+// partOf returns the category index of the column's time component (hour, weekday or month) at t.
 func (c *Column) partOf(t time.Time) float64 {
 	switch c.Part {
 	case PartHour:
@@ -54,7 +55,7 @@ func (c *Column) partOf(t time.Time) float64 {
 	return float64(t.Month() - 1)
 }
 
-// setParts writes the parts of a time into a row, as wallTime finds them.
+// setParts parses a time with zones.wallTime and writes the columns derived from it to row.
 func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error {
 	var t time.Time
 	for i := range s.Columns {
@@ -64,13 +65,14 @@ func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error
 		}
 		if t.IsZero() {
 			if dayNumber(text) {
-				return fmt.Errorf("column %s: %s is a day as spreadsheets number them, "+
-					"or a second of 1970; write dates as 2026-03-14", c.Of, Quoted(text))
+				return fmt.Errorf("column %s: %s looks like a spreadsheet's serial date, but would be read "+
+					"as seconds since 1970; write dates in the format 2026-03-14", c.Of, Quoted(text))
 			}
 			t = zones.wallTime(text)
 		}
 		if c.Part != PartHour && ClockOnly(text) {
-			return fmt.Errorf("column %s: %s has no date, and so no %s", c.Of, Quoted(text), c.Part)
+			return fmt.Errorf("column %s: %s has no date, so the %s cannot be derived",
+				c.Of, Quoted(text), c.Part)
 		}
 		if !t.IsZero() {
 			row[places[i]] = c.partOf(t)
@@ -83,8 +85,8 @@ func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error
 	return nil
 }
 
-// dayNumber reports whether a text may be a day since 1900, as in spreadsheets, between 1954 and
-// 2119. Read as seconds, all of these would be on the same day.
+// dayNumber reports whether text could be a spreadsheet serial date (days since 1900) between 1954
+// and 2119. Read as Unix seconds, all such numbers would fall on the same day.
 func dayNumber(text string) bool {
 	var x float64
 	return isNumber(text, &x) && x >= 20_000 && x < 80_000

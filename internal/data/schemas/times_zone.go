@@ -9,20 +9,23 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// Zones say where a time is. Both are valid zones, or empty.
+// Zones holds the time zones for deriving the hour, weekday and month from a time. Each field is a
+// valid zone or empty.
 type Zones struct {
-	// in which hour, weekday and month are taken; empty to take them as they are written
+	// Hours is the zone in which the components are derived. If it is empty, they are used as
+	// written.
 	Hours string
-	// of times that name none; empty for Hours
+	// Written is the zone of times that do not specify one. If it is empty, Hours is used.
 	Written string
 }
 
-// wallTime returns a time whose clock and calendar give the parts. It is zero for an invalid text,
-// which the time column itself reports. For numbers see TimeOf.
+// wallTime returns the wall-clock time from which the hour, weekday and month are derived. It
+// returns the zero time for invalid text, which is reported when the time column itself is parsed.
+// Numbers are interpreted by TimeOf.
 func (z Zones) wallTime(text string) time.Time {
 	var x float64
 	var t time.Time
-	var local, day bool // it names no zone; it has no time of day
+	var local, day bool // whether the text has no zone, and whether it has no time of day
 	if isNumber(text, &x) {
 		var unit TimeUnit
 		t, unit = TimeOf(x)
@@ -35,7 +38,7 @@ func (z Zones) wallTime(text string) time.Time {
 	case z.Hours == "", t.IsZero():
 		return t
 	case !local:
-	case z.Written == "", z.Written == z.Hours, day: // a day is the same day everywhere
+	case z.Written == "", z.Written == z.Hours, day: // a plain date is not converted between zones
 		return t
 	default:
 		t = sameClockIn(t, z.Written)
@@ -43,14 +46,15 @@ func (z Zones) wallTime(text string) time.Time {
 	return t.In(zoneAround(z.Hours, t))
 }
 
-// sameClockIn returns the instant at which the clocks of a zone show what t shows.
+// sameClockIn returns the instant that has the same wall-clock time as t in the given zone.
 func sameClockIn(t time.Time, zone string) time.Time {
 	year, month, day := t.Date()
 	hour, minute, second := t.Clock()
 	return time.Date(year, month, day, hour, minute, second, t.Nanosecond(), zoneAround(zone, t))
 }
 
-// zoneAround returns a zone that was checked before, or UTC for an empty name.
+// zoneAround loads an already validated zone for use with times near t. It returns UTC for an empty
+// name.
 func zoneAround(name string, t time.Time) *time.Location {
 	if name != "" {
 		if zone, err := timezone.Around(name, t); err == nil {
@@ -65,12 +69,13 @@ func (c *Column) checkZone() error {
 		return nil
 	}
 	if _, err := timezone.Around(c.Zone, time.Unix(0, 0)); err != nil {
-		return setting.Errorf("zone", " is %s, %w", Quoted(c.Zone), err)
+		return setting.Errorf("zone", " is %s; %w", Quoted(c.Zone), err)
 	}
 	return nil
 }
 
-// Zone returns the zone of the time column. It is empty if there is none.
+// Zone returns the time zone of the time column. It returns "" if there is no time column or it has
+// no zone.
 func (s *Schema) Zone() string {
 	if i := s.timeColumn(); i >= 0 {
 		return s.Columns[i].Zone
@@ -78,8 +83,8 @@ func (s *Schema) Zone() string {
 	return ""
 }
 
-// WithZone returns the schema with another zone, which is valid or empty. It returns s itself if s
-// has that zone, or no time column.
+// WithZone returns a copy of the schema whose time column has the given zone, which must be valid
+// or empty. It returns s itself if s already has that zone or has no time column.
 func (s *Schema) WithZone(zone string) *Schema {
 	i := s.timeColumn()
 	if i < 0 || s.Columns[i].Zone == zone {

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Composed returns the text in Unicode's form C, in which an accent and its letter are one
-// character.
+// Composed returns text in Unicode normalisation form C (NFC), in which a letter and its accent are
+// one character.
 func Composed(text string) string {
 	if plainText(text) {
 		return text
@@ -17,7 +17,7 @@ func Composed(text string) string {
 	return norm.NFC.String(text)
 }
 
-// plainText reports whether a text is ASCII, which has only one form.
+// plainText reports whether text is ASCII, and therefore needs no Unicode normalisation.
 func plainText(text string) bool {
 	for i := range len(text) {
 		if text[i] >= utf8.RuneSelf {
@@ -27,8 +27,8 @@ func plainText(text string) bool {
 	return true
 }
 
-// sameWord reports whether a word of a schema equals one from a file, which is composed. If the
-// file's word is not UTF-8, it is also compared as Windows-1252.
+// sameWord reports whether a name or category in a schema equals one read from a file, which must
+// be in NFC. If the file's string is not valid UTF-8, it is also compared as Windows-1252.
 func sameWord(schema, file string) bool {
 	if plainText(file) {
 		return schema == file
@@ -42,7 +42,8 @@ func sameWord(schema, file string) bool {
 	return Composed(schema) == fromWindows1252(file)
 }
 
-// fromWindows1252 decodes a text. Package charmap would add all its code pages to a web page.
+// fromWindows1252 decodes Windows-1252 text. It avoids package charmap, which would add all of its
+// code pages to the WebAssembly build.
 func fromWindows1252(text string) string {
 	decoded := make([]rune, len(text))
 	for i, b := range []byte(text) {
@@ -56,8 +57,8 @@ func fromWindows1252(text string) string {
 
 var notLatin1 = []rune("€\ufffd‚ƒ„…†‡ˆ‰Š‹Œ\ufffdŽ\ufffd\ufffd‘’“”•–—˜™š›œ\ufffdžŸ")
 
-// Quoted shows the beginning of a file's content in a message. It is short because a wrong file may
-// contain secrets.
+// Quoted quotes a value from a file for use in a message. It truncates the value, because a file
+// that was passed by mistake may contain secrets.
 func Quoted(text string) string {
 	const limit = 40 // bytes
 	if len(text) <= limit {

@@ -8,47 +8,52 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// A job chooses how columns become a model's inputs. Nodes store their schema without that choice,
-// so jobs with different inputs share one set of rows. A job works with a view of the schema, which
-// has the same encoding and digest, but other features and statistics. A model's file names the
-// inputs in its statistics.
+// A job chooses how columns are encoded as model inputs. Nodes store their schema without that
+// choice, so jobs with different inputs share the same rows. A job works with a view of the schema,
+// which has the same serialised form and digest but different features and statistics. A model file
+// records the kind of inputs in its statistics.
 
-// Kinds of inputs.
+// Kinds of model inputs, for [Schema.WithInputs].
 const (
-	// a number is one standardised input, a boolean is 0 or 1, and a category is one-hot
+	// InputsStandard encodes a number as one standardised input, a boolean as 0 or 1, and a
+	// category as a one-hot vector.
 	InputsStandard = "standard"
-	// a number is ramps between its quantiles and an input for a missing value (Gorishniy et al.,
-	// 2022, On Embeddings for Numerical Features in Tabular Deep Learning); booleans and categories
-	// are one-hot
+	// InputsPiecewise encodes a number as linear ramps between its quantiles, plus a missing-value
+	// indicator (Gorishniy et al., 2022, On Embeddings for Numerical Features in Tabular Deep
+	// Learning). Booleans and categories are one-hot encoded.
 	InputsPiecewise = "piecewise"
-	// a number, boolean or category is one input: the number of its bin, or 0 if it is missing
+	// InputsBins encodes each number, boolean or category as one input: its bin number, or 0 if the
+	// value is missing.
 	InputsBins = "bins"
-	// a number is its value, a boolean is 0 or 1, and a category is its index, as models from other
-	// programs read them; a missing value has a stand-in
+	// InputsRaw passes a number unchanged, a boolean as 0 or 1, and a category as its index, as
+	// imported models expect. Missing values are imputed.
 	InputsRaw = "raw"
-	// like InputsRaw, but a missing value is NaN
+	// InputsRawNaN is like InputsRaw, but a missing value is NaN.
 	InputsRawNaN = "raw-nan"
 )
 
 const (
 	maxBins  = 255
 	maxRamps = 16
-	// rampsInAll is shared among the numbers of a wide table, to keep its model and updates small.
+	// rampsInAll is the budget of ramps that is divided among all numeric columns. It keeps the
+	// model and updates of a wide table small.
 	rampsInAll = 2048
 )
 
-// view says which inputs a schema's columns become. At most one field is set.
+// view describes how a schema's columns are encoded as model inputs. At most one field is set, and
+// the zero value means standard inputs.
 type view struct {
-	ramps, bins int    // the most that a numeric column has
+	ramps, bins int    // maximum number per numeric column
 	raw         string // InputsRaw or InputsRawNaN
-	texts       bool   // standard inputs, but kept texts as they are; see textvalue.Inputs
+	texts       bool   // standard inputs, with kept texts passed unchanged (textvalue.Inputs)
 }
 
-// cuts reports whether the view cuts numbers at their quantiles. Only then its statistics have more
-// than the standard sums.
+// cuts reports whether the view divides numeric columns at their quantiles. Only such views need
+// statistics beyond the standard sums.
 func (v view) cuts() bool { return v.ramps > 0 || v.bins > 0 }
 
-// WithInputs returns a view of a valid schema with other inputs. An empty name means standard.
+// WithInputs returns a view of a valid schema that uses the named kind of inputs. An empty name
+// means [InputsStandard].
 func (s *Schema) WithInputs(name string) (*Schema, error) {
 	v := *s
 	v.view = view{}
@@ -63,27 +68,27 @@ func (s *Schema) WithInputs(name string) (*Schema, error) {
 	case textvalue.Inputs:
 		v.view.texts = slices.ContainsFunc(v.Columns, func(c Column) bool { return c.keepsForTrainer() })
 	default:
-		return nil, setting.Errorf("inputs", " is %.40q, want standard, piecewise, bins or raw", name)
+		return nil, setting.Errorf("inputs", " is %.40q; expected standard, piecewise, bins or raw", name)
 	}
 	if v.view == s.view {
 		return s, nil
 	}
 	if v.view.bins > 0 && s.Image != nil {
-		return nil, setting.Errorf("inputs", ": the pixels of an image have no bins; want a network")
+		return nil, setting.Errorf("inputs", ": image pixels cannot be binned; use a neural network")
 	}
 	if v.view.raw != "" && s.Image != nil {
 		return nil, setting.Errorf("inputs",
-			": the pixels of an image are always shares of their range; use inputs: standard")
+			": image pixels are always scaled to [0, 1] and cannot be raw; use inputs: standard")
 	}
 	if n := v.Features(); n > MaxFeatures && s.Image == nil {
 		return nil, setting.Errorf("inputs",
-			": %s makes %d features, want at most %d; use inputs: standard, or ignore some columns",
+			": %s produces %d features, but the maximum is %d; use inputs: standard, or ignore some columns",
 			name, n, MaxFeatures)
 	}
 	return &v, nil
 }
 
-// Inputs returns the name of the schema's inputs, as WithInputs takes it.
+// Inputs returns the name of the schema's kind of inputs, as accepted by WithInputs.
 func (s *Schema) Inputs() string {
 	switch {
 	case s.view.ramps > 0:
@@ -96,15 +101,17 @@ func (s *Schema) Inputs() string {
 	return cmp.Or(s.view.raw, InputsStandard)
 }
 
-// Bin describes an input that is the number of a bin.
+// Bin describes a model input whose value is a bin number.
 type Bin struct {
-	// The input is a whole number from 0, for a missing value, to Count. A number with few distinct
-	// values leaves the last bins empty. Count is 0 for the ids of an id, text or sequence column.
+	// Count is the number of bins. The input is an integer from 1 to Count, or 0 for a missing
+	// value. A numeric column with few distinct values leaves the last bins empty. Count is 0 for
+	// the inputs of an id, text or sequence column.
 	Count   int
 	Ordered bool // whether a higher bin holds higher values
 }
 
-// Bins describes each input if the inputs are bins, and is nil otherwise.
+// Bins describes each model input if the schema's inputs are [InputsBins]. Otherwise it returns
+// nil.
 func (s *Schema) Bins() (bins []Bin) {
 	if s.view.bins == 0 {
 		return nil
@@ -128,7 +135,7 @@ func (s *Schema) featureColumns(yield func(*Column) bool) {
 	}
 }
 
-// numbers counts the numeric columns that models read, without pixels.
+// numbers returns the number of numeric feature columns, excluding pixels.
 func (s *Schema) numbers() (n int) {
 	for c := range s.featureColumns {
 		if c.Kind == Numeric && s.Image == nil {
@@ -138,12 +145,13 @@ func (s *Schema) numbers() (n int) {
 	return n
 }
 
-// hasQuantiles reports whether a column's inputs follow from its quantiles.
+// hasQuantiles reports whether the column is encoded as quantile bins or ramps.
 func (s *Schema) hasQuantiles(c *Column) bool {
 	return s.view.cuts() && c.Kind == Numeric && s.Image == nil && c.Name != s.Label
 }
 
-// choices is the number of values of a boolean or category, and 0 for other kinds.
+// choices returns the number of possible values of a boolean or category column, or 0 for other
+// kinds.
 func (c *Column) choices() int {
 	switch c.Kind {
 	case Boolean:
@@ -154,7 +162,7 @@ func (c *Column) choices() int {
 	return 0
 }
 
-// width is the number of a column's features in the view.
+// width returns the number of features that a column has in this view.
 func (s *Schema) width(c *Column) int {
 	switch {
 	case s.view.ramps > 0 && s.hasQuantiles(c):

@@ -1,11 +1,11 @@
-// Package coltype guesses what the columns of a table are about: from the words of their names, in
-// several languages, and from the form of their values. Drafts of schemas use it to keep personal
-// values out, and to tell codes from measured numbers.
+// Package coltype guesses what a column contains from the words in its name, in several languages,
+// and from the format of its values. Package infer uses it to keep personal data out of draft
+// schemas, and to distinguish categorical codes from quantities.
 //
 //	coltype.Of("CustomerID").Person          // true
 //	coltype.Personal("anna@example.com")     // "e-mail addresses"
 //
-// These are guesses. They err towards calling a value personal.
+// The results are heuristic. In unclear cases, a value is classified as personal.
 package coltype
 
 import (
@@ -15,28 +15,29 @@ import (
 	"unicode/utf8"
 )
 
-// Header is what the name of a column suggests. An unknown name suggests nothing.
+// Header describes what a column's name suggests about its contents. All fields are false for an
+// unrecognised name.
 type Header struct {
-	Person    bool // it says who somebody is: customer_id, Billing Name
-	Staff     bool // that person sells or serves
-	Contact   bool // it says how to reach or recognise somebody: phone, date of birth
-	Reference bool // it identifies an order, a payment or a visit
-	Item      bool // it names a product
-	Code      bool // it names another thing or a class: store, TrafficType
-	Cycle     bool // it is a part of a time, such as the hour
-	Measure   bool // it counts or measures
-	Time      bool // it says when
-	Outcome   bool // it is what people predict: label, churn
-	ID        bool // it ends in a word such as id or number
-	Class     bool // it ends in a word such as type or category
-	Name      bool // it ends in the word name
-	Empty     bool // it is no word at all: c3, column_7
+	Person    bool // identifies a person: customer_id, Billing Name
+	Staff     bool // the person is an employee or seller, not a customer
+	Contact   bool // holds contact or identity details: phone, date of birth
+	Reference bool // identifies an order, a payment or a visit
+	Item      bool // identifies a product
+	Code      bool // identifies another entity or a class: store, TrafficType
+	Cycle     bool // holds a cyclic time component, such as the hour
+	Measure   bool // holds a count or a measurement
+	Time      bool // holds a date or time
+	Outcome   bool // is a typical prediction target: label, churn
+	ID        bool // the name ends in a word such as "id" or "number"
+	Class     bool // the name ends in a word such as "type" or "category"
+	Name      bool // the name ends in the word "name"
+	Empty     bool // the name is a meaningless placeholder: c3, column_7
 }
 
-// Thing reports whether the column is about something that is not a person.
+// Thing reports whether the name suggests that the column describes something other than a person.
 func (h Header) Thing() bool { return h.Item || h.Code || h.Cycle || h.Measure || h.Outcome }
 
-// Of reads the name of a column.
+// Of classifies a column by its name.
 func Of(name string) Header {
 	words := split(name)
 	if len(words) == 0 {
@@ -45,7 +46,7 @@ func Of(name string) Header {
 	last := words[len(words)-1]
 	h := Header{Name: in(naming, last), Class: in(classes, last), Time: anyIn(times, words),
 		ID: in(identifying, last) || words[0] == "id"}
-	// the subject is what remains of "billing customer id"
+	// The subject is the name without generic words: "customer" in "billing customer id".
 	subject := slices.DeleteFunc(slices.Clone(words), func(w string) bool {
 		return in(identifying, w) || in(naming, w) || in(fillers, w)
 	})
@@ -65,8 +66,8 @@ func Of(name string) Header {
 	return h
 }
 
-// about notes what a column names. The last word of the subject decides, as in "customer city". In
-// "tipo cliente" it is the first.
+// about sets the fields that describe the subject of a column. The subject's last word usually
+// decides, as in "customer city". In names such as "tipo cliente", the first word decides.
 func (h *Header) about(subject []string, last string) {
 	head := subject[len(subject)-1]
 	switch {
@@ -88,7 +89,7 @@ func (h *Header) about(subject []string, last string) {
 	}
 }
 
-// split returns the words of a name in lower case, without digits. It divides camelCase, and
+// split returns the words of a name in lower case, without digits. It splits camelCase and
 // compounds of known words, such as userid, Kundennummer and 用户编号.
 func split(name string) (words []string) {
 	var spaced strings.Builder
@@ -107,11 +108,12 @@ func split(name string) (words []string) {
 	return words
 }
 
-// longestCompound is the size in bytes above which a word is not divided.
+// longestCompound is the maximum length in bytes of a word that divide tries to split.
 const longestCompound = 60
 
-// divide splits a known word off the end of a compound, and divides the rest. In scripts with
-// blanks the rest must be known too, or "paid" would be an id.
+// divide splits a compound word into a known suffix and the rest. In scripts that separate words
+// with spaces, the rest must also be a known word; otherwise "paid" would become "pa" and "id". In
+// other scripts, the rest is split recursively.
 func divide(word string) []string {
 	if len(word) > longestCompound || known(word) {
 		return []string{word}
@@ -133,13 +135,13 @@ func divide(word string) []string {
 	return []string{word}
 }
 
-// Unspaced reports whether a letter is of a script that has no blanks between words.
+// Unspaced reports whether r belongs to a script that is written without spaces between words.
 func Unspaced(r rune) bool {
 	return r >= 0x0e00 && unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana,
 		unicode.Thai, unicode.Lao, unicode.Khmer, unicode.Myanmar)
 }
 
-// in reports whether a list of words, with white space between them, has the word.
+// in reports whether a whitespace-separated list contains word.
 func in(list, word string) bool {
 	for at := 0; word != ""; at++ {
 		i := strings.Index(list[at:], word)

@@ -9,14 +9,15 @@ import (
 	"unicode/utf8"
 )
 
-// Phones is what Personal calls phone numbers. Bar codes can have the same form.
+// Phones is the result of [Personal] for phone numbers. Barcodes can have the same format.
 const Phones = "phone numbers"
 
 const streetWords = `street|st|road|rd|avenue|ave|av|lane|ln|drive|dr|boulevard|blvd|way|` +
 	`court|ct|place|pl|square|terrace|highway|hwy|parkway|close|crescent|apt|suite|box|` +
 	`rue|chemin|calle|avenida|rua|via|viale|piazza|ul|ул`
 
-// forms are the personal values that their form gives away. All have a digit, an @ or a *.
+// forms lists the kinds of personal data that can be recognised by their format. Every match
+// contains a digit, an @ or a *.
 var forms = []struct {
 	what string
 	form *regexp.Regexp
@@ -32,11 +33,12 @@ var forms = []struct {
 		`)([ .,]|$)|^(` + streetWords + `)\.? \pL.* \d|` +
 		`(stra(ß|ss)e|str\.?|weg|platz|gasse|allee|ring|damm|straat|laan|gatan|vej) ?\d|` +
 		`[路街道巷弄村].{0,8}\d+ ?[号號栋幢室]|\d+(号楼|单元|丁目)`)},
-	{"names", regexp.MustCompile(`^[\pL\d]{1,3}\*{2,}[\pL\d]{0,3}$|^@\pL`)}, // j***n, @anna
+	// masked names (j***n) and handles (@anna)
+	{"names", regexp.MustCompile(`^[\pL\d]{1,3}\*{2,}[\pL\d]{0,3}$|^@\pL`)},
 }
 
-// Personal says what kind of personal value a text is or contains, in the plural. It returns an
-// empty text for others. Names are a matter of Named.
+// Personal returns the kind of personal data that text contains, as a plural noun such as "e-mail
+// addresses". It returns "" if it finds none. Use [Named] to detect people's names.
 func Personal(text string) string {
 	if strings.Count(text, ":") > 1 {
 		if _, err := netip.ParseAddr(text); err == nil {
@@ -58,7 +60,7 @@ func Personal(text string) string {
 var band = regexp.MustCompile(`^\D{0,2}(\d{1,3}|[\d,.]+00[01])\D? ?([-–~]|to) ?` +
 	`\D?(\d{1,3}|[\d,.]+(00|99))\D{0,8}$`)
 
-// Opaque reports whether a text looks like a key that a program made, such as C10482 or ch_3NxT9b.
+// Opaque reports whether text looks like a machine-generated id, such as C10482 or ch_3NxT9b.
 func Opaque(text string) bool {
 	if band.MatchString(text) {
 		return false
@@ -81,7 +83,8 @@ func Opaque(text string) bool {
 		len(text) >= 16 && digits > 0 && strings.ToLower(text) != text
 }
 
-// Prefix returns what the letters before the digits of an id suggest, as in cust-17 or i204.
+// Prefix classifies an id by the letters before its first digit. For example, cust-17 suggests a
+// person and i204 an item.
 func Prefix(id string) Header {
 	at := strings.IndexFunc(id, unicode.IsDigit)
 	if at < 0 {
@@ -97,7 +100,7 @@ func Prefix(id string) Header {
 	}
 }
 
-// Named reports whether a text has the form of a person's name and a common name in it.
+// Named reports whether text has the format of a person's name and contains a common name.
 func Named(text string) bool {
 	if first, _ := utf8.DecodeRuneInString(text); unicode.In(first, unicode.Han, unicode.Hangul) {
 		last, _ := utf8.DecodeLastRuneInString(text)
@@ -112,14 +115,16 @@ func Named(text string) bool {
 	})
 }
 
-// nameForm matches two to four capitalised words or initials, and particles between them.
+// nameForm matches two to four capitalised words or initials, with optional lower-case particles
+// such as "van" between them.
 var nameForm = regexp.MustCompile(`^\p{Lu}[\pL\pM'’.-]*,?` +
 	`( (\p{Ll}{1,3} ){0,2}\p{Lu}[\pL\pM'’.-]*){1,3}$`)
 
-// LikeName reports whether a text has the form of a full name. So have many places and products.
+// LikeName reports whether text has the format of a full name. Many place and product names also
+// match.
 func LikeName(text string) bool { return nameForm.MatchString(text) }
 
-// FullName reports whether a text has that form and begins with a common given name.
+// FullName reports whether text satisfies [LikeName] and starts with a common given name.
 func FullName(text string) bool {
 	first, _, _ := strings.Cut(text, " ")
 	return in(givenNames, strings.ToLower(first)) && LikeName(text)

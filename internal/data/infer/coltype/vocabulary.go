@@ -1,7 +1,7 @@
 package coltype
 
-// Words in the names of columns: English, German, French, Spanish, Portuguese, Italian and Chinese.
-// Plurals are left out on purpose, because a column "customers" counts them.
+// Keywords in column names, in English, German, French, Spanish, Portuguese, Italian and Chinese.
+// Plurals are omitted on purpose: a column named "customers" holds a count, not customer ids.
 const (
 	identifying = `id no nr num number nummer numero número numéro code codigo código codice key
 		ref reference references referenz référence referencia uuid guid token 编号 号 号码 编码 代码`
@@ -64,8 +64,8 @@ const (
 		ziel cible objetivo 标签 意图`
 )
 
-// Common names of people in many countries, in lower case. Names that are also everyday words or
-// large places, such as May, Brown and Paris, are left out.
+// Common personal names from many countries, in lower case. Names that are also everyday words or
+// large places, such as May, Brown and Paris, are omitted.
 const (
 	givenNames = `aaron abdul adam adriana ahmed aisha alan albert alberto alejandro alessandro
 		alex alexander alexandra alexei ali alice alicia amanda amir amit amy ana andre andrea andreas
@@ -106,12 +106,13 @@ const (
 		иванов иванова кузнецов петров петрова смирнов смирнова`
 	titles = `mr mrs ms miss dr prof herr frau mme sr sra`
 
-	// the first characters of Chinese, Japanese and Korean names
+	// easternFamilies holds the first characters of common Chinese, Japanese and Korean names.
 	easternFamilies = "王李张刘陈杨黄赵吴周徐孙马朱胡郭何林高罗郑梁谢宋唐许韩邓冯曹彭曾肖田董潘袁蔡蒋余于杜叶程魏苏吕丁" +
 		"任卢姚沈钟姜崔谭陆范汪廖石金韦贾夏付方邹熊白孟秦邱侯江尹薛闫雷龙黎史陶贺毛段郝顾龚邵万覃武钱戴严欧莫孔向常汤" +
 		"康易乔赖文施洪季倪葛章鲁岳翟殷詹耿关兰焦俞左柳甘祝包宁尚符舒阮柯纪梅童凌毕单裴霍涂苗盛曲翁冉骆蓝游辛靳管柴蒙" +
 		"鲍华喻祁蒲房滕屈饶牟艾穆卓古吉缪简项连芦褚娄窦戚岑景党宫费卜冷晏席卫柏宗瞿桂佟臧闵苟邬卞姬仇栾隋刁巫寇桑郎甄" +
 		"傅萧卢诸司張劉陳楊黃趙吳孫馬羅鄭謝許韓鄧馮蕭葉蘇呂盧賴佐鈴渡伊山小加松井木斎김이박최정강조윤장임한오서신권황안송류홍"
-	// the last characters of places, colours and classes, which often begin like names
+	// easternThings holds the last characters of words for places, colours and classes. Such words
+	// often start with the same character as a family name.
 	easternThings = "省市区县镇村州店色类型级品装机器卡部시구동군"
 )
