@@ -5,12 +5,14 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// actState is what a reader knows of terms, and of who did what.
+// actState tracks each job's terms and the acts (actions by people) while the builder reads the
+// log.
 type actState struct {
 	terms         oversight.Jobs
-	remainingActs []oversight.Act // those after the present record
-	act           oversight.Act   // that the present record belongs to; zero if there is none
-	rollback      bool            // the record was a rollback, whose release follows
+	remainingActs []oversight.Act // acts after the current record
+	act           oversight.Act   // the act that the current record belongs to; zero if there is none
+	// true if the record was a rollback, which is followed by its release record
+	rollback bool
 }
 
 func (r *builder) initActs(records []audit.Record) {

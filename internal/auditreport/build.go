@@ -11,24 +11,25 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// builder makes a report, record by record.
+// builder builds a Report by reading the log one record at a time.
 type builder struct {
 	*Report
-	index         int    // number of the current record
-	day           string // its day
-	inPeriod      bool   // whether that is in the period
+	index         int    // index of the current record
+	day           string // day of the current record
+	inPeriod      bool   // true if day is in the report's period
 	ledger        audit.Ledger
 	jobs          map[string]*Job
 	nodes         map[string]*Node
-	firstInPeriod int // number of the records before the period
+	firstInPeriod int // number of records before the period
 	maskings      Maskings
-	requiredMasks audit.Masks     // by the policy
-	policy        *audit.Decision // in force; nil before the first
-	releases      int             // that jobs made in the period
+	requiredMasks audit.Masks     // secure aggregation settings that the policy requires
+	policy        *audit.Decision // current policy; nil until one is set
+	releases      int             // number of releases that jobs created in the period
 	actState
 }
 
-// New reports on a period. Records before the log's first date count if they may be in the period.
+// New builds a report for the period in cfg from the records of a verified log. Records that
+// precede the log's first date are included if they could fall within the period.
 func New(records []audit.Record, cfg Config) *Report {
 	r := builder{jobs: map[string]*Job{}, nodes: map[string]*Node{}, Report: &Report{
 		Root: cfg.Root, Records: len(records), From: cfg.From, To: cfg.To, AsOf: cfg.AsOf,
@@ -45,7 +46,7 @@ func New(records []audit.Record, cfg Config) *Report {
 	genesis := records[0].(*audit.Genesis)
 	r.Cluster, r.inPeriod = genesis.Cluster, true
 	end, day, dated := 0, dayOf(genesis.TimeMS), false
-	for i, record := range records { // a wrong clock may have put a later day in between
+	for i, record := range records { // scan all records: a wrong clock can put dates out of order
 		if d, ok := record.(*audit.Dated); ok {
 			day = dayOf(d.TimeMS)
 			if !dated {
@@ -73,7 +74,7 @@ func New(records []audit.Record, cfg Config) *Report {
 		}
 	}
 	r.Jobs = slices.DeleteFunc(r.Jobs, func(j *Job) bool { return !j.active })
-	r.OutsideRounds.recordPolicy() // the period may have no record
+	r.OutsideRounds.recordPolicy() // needed if the period contains no records
 	r.addNodes()
 	r.addOrders(records[:end])
 	r.Summary = r.summary()
@@ -89,7 +90,8 @@ func (r *builder) readFederation(record audit.Record) {
 		r.inPeriod = r.From <= r.day
 	case *audit.OfficerRequired:
 		r.requireOfficer()
-		r.add(&r.Policy, "officer: required, by the configuration of coordinator %s", x.Coordinator)
+		r.add(&r.Policy, "officer approval is required by the configuration of coordinator %s",
+			x.Coordinator)
 	case *audit.OfficerAdmitted:
 		r.add(&r.Policy, "officer %s admitted (key %x)", x.Name, x.Key[:8])
 	case *audit.Decision:
@@ -102,7 +104,8 @@ func (r *builder) readFederation(record audit.Record) {
 		if words, ok := incidentFormats[x.Reason]; ok {
 			r.addIfInPeriod(&r.Incidents, words, x.Node, where)
 		} else {
-			r.addIfInPeriod(&r.Incidents, "node %s was refused%s: %s", x.Node, where, x.Reason)
+			r.addIfInPeriod(&r.Incidents, "a request from node %s was rejected%s: %s",
+				x.Node, where, x.Reason)
 		}
 	case *audit.NodeRevoked:
 		r.addIfInPeriod(&r.Incidents, "node %s was revoked", x.Node)
@@ -153,7 +156,7 @@ func (r *builder) readJob(record audit.Record) {
 			j.Privacy, j.Unit, j.SharedNoise = &p, audit.Unit(p), newSharedNoise(p)
 		}
 		if x.IsQuery() {
-			r.add(&j.Events, "asked by %s; minimum cohort: %d", x.By, x.MinimumCohort)
+			r.add(&j.Events, "query submitted by %s; minimum cohort: %d", x.By, x.MinimumCohort)
 			break
 		}
 		r.add(&j.Events, "submitted by %s; rounds: %d, minimum cohort: %d",
@@ -166,11 +169,12 @@ func (r *builder) readJob(record audit.Record) {
 		r.add(&r.job(x.Job).Events, audit.UncoveredStart)
 	case *audit.Baseline:
 		if x.Start != [32]byte{} {
-			r.add(&r.job(x.Job).Events, "trained on from release %d of model %s", x.Version, x.Model)
+			r.add(&r.job(x.Job).Events, "continued training from release %d of model %s", x.Version, x.Model)
 		}
 	case *audit.RunPlanned:
 		if x.Anew {
-			r.add(&r.job(x.Job).Events, "began anew with round %d, and gathered new statistics", x.Began)
+			r.add(&r.job(x.Job).Events, "restarted training from scratch at round %d and collected new "+
+				"statistics", x.Began)
 		}
 	case *audit.RoundOpened:
 		r.openRound(r.job(x.Job), x)
@@ -187,17 +191,18 @@ func (r *builder) readJob(record audit.Record) {
 	case *audit.RoundAbandoned:
 		r.job(x.Job).lastRound.State = "abandoned"
 	case *audit.WrittenOff:
-		r.add(&r.job(x.Job).Events, "after a restore, %d nodes were charged up to round %d",
+		r.add(&r.job(x.Job).Events, "after a restore, the privacy budgets of %d nodes were charged for "+
+			"all rounds up to round %d",
 			len(x.Nodes), x.To)
 	case *audit.Released:
-		if r.act.Text != "" { // a rollback
+		if r.act.Text != "" { // the release is the result of a rollback
 			r.add(&r.job(x.Job).Events, "%s", r.act.Text)
 			break
 		}
 		if r.inPeriod {
 			r.releases++
 		}
-		r.add(&r.job(x.Job).Events, "made release %d of model %s from round %d",
+		r.add(&r.job(x.Job).Events, "created release %d of model %s from round %d",
 			x.Version, x.Model, x.Round)
 	case *audit.JobEnded:
 		r.add(&r.job(x.Job).Events, "%s%s", x.State, reasonSuffix(x.Reason))
@@ -206,7 +211,8 @@ func (r *builder) readJob(record audit.Record) {
 		case "delete":
 			r.addIfInPeriod(&r.Deleted, "job %s and the models of its rounds", x.Job)
 		case audit.ActionRegroup:
-			r.add(&r.job(x.Job).Events, "regrouped: its sums before and after can be subtracted")
+			r.add(&r.job(x.Job).Events, "secure aggregation groups were reassigned: sums from before and "+
+				"after the change can be subtracted from each other")
 		case "continue":
 			r.add(&r.job(x.Job).Events, "continued; extra rounds: %d", x.Rounds)
 		}
@@ -246,7 +252,7 @@ func (r *builder) openRound(j *Job, x *audit.RoundOpened) {
 	}
 }
 
-// job returns the job of the present record.
+// job returns the named job, and marks it as active if the current record is in the period.
 func (r *builder) job(name string) *Job {
 	j := r.jobs[name]
 	j.active = j.active || r.inPeriod

@@ -7,25 +7,30 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// OutsideRounds says what nodes may send beside the updates of training jobs. The log has the
-// officers' policy and the rounds, but neither these reports nor the settings of nodes.
+// OutsideRounds describes the information that nodes may send in addition to the updates of
+// training jobs. It is derived from the officers' policy and the rounds in the log. The log
+// contains neither the information itself nor the nodes' settings.
 type OutsideRounds struct {
 	Disclosures []Disclosure `json:"disclosures"`
-	SwitchedOff []string     `json:"switched_off"` // the conditions that stop them
+	// conditions under which nodes stop sending the disclosures
+	SwitchedOff []string `json:"switched_off"`
 
-	// whether the officers' policy allowed them at some time of the period, and forbade them
+	// Allowed and Forbidden are true if the officers' policy allowed or forbade the disclosures at
+	// some time in the period. Both can be true.
 	Allowed   bool `json:"allowed"`
 	Forbidden bool `json:"forbidden"`
-	// the decisions that changed this, up to the period's end
+	// Changes lists the policy decisions that allowed or forbade the disclosures, up to the end of
+	// the period.
 	Changes []Event `json:"changes"`
-	// nodes that have sent an update in a masked or private round, up to the period's end
+	// ProtectedNodes lists the nodes that sent an update in a masked or private round, up to the
+	// end of the period.
 	ProtectedNodes []string `json:"protected_nodes"`
-	Always         string   `json:"always"` // what no condition stops
+	Always         string   `json:"always"` // what nodes send regardless of these conditions
 
-	forbids bool // the policy at the present record
+	forbids bool // true if the policy at the current record forbids the disclosures
 }
 
-// Disclosure is one kind of information that leaves nodes without masks or noise.
+// Disclosure is one kind of information that nodes send without secure aggregation or noise.
 type Disclosure struct {
 	Name    string `json:"name"`
 	Content string `json:"content"`
@@ -34,47 +39,53 @@ type Disclosure struct {
 func newOutsideRounds() OutsideRounds {
 	return OutsideRounds{
 		Disclosures: []Disclosure{
-			{"Live quality", "A released model's metric on the node's new rows, and their number. " +
-				"At most one rounded value a day, each over at least 50 outcomes."},
-			{"Drift", "The names of columns whose values have shifted or differ from the " +
-				"federation's, with the direction, the rough size and the day. No values."},
-			{"Import times", "For each table, the hours of the last import, the last rows and the " +
-				"last refusal, the kind of that refusal, and the usual gap between imports."},
-			{"Canary counts", "While some nodes try a release: exact counts of requests and " +
-				"failures, and response times. In steps of at least 10 outcomes, how many predictions " +
-				"were right, and their loss."},
-			{"Query answers", "Exact counts, sums and histograms over groups of at least 10 owners, " +
-				"or 10 rows without owners. Only with the owner's queries: exact. This report lists " +
-				"each query among the jobs."},
-			{"Trainer errors", "The last lines of a failed external trainer, which may contain rows. " +
-				"Only with the owner's share_errors."},
+			{"Live metrics", "A released model's metric on the node's new rows, and the number of those " +
+				"rows. A node sends at most one rounded value a day, and each value covers at least 50 " +
+				"outcomes."},
+			{"Drift", "The names of columns whose distribution has shifted or differs from the rest of " +
+				"the federation, with the direction, approximate size and day of the shift. No column values " +
+				"are sent."},
+			{"Import times", "For each table: the times, to the hour, of the last import, the last new " +
+				"rows and the last rejected import; the kind of rejection; and the usual interval between " +
+				"imports."},
+			{"Canary counts", "During a canary rollout: exact counts of requests and failures, and " +
+				"response times. Also the number of correct predictions and their loss, updated in steps of " +
+				"at least 10 outcomes."},
+			{"Query results", "Exact counts, sums and histograms over groups of at least 10 customers, or " +
+				"at least 10 rows if the rows have no customer id. Sent only if the node owner sets queries: " +
+				"exact. This report lists each query under Jobs."},
+			{"Trainer errors", "The last lines of output from a failed external trainer, which may " +
+				"contain rows. Sent only if the node owner enables share_errors."},
 		},
 		SwitchedOff: []string{
-			"An officer's cap on epsilon or requirement of masks stops all of them, once a node has " +
-				"heard of it. Nodes before version 5 still send canary counts.",
-			"A node stops all of them permanently with its first masked or private round.",
-			"An owner stops all of them with report: false, or with a policy that requires masks or " +
-				"differential privacy. The log does not show these settings.",
-			"Live quality, drift and canary counts of a release from a masked or private job stay on " +
-				"the node, with the same exception for nodes before version 5.",
-			"When a policy or report: false ends, nodes send the live quality and canary counts that " +
-				"they still hold from that time.",
+			"If an officer caps epsilon or requires secure aggregation, a node stops sending all of the " +
+				"above as soon as it receives that policy. Nodes before version 5 still send canary counts.",
+			"A node permanently stops sending all of the above from its first masked or differentially " +
+				"private round.",
+			"A node owner can disable all of the above with report: false, or with a node policy that " +
+				"requires secure aggregation or differential privacy. The audit log does not show these " +
+				"settings.",
+			"For a release from a masked or differentially private job, live metrics, drift and canary " +
+				"counts stay on the node. Nodes before version 5 still send canary counts.",
+			"When a policy is lifted or report: false is removed, nodes send the live metrics and canary " +
+				"counts that they still hold from the time when reporting was disabled.",
 		},
-		Always: "Every node reports its version, the releases that it has verified, why it declines " +
-			"a task, whether its files are damaged or its disk is nearly full, and when its hours " +
-			"begin. Unless it protects its rows or an officer's policy forbids it, it also reports " +
-			"that it kept an older release because the new one did worse on its rows.",
+		Always: "Every node reports its version, the releases that it has verified, why it declines a " +
+			"task, whether its files are damaged or its disk is nearly full, and when its training hours " +
+			"start. A node also reports when it keeps an older release because the new one performed " +
+			"worse on its rows, unless the node protects its rows or an officer's policy forbids this.",
 		Changes: []Event{}, ProtectedNodes: []string{},
 	}
 }
 
-// readOutsideRounds follows the policy and the nodes. The other readers must have seen the record.
+// readOutsideRounds tracks whether the policy forbids disclosures and which nodes are protected. It
+// must be called after the builder's other read methods have processed the record.
 func (r *builder) readOutsideRounds(record audit.Record) {
 	o := &r.OutsideRounds
 	forbids := r.policy != nil && r.policy.Epsilon != "" || r.requiredMasks != audit.Masks{}
 	switch {
 	case forbids && !o.forbids:
-		r.add(&o.Changes, "switched off by the policy")
+		r.add(&o.Changes, "disabled by the policy")
 	case !forbids && o.forbids:
 		r.add(&o.Changes, "allowed again by the policy")
 	}
@@ -93,26 +104,27 @@ func (r *builder) readOutsideRounds(record audit.Record) {
 	}
 }
 
-// recordPolicy notes that the present policy was in force at some time of the period.
+// recordPolicy records that the current policy was in force at some time in the period.
 func (o *OutsideRounds) recordPolicy() {
 	o.Allowed, o.Forbidden = o.Allowed || !o.forbids, o.Forbidden || o.forbids
 }
 
 func (o *OutsideRounds) finding() Finding {
-	const metrics = "live quality, drift, import times and canary counts"
+	const metrics = "live metrics, drift, import times and canary counts"
 	f := Finding{Topic: "Metrics", Section: "outside"}
 	if !o.Allowed {
-		f.Text = "The policy forbade nodes to send " + metrics + " throughout the period. " +
+		f.Text = "The policy prohibited nodes from sending " + metrics + " throughout the period. " +
 			"Nodes before version 5 still send canary counts."
 		return f
 	}
-	f.Text = "Outside rounds, nodes could send " + metrics
+	f.Text = "Outside rounds, nodes were allowed to send " + metrics
 	if o.Forbidden {
 		f.Text += " for part of the period"
 	}
 	f.Text += "."
 	if n := len(o.ProtectedNodes); n > 0 {
-		f.Text += fmt.Sprintf(" Masked or private rounds ended that for %s.", format.Count(n, "node"))
+		f.Text += fmt.Sprintf(" This stopped for %s after a masked or differentially private round.",
+			format.Count(n, "node"))
 	}
 	return f
 }

@@ -9,24 +9,26 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Masking is what the log says about the secure aggregation of one attempt.
+// Masking describes the secure aggregation of one round attempt, as recorded in the log.
 type Masking struct {
 	groups.Attempt
-	Members [][]string `json:"members"`  // of each group
-	LeftOut []string   `json:"left_out"` // accepted nodes whose groups are not in the sum
+	Members [][]string `json:"members"`  // node names in each group
+	LeftOut []string   `json:"left_out"` // accepted nodes whose groups were excluded from the sum
 
 	cohort []string
-	group  map[string]int // index of each member's group, until the attempt ends
+	group  map[string]int // group index of each member; nil after the attempt ends
 }
 
-// Maskings has the latest attempt of each masked job. An attempt goes on changing until it is over.
+// Maskings maps the name of each masked job to its latest attempt. Read keeps modifying an attempt
+// until that attempt ends.
 type Maskings map[string]*Masking
 
-// pendingKeyPrefix begins the key that says whether a job's pending update has masks. It cannot
-// collide with a job, because names have no spaces.
+// pendingKeyPrefix is the prefix of the Maskings key that records whether a job's pending update
+// enables secure aggregation. The key cannot collide with a job name, because names contain no
+// spaces.
 const pendingKeyPrefix = "update of "
 
-// Read takes the next record of a verified log.
+// Read processes the next record of a verified log.
 func (all Maskings) Read(record audit.Record) {
 	switch r := record.(type) {
 	case *audit.JobTerms:
@@ -57,7 +59,7 @@ func (all Maskings) Read(record audit.Record) {
 			m.Groups[i].Sharers = uint32(bits.OnesCount64(set))
 		}
 	case *audit.BatchAccepted:
-		if m := all[r.Job]; m != nil { // a batch holds one group
+		if m := all[r.Job]; m != nil { // all updates in a batch are from one group
 			m.Groups[m.group[r.Accepted[0].Node]].Survivors += uint32(len(r.Accepted))
 		}
 	case *audit.RoundCut:
@@ -77,7 +79,8 @@ func (all Maskings) Read(record audit.Record) {
 	}
 }
 
-// advance brings a job's attempt to a step, or to its end. It returns nil for a plain job.
+// advance moves a job's current attempt to the given step and returns the attempt. An empty step
+// ends the attempt. It returns nil for an unmasked job.
 func (all Maskings) advance(job, step string) *Masking {
 	m := all[job]
 	if m == nil {
@@ -101,8 +104,9 @@ func (m *Masking) setGroups(r *audit.GroupsFixed) {
 	}
 }
 
-// newGroups lists the groups of a job's i-th attempt that the attempt before did not have. Most
-// rounds keep their groups, so the page of a long job names each of them about once.
+// newGroups describes the groups of a job's i-th attempt that differ from those of the previous
+// attempt. Groups rarely change between rounds, so the report lists each group of a long job about
+// once.
 func newGroups(j *Job, i int) (lines []string) {
 	now, before := j.Rounds[i].Masking, &Masking{}
 	for _, r := range slices.Backward(j.Rounds[:i]) {
@@ -127,12 +131,14 @@ func thresholds(g groups.Group) string {
 		g.Threshold, g.HideAmong, g.Colluders)
 }
 
-// incidentFormats words the incidents of masked rounds.
+// incidentFormats maps each incident reason of masked rounds to its format string.
 var incidentFormats = map[string]string{
-	audit.ReasonWrongShare:   "node %s returned a wrong share%s",
-	audit.ReasonWrongDealer:  "node %s dealt shares that do not give its seed%s",
-	audit.ReasonWrongMasks:   "node %s computed wrong masks%s",
-	audit.ReasonBoxSender:    "node %s sent shares that did not open%s; either may be at fault",
-	audit.ReasonBoxRecipient: "node %s could not open a peer's shares%s; either may be at fault",
-	audit.ReasonGroupSum:     "the sum of %s failed its check%s, and was left out",
+	audit.ReasonWrongShare:  "node %s returned an incorrect secret share%s",
+	audit.ReasonWrongDealer: "node %s distributed secret shares that do not reconstruct its seed%s",
+	audit.ReasonWrongMasks:  "node %s computed incorrect masks%s",
+	audit.ReasonBoxSender: "node %s sent secret shares that could not be decrypted%s; the sender " +
+		"or the recipient may be at fault",
+	audit.ReasonBoxRecipient: "node %s could not decrypt a peer's secret shares%s; the sender or " +
+		"the recipient may be at fault",
+	audit.ReasonGroupSum: "the sum of %s failed verification%s and was excluded",
 }

@@ -8,23 +8,27 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Node is what a node has given from the founding to the period's end.
+// Node summarises a node's privacy loss from the creation of the federation to the end of the
+// period.
 type Node struct {
-	Name        string   `json:"name"`
-	Epsilon     float64  `json:"epsilon"`          // over all private jobs, of its most spent day
-	Unprotected []string `json:"unprotected_jobs"` // that invited it; Epsilon does not cover them
-	// number of its answers to exact queries, which Epsilon does not cover either. A query invites
-	// every node, and only those answer whose owners have agreed.
+	Name string `json:"name"`
+	// total over all private jobs, for the day whose rows spent most
+	Epsilon float64 `json:"epsilon"`
+	// non-private jobs that invited the node; not covered by Epsilon
+	Unprotected []string `json:"unprotected_jobs"`
+	// Queries is the number of exact queries that the node responded to. Epsilon does not cover
+	// them. A query invites every node, but a node responds only if its owner has opted in.
 	Queries int `json:"query_answers"`
 
-	Base    float64            `json:"epsilon_of_new_rows"` // of all days outside Periods
+	// epsilon of rows from days outside Periods
+	Base    float64            `json:"epsilon_of_new_rows"`
 	Periods []oversight.Period `json:"periods"`
-	Units   []string           `json:"units"` // that its private jobs protect
+	Units   []string           `json:"units"` // privacy units that the node's private jobs protect
 
-	departed bool // revoked, retired or withdrawn
+	departed bool // true if the node was revoked, retired or withdrawn
 }
 
-// readMembership follows who is a member.
+// readMembership tracks enrolments, revocations, withdrawals and successions of nodes.
 func (r *builder) readMembership(record audit.Record) {
 	switch x := record.(type) {
 	case *audit.Enrolled:
@@ -33,12 +37,12 @@ func (r *builder) readMembership(record audit.Record) {
 		r.node(x.Node).departed = true
 	case *audit.Withdrawn:
 		r.node(x.Node).departed = true
-		r.addIfInPeriod(&r.Withdrawals, "node %s withdrew, by its own signature", x.Node)
+		r.addIfInPeriod(&r.Withdrawals, "node %s left the federation with a signed withdrawal", x.Node)
 	case *audit.Succeeded:
 		successor, from := r.node(x.Node), r.node(x.From)
 		from.departed = from.departed || x.Basis == audit.BasisFinal
 		successor.Queries += from.Queries
-		for _, job := range from.Unprotected { // they have read the same rows
+		for _, job := range from.Unprotected { // the successor holds the rows that these jobs read
 			successor.Unprotected = insertSorted(successor.Unprotected, job)
 		}
 		for _, unit := range from.Units {
@@ -55,7 +59,8 @@ func (r *builder) node(name string) *Node {
 	return r.nodes[name]
 }
 
-// addNodes adds what each node has spent after the last record.
+// addNodes adds each node to the report, with the budget that it had spent as of the last record
+// read.
 func (r *builder) addNodes() {
 	for _, s := range r.ledger.Spending(slices.Sorted(maps.Keys(r.nodes)), r.Delta) {
 		n := *r.nodes[s.Node]
@@ -64,7 +69,8 @@ func (r *builder) addNodes() {
 	}
 }
 
-// addOrders adds the orders that were open at some time of the period, as of its end.
+// addOrders adds the erasure and recall orders that were open at some time in the period, with
+// their status at the end of the period.
 func (r *builder) addOrders(records []audit.Record) {
 	for _, s := range audit.OrdersOf(records) {
 		last := s.Order.TimeMS

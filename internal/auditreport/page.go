@@ -16,8 +16,9 @@ import (
 //go:embed page.html
 var pageTemplate string
 
-// HTML returns the report as one page of at most 1 MB that loads nothing from elsewhere. Where that
-// needs it, the page sums up rounds and periods and leaves out old entries, and says so.
+// HTML renders the report as a single self-contained page of at most 1 MB. If necessary to fit that
+// size, it aggregates rounds and periods and omits old entries, and the page states what was
+// shortened.
 func (r *Report) HTML() ([]byte, error) {
 	for d := fullDetail; d > 0; d /= 2 {
 		if b, err := r.render(d); !errors.Is(err, errTooLong) {
@@ -46,7 +47,7 @@ func (r *Report) render(d detailLevel) ([]byte, error) {
 
 func joinNames(all []string) string { return strings.Join(all, ", ") }
 
-// spending lists a round's nodes by what they have spent.
+// spending lists a round's invited nodes, grouped by the epsilon that they have spent.
 func (d detailLevel) spending(r *Round) (lines []string) {
 	nodes := map[float64][]string{}
 	for _, node := range r.Invited {
@@ -62,9 +63,9 @@ func (d detailLevel) spending(r *Round) (lines []string) {
 	return lines
 }
 
-// epsilonChart draws the most that a node has spent after each round of a private job.
+// epsilonChart plots the highest epsilon spent by any node after each round of a private job.
 func epsilonChart(j *Job) template.HTML {
-	line, highest := plot.Line{Name: "node that spent most", End: true}, 0.0
+	line, highest := plot.Line{Name: "highest of any node", End: true}, 0.0
 	const points = 200
 	step := len(j.Rounds)/points + 1
 	for i, r := range j.Rounds {
@@ -78,6 +79,6 @@ func epsilonChart(j *Job) template.HTML {
 		limit = j.SharedNoise.Epsilon
 	}
 	c := plot.Chart{Title: "epsilon", XLabel: "round", Lines: []plot.Line{line},
-		Levels: []plot.Level{{Name: "the job's limit", Y: limit}}}
+		Levels: []plot.Level{{Name: "job limit", Y: limit}}}
 	return template.HTML(c.SVG())
 }

@@ -1,17 +1,17 @@
-// Package auditreport explains an audit log to privacy officers and auditors.
+// Package auditreport turns an audit log into reports and traces for privacy officers and auditors.
 //
-// A Report covers a period: which jobs ran and why, who approved them, which nodes took part, how
-// much privacy budget they spent, and which incidents and deletions there were.
+// A Report covers a period: which jobs ran and why, who approved them, which nodes participated,
+// how much privacy budget they spent, and which incidents and deletions occurred.
 //
 //	r := auditreport.New(records, auditreport.Config{From: "2026-01-01", To: "2026-03-31"})
 //	page, err := r.HTML()
 //
-// A Tracer gives the lineage of a prediction, a release or a node: rounds, initial models, terms,
-// approvals and epsilon.
+// A Tracer returns the lineage of a prediction, a release or a node: rounds, initial models, job
+// terms, approvals and epsilon.
 //
 //	traces, err := auditreport.NewTracer(records).Releases("purchase@3")
 //
-// The package verifies nothing: the records must come from a verified bundle.
+// The package does not verify the log. The records must come from a verified audit bundle.
 package auditreport
 
 import (
@@ -21,96 +21,102 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Config selects the period of a report, and says how its log was verified. Days are in UTC, and
-// written as 2026-03-31.
+// Config selects the period of a report and describes how its log was verified. Days are in UTC, in
+// the format 2026-03-31.
 type Config struct {
-	From, To string // first and last day; empty for the start and the end of the log
-	Root     string // fingerprint of the root that verified the log
+	From, To string // first and last day; empty means the start or the end of the log
+	Root     string // fingerprint of the root certificate used to verify the log
 	AsOf     string // last day of the log, according to its signers; may be empty
 }
 
-// Report describes a period. Days are in UTC, written as 2026-03-31, and empty if unknown.
+// Report describes the activity of a federation in a period. Days are in UTC, in the format
+// 2026-03-31, and empty if unknown.
 type Report struct {
 	Cluster string `json:"cluster"`
-	Root    string `json:"root"` // fingerprint that the log was verified with
+	Root    string `json:"root"` // fingerprint of the root certificate used to verify the log
 	Records int    `json:"records"`
 	From    string `json:"from,omitempty"`
 	To      string `json:"to,omitempty"`
 
 	AsOf      string `json:"as_of,omitempty"`       // the log's last day
-	AsOfBasis string `json:"as_of_basis,omitempty"` // what that day rests on
+	AsOfBasis string `json:"as_of_basis,omitempty"` // the evidence for AsOf; see SignersClaim
 
 	Summary []Finding `json:"summary"`
 
-	Policy    []Event `json:"policy"` // all changes up to the period's end
+	Policy    []Event `json:"policy"` // all policy changes up to the end of the period
 	Jobs      []*Job  `json:"jobs"`
 	Nodes     []Node  `json:"nodes"`
-	Delta     float64 `json:"delta"` // of the nodes' totals
+	Delta     float64 `json:"delta"` // delta at which the nodes' total epsilons are computed
 	Incidents []Event `json:"incidents"`
 	Deleted   []Event `json:"deleted"`
 
 	OutsideRounds OutsideRounds `json:"outside_rounds"`
 
-	Acts    []oversight.Act `json:"acts"`            // of the period
-	Revoked []Event         `json:"revoked_persons"` // all up to the period's end
+	Acts    []oversight.Act `json:"acts"`            // actions by people during the period
+	Revoked []Event         `json:"revoked_persons"` // all revocations up to the end of the period
 
-	// orders that were open at some time of the period, with the answers up to its end
+	// Erasures and Recalls list the orders that were open at some time in the period, with the
+	// confirmations received by the end of the period.
 	Erasures []oversight.Order `json:"erasures"`
 	Recalls  []oversight.Order `json:"recalls"`
 
 	Withdrawals []Event `json:"withdrawals"`
 	Successions []Event `json:"successions"`
-	Unit        string  `json:"unit"` // what the nodes' figures are about
+	// note that explains which privacy unit the nodes' epsilons apply to
+	Unit string `json:"unit"`
 }
 
-// SignersClaim is the basis of a log's last date: nobody but its signers vouches for it.
+// SignersClaim is the value of Report.AsOfBasis. It means that the log's last date is attested only
+// by the coordinators that signed the log.
 const SignersClaim = "signers' claim"
 
-// Event is one record in words.
+// Event is a human-readable description of one log record.
 type Event struct {
 	Day    string `json:"day,omitempty"`
 	Record int    `json:"record"`
 	Text   string `json:"text"`
-	// of an act from protocol 3 on: the time in RFC 3339, and the person
+	// Time (in RFC 3339) and By give the time and the person of an act. They are set only for acts
+	// recorded under protocol 3 or later.
 	Time string `json:"time,omitempty"`
 	By   string `json:"by,omitempty"`
 }
 
-// Job is a job that did something in the period.
+// Job describes a job that was active in the period.
 type Job struct {
 	Name        string           `json:"name"`
 	Purpose     string           `json:"purpose"`
-	Terms       *oversight.Terms `json:"terms"`   // at the period's end
-	Privacy     *fedavg.Privacy  `json:"privacy"` // nil without protection
+	Terms       *oversight.Terms `json:"terms"`   // terms at the end of the period
+	Privacy     *fedavg.Privacy  `json:"privacy"` // nil without differential privacy
 	Unit        string           `json:"unit,omitempty"`
-	Masks       *Masks           `json:"masks,omitempty"` // nil with plain updates
-	ApprovedBy  []string         `json:"approved_by"`     // who approved these terms
+	Masks       *Masks           `json:"masks,omitempty"` // nil without secure aggregation
+	ApprovedBy  []string         `json:"approved_by"`     // officers who approved Terms
 	Earlier     []*EarlierTerms  `json:"earlier_terms,omitempty"`
-	Events      []Event          `json:"events"` // all up to the period's end
+	Events      []Event          `json:"events"` // all events up to the end of the period
 	Rounds      []*Round         `json:"rounds"` // attempts that opened in the period
 	SharedNoise *SharedNoise     `json:"shared_noise,omitempty"`
 
-	active       bool          // in the period
-	lastRound    *Round        // in the period or not
-	currentTerms *EarlierTerms // the period's rounds under its present terms; nil before the first
+	active       bool          // true if the job has a record in the period
+	lastRound    *Round        // latest attempt, which may precede the period
+	currentTerms *EarlierTerms // the period's rounds under the current terms; nil until the first
 	update       pendingUpdate
 
-	unmasked, unapproved bool // in some round of the period
+	unmasked, unapproved bool // true if any round in the period was unmasked or unapproved
 }
 
-// Masks are the thresholds of a job's secure aggregation.
+// Masks holds the thresholds of a job's secure aggregation.
 type Masks struct {
 	HideAmong uint32 `json:"hide_among"`
 	Colluders uint32 `json:"colluders"`
 }
 
-// SharedNoise has the limits of a job with shared noise.
+// SharedNoise holds the epsilon limits of a job in which each node adds a share of the noise.
 type SharedNoise struct {
-	HideAmong   int     `json:"hide_among"`
-	HonestPeers float64 `json:"epsilon_honest_peers"` // if each sum has so many honest nodes
-	Epsilon     float64 `json:"epsilon"`              // against everybody
+	HideAmong int `json:"hide_among"`
+	// limit if each sum includes HideAmong honest nodes
+	HonestPeers float64 `json:"epsilon_honest_peers"`
+	Epsilon     float64 `json:"epsilon"` // limit even if no peer is honest
 
-	entry, round dp.Price // with honest peers
+	entry, round dp.Price // privacy costs assuming honest peers
 }
 
 func newSharedNoise(p fedavg.Privacy) *SharedNoise {
@@ -132,12 +138,14 @@ type Round struct {
 	State    string   `json:"state"`
 	Invited  []string `json:"invited"`
 	Accepted []string `json:"accepted"` // nodes whose updates were accepted
-	// what each invited node has spent in the job, this round included
+	// Epsilon is the budget that each invited node has spent in the job, including this round.
 	Epsilon map[string]float64 `json:"epsilon,omitempty"`
-	// with shared noise, the same if peers were honest
+	// HonestPeers is like Epsilon but assumes that peers are honest. It is filled only for jobs
+	// with shared noise.
 	HonestPeers map[string]float64 `json:"epsilon_honest_peers,omitempty"`
 	Masking     *Masking           `json:"masking,omitempty"`
-	Updates     int                `json:"updates,omitempty"` // earlier updates of the job
+	// number of job updates before this round
+	Updates int `json:"updates,omitempty"`
 
-	maxEpsilon float64 // of Epsilon
+	maxEpsilon float64 // largest value in Epsilon
 }

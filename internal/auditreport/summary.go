@@ -11,19 +11,19 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Finding is one line of the summary.
+// Finding is one line of a report's summary.
 type Finding struct {
 	Topic     string `json:"topic"`
 	Text      string `json:"text"`
-	Attention bool   `json:"attention,omitempty"` // an officer should read its section
+	Attention bool   `json:"attention,omitempty"` // true if an officer should review the section
 
-	Section string `json:"-"` // anchor of that section on the page
+	Section string `json:"-"` // HTML anchor of the section with the details
 }
 
-// maxNamed is how many jobs, officers or orders a finding names.
+// maxNamed is the maximum number of jobs, officers or orders that a finding lists by name.
 const maxNamed = 3
 
-// summary sums up the report in a few lines, however long the log is.
+// summary returns the report's findings. Their number does not depend on the length of the log.
 func (r *builder) summary() []Finding {
 	return []Finding{
 		{Topic: "Policy", Section: "policy", Text: r.policyInForce()},
@@ -39,19 +39,19 @@ func (r *builder) summary() []Finding {
 
 func (r *builder) policyInForce() string {
 	if r.policy == nil {
-		return "No officer has set one."
+		return "No officer has set a policy."
 	}
 	return "At the end of the period: " + r.policy.Policy() + "."
 }
 
-// requireOfficer notes that a coordinator's configuration demands approvals.
+// requireOfficer records that a coordinator's configuration requires officer approval of jobs.
 func (r *builder) requireOfficer() {
 	r.policy = cmp.Or(r.policy, &audit.Decision{})
 	r.policy.Required = true
 }
 
 func (r *builder) activity() Finding {
-	f := Finding{Topic: "Training", Section: "jobs", Text: "No job had a round."}
+	f := Finding{Topic: "Training", Section: "jobs", Text: "No job ran a round."}
 	ran, tookPart := r.jobsWithRounds(func(j *Job) bool { return !j.isQuery() }), map[string]bool{}
 	for _, j := range r.trainings() {
 		for _, round := range j.Rounds {
@@ -61,16 +61,17 @@ func (r *builder) activity() Finding {
 		}
 	}
 	if len(ran) > 0 {
-		f.Text = fmt.Sprintf("%s ran. %d of %s took part.", describeJobs(ran), len(tookPart),
+		f.Text = fmt.Sprintf("%s ran. %d of %s participated.", describeJobs(ran), len(tookPart),
 			format.Count(len(r.Nodes), "node"))
 	}
 	if r.releases > 0 {
-		f.Text += " Jobs made " + format.Count(r.releases, "release") + "."
+		f.Text += " Jobs created " + format.Count(r.releases, "release") + "."
 	}
 	return f
 }
 
-// jobsWithRounds names the jobs that had a round in the period and meet a condition.
+// jobsWithRounds returns the names of the jobs that ran a round in the period and satisfy the
+// predicate.
 func (r *builder) jobsWithRounds(is func(*Job) bool) (names []string) {
 	for _, j := range r.Jobs {
 		if len(j.Rounds) > 0 && is(j) {
@@ -82,7 +83,7 @@ func (r *builder) jobsWithRounds(is func(*Job) bool) (names []string) {
 
 func (j *Job) isQuery() bool { return j.Terms != nil && j.Terms.Question != "" }
 
-// wasAnswered reports whether the job is a query that some node answered in the period.
+// wasAnswered reports whether the job is a query that at least one node responded to in the period.
 func (j *Job) wasAnswered() bool {
 	hasAnswers := func(r *Round) bool { return len(r.Accepted) > 0 }
 	return j.isQuery() && slices.ContainsFunc(j.Rounds, hasAnswers)
@@ -113,26 +114,27 @@ func (r *builder) protection() Finding {
 	}{
 		{func(j *Job) bool { return j.Privacy != nil }, "differential privacy.", false},
 		{func(j *Job) bool { return j.Privacy == nil && !j.unmasked },
-			"masks but no differential privacy: sums and models may reveal rows.", true},
+			"secure aggregation but no differential privacy: sums and models may reveal rows.", true},
 		{func(j *Job) bool { return j.Privacy == nil && j.unmasked && !j.isQuery() },
-			"neither masks nor differential privacy: updates and models may reveal rows.", true},
+			"neither secure aggregation nor differential privacy: updates and models may reveal rows.",
+			true},
 	} {
 		if jobs := r.jobsWithRounds(kind.is); len(jobs) > 0 {
-			sentences = append(sentences, describeJobs(jobs)+" had "+kind.had)
+			sentences = append(sentences, describeJobs(jobs)+" used "+kind.had)
 			f.Attention = f.Attention || kind.attention
 		}
 	}
 	if queries := r.queries(); len(queries) > 0 {
-		text := "Nodes answered none of " + countQueries(len(queries)) + "."
+		text := "Nodes responded to none of " + countQueries(len(queries)) + "."
 		if answered := r.jobsWithRounds((*Job).wasAnswered); len(answered) > 0 {
 			f.Attention = true
-			text = fmt.Sprintf("Nodes answered %d of %s (%s): differences of exact answers may reveal "+
-				"rows.", len(answered), countQueries(len(queries)),
+			text = fmt.Sprintf("Nodes responded to %d of %s (%s): differences between exact results may "+
+				"reveal rows.", len(answered), countQueries(len(queries)),
 				oversight.JoinFirst(answered, maxNamed))
 		}
 		sentences = append(sentences, text)
 	}
-	f.Text = cmp.Or(strings.Join(sentences, " "), "No job needed any.")
+	f.Text = cmp.Or(strings.Join(sentences, " "), "No job ran that needed protection.")
 	return f
 }
 
@@ -147,18 +149,20 @@ func (r *builder) approvals() Finding {
 			describeJobs(jobs)+" ran on terms that no officer had approved.")
 	}
 	sentences = append(sentences, describeApprovals(queries, countQueries(len(queries)))...)
-	// The finding on protection asks for attention to all answered queries.
+	// Attention is not set here, because the Protection finding already flags every query that
+	// nodes responded to.
 	names := r.jobsWithRounds(func(j *Job) bool { return j.unapproved && j.wasAnswered() })
 	if len(names) > 0 {
-		sentences = append(sentences, fmt.Sprintf("Nodes answered %s (%s) without an approval.",
+		sentences = append(sentences, fmt.Sprintf("Nodes responded to %s (%s) that no officer had "+
+			"approved.",
 			countQueries(len(names)), oversight.JoinFirst(names, maxNamed)))
 	}
 	f.Text = cmp.Or(strings.Join(sentences, " "), "None.")
 	return f
 }
 
-// describeApprovals returns a sentence on the approvals of the jobs, if they have any. all is the
-// formatted number of jobs.
+// describeApprovals returns a sentence about who approved the jobs, or nil if none was approved.
+// all is the formatted number of jobs.
 func describeApprovals(jobs []*Job, all string) []string {
 	var officers []string
 	approved := 0
@@ -176,7 +180,7 @@ func describeApprovals(jobs []*Job, all string) []string {
 }
 
 func (r *builder) spending() Finding {
-	f := Finding{Topic: "Epsilon", Section: "nodes", Text: "No private job has charged a node."}
+	f := Finding{Topic: "Epsilon", Section: "nodes", Text: "No node has spent privacy budget."}
 	var highest Node
 	uncovered, answering := 0, 0
 	for _, n := range r.Nodes {
@@ -187,7 +191,8 @@ func (r *builder) spending() Finding {
 		answering += min(1, n.Queries)
 	}
 	if highest.Epsilon > 0 {
-		f.Text = fmt.Sprintf("The highest total since the founding is %s at delta %v, at node %s",
+		f.Text = fmt.Sprintf("The highest total since the federation was created is %s at delta %v, "+
+			"on node %s",
 			oversight.FormatEpsilon(highest.Epsilon), r.Delta, highest.Name)
 		if len(highest.Units) > 0 {
 			f.Text += ", for " + strings.Join(highest.Units, " or ")
@@ -195,17 +200,18 @@ func (r *builder) spending() Finding {
 		f.Text += "."
 	}
 	if uncovered > 0 {
-		f.Text += fmt.Sprintf(" Jobs that no epsilon covers have invited %s.",
+		f.Text += fmt.Sprintf(" Jobs without differential privacy have invited %s; epsilon does not "+
+			"cover these jobs.",
 			format.Count(uncovered, "node"))
 	}
 	if answering > 0 {
-		f.Text += fmt.Sprintf(" No epsilon covers the exact answers of %s to queries.",
+		f.Text += fmt.Sprintf(" Epsilon does not cover the exact query results sent by %s.",
 			format.Count(answering, "node"))
 	}
 	return f
 }
 
-// orderProgress says how far some orders are.
+// orderProgress returns a finding that reports which orders still await confirmation by nodes.
 func orderProgress(topic string, orders []oversight.Order) Finding {
 	f := Finding{Topic: topic, Section: strings.ToLower(topic), Text: "None."}
 	var open []uint64
@@ -217,14 +223,15 @@ func orderProgress(topic string, orders []oversight.Order) Finding {
 	switch all := format.Count(len(orders), "order"); {
 	case len(open) > 0:
 		f.Attention = true
-		f.Text = fmt.Sprintf("Nodes are outstanding for %d of %s: number %s.", len(open), all,
+		f.Text = fmt.Sprintf("Confirmations from nodes are outstanding for %d of %s: number %s.",
+			len(open), all,
 			oversight.JoinFirst(open, maxNamed))
 	case len(orders) > 0:
-		f.Text = all + ", confirmed by all nodes that were asked."
+		f.Text = all + ", confirmed by all addressed nodes."
 	}
 	if slices.ContainsFunc(orders, func(o oversight.Order) bool { return len(o.Unchecked) > 0 }) {
 		f.Attention = true
-		f.Text += " Some answers follow the older rules."
+		f.Text += " Some nodes confirmed under older, weaker rules."
 	}
 	return f
 }

@@ -15,16 +15,16 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Tracer is an audit log, indexed for traces.
+// Tracer looks up the lineage of releases, predictions and nodes in an indexed audit log.
 type Tracer struct {
 	lineage        *audit.Lineage
 	ledger         audit.Ledger
-	capDelta       string // of the last policy; empty without a cap
+	capDelta       string // delta of the latest policy; empty without an epsilon cap
 	submitted      map[string]*audit.JobTerms
 	termsInForce   oversight.Jobs
-	decisions      map[string][]Decision   // by job
-	attempts       map[string][]attempt    // by job
-	releaseRecords map[*audit.Released]int // numbers of their records
+	decisions      map[string][]Decision   // keyed by job name
+	attempts       map[string][]attempt    // keyed by job name
+	releaseRecords map[*audit.Released]int // index of each release's record in the log
 	nodes          map[string]bool
 	recalls        []*audit.Order
 	records        []audit.Record
@@ -65,15 +65,16 @@ func NewTracer(records []audit.Record) *Tracer {
 	return tr
 }
 
-// JobTrace is what the log says about a job, for the traced rounds.
+// JobTrace describes a job as it was during the traced rounds.
 type JobTrace struct {
 	Name        string           `json:"job"`
-	Terms       *oversight.Terms `json:"terms"` // of the last of these rounds
+	Terms       *oversight.Terms `json:"terms"` // terms of the last traced round
 	Earlier     []TracedTerms    `json:"earlier_terms,omitempty"`
 	SubmittedBy string           `json:"submitted_by,omitempty"`
 	Decisions   []Decision       `json:"decisions"`
 	Private     bool             `json:"private"`
-	// of a private job: the most that a row of the traced nodes has spent in it, up to the log's end
+	// Epsilon is the highest budget that any row of the traced nodes has spent in the job, up to
+	// the end of the log. It is set only for private jobs.
 	Epsilon float64 `json:"epsilon,omitempty"`
 	Delta   float64 `json:"delta,omitempty"`
 }
@@ -95,34 +96,36 @@ func (tr *Tracer) job(name string, nodes []string) JobTrace {
 	return j
 }
 
-// ReleaseTrace is the trace of a release.
+// ReleaseTrace is the lineage of a release: the jobs, rounds and nodes that produced it.
 type ReleaseTrace struct {
 	Name       string          `json:"release"` // MODEL@VERSION
-	Digest     string          `json:"digest"`  // of its first variant
+	Digest     string          `json:"digest"`  // digest of the first variant
 	RollbackTo uint64          `json:"rollback_to,omitempty"`
 	Recalled   bool            `json:"recalled"`
-	Trainings  []TrainingTrace `json:"trainings"` // its own first
+	Trainings  []TrainingTrace `json:"trainings"` // the release's own job comes first
 }
 
-// TrainingTrace is what one job has contributed to a release.
+// TrainingTrace describes one job's contribution to a release.
 type TrainingTrace struct {
 	JobTrace
 	Rounds   []uint64       `json:"rounds"`
 	FirstDay string         `json:"first_day"`
 	LastDay  string         `json:"last_day"`
-	Nodes    map[string]int `json:"nodes"` // in how many of the rounds each counts
-	// what it began with: a release, the digest of an operator's file, or neither for a random model
+	Nodes    map[string]int `json:"nodes"` // number of rounds that each node contributed to
+	// StartRelease and StartFile identify the initial model: a release, or the digest of a file
+	// supplied by an operator. Both are empty if the model was initialised randomly.
 	StartRelease string `json:"start_release,omitempty"`
 	StartFile    string `json:"start_file,omitempty"`
-	// where the log had the weights of that file before
+	// CopyOf is the earlier model in the log that has the same weights as StartFile.
 	CopyOf *OriginModel `json:"copy_of,omitempty"`
-	// the file may be a copy of an earlier model: the log lacks the weights that would tell
+	// MayBeCopy is true if StartFile could be a copy of an earlier model for which the log has no
+	// weights digest to compare.
 	MayBeCopy bool `json:"may_be_copy,omitempty"`
 }
 
-// OriginModel names the model that an operator's file is a copy of.
+// OriginModel identifies the model that an operator's file is a copy of.
 type OriginModel struct {
-	Release string `json:"release,omitempty"` // empty if only a round made it
+	Release string `json:"release,omitempty"` // empty for an unreleased model of a round
 	Variant string `json:"variant,omitempty"`
 	Job     string `json:"job"`
 	Round   uint64 `json:"round"`
@@ -143,8 +146,9 @@ func releaseName(model string, version uint64) string {
 	return fmt.Sprintf("%s@%d", model, version)
 }
 
-// Releases traces what a text names: MODEL@VERSION, a model for its newest release, the id of a
-// prediction, or the digest of a variant. Only a digest can name several releases.
+// Releases traces the releases that match text, which is MODEL@VERSION, a model name (for its
+// newest release), a prediction id, or the digest of a variant. Only a digest can match several
+// releases.
 func (tr *Tracer) Releases(text string) (found []ReleaseTrace, _ error) {
 	var named []*audit.Released
 	names := releaseMatcher(text)
@@ -164,10 +168,10 @@ func (tr *Tracer) Releases(text string) (found []ReleaseTrace, _ error) {
 	return found, nil
 }
 
-// predictionIDSize is the length of a prediction's id.
+// predictionIDSize is the length of a prediction id in bytes.
 const predictionIDSize = 16
 
-// releaseMatcher returns a function that reports whether a text names a release.
+// releaseMatcher returns a function that reports whether a release matches text.
 func releaseMatcher(text string) func(*audit.Released) bool {
 	model, number, _ := strings.Cut(text, "@")
 	version, _ := strconv.ParseUint(number, 10, 64)
@@ -213,26 +217,28 @@ func (tr *Tracer) recalled(r *audit.Released) bool {
 	})
 }
 
-// NodeTrace is the trace of a node.
+// NodeTrace lists the jobs and releases that a node has contributed to, and the privacy budget that
+// it has spent.
 type NodeTrace struct {
 	Name string `json:"node"`
-	// over all private jobs, for the period that has spent most
+	// Epsilon is the total over all private jobs, for the period whose rows have spent the most.
 	Epsilon  float64        `json:"epsilon"`
 	Delta    float64        `json:"delta"`
 	Jobs     []NodeJobTrace `json:"jobs"`
-	Releases []string       `json:"releases"` // that have learnt from it, oldest first
-	Recalled []string       `json:"recalled"` // those of them that were recalled
-	// further releases that may have: they may be copies of models whose weights the log lacks
+	Releases []string       `json:"releases"` // releases trained on the node's data, oldest first
+	Recalled []string       `json:"recalled"` // the subset of Releases that was recalled
+	// PossibleReleases lists other releases that may have been trained on the node's data, because
+	// they could be copies of models for which the log has no weights digest.
 	PossibleReleases []string `json:"doubtful,omitempty"`
 }
 
-// NodeJobTrace is a job that has accepted a node's updates.
+// NodeJobTrace describes a job that has accepted a node's updates.
 type NodeJobTrace struct {
 	JobTrace
 	Rounds []uint64 `json:"rounds"`
 }
 
-// Node traces a node.
+// Node returns the trace of the named node. It returns an error if the node never enrolled.
 func (tr *Tracer) Node(node string) (*NodeTrace, error) {
 	if !tr.nodes[node] {
 		return nil, fmt.Errorf("the audit log has no node %.80q", node)
@@ -257,7 +263,7 @@ func (tr *Tracer) Node(node string) (*NodeTrace, error) {
 
 func (tr *Tracer) jobsOf(node string) []NodeJobTrace {
 	jobs, index := []NodeJobTrace{}, map[string]int{}
-	open, accepted := map[string]int{}, map[string][]attempt{} // by job
+	open, accepted := map[string]int{}, map[string][]attempt{} // both keyed by job name
 	for _, record := range tr.records {
 		if r, ok := record.(*audit.RoundOpened); ok {
 			open[r.Job]++

@@ -9,39 +9,41 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// An update gives a job other terms, and officers go on deciding. A trace shows what held for the
-// rounds that it lists.
+// A job's terms can be updated, and officers can make further decisions, after a round has run. A
+// trace therefore shows the terms and decisions that applied to the traced rounds.
 
-// TracedTerms are rounds that a job had before an update, with the terms of that time.
+// TracedTerms lists rounds that ran before a job was updated, with the terms in force at that time.
 type TracedTerms struct {
 	Rounds []uint64         `json:"rounds"`
 	Terms  *oversight.Terms `json:"terms"`
 }
 
-// Decision is an officer's approval or halt.
+// Decision is an officer's decision to approve or halt a job.
 type Decision struct {
 	Action  string    `json:"action"`
 	Officer string    `json:"officer"`
 	Time    time.Time `json:"time"`
 	Reason  string    `json:"reason,omitempty"`
-	Until   string    `json:"until,omitempty"` // last day of an approval
-	// it came after the traced rounds, and after their release
+	Until   string    `json:"until,omitempty"` // last day on which an approval is valid
+	// Later is true if the decision was made after the traced rounds and their release.
 	Later bool `json:"later,omitempty"`
-	// it is an approval that signs other terms than those of the last traced round
+	// OtherTerms is true if the decision approves terms that differ from those of the last traced
+	// round.
 	OtherTerms bool `json:"other_terms,omitempty"`
 
 	record int
-	terms  [32]byte // digest of those that it approves
+	terms  [32]byte // digest of the approved terms
 }
 
-// An attempt at a round has the terms under which it opened.
+// attempt is one attempt at a round, with the job terms in force when it opened.
 type attempt struct {
 	round  uint64
 	record int
 	terms  *oversight.Terms
 }
 
-// addAttempt notes the terms of an attempt. Attempts share them while they stay the same.
+// addAttempt records an attempt and its terms. Consecutive attempts with equal terms share one
+// copy.
 func (tr *Tracer) addAttempt(record int, r *audit.RoundOpened) {
 	a, before := attempt{r.Round, record, tr.termsInForce[r.Job].InForce()}, tr.attempts[r.Job]
 	if n := len(before); n > 0 && reflect.DeepEqual(before[n-1].terms, a.terms) {
@@ -50,7 +52,8 @@ func (tr *Tracer) addAttempt(record int, r *audit.RoundOpened) {
 	tr.attempts[r.Job] = append(before, a)
 }
 
-// lastAttempts returns the last attempts at some closed rounds of a job. The numbers ascend.
+// lastAttempts returns the final attempt at each of the given closed rounds of a job. rounds must
+// be in ascending order.
 func (tr *Tracer) lastAttempts(job string, rounds []uint64) (last []attempt) {
 	for _, a := range tr.attempts[job] {
 		if _, wanted := slices.BinarySearch(rounds, a.round); !wanted {
@@ -64,8 +67,8 @@ func (tr *Tracer) lastAttempts(job string, rounds []uint64) (last []attempt) {
 	return last
 }
 
-// restrictTo keeps the terms and decisions that apply to the attempts. Decisions after both the
-// record with number end and the last attempt are marked as later.
+// restrictTo keeps only the terms and decisions that apply to the attempts. A decision is marked as
+// Later if it comes after both the record at index end and the last attempt.
 func (j *JobTrace) restrictTo(attempts []attempt, end int) {
 	if len(attempts) == 0 {
 		return

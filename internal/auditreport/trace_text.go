@@ -8,22 +8,22 @@ import (
 	"time"
 )
 
-// String returns the trace as lines for people.
+// String formats the trace as human-readable lines.
 func (r ReleaseTrace) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "release %s, digest %s\n", r.Name, r.Digest)
 	if r.RollbackTo > 0 {
-		fmt.Fprintf(&b, "it is a rollback to version %d\n", r.RollbackTo)
+		fmt.Fprintf(&b, "this release is a rollback to version %d\n", r.RollbackTo)
 	}
 	if r.Recalled {
-		b.WriteString("it was recalled\n")
+		b.WriteString("this release was recalled\n")
 	}
 	for _, t := range r.Trainings {
 		t.write(&b)
 		if len(t.Rounds) > 0 {
 			fmt.Fprintf(&b, "  rounds %s, from %s to %s\n", formatRanges(t.Rounds),
 				t.FirstDay, t.LastDay)
-			fmt.Fprintf(&b, "  nodes, with their rounds: %s\n", formatNodeCounts(t.Nodes))
+			fmt.Fprintf(&b, "  rounds per node: %s\n", formatNodeCounts(t.Nodes))
 		}
 		switch {
 		case t.StartRelease != "":
@@ -32,10 +32,11 @@ func (r ReleaseTrace) String() string {
 			fmt.Fprintf(&b, "  started from an operator's file, %s, with the weights of %v\n",
 				t.StartFile, t.CopyOf)
 		case t.MayBeCopy:
-			fmt.Fprintf(&b, "  started from an operator's file, %s; it may be a copy of an earlier "+
-				"model, because the log lacks the weights of some older files\n", t.StartFile)
+			fmt.Fprintf(&b, "  started from an operator's file, %s; it may be a copy of an earlier model, "+
+				"because the log has no weights digest for some older files\n", t.StartFile)
 		case t.StartFile != "":
-			fmt.Fprintf(&b, "  started from an operator's file, %s; the log does not know its data\n",
+			fmt.Fprintf(&b, "  started from an operator's file, %s; the log does not record its "+
+				"training data\n",
 				t.StartFile)
 		default:
 			b.WriteString("  started from an untrained model\n")
@@ -44,7 +45,7 @@ func (r ReleaseTrace) String() string {
 	return b.String()
 }
 
-// String names the model for people.
+// String returns a human-readable name for the model.
 func (c *OriginModel) String() string {
 	if c.Release == "" {
 		return fmt.Sprintf("round %d of job %s", c.Round, c.Job)
@@ -52,7 +53,7 @@ func (c *OriginModel) String() string {
 	return fmt.Sprintf("release %s (%s)", c.Release, c.Variant)
 }
 
-// String returns the trace as lines for people.
+// String formats the trace as human-readable lines.
 func (n *NodeTrace) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "node %s has spent epsilon %.2f at delta %g in private jobs\n", n.Name, n.Epsilon,
@@ -63,14 +64,14 @@ func (n *NodeTrace) String() string {
 	}
 	b.WriteString("\n")
 	if len(n.Releases)+len(n.PossibleReleases) == 0 {
-		b.WriteString("no release has learnt from it\n")
+		b.WriteString("no release was trained on this node's data\n")
 	}
 	if len(n.Releases) > 0 {
-		fmt.Fprintf(&b, "releases that have learnt from it: %s\n", strings.Join(n.Releases, ", "))
+		fmt.Fprintf(&b, "releases trained on this node's data: %s\n", strings.Join(n.Releases, ", "))
 	}
 	if len(n.PossibleReleases) > 0 {
-		fmt.Fprintf(&b, "releases that may have, as copies of older models whose weights the log "+
-			"lacks: %s\n", strings.Join(n.PossibleReleases, ", "))
+		fmt.Fprintf(&b, "releases possibly trained on this node's data (they may be copies of older "+
+			"models whose weights digests are not in the log): %s\n", strings.Join(n.PossibleReleases, ", "))
 	}
 	if len(n.Recalled) > 0 {
 		fmt.Fprintf(&b, "recalled: %s\n", strings.Join(n.Recalled, ", "))
@@ -116,14 +117,14 @@ func (j JobTrace) write(b *strings.Builder) {
 		b.WriteString("\n")
 	}
 	if len(j.Decisions) == 0 {
-		b.WriteString("  no officer decided on it under these terms\n")
+		b.WriteString("  no officer approved or halted the job under these terms\n")
 	}
 	if j.Private {
 		fmt.Fprintf(b, "  epsilon spent in this job: %.2f at delta %g\n", j.Epsilon, j.Delta)
 	}
 }
 
-// formatRanges writes ascending numbers as "0-4, 7".
+// formatRanges formats ascending numbers as ranges, such as "0-4, 7".
 func formatRanges(numbers []uint64) string {
 	var parts []string
 	for i := 0; i < len(numbers); i++ {
@@ -139,7 +140,8 @@ func formatRanges(numbers []uint64) string {
 	return strings.Join(parts, ", ")
 }
 
-// formatNodeCounts names the first nodes. JSON has all.
+// formatNodeCounts lists the first 20 nodes by name, each with its count. The JSON output contains
+// all nodes.
 func formatNodeCounts(nodes map[string]int) string {
 	const maxShown = 20
 	var parts []string
@@ -147,7 +149,7 @@ func formatNodeCounts(nodes map[string]int) string {
 		parts = append(parts, fmt.Sprintf("%s %d", node, nodes[node]))
 	}
 	if len(nodes) > maxShown {
-		parts = append(parts, fmt.Sprintf("and %d more (-o json has all)", len(nodes)-maxShown))
+		parts = append(parts, fmt.Sprintf("and %d more (use -o json to list all)", len(nodes)-maxShown))
 	}
 	return strings.Join(parts, ", ")
 }

@@ -13,12 +13,12 @@ import (
 	"choir.example/internal/present/oversight"
 )
 
-// maxPageBytes is the size of the largest page.
+// maxPageBytes is the maximum size of the HTML report.
 const maxPageBytes = 1_000_000
 
-var errTooLong = errors.New("the page is too long; narrow the period, or use -o json")
+var errTooLong = errors.New("the HTML report is too large; choose a shorter period or use -o json")
 
-// pageWriter is a page being written. It refuses to grow past maxPageBytes.
+// pageWriter buffers the HTML report. Write returns errTooLong once the size exceeds maxPageBytes.
 type pageWriter struct{ b bytes.Buffer }
 
 func (s *pageWriter) Write(p []byte) (int, error) {
@@ -34,7 +34,7 @@ type detailLevel int
 
 const fullDetail detailLevel = 4096
 
-// An excerpt is a part of a list. The page says how much is missing.
+// excerpt is a shortened list, together with the number of omitted entries.
 type excerpt[T any] struct {
 	Rows    []T
 	Missing int
@@ -59,14 +59,15 @@ func (d detailLevel) outstanding(o oversight.Order) string {
 
 func advice(orders []oversight.Order) []string { return oversight.Advice(orders...) }
 
-// orders puts open orders last, so that finished ones are left out first.
+// orders shortens a list of orders. It sorts open orders last, so that completed orders are omitted
+// first.
 func (d detailLevel) orders(all []oversight.Order) excerpt[oversight.Order] {
 	return newest(slices.SortedStableFunc(slices.Values(all), func(a, b oversight.Order) int {
 		return min(len(a.Outstanding), 1) - min(len(b.Outstanding), 1)
 	}), 8*d)
 }
 
-// nodes leaves out those that have spent least.
+// nodes shortens a list of nodes by omitting those that have spent the least privacy budget.
 func (d detailLevel) nodes(all []Node) excerpt[Node] {
 	e := newest(slices.SortedStableFunc(slices.Values(all),
 		func(a, b Node) int { return cmp.Compare(a.Epsilon, b.Epsilon) }), 32*d)
@@ -78,13 +79,14 @@ func (d detailLevel) periods(n Node) []oversight.Period {
 	return oversight.MergePeriods(n.Periods, max(1, int(d)/4))
 }
 
-// A span sums up consecutive attempts of a job.
+// span summarises consecutive attempts of a job.
 type span struct {
 	Rounds, Days, States, Accepted string
 	Epsilon                        float64
 }
 
-// spans sums up a job's attempts. It returns nil if the page has room for each of them.
+// spans summarises a job's attempts. It returns nil if the page is large enough to list every
+// attempt.
 func (d detailLevel) spans(j *Job) (spans []span) {
 	if len(j.Rounds) <= int(d) {
 		return nil
@@ -126,7 +128,7 @@ func formatRange[T comparable](from, to T) string {
 	return fmt.Sprint(from, " to ", to)
 }
 
-// participants names the nodes that took part in a job, each with its number of attempts.
+// participants lists the nodes that participated in a job, each with its number of attempts.
 func (d detailLevel) participants(j *Job) string {
 	accepted := map[string]int{}
 	for _, r := range j.Rounds {

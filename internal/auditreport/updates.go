@@ -7,7 +7,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// EarlierTerms are the terms of a job before an update, and the rounds that ran under them.
+// EarlierTerms holds the terms of a job before an update, and the range of rounds that ran under
+// them.
 type EarlierTerms struct {
 	FirstRound uint64           `json:"first_round"`
 	LastRound  uint64           `json:"last_round"`
@@ -15,13 +16,13 @@ type EarlierTerms struct {
 	ApprovedBy []string         `json:"approved_by"`
 }
 
-// pendingUpdate is what a job's update will mean for its approvals.
+// pendingUpdate tracks which approvals will remain valid when a job's pending update takes effect.
 type pendingUpdate struct {
-	covered    bool // by approvals of the job's terms
+	covered    bool // true if approvals of the current terms also cover the update
 	approvedBy []string
 }
 
-// recordTerms notes the terms of an attempt in the period.
+// recordTerms records the terms under which an attempt in the period opened.
 func (j *Job) recordTerms(r *Round) {
 	if j.currentTerms == nil {
 		j.currentTerms = &EarlierTerms{FirstRound: r.Round}
@@ -30,26 +31,26 @@ func (j *Job) recordTerms(r *Round) {
 	j.currentTerms.ApprovedBy, r.Updates = slices.Clone(j.ApprovedBy), j.Terms.Updates
 }
 
-// approve notes an approval. It returns what to add to the word "approved".
+// approve records an approval. It returns the text that follows the word "approved" in the event.
 func (j *Job) approve(d *audit.Decision) string {
 	j.ApprovedBy = insertSorted(j.ApprovedBy, d.Officer)
 	if u := j.Terms.Update; u == nil || u.Digest() != d.Terms {
 		return ""
 	}
 	j.update.approvedBy = insertSorted(j.update.approvedBy, d.Officer)
-	return " with its update"
+	return " with its pending update"
 }
 
 func (r *builder) readUpdate(j *Job, x *audit.JobUpdated) {
 	j.update = pendingUpdate{j.Terms.CoversUpdate(), []string{}}
-	r.add(&j.Events, "updated by %s, from its next run: %s", x.Terms.By,
+	r.add(&j.Events, "updated by %s, effective from the next run: %s", x.Terms.By,
 		oversight.DescribeChanges(j.Terms.Changes(j.Terms.Update)))
 }
 
-// settleUpdate notes the end of a job's pending update.
+// settleUpdate records that a job's pending update was withdrawn or took effect.
 func (r *builder) settleUpdate(j *Job, x *audit.UpdateSettled) {
 	if x.Withdrawn {
-		r.add(&j.Events, "its update was withdrawn")
+		r.add(&j.Events, "the pending update was withdrawn")
 		return
 	}
 	if j.currentTerms != nil {
@@ -62,13 +63,13 @@ func (r *builder) settleUpdate(j *Job, x *audit.UpdateSettled) {
 	if t := j.Terms; t.HideAmong > 0 {
 		j.Masks = &Masks{HideAmong: t.HideAmong, Colluders: t.Colluders}
 	}
-	r.add(&j.Events, "its update took effect")
+	r.add(&j.Events, "the pending update took effect")
 }
 
-// Rounds names the rounds for the page.
+// Rounds formats the range of rounds for the HTML report.
 func (e *EarlierTerms) Rounds() string { return formatRange(e.FirstRound, e.LastRound) }
 
-// earlier returns the earlier terms of a job that differ from its last ones.
+// earlier returns the earlier terms of a job that differ from its latest terms.
 func (d detailLevel) earlier(j *Job) excerpt[*EarlierTerms] {
 	return newest(slices.DeleteFunc(slices.Clone(j.Earlier),
 		func(e *EarlierTerms) bool { return len(e.Terms.Changes(j.Terms)) == 0 }), d)

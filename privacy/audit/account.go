@@ -8,50 +8,57 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Account holds a job's prices, and how often each node paid them. No row pays more than
-// Cost(Most), which is fixed in advance. So the job's own epsilon may take its best order.
+// Account holds the privacy costs of one job and the number of times each node was charged. Entry
+// is the one-time cost of the statistics round, and Round is the cost of one training round.
+//
+// No row is charged more than Cost(Most), which is fixed in advance. The job's own epsilon may
+// therefore be computed at whichever Rényi order gives the lowest value.
 type Account struct {
 	Entry, Round dp.Price
-	Most         int64           // training rounds that the job's budget allows a row
-	Paid         map[string]Paid `json:",omitempty"` // nodes that paid the entry, or any day
-	// Shared is set for a job with shared noise. Each attempt at a round then draws anew and is
-	// charged. Round counts only a node's own share, so totals and the cap hold against everybody.
+	Most         int64 // maximum number of training rounds per row within the job's budget
+	// nodes that were charged the entry cost, or charged for any day
+	Paid map[string]Paid `json:",omitempty"`
+	// Shared is true for a job with shared noise. In such a job, every attempt at a round draws
+	// fresh noise and is charged. Round accounts only for a node's own share of the noise, so
+	// totals and the cap hold even if no peer is honest.
 	Shared bool `json:",omitempty"`
 
-	// Window is the number of days that a round reads, up to its own; 0 if it reads all rows.
+	// Window is the number of days of rows that a round reads, ending with the day of the round. 0
+	// means that a round reads all rows.
 	Window int              `json:",omitempty"`
-	Days   map[string]*Days `json:",omitempty"` // with a window: for each node in Paid
-	Renews bool             `json:",omitempty"` // an update may have gathered statistics again
+	Days   map[string]*Days `json:",omitempty"` // one entry per node in Paid; only if Window > 0
+	Renews bool             `json:",omitempty"` // true if a job update may have recollected statistics
 }
 
-// Paid counts a node's charges in one job.
+// Paid counts the rounds that a node was charged for in one job.
 type Paid struct {
-	Rounds int64  // training rounds; with a window, of the day that has paid most
-	Last   uint64 // number of the round whose further attempts cost nothing
+	Rounds int64  // training rounds charged; with a window, the maximum over all days
+	Last   uint64 // last round charged; further attempts at this round are free
 }
 
-// Days counts what a node's rows of each day have paid in a job with a window. Nodes with the same
-// history share one.
+// Days counts the charges to a node's rows, per day, in a job with a window. Nodes with the same
+// history share one value.
 type Days struct {
-	Entry  dp.Counts `json:",omitzero"` // 1 if the day has paid the entry
+	Entry  dp.Counts `json:",omitzero"` // 1 for each day that was charged the entry cost
 	Rounds dp.Counts `json:",omitzero"`
-	Last   dp.Day    `json:",omitempty"` // the only day on which Paid.Last holds
+	// the only day on which further attempts at Paid.Last are free
+	Last dp.Day `json:",omitempty"`
 }
 
-// clone returns days that may be changed in place; d may be nil.
+// clone returns a copy of d that may be modified in place. d may be nil.
 func (d *Days) clone() *Days {
 	if d == nil {
 		return new(Days)
 	}
-	return &Days{d.Entry, d.Rounds.Clone(), d.Last} // Entry never changes in place
+	return &Days{d.Entry, d.Rounds.Clone(), d.Last} // Entry is never modified in place
 }
 
-// maxRounds is more than any job has.
+// maxRounds is an upper bound on the number of rounds of any job.
 const maxRounds = 1 << 21
 
-// newAccount opens the account of a private job. The terms must have passed Check.
+// newAccount creates the account of a private job. The terms must have passed Check.
 func newAccount(t *JobTerms) *Account {
-	p, _ := t.Mechanism() // the log refuses settings that cannot be read
+	p, _ := t.Mechanism() // terms with unparsable settings never enter the log
 	a := &Account{Entry: dp.Price(t.EntryPrice), Round: dp.Price(t.RoundPrice),
 		Shared: mechanism.SharesNoise(p), Window: min(max(p.Window, 0), mechanism.MaxWindow)}
 	a.Most = int64(sort.Search(maxRounds, func(n int) bool {
@@ -60,10 +67,10 @@ func newAccount(t *JobTerms) *Account {
 	return a
 }
 
-// Cost is the price of the entry and a number of training rounds.
+// Cost returns the entry cost plus the cost of the given number of training rounds.
 func (a *Account) Cost(rounds int64) dp.Price { return a.Entry.Add(a.Round.Times(rounds)) }
 
-// Of returns what a node has paid in this job.
+// Of returns the privacy budget that a node has spent in this job.
 func (a *Account) Of(node string) (paid dp.Account) {
 	switch s := a.nodeAccount(node); {
 	case s.days != nil:
@@ -75,10 +82,12 @@ func (a *Account) Of(node string) (paid dp.Account) {
 	return paid
 }
 
-// Epsilon returns the most that a row of any node has spent in this job, at some prices: the
-// account's own, or those that hold if peers are honest.
+// Epsilon returns the highest epsilon that any row of any node has spent in this job, given the
+// costs of the entry and of one round. Pass the account's own costs, or the lower costs that apply
+// if peers are honest.
 func (a *Account) Epsilon(entry, round dp.Price, delta float64) float64 {
-	entered, others := int64(-1), int64(0) // most rounds of rows that paid the entry, and of all
+	// maximum rounds among rows charged the entry cost, and among all rows
+	entered, others := int64(-1), int64(0)
 	for node, p := range a.Paid {
 		others = max(others, p.Rounds)
 		if a.Window == 0 {
@@ -98,7 +107,7 @@ func (a *Account) Epsilon(entry, round dp.Price, delta float64) float64 {
 	return epsilon
 }
 
-// nodeAccount is all that an account knows of one node.
+// nodeAccount is one node's part of an Account.
 type nodeAccount struct {
 	Paid
 	entered bool
@@ -110,15 +119,15 @@ func (a *Account) nodeAccount(node string) nodeAccount {
 	return nodeAccount{p, entered, a.Days[node]}
 }
 
-// A bill is what a record charges one node: on each day of a window, the entry unless that day has
-// paid it, and a number of rounds.
+// bill is the amount that a record charges one node for each day of a window: a number of rounds,
+// and optionally the entry cost. A day is charged the entry cost only once.
 type bill struct {
 	window dp.Window
 	entry  bool
 	rounds int64
 }
 
-// window returns the days that a round reads if it opens on a day.
+// window returns the days whose rows a round reads if it opens on the given day.
 func (a *Account) window(day dp.Day) dp.Window {
 	if a.Window == 0 {
 		return dp.Window{}
@@ -126,18 +135,18 @@ func (a *Account) window(day dp.Day) dp.Window {
 	return dp.Window{From: max(day+1-dp.Day(a.Window), 0), To: day + 1}
 }
 
-// A pricedRound is what the price of a round depends on.
+// pricedRound holds the properties of a round that determine its privacy cost.
 type pricedRound struct {
 	number     uint64
-	statistics bool // round 0 gathers them, and after an update a later one may
+	statistics bool // true for round 0, and for a later statistics round after a job update
 }
 
 func (r *RoundOpened) priced() pricedRound {
 	return pricedRound{r.Round, r.Round == 0 || r.RoundKind == roundStatistics}
 }
 
-// attemptBill returns the bill for an attempt at a round. A node sends the same bytes in each
-// attempt, unless the noise is shared or the window has moved.
+// attemptBill returns the bill for an attempt at a round. A repeated attempt is free because the
+// node resends the same bytes, unless the noise is shared or the window has moved.
 func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill {
 	b := bill{window: a.window(day), entry: !s.entered}
 	again := s.entered && round.number == s.Last
@@ -154,8 +163,9 @@ func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill
 	return b
 }
 
-// entryInRounds returns how many rounds cost at least the entry, at each order. A day that pays for
-// statistics a second time pays in rounds, and so stays within Cost(Most).
+// entryInRounds returns a number of rounds that costs at least as much as the entry at every Rényi
+// order. A day that is charged for statistics a second time is charged this number of rounds
+// instead, so that its total stays within Cost(Most).
 func (a *Account) entryInRounds() (n int64) {
 	for i, round := range a.Round {
 		n = max(n, min(a.Entry[i]/max(round, 1), maxRounds)+1)
@@ -163,21 +173,21 @@ func (a *Account) entryInRounds() (n int64) {
 	return n
 }
 
-// refuses reports whether a bill would take a row past the job's budget.
+// refuses reports whether a bill would make any row exceed the job's budget.
 func (a *Account) refuses(s nodeAccount, b bill, round uint64) bool {
 	switch {
 	case a.Window == 0:
 		return s.Rounds+b.rounds > a.Most ||
-			round == 0 && s.Rounds >= max(a.Most, 1) // written off before it began
+			round == 0 && s.Rounds >= max(a.Most, 1) // the budget was written off before the job started
 	case s.days == nil:
 		return b.rounds > a.Most
 	}
 	return s.days.Rounds.Most(b.window)+b.rounds > a.Most
 }
 
-// pay adds some bills to a node's total over all jobs, and returns its standing after them. No day
-// pays for more than Most rounds, because no more can have run. It changes the total and the days
-// in place, so no other node may share them.
+// pay adds the bills to a node's total over all jobs and returns the node's updated account for
+// this job. No day is charged for more than Most rounds, because no more can have run. pay modifies
+// total and s.days in place, so they must not be shared with another node.
 func (a *Account) pay(s nodeAccount, total *dp.Account, bills ...bill) nodeAccount {
 	for _, b := range bills {
 		if a.Window > 0 {
@@ -203,30 +213,31 @@ func (a *Account) payDays(days *Days, total *dp.Account, b bill) {
 			total.Debit(w, &a.Entry, 1-paid)
 		}
 	}
-	if days.Rounds.Most(b.window)+b.rounds <= a.Most { // the usual case, in one step
+	if days.Rounds.Most(b.window)+b.rounds <= a.Most { // fast path: no day exceeds the budget
 		days.Rounds.Raise(b.window, b.rounds)
 		total.Debit(b.window, &a.Round, b.rounds)
 		return
 	}
 	for w, paid := range days.Rounds.Runs(b.window) {
 		n := max(min(b.rounds, a.Most-paid), 0)
-		days.Rounds = days.Rounds.Add(w, n) // not in place: Runs still reads the old counts
+		days.Rounds = days.Rounds.Add(w, n) // copy, because Runs is still iterating over the old counts
 		total.Debit(w, &a.Round, n)
 	}
 }
 
-// writeOffBills returns the bills for all rounds that may have run on some days after a backup. A
-// row can have been in the rest of the job's run, and in as many further runs as fit into the lost
-// days whose windows hold it. Rows of later days pay nothing.
+// writeOffBills returns the bills for all rounds that may have run on the given days, whose records
+// a restore has lost. A row may have been used in the remainder of the job's current run, and in as
+// many further runs as fit into the lost days whose windows contain the row. Rows of later days are
+// not charged.
 func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (bills []bill) {
 	rest := int64(min(r.To-min(r.To, max(r.After, s.Last)), maxRounds))
-	if a.Shared { // any number of attempts may be lost
+	if a.Shared { // every attempt is charged, and any number of them may have been lost
 		rest = maxRounds
 	}
 	if a.Window == 0 {
 		return []bill{{entry: !s.entered, rounds: rest}}
 	}
-	// each new day may have cost an attempt
+	// The window moves every day, so each day may have added one charged attempt.
 	entry, daily := a.Renews || r.After == 0 && s.Last == 0, int64(1)
 	if entry {
 		daily = a.entryInRounds()
@@ -237,7 +248,8 @@ func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (b
 		runs := min(int64(mechanism.MaxRunsPerRow(int(reading), every)), maxRounds)
 		b := bill{dp.Window{From: d, To: d + 1}, entry,
 			rest + reading*daily + runs*int64(min(r.EveryRounds, maxRounds))}
-		if reading == int64(a.Window) { // so it is for all days whose windows were lost whole
+		// one bill covers all days that were read only during the lost period
+		if reading == int64(a.Window) {
 			d = days.To - dp.Day(a.Window)
 			b.window.To = d + 1
 		}

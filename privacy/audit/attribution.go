@@ -12,13 +12,16 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Acted names the person who caused the next record, and the time. The coordinator that took the
-// call has verified the certificate. Coordinators write it under protocol 3; from the first one on,
-// every act needs one. A restore has none: the root signs it, with its time.
+// Acted records who caused the next record, and when. Such an action by a person is called an act.
+// The coordinator that handled the request has verified the person's certificate.
+//
+// Coordinators write Acted records from protocol 3 on. Once a log contains one, every later act
+// must be preceded by one. A restore is the exception: the root key signs the restore, including
+// its time.
 type Acted struct {
 	Name, Role       string
 	Key, Certificate [32]byte // SHA-256 of the person's public key and certificate
-	TimeMS           int64    // by that coordinator's clock
+	TimeMS           int64    // according to the coordinator's clock
 }
 
 func (r *Acted) visit(v visitor) {
@@ -29,11 +32,12 @@ func (r *Acted) visit(v visitor) {
 	v.int(&r.TimeMS)
 }
 
-// Kind returns the kind of the record.
+// Kind returns KindActed.
 func (*Acted) Kind() Kind { return KindActed }
 
-// IsAct reports whether only a person can cause the record. before is the record before it: a halt
-// stops its job in the same act.
+// IsAct reports whether record is an act, which means that only a person can cause it. before is
+// the preceding record. It is needed because the "stop" that follows an officer's halt belongs to
+// the same act as the halt.
 func IsAct(before, record Record) bool {
 	switch r := record.(type) {
 	case *TokenCreated, *TokenRevoked, *NodeRevoked, *PersonRevoked, *OfficerAdmitted,
@@ -53,11 +57,11 @@ func IsAct(before, record Record) bool {
 	return false
 }
 
-// Check checks that the person may have caused the record.
+// Check returns an error if the person in r cannot have caused the record act.
 func (r *Acted) Check(act Record) error {
 	role := seal.Role(r.Role)
 	if role != seal.RoleOperator && role != seal.RoleOfficer {
-		return fmt.Errorf("only operators and officers act, and its role is %.32q", r.Role)
+		return fmt.Errorf("the person's role is %.32q; expected operator or officer", r.Role)
 	}
 	if err := seal.CheckName(role, r.Name); err != nil {
 		return err
@@ -65,11 +69,11 @@ func (r *Acted) Check(act Record) error {
 	named := r.Name
 	switch x := act.(type) {
 	case *Acted, *Dated:
-		return errors.New("no act follows the person")
+		return errors.New("the record that names a person is not followed by that person's action")
 	case *Decision:
 		named = x.Officer
 		if role != seal.RoleOfficer || seal.KeyFingerprint(x.Key) != r.Key {
-			return errors.New("its person is not the officer who signed it")
+			return errors.New("the decision is attributed to someone other than the officer who signed it")
 		}
 	case *Order:
 		named = x.By
@@ -79,7 +83,7 @@ func (r *Acted) Check(act Record) error {
 		named = x.By
 	}
 	if named != r.Name {
-		return fmt.Errorf("it names %.64q, and %s acted", named, r.Name)
+		return fmt.Errorf("the record names %.64q, but the action is attributed to %s", named, r.Name)
 	}
 	return nil
 }
@@ -87,28 +91,30 @@ func (r *Acted) Check(act Record) error {
 func (h *history) attribute(r *Acted) error {
 	switch {
 	case r.TimeMS <= 0 || r.TimeMS/dayMS != h.day:
-		return fmt.Errorf("%s acted on another day than the log's last date", r.Name)
+		return fmt.Errorf("the action by %s is not dated on the log's last date", r.Name)
 	case h.revokedCerts[hex.EncodeToString(r.Certificate[:])]:
-		return fmt.Errorf("%s acted with a certificate that was revoked", r.Name)
+		return fmt.Errorf("%s used a revoked certificate", r.Name)
 	}
 	h.attributed = true
 	h.recordCertificate(r.Key, r.Certificate)
 	return nil
 }
 
-// checkPerson checks a record against the person before it, or the lack of one.
+// checkPerson checks a record against the Acted record that precedes it. If there is no such
+// record, it checks that none is required.
 func (h *history) checkPerson(r Record) error {
 	if a, ok := h.previous.(*Acted); ok {
 		if err := a.Check(r); err != nil {
 			return fmt.Errorf("%v: %w", r.Kind(), err)
 		}
 	} else if h.attributed && IsAct(h.previous, r) {
-		return fmt.Errorf("%v lacks its person and time", r.Kind())
+		return fmt.Errorf("%v: no preceding record gives the person and time", r.Kind())
 	}
 	return nil
 }
 
-// Holder follows a PersonRevoked, if the operator had the certificate, and says whose it was.
+// Holder identifies the person whose certificate was revoked. It follows a PersonRevoked record if
+// the operator supplied the certificate.
 type Holder struct {
 	Name, Role  string
 	Certificate []byte // DER
@@ -120,10 +126,11 @@ func (r *Holder) visit(v visitor) {
 	v.bytes(&r.Certificate)
 }
 
-// Kind returns the kind of the record.
+// Kind returns KindHolder.
 func (*Holder) Kind() Kind { return KindHolder }
 
-// Identity returns whom the root certified with the certificate, which may have expired since.
+// Identity verifies the certificate against root and returns the identity in it. It accepts a
+// certificate that has expired since it was issued.
 func (r *Holder) Identity(root *x509.Certificate) (seal.Identity, error) {
 	cert, err := x509.ParseCertificate(r.Certificate)
 	if err != nil {
@@ -140,7 +147,7 @@ func (h *history) nameHolder(r *Holder) error {
 	}
 	id, err := r.Identity(h.root)
 	if err != nil || id.Name != r.Name || string(id.Role) != r.Role {
-		return fmt.Errorf("the root did not certify %s %s with the revoked certificate", r.Role, r.Name)
+		return fmt.Errorf("the revoked certificate was not issued by the root to %s %s", r.Role, r.Name)
 	}
 	h.recordCertificate(seal.KeyFingerprint(id.Key), revoked.Fingerprint)
 	return nil
@@ -152,7 +159,8 @@ func (h *history) recordCertificate(key, certificate [32]byte) {
 	}
 }
 
-// keyRevoked reports whether the log knows certificates of a person's key, and all are revoked.
+// keyRevoked reports whether the log contains at least one certificate for a person's key, and all
+// such certificates are revoked.
 func (h *history) keyRevoked(key [32]byte) bool {
 	known := h.certified[key]
 	return len(known) > 0 &&

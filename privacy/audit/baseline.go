@@ -2,12 +2,13 @@ package audit
 
 import "fmt"
 
-// Baseline names the served release that a recurring job's run must beat, if another job made it.
+// Baseline records the currently served release that a run of a recurring job must outperform. It
+// is written only if a different job created that release.
 type Baseline struct {
 	Job     string
 	Model   string
 	Version uint64
-	Start   [32]byte // that release as the run's first model; zero if the job keeps its model
+	Start   [32]byte // the release's model if the run starts from it; zero if the job keeps its own
 }
 
 func (r *Baseline) visit(v visitor) {
@@ -25,10 +26,11 @@ func (h *history) setBaseline(r *Baseline) error {
 	served, starts := h.newest[r.Model], r.Start != [32]byte{}
 	switch {
 	case served == nil || served.Version != r.Version:
-		return fmt.Errorf("job %s compares with release %d of model %s, which is not served",
+		return fmt.Errorf("job %s uses release %d of model %s as its baseline, but that release is not "+
+			"being served",
 			r.Job, r.Version, r.Model)
 	case j.resumedAt != len(h.before)-1 && (starts || j.last != nil):
-		return fmt.Errorf("job %s got a baseline in the middle of a run", r.Job)
+		return fmt.Errorf("the baseline of job %s was set in the middle of a run", r.Job)
 	case starts:
 		j.model, j.strategy = r.Start, [32]byte{}
 	}

@@ -8,10 +8,11 @@ import (
 	"io"
 )
 
-// Bundle is everything that an outsider needs to check a federation's history, in one file.
+// Bundle is an audit bundle: a single file with everything that a third party needs to verify a
+// federation's history.
 type Bundle struct {
 	Root    []byte  // root certificate, DER
-	Chains  []Chain // chains of the coordinators that signed the head
+	Chains  []Chain // certificate chains of the coordinators that signed Head
 	Records [][]byte
 	Head    Head
 }
@@ -22,7 +23,7 @@ type Chain struct {
 	Certificates [][]byte
 }
 
-// bundleMagic starts a bundle file.
+// bundleMagic is the first line of a bundle file.
 const bundleMagic = "choir-bundle-1\n"
 
 func (b *Bundle) visit(v visitor) {
@@ -35,21 +36,22 @@ func (b *Bundle) visit(v visitor) {
 	b.Head.visit(v)
 }
 
-// Encode returns the bundle's file: a first line, the canonical encoding, and its SHA-256.
+// Encode returns the contents of the bundle file: a header line, the canonical encoding, and a
+// SHA-256 checksum.
 func (b Bundle) Encode() []byte { return frameBundle(encode(&b)) }
 
-// frameBundle adds the first line and the checksum to an encoding.
+// frameBundle adds the header line and the checksum to an encoded bundle.
 func frameBundle(encoding []byte) []byte {
 	out := append([]byte(bundleMagic), encoding...)
 	sum := sha256.Sum256(out)
 	return append(out, sum[:]...)
 }
 
-// errBundle is wrapped by errors about a file that is not a complete bundle.
+// errBundle is wrapped by the errors that report an invalid or incomplete bundle file.
 var errBundle = errors.New("decode bundle")
 
-// verifyChecksum checks a bundle file's first line and checksum with little memory, and returns to
-// its start. Errors that do not wrap errBundle are read errors.
+// verifyChecksum checks the header line and checksum of a bundle file without loading it into
+// memory, and then seeks back to the start. Errors that do not wrap errBundle are read errors.
 func verifyChecksum(file io.ReadSeeker) error {
 	size, err := file.Seek(0, io.SeekEnd)
 	if err != nil {
@@ -65,7 +67,7 @@ func verifyChecksum(file io.ReadSeeker) error {
 		}
 	}
 	if string(first) != bundleMagic {
-		return fmt.Errorf("%w: it is not a bundle, or is cut", errBundle)
+		return fmt.Errorf("%w: the file is not an audit bundle, or is truncated", errBundle)
 	}
 	sum.Write(first)
 	if _, err := io.CopyN(sum, file, size-int64(len(first)+len(check))); err != nil {
@@ -75,13 +77,13 @@ func verifyChecksum(file io.ReadSeeker) error {
 		return err
 	}
 	if !bytes.Equal(sum.Sum(nil), check) {
-		return fmt.Errorf("%w: its checksum does not match: it is damaged or cut", errBundle)
+		return fmt.Errorf("%w: checksum does not match; the file is damaged or truncated", errBundle)
 	}
 	_, err = file.Seek(0, io.SeekStart)
 	return err
 }
 
-// DecodeBundle reads what Encode wrote, and nothing else.
+// DecodeBundle decodes a file written by Bundle.Encode. It rejects any other encoding.
 func DecodeBundle(file []byte) (*Bundle, error) {
 	if err := verifyChecksum(bytes.NewReader(file)); err != nil {
 		return nil, err

@@ -12,32 +12,35 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Verdicts of a Comparison.
+// Values of Comparison.Verdict.
 const (
 	VerdictExtends  = "extends"  // the log begins with the older head's records
-	VerdictRestored = "restored" // a restore that the root signed lost some of them
-	VerdictFork     = "fork"     // coordinators signed two histories
-	VerdictBehind   = "behind"   // the supposedly older head has the later history
+	VerdictRestored = "restored" // a restore signed by the root lost some of those records
+	VerdictFork     = "fork"     // the coordinators signed two conflicting histories
+	VerdictBehind   = "behind"   // the supposedly older head is ahead of the log
 )
 
-// Comparison says how a log relates to a head that somebody kept earlier.
+// Comparison describes how a log relates to a log head that was saved earlier.
 type Comparison struct {
 	Verdict string `json:"verdict"`
-	Records uint64 `json:"records"`           // under the older head
-	Through string `json:"through,omitempty"` // last day in the records that the older head proves
-	// number of the first record that differs; a head alone does not show it
+	Records uint64 `json:"records"` // number of records that the older head covers
+	// last date in the records that the older head proves unchanged
+	Through string `json:"through,omitempty"`
+	// Differs is the index of the first record that differs. It is set only when comparing with a
+	// bundle, because a head alone cannot locate the difference.
 	Differs *uint64 `json:"first_difference,omitempty"`
 	Restore uint64  `json:"restore,omitempty"`
-	Lost    uint64  `json:"lost,omitempty"` // records under the older head that the restore lost
+	Lost    uint64  `json:"lost,omitempty"` // number of the older head's records that the restore lost
 	Detail  string  `json:"detail"`
 }
 
-// OK reports whether the coordinators kept to one history, restores aside.
+// OK reports whether the two histories are consistent, apart from records lost in a restore.
 func (c Comparison) OK() bool { return c.Verdict == VerdictExtends || c.Verdict == VerdictRestored }
 
-// Since compares a bundle, which Verify must have passed, with a file that was kept earlier: a
-// bundle, or a node's heads. It returns one comparison for each head in that file. It is an error
-// if the file is of another federation or not properly signed.
+// Since compares a bundle with a file that was saved earlier, which is either another bundle or a
+// node's log heads. The bundle must have passed Verify. Since returns one comparison for each head
+// in the older file. It returns an error if that file belongs to another federation or is not
+// validly signed.
 func Since(bundle, older []byte) ([]Comparison, error) {
 	b, err := DecodeBundle(bundle)
 	if err != nil {
@@ -55,7 +58,7 @@ func Since(bundle, older []byte) ([]Comparison, error) {
 		return []Comparison{c}, nil
 	}
 	if !bytes.HasPrefix(older, []byte(keptMagic)) {
-		return nil, errors.New("it is neither a bundle nor a node's heads")
+		return nil, errors.New("the file is neither an audit bundle nor a node's log heads")
 	}
 	kept, err := DecodeKeptHeads(older)
 	if err != nil {
@@ -72,19 +75,19 @@ func Since(bundle, older []byte) ([]Comparison, error) {
 	return all, nil
 }
 
-// logSummary is what a comparison needs to know of a verified log.
+// logSummary holds the parts of a verified log that a comparison needs.
 type logSummary struct {
 	log             Log
 	cluster         string
 	roots           []*x509.Certificate
-	coordinatorSets []coordinatorSet // each set of coordinators that the log has had, oldest first
+	coordinatorSets []coordinatorSet // every set of coordinators in the log's history, oldest first
 	restores        []*Restored
 }
 
-// coordinatorSet is the coordinators from one record on.
+// coordinatorSet is the set of coordinators in effect from the record at index from.
 type coordinatorSet struct {
 	from uint64
-	keys map[string]string // by name
+	keys map[string]string // public keys by coordinator name
 }
 
 func summarizeLog(b *Bundle) (*logSummary, error) {
@@ -99,7 +102,7 @@ func summarizeLog(b *Bundle) (*logSummary, error) {
 		}
 	}
 	if len(l.roots) == 0 {
-		return nil, errors.New("no genesis record")
+		return nil, errors.New("the log has no genesis record")
 	}
 	return l, nil
 }
@@ -150,7 +153,7 @@ func (l *logSummary) currentKeys() map[string]string {
 	return l.coordinatorSets[len(l.coordinatorSets)-1].keys
 }
 
-// signers counts the coordinators of a council that signed a head.
+// signers returns the number of coordinators in the set that signed the head.
 func (c coordinatorSet) signers(h Head) (n int) {
 	for _, sig := range h.Signatures {
 		key, ok := c.keys[sig.Signer]
@@ -168,12 +171,12 @@ func (l *logSummary) compareBundle(file []byte) (Comparison, error) {
 		return Comparison{}, err
 	}
 	if !bytes.Equal(old.Root, l.roots[0].Raw) {
-		return Comparison{}, fmt.Errorf("it is of another federation, with the root %s",
+		return Comparison{}, fmt.Errorf("the file belongs to another federation, whose root is %s",
 			seal.Fingerprint(old.Root))
 	}
 	for _, c := range Verify(file, seal.Fingerprint(old.Root), time.Time{}).Checks {
 		if !c.OK {
-			return Comparison{}, fmt.Errorf("it does not verify: %s: %s", c.Name, c.Detail)
+			return Comparison{}, fmt.Errorf("the file failed verification: %s: %s", c.Name, c.Detail)
 		}
 	}
 	size, at := old.Head.Size, uint64(0)
@@ -184,7 +187,8 @@ func (l *logSummary) compareBundle(file []byte) (Comparison, error) {
 		return l.extends(size), nil
 	}
 	if at == l.log.Size() {
-		return behind(size, fmt.Sprintf("it has %d records after this bundle's end", size-at)), nil
+		return behind(size, fmt.Sprintf("the other bundle has %d records beyond the end of this one",
+			size-at)), nil
 	}
 	theirs, err := summarizeLog(old)
 	if err != nil {
@@ -195,24 +199,26 @@ func (l *logSummary) compareBundle(file []byte) (Comparison, error) {
 	return c, nil
 }
 
-// explainDifference judges two logs whose first difference is at a record. Only a restore at that
-// very record explains it, and only if the other log was not restored later.
+// explainDifference compares two logs that first differ at index at. The difference is a fork
+// unless one log has a restore at exactly that index and the other log has no later restore.
 func (l *logSummary) explainDifference(old *logSummary, at uint64) Comparison {
 	size := old.log.Size()
 	if r := l.restoreAt(at); r != nil && l.lastRestore() > old.lastRestore() {
 		c := restored(size, r)
 		c.Through = l.dayOf(at)
-		c.Detail += fmt.Sprintf("; the first %d, through %s, are unchanged", at, c.Through)
+		c.Detail += fmt.Sprintf("; the first %d records, through %s, are unchanged", at, c.Through)
 		return c
 	}
 	if r := old.restoreAt(at); r != nil && old.lastRestore() > l.lastRestore() {
-		return behind(size, fmt.Sprintf("it has restore %d, which this bundle lacks", r.Number))
+		return behind(size, fmt.Sprintf("the other bundle contains restore %d, which this bundle lacks",
+			r.Number))
 	}
 	name := func(l *logSummary) Kind {
-		r, _ := Decode(l.log.Record(at)) // summarizeLog has decoded it
+		r, _ := Decode(l.log.Record(at)) // cannot fail: summarizeLog has already decoded the record
 		return r.Kind()
 	}
-	return fork(size, fmt.Sprintf("they first differ at record %d: %v there, %v here",
+	return fork(size, fmt.Sprintf("the logs first differ at record %d: %v in the older bundle, %v "+
+		"in this one",
 		at, name(old), name(l)))
 }
 
@@ -231,7 +237,7 @@ func (l *logSummary) lastRestore() uint64 {
 	return l.restores[len(l.restores)-1].Number
 }
 
-// compareHead compares the log with a head.
+// compareHead compares the log with a head that a node saved.
 func (l *logSummary) compareHead(k KeptHead) (Comparison, error) {
 	h := k.Head
 	if err := l.checkKept(k); err != nil {
@@ -241,44 +247,46 @@ func (l *logSummary) compareHead(k KeptHead) (Comparison, error) {
 	covered := err == nil
 	if r := l.restoreThatLost(k); r != nil && root != h.Root {
 		c := restored(h.Size, r)
-		c.Detail += "; a head alone does not show that the records before them are unchanged"
+		c.Detail += "; a head alone cannot prove that the earlier records are unchanged"
 		return c, nil
 	}
-	// The roster in the file is only its author's word: one coordinator could list itself alone.
+	// Do not trust the roster in the file: a single coordinator could list only itself. Require a
+	// majority of a coordinator set that the log records.
 	majority := slices.ContainsFunc(l.coordinatorSets,
 		func(c coordinatorSet) bool { return c.signers(h) > len(c.keys)/2 })
 	switch {
 	case RestoreBefore(k.Roster.Version) > l.lastRestore():
-		return behind(h.Size, fmt.Sprintf("it follows restore %d, which this bundle lacks",
+		return behind(h.Size, fmt.Sprintf("the head was signed after restore %d, which this bundle lacks",
 			RestoreBefore(k.Roster.Version))), nil
 	case !majority:
-		return Comparison{}, fmt.Errorf("the signers of its head of %d records were never a majority "+
-			"of the coordinators in this bundle", h.Size)
+		return Comparison{}, fmt.Errorf("the signers of the file's head of %d records were never a "+
+			"majority of the coordinators in this bundle", h.Size)
 	case !covered:
-		return behind(h.Size, fmt.Sprintf("it covers %d records more than this bundle, so either it "+
-			"is the newer one, or records were dropped", h.Size-l.log.Size())), nil
+		return behind(h.Size, fmt.Sprintf("the head covers %d more records than this bundle, so either "+
+			"the head is newer or records were removed from the bundle", h.Size-l.log.Size())), nil
 	case root != h.Root:
-		return fork(h.Size, "a head alone does not show the first record that differs"), nil
+		return fork(h.Size, "a head alone cannot identify the first record that differs"), nil
 	}
 	return l.extends(h.Size), nil
 }
 
-// checkKept checks a head's signatures with the roots of the log.
+// checkKept verifies a saved head's signatures against the log's root certificates.
 func (l *logSummary) checkKept(k KeptHead) (err error) {
 	if k.Head.Cluster != l.cluster {
-		return fmt.Errorf("it is of another federation, %q", printable(k.Head.Cluster))
+		return fmt.Errorf("the file belongs to another federation, %q", printable(k.Head.Cluster))
 	}
 	for _, root := range l.roots {
 		if err = k.Verify(root); err == nil {
 			return nil
 		}
 	}
-	return fmt.Errorf("it is not properly signed, or is of another federation: %s",
+	return fmt.Errorf("the file is not validly signed, or belongs to another federation: %s",
 		printable(err.Error()))
 }
 
-// restoreThatLost returns the first restore that went back behind a head, or nil. A restore
-// excuses nothing that was signed after it, so none of the later coordinators may have signed.
+// restoreThatLost returns the first restore that discarded records covered by the head, or nil if
+// there is none. A restore cannot explain a head that was signed after it, so no coordinator from
+// after the restore may be among the head's signers.
 func (l *logSummary) restoreThatLost(k KeptHead) *Restored {
 	for _, r := range l.restores {
 		later := func(c coordinatorSet) bool { return c.from >= r.Records && c.signers(k.Head) > 0 }
@@ -290,11 +298,11 @@ func (l *logSummary) restoreThatLost(k KeptHead) *Restored {
 	return nil
 }
 
-// dayOf returns the last date in the first records.
+// dayOf returns the latest date in the first size records.
 func (l *logSummary) dayOf(size uint64) string {
 	var d dates
 	for i := range size {
-		r, _ := Decode(l.log.Record(i)) // summarizeLog has decoded it
+		r, _ := Decode(l.log.Record(i)) // cannot fail: summarizeLog has already decoded the record
 		d.read(int(i), r)
 	}
 	return d.latest.Format(time.DateOnly)
@@ -303,21 +311,22 @@ func (l *logSummary) dayOf(size uint64) string {
 func (l *logSummary) extends(size uint64) Comparison {
 	day := l.dayOf(size)
 	return Comparison{Verdict: VerdictExtends, Records: size, Through: day, Detail: fmt.Sprintf(
-		"extends the older head: the first %d records, through %s, are unchanged since it was kept; "+
-			"the %d after them rest on the signers' word", size, day, l.log.Size()-size)}
+		"extends the older head: the first %d records, through %s, are unchanged since the head was "+
+			"saved; the %d later records are attested only by the signers", size, day, l.log.Size()-size)}
 }
 
 func restored(size uint64, r *Restored) Comparison {
 	return Comparison{Verdict: VerdictRestored, Records: size, Restore: r.Number,
 		Lost: size - r.Records, Detail: fmt.Sprintf(
-			"explained by restore %d of %s, which the root signed: it lost %d of the older head's %d "+
-				"records", r.Number, time.UnixMilli(r.TimeMS).UTC().Format(time.DateOnly),
+			"explained by restore %d on %s, signed by the root: the restore lost %d of the older head's "+
+				"%d records", r.Number, time.UnixMilli(r.TimeMS).UTC().Format(time.DateOnly),
 			size-r.Records, size)}
 }
 
 func fork(size uint64, where string) Comparison {
 	return Comparison{Verdict: VerdictFork, Records: size, Detail: fmt.Sprintf(
-		"a fork: the older head of %d records is of another history, and no restore explains it; %s",
+		"fork detected: the older head of %d records belongs to a different history, and no restore "+
+			"explains the difference; %s",
 		size, where)}
 }
 

@@ -11,61 +11,65 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Outcomes of an order on a node. With any but OutcomeDone the node stays outstanding.
+// Outcomes that a node can report for an order. The order remains outstanding on the node unless
+// the outcome is OutcomeDone.
 const (
 	OutcomeDone      = "done"
-	OutcomeCancelled = "cancelled" // by the node's owner
-	OutcomePartial   = "partial"   // rows may be out of the node's reach; see Gaps
-	OutcomeLost      = "lost"      // the node cannot do it, because coordinators lack the secret
+	OutcomeCancelled = "cancelled" // the node owner cancelled the order
+	OutcomePartial   = "partial"   // the node may have missed some rows; see Gaps
+	OutcomeLost      = "lost"      // the coordinators no longer have the secret that the node needs
 )
 
 var outcomes = []string{OutcomeDone, OutcomeCancelled, OutcomePartial, OutcomeLost}
 
-// Gaps of an erasure: why rows of the customer may be out of a node's reach. None depends on the
-// customer.
+// Erasure gaps are the reasons why a node may be unable to erase all of a customer's rows. No gap
+// depends on which customer is being erased.
 const (
-	NoGaps = "none" // the node has looked for all gaps
+	NoGaps = "none" // the node checked for every gap and found none
 
-	GapColumn      = "column"      // a table has no owner column
-	GapCollisions  = "collisions"  // an owner column is hashed to so few values that owners share them
-	GapRows        = "rows"        // stored rows lack their owner
-	GapPredictions = "predictions" // remembered predictions lack their owner
-	GapTrainer     = "trainer"     // a trainer may read data of its own
+	GapColumn = "column" // a table has no owner column
+	// an owner column is hashed into so few values that row owners collide
+	GapCollisions  = "collisions"
+	GapRows        = "rows"        // some stored rows have no owner id
+	GapPredictions = "predictions" // some stored predictions have no owner id
+	GapTrainer     = "trainer"     // an external trainer may read its own data
 	GapDamage      = "damage"      // some rows cannot be read
 )
 
-// Gaps returns all gaps, in the order in which answers list them.
+// Gaps returns all erasure gaps, in the order in which confirmations list them.
 func Gaps() []string {
 	return []string{GapColumn, GapCollisions, GapRows, GapPredictions, GapTrainer, GapDamage}
 }
 
 const domainConfirmation = "choir/confirmation/v1"
 
-// Confirmation is a node's signed answer to an order. It does not say what the node held.
+// Confirmation is a node's signed response to an erasure or recall order. It does not reveal what
+// data the node held.
 type Confirmation struct {
 	Node      string
-	Order     uint64 // its number; the signature covers its digest, too
+	Order     uint64 // order number; the signature also covers the order's digest
 	Outcome   string
-	TimeMS    int64 // by the node's clock
+	TimeMS    int64 // according to the node's clock
 	Signature []byte
-	// of an erasure, from protocol 4 on: NoGaps with OutcomeDone, or the gaps of OutcomePartial with
-	// commas between them. If it is empty, the node may have looked only for GapColumn.
+	// Gaps is set for erasures from protocol 4 on. It is NoGaps with OutcomeDone, and a
+	// comma-separated list of gaps with OutcomePartial. If Gaps is empty, the node may have checked
+	// only for GapColumn.
 	Gaps string
 }
 
-// checkOutcome refuses an outcome that is unknown, or does not go with the gaps or the order.
+// checkOutcome rejects an outcome that is unknown, or inconsistent with the gaps or the order.
 func (c *Confirmation) checkOutcome(o *Order) error {
 	named := strings.Split(c.Gaps, ",")
 	known := slices.DeleteFunc(Gaps(), func(gap string) bool { return !slices.Contains(named, gap) })
 	fit := c.Outcome == OutcomeDone && c.Gaps == NoGaps ||
 		c.Outcome == OutcomePartial && slices.Equal(named, known)
 	if !slices.Contains(outcomes, c.Outcome) || c.Gaps != "" && (!fit || o.Action != OrderErase) {
-		return fmt.Errorf("outcome %.32q is not known", c.outcomeText())
+		return fmt.Errorf("unknown outcome %.32q", c.outcomeText())
 	}
 	return nil
 }
 
-// outcomeText is the outcome with its gaps, as it is encoded: "done", "done:none" or
+// outcomeText returns the encoded form of the outcome and its gaps, such as "done", "done:none" or
 // "partial:rows,damage".
 func (c *Confirmation) outcomeText() string {
 	if c.Gaps == "" {
@@ -84,7 +88,7 @@ func (c *Confirmation) statement(v visitor) {
 	v.uint(&c.Order)
 	word := c.outcomeText()
 	v.str(&word)
-	if word != c.outcomeText() { // it was read
+	if word != c.outcomeText() { // v is decoding
 		c.Outcome, c.Gaps = word, ""
 		if outcome, gaps, _ := strings.Cut(word, ":"); gaps != "" {
 			c.Outcome, c.Gaps = outcome, gaps
@@ -100,7 +104,7 @@ func (c *Confirmation) message(order [32]byte) []byte {
 	return w.Buf
 }
 
-// Sign signs the answer to the order with that digest.
+// Sign signs the confirmation with the node's key. order is the digest of the order.
 func (c *Confirmation) Sign(order [32]byte, key ed25519.PrivateKey) {
 	c.Signature = seal.Sign(key, domainConfirmation, c.message(order))
 }
@@ -108,7 +112,7 @@ func (c *Confirmation) Sign(order [32]byte, key ed25519.PrivateKey) {
 // Encode returns the confirmation's canonical encoding.
 func (c Confirmation) Encode() []byte { return encode(&c) }
 
-// DecodeConfirmation reads what Encode wrote. It verifies nothing.
+// DecodeConfirmation decodes the output of Confirmation.Encode. It does not verify the signature.
 func DecodeConfirmation(b []byte) (Confirmation, error) {
 	var c Confirmation
 	err := decode("confirmation", b, &c)
@@ -127,7 +131,7 @@ func (r *OrdersConfirmed) visit(v visitor) {
 
 func (h *history) confirmOrders(r *OrdersConfirmed) error {
 	if len(r.Confirmations) == 0 {
-		return errors.New("a batch without confirmations")
+		return errors.New("the batch of confirmations is empty")
 	}
 	_, refused := h.orders.Sift(r.Confirmations, h.members().NodeKey)
 	if refused != nil {

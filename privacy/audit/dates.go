@@ -7,8 +7,8 @@ import (
 
 const dayMS = 24 * 3600e3
 
-// Dated gives the records that follow their day in UTC, by a coordinator's clock. It comes before a
-// day's first round or act of a person.
+// Dated sets the UTC date of the records that follow it, using a coordinator's clock. It precedes
+// the first round or action by a person on each day.
 type Dated struct{ TimeMS int64 }
 
 func (r *Dated) visit(v visitor) { v.int(&r.TimeMS) }
@@ -21,14 +21,15 @@ func (h *history) date(r *Dated) error {
 	return nil
 }
 
-// maxDateStep is how far a date may lie before an earlier record's. A coordinator's clock may have
-// been ahead and then corrected, and the log keeps that for ever.
+// maxDateStep is the maximum amount by which a record's date may precede that of an earlier record.
+// Dates can go backwards because a coordinator's clock may run ahead and then be corrected, and the
+// wrong date stays in the log permanently.
 const maxDateStep = 366 * 24 * time.Hour
 
-// dates follows the times by coordinators' clocks in a log.
+// dates tracks the timestamps that coordinators wrote in a log.
 type dates struct {
-	latest time.Time // a step back does not lower it, so it cannot revive an expired certificate
-	err    error     // of the first step back by more than maxDateStep
+	latest time.Time // never decreases, so an earlier date cannot revalidate an expired certificate
+	err    error     // set when the date first goes back by more than maxDateStep
 }
 
 func (d *dates) read(index int, r Record) {
@@ -40,13 +41,14 @@ func (d *dates) read(index int, r Record) {
 	case at.After(d.latest):
 		d.latest = at
 	case d.latest.Sub(at) > maxDateStep && d.err == nil:
-		d.err = fmt.Errorf("record %d goes back from %s to %s, more than a year", index,
+		d.err = fmt.Errorf("record %d moves the date back from %s to %s, by more than a year", index,
 			d.latest.Format(time.DateOnly), at.Format(time.DateOnly))
 	}
 }
 
-// timeOf returns the time of a record that dates the log. All that bring a coordinator's
-// certificate do, so the log's last date is never before the start of a signer's certificate.
+// timeOf returns the timestamp of a record that sets the log's date. This includes every record
+// that introduces a coordinator's certificate, so the log's last date never precedes the start of a
+// signer's certificate.
 func timeOf(r Record) (ms int64, ok bool) {
 	switch r := r.(type) {
 	case *Dated:
@@ -67,12 +69,13 @@ func timeOf(r Record) (ms int64, ok bool) {
 	return 0, false
 }
 
-// describe says as of when a log holds, for a reader at the time now.
+// describe formats the date as of which the log is valid. It adds a warning if that date is more
+// than a day after now.
 func (d *dates) describe(now time.Time) string {
-	text := fmt.Sprintf("as of %s, the log's last date; that is the signers' claim",
+	text := fmt.Sprintf("as of %s, the log's last date; this date is the signers' claim",
 		d.latest.Format(time.DateOnly))
 	if d.latest.Sub(now) > 24*time.Hour {
-		text += ", and by this machine's clock it lies in the future"
+		text += ", and is in the future according to this machine's clock"
 	}
 	return text
 }

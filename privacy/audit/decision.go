@@ -16,7 +16,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Actions of a Decision.
+// Values of Decision.Action.
 const (
 	DecideApprove = "approve" // the job may open rounds; this also lifts a halt
 	DecideHalt    = "halt"    // the job stops, and operators cannot continue it
@@ -25,10 +25,10 @@ const (
 
 const domainDecision = "choir/decision/v1"
 
-// maxNote is the longest text of a decision, in bytes.
+// maxNote is the maximum length of a decision's officer name or reason, in bytes.
 const maxNote = 1024
 
-// Decision is what an officer has decided and signed. No coordinator can forge or reuse one.
+// Decision is a decision signed by a privacy officer. Coordinators can neither forge nor replay it.
 type Decision struct {
 	Cluster string
 	Number  uint64 // see NextDecision
@@ -37,19 +37,22 @@ type Decision struct {
 	Terms   [32]byte // digest of the job's terms; zero for a halt and a policy
 	Reason  string
 
-	Required bool // policy: every job needs an approval
-	// policy: the cap of each node over all jobs, as decimal numbers and as a dp.Price; empty: none
+	Required bool // for a policy: true if every job needs an approval
+	// Epsilon, Delta and Cap are a policy's limit on the budget that each node may spend over all
+	// jobs. Epsilon and Delta are decimal numbers, and Cap is the same limit as a dp.Price. All
+	// three are empty if there is no cap.
 	Epsilon, Delta string
 	Cap            []int64
-	// policy: the least masks that each round needs from now on, or that it needs none. With neither
-	// the last decision on masks holds, so a program that knows no masks cannot lift them
+	// Masks is the minimum secure aggregation that a policy requires of every later round, and
+	// LiftsMasks removes that requirement. If neither is set, the previous requirement stays in
+	// force, so a version of choir that predates secure aggregation cannot remove it.
 	Masks      Masks
 	LiftsMasks bool
-	Limits     Limits // of an approval
+	Limits     Limits // only for an approval
 
-	Officer   string // name
-	TimeMS    int64  // by the officer's clock
-	Key       []byte // Ed25519
+	Officer   string // the officer's name
+	TimeMS    int64  // according to the officer's clock
+	Key       []byte // the officer's Ed25519 public key
 	Signature []byte
 }
 
@@ -59,7 +62,8 @@ func (r *Decision) visit(v visitor) {
 	r.visitExtension(v)
 }
 
-// visitExtension visits what older records do not have. It is signed after the statement.
+// visitExtension visits the fields that older records lack. In the signed message, they follow the
+// fields that statement visits.
 func (r *Decision) visitExtension(v visitor) {
 	if !v.more(r.DecidesMasks() || r.Limits != Limits{}) {
 		return
@@ -69,11 +73,11 @@ func (r *Decision) visitExtension(v visitor) {
 	if v.more(r.Limits != Limits{}) {
 		r.Limits.visit(v)
 	} else if !r.DecidesMasks() {
-		v.fail("an empty decision on masks")
+		v.fail("the decision has empty secure aggregation settings")
 	}
 }
 
-// DecidesMasks reports whether Masks replaces what the policy required before.
+// DecidesMasks reports whether the decision sets or removes the requirement for secure aggregation.
 func (r *Decision) DecidesMasks() bool { return r.LiftsMasks || r.Masks != Masks{} }
 
 func (r *Decision) statement(v visitor) {
@@ -99,13 +103,13 @@ func (r *Decision) message() []byte {
 	return w.Buf
 }
 
-// SetCap sets a policy's cap.
+// SetCap sets a policy's cap on the privacy budget that each node may spend.
 func (r *Decision) SetCap(epsilon, delta float64) {
 	budget := dp.Budget(epsilon, delta)
 	r.Epsilon, r.Delta, r.Cap = fmt.Sprint(epsilon), fmt.Sprint(delta), budget[:]
 }
 
-// Policy describes a policy for people.
+// Policy returns a human-readable description of a policy decision.
 func (r *Decision) Policy() string {
 	officer, limit := "optional", "no cap on epsilon"
 	if r.Required {
@@ -131,56 +135,59 @@ func (r *Decision) Sign(key ed25519.PrivateKey) {
 	r.Signature = seal.Sign(key, domainDecision, r.message())
 }
 
-// NextDecision is the number that a decision must have, given the last decision and restore.
+// NextDecision returns the number that the next decision must have, given the numbers of the last
+// decision and the last restore.
 func NextDecision(last, restore uint64) uint64 { return max(last, NumbersAfter(restore)) + 1 }
 
-// Check checks that a present officer signed this as the federation's next decision. terms is the
-// digest of the job's terms.
+// Check verifies that r is well formed and that a current officer signed it as the federation's
+// next decision. terms is the digest of the job's terms, and isOfficer is true if r.Key belongs to
+// a current officer.
 func (r *Decision) Check(cluster string, next uint64, terms [32]byte, isOfficer bool) error {
 	policy, texts := r.Action == DecidePolicy, fmt.Sprintf("%s %s %s %s",
 		r.Officer, r.Reason, r.Epsilon, r.Delta)
 	switch {
 	case !isOfficer:
-		return errors.New("its key is not that of a present officer")
+		return errors.New("the signing key does not belong to a current officer")
 	case !seal.Verify(r.Key, domainDecision, r.message(), r.Signature):
 		return seal.ErrSignature
 	case r.Cluster != cluster || r.Number != next:
-		return fmt.Errorf("it is decision %d of %.64q, and the next is %d of %q",
+		return fmt.Errorf("the decision is number %d of federation %.64q; expected number %d of %q",
 			r.Number, r.Cluster, next, cluster)
 	case !policy && r.Action != DecideApprove && r.Action != DecideHalt, policy != (r.Job == ""):
-		return errors.New("want approve or halt with a job, or policy without one")
+		return errors.New("the action must be approve or halt with a job, or policy without a job")
 	case r.Action == DecideApprove && r.Terms != terms:
-		return errors.New("it approves other terms than the job has")
+		return errors.New("the approved terms differ from the job's terms")
 	case r.Officer == "" || max(len(r.Officer), len(r.Reason)) > maxNote:
-		return fmt.Errorf("want the officer's name, and a reason of at most %d bytes", maxNote)
+		return fmt.Errorf("the officer's name is required, and the name and reason must each be at "+
+			"most %d bytes", maxNote)
 	case !utf8.ValidString(texts) || strings.ContainsFunc(texts, unicode.IsControl):
-		return errors.New("want each text as one line of UTF-8")
+		return errors.New("each text field must be a single line of valid UTF-8")
 	case (r.Epsilon == "") != (len(r.Cap) == 0), len(r.Cap) > 0 && len(r.Cap) != dp.Orders:
-		return fmt.Errorf("want a cap with epsilon and %d orders, or none", dp.Orders)
+		return fmt.Errorf("a cap must have both an epsilon and values for %d Rényi orders", dp.Orders)
 	case r.DecidesMasks() && !policy, r.LiftsMasks && r.Masks != Masks{}:
-		return errors.New("only a policy decides on masks, and it requires or lifts them")
+		return errors.New("only a policy can require or lift secure aggregation, and it cannot do both")
 	case r.Masks != Masks{}:
 		return r.Masks.Check()
 	}
 	return nil
 }
 
-// checkCap computes the cap again.
+// checkCap recomputes the cap from Epsilon and Delta, and rejects a recorded Cap that is higher.
 func (r *Decision) checkCap() error {
 	if len(r.Cap) == 0 {
 		return nil
 	}
-	epsilon, _ := strconv.ParseFloat(r.Epsilon, 64) // 0 if it is no number
+	epsilon, _ := strconv.ParseFloat(r.Epsilon, 64) // 0 if Epsilon is not a number
 	delta, _ := strconv.ParseFloat(r.Delta, 64)
 	if !(epsilon > 0 && delta > 0 && delta < 1) ||
 		exceeds(dp.Price(r.Cap), dp.Budget(epsilon, delta), 1) {
-		return errors.New("its cap is above its epsilon")
+		return errors.New("the recorded cap is higher than the stated epsilon allows")
 	}
 	return nil
 }
 
-// NeedsApproval reports whether a job needs an officer's approval. Under a cap every job without
-// protection does, because it passes any cap.
+// NeedsApproval reports whether a job needs an officer's approval. If there is a cap on epsilon,
+// every job without differential privacy needs one, because its privacy loss is unbounded.
 func NeedsApproval(required bool, l Ledger, job string) bool {
 	return required || len(l.Cap) > 0 && l.Accounts[job] == nil
 }
@@ -201,7 +208,7 @@ func (h *history) decide(r *Decision) error {
 		err = cmp.Or(r.checkCap(), r.CheckLimits(added))
 	}
 	if err == nil && r.DecidesMasks() && !protocol.SecureAggregation.In(h.protocol) {
-		err = fmt.Errorf("it decides on masks before protocol %d",
+		err = fmt.Errorf("a decision on secure aggregation requires protocol %d",
 			protocol.SecureAggregation.Version())
 	}
 	if err != nil {
@@ -221,8 +228,8 @@ func (h *history) decide(r *Decision) error {
 	return nil
 }
 
-// OfficerRequired says that every job needs an approval from now on, because a coordinator's
-// configuration asks for it. Only a Decision takes that back.
+// OfficerRequired records that every job needs an officer's approval from now on, because a
+// coordinator's configuration requires it. Only a Decision can remove the requirement.
 type OfficerRequired struct{ Coordinator string }
 
 func (r *OfficerRequired) visit(v visitor) { v.str(&r.Coordinator) }

@@ -1,6 +1,6 @@
 package audit
 
-// Lesson is an earlier name.
+// Lesson is the former name of Contribution.
 //
 // Deprecated: Use [Contribution].
 type Lesson = Contribution

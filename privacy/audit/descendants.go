@@ -5,35 +5,47 @@ import (
 	"slices"
 )
 
-// Descendant is a release whose model is that of another, or was trained on from it.
+// Descendant is a release whose model is a copy of another release's model, or was trained starting
+// from it.
 type Descendant struct {
 	*Released
-	Parent *Released // the nearest release that it comes from
-	Same   bool      // it has its parent's model, as a rollback does
-	// if not 0, it comes from the model of this round of its parent's job, which led to the parent
+	Parent *Released // the closest ancestor release
+	Same   bool      // true if the model is the same as Parent's, as in a rollback
+	// Round, if not 0, means that the release derives from an intermediate model of Parent's job:
+	// the model of this round, which later led to Parent.
 	Round uint64
 }
 
-// Reach is where the model of a release has got to. Releases are listed oldest first.
+// Reach lists the releases and jobs that contain a release's model or derive from it. Releases are
+// listed oldest first.
 type Reach struct {
-	// the release, and those that share the weights of a variant with it or with each other
+	// Copies lists the release itself and the releases that share a variant's weights with it,
+	// directly or transitively.
 	Copies      []*Released
 	Descendants []Descendant
-	// releases that may descend from it too: the log lacks the weights that would tell
+	// Doubtful lists releases that may also derive from the release. The log lacks the weights
+	// digests that are needed to decide.
 	Doubtful []*Released
-	// sorted jobs with other models that come from it, or that led to it
+	// Jobs lists, in sorted order, the jobs that hold other models which derive from the release or
+	// led to it.
 	Jobs []string
 }
 
-// Descendants returns the Descendants of ReachOf.
+// Descendants returns ReachOf(records, model, version).Descendants.
 func Descendants(records []Record, model string, version uint64) []Descendant {
 	return ReachOf(records, model, version).Descendants
 }
 
-// ReachOf follows a release through the records of a verified log. Its descendants are its copies
-// under any name, the releases of jobs that started from it, later ones of its own job, pushed
-// models of the rounds that made it, and theirs. A model that was changed elsewhere and then pushed
-// has no parent in the log.
+// ReachOf finds everything that derives from a release in the records of a verified log. The
+// descendants of a release are:
+//
+//   - its copies, under any name
+//   - the releases of jobs that started from it
+//   - later releases of the same job
+//   - models from the rounds that produced it, if an operator pushed them as releases
+//   - the descendants of all of these
+//
+// A model that was modified outside the federation and then pushed has no parent in the log.
 func ReachOf(records []Record, model string, version uint64) (reach Reach) {
 	l := LineageOf(records)
 	i := slices.IndexFunc(l.Releases,
@@ -58,26 +70,27 @@ func ReachOf(records []Record, model string, version uint64) (reach Reach) {
 	return reach
 }
 
-// descendantFinder follows a model through a log. In all its maps nil stands for "does not
-// descend".
+// descendantFinder tracks the descendants of one release through a log. In all its maps, a nil
+// release means "not a descendant".
 type descendantFinder struct {
 	weights  weightsIndex
-	copies   map[*Released]*Released // with the release that each has its weights from
+	copies   map[*Released]*Released // maps each copy to the release that its weights came from
 	releases map[releaseKey]*Released
-	files    map[[32]byte]*Released // by the model of a variant: the first release with it
-	jobs     map[string]source      // of each job's present model
-	rounds   map[[32]byte]source    // of the model of each closed round
-	holders  map[string]bool        // jobs with models that descend and are no releases
-	rollback bool                   // the next release brings back an earlier one
+	files    map[[32]byte]*Released // maps a variant's weights to the first release that had them
+	jobs     map[string]source      // source of each job's current model
+	rounds   map[[32]byte]source    // source of each closed round's model
+	holders  map[string]bool        // jobs that hold descendant models other than releases
+	rollback bool                   // true if the next release is a rollback
 }
 
-// source is the release from which a model comes. See Descendant for round.
+// source identifies the release that a model derives from. round has the same meaning as
+// Descendant.Round.
 type source struct {
 	release *Released
 	round   uint64
 }
 
-// findCopies finds the releases that share weights with the root, also through each other.
+// findCopies finds the releases that share weights with root, directly or transitively.
 func (d *descendantFinder) findCopies(root *Released, all []*Released) {
 	byWeights := map[[32]byte][]*Released{}
 	for _, r := range all {
@@ -117,7 +130,8 @@ func (d *descendantFinder) findRounds(l *Lineage) {
 	}
 }
 
-// read takes the next record. The result has a parent if that is a release which descends.
+// read processes the next record. The result has a non-nil Parent only if the record is a
+// descendant release.
 func (d *descendantFinder) read(record Record) (one Descendant) {
 	switch r := record.(type) {
 	case *StartModel:
@@ -137,12 +151,14 @@ func (d *descendantFinder) read(record Record) (one Descendant) {
 			d.startFrom(r.Job, r.Start)
 		}
 	case *RoundOpened:
-		if _, begun := d.jobs[r.Job]; !begun { // only this record names a trainer's first model
+		// an external trainer's initial model appears only in this record
+		if _, begun := d.jobs[r.Job]; !begun {
 			d.startFromFile(r.Job, r.Model)
 		}
 		d.startFrom(r.Job, r.Model)
 	case *RoundClosed:
-		if r.Round == 0 && d.jobs[r.Job].release == nil { // or this one, if the job has a schema
+		// with a schema, an external trainer's initial model appears here
+		if r.Round == 0 && d.jobs[r.Job].release == nil {
 			d.startFromFile(r.Job, r.Model)
 		}
 		if from := d.jobs[r.Job]; from.release != nil && r.Model != [32]byte{} {
@@ -158,7 +174,7 @@ func (d *descendantFinder) read(record Record) (one Descendant) {
 	return one
 }
 
-// hold notes that a job has a model, if that comes from a release.
+// hold records that a job holds a descendant model. It does nothing if from is nil.
 func (d *descendantFinder) hold(job string, from *Released) {
 	if from != nil {
 		d.holders[job] = true
@@ -170,7 +186,8 @@ func (d *descendantFinder) startFromFile(job string, blob [32]byte) {
 	d.startFrom(job, blob)
 }
 
-// startFrom notes that a job goes on from a model, if that is a release's.
+// startFrom records that a job continues from the model in blob, if that model belongs to a
+// release.
 func (d *descendantFinder) startFrom(job string, blob [32]byte) {
 	if from, released := d.files[d.weights.model(blob)]; released {
 		d.jobs[job] = source{release: from}
@@ -202,14 +219,14 @@ func (d *descendantFinder) release(r *Released) Descendant {
 	if !again {
 		d.jobs[r.Job] = source{release: descends}
 	}
-	if r.Round == 0 { // the job has no model but the release
+	if r.Round == 0 { // the release is the job's only model
 		delete(d.holders, r.Job)
 	}
 	return one
 }
 
-// possiblyRelated returns the other releases that may come from the model, and those from which it
-// may have been copied.
+// possiblyRelated returns the other releases that may derive from the model, and the releases that
+// the model may be a copy of.
 func (d *descendantFinder) possiblyRelated(l *Lineage) (all []*Released) {
 	family, originals := maps.Clone(d.holders), map[*ancestor]bool{}
 	for _, r := range l.Releases {

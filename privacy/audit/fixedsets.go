@@ -9,29 +9,30 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Evaluations and statistics repeat, so two sums over different nodes could be solved for one node.
-// From a job's first round that is InSets, they are summed only over disjoint, fixed sets. The sets
-// change only when a person regroups the job.
+// Evaluations and statistics yield the same values when they are repeated, so subtracting two sums
+// over different nodes could reveal one node's values. From a job's first round with InSets, they
+// are therefore summed only over fixed, disjoint sets of nodes. The sets change only when a person
+// regroups the job.
 
-// ActionRegroup is the action of a JobControlled that dissolves the job's sets at its next round.
+// ActionRegroup is the JobControlled action that dissolves the job's fixed sets at its next round.
 const ActionRegroup = "regroup"
 
-// checkSets refuses sets that overlap, leave their group, or hide too few nodes.
+// checkSets rejects fixed sets that overlap, contain nodes outside their group, or are too small.
 func (r *GroupsFixed) checkSets(cohort []string, job Masks) error {
 	want := 0
 	if r.InSets && !r.Whole {
 		want = len(r.Groups)
 	}
 	if len(r.Sets) != want || r.Whole && !r.InSets {
-		return fmt.Errorf("sets of %d groups, want %d", len(r.Sets), want)
+		return fmt.Errorf("fixed sets are given for %d groups; expected %d", len(r.Sets), want)
 	}
 	minimum := max(secagg.MinGroup, int(job.HideAmong+job.Colluders))
 	for i, members := range r.Members(cohort)[:want] {
 		taken := uint64(0)
 		for _, set := range r.Sets[i] {
 			if set&taken != 0 || bits.Len64(set) > len(members) || bits.OnesCount64(set) < minimum {
-				return fmt.Errorf("group %d: a set overlaps another, has nodes outside the group, "+
-					"or fewer than %d", i+1, minimum)
+				return fmt.Errorf("group %d: a fixed set overlaps another, contains nodes outside the group, "+
+					"or has fewer than %d nodes", i+1, minimum)
 			}
 			taken |= set
 		}
@@ -39,16 +40,17 @@ func (r *GroupsFixed) checkSets(cohort []string, job Masks) error {
 	return nil
 }
 
-// enterSets notes how the job's open attempt treats its sets, and checks the groups against them.
+// enterSets records how the job's open attempt uses fixed sets, and checks the attempt's groups
+// against the job's existing sets.
 func (j *jobHistory) enterSets(r *GroupsFixed) error {
 	a := j.last
 	m := a.masks
 	m.inSets, m.whole = r.InSets, r.Whole || j.terms.FixedGroups
 	switch {
 	case j.inSets && !r.InSets:
-		return errors.New("the job has fixed sets, and the round has none")
+		return errors.New("the job uses fixed sets, but the round does not")
 	case r.InSets && !r.Whole && (a.RoundKind != roundTraining || j.terms.FixedGroups):
-		return errors.New("its groups must be fixed sets")
+		return errors.New("each group in this round must be a fixed set")
 	}
 	j.inSets = r.InSets
 	for i := range m.groups {
@@ -66,27 +68,27 @@ func (j *jobHistory) enterSets(r *GroupsFixed) error {
 	return nil
 }
 
-// fixSet makes sorted nodes a fixed set.
+// fixSet records the nodes, which must be sorted, as a fixed set.
 func (j *jobHistory) fixSet(nodes []string) {
 	for _, node := range nodes {
 		j.fixed[node] = nodes
 	}
 }
 
-// countSets refuses evaluations of anything but whole sets in counted groups.
+// countSets checks that evaluations were counted only for complete fixed sets in counted groups.
 func (m *maskedAttempt) countSets(r *GroupsCounted) error {
 	if m.evaluated = len(r.Sets) > 0; !m.evaluated {
 		return nil
 	}
 	if !m.inSets || len(r.Sets) != len(r.Groups) {
-		return errors.New("its sets are not those of its groups")
+		return errors.New("the record's fixed sets do not match its groups")
 	}
 	for i, sets := range r.Sets {
 		g, taken := m.groups[r.Groups[i]-1], uint64(0)
 		for _, set := range sets {
 			known := m.whole && set == g.survivors || slices.Contains(g.sets, set)
 			if !known || set&^g.survivors != 0 || set&taken != 0 {
-				return fmt.Errorf("it counts evaluations of group %d that are of no whole set",
+				return fmt.Errorf("the evaluations counted for group %d are not from complete fixed sets",
 					r.Groups[i])
 			}
 			taken |= set
@@ -95,7 +97,8 @@ func (m *maskedAttempt) countSets(r *GroupsCounted) error {
 	return nil
 }
 
-// isOrGetsMasked reports whether a job can be regrouped: it has masks, or an update adds them.
+// isOrGetsMasked reports whether the job uses secure aggregation or has a pending update that
+// enables it. Only such a job can be regrouped.
 func (j *jobHistory) isOrGetsMasked() bool {
 	_, masked := j.terms.Masking()
 	return masked || j.update != nil && j.update.terms.Masks != Masks{}

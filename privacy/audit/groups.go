@@ -6,81 +6,90 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// The records of a masked round stand between those of any round:
+// A masked round adds its own records between those of an ordinary round, in this order:
 //
 //	opened, groups fixed, sharers fixed, batches, cut, groups confirmed, charged,
 //	groups counted, closed
 //
-// They name nodes by their place in the cohort or in a group, which takes about a byte for each. In
-// a set of members, bit i stands for the group's i-th member in the order of their names.
+// These records identify nodes by their position in the cohort or in a group, which takes about one
+// byte per node. A set of members is a bit mask in which bit i is the group's i-th member in order
+// of name.
 
-// GroupsFixed divides the nodes that announced keys into groups, which are summed separately.
+// GroupsFixed records how the nodes that announced keys in a masked round were divided into groups.
+// The updates of each group are summed separately.
 type GroupsFixed struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
 	Keys    [32]byte // digest of the members' signed keys
-	Unit    int64    // weight that one step of the masked integers stands for
-	GroupOf []uint32 // for each node of the cohort: the number of its group, from 1; 0: it has none
+	Unit    int64    // the weight that one unit of the masked integers represents
+	GroupOf []uint32 // group number (from 1) of each node in the cohort; 0 means no group
 	Groups  []GroupTerms
 
-	// InSets says that the round's figures are summed over the job's fixed sets. With Whole each
-	// group is such a set. Otherwise Sets has those within each group, for the evaluations.
+	// InSets is true if the round's evaluations and statistics are summed over the job's fixed
+	// sets. If Whole is also true, each group is one fixed set. Otherwise Sets lists the fixed sets
+	// within each group, which are used for evaluations.
 	InSets, Whole bool
 	Sets          [][]uint64
 }
 
-// GroupTerms are the thresholds of one group.
+// GroupTerms holds the secure aggregation thresholds of one group.
 type GroupTerms struct {
-	Threshold uint32 // number of members that it takes to unmask the group's sum
-	HideAmong uint32 // least number of honest nodes in the sum
-	Colluders uint32 // number of members that may help lying coordinators
+	Threshold uint32 // number of members needed to unmask the group's sum
+	HideAmong uint32 // minimum number of honest nodes in the sum
+	Colluders uint32 // number of members that may collude with malicious coordinators
 }
 
-// SharersFixed names the members that have shared their seeds. Only they may send updates.
+// SharersFixed records which group members have secret-shared their seeds. Only these members may
+// send updates.
 type SharersFixed struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
 	Shares  [32]byte // digest of the sealed shares
-	Sharers []uint64 // a set for each group; empty if the group is left out
+	Sharers []uint64 // one bit mask of members per group; 0 if the group is excluded
 }
 
-// GroupsConfirmed names the sums that may be unmasked. The round's charge follows.
+// GroupsConfirmed records which groups' sums may be unmasked. The round's Charged record follows
+// it.
 type GroupsConfirmed struct {
 	Job           string
 	Round         uint64
 	Attempt       uint32
 	Confirmations [32]byte // digest of the survivors' signatures
-	// for each group the set of members whose updates were accepted; empty if it did not confirm
+	// Survivors has one bit mask per group, of the members whose updates were accepted. The mask is
+	// 0 if the group did not confirm.
 	Survivors []uint64
 }
 
-// GroupsCounted names the groups that are in a round's sum. The round's close follows.
+// GroupsCounted records which groups are included in a round's sum. The RoundClosed record follows
+// it.
 type GroupsCounted struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
-	Groups  []uint32 // their numbers, ascending
+	Groups  []uint32 // group numbers, in ascending order
 	LeftOut []string // nodes of other groups whose updates were accepted, sorted
-	// for each of Groups the sets whose evaluations are in the round's close; empty if none is
+	// Sets lists, for each entry in Groups, the fixed sets whose evaluations are included in the
+	// RoundClosed record. It is empty if no evaluations are included.
 	Sets [][]uint64
 }
 
-// RoundVoid follows the abandonment of a masked training round that nodes may have unmasked. The
-// model stays, and the job goes on with the next number.
+// RoundVoid follows the RoundAbandoned record of a masked training round whose sum may already have
+// been unmasked. The model is unchanged, and the job continues with the next round number.
 type RoundVoid struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
-	Skipped bool // it was not charged here: nodes unmasked it before a restore
+	Skipped bool // true if nodes unmasked the round before a restore, so this log has no charge for it
 }
 
-// GroupName is the Node of an incident with ReasonGroupSum. No node has such a name.
+// GroupName returns the name of a group as it appears in Incident.Node for ReasonGroupSum. It is
+// never a valid node name.
 func GroupName(number int) string { return fmt.Sprintf("group %d", number) }
 
-// Members returns the names of each group's members, given the round's cohort. It passes over what
-// Check refuses.
+// Members returns the names of each group's members, given the round's cohort. It skips invalid
+// entries, which Check rejects.
 func (r *GroupsFixed) Members(cohort []string) [][]string {
 	members := make([][]string, len(r.Groups))
 	for i, g := range r.GroupOf[:min(len(r.GroupOf), len(cohort))] {
@@ -91,17 +100,20 @@ func (r *GroupsFixed) Members(cohort []string) [][]string {
 	return members
 }
 
-// Check checks the groups against the round's cohort and the thresholds of the job.
+// Check validates the groups against the round's cohort and the job's secure aggregation
+// thresholds.
 func (r *GroupsFixed) Check(cohort []string, job Masks) error {
 	if len(r.GroupOf) != len(cohort) {
-		return fmt.Errorf("groups for %d nodes, the cohort has %d", len(r.GroupOf), len(cohort))
+		return fmt.Errorf("groups are assigned to %d nodes, but the cohort has %d",
+			len(r.GroupOf), len(cohort))
 	}
 	if r.Unit < 1 || r.Unit > maxWeight || r.Unit&(r.Unit-1) != 0 {
-		return fmt.Errorf("unit %d, want a power of two up to %d", r.Unit, maxWeight)
+		return fmt.Errorf("the weight unit is %d; expected a power of two up to %d", r.Unit, maxWeight)
 	}
 	for i, g := range r.GroupOf {
 		if uint64(g) > uint64(len(r.Groups)) {
-			return fmt.Errorf("node %s is in group %d of %d", cohort[i], g, len(r.Groups))
+			return fmt.Errorf("node %s is in group %d, but there are only %d groups",
+				cohort[i], g, len(r.Groups))
 		}
 	}
 	for i, members := range r.Members(cohort) {
@@ -115,17 +127,18 @@ func (r *GroupsFixed) Check(cohort []string, job Masks) error {
 func (g GroupTerms) check(size int, job Masks) error {
 	own := Masks{g.HideAmong, g.Colluders}
 	if size < secagg.MinGroup || size > secagg.MaxGroup {
-		return fmt.Errorf("%d members, want %d to %d", size, secagg.MinGroup, secagg.MaxGroup)
+		return fmt.Errorf("the group has %d members; expected %d to %d",
+			size, secagg.MinGroup, secagg.MaxGroup)
 	}
 	if !own.Meets(job) {
-		return fmt.Errorf("%v, and the job has %v", own, job)
+		return fmt.Errorf("the group has %v, but the job requires %v", own, job)
 	}
 	if err := own.Check(); err != nil {
 		return err
 	}
 	minimum := secagg.Terms{HideAmong: int(g.HideAmong), Colluders: int(g.Colluders)}.Threshold(size)
 	if int64(g.Threshold) < int64(minimum) || int64(g.Threshold) > int64(size) {
-		return fmt.Errorf("threshold %d, want at least %d and at most its %d members",
+		return fmt.Errorf("the threshold is %d; expected between %d and the group size, %d",
 			g.Threshold, minimum, size)
 	}
 	return nil
@@ -148,7 +161,7 @@ func (r *GroupsFixed) visit(v visitor) {
 	v.bool(&r.Whole)
 	list(v, &r.Sets, func(sets *[]uint64) { list(v, sets, v.uint) })
 	if !r.InSets {
-		v.fail("sets in a round without any")
+		v.fail("fixed sets are listed for a round that does not use them")
 	}
 }
 
@@ -176,7 +189,7 @@ func (r *RoundVoid) visit(v visitor) {
 	v.bool(&r.Skipped)
 }
 
-// Kind returns the kind of the record; so do the methods below.
+// Kind returns the kind of the record, as do the Kind methods below.
 func (*GroupsFixed) Kind() Kind     { return KindGroupsFixed }
 func (*SharersFixed) Kind() Kind    { return KindSharersFixed }
 func (*GroupsConfirmed) Kind() Kind { return KindGroupsConfirmed }

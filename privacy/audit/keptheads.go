@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// KeptHead is a signed head with what it takes to check it years later.
+// KeptHead is a signed log head, saved with everything that is needed to verify it years later.
 type KeptHead struct {
 	Head   Head
-	Roster Roster // whose majority signed
-	TimeMS int64  // when it was verified, by its keeper's clock
+	Roster Roster // the coordinators, a majority of which signed Head
+	TimeMS int64  // when Head was verified, according to the verifier's clock
 }
 
 func (k *KeptHead) visit(v visitor) {
@@ -23,25 +23,26 @@ func (k *KeptHead) visit(v visitor) {
 	v.int(&k.TimeMS)
 }
 
-// Verify checks that a majority of the roster signed the head, with certificates of the root that
-// were valid at its time.
+// Verify checks that a majority of the roster signed the head, with certificates that were issued
+// by root and valid at TimeMS.
 func (k KeptHead) Verify(root *x509.Certificate) error {
 	if k.Head.Size == 0 {
-		return errors.New("a head of no records")
+		return errors.New("the log head covers no records")
 	}
 	return k.Roster.checkHead(k.Head, root, time.UnixMilli(k.TimeMS))
 }
 
-// KeptHeads is what a node has seen of the log. It holds no secret.
+// KeptHeads holds the log heads that a node has saved. It contains no secrets.
 type KeptHeads struct {
 	Newest KeptHead
-	Root   string     // fingerprint of the root that Newest was verified with
-	Proves bool       // the federation was seen on protocol 3, so it owes consistency proofs
-	Fork   []KeptHead // none, or two that no log has both of
-	Lost   []KeptHead // those that restores have left behind, oldest first
+	Root   string // fingerprint of the root that Newest was verified with
+	// true once the federation has used protocol 3, which requires consistency proofs
+	Proves bool
+	Fork   []KeptHead // two conflicting heads if a fork was detected; otherwise empty
+	Lost   []KeptHead // heads whose records were lost in restores, oldest first
 }
 
-// MaxLostHeads is the most heads from before restores that KeptHeads has.
+// MaxLostHeads is the maximum length of KeptHeads.Lost.
 const MaxLostHeads = 8
 
 const keptMagic = "choir-heads-1\n"
@@ -54,33 +55,35 @@ func (k *KeptHeads) visit(v visitor) {
 	list(v, &k.Lost, func(h *KeptHead) { h.visit(v) })
 }
 
-// Encode returns the file: a first line, the canonical encoding, and its SHA-256.
+// Encode returns the contents of a heads file: a header line, the canonical encoding, and a SHA-256
+// checksum.
 func (k KeptHeads) Encode() []byte {
 	out := append([]byte(keptMagic), encode(&k)...)
 	sum := sha256.Sum256(out)
 	return append(out, sum[:]...)
 }
 
-// DecodeKeptHeads reads what Encode wrote. It verifies no signature.
+// DecodeKeptHeads decodes the output of KeptHeads.Encode. It does not verify signatures.
 func DecodeKeptHeads(file []byte) (KeptHeads, error) {
 	var k KeptHeads
 	end := len(file) - sha256.Size
 	if end < len(keptMagic) || !bytes.HasPrefix(file, []byte(keptMagic)) {
-		return k, errors.New("decode heads: it is not a file of heads, or is cut")
+		return k, errors.New("decode heads: the file does not contain log heads, or is truncated")
 	}
 	if sha256.Sum256(file[:end]) != [32]byte(file[end:]) {
-		return k, errors.New("decode heads: its checksum does not match: it is damaged or cut")
+		return k, errors.New("decode heads: checksum does not match; the file is damaged or truncated")
 	}
 	if err := decode("heads", file[len(keptMagic):end], &k); err != nil {
 		return k, err
 	}
 	if n := len(k.Fork); n != 0 && n != 2 || len(k.Lost) > MaxLostHeads {
-		return k, fmt.Errorf("decode heads: %d of a fork and %d lost ones", n, len(k.Lost))
+		return k, fmt.Errorf("decode heads: invalid number of heads: %d from a fork and %d from before "+
+			"restores", n, len(k.Lost))
 	}
 	return k, nil
 }
 
-// all returns each head once.
+// all returns all saved heads, without duplicates.
 func (k KeptHeads) all() (heads []KeptHead) {
 	for _, h := range slices.Concat(k.Lost, k.Fork, []KeptHead{k.Newest}) {
 		same := func(x KeptHead) bool { return bytes.Equal(x.Head.Encode(), h.Head.Encode()) }

@@ -52,13 +52,13 @@ const (
 	KindHolder
 )
 
-// Kinds of records about orders.
+// Kinds of records for erasure and recall orders.
 const (
 	KindOrder Kind = iota + 45
 	KindOrdersConfirmed
 )
 
-// kinds is the table of records. For a new kind, add a constant above, a type with the methods of
+// kinds is the table of record kinds. To add a kind, add a constant above, a type that implements
 // Record, and a row here.
 var kinds = [...]recordKind{
 	KindGenesis:             kindOf("genesis", (*history).applyGenesis),
@@ -121,10 +121,10 @@ var kinds = [...]recordKind{
 	KindWithdrawn: kindOf("node withdrawn", (*history).withdraw),
 }
 
-// recordKind tells how to decode and verify records of one kind.
+// recordKind describes how to decode and verify records of one kind.
 type recordKind struct {
 	name  string
-	blank func() Record                    // an empty record
+	blank func() Record                    // returns an empty record
 	apply func(h *history, r Record) error // checks the record against those before it
 }
 
@@ -139,7 +139,7 @@ func kindOf[T any, R interface {
 	}
 }
 
-// known reports whether records of the kind exist.
+// known reports whether k is a defined kind.
 func (k Kind) known() bool { return k < Kind(len(kinds)) && kinds[k].blank != nil }
 
 // String returns the kind's name.
@@ -150,7 +150,7 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint64(k))
 }
 
-// Kind returns the kind of the record; so do the methods below.
+// Kind returns the kind of the record, as do the Kind methods below.
 func (*Genesis) Kind() Kind             { return KindGenesis }
 func (*EpochAnnounced) Kind() Kind      { return KindEpochAnnounced }
 func (*TokenCreated) Kind() Kind        { return KindTokenCreated }

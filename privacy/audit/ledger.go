@@ -13,70 +13,76 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Ledger counts what the rows of each node and day have paid for each private job. Prices are Rényi
-// divergences, which add up at each order (Mironov 2017, Proposition 1). Nothing is ever given
-// back.
+// Ledger tracks the privacy budget that each private job has spent, per node and per day of rows.
+// Costs are Rényi divergences, which compose by addition at each order (Mironov 2017, Proposition
+// 1). Spent budget is never refunded.
 //
-// Coordinators and the verifier keep the same ledger. It computes with integers only. Only Read
-// changes it; other changes return a new one.
+// The coordinators and the verifier compute the same ledger, using only integer arithmetic. Read
+// modifies the ledger in place. All other methods that change it return a new ledger.
 type Ledger struct {
-	Accounts map[string]*Account `json:",omitempty"` // by job, deleted or not
-	// most that a row may pay over all jobs, by order; empty: there is no cap
+	Accounts map[string]*Account `json:",omitempty"` // keyed by job name; includes deleted jobs
+	// Cap is the maximum that a row may spend over all jobs, at each Rényi order. It is empty if
+	// there is no cap.
 	Cap []int64 `json:",omitempty"`
-	// Filter is set from protocol 3 on. The cap then holds at one order: see dp.Account.Affords.
+	// Filter is true from protocol 3 on. The cap is then enforced at a single Rényi order; see
+	// dp.Account.Affords.
 	Filter bool `json:",omitempty"`
-	// by node: the first job that it paid for, unless it had paid for two before Filter was set
+	// First maps each node to the first job that charged it. A node has no entry if two jobs had
+	// already charged it before Filter was set.
 	First map[string]string `json:",omitempty"`
-	// nodes that took over the rows of others, in the order of the log
+	// Successions lists the nodes that took over another node's rows, in log order.
 	Successions []Succession `json:",omitempty"`
 
-	// The rest follows from the above and from the log's dates, and is not stored.
+	// The remaining fields are not stored. They are derived from the fields above and the log's
+	// dates.
 	totals map[string]*total // by node; nil until needed
-	day    dp.Day            // of the last date
-	lost   dp.Window         // from the last date in a backup to the day of its restore
+	day    dp.Day            // the log's last date
+	lost   dp.Window         // days from the last date in a backup to the day it was restored
 }
 
-// A total is a node's running sum over all jobs. Nodes with the same history share one, and a round
-// computes each new total once.
+// total is a node's running total of spent budget over all jobs. Nodes with the same history share
+// one total, so a round computes each distinct new total only once.
 type total struct {
 	dp.Account
 	jobs int
-	// Read has made it for one node, and changes it in place. No other total ever changes.
+	// unshared is true if Read created this total for a single node and may modify it in place. All
+	// other totals are immutable.
 	unshared bool
-	days     *Days // with sole: days that only this node has
+	days     *Days // if unshared, the Days value that belongs only to this node
 }
 
 var nothingPaid total
 
-// IsZero reports whether there is nothing to store.
+// IsZero reports whether the ledger is empty and need not be stored.
 func (l Ledger) IsZero() bool {
 	return len(l.Accounts)+len(l.Cap)+len(l.Successions) == 0 && !l.Filter
 }
 
-// Open checks a ledger that was decoded from JSON, and returns it with its running sums. day is
-// that of the log's last date.
+// Open validates a ledger that was decoded from JSON and returns it with its running totals
+// computed. day is the log's last date.
 func (l Ledger) Open(day dp.Day) (Ledger, error) {
 	if n := len(l.Cap); n != 0 && n != dp.Orders {
-		return l, fmt.Errorf("the ledger's cap has %d orders", n)
+		return l, fmt.Errorf("the ledger's cap has the wrong number of Rényi orders (%d)", n)
 	}
 	for job, a := range l.Accounts {
 		if a == nil {
-			return l, errors.New("an account of the ledger is missing")
+			return l, errors.New("a job's account is missing from the ledger")
 		}
 		if !a.isConsistent() {
-			return l, fmt.Errorf("the days in the account of job %s do not fit its window", job)
+			return l, fmt.Errorf("the per-day charges of job %s are inconsistent with its window", job)
 		}
 	}
 	for node, job := range l.First {
 		if l.Accounts[job] == nil {
-			return l, fmt.Errorf("the first job of node %s has no account", node)
+			return l, fmt.Errorf("the ledger has no account for the first job of node %s", node)
 		}
 	}
 	l.sum()
 	return l.On(day), nil
 }
 
-// isConsistent reports whether exactly the nodes that paid for a window have days.
+// isConsistent reports whether Window is valid and Days matches it. With a window, Days must have
+// an entry for exactly the nodes in Paid. Without one, Days must be empty.
 func (a *Account) isConsistent() bool {
 	if a.Window < 0 || a.Window > mechanism.MaxWindow || len(a.Days) != len(a.Paid)*min(a.Window, 1) {
 		return false
@@ -89,7 +95,7 @@ func (a *Account) isConsistent() bool {
 	return true
 }
 
-// sum computes the running sums.
+// sum recomputes the running totals of all nodes.
 func (l *Ledger) sum() {
 	l.totals = nil
 	for _, a := range l.Accounts {
@@ -103,7 +109,7 @@ func (l *Ledger) sum() {
 
 func (l *Ledger) sumOf(node string) *total {
 	t := new(total)
-	for _, a := range l.Accounts { // no price is negative, so the order does not matter
+	for _, a := range l.Accounts { // costs are never negative, so the iteration order does not matter
 		if _, paid := a.Paid[node]; paid {
 			t.Account, t.jobs = t.Add(a.Of(node)), t.jobs+1
 		}
@@ -118,31 +124,33 @@ func (l *Ledger) total(node string) *total {
 	switch t := l.totals[node]; {
 	case t != nil:
 		return t
-	case l.totals == nil: // nobody has paid, or a program has made the ledger
+	case l.totals == nil: // no node has been charged, or the caller built the Ledger directly
 		return l.sumOf(node)
 	}
 	return &nothingPaid
 }
 
-// On returns the ledger for rounds that open on a day. Otherwise they open on the log's last date.
+// On returns a copy of the ledger that treats rounds as opening on the given day. By default,
+// rounds open on the log's last date.
 func (l Ledger) On(day dp.Day) Ledger {
 	l.day = day
 	return l
 }
 
-// Of returns what a node has paid over all jobs, by period.
+// Of returns the budget that a node has spent over all jobs, by period.
 func (l Ledger) Of(node string) dp.Account { return l.total(node).Clone() }
 
-// Spent is what a node has paid over all jobs: at each order, the most of any period.
+// Spent returns the budget that a node has spent over all jobs. At each Rényi order, it is the
+// maximum over all periods.
 func (l Ledger) Spent(node string) dp.Price { return l.total(node).Most() }
 
-// Refuses says which cap a node would pass with a round of a job, empty if none. Round 0 gathers
-// statistics.
+// Refuses returns a description of the limit that a node would exceed by participating in a round
+// of a job, or "" if it would exceed none. Round 0 is treated as the statistics round.
 func (l Ledger) Refuses(job, node string, round uint64) string {
 	return l.RefusesKind(job, node, round, round == 0)
 }
 
-// RefusesKind is Refuses for a round of any number that gathers statistics, or does not.
+// RefusesKind is like Refuses, but the caller specifies whether the round is a statistics round.
 func (l Ledger) RefusesKind(job, node string, round uint64, statistics bool) string {
 	a := l.Accounts[job]
 	if a == nil {
@@ -151,7 +159,7 @@ func (l Ledger) RefusesKind(job, node string, round uint64, statistics bool) str
 	return l.refuses(a, l.payer(a, node), pricedRound{round, statistics}, l.filter())
 }
 
-// filter returns that of the cap, if there is one.
+// filter returns the privacy filter for the cap, or the zero value if there is no cap.
 func (l *Ledger) filter() (f dp.Filter) {
 	if len(l.Cap) > 0 {
 		f = dp.NewFilter((*dp.Price)(l.Cap))
@@ -159,7 +167,8 @@ func (l *Ledger) filter() (f dp.Filter) {
 	return f
 }
 
-// refusesAny is Refuses for a cohort. It returns the first node that would pass a cap.
+// refusesAny is like Refuses for a whole cohort. It returns the first node that would exceed a
+// limit, and that limit.
 func (l *Ledger) refusesAny(r *RoundOpened) (node, limit string) {
 	a, allowed, filter := l.Accounts[r.Job], map[payer]bool{}, l.filter()
 	if a == nil {
@@ -178,7 +187,8 @@ func (l *Ledger) refusesAny(r *RoundOpened) (node, limit string) {
 	return "", ""
 }
 
-// A payer is all that decides what a node pays in a job, and whether it may.
+// payer holds all the state that determines what a job charges a node, and whether the charge is
+// allowed.
 type payer struct {
 	nodeAccount
 	total *total
@@ -188,7 +198,8 @@ func (l *Ledger) payer(a *Account, node string) payer {
 	return payer{a.nodeAccount(node), l.total(node)}
 }
 
-// isFirstJob reports whether the job becomes the node's first, which fixes the order of its cap.
+// isFirstJob reports whether the job is about to become the node's first job, which determines the
+// Rényi order at which the cap is enforced for that node.
 func (l *Ledger) isFirstJob(p payer) bool {
 	only := p.total.jobs == 0 || p.total.jobs == 1 && p.entered
 	return l.Filter && only && p.total.First == dp.Price{}
@@ -198,7 +209,7 @@ func (l *Ledger) refuses(a *Account, p payer, round pricedRound, filter dp.Filte
 	b := a.attemptBill(p.nodeAccount, round, l.day)
 	switch {
 	case a.Window > 0 && (l.day < 1 || l.day == math.MaxInt32):
-		return "any budget, because the log gives its window no date"
+		return "any budget, because the log has no date for the job's window"
 	case a.refuses(p.nodeAccount, b, round.number):
 		return "the job's epsilon"
 	case len(l.Cap) == 0 || !b.entry && b.rounds == 0:
@@ -220,7 +231,8 @@ func (l *Ledger) refuses(a *Account, p payer, round pricedRound, filter dp.Filte
 	return ""
 }
 
-// After returns the ledger after a record that was checked.
+// After returns the ledger that results from applying a record, which must already have been
+// validated. It does not modify l.
 func (l Ledger) After(r Record) Ledger {
 	var job string
 	switch r := r.(type) {
@@ -245,11 +257,12 @@ func (l Ledger) After(r Record) Ledger {
 	return l
 }
 
-// Read is After in place, for reading a whole log: it copies nothing, and so changes all copies of
-// the ledger and of its accounts.
+// Read is like After but modifies the ledger in place, which is faster for reading a whole log. It
+// copies nothing, so the change also affects all copies of the ledger and of its accounts.
 func (l *Ledger) Read(r Record) { l.read(r, true) }
 
-// read changes the ledger's tables, and with inPlace also the totals and days in them.
+// read applies a record to the ledger's maps. If inPlace is true, it also modifies the totals and
+// Days values in those maps instead of copying them.
 func (l *Ledger) read(r Record, inPlace bool) {
 	switch r := r.(type) {
 	case *JobTerms:
@@ -280,8 +293,8 @@ func (l *Ledger) read(r Record, inPlace bool) {
 	}
 }
 
-// charge charges the nodes that a round invites. Coordinators can read an update as soon as it is
-// sent, whether it counts or not.
+// charge charges every node that a round invites, whether or not its update is counted, because
+// coordinators can read an update as soon as it is sent.
 func (l *Ledger) charge(r *RoundOpened, inPlace bool) {
 	l.edit(r.Job, r.Cohort, inPlace, func(a *Account, s nodeAccount, paid *dp.Account) nodeAccount {
 		s = a.pay(s, paid, a.attemptBill(s, r.priced(), l.day))
@@ -295,8 +308,8 @@ func (l *Ledger) charge(r *RoundOpened, inPlace bool) {
 	})
 }
 
-// writeOff charges rounds that may have run after a backup, up to the job's budget.
-// Running one of them again costs again.
+// writeOff charges the rounds that may have run after a backup was taken, up to the job's budget.
+// If one of these rounds runs again, it is charged again.
 func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 	nodes := slices.Compact(slices.Sorted(slices.Values(r.Nodes)))
 	l.edit(r.Job, nodes, inPlace, func(a *Account, s nodeAccount, paid *dp.Account) nodeAccount {
@@ -309,7 +322,8 @@ func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 	})
 }
 
-// edit changes what some nodes have paid in a job, once for each different history.
+// edit applies change to the nodes' accounts in a job. It calls change only once for all nodes that
+// have the same history.
 func (l *Ledger) edit(
 	job string, nodes []string, inPlace bool, change func(*Account, nodeAccount,
 		*dp.Account) nodeAccount,
@@ -354,8 +368,8 @@ func (l *Ledger) edit(
 	}
 }
 
-// writable returns the payer with a total and days that may be changed. It copies those that
-// another node may share, and without inPlace both.
+// writable returns the payer with a total and days that are safe to modify. It copies them if
+// another node may share them, or if inPlace is false.
 func (p payer) writable(a *Account, inPlace bool) payer {
 	if !inPlace || !p.total.unshared {
 		p.total = &total{Account: p.total.Clone(), jobs: p.total.jobs, unshared: inPlace}
@@ -369,7 +383,7 @@ func (p payer) writable(a *Account, inPlace bool) payer {
 	return p
 }
 
-// set sets an entry of a table that may be nil.
+// set sets a map entry, and allocates the map first if it is nil.
 func set[V any](table *map[string]V, key string, v V) {
 	if *table == nil {
 		*table = map[string]V{}

@@ -14,8 +14,8 @@ import (
 // MarkSize is the length of a release's mark, in bytes.
 const MarkSize = 6
 
-// Mark identifies a release. The id of a prediction begins with it, so that nobody need keep a log
-// of predictions.
+// Mark returns a short hash that identifies a release. Every prediction id starts with this mark,
+// so a prediction can be traced to its release without a log of predictions.
 func Mark(model string, version uint64) [MarkSize]byte {
 	var w canon.Writer
 	w.String("choir/mark/v1")
@@ -25,66 +25,69 @@ func Mark(model string, version uint64) [MarkSize]byte {
 	return [MarkSize]byte(sum[:])
 }
 
-// Lineage says from which rounds and starting models the releases of a verified log come. A round
-// counts if the released model follows from its sum. Evaluation rounds only choose among models,
-// and do not count. An operator's file comes from the first model of the log with its weights.
+// Lineage records which rounds and initial models each release in a verified log derives from. A
+// round is included if the released model depends on its sum. Evaluation rounds are excluded,
+// because they only choose among models. A file supplied by an operator is treated as deriving from
+// the first model in the log that has the same weights.
 type Lineage struct {
-	Releases []*Released // in the order of the log
+	Releases []*Released // in log order
 
 	released  map[releaseKey]*ancestor
-	rollbacks map[releaseKey]uint64 // the earlier version whose model a rollback has
+	rollbacks map[releaseKey]uint64 // the earlier version that each rollback restores
 	weights   weightsIndex
-	all       []*ancestor // in the order of the log
+	all       []*ancestor // in log order
 	files     []*ancestor // operators' files without a known origin
 	models    map[jobModel]*ancestor
 }
 
-// An ancestor is a model that a job made or was given.
+// ancestor is a model that a job produced or was given as its initial model.
 type ancestor struct {
-	parent *ancestor // nil for a random first model, or a file from elsewhere
-	root   *ancestor // where its line begins
-	index  int       // in Lineage.all
+	parent *ancestor // nil for a randomly initialised model or an external file
+	root   *ancestor // first model in the chain of parents
+	index  int       // index in Lineage.all
 	blob   [32]byte
 	job    string
 	round  uint64
-	day    dp.Day      // on which the round closed
-	nodes  []string    // whose updates made it
-	given  *StartModel // set if no round made it
-	origin *Origin     // set if it was given as a file whose weights the log had before
+	day    dp.Day      // day on which the round closed
+	nodes  []string    // nodes whose updates produced the model
+	given  *StartModel // set if the model was supplied rather than produced by a round
+	origin *Origin     // set if the supplied file has the weights of an earlier model in the log
 
-	initial  bool // a statistics round made it, so it has learnt no weights in this job
+	initial  bool // true if a statistics round produced the model, so this job has not trained it
 	released bool
-	// people could fetch it, or a variant of it, and the log lacks the weights of that file
+	// unknown is true if the model or one of its variants could be downloaded, but the log has no
+	// weights digest for that file.
 	unknown bool
 }
 
 // Origin is the release or round that first had the weights of an operator's file.
 type Origin struct {
-	Release *Released // nil for the model of a round that was not released by then
-	Variant string    // of the release
+	Release *Released // nil for a round's model that had not been released at that time
+	Variant string    // name of the variant of Release
 	Job     string
 	Round   uint64
 
 	model *ancestor
 }
 
-// jobModel is a model file as one job knows it. Jobs with equal seeds make equal files.
+// jobModel identifies a model file within one job. The digest alone is not enough, because jobs
+// with the same seed produce identical files.
 type jobModel struct {
 	job  string
 	blob [32]byte
 }
 
-// lineageReader has what LineageOf needs only while it reads.
+// lineageReader holds the temporary state that LineageOf needs while reading a log.
 type lineageReader struct {
 	*Lineage
 	day     dp.Day
-	origins map[[32]byte]*Origin // by weights
+	origins map[[32]byte]*Origin // keyed by weights digest
 	latest  map[string]*ancestor // the newest model of each job
-	starts  map[string][32]byte  // by job: RunPlanned.Start of its last run anew
-	open    map[string]*ancestor // the round that each job is in
+	starts  map[string][32]byte  // RunPlanned.Start of each job's last run from scratch
+	open    map[string]*ancestor // each job's open round
 }
 
-// LineageOf reads the records of a verified log.
+// LineageOf builds the Lineage from the records of a verified log.
 func LineageOf(records []Record) *Lineage {
 	r := lineageReader{origins: map[[32]byte]*Origin{}, latest: map[string]*ancestor{},
 		starts: map[string][32]byte{}, open: map[string]*ancestor{},
@@ -115,7 +118,8 @@ func (l *lineageReader) read(record Record) {
 		}
 	case *RoundOpened:
 		if l.latest[r.Job] == nil && l.origins[l.weights.model(r.Model)] != nil {
-			l.addStartModel(&StartModel{Job: r.Job, Blob: r.Model}) // only this names a trainer's first model
+			// an external trainer's initial model appears only here
+			l.addStartModel(&StartModel{Job: r.Job, Blob: r.Model})
 		}
 		l.open[r.Job] = &ancestor{parent: l.parentOf(r), job: r.Job, round: r.Round,
 			initial: r.RoundKind == roundStatistics}
@@ -142,7 +146,8 @@ func (l *lineageReader) read(record Record) {
 	}
 }
 
-// parentOf returns the model that a round goes on from, nil if it makes a random one.
+// parentOf returns the model that a round starts from, or nil if the round initialises a model
+// randomly.
 func (l *lineageReader) parentOf(r *RoundOpened) *ancestor {
 	start, fromScratch := l.starts[r.Job]
 	switch {
@@ -168,11 +173,12 @@ func (l *lineageReader) addStartModel(s *StartModel) {
 
 func (l *lineageReader) close(blob [32]byte, a *ancestor) {
 	if a.round == 0 && a.parent == nil && l.origins[l.weights.model(blob)] != nil {
-		l.addStartModel(&StartModel{Job: a.job, Blob: blob}) // a trainer's first model, in a job with a schema
+		// an external trainer's initial model, in a job with a schema
+		l.addStartModel(&StartModel{Job: a.job, Blob: blob})
 		a.parent = l.latest[a.job]
 	}
 	l.keep(blob, a)
-	if a.initial { // it may be that of every job with its seed
+	if a.initial { // not an origin: every job with the same seed may produce this model
 		return
 	}
 	a.unknown = !l.weights.knows(blob)
@@ -189,8 +195,8 @@ func (l *lineageReader) keep(blob [32]byte, a *ancestor) {
 	l.models[jobModel{a.job, blob}], l.latest[a.job], l.all = a, a, append(l.all, a)
 }
 
-// find returns a job's model. For a file that it does not know it returns the job's newest, so that
-// no round is missed.
+// find returns the job's model with the given blob digest. For an unknown blob it returns the job's
+// newest model, so that the lineage misses no round.
 func (l *lineageReader) find(job string, blob [32]byte) *ancestor {
 	if a := l.models[jobModel{job, blob}]; a != nil {
 		return a
@@ -210,7 +216,8 @@ func (l *lineageReader) release(r *Released) {
 	}
 }
 
-// recordVariants makes a release the origin of those of its weights that are new.
+// recordVariants records the release as the origin of each variant whose weights are new to the
+// log.
 func (l *lineageReader) recordVariants(r *Released, a *ancestor) {
 	if a == nil {
 		return
@@ -225,8 +232,9 @@ func (l *lineageReader) recordVariants(r *Released, a *ancestor) {
 	}
 }
 
-// mayBeCopyOf yields the earlier models that an operator's file of no known origin could be a copy
-// of, because the log lacks the weights of one of the two. For any other model it yields nothing.
+// mayBeCopyOf yields the earlier models that an operator's file of unknown origin could be a copy
+// of, because the log lacks the weights digest of the file or of the earlier model. It yields
+// nothing if file is any other kind of model.
 func (l *Lineage) mayBeCopyOf(file *ancestor) iter.Seq[*ancestor] {
 	return func(yield func(*ancestor) bool) {
 		if file == nil || file.given == nil || file.parent != nil {
@@ -241,24 +249,26 @@ func (l *Lineage) mayBeCopyOf(file *ancestor) iter.Seq[*ancestor] {
 	}
 }
 
-// RolledBackTo returns the earlier version whose model a release has, or 0.
+// RolledBackTo returns the earlier version that a release restores, or 0 if the release is not a
+// rollback.
 func (l *Lineage) RolledBackTo(r *Released) uint64 {
 	return l.rollbacks[releaseKey{r.Model, r.Version}]
 }
 
-// Training is what one job has contributed to a release.
+// Training describes one job's contribution to a release.
 type Training struct {
 	Job      string
 	Rounds   []uint64       // ascending; the first may be a statistics round
-	From, To dp.Day         // on which the first and the last of them closed
-	Nodes    map[string]int // in how many of these rounds each node counts
-	Start    *StartModel    // the release or file that it began with; nil: a random model
-	Origin   *Origin        // of that file; nil if the log knows none
-	// that file may be a copy of an earlier model: the log lacks the weights that would tell
+	From, To dp.Day         // days on which the first and the last of Rounds closed
+	Nodes    map[string]int // number of Rounds that each node contributed to
+	Start    *StartModel    // the initial release or file; nil for a randomly initialised model
+	Origin   *Origin        // origin of the initial file; nil if unknown
+	// Doubtful is true if the initial file may be a copy of an earlier model, but the log lacks the
+	// weights digests that are needed to decide.
 	Doubtful bool
 }
 
-// Trainings returns the trainings behind a release, its own first.
+// Trainings returns the contribution of each job to a release, starting with the release's own job.
 func (l *Lineage) Trainings(r *Released) (all []Training) {
 	for a := l.released[releaseKey{r.Model, r.Version}]; a != nil; {
 		t := Training{Job: a.job, To: a.day, Nodes: map[string]int{}}
@@ -281,34 +291,36 @@ func (l *Lineage) Trainings(r *Released) (all []Training) {
 	return all
 }
 
-// Contribution names the last round of a job in which a node's update entered a release.
+// Contribution identifies the last round of a job in which a node's update contributed to a
+// release.
 type Contribution struct {
 	Round uint64
-	Day   dp.Day // on which it closed
+	Day   dp.Day // day on which the round closed
 }
 
-// Learnt is a release that has learnt from some node.
+// Learnt is a release that was trained on a given node's data.
 type Learnt struct {
 	*Released
-	Jobs map[string]Contribution // releases may share it
+	Jobs map[string]Contribution // the node's contribution per job; releases may share this map
 }
 
-// LearntFrom returns the releases that have learnt from a node, also through other releases and
-// through copies.
+// LearntFrom returns the releases that were trained on a node's data, either directly or through
+// other releases and copies.
 func (l *Lineage) LearntFrom(node string) []Learnt { return l.Taught(node).Releases }
 
-// Taught is what has learnt from one node.
+// Taught lists the releases that were trained on one node's data.
 type Taught struct {
 	Releases []Learnt
-	// releases that may have, since they come from a file that may be a copy. Jobs says what the
-	// possible originals have learnt.
+	// Doubtful lists releases that may have been trained on the node's data, because they derive
+	// from a file that may be a copy. Their Jobs field holds the node's contributions to the
+	// possible originals.
 	Doubtful []Learnt
 
 	lineage *Lineage
 	jobs    map[*ancestor]map[string]Contribution
 }
 
-// Taught returns what has learnt from a node.
+// Taught returns the releases that were, or may have been, trained on a node's data.
 func (l *Lineage) Taught(node string) Taught {
 	t := Taught{lineage: l, jobs: map[*ancestor]map[string]Contribution{}}
 	for _, a := range l.all { // parents come first
@@ -339,8 +351,8 @@ func (l *Lineage) Taught(node string) Taught {
 	return t
 }
 
-// Model returns the node's contributions to a model file of a job, by job. It may be empty, and
-// must not be changed.
+// Model returns the node's contributions to one model file of a job, keyed by job name. The map may
+// be empty and must not be modified.
 func (t Taught) Model(job string, blob [32]byte) map[string]Contribution {
 	return t.jobs[t.lineage.models[jobModel{job, blob}]]
 }

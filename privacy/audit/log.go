@@ -8,15 +8,15 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// Log is an append-only list of records with the Merkle tree of RFC 6962 over them. It is an
-// immutable value: Append returns a longer log and leaves the old one unchanged, even if two logs
-// grow from the same one. Logs with a common beginning share its memory. The zero Log is empty.
+// Log is an append-only list of records with an RFC 6962 Merkle tree over them. It is immutable:
+// Append returns a longer log and leaves the original unchanged, even if it is called twice on the
+// same log. Logs with a common prefix share the memory for that prefix. The zero Log is empty.
 type Log struct {
 	records leaves
 	hashes  chunked[tlog.Hash] // in tlog's storage order
 }
 
-// chunkLen is the largest number of elements that are copied to append one.
+// chunkLen is the number of elements per chunk, and so the maximum number that one append copies.
 const chunkLen = 256
 
 // chunked is a persistent vector: full chunks are shared, and the last one is copied on append.
@@ -47,7 +47,7 @@ func (c chunked[T]) append(x T) chunked[T] {
 	return chunked[T]{full: full}
 }
 
-// add appends in place, for a vector that nobody shares.
+// add appends in place. The vector must not be shared.
 func (c *chunked[T]) add(x T) {
 	if c.last == nil {
 		c.last = make([]T, 0, chunkLen)
@@ -57,10 +57,11 @@ func (c *chunked[T]) add(x T) {
 	}
 }
 
-// Builder makes a log of many records. The result is the same as with Append, but faster.
+// Builder builds a Log from many records. It gives the same result as repeated calls to Log.Append,
+// but is faster.
 type Builder struct{ log Log }
 
-// Add appends a record, which must not change.
+// Add appends a record. The caller must not modify record afterwards.
 func (b *Builder) Add(record []byte) {
 	for _, h := range b.log.stored(record) {
 		b.log.hashes.add(h)
@@ -68,14 +69,14 @@ func (b *Builder) Add(record []byte) {
 	b.log.records.add(record)
 }
 
-// Log returns the log. Nothing can be added afterwards.
+// Log returns the finished log. No records can be added to it through the builder afterwards.
 func (b *Builder) Log() Log {
 	l := b.log
 	b.log = Log{}
 	return l
 }
 
-// NewLog returns the log of the records, which must not change.
+// NewLog returns a log that contains the records. The caller must not modify them afterwards.
 func NewLog(records [][]byte) Log {
 	var b Builder
 	for _, r := range records {
@@ -84,7 +85,7 @@ func NewLog(records [][]byte) Log {
 	return b.Log()
 }
 
-// rootOf is NewLog(records).Root(), without the work of keeping the records.
+// rootOf is equivalent to NewLog(records).Root(), but does not build a Log.
 func rootOf(records [][]byte) [32]byte {
 	switch n := uint(len(records)); n {
 	case 0:
@@ -97,7 +98,8 @@ func rootOf(records [][]byte) [32]byte {
 	}
 }
 
-// Append returns the log with one more leaf. It keeps record, which must not change.
+// Append returns a new log with record added at the end. The log retains record, so the caller must
+// not modify it afterwards.
 func (l Log) Append(record []byte) Log {
 	for _, h := range l.stored(record) {
 		l.hashes = l.hashes.append(h)
@@ -106,12 +108,12 @@ func (l Log) Append(record []byte) Log {
 	return l
 }
 
-// stored returns the hashes that one more record adds to the tree.
+// stored returns the hashes that appending record adds to the tree.
 func (l Log) stored(record []byte) []tlog.Hash {
 	n := int64(l.records.len())
 	stored, err := tlog.StoredHashes(n, record, l)
 	if err != nil {
-		panic(fmt.Sprintf("audit log of %d records: %v", n, err)) // all hashes are in memory
+		panic(fmt.Sprintf("audit log of %d records: %v", n, err)) // unreachable: all hashes are in memory
 	}
 	return stored
 }
@@ -121,44 +123,45 @@ func (l Log) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
 	out := make([]tlog.Hash, len(indexes))
 	for i, x := range indexes {
 		if x < 0 || x >= int64(l.hashes.len()) {
-			return nil, fmt.Errorf("hash %d of %d", x, l.hashes.len())
+			return nil, fmt.Errorf("hash index %d is out of range for %d hashes", x, l.hashes.len())
 		}
 		out[i] = l.hashes.at(int(x))
 	}
 	return out, nil
 }
 
-// Size is the number of records.
+// Size returns the number of records.
 func (l Log) Size() uint64 { return uint64(l.records.len()) }
 
 // Record returns the i-th record. The slice must not be changed.
 func (l Log) Record(i uint64) []byte { return l.records.at(int(i)) }
 
-// Root is the root of the tree over the whole log.
+// Root returns the Merkle root of the whole log.
 func (l Log) Root() [32]byte {
 	root, err := l.RootAt(l.Size())
 	if err != nil {
-		panic(err) // the size is valid
+		panic(err) // unreachable: the size is valid
 	}
 	return root
 }
 
-// RootAt is the root over the first size records.
+// RootAt returns the Merkle root of the first size records.
 func (l Log) RootAt(size uint64) ([32]byte, error) {
 	if size > l.Size() {
-		return [32]byte{}, fmt.Errorf("root of %d records in a log of %d", size, l.Size())
+		return [32]byte{}, fmt.Errorf("cannot compute the root of %d records: the log has only %d",
+			size, l.Size())
 	}
 	h, err := tlog.TreeHash(int64(size), l)
 	return h, err
 }
 
-// snapshot is the form of a log in snapshots. The root serves as a check.
+// snapshot is the JSON representation of a Log in snapshots. Root serves as a checksum.
 type snapshot struct {
 	Records [][]byte
 	Root    []byte
 }
 
-// MarshalJSON writes the records and the root.
+// MarshalJSON encodes the records and the Merkle root.
 func (l Log) MarshalJSON() ([]byte, error) {
 	root := l.Root()
 	s := snapshot{Root: root[:]}
@@ -168,7 +171,8 @@ func (l Log) MarshalJSON() ([]byte, error) {
 	return json.Marshal(s)
 }
 
-// UnmarshalJSON reads what MarshalJSON wrote, rebuilds the tree and compares the root.
+// UnmarshalJSON decodes the output of MarshalJSON, rebuilds the tree and checks that the root
+// matches.
 func (l *Log) UnmarshalJSON(b []byte) error {
 	var s snapshot
 	if err := json.Unmarshal(b, &s); err != nil {
@@ -176,7 +180,8 @@ func (l *Log) UnmarshalJSON(b []byte) error {
 	}
 	built := NewLog(s.Records)
 	if root := built.Root(); string(root[:]) != string(s.Root) {
-		return fmt.Errorf("decode log: the root of the %d records does not match", len(s.Records))
+		return fmt.Errorf("decode log: the Merkle root of the %d records does not match the stored root",
+			len(s.Records))
 	}
 	*l = built
 	return nil

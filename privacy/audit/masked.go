@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// step is the last record of its own that a masked attempt has.
+// step is the last secure aggregation step that was recorded for a masked attempt.
 type step int
 
 const (
@@ -18,14 +18,14 @@ const (
 	stepCounted
 )
 
-// maskedAttempt is the state of a masked attempt. It is nil in a plain one.
+// maskedAttempt is the secure aggregation state of an attempt. Unmasked attempts have none.
 type maskedAttempt struct {
 	step   step
 	groups []groupHistory
-	places map[string]memberIndex // of the members
+	places map[string]memberIndex // position of each member, by node name
 
-	inSets, whole bool // see GroupsFixed; groups of trees have always been whole
-	evaluated     bool // some set's evaluations are counted
+	inSets, whole bool // see GroupsFixed; whole is always true for tree models
+	evaluated     bool // true if the evaluations of at least one set were counted
 }
 
 // memberIndex is the index of a node's group, and its index in that group.
@@ -35,12 +35,12 @@ type groupHistory struct {
 	members            []string
 	threshold          int
 	sharers, survivors uint64
-	weight             int64 // of the survivors
+	weight             int64 // total weight of the survivors
 	confirmed, failed  bool
 	sets               []uint64
 }
 
-// names returns the members in a set.
+// names returns the names of the members in a bit mask.
 func (g *groupHistory) names(set uint64) (names []string) {
 	for i, name := range g.members {
 		if set>>i&1 == 1 {
@@ -50,7 +50,8 @@ func (g *groupHistory) names(set uint64) (names []string) {
 	return names
 }
 
-// isWholeGroup reports whether sorted nodes are one of the job's fixed groups, or belong to none.
+// isWholeGroup reports whether the sorted nodes either form exactly one of the job's fixed sets, or
+// belong to no fixed set.
 func (j *jobHistory) isWholeGroup(nodes []string) bool {
 	for _, node := range nodes {
 		if fixed, ok := j.fixed[node]; ok {
@@ -66,7 +67,7 @@ func (j *jobHistory) viable(g *groupHistory) bool {
 		(!j.last.masks.whole || j.isWholeGroup(g.names(g.survivors)))
 }
 
-// findMaskedAttempt is at for the records of masked rounds.
+// findMaskedAttempt is like findAttempt, but also checks that the attempt is masked and at step s.
 func (h *history) findMaskedAttempt(
 	what Record, job string, round uint64, attempt uint32, p phase, s step,
 ) (*jobHistory, *attemptHistory, error) {
@@ -75,18 +76,20 @@ func (h *history) findMaskedAttempt(
 	case err != nil:
 		return nil, nil, err
 	case a.masks == nil:
-		return nil, nil, fmt.Errorf("%v in job %s, whose terms have no masks", what.Kind(), job)
+		return nil, nil, fmt.Errorf("%v in job %s, whose terms do not enable secure aggregation",
+			what.Kind(), job)
 	}
 	return j, a, a.checkStep(what, s)
 }
 
-// checkStep refuses a record of a masked attempt that is not at a step.
+// checkStep rejects a record if the attempt is masked and not at step s.
 func (a *attemptHistory) checkStep(what Record, s step) error {
 	if a.masks == nil || a.masks.step == s {
 		return nil
 	}
-	return a.errorf(what, "it is out of order: a masked round fixes groups and sharers before its "+
-		"batches, confirms groups before its charge, and counts groups before its close")
+	return a.errorf(what, "the record is out of order: a masked round must fix groups and sharers "+
+		"before accepting batches, confirm groups before it is charged, and count groups before "+
+		"it closes")
 }
 
 func (a *attemptHistory) errorf(what Record, format string, args ...any) error {
@@ -94,10 +97,10 @@ func (a *attemptHistory) errorf(what Record, format string, args ...any) error {
 		fmt.Errorf(format, args...))
 }
 
-// checkMinCohort refuses a step that leaves fewer nodes than the minimum cohort.
+// checkMinCohort rejects a step that leaves fewer nodes than the minimum cohort.
 func (a *attemptHistory) checkMinCohort(what Record, nodes int) error {
 	if int64(nodes) < int64(a.MinimumCohort) {
-		return a.errorf(what, "its groups have %d nodes, the minimum cohort is %d",
+		return a.errorf(what, "the groups have %d nodes, but the minimum cohort is %d",
 			nodes, a.MinimumCohort)
 	}
 	return nil
@@ -135,18 +138,18 @@ func (h *history) fixSharers(r *SharersFixed) error {
 		return err
 	}
 	if len(r.Sharers) != len(a.masks.groups) {
-		return a.errorf(r, "it names %d groups of %d", len(r.Sharers), len(a.masks.groups))
+		return a.errorf(r, "the record lists %d groups; expected %d", len(r.Sharers), len(a.masks.groups))
 	}
 	total := 0
 	for i, set := range r.Sharers {
 		g, n := &a.masks.groups[i], bits.OnesCount64(set)
 		switch {
 		case bits.Len64(set) > len(g.members):
-			return a.errorf(r, "group %d has sharers that are no members", i+1)
+			return a.errorf(r, "group %d has sharers that are not members of the group", i+1)
 		case n > 0 && n < g.threshold:
-			return a.errorf(r, "group %d has %d sharers, its threshold is %d", i+1, n, g.threshold)
+			return a.errorf(r, "group %d has %d sharers, but its threshold is %d", i+1, n, g.threshold)
 		case a.masks.whole && !j.isWholeGroup(g.names(set)):
-			return a.errorf(r, "group %d is a fixed group, and not whole", i+1)
+			return a.errorf(r, "group %d is a fixed set, but some of its members are missing", i+1)
 		}
 		g.sharers, total = set, total+n
 		for _, within := range g.sets {
@@ -159,7 +162,7 @@ func (h *history) fixSharers(r *SharersFixed) error {
 	return a.checkMinCohort(r, total)
 }
 
-// markSurvivors makes the nodes of a batch survivors of their group.
+// markSurvivors marks the nodes in a batch as survivors of their group.
 func (a *attemptHistory) markSurvivors(r *BatchAccepted) error {
 	if err := a.checkStep(r, stepSharers); err != nil || a.masks == nil {
 		return err
@@ -170,16 +173,17 @@ func (a *attemptHistory) markSurvivors(r *BatchAccepted) error {
 		g := &a.masks.groups[at.group]
 		switch {
 		case !ok || g.sharers>>at.member&1 == 0:
-			return a.errorf(r, "node %s is not a sharer", u.Node)
+			return a.errorf(r, "node %s has not shared its secrets", u.Node)
 		case at.group != first.group:
-			return a.errorf(r, "it holds more than one group")
+			return a.errorf(r, "the batch contains nodes from more than one group")
 		}
 		g.survivors, g.weight = g.survivors|1<<at.member, g.weight+u.Weight
 	}
 	return nil
 }
 
-// checkViable refuses the cut of a masked round that could not be unmasked.
+// checkViable rejects the RoundCut of a masked round if the groups that can be unmasked have fewer
+// nodes than the minimum cohort.
 func (j *jobHistory) checkViable(r *RoundCut) error {
 	a, total := j.last, 0
 	if err := a.checkStep(r, stepSharers); err != nil || a.masks == nil {
@@ -199,7 +203,8 @@ func (h *history) confirmGroups(r *GroupsConfirmed) error {
 		return err
 	}
 	if len(r.Survivors) != len(a.masks.groups) {
-		return a.errorf(r, "it names %d groups of %d", len(r.Survivors), len(a.masks.groups))
+		return a.errorf(r, "the record lists %d groups; expected %d",
+			len(r.Survivors), len(a.masks.groups))
 	}
 	a.masks.step, a.count = stepConfirmed, 0
 	for i, set := range r.Survivors {
@@ -208,9 +213,10 @@ func (h *history) confirmGroups(r *GroupsConfirmed) error {
 		case set == 0:
 			continue
 		case set != g.survivors:
-			return a.errorf(r, "the survivors of group %d are not its accepted nodes", i+1)
+			return a.errorf(r, "the survivors of group %d differ from the nodes whose updates were accepted",
+				i+1)
 		case !j.viable(g):
-			return a.errorf(r, "group %d has too few survivors, or is a fixed group and not whole", i+1)
+			return a.errorf(r, "group %d has too few survivors, or is a fixed set with missing members", i+1)
 		}
 		survivors := g.names(set)
 		g.confirmed, a.count = true, a.count+len(survivors)
@@ -236,14 +242,14 @@ func (h *history) countGroups(r *GroupsCounted) error {
 			continue
 		}
 		if !g.confirmed || g.failed {
-			return a.errorf(r, "group %d did not confirm, or its sum failed its check", i+1)
+			return a.errorf(r, "group %d did not confirm its survivors, or its sum failed verification", i+1)
 		}
 		numbers = numbers[1:]
 		a.count, a.weight = a.count+bits.OnesCount64(g.survivors), a.weight+g.weight
 	}
 	slices.Sort(leftOut)
 	if len(numbers) > 0 || !slices.Equal(leftOut, r.LeftOut) {
-		return a.errorf(r, "it does not list its groups and the nodes left out, in order")
+		return a.errorf(r, "the lists of counted groups and excluded nodes are incorrect or not sorted")
 	}
 	if err := a.masks.countSets(r); err != nil {
 		return a.errorf(r, "%w", err)
@@ -251,7 +257,8 @@ func (h *history) countGroups(r *GroupsCounted) error {
 	return a.checkMinCohort(r, a.count)
 }
 
-// void lets a job go on after a round that nodes may have unmasked.
+// void checks a RoundVoid record, which lets a job continue after an abandoned round whose sum may
+// have been unmasked.
 func (h *history) void(r *RoundVoid) error {
 	j, err := h.idleJob(r.Job)
 	if err != nil {
@@ -261,35 +268,36 @@ func (h *history) void(r *RoundVoid) error {
 	switch {
 	case a == nil || a.masks == nil || a.Round != r.Round || a.Attempt != r.Attempt ||
 		j.lastAttempt == 0:
-		return fmt.Errorf("round %d attempt %d of job %s is void, and is not its last abandoned "+
-			"masked attempt", r.Round, r.Attempt, r.Job)
+		return fmt.Errorf("round %d attempt %d of job %s is marked void, but is not the job's last "+
+			"abandoned masked attempt", r.Round, r.Attempt, r.Job)
 	case (a.RoundKind != roundTraining || j.terms.Repeats) && !j.mayRepeat(r):
-		return a.errorf(r, "the next round would repeat its sum")
+		return a.errorf(r, "the round cannot be void, because the next round would repeat its sum")
 	case r.Skipped == j.unmasked:
-		return a.errorf(r, "a charged round is void, and only another one is skipped")
+		return a.errorf(r, "a void round must be marked as skipped if and only if it was not charged")
 	case r.Skipped && h.restored == 0:
-		return a.errorf(r, "it is skipped, and there was no restore")
+		return a.errorf(r, "the round is marked as skipped, but there was no restore")
 	}
 	j.next, j.lastAttempt, j.unmasked, a.void = j.next+1, 0, false, true
 	j.mustFail = a.RoundKind != roundTraining || j.terms.Repeats
 	return nil
 }
 
-// mayRepeat reports whether another run may repeat a void round's sum: it was over fixed sets. Of a
-// skipped round only the nodes know the sets.
+// mayRepeat reports whether a later run may repeat a void round's sum, which is safe if the sum was
+// over fixed sets. For a skipped round the log does not record the sets, so only the nodes can
+// check them.
 func (j *jobHistory) mayRepeat(r *RoundVoid) bool {
 	m := j.last.masks
 	return j.mayRecur() && !j.terms.Protects() && (r.Skipped || m.inSets && m.whole)
 }
 
-// maskingIncident checks an incident that only masked rounds have.
+// maskingIncident checks an incident whose reason applies only to masked rounds.
 func (a *attemptHistory) maskingIncident(r *Incident) error {
 	if a.masks == nil {
 		return errors.New("the round is not masked")
 	}
 	if r.Reason != ReasonGroupSum {
 		if _, ok := a.masks.places[r.Node]; !ok {
-			return errors.New("it is in no group")
+			return errors.New("the node is not in any group")
 		}
 		return nil
 	}
@@ -301,5 +309,5 @@ func (a *attemptHistory) maskingIncident(r *Incident) error {
 			return nil
 		}
 	}
-	return errors.New("it is no group that is being unmasked")
+	return errors.New("the incident does not name a group that is being unmasked")
 }

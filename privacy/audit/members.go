@@ -11,10 +11,10 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Records about joining and leaving, and about what people do with jobs.
+// This file defines the records for membership changes and for actions on jobs.
 
-// TokenRevoked revokes a token: nobody can enrol with it any more, and a pending request to join
-// that used it is void.
+// TokenRevoked revokes a token. The token can no longer be used to enrol, and any pending join
+// request that used it is cancelled.
 type TokenRevoked struct{ ID string }
 
 // NodeRevoked removes a node from the federation: it is no longer invited, and its updates no
@@ -24,16 +24,16 @@ type NodeRevoked struct{ Node string }
 // PersonRevoked revokes the certificate of an operator, officer or auditor.
 type PersonRevoked struct{ Fingerprint [32]byte }
 
-// JoinRequested is a machine's request to become a coordinator, with the keys that the root should
-// certify.
+// JoinRequested records a machine's request to become a coordinator, with the public keys that the
+// root should certify.
 type JoinRequested struct {
 	Token, Name, Address string
 	Key, IssuerKey       []byte
 	TimeMS               int64
 }
 
-// CoordinatorApproved turns a machine that asked to join into a coordinator. The root has certified
-// both of its keys.
+// CoordinatorApproved approves a join request and makes the machine a coordinator. The root has
+// certified both keys in the request.
 type CoordinatorApproved struct {
 	Coordinator Coordinator
 	Issuer      []byte // issuing certificate, DER
@@ -43,8 +43,9 @@ type CoordinatorApproved struct {
 // CoordinatorRemoved removes a coordinator. Its certificate becomes invalid.
 type CoordinatorRemoved struct{ Name string }
 
-// JobControlled is an operator's action on a job. Spec is the digest of its specification after the
-// action, which changes only with the number of rounds. Rounds is the number of additional rounds.
+// JobControlled records an action on a job, such as pausing or continuing it. Spec is the digest of
+// the job's specification after the action; it changes only if the number of rounds changes. Rounds
+// is the number of rounds added.
 type JobControlled struct {
 	Job, Action string
 	Rounds      uint64
@@ -84,7 +85,7 @@ func (r *JobControlled) visit(v visitor) {
 func (h *history) revokeToken(r *TokenRevoked) error {
 	token := h.tokens[r.ID]
 	if token == nil || token.revoked {
-		return fmt.Errorf("token %s was revoked, but was never created or was revoked before", r.ID)
+		return fmt.Errorf("token %s was revoked, but does not exist or was already revoked", r.ID)
 	}
 	token.revoked = true
 	for name, j := range h.joins {
@@ -97,7 +98,7 @@ func (h *history) revokeToken(r *TokenRevoked) error {
 
 func (h *history) revokeNode(r *NodeRevoked) error {
 	if h.nodes[r.Node] == nil || h.revoked[r.Node] {
-		return fmt.Errorf("node %s was revoked, but never enrolled or was revoked before", r.Node)
+		return fmt.Errorf("node %s was revoked, but is not enrolled or was already revoked", r.Node)
 	}
 	h.revoked[r.Node] = true
 	return nil
@@ -115,31 +116,33 @@ func (h *history) revokePerson(r *PersonRevoked) error {
 func (h *history) requestJoin(r *JoinRequested) error {
 	switch {
 	case h.keys[r.Name] != nil || h.joins[r.Name] != nil:
-		return fmt.Errorf("coordinator %s asked to join, but is one already or asked before", r.Name)
+		return fmt.Errorf("%s requested to join, but is already a coordinator or has a pending request",
+			r.Name)
 	case len(r.IssuerKey) != ed25519.PublicKeySize || bytes.Equal(r.Key, r.IssuerKey):
-		return fmt.Errorf("coordinator %s asked to join without a key of its own for its issuer", r.Name)
+		return fmt.Errorf("coordinator %s requested to join without a separate, valid key for its "+
+			"issuing certificate", r.Name)
 	}
 	if err := h.useToken(r.Token, seal.RoleCoordinator, r.Key); err != nil {
-		return fmt.Errorf("coordinator %s asked to join with %w", r.Name, err)
+		return fmt.Errorf("coordinator %s requested to join with %w", r.Name, err)
 	}
 	h.joins[r.Name] = r
 	return nil
 }
 
-// approve checks that the root certified the keys of a coordinator that asked to join.
+// approve checks that the root certified the keys in a coordinator's join request.
 func (h *history) approve(r *CoordinatorApproved) error {
 	c := r.Coordinator
 	asked := h.joins[c.Name]
 	if asked == nil || asked.Address != c.Address {
-		return fmt.Errorf("coordinator %s was approved, but did not ask to join from %s",
+		return fmt.Errorf("coordinator %s was approved, but has no join request from %s",
 			c.Name, c.Address)
 	}
 	if err := CheckApproval(h.root, c.Name, asked.Key, asked.IssuerKey, c.Chain, r.Issuer,
 		time.UnixMilli(r.TimeMS)); err != nil {
-		return fmt.Errorf("coordinator %s was approved: %w", c.Name, err)
+		return fmt.Errorf("approval of coordinator %s: %w", c.Name, err)
 	}
 	if h.revokedCerts[seal.Fingerprint(c.Chain[0])] || h.revokedCerts[seal.Fingerprint(r.Issuer)] {
-		return fmt.Errorf("coordinator %s was approved with a certificate that was revoked", c.Name)
+		return fmt.Errorf("coordinator %s was approved with a revoked certificate", c.Name)
 	}
 	delete(h.joins, c.Name)
 	h.keys[c.Name], h.voters[c.Name] = asked.Key, c.Chain
@@ -159,13 +162,13 @@ func (h *history) remove(r *CoordinatorRemoved) error {
 	delete(h.keys, r.Name)
 	delete(h.voters, r.Name)
 	delete(h.issuers, r.Name)
-	delete(h.epochs, r.Name) // a later coordinator of the same name has other keys
+	delete(h.epochs, r.Name) // a future coordinator with this name will have different keys
 	return nil
 }
 
-// CheckApproval checks that the root certified, at that time, a coordinator's name with the two
-// keys from its request to join: key by the chain, and issuerKey by the constrained issuing
-// certificate.
+// CheckApproval checks that root had certified, at time now, the two keys in the named
+// coordinator's join request. chain must certify key, and the constrained issuing certificate
+// issuer must certify issuerKey.
 func CheckApproval(
 	root *x509.Certificate, name string, key, issuerKey []byte, chain [][]byte, issuer []byte,
 	now time.Time,

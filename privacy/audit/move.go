@@ -5,8 +5,8 @@ import "fmt"
 // KindCoordinatorMoved is the kind of a CoordinatorMoved record.
 const KindCoordinatorMoved Kind = 61
 
-// CoordinatorMoved gives the only coordinator of a federation another address. Its keys and
-// certificates stay.
+// CoordinatorMoved changes the address of a federation's only coordinator. The coordinator keeps
+// its keys and certificates.
 type CoordinatorMoved struct {
 	Name, Address string
 	TimeMS        int64
@@ -23,7 +23,7 @@ func (r *CoordinatorMoved) visit(v visitor) {
 
 func (h *history) move(r *CoordinatorMoved) error {
 	if _, ok := h.voters[r.Name]; !ok || len(h.voters) != 1 {
-		return fmt.Errorf("%s moved, but is not the only coordinator", r.Name)
+		return fmt.Errorf("%s changed its address, but is not the federation's only coordinator", r.Name)
 	}
 	return nil
 }

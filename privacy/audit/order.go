@@ -16,38 +16,39 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Actions of an Order.
+// Values of Order.Action.
 const (
 	OrderRecall = "recall" // all nodes stop serving a release and destroy it
-	OrderErase  = "erase"  // the named nodes erase the owner of rows that the secret names
+	OrderErase  = "erase"  // the listed nodes erase the rows of the owner identified in the secret
 )
 
 const domainOrder = "choir/order/v1"
 
-// Order is what a person tells nodes to do. It carries that person's certificate, so a node can
-// check it against the root and need not believe a coordinator.
+// Order is an erasure order or a recall order that a person signs and nodes carry out. It includes
+// the signer's certificate, so a node can verify it against the root without trusting a
+// coordinator.
 type Order struct {
 	Cluster string
 	Number  uint64 // see Orders.Next
 	Action  string
 	Reason  string
 
-	// recall: the release, its job and the blob of each variant; without the last two if a restore has
-	// lost the release
+	// Model, Version, Job and Blobs are set for a recall. They identify the release, its job and
+	// the blob of each variant. Job and Blobs are empty if a restore has lost the release.
 	Model   string
 	Version uint64
 	Job     string
 	Blobs   [][32]byte
 
-	Nodes  []string // erase: sorted
-	Secret [32]byte // erase: blob id of the part that travels beside the log
-	// erase: the number of the first order for the same customer, or 0. Only the signer knows that
-	// both name one customer.
+	Nodes  []string // for an erasure: the nodes that must erase, sorted
+	Secret [32]byte // for an erasure: id of the blob with the owner's id, which is kept out of the log
+	// Repeats is, for an erasure, the number of the first order for the same customer, or 0 if this
+	// is the first. Only the signer can know that both orders refer to the same customer.
 	Repeats uint64
 
-	By        string   // name in the certificate
-	TimeMS    int64    // by that person's clock
-	Chain     [][]byte // that person's certificate
+	By        string   // the signer's name, as in the certificate
+	TimeMS    int64    // according to the signer's clock
+	Chain     [][]byte // the signer's certificate
 	Signature []byte
 }
 
@@ -82,24 +83,27 @@ func (r *Order) message() []byte {
 	return w.Buf
 }
 
-// Sign adds a person's certificate and signature. By must be the certificate's name.
+// Sign signs the order and attaches the signer's certificate. r.By must be the name in that
+// certificate.
 func (r *Order) Sign(by *seal.Credential) {
 	r.Chain = by.Chain[:1]
 	r.Signature = seal.Sign(by.Key, domainOrder, r.message())
 }
 
-// Digest is the SHA-256 of the record. Confirmations sign it.
+// Digest returns the SHA-256 of the encoded order. The signature of each Confirmation covers this
+// digest.
 func (r *Order) Digest() [32]byte { return sha256.Sum256(Encode(r)) }
 
-// IsFor reports whether a node is to obey the order. A recall is for all nodes, later ones too.
+// IsFor reports whether the order applies to a node. A recall applies to all nodes, including those
+// that enrol later.
 func (r *Order) IsFor(node string) bool {
 	_, named := slices.BinarySearch(r.Nodes, node)
 	return named || r.Action == OrderRecall
 }
 
-// Verify checks the order's form and signature, and that one of the roots had certified its signer,
-// at the order's time, in a role that may give it. It returns the signer. Only the log can tell
-// whether the signer was revoked.
+// Verify checks that the order is well formed and validly signed. It also checks that, at the time
+// of the order, one of the roots had certified the signer in a role that may issue it. It returns
+// the signer's identity. It does not check for revocation, which requires the log.
 func (r *Order) Verify(roots seal.Lineage) (seal.Identity, error) {
 	if err := r.checkForm(); err != nil {
 		return seal.Identity{}, err
@@ -109,7 +113,8 @@ func (r *Order) Verify(roots seal.Lineage) (seal.Identity, error) {
 	case err != nil:
 		return id, fmt.Errorf("certificate of %.64q: %w", r.By, err)
 	case id.Name != r.By || id.Cluster != r.Cluster:
-		return id, fmt.Errorf("its certificate is of %s in federation %s", id.Name, id.Cluster)
+		return id, fmt.Errorf("the order's certificate was issued to %s in federation %s",
+			id.Name, id.Cluster)
 	case id.Role != seal.RoleOfficer && (id.Role != seal.RoleOperator || r.Action != OrderRecall):
 		return id, fmt.Errorf("%s %s may not %s: %w", id.Role, id.Name, r.Action, seal.ErrRole)
 	case !seal.Verify(id.Key, domainOrder, r.message(), r.Signature):
@@ -125,46 +130,51 @@ func (r *Order) checkForm() error {
 	switch {
 	case len(r.Reason) > maxNote || !utf8.ValidString(texts) ||
 		strings.ContainsFunc(texts, unicode.IsControl):
-		return fmt.Errorf("want a reason of at most %d bytes, as one line of UTF-8", maxNote)
+		return fmt.Errorf("the reason must be a single line of valid UTF-8, at most %d bytes long",
+			maxNote)
 	case len(r.Chain) != 1:
-		return errors.New("want one certificate")
+		return errors.New("an order must contain exactly one certificate")
 	case r.Action == OrderRecall:
 		if erases || r.Model == "" || r.Version == 0 || strings.TrimSpace(r.Reason) == "" {
-			return errors.New("a recall has a model, a version and a reason, and names no nodes")
+			return errors.New("a recall order must have a model, a version and a reason, and must not " +
+				"list nodes")
 		}
 	case r.Action == OrderErase:
 		if recalls || len(r.Nodes) == 0 || r.Secret == [32]byte{} ||
 			!ascending(r.Nodes, func(name string) string { return name }) {
-			return errors.New("an erasure has a secret and a sorted set of nodes, and names no release")
+			return errors.New("an erasure order must have a secret and a sorted list of distinct nodes, " +
+				"and must not name a release")
 		}
 	default:
-		return fmt.Errorf("action %.32q, want recall or erase", r.Action)
+		return fmt.Errorf("the action is %.32q; expected recall or erase", r.Action)
 	}
 	return nil
 }
 
-// Members says who belongs to a federation at one place in its log.
+// Members describes the membership of a federation at one position in its log.
 type Members struct {
-	Root    *x509.Certificate // the present one
+	Root    *x509.Certificate // the current root certificate
 	Revoked func(certificate string) bool
-	Officer func(key [32]byte) bool  // whether a key counts
-	NodeKey func(name string) []byte // nil if the node never enrolled
+	Officer func(key [32]byte) bool  // reports whether the key belongs to a current officer
+	NodeKey func(name string) []byte // returns nil if the node never enrolled
 }
 
-// Check checks that this is the next order, and that a present member signed it.
+// Check verifies that the order has the number next and was signed by a current member of the
+// federation.
 func (r *Order) Check(m Members, next uint64) error {
 	id, err := r.Verify(seal.LineageFrom(m.Root))
 	switch {
 	case errors.Is(err, seal.ErrForeign):
-		return fmt.Errorf("%w; nodes may know only the present root, so get a credential by it: "+
-			"choir credential create", err)
+		return fmt.Errorf("%w; nodes may trust only the current root, so create a credential from that "+
+			"root with choir credential create", err)
 	case err != nil:
 		return err
 	case m.Revoked(seal.Fingerprint(r.Chain[0])),
 		id.Role == seal.RoleOfficer && !m.Officer(seal.KeyFingerprint(id.Key)):
 		return fmt.Errorf("%s %s: %w", id.Role, id.Name, seal.ErrRevoked)
 	case r.Number != next:
-		return fmt.Errorf("it is order %d, and the next is %d; give it again", r.Number, next)
+		return fmt.Errorf("the order has number %d, but the next number is %d; submit the order again",
+			r.Number, next)
 	}
 	for _, name := range r.Nodes {
 		if m.NodeKey(name) == nil {

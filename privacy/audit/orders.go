@@ -10,32 +10,36 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Orders are a log's orders with the answers of nodes, oldest first. The agreed state and the
-// verifier share them. They are immutable: With and Confirmed return changed copies.
+// Orders lists a log's erasure and recall orders with the nodes' confirmations, oldest first. Both
+// the coordinators' replicated state and the verifier use it. It is immutable: With and Confirmed
+// return modified copies.
 type Orders []OrderState
 
-// OrderState is an order and what became of it.
+// OrderState is an order together with the confirmations received for it.
 type OrderState struct {
 	Order *Order
-	Leaf  uint64 // index of its record
-	// the nodes that are to confirm it, sorted. For a recall these are all that had enrolled.
+	Leaf  uint64 // index of the order's record in the log
+	// Asked lists the nodes that must confirm the order, sorted. For a recall, these are all nodes
+	// that had enrolled when the order was issued.
 	Asked   []string
-	Answers map[string]Answer `json:",omitempty"` // the last one of each node
+	Answers map[string]Answer `json:",omitempty"` // each node's latest confirmation
 }
 
-// Answer is what a node has confirmed.
+// Answer is a node's latest confirmation of an order.
 type Answer struct {
 	Outcome string
-	TimeMS  int64 // by the node's clock
-	Count   int   // of the node's answers to this order
-	// the number of an order that repeats this one, and that the node has confirmed as done; or 0
+	TimeMS  int64 // according to the node's clock
+	Count   int   // number of confirmations that the node has sent for this order
+	// Redone is the number of a later order that repeats this one and that the node has confirmed
+	// as done. It is 0 if there is none.
 	Redone uint64 `json:",omitempty"`
-	Gaps   string `json:",omitempty"` // as in Confirmation
-	// the node has confirmed a repetition with NoGaps
+	Gaps   string `json:",omitempty"` // see Confirmation.Gaps
+	// Rechecked is true if the node has confirmed a repeat of this order with NoGaps.
 	Rechecked bool `json:",omitempty"`
 }
 
-// maxAnswers bounds how often a node may change its answer, and so what it can add to the log.
+// maxAnswers is the maximum number of confirmations per node and order. It limits how much a node
+// can add to the log.
 const maxAnswers = 16
 
 // OrdersOf returns the orders in the records of a verified log.
@@ -56,29 +60,30 @@ func OrdersOf(records []Record) (all Orders) {
 	return all
 }
 
-// Outstanding returns the nodes that have confirmed neither the order nor a repetition as done,
-// sorted. Some of them may be revoked.
+// Outstanding returns, in sorted order, the nodes that have not confirmed the order or a repeat of
+// it as done. The result may include revoked nodes.
 func (o OrderState) Outstanding() []string {
 	return slices.DeleteFunc(slices.Clone(o.Asked), func(node string) bool {
 		return o.Answers[node].Outcome == OutcomeDone || o.Answers[node].Redone > 0
 	})
 }
 
-// Checked returns the nodes that have done an erasure and found no gap, sorted. Others that are not
-// outstanding have answered under the rules before protocol 4.
+// Checked returns, in sorted order, the nodes that have completed an erasure and found no gaps. A
+// node that is neither checked nor outstanding confirmed under the weaker rules that applied before
+// protocol 4.
 func (o OrderState) Checked() []string {
 	return slices.DeleteFunc(slices.Clone(o.Asked), func(node string) bool {
 		return o.Answers[node].Gaps != NoGaps && !o.Answers[node].Rechecked
 	})
 }
 
-// Asks reports whether a node is to confirm the order.
+// Asks reports whether a node must confirm the order.
 func (o OrderState) Asks(node string) bool {
 	_, ok := slices.BinarySearch(o.Asked, node)
 	return ok
 }
 
-// Next is the number that the next order must have, given the last restore.
+// Next returns the number that the next order must have, given the number of the last restore.
 func (all Orders) Next(restore uint64) uint64 {
 	if len(all) == 0 {
 		return NextDecision(0, restore)
@@ -91,26 +96,29 @@ func (all Orders) find(number uint64) (int, bool) {
 		func(o OrderState, n uint64) int { return cmp.Compare(o.Order.Number, n) })
 }
 
-// CheckRepeat refuses an order that repeats anything but a first erasure, or names a node which
-// that erasure does not ask.
+// CheckRepeat validates r.Repeats. The repeated order must be a customer's first erasure order, and
+// must include every node in r.
 func (all Orders) CheckRepeat(r *Order) error {
 	if r.Repeats == 0 {
 		return nil
 	}
 	i, ok := all.find(r.Repeats)
 	if !ok || all[i].Order.Action != OrderErase || all[i].Order.Repeats > 0 {
-		return fmt.Errorf("it repeats order %d, which is not a customer's first erasure", r.Repeats)
+		return fmt.Errorf("order %d cannot be repeated, because it is not the first erasure order for "+
+			"a customer", r.Repeats)
 	}
 	for _, node := range r.Nodes {
 		if !all[i].Asks(node) {
-			return fmt.Errorf("order %d is not for node %.64q; give it an order of its own", r.Repeats,
+			return fmt.Errorf("order %d does not include node %.64q; issue a separate order for that node",
+				r.Repeats,
 				node)
 		}
 	}
 	return nil
 }
 
-// With adds a checked order. enrolled are the names of all nodes, sorted.
+// With returns a copy with a validated order appended. leaf is the index of the order's record, and
+// enrolled lists the names of all nodes in sorted order.
 func (all Orders) With(r *Order, leaf uint64, enrolled []string) Orders {
 	o := OrderState{Order: r, Leaf: leaf, Asked: r.Nodes}
 	if r.Action == OrderRecall {
@@ -119,8 +127,8 @@ func (all Orders) With(r *Order, leaf uint64, enrolled []string) Orders {
 	return append(slices.Clip(all), o)
 }
 
-// Sift returns the confirmations that may enter the log together, and why the first of the others
-// may not.
+// Sift returns the confirmations in batch that are valid and can be logged together. If it rejects
+// any, refused is the error for the first one.
 func (all Orders) Sift(
 	batch []Confirmation, keyOf func(node string) []byte,
 ) (fresh []Confirmation, refused error) {
@@ -132,7 +140,7 @@ func (all Orders) Sift(
 	for _, c := range batch {
 		err := all.check(c, keyOf(c.Node), digests)
 		if err == nil && seen[answer{c.Node, c.Order}] {
-			err = errors.New("the batch has one already")
+			err = errors.New("duplicate confirmation in the batch")
 		}
 		if err == nil {
 			seen[answer{c.Node, c.Order}], fresh = true, append(fresh, c)
@@ -143,11 +151,12 @@ func (all Orders) Sift(
 	return fresh, refused
 }
 
-// check refuses a confirmation that is forged or says nothing new. digests is a cache.
+// check rejects a confirmation that is forged or contains nothing new. digests caches the digests
+// of orders.
 func (all Orders) check(c Confirmation, key []byte, digests map[uint64][32]byte) error {
 	i, ok := all.find(c.Order)
 	if !ok || !all[i].Asks(c.Node) {
-		return errors.New("the node has no such order")
+		return errors.New("the order does not exist or does not apply to the node")
 	}
 	if _, ok := digests[c.Order]; !ok {
 		digests[c.Order] = all[i].Order.Digest()
@@ -158,15 +167,17 @@ func (all Orders) check(c Confirmation, key []byte, digests map[uint64][32]byte)
 	switch last := all[i].Answers[c.Node]; {
 	case c.Outcome == last.Outcome && (c.Gaps == "" || c.Gaps == last.Gaps),
 		c.TimeMS <= last.TimeMS || last.Count == maxAnswers:
-		return errors.New("it does not follow the node's last answer")
+		return errors.New("the confirmation is unchanged, is not newer than the node's previous one, " +
+			"or exceeds the limit per order")
 	case !seal.Verify(key, domainConfirmation, c.message(digests[c.Order]), c.Signature):
 		return seal.ErrSignature
 	}
 	return nil
 }
 
-// Confirmed adds a batch that has passed Sift. A node that has done a repeated erasure has done the
-// earlier orders for that customer, too.
+// Confirmed returns a copy with a batch of confirmations applied. The batch must have passed Sift.
+// If a node completes a repeated erasure, the earlier orders for the same customer also count as
+// done on that node.
 func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 	all = slices.Clone(all)
 	copied := map[int]bool{}
@@ -199,11 +210,13 @@ func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 	return all
 }
 
-// OutcomeInherited is no answer of a node. It stands for a node that has restored the rows of one
-// that an erasure named. The log cannot tell whether that backup is older than the erasure.
+// OutcomeInherited marks a node that restored another node's rows from a backup after an erasure
+// order had named that other node. Nodes never send this outcome. The order is outstanding because
+// the log does not show whether the backup predates the erasure.
 const OutcomeInherited = "inherited"
 
-// Inherited makes a successor outstanding for the erasures of the node whose rows it has restored.
+// Inherited returns a copy in which a successor node is outstanding for every erasure order of the
+// node whose rows it restored.
 func (all Orders) Inherited(s Succession) Orders {
 	all = slices.Clone(all)
 	for i, o := range all {

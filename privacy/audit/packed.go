@@ -12,8 +12,8 @@ import (
 	"weak"
 )
 
-// leaves is a persistent vector of records. All of them are kept for ever, but few are read again,
-// so full chunks are compressed.
+// leaves is a persistent vector of records. Records are kept permanently but rarely read again, so
+// full chunks are compressed.
 type leaves struct {
 	full []*packedChunk
 	last [][]byte
@@ -36,7 +36,7 @@ func (l leaves) append(record []byte) leaves {
 	return leaves{full: append(slices.Clip(l.full), pack(last))}
 }
 
-// add appends in place, for a vector that nobody shares.
+// add appends in place. The vector must not be shared.
 func (l *leaves) add(record []byte) {
 	if l.last = append(l.last, record); len(l.last) == chunkLen {
 		l.full, l.last = append(l.full, pack(l.last)), l.last[:0]
@@ -47,14 +47,15 @@ func (l *leaves) add(record []byte) {
 type packedChunk struct {
 	b  []byte
 	mu sync.Mutex // guards open
-	// the decompressed records, until the garbage collector frees them: neighbours are often read next
+	// open caches the decompressed records until the garbage collector frees them, because
+	// neighbouring records are often read together.
 	open weak.Pointer[[][]byte]
 }
 
 var packers = sync.Pool{New: func() any {
 	w, err := flate.NewWriter(nil, flate.BestSpeed)
 	if err != nil {
-		panic(err) // the level is valid
+		panic(err) // unreachable: the compression level is valid
 	}
 	return w
 }}
@@ -80,7 +81,7 @@ func (c *packedChunk) records() [][]byte {
 	}
 	records, err := unpack(c.b)
 	if err != nil {
-		panic(fmt.Sprintf("audit log: %v", err)) // pack made it
+		panic(fmt.Sprintf("audit log: %v", err)) // unreachable: pack produced the data
 	}
 	c.open = weak.Make(&records)
 	return records

@@ -9,21 +9,23 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// ProtocolAdopted says that the rules of a protocol version hold from here on. It is recorded from
-// version 3 on, as soon as an officer is required or decides anything.
+// ProtocolAdopted records that the rules of a protocol version apply from this point in the log. It
+// is written from version 3 on, as soon as officer approval is required or an officer makes a
+// decision.
 type ProtocolAdopted struct{ Version uint32 }
 
 func (r *ProtocolAdopted) visit(v visitor) { v.uint32(&r.Version) }
 
-// errNewer ends the errors about what a later release may have written.
-var errNewer = errors.New("verify it with a newer program")
+// errNewer is appended to errors about data that a later version of choir may have written.
+var errNewer = errors.New("verify it with a newer version of choir")
 
 func (h *history) adopt(r *ProtocolAdopted) error {
 	switch {
 	case r.Version > protocol.Current:
-		return fmt.Errorf("the log follows protocol %d; %w", r.Version, errNewer)
+		return fmt.Errorf("the log uses protocol %d; %w", r.Version, errNewer)
 	case r.Version <= h.protocol || !protocol.ProtocolRecords.In(r.Version):
-		return fmt.Errorf("protocol %d was adopted, which is no newer than the one in force", r.Version)
+		return fmt.Errorf("protocol %d was adopted, but is not newer than the current protocol",
+			r.Version)
 	}
 	h.protocol = r.Version
 	return nil
@@ -40,25 +42,25 @@ func (h *history) checkReleaseAllowed(r *Released) error {
 	return nil
 }
 
-// checkJobAllowed refuses a job that is halted, or lacks an approval that it needs.
+// checkJobAllowed rejects a job that is halted or lacks a required approval.
 func (h *history) checkJobAllowed(job string) error {
 	switch j := h.jobs[job]; {
 	case j.halted:
 		return errors.New("an officer has halted the job")
 	case !NeedsApproval(h.approvalRequired, h.ledger, job):
 	case !j.approved:
-		return errors.New("no officer has approved the job as it is")
+		return errors.New("no officer has approved the job's current terms")
 	case j.limits.Ended(h.day):
-		return fmt.Errorf("the job's approval ended on %s", j.limits.LastDay())
+		return fmt.Errorf("the job's approval expired after %s", j.limits.LastDay())
 	}
 	return nil
 }
 
-// maskedTotals sums up the masked rounds of a log, for the report of its verification.
+// maskedTotals summarises a log's masked rounds for the verification report.
 type maskedTotals struct {
 	closed, void, incidents    int
 	groups, counted, survivors int
-	minThreshold, maxThreshold uint32 // thresholds
+	minThreshold, maxThreshold uint32 // range of the groups' thresholds
 }
 
 func (t *maskedTotals) add(record Record) {
@@ -89,7 +91,8 @@ func (t maskedTotals) String() string {
 	if t.maxThreshold > t.minThreshold {
 		thresholds += fmt.Sprint(" to ", t.maxThreshold)
 	}
-	return fmt.Sprintf("each unmasked group met its threshold (%s), and no round was charged twice; "+
-		"rounds: %d closed, %d void; groups: %d of %d counted; survivors: %d; incidents: %d",
+	return fmt.Sprintf("every group that was unmasked met its threshold (%s), and no round was "+
+		"charged twice; rounds: %d closed, %d void; groups: %d of %d counted; survivors: %d; "+
+		"incidents: %d",
 		thresholds, t.closed, t.void, t.counted, t.groups, t.survivors, t.incidents)
 }

@@ -6,19 +6,22 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// Prefix shows which root the first records of a log have, by the consistency proof of RFC 6962,
-// section 2.1.2. It names that root, so that it proves a fork as firmly as it proves none: a proof
-// that merely fails shows nothing.
+// Prefix is an RFC 6962 consistency proof (section 2.1.2) for the first Size records of a log. It
+// includes the Merkle root of those records, so a valid proof demonstrates either consistency with
+// an older head or a fork. Without the root, a fork would look like an invalid proof, which
+// demonstrates nothing.
 type Prefix struct {
 	Size uint64
 	Root [32]byte
 	Path [][32]byte
 }
 
-// ProvePrefix returns the prefix of size records under a head of this log.
+// ProvePrefix returns a consistency proof for the first size records, relative to the head h of
+// this log.
 func (l Log) ProvePrefix(size uint64, h Head) (Prefix, error) {
 	if size == 0 || size > h.Size || h.Size > l.Size() {
-		return Prefix{}, fmt.Errorf("prove the first %d records under a head of %d in a log of %d",
+		return Prefix{}, fmt.Errorf("cannot prove the first %d records against a head of %d records in "+
+			"a log of %d",
 			size, h.Size, l.Size())
 	}
 	path, err := tlog.ProveTree(int64(h.Size), int64(size), l)
@@ -33,21 +36,23 @@ func (l Log) ProvePrefix(size uint64, h Head) (Prefix, error) {
 	return p, err
 }
 
-// Verify checks that the log under a head begins with the prefix. It checks no signature.
+// Verify checks that the log covered by h starts with the prefix. It does not verify the head's
+// signatures.
 func (p Prefix) Verify(h Head) error {
 	if h.Size > maxLogSize {
-		return fmt.Errorf("a head of %d records", h.Size)
+		return fmt.Errorf("the log head has an invalid size of %d records", h.Size)
 	}
 	var path tlog.TreeProof
 	for _, hash := range p.Path {
 		path = append(path, hash)
 	}
-	// A size above the range of int64 becomes negative, which CheckTree rejects.
+	// A size that overflows int64 becomes negative, which CheckTree rejects.
 	if err := tlog.CheckTree(path, int64(h.Size), h.Root, int64(p.Size), p.Root); err != nil {
-		return fmt.Errorf("the first %d of %d records are not proved: %w", p.Size, h.Size, err)
+		return fmt.Errorf("invalid consistency proof for the first %d of %d records: %w",
+			p.Size, h.Size, err)
 	}
 	return nil
 }
 
-// maxLogSize is the largest size for which the loops in tlog end.
+// maxLogSize is the largest log size for which the loops in package tlog terminate.
 const maxLogSize = 1 << 62

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// Proof shows that a record is in the log that a majority of the coordinators signed. With a roster
-// it can be checked without the log.
+// Proof is an inclusion proof: it shows that a record is in a log whose head was signed by a
+// majority of the coordinators. Verifying it requires a roster, but not the log.
 type Proof struct {
 	Record []byte
 	Leaf   uint64     // index of the record in the log, from 0
@@ -18,11 +18,11 @@ type Proof struct {
 	Head   Head
 }
 
-// Prove returns the proof for a record under a head of this log, which may cover only its
-// beginning.
+// Prove returns an inclusion proof for the record at index leaf, relative to the head h of this
+// log. h may cover only a prefix of the log.
 func (l Log) Prove(leaf uint64, h Head) (Proof, error) {
 	if h.Size > l.Size() || leaf >= h.Size {
-		return Proof{}, fmt.Errorf("prove record %d under a head of %d records in a log of %d",
+		return Proof{}, fmt.Errorf("cannot prove record %d against a head of %d records in a log of %d",
 			leaf, h.Size, l.Size())
 	}
 	path, err := tlog.ProveRecord(int64(h.Size), int64(leaf), l)
@@ -46,15 +46,16 @@ func (p *Proof) visit(v visitor) {
 // Encode returns the proof's canonical encoding.
 func (p Proof) Encode() []byte { return encode(&p) }
 
-// DecodeProof reads what Encode wrote. It verifies nothing.
+// DecodeProof decodes the output of Proof.Encode. It does not verify the proof.
 func DecodeProof(b []byte) (Proof, error) {
 	var p Proof
 	err := decode("proof", b, &p)
 	return p, err
 }
 
-// Verify returns the record if a majority of the coordinators in a verified roster signed the head,
-// each with a certificate of the root that is valid at the time now.
+// Verify checks the proof and returns the decoded record. A majority of the coordinators in r,
+// which must already be verified, must have signed the head with certificates that were issued by
+// root and are valid at time now.
 func (p Proof) Verify(r Roster, root *x509.Certificate, now time.Time) (Record, error) {
 	if err := r.checkHead(p.Head, root, now); err != nil {
 		return nil, err
@@ -63,7 +64,7 @@ func (p Proof) Verify(r Roster, root *x509.Certificate, now time.Time) (Record, 
 	for _, hash := range p.Path {
 		path = append(path, hash)
 	}
-	// Sizes above the range of int64 become negative, which CheckRecord rejects.
+	// Sizes that overflow int64 become negative, which CheckRecord rejects.
 	err := tlog.CheckRecord(path, int64(p.Head.Size), p.Head.Root, int64(p.Leaf),
 		tlog.RecordHash(p.Record))
 	if err != nil {
@@ -72,15 +73,15 @@ func (p Proof) Verify(r Roster, root *x509.Certificate, now time.Time) (Record, 
 	return Decode(p.Record)
 }
 
-// checkHead checks that a majority of the coordinators in the roster signed a head. Signatures of
-// others, such as coordinators that joined since, and those under expired certificates do not
-// count.
+// checkHead checks that a majority of the coordinators in the roster signed a head. It ignores
+// signatures with expired certificates, and signatures from signers outside the roster, such as
+// coordinators that joined later.
 func (r Roster) checkHead(h Head, root *x509.Certificate, now time.Time) error {
 	switch {
 	case h.Cluster != r.Cluster:
-		return fmt.Errorf("head of federation %q, not %q", h.Cluster, r.Cluster)
+		return fmt.Errorf("the log head belongs to federation %q, not %q", h.Cluster, r.Cluster)
 	case !ascending(h.Signatures, func(s Signature) string { return s.Signer }):
-		return errors.New("head: signers are not in order, or one signed twice")
+		return errors.New("the log head's signers are not sorted or contain duplicates")
 	}
 	message := h.Message()
 	var reasons []error
@@ -90,7 +91,8 @@ func (r Roster) checkHead(h Head, root *x509.Certificate, now time.Time) error {
 		}
 	}
 	if signed, majority := len(h.Signatures)-len(reasons), len(r.Coordinators)/2+1; signed < majority {
-		reasons = append([]error{fmt.Errorf("head of %d records: %d of %d coordinators signed, a majority is %d",
+		reasons = append([]error{fmt.Errorf("log head of %d records: %d of %d coordinators signed, but "+
+			"a majority is %d",
 			h.Size, signed, len(r.Coordinators), majority)}, reasons...)
 		return errors.Join(reasons...)
 	}

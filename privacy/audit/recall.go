@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// Recalls reports whether the order recalls a release: by its version, or because one of its
-// blobs is in the order, as with a rollback.
+// Recalls reports whether the order recalls a release. A release matches by model and version, or
+// because the order lists one of its blobs, as happens with a rollback.
 func (r *Order) Recalls(model string, version uint64, blobs ...[32]byte) bool {
 	return r.Action == OrderRecall && r.Model == model && r.Version == version ||
 		slices.ContainsFunc(blobs, func(b [32]byte) bool { return slices.Contains(r.Blobs, b) })
 }
 
-// Recalling returns the first order that recalls a release, nil if none does.
+// Recalling returns the first order that recalls a release, or nil if there is none.
 func (all Orders) Recalling(model string, version uint64, blobs ...[32]byte) *Order {
 	for _, o := range all {
 		if o.Order.Recalls(model, version, blobs...) {
@@ -23,7 +23,7 @@ func (all Orders) Recalling(model string, version uint64, blobs ...[32]byte) *Or
 	return nil
 }
 
-// RecalledBlobs returns the blobs of all recalls.
+// RecalledBlobs returns the set of blobs that any recall order lists.
 func (all Orders) RecalledBlobs() map[[32]byte]bool {
 	blobs := map[[32]byte]bool{}
 	for _, o := range all {
@@ -42,31 +42,34 @@ func (r *Released) Blobs() (blobs [][32]byte) {
 	return blobs
 }
 
-// CheckRecall checks a recall against the release that it names. That is nil if the log lacks it,
-// which only a restore can excuse: nodes may still serve what the backup lacked.
+// CheckRecall checks the recall order r against the release that it names. The argument of is nil
+// if the log does not contain that release. This is allowed only after a restore, because nodes may
+// still serve a release that the backup lacked.
 //
-// An earlier order may have reached the release through some of its files. It is then recalled once
-// more, for the others. Coordinators take such an order from protocol 4 on.
+// If an earlier order recalled only some of the release's files, the release can be recalled again
+// for the remaining files. Coordinators accept such an order from protocol 4 on.
 func (all Orders) CheckRecall(r *Order, of *Released, restore uint64) error {
 	switch {
 	case of == nil && (r.Version >= NumbersAfter(restore) || r.Job != "" || len(r.Blobs) > 0):
-		return fmt.Errorf("model %.64q has no release %d, and no restore has lost it", r.Model, r.Version)
+		return fmt.Errorf("model %.64q has no release %d, and that release was not lost in a restore",
+			r.Model, r.Version)
 	case of != nil && (r.Job != of.Job || !slices.Equal(r.Blobs, of.Blobs())):
-		return errors.New("it does not name the job and the variants of its release")
+		return errors.New("the order's job and variants do not match the release")
 	}
 	recalled := all.RecalledBlobs()
 	o := all.Recalling(r.Model, r.Version, r.Blobs...)
 	if o != nil && !slices.ContainsFunc(r.Blobs, func(b [32]byte) bool { return !recalled[b] }) {
-		return fmt.Errorf("order %d has recalled the release already", o.Number)
+		return fmt.Errorf("the release was already recalled by order %d", o.Number)
 	}
 	return nil
 }
 
-// recall applies the rules of a recall.
+// recall checks a recall order and records its blobs as recalled.
 func (h *history) recall(r *Order) error {
-	// a log that knows no weights is from before protocol 4
+	// A log without Weights records predates protocol 4, when a release could be recalled only
+	// once.
 	if o := h.orders.Recalling(r.Model, r.Version, r.Blobs...); o != nil && h.weights == nil {
-		return fmt.Errorf("order %d has recalled the release already", o.Number)
+		return fmt.Errorf("the release was already recalled by order %d", o.Number)
 	}
 	if err := h.orders.CheckRecall(r, h.releases[releaseKey{r.Model, r.Version}],
 		h.restored); err != nil {
@@ -81,7 +84,7 @@ func (h *history) recall(r *Order) error {
 	return nil
 }
 
-// checkNotRecalled refuses a record that uses a recalled model.
+// checkNotRecalled rejects a record that uses a recalled model.
 func (h *history) checkNotRecalled(record Record) error {
 	if h.recalled == nil {
 		return nil
@@ -96,7 +99,7 @@ func (h *history) checkNotRecalled(record Record) error {
 	switch r := record.(type) {
 	case *Released:
 		used = r.Blobs()
-	case *RolledOut: // a promotion; a rollback is refused at its release
+	case *RolledOut: // checks a promotion; a rollback is checked at its Released record
 		of(r.Model, r.Version)
 	case *StartModel:
 		of(r.Model, r.Version)
@@ -104,16 +107,16 @@ func (h *history) checkNotRecalled(record Record) error {
 	case *Baseline:
 		of(r.Model, r.Version)
 		recalled = recalledFile
-	case *RoundOpened: // coordinators do not keep the weights of rounds in their state
+	case *RoundOpened: // match by blob only: the coordinators' state has no weights digests for rounds
 		used, recalled = append(used, r.Model), recalledFile
 	}
 	if slices.ContainsFunc(used, recalled) {
-		return fmt.Errorf("%v: it uses a model that was recalled", record.Kind())
+		return fmt.Errorf("%v: the record uses a recalled model", record.Kind())
 	}
 	return nil
 }
 
-// recalledWeights reports whether a file is recalled, or has the weights of one that is.
+// recalledWeights reports whether a file was recalled or has the same weights as a recalled file.
 func (h *history) recalledWeights(blob [32]byte) bool {
 	for recalled := range h.recalled {
 		if h.weights.model(recalled) == h.weights.model(blob) {

@@ -1,7 +1,9 @@
-// Package audit proves what happened in a federation. Each decision is a record in one canonical
-// encoding. Records are the leaves of a Merkle log, whose heads are signed by a majority of the
-// coordinators. Nodes get signed receipts for their updates. A verifier checks the whole history
-// from one bundle file and the fingerprint of a root certificate.
+// Package audit implements a federation's tamper-evident audit log and its offline verifier.
+//
+// Coordinators write each decision as a [Record] in a canonical encoding. Records are the leaves of
+// a Merkle tree ([Log]), whose heads are signed by a majority of the coordinators. Nodes receive
+// signed receipts for their updates. [Verify] checks the whole history, given only a [Bundle] file
+// and the fingerprint of a root certificate.
 //
 //	log = log.Append(audit.Encode(&audit.RoundCut{Job: "purchase", Round: 3, …}))
 //	report := audit.Verify(bundle, fingerprint, now)
@@ -16,19 +18,20 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Record is one leaf of the log.
+// Record is one entry in the audit log, and one leaf of its Merkle tree.
 type Record interface {
 	Kind() Kind
-	visit(v visitor) // passes each field once to v, in the order of the encoding
+	visit(v visitor) // passes each field to v once, in encoding order
 }
 
-// Genesis founds a federation.
+// Genesis is the first record of every log. It creates the federation.
 type Genesis struct {
 	Cluster      string
-	Root         []byte // certificate, DER
+	Root         []byte // root certificate, DER
 	Coordinators []Coordinator
 	TimeMS       int64
-	// SHA-256 of the officers' public keys, sorted; not written if there are none
+	// Officers holds the SHA-256 digests of the officers' public keys, sorted. It is omitted from
+	// the encoding if empty.
 	Officers [][32]byte
 }
 
@@ -51,7 +54,7 @@ type EpochAnnounced struct {
 type TokenCreated struct {
 	ID, Role  string
 	ExpiresMS int64
-	Uses      uint32 // number of nodes it admits; 0 for one
+	Uses      uint32 // number of nodes that the token admits; 0 means single use
 }
 
 // Enrolled binds a node's name to its key.
@@ -61,7 +64,7 @@ type Enrolled struct {
 	Token string
 }
 
-// JobSubmitted names a job and the digest of its specification.
+// JobSubmitted records the name of a new job and the digest of its specification.
 type JobSubmitted struct {
 	Job  string
 	Spec [32]byte
@@ -80,10 +83,10 @@ type RoundOpened struct {
 	Cohort        []string
 	MinimumCohort uint32
 	Goal          uint32
-	Strategy      [32]byte // strategy state from the last round; not written if it is zero
+	Strategy      [32]byte // digest of the previous round's strategy state; not encoded if zero
 }
 
-// BatchAccepted counts a batch of updates.
+// BatchAccepted records a batch of updates that count towards a round.
 type BatchAccepted struct {
 	Job         string
 	Round       uint64
@@ -94,14 +97,15 @@ type BatchAccepted struct {
 	Accepted    []Accepted
 }
 
-// Accepted is one counted update.
+// Accepted identifies one update in an accepted batch.
 type Accepted struct {
 	Node   string
 	Update [32]byte
 	Weight int64
 }
 
-// RoundCut ends the collection of updates.
+// RoundCut ends the collection of updates for an attempt, and records their number and total
+// weight.
 type RoundCut struct {
 	Job     string
 	Round   uint64
@@ -110,7 +114,7 @@ type RoundCut struct {
 	Weight  int64
 }
 
-// Charged records the privacy cost of a round, before anything made from it is published.
+// Charged records the privacy cost of a round, before any result of the round is published.
 type Charged struct {
 	Job       string
 	Round     uint64
@@ -130,9 +134,11 @@ type RoundClosed struct {
 	Model                               [32]byte
 	Statistics                          [32]byte
 	EvalExamples, EvalCorrect, EvalLoss int64
-	// strategy state for the next round; not written if it and all that follows are zero
+	// Strategy is the digest of the strategy state for the next round. It is not encoded if both it
+	// and Shadow are zero.
 	Strategy [32]byte
-	// rounded copy of Model that the next round's nodes train from; not written if it is zero
+	// Shadow is the digest of the rounded copy of Model that nodes train from in the next round. It
+	// is not encoded if zero.
 	Shadow [32]byte
 }
 
@@ -153,8 +159,8 @@ type Released struct {
 	Variants []Variant
 }
 
-// Variant is one form of a release. A variant that missed its gate is recorded with the reason, but
-// not published.
+// Variant is one form of a release, such as int8. A variant that failed its quality gate is
+// recorded with the reason, but is not published.
 type Variant struct {
 	Name      string
 	Blob      [32]byte
@@ -163,9 +169,13 @@ type Variant struct {
 	Reason    string
 }
 
-// Incident is one of four events: the first refusal of a node's update in an attempt; two
-// different updates of a node, with both digests; a fault in a masked round; or a used token that
-// came back, without an attempt, with the key it was used with and the one it came with.
+// Incident records one of four irregularities:
+//
+//   - The first rejection of a node's update in an attempt.
+//   - Two different updates from one node. First and Second are their digests.
+//   - A failure in a masked round.
+//   - Reuse of a token. Job, Round and Attempt are empty; First is the key that originally used the
+//     token, and Second is the new key.
 type Incident struct {
 	Job           string
 	Round         uint64
@@ -175,29 +185,33 @@ type Incident struct {
 	First, Second []byte
 }
 
-// JobEnded ends a job.
+// JobEnded records that a job has finished, failed or been stopped.
 type JobEnded struct{ Job, State, Reason string }
 
-// Reasons of incidents.
+// Values of Incident.Reason.
 const (
-	ReasonDecrypt      = "decrypt"      // the envelope did not open
-	ReasonEncoding     = "encoding"     // it is not a canonical encoding, or not the announced bytes
-	ReasonSignature    = "signature"    // unsigned, or signed by another key
-	ReasonReplay       = "replay"       // it belongs to another round, attempt, plan or model
-	ReasonShape        = "shape"        // wrong length, a value out of bounds, a bad weight
+	ReasonDecrypt = "decrypt" // the envelope could not be decrypted
+	// the update is not canonically encoded, or is not the announced bytes
+	ReasonEncoding     = "encoding"
+	ReasonSignature    = "signature"    // the update is unsigned or signed with the wrong key
+	ReasonReplay       = "replay"       // the update belongs to another round, attempt, plan or model
+	ReasonShape        = "shape"        // wrong length, out-of-bounds value or invalid weight
 	ReasonEquivocation = "equivocation" // two different updates for one attempt
-	ReasonTokenReuse   = "token-reuse"  // a used token was used again with another key
+	ReasonTokenReuse   = "token-reuse"  // a used token was presented again with a different key
 
-	// only in masked rounds
-	ReasonWrongShare   = "wrong-share"   // it returned another share than it was given
-	ReasonWrongDealer  = "wrong-dealer"  // its shares do not give the seed that it announced
-	ReasonWrongMasks   = "wrong-masks"   // it masked the zeros of a probe wrongly
-	ReasonBoxSender    = "box-sender"    // a peer could not open its shares; either is at fault
-	ReasonBoxRecipient = "box-recipient" // it is that peer
-	ReasonGroupSum     = "group-sum"     // a group's sum failed its check; see GroupName
+	// The following reasons occur only in masked rounds.
+	// the node returned a share that differs from the one it received
+	ReasonWrongShare = "wrong-share"
+	// the node's shares do not reconstruct the seed that it announced
+	ReasonWrongDealer = "wrong-dealer"
+	ReasonWrongMasks  = "wrong-masks" // the node incorrectly masked an all-zero probe vector
+	// a peer could not decrypt the node's shares; either may be at fault
+	ReasonBoxSender    = "box-sender"
+	ReasonBoxRecipient = "box-recipient" // the node is the peer in a ReasonBoxSender incident
+	ReasonGroupSum     = "group-sum"     // a group's sum failed verification; see GroupName
 )
 
-// KnownReason reports whether a reason is one of these.
+// KnownReason reports whether reason is one of the Reason constants.
 func KnownReason(reason string) bool {
 	switch reason {
 	case ReasonDecrypt, ReasonEncoding, ReasonSignature, ReasonReplay, ReasonShape, ReasonEquivocation,
@@ -207,7 +221,7 @@ func KnownReason(reason string) bool {
 	return MaskingReason(reason)
 }
 
-// MaskingReason reports whether only masked rounds have incidents for a reason.
+// MaskingReason reports whether reason can occur only in masked rounds.
 func MaskingReason(reason string) bool {
 	switch reason {
 	case ReasonWrongShare, ReasonWrongDealer, ReasonBoxSender, ReasonBoxRecipient, ReasonGroupSum,
@@ -217,8 +231,9 @@ func MaskingReason(reason string) bool {
 	return false
 }
 
-// Graver reports whether an incident is recorded after the node's last one in the attempt, whose
-// reason is empty if there was none.
+// Graver reports whether the incident reason is more severe than the reason than, which is empty if
+// there was no earlier incident. A node's further incident in an attempt is recorded only if it is
+// more severe than the previous one.
 func Graver(reason, than string) bool { return severity(reason) > severity(than) }
 
 func severity(reason string) int {
@@ -263,7 +278,7 @@ func (r *TokenCreated) visit(v visitor) {
 	if v.more(r.Uses > 0) {
 		v.uint32(&r.Uses)
 		if r.Uses == 0 {
-			v.fail("no uses at the end")
+			v.fail("the optional number of uses is present but zero")
 		}
 	}
 }
@@ -329,7 +344,7 @@ func (r *RoundClosed) visit(v visitor) {
 		v.digest(&r.Strategy)
 		trailingDigest(v, &r.Shadow)
 		if r.Strategy == none && r.Shadow == none {
-			v.fail("a digest of zeros at the end")
+			v.fail("an optional digest is present but zero")
 		}
 	}
 }
@@ -367,7 +382,7 @@ func (r *JobEnded) visit(v visitor) {
 	v.str(&r.Reason)
 }
 
-// recordVersion is the first number of every record.
+// recordVersion is the format version, which is encoded at the start of every record.
 const recordVersion = 1
 
 // Encode returns a record's canonical encoding.
@@ -379,17 +394,18 @@ func Encode(r Record) []byte {
 	return w.Buf
 }
 
-// Decode reads what Encode wrote, and nothing else. The record shares no memory with b.
+// Decode decodes the output of Encode and rejects any non-canonical encoding. The record shares no
+// memory with b.
 func Decode(b []byte) (Record, error) {
 	r := canon.NewReader(b)
 	if v := r.Uint(); r.Err() == nil && v != recordVersion {
-		return nil, fmt.Errorf("decode record: version %d is not known; %w", v, errNewer)
+		return nil, fmt.Errorf("decode record: unknown version %d; %w", v, errNewer)
 	}
 	k := Kind(r.Uint())
 	var rec Record
 	if r.Err() == nil {
 		if !k.known() {
-			return nil, fmt.Errorf("decode record: %v is not known; %w", k, errNewer)
+			return nil, fmt.Errorf("decode record: unknown %v; %w", k, errNewer)
 		}
 		rec = kinds[k].blank()
 		rec.visit(&reader{r})

@@ -10,45 +10,47 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// A federation that lost all its coordinators continues from a backup. Running nodes may have seen
-// more than the backup contains, and they reject numbers that they have already seen. So each
-// restore skips ahead: after restore N, attempts and releases count from N·1,000,000, and entries
-// of raft's log, which number the rosters, from N·10¹². This suffices as long as there are fewer
-// than a million attempts at a round, a million releases of a model, and 10¹² log entries between
-// two restores. At one attempt a second and ten thousand entries a second, that is 11 days in the
-// same round, and three years. Rounds keep their numbers, since a higher attempt is enough to tell
-// them apart.
+// A federation that has lost all its coordinators continues from a backup. Running nodes may have
+// seen more than the backup contains, and they reject numbers that they have already seen. Each
+// restore therefore skips ahead: after restore N, attempt and release numbers start from
+// N·1,000,000, and Raft log indexes, which also serve as roster versions, start from N·10¹².
+//
+// This suffices as long as there are fewer than a million attempts at a round, a million releases
+// of a model, and 10¹² log entries between two restores. At one attempt and ten thousand entries
+// per second, that allows 11 days in the same round and three years of entries. Round numbers do
+// not skip, because the higher attempt number already distinguishes a repeated round.
 const (
 	numbersStep = 1_000_000
 	entriesStep = 1_000_000_000_000
 
-	// MaxRestores keeps the numbers of attempts within 32 bits.
+	// MaxRestores is the highest restore number. It keeps attempt numbers within 32 bits.
 	MaxRestores = 4000
 )
 
-// NumbersAfter is the number after which attempts and releases count following a restore; 0 without
-// one.
+// NumbersAfter returns the offset at which attempt and release numbers continue after the given
+// restore. It returns 0 for restore 0, which means no restore.
 func NumbersAfter(restore uint64) uint64 { return restore * numbersStep }
 
-// EntryOf is the log index that stands for a restore.
+// EntryOf returns the Raft log index that is assigned to a restore.
 func EntryOf(restore uint64) uint64 { return restore * entriesStep }
 
-// RestoreBefore is the number of the last restore up to a log entry, 0 if there was none.
+// RestoreBefore returns the number of the last restore at or before a Raft log index, or 0 if there
+// was none.
 func RestoreBefore(entry uint64) uint64 { return entry / entriesStep }
 
-// RestoreOf is the number of the last restore before an attempt, 0 if there was none.
+// RestoreOf returns the number of the last restore before an attempt, or 0 if there was none.
 func RestoreOf(attempt uint32) uint64 { return uint64(attempt) / numbersStep }
 
-// Restored is the root's signed statement that all coordinators were lost and that a new one
-// continues from a backup. Records after those in the backup are lost. Nodes also accept it as a
-// roster.
+// Restored is a statement, signed with the root key, that all coordinators were lost and that a new
+// coordinator continues from a backup. Records written after the backup are lost. Nodes also accept
+// this record as a roster.
 type Restored struct {
 	Cluster     string
-	Number      uint64   // number of the restore, higher than any before
+	Number      uint64   // number of the restore; higher than all earlier ones
 	Records     uint64   // number of records in the backup's log
-	Root        [32]byte // root of the tree over them
+	Root        [32]byte // Merkle root of those records
 	Coordinator Coordinator
-	Issuer      []byte // its issuing certificate, DER
+	Issuer      []byte // the coordinator's issuing certificate, DER
 	TimeMS      int64
 	Signature   []byte
 }
@@ -75,23 +77,24 @@ func (r *Restored) Message() []byte {
 	return w.Buf
 }
 
-// Roster returns the roster after the restore. Only the root signed it.
+// Roster returns the roster after the restore. It has no coordinator signatures, because the root
+// signed the restore itself.
 func (r *Restored) Roster() Roster {
 	return Roster{Cluster: r.Cluster, Version: EntryOf(r.Number),
 		Coordinators: []Coordinator{r.Coordinator}}
 }
 
-// Verify checks that the federation's root signed the record, and certified the coordinator in it
-// at that time.
+// Verify checks that the federation's root signed the record, and that the coordinator in it had
+// valid certificates from that root at the time of the restore.
 func (r *Restored) Verify(root *x509.Certificate) error {
 	if err := seal.VerifyRestoration(root, r.Message(), r.Signature); err != nil {
 		return err
 	}
 	if r.Cluster != root.Subject.CommonName {
-		return fmt.Errorf("restoration of federation %q, not %q", r.Cluster, root.Subject.CommonName)
+		return fmt.Errorf("the restore is for federation %q, not %q", r.Cluster, root.Subject.CommonName)
 	}
 	if r.Number == 0 || r.Number > MaxRestores {
-		return fmt.Errorf("restore %d, want 1 to %d", r.Number, MaxRestores)
+		return fmt.Errorf("the restore number is %d; expected 1 to %d", r.Number, MaxRestores)
 	}
 	c := r.Coordinator
 	keys, err := Issued(c.Chain, r.Issuer)
@@ -101,25 +104,27 @@ func (r *Restored) Verify(root *x509.Certificate) error {
 	return CheckRenewal(root, Certified{c.Name, c.Chain, r.Issuer}, keys, time.UnixMilli(r.TimeMS))
 }
 
-// CheckRestoration checks that the root authorised the restore of exactly this log, with a higher
-// number than the last restore.
+// CheckRestoration checks that the root authorised a restore of the log with exactly the given
+// number of records and Merkle root, and that the restore's number is greater than last.
 func CheckRestoration(
 	root *x509.Certificate, r *Restored, last, records uint64, tree [32]byte,
 ) error {
 	switch {
 	case r.Number <= last:
-		return fmt.Errorf("restore %d does not follow restore %d", r.Number, last)
+		return fmt.Errorf("restore number %d is not greater than the previous restore number %d",
+			r.Number, last)
 	case r.Records != records || r.Root != tree:
-		return errors.New("it is for another log")
+		return errors.New("the restore was signed for a different log")
 	}
 	return r.Verify(root)
 }
 
-// restore replaces all coordinators by the new one. Open rounds are abandoned by separate records.
+// restore replaces all coordinators with the new one. Open rounds are abandoned by separate
+// records.
 func (h *history) restore(r *Restored) error {
 	err := CheckRestoration(h.root, r, h.restored, uint64(len(h.before)), rootOf(h.before))
 	if err != nil {
-		return fmt.Errorf("the federation was restored: %w", err)
+		return fmt.Errorf("restore of the federation: %w", err)
 	}
 	for name, chain := range h.voters {
 		h.revokedCerts[seal.Fingerprint(chain[0])] = true
@@ -129,7 +134,8 @@ func (h *history) restore(r *Restored) error {
 	}
 	c := r.Coordinator
 	if h.revokedCerts[seal.Fingerprint(c.Chain[0])] || h.revokedCerts[seal.Fingerprint(r.Issuer)] {
-		return fmt.Errorf("the federation was restored by coordinator %s with a certificate that was revoked", c.Name)
+		return fmt.Errorf("the federation was restored by coordinator %s with a revoked certificate",
+			c.Name)
 	}
 	clear(h.voters)
 	clear(h.keys)

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// RolledOut says which nodes get a release. It stands right before the record of a release that
-// goes to some nodes first, or that brings back an earlier model. Alone it gives such a release to
-// all nodes.
+// RolledOut records what share of the nodes receives a release. For a canary or a rollback, it
+// comes directly before the Released record. Without a following Released record, it promotes a
+// canary to all nodes.
 type RolledOut struct {
 	Model   string
 	Version uint64
-	Percent uint32 // share of the nodes; 100 for all
-	From    uint64 // earlier release whose model it has; 0 if it has one of its own
-	By      string // operator who ordered it; empty if a job did
-	Forced  bool   // given to all nodes whatever their figures said
+	Percent uint32 // percentage of the nodes; 100 means all
+	From    uint64 // for a rollback, the earlier version that is restored; otherwise 0
+	By      string // operator who requested the rollout; empty if a job started it
+	Forced  bool   // true if it was promoted to all nodes regardless of their metrics
 }
 
 func (r *RolledOut) visit(v visitor) {
@@ -26,12 +26,12 @@ func (r *RolledOut) visit(v visitor) {
 	v.bool(&r.Forced)
 }
 
-// StartModel names the model that a job starts from. Its parameters come from a release or from an
-// operator's file.
+// StartModel records the initial model of a job. The parameters come from a release or from a file
+// supplied by an operator.
 type StartModel struct {
 	Job     string
-	Blob    [32]byte // model file of the job
-	Model   string   // name of the release; empty for an operator's file
+	Blob    [32]byte // digest of the job's initial model file
+	Model   string   // model name of the release; empty for an operator's file
 	Version uint64   // version of the release, or 0
 	By      string   // operator who submitted the job
 }
@@ -44,35 +44,38 @@ func (r *StartModel) visit(v visitor) {
 	v.str(&r.By)
 }
 
-// startFrom gives a job its first model.
+// startFrom checks a StartModel record and sets the job's initial model.
 func (h *history) startFrom(r *StartModel) error {
 	j := h.jobs[r.Job]
 	_, released := h.releases[releaseKey{r.Model, r.Version}]
 	switch {
 	case j == nil || j.last != nil || j.hasStartModel:
-		return fmt.Errorf("job %q got a model to start from when it had begun, or had one", r.Job)
+		return fmt.Errorf("job %q was given an initial model, but does not exist, has already started "+
+			"or already has one", r.Job)
 	case r.Blob == [32]byte{}:
-		return fmt.Errorf("job %s starts from no model", r.Job)
+		return fmt.Errorf("the initial model of job %s has an empty digest", r.Job)
 	case r.Model != "" && !released:
-		return fmt.Errorf("job %s starts from release %d of model %s, which was never made",
+		return fmt.Errorf("job %s starts from release %d of model %s, which does not exist",
 			r.Job, r.Version, r.Model)
 	}
 	j.hasStartModel, j.next, j.model, j.roundModels[0] = true, 1, r.Blob, r.Blob
 	return nil
 }
 
-// releaseKey names a release.
+// releaseKey identifies a release.
 type releaseKey struct {
 	model   string
 	version uint64
 }
 
-// rollOut checks a rollout. If it is of a new release, that release must be the next record.
+// rollOut checks a rollout. If the rollout is for a new release, the Released record must come
+// next.
 func (h *history) rollOut(r *RolledOut) error {
 	_, exists := h.releases[releaseKey{r.Model, r.From}]
 	switch {
 	case r.Percent < 1 || r.Percent > 100:
-		return fmt.Errorf("release %d of model %s goes to %d %% of the nodes",
+		return fmt.Errorf("release %d of model %s was rolled out to %d %% of the nodes; expected "+
+			"1 to 100",
 			r.Version, r.Model, r.Percent)
 	case r.Version == h.nextRelease(r.Model) && (r.From == 0 && r.Percent < 100 || exists):
 		h.announced = r
@@ -85,7 +88,8 @@ func (h *history) rollOut(r *RolledOut) error {
 		r.Version, r.Model, r.From, r.Percent)
 }
 
-// checkRerelease checks that a release has the model of an earlier one. a is its rollout.
+// checkRerelease checks that the release r of a rollback has the same job, round and variants as
+// the earlier release that the rollout a names.
 func (h *history) checkRerelease(a *RolledOut, r *Released) error {
 	old := h.releases[releaseKey{a.Model, a.From}]
 	if r.Job != old.Job || r.Round != old.Round || !slices.Equal(r.Variants, old.Variants) {
@@ -96,7 +100,7 @@ func (h *history) checkRerelease(a *RolledOut, r *Released) error {
 	return h.checkReleaseAllowed(r)
 }
 
-// recordRelease notes a release that passed its checks.
+// recordRelease adds a validated release to the history.
 func (h *history) recordRelease(r *Released) {
 	h.models[r.Model], h.releases[releaseKey{r.Model, r.Version}] = r.Version, r
 	if !slices.ContainsFunc(r.Variants, func(v Variant) bool { return v.Published }) {
@@ -109,7 +113,7 @@ func (h *history) recordRelease(r *Released) {
 	}
 }
 
-// ReleaseDeleted says that coordinators delete the files of a release.
+// ReleaseDeleted records that the coordinators delete the files of a release.
 type ReleaseDeleted struct {
 	Model   string
 	Version uint64
@@ -122,7 +126,7 @@ func (r *ReleaseDeleted) visit(v visitor) {
 
 func (h *history) deleteRelease(r *ReleaseDeleted) error {
 	if h.releases[releaseKey{r.Model, r.Version}] == nil {
-		return fmt.Errorf("release %d of model %s was deleted and never made", r.Version, r.Model)
+		return fmt.Errorf("release %d of model %s was deleted, but never existed", r.Version, r.Model)
 	}
 	return nil
 }

@@ -15,35 +15,37 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Records about roots, renewed certificates and officers, and their rules, which the replicated
-// state and the verifier share.
+// This file defines the records for root rotation, certificate renewal and officer admission. The
+// coordinators' replicated state and the verifier both use its checks.
 
-// RootRotated replaces the present root. The new root certifies every coordinator's keys.
+// RootRotated replaces the current root certificate. The new root certifies every coordinator's
+// keys.
 type RootRotated struct {
 	Old          [32]byte // SHA-256 of the replaced root's certificate
-	Root, Cross  []byte   // certificate of the new root, and the old root's certificate for it, DER
+	Root, Cross  []byte   // the new root certificate and its cross-certificate from the old root, DER
 	Coordinators []Certified
-	// whether the old root's certificates for people and nodes become void, with unused tokens
+	// Retired is true if the certificates that the old root issued to people and nodes become
+	// invalid, together with all unused tokens.
 	Retired bool
 	TimeMS  int64
 }
 
-// Certified is a new certification of a coordinator's two keys.
+// Certified holds new certificates for a coordinator's two keys.
 type Certified struct {
 	Name   string
 	Chain  [][]byte
 	Issuer []byte // issuing certificate, DER
 }
 
-// CoordinatorRenewed gives a coordinator new certificates, by the present root, for its present
-// keys.
+// CoordinatorRenewed records new certificates that the current root issued for a coordinator's
+// existing keys.
 type CoordinatorRenewed struct {
 	Certified
 	TimeMS int64
 }
 
-// OfficerAdmitted admits an officer's key, signed by the root. If Replaces is set, that key no
-// longer counts.
+// OfficerAdmitted admits an officer's key. The record is signed with the root key. If Replaces is
+// set, the key that it identifies is no longer valid.
 type OfficerAdmitted struct {
 	Key, Replaces [32]byte // SHA-256 of public keys; Replaces may be zero
 	Name          string
@@ -77,19 +79,20 @@ func (r *OfficerAdmitted) visit(v visitor) {
 	v.bytes(&r.Signature)
 }
 
-// Keys are the two keys of a coordinator.
+// Keys holds a coordinator's two public keys: its own key and the key with which it issues
+// certificates.
 type Keys struct {
 	Key    []byte
-	Issuer []byte // nil if unknown, as for founders, whose issuing certificates are not recorded
+	Issuer []byte // nil if unknown; the log has no issuing certificates for the initial coordinators
 }
 
-// CheckRotation checks that the present root certified the next one, which certified the keys of
-// all coordinators, and returns the next root.
+// CheckRotation checks that the current root certified the new root, and that the new root
+// certified the keys of all coordinators. It returns the new root.
 func CheckRotation(
 	present *x509.Certificate, r *RootRotated, coordinators map[string]Keys,
 ) (*x509.Certificate, error) {
 	if r.Old != sha256.Sum256(present.Raw) {
-		return nil, fmt.Errorf("the present root is %s, not %x", seal.Fingerprint(present.Raw), r.Old)
+		return nil, fmt.Errorf("the current root is %s, not %x", seal.Fingerprint(present.Raw), r.Old)
 	}
 	now := time.UnixMilli(r.TimeMS)
 	roots, err := seal.LineageFrom(present).Succeed(r.Cross, r.Root, now)
@@ -99,7 +102,8 @@ func CheckRotation(
 	names := slices.Sorted(maps.Keys(coordinators))
 	if !slices.EqualFunc(names, r.Coordinators,
 		func(name string, c Certified) bool { return c.Name == name }) {
-		return nil, fmt.Errorf("it does not certify exactly the coordinators %v, in this order", names)
+		return nil, fmt.Errorf("the new root must certify exactly the coordinators %v, in this order",
+			names)
 	}
 	for _, c := range r.Coordinators {
 		if err := CheckRenewal(roots.Present(), c, coordinators[c.Name], now); err != nil {
@@ -109,45 +113,48 @@ func CheckRotation(
 	return roots.Present(), nil
 }
 
-// CheckRenewal checks that the root certified, at that time, a coordinator's name with its present
-// keys: its own key by the chain, and its issuer's by the constrained issuing certificate.
+// CheckRenewal checks that root had certified, at time now, the named coordinator's current keys.
+// c.Chain must certify keys.Key, and the constrained issuing certificate c.Issuer must certify
+// keys.Issuer.
 func CheckRenewal(root *x509.Certificate, c Certified, keys Keys, now time.Time) error {
 	id, err := seal.VerifyChain(c.Chain, root, now)
 	if err != nil {
 		return err
 	}
 	if id.Role != seal.RoleCoordinator || id.Name != c.Name || !bytes.Equal(id.Key, keys.Key) {
-		return fmt.Errorf("its certificate is of %s %s, or for another key than it asked with: %w",
+		return fmt.Errorf("the certificate was issued to %s %s; its name, role or key does not match "+
+			"the coordinator: %w",
 			id.Role, id.Name, seal.ErrRole)
 	}
 	if len(c.Chain) != 1 {
-		return fmt.Errorf("its chain has %d certificates: %w", len(c.Chain), seal.ErrForeign)
+		return fmt.Errorf("the certificate chain has %d certificates instead of one: %w",
+			len(c.Chain), seal.ErrForeign)
 	}
 	issues, err := seal.VerifyIssuer(c.Issuer, root, now)
 	if err != nil {
-		return fmt.Errorf("its issuing certificate: %w", err)
+		return fmt.Errorf("issuing certificate: %w", err)
 	}
 	if keys.Issuer != nil && !bytes.Equal(issues, keys.Issuer) || bytes.Equal(issues, keys.Key) {
-		return fmt.Errorf("its issuing certificate is for another key than it asked with: %w",
+		return fmt.Errorf("the issuing certificate is not for the coordinator's issuing key: %w",
 			seal.ErrRole)
 	}
 	return nil
 }
 
-// CheckOfficer checks that the root admitted an officer's key, which was never known before,
-// optionally in place of one that counts. officers holds all known keys, with true for those that
-// count.
+// CheckOfficer checks that the root signed the admission of an officer's key. The key must be new,
+// and the key that it replaces, if any, must currently be valid. officers contains every key ever
+// admitted, mapped to true if the key is still valid.
 func CheckOfficer(root *x509.Certificate, r *OfficerAdmitted, officers map[[32]byte]bool) error {
 	counts, known := officers[r.Key]
 	switch {
 	case counts:
-		return fmt.Errorf("officer's key %x counts already", r.Key)
+		return fmt.Errorf("officer key %x is already admitted", r.Key)
 	case known:
-		return fmt.Errorf("officer's key %x was replaced, for good", r.Key)
+		return fmt.Errorf("officer key %x was replaced and cannot be admitted again", r.Key)
 	case r.Key == [32]byte{}:
-		return errors.New("no officer's key is named")
+		return errors.New("the record contains no officer key")
 	case r.Replaces != [32]byte{} && !officers[r.Replaces]:
-		return fmt.Errorf("officer's key %x does not count, so it cannot be replaced", r.Replaces)
+		return fmt.Errorf("key %x is not a current officer key, so it cannot be replaced", r.Replaces)
 	}
 	return seal.VerifyOfficer(root, r.Key, r.Replaces, r.Name, r.Signature)
 }
@@ -156,7 +163,7 @@ func CheckOfficer(root *x509.Certificate, r *OfficerAdmitted, officers map[[32]b
 // absent.
 func Issued(chain [][]byte, issuer []byte) (Keys, error) {
 	if len(chain) == 0 {
-		return Keys{}, errors.New("no certificate")
+		return Keys{}, errors.New("the certificate chain is empty")
 	}
 	own, err := publicKey(chain[0])
 	if err != nil || len(issuer) == 0 {
@@ -173,7 +180,7 @@ func publicKey(der []byte) (ed25519.PublicKey, error) {
 	}
 	key, ok := cert.PublicKey.(ed25519.PublicKey)
 	if !ok {
-		return nil, fmt.Errorf("%s has no Ed25519 key", cert.Subject.CommonName)
+		return nil, fmt.Errorf("the certificate of %s has no Ed25519 key", cert.Subject.CommonName)
 	}
 	return key, nil
 }
@@ -189,7 +196,7 @@ func (h *history) rotateRoot(r *RootRotated) error {
 	}
 	next, err := CheckRotation(h.root, r, coordinators)
 	if err != nil {
-		return fmt.Errorf("the root was rotated: %w", err)
+		return fmt.Errorf("root rotation: %w", err)
 	}
 	for _, c := range r.Coordinators {
 		h.voters[c.Name], h.issuers[c.Name] = c.Chain, c.Issuer
@@ -202,7 +209,8 @@ func (h *history) rotateRoot(r *RootRotated) error {
 	return nil
 }
 
-// retireRoot voids the present root for people and nodes, and all unused tokens.
+// retireRoot marks the current root as no longer valid for people and nodes, and revokes all unused
+// tokens.
 func (h *history) retireRoot() {
 	h.roots[len(h.roots)-1].Retired = true
 	for _, t := range h.tokens {
@@ -215,24 +223,26 @@ func (h *history) retireRoot() {
 func (h *history) renew(r *CoordinatorRenewed) error {
 	chain, ok := h.voters[r.Name]
 	if !ok {
-		return fmt.Errorf("%s got new certificates, but is not a coordinator", r.Name)
+		return fmt.Errorf("the certificates of %s were renewed, but it is not a coordinator", r.Name)
 	}
 	keys, err := Issued(chain, h.issuers[r.Name])
 	if err != nil {
 		return err
 	}
 	if err := CheckRenewal(h.root, r.Certified, keys, time.UnixMilli(r.TimeMS)); err != nil {
-		return fmt.Errorf("coordinator %s got new certificates: %w", r.Name, err)
+		return fmt.Errorf("certificate renewal of coordinator %s: %w", r.Name, err)
 	}
 	if h.revokedCerts[seal.Fingerprint(r.Chain[0])] || h.revokedCerts[seal.Fingerprint(r.Issuer)] {
-		return fmt.Errorf("coordinator %s got new certificates, one of which was revoked before", r.Name)
+		return fmt.Errorf("the renewed certificates of coordinator %s include a revoked certificate",
+			r.Name)
 	}
 	h.revokeReplaced(r.Name, r.Certified)
 	h.voters[r.Name], h.issuers[r.Name] = r.Chain, r.Issuer
 	return nil
 }
 
-// revokeReplaced revokes the certificates that a renewal replaces, as a removal does.
+// revokeReplaced revokes the certificates that a renewal replaces, in the same way as when a
+// coordinator is removed.
 func (h *history) revokeReplaced(name string, by Certified) {
 	if old := h.voters[name][0]; !bytes.Equal(old, by.Chain[0]) {
 		h.revokedCerts[seal.Fingerprint(old)] = true
@@ -244,7 +254,7 @@ func (h *history) revokeReplaced(name string, by Certified) {
 
 func (h *history) admitOfficer(r *OfficerAdmitted) error {
 	if err := CheckOfficer(h.root, r, h.officers); err != nil {
-		return fmt.Errorf("an officer was admitted: %w", err)
+		return fmt.Errorf("admission of an officer: %w", err)
 	}
 	if r.Replaces != [32]byte{} {
 		h.officers[r.Replaces] = false
@@ -253,8 +263,8 @@ func (h *history) admitOfficer(r *OfficerAdmitted) error {
 	return nil
 }
 
-// countedOfficers returns the sorted fingerprints of the officers' keys that count, without
-// those of revoked officers.
+// countedOfficers returns the sorted fingerprints of the current officers' keys, excluding those of
+// revoked officers.
 func (h *history) countedOfficers() []string {
 	out := []string{}
 	for key, counts := range h.officers {
@@ -266,7 +276,7 @@ func (h *history) countedOfficers() []string {
 	return out
 }
 
-// RootReport is one of a federation's roots.
+// RootReport describes one of a federation's root certificates in a verification report.
 type RootReport struct {
 	Fingerprint string `json:"fingerprint"`
 	Retired     bool   `json:"retired"`

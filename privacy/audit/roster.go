@@ -15,17 +15,19 @@ import (
 // DomainRoster is the signature domain of rosters.
 const DomainRoster = "choir/roster/v1"
 
-// Roster is the list of present coordinators, signed by a majority of them. A certificate of the
-// root only shows that somebody was a coordinator once; the roster shows who still is.
+// Roster is the list of current coordinators, signed by a majority of them. A certificate from the
+// root shows only that its holder was a coordinator at some time. The roster shows who is a
+// coordinator now.
 type Roster struct {
 	Cluster string
-	// raft index of the last approval or removal of a coordinator; 1 for the founders
+	// Version is the Raft log index of the last approval or removal of a coordinator. It is 1 for
+	// the initial roster.
 	Version      uint64
 	Coordinators []Coordinator // sorted by name
 	Signatures   []Signature   // sorted by signer
 }
 
-// Message returns the signed bytes.
+// Message returns the bytes that coordinators sign.
 func (r Roster) Message() []byte {
 	var w canon.Writer
 	r.body(&writer{&w})
@@ -54,14 +56,14 @@ func (r Roster) Sign(name string, key ed25519.PrivateKey) Signature {
 // Encode returns the roster's canonical encoding.
 func (r Roster) Encode() []byte { return encode(&r) }
 
-// DecodeRoster reads what Encode wrote. It verifies nothing.
+// DecodeRoster decodes the output of Roster.Encode. It does not verify the signatures.
 func DecodeRoster(b []byte) (Roster, error) {
 	var r Roster
 	err := decode("roster", b, &r)
 	return r, err
 }
 
-// Find returns a coordinator of the roster by name.
+// Find returns the coordinator with the given name, and whether the roster lists it.
 func (r Roster) Find(name string) (Coordinator, bool) {
 	i := slices.IndexFunc(r.Coordinators, func(c Coordinator) bool { return c.Name == name })
 	if i < 0 {
@@ -70,8 +72,9 @@ func (r Roster) Find(name string) (Coordinator, bool) {
 	return r.Coordinators[i], true
 }
 
-// Lists reports whether the coordinator with that name has this key. It compares keys, as
-// certificates are renewed, and reissued by new roots, for the same key.
+// Lists reports whether the roster contains the named coordinator with this key. It compares keys
+// rather than certificates, because certificates change when they are renewed or the root is
+// rotated.
 func (r Roster) Lists(name string, key ed25519.PublicKey) bool {
 	c, ok := r.Find(name)
 	if !ok || len(c.Chain) == 0 {
@@ -82,18 +85,20 @@ func (r Roster) Lists(name string, key ed25519.PublicKey) bool {
 }
 
 // Verify checks that the roster belongs to the root's federation, and that a majority of its
-// coordinators signed it, each with a certificate of the root that is valid at the time now.
+// coordinators signed it with certificates that were issued by root and are valid at time now.
 //
-// A removed coordinator can still sign a roster that lists only itself. So if you already hold a
-// roster, accept another only if it is newer and also SignedByMajorityOf the one you hold.
+// A removed coordinator can still sign a roster that lists only itself. A caller that already holds
+// a roster must therefore accept a new one only if it has a higher version and is also
+// SignedByMajorityOf the held roster.
 func (r Roster) Verify(root *x509.Certificate, now time.Time) error {
 	switch {
 	case r.Cluster != root.Subject.CommonName:
-		return fmt.Errorf("roster of federation %q, not %q", r.Cluster, root.Subject.CommonName)
+		return fmt.Errorf("the roster belongs to federation %q, not %q",
+			r.Cluster, root.Subject.CommonName)
 	case !ascending(r.Coordinators, func(c Coordinator) string { return c.Name }):
-		return errors.New("roster: its coordinators are not a sorted set")
+		return errors.New("roster: the coordinators are not sorted or contain duplicates")
 	case !ascending(r.Signatures, func(s Signature) string { return s.Signer }):
-		return errors.New("roster: signers are not in order, or one signed twice")
+		return errors.New("roster: the signers are not sorted or contain duplicates")
 	}
 	message := r.Message()
 	for _, sig := range r.Signatures {
@@ -102,13 +107,14 @@ func (r Roster) Verify(root *x509.Certificate, now time.Time) error {
 		}
 	}
 	if !r.SignedByMajorityOf(r) {
-		return fmt.Errorf("roster: %d of %d coordinators signed, a majority is %d", len(r.Signatures),
+		return fmt.Errorf("roster: %d of %d coordinators signed, but a majority is %d", len(r.Signatures),
 			len(r.Coordinators), len(r.Coordinators)/2+1)
 	}
 	return nil
 }
 
-// checkSigner checks one signature under a domain, with the signer's certificate in the roster.
+// checkSigner verifies one signature in the given signature domain, using the signer's certificate
+// from the roster.
 func (r Roster) checkSigner(
 	sig Signature, domain string, message []byte, root *x509.Certificate, now time.Time,
 ) error {
@@ -121,15 +127,16 @@ func (r Roster) checkSigner(
 	case err != nil:
 		return err
 	case id.Role != seal.RoleCoordinator || id.Name != c.Name:
-		return fmt.Errorf("its certificate is of %s %s: %w", id.Role, id.Name, seal.ErrRole)
+		return fmt.Errorf("the signer's certificate was issued to %s %s: %w",
+			id.Role, id.Name, seal.ErrRole)
 	case !seal.Verify(id.Key, domain, message, sig.Signature):
 		return seal.ErrSignature
 	}
 	return nil
 }
 
-// SignedByMajorityOf reports whether the signers that another roster lists with the same keys are a
-// majority there. It does not check the signatures; Verify does.
+// SignedByMajorityOf reports whether the signers of r include a majority of the coordinators in
+// held, with the same keys in both rosters. It does not verify the signatures; Verify does.
 func (r Roster) SignedByMajorityOf(held Roster) bool {
 	n := 0
 	for _, sig := range r.Signatures {

@@ -12,21 +12,23 @@ import (
 const (
 	domainResignation = "choir/resignation/v1"
 	domainTokenPin    = "choir/token-roster/v1"
-	// tokenPinBytes of a token's secret pin a roster. As many before them stay random.
+	// tokenPinBytes is the number of bytes at the end of a token's secret that pin a roster. The
+	// same number of bytes before them remain random.
 	tokenPinBytes = 16
 )
 
-// RosterLink is one step in the chain of rosters, by which a node that was off gets from its own
-// roster to the present one.
+// RosterLink is one step in a chain of rosters. A node that has been offline follows the chain from
+// its own roster to the current one.
 type RosterLink struct {
 	Roster Roster
-	// signature of the coordinator that left with this step (Roster.Resign); may be empty
+	// Resignation is the signature of the coordinator that left in this step; see Roster.Resign. It
+	// may be empty.
 	Resignation []byte `json:",omitempty"`
 }
 
-// Follows reports whether the link is newer than a trusted roster, and a majority of that roster
-// signed it. It checks keys and no certificates, because those of old links expire. So the last
-// roster of a chain must also pass Verify.
+// Follows reports whether the link is newer than the trusted roster held and is signed by a
+// majority of that roster. It checks keys but not certificates, because the certificates in old
+// links expire. The last roster of a chain must therefore also pass Verify.
 func (l RosterLink) Follows(held Roster) bool {
 	if l.Roster.Cluster != held.Cluster || l.Roster.Version <= held.Version {
 		return false
@@ -41,7 +43,7 @@ func (l RosterLink) Follows(held Roster) bool {
 	return signers > len(held.Coordinators)/2
 }
 
-// dropsOnly reports whether the link's roster is the held one without one coordinator.
+// dropsOnly reports whether the link's roster equals held with only the named coordinator removed.
 func (l RosterLink) dropsOnly(held Roster, name string) bool {
 	held.Version = l.Roster.Version
 	held.Coordinators = slices.DeleteFunc(slices.Clone(held.Coordinators),
@@ -49,7 +51,8 @@ func (l RosterLink) dropsOnly(held Roster, name string) bool {
 	return bytes.Equal(held.members(), l.Roster.members())
 }
 
-// SignatureOf returns a coordinator's signature without checking it, or nil.
+// SignatureOf returns the named coordinator's signature without verifying it, or nil if there is
+// none.
 func (r Roster) SignatureOf(name string) []byte {
 	for _, s := range r.Signatures {
 		if s.Signer == name {
@@ -59,29 +62,30 @@ func (r Roster) SignatureOf(name string) []byte {
 	return nil
 }
 
-// Accepts reports whether one of the roster's coordinators made a signature over it.
+// Accepts reports whether s is a valid signature over the roster by one of its coordinators.
 func (r Roster) Accepts(s Signature) bool {
 	c, _ := r.Find(s.Signer)
 	return c.signed(DomainRoster, r.Message(), s.Signature)
 }
 
-// Resign returns a coordinator's consent to the roster that is this one without it. It signs before
-// its removal, when the version of that roster is not known yet.
+// Resign returns a signature with which a coordinator consents to its own removal from this roster.
+// It signs the current roster, because the version of the next one is not known until the removal.
 func (r Roster) Resign(key ed25519.PrivateKey) []byte {
 	return seal.Sign(key, domainResignation, r.members())
 }
 
-// Resigned checks what Resign returned.
+// Resigned reports whether signature is a valid result of Resign by the named coordinator.
 func (r Roster) Resigned(name string, signature []byte) bool {
 	c, _ := r.Find(name)
 	return c.signed(domainResignation, r.members(), signature)
 }
 
-// PinIn makes a new token name this roster, in the second half of its secret. The format of tokens
-// stays, so programs that know nothing of pins read them.
+// PinIn binds a new token to this roster by writing a hash of the roster into the second half of
+// the token's secret. The token format does not change, so versions of choir that predate pinning
+// can still read the token.
 func (r Roster) PinIn(t *seal.Token) { copy(t.Secret[tokenPinBytes:], r.pin(t)) }
 
-// PinnedIn reports whether a token was made under this roster.
+// PinnedIn reports whether PinIn bound the token to this roster.
 func (r Roster) PinnedIn(t *seal.Token) bool {
 	return len(t.Secret) == 2*tokenPinBytes && bytes.Equal(t.Secret[tokenPinBytes:], r.pin(t))
 }
@@ -91,7 +95,7 @@ func (r Roster) pin(t *seal.Token) []byte {
 	return sum[:tokenPinBytes]
 }
 
-// members is Message without cross certificates, which the roster of a restore lacks.
+// members is like Message but omits cross-certificates, because the roster of a restore has none.
 func (r Roster) members() []byte {
 	r.Coordinators = slices.Clone(r.Coordinators)
 	for i, c := range r.Coordinators {
@@ -100,7 +104,7 @@ func (r Roster) members() []byte {
 	return r.Message()
 }
 
-// signed checks a signature by the key in the coordinator's certificate.
+// signed reports whether signature is valid for the key in the coordinator's certificate.
 func (c Coordinator) signed(domain string, message, signature []byte) bool {
 	if len(c.Chain) == 0 || len(signature) == 0 {
 		return false

@@ -8,12 +8,12 @@ import (
 
 // Values of RoundOpened.RoundKind.
 const (
-	roundStatistics = 1 // round 0, unless the job has no schema, and the first of a run anew
+	roundStatistics = 1 // round 0 of a job with a schema, or the first round of a run from scratch
 	roundTraining   = 2 // the following rounds
 	roundEvaluation = 3 // the last round
 )
 
-// Bounds on the updates' weights, which prevent overflows of sums.
+// Limits on the weights of updates. They prevent sums from overflowing.
 const (
 	maxWeight      = 1 << 20 // largest weight of an update
 	maxTotalWeight = 1 << 36 // largest sum of weights in a round
@@ -21,52 +21,57 @@ const (
 
 // jobHistory is the state of a job.
 type jobHistory struct {
-	spec          [32]byte
-	ended         string              // its final state, empty while it runs
-	paused        bool                // whether no round may open
-	waiting       bool                // whether it waits until it is told to train again
-	failed        bool                // whether it rests in the middle of a failed run
-	served        [32]byte            // float32 model of the newest release with a published variant
-	baseline      [32]byte            // float32 model of another job that it last had to beat
-	resumedAt     int                 // number of the record that last made it train again
-	stopping      bool                // whether it stops when its open round ends
-	released      uint64              // last training round at the time of the last release
-	hasStartModel bool                // whether it started from a given model, without statistics
+	spec      [32]byte
+	ended     string   // final state; empty until the job ends
+	paused    bool     // true while the job is paused and may open no round
+	waiting   bool     // true while the job is idle, waiting for its next run
+	failed    bool     // true while the job is idle in the middle of a failed run
+	served    [32]byte // float32 model of the newest release with a published variant
+	baseline  [32]byte // float32 model from another job that was the latest baseline
+	resumedAt int      // index of the record that started the latest run
+	stopping  bool     // true if the job stops when its open round ends
+	released  uint64   // last training round at the time of the last release
+	// true if the job started from a given model, without a statistics round
+	hasStartModel bool
 	next          uint64              // number of the next round
-	lastAttempt   uint32              // number of the last attempt at it, 0 if there was none
-	last          *attemptHistory     // the last attempt opened, nil before the first
-	model         [32]byte            // result of the last closed round, or the first round's start
+	lastAttempt   uint32              // number of the last attempt at round next; 0 if there was none
+	last          *attemptHistory     // most recently opened attempt; nil before the first
+	model         [32]byte            // result of the last closed round, or the initial model
 	strategy      [32]byte            // strategy state after the last closed training round
 	trained       uint64              // number of the last closed training round
 	roundModels   map[uint64][32]byte // model of each closed training round
-	candidates    [][32]byte          // candidates of the closed evaluation round; nil before it
+	// candidates of the closed evaluation round; nil until that round closes
+	candidates [][32]byte
 
-	run           RunPlanned // of the present run; zero without one
-	unplanned     bool       // whether a run has begun, and has neither a plan nor a round yet
+	run           RunPlanned // plan of the current run; zero if there is none
+	unplanned     bool       // true if a run has started but has no plan or round yet
 	hasStatistics bool       // whether a statistics round has closed
-	trials        int        // since the last ordinary run
+	trials        int        // number of trials since the last ordinary run
 
-	steps   []int32 // of the adaptive codec, in the last round that had some
-	stepped uint64  // number of that round
+	steps   []int32 // the adaptive codec's steps in the last round that recorded any
+	stepped uint64  // number of the round that recorded steps
 
-	exempt map[string]*Enrolled // nodes that a write-off has left out, as they were enrolled then
+	exempt map[string]*Enrolled // nodes omitted from a write-off, with their enrolment at that time
 
 	terms            *JobTerms      // nil in older logs
 	update           *pendingUpdate // nil if there is none
-	approved, halted bool           // by an officer
-	limits           Limits         // of that approval
-	// training rounds: submitted, added by operators, added by recurrence, and closed
+	approved, halted bool           // set by an officer's decision
+	limits           Limits         // limits of the current approval
+	// The numbers of training rounds that were submitted, added by operators, added by later runs,
+	// and closed.
 	submitted, added, recurred, trainings uint64
 
-	unmasked bool                // whether nodes may have unmasked round next
-	fixed    map[string][]string // by node: its fixed set
-	// whether its run has lost a sum that repeats, and so opens no further round
+	unmasked bool                // true if the sum of round next may already have been unmasked
+	fixed    map[string][]string // the fixed set that each node belongs to
+	// mustFail is true if a round of the current run is void and another round would repeat its
+	// sum. The run may then open no further round.
 	mustFail bool
-	// whether its rounds are InSets, and whether the next begins with new sets
+	// inSets is true if the job's rounds use fixed sets. regroups is true if the next round starts
+	// with new sets.
 	inSets, regroups bool
 }
 
-// phase is the progress of an attempt.
+// phase is the stage that an attempt has reached.
 type phase int
 
 const (
@@ -84,12 +89,12 @@ type attemptHistory struct {
 	sum      [32]byte        // sum of the last batch
 	accepted map[string]bool // nodes whose updates count
 	goal     int             // number of updates after which no batch is accepted
-	count    int             // with weight: of the updates that count so far
+	count    int             // number of updates counted so far; weight is their total weight
 	weight   int64
 	masks    *maskedAttempt
 	void     bool
-	stepped  bool              // whether its steps are recorded
-	refused  map[string]string // reason of a node's last incident
+	stepped  bool              // true once the attempt has a RoundSteps record
+	refused  map[string]string // reason of each node's last incident
 }
 
 func (a *attemptHistory) invites(node string) bool {
@@ -106,16 +111,16 @@ func (h *history) submit(r *JobSubmitted) error {
 	return nil
 }
 
-// runningJob returns a job that has not ended.
+// runningJob returns the named job, or an error if the job does not exist or has ended.
 func (h *history) runningJob(job string) (*jobHistory, error) {
 	j := h.jobs[job]
 	if j == nil || j.ended != "" {
-		return nil, fmt.Errorf("job %q does not run", job)
+		return nil, fmt.Errorf("job %q is not running", job)
 	}
 	return j, nil
 }
 
-// idleJob returns a job that has not ended and has no open round.
+// idleJob is like runningJob, but also returns an error if the job has an open round.
 func (h *history) idleJob(job string) (*jobHistory, error) {
 	j, err := h.runningJob(job)
 	if err == nil && j.last != nil && j.last.phase != phaseOver {
@@ -124,8 +129,8 @@ func (h *history) idleJob(job string) (*jobHistory, error) {
 	return j, err
 }
 
-// findAttempt returns the job and its last attempt, if it is the named one and in one of the given
-// phases.
+// findAttempt returns the job and its latest attempt. It returns an error unless that attempt has
+// the given round and attempt numbers and is in one of the given phases.
 func (h *history) findAttempt(
 	what Record, job string, round uint64, attempt uint32, phases ...phase,
 ) (*jobHistory, *attemptHistory, error) {
@@ -139,12 +144,13 @@ func (h *history) findAttempt(
 			what.Kind(), round, attempt, job)
 	}
 	if !slices.Contains(phases, a.phase) {
-		return nil, nil, fmt.Errorf("%v of round %d of job %s is out of order: a round is opened, cut, charged, closed", what.Kind(), round, job)
+		return nil, nil, fmt.Errorf("%v of round %d of job %s is out of order: a round must be opened, "+
+			"cut, charged and closed, in that order", what.Kind(), round, job)
 	}
 	return j, a, nil
 }
 
-// open checks the purpose of a round and its cohort.
+// open checks the number, kind and cohort of a new attempt, and that the job may open a round.
 func (h *history) open(r *RoundOpened) error {
 	j, err := h.idleJob(r.Job)
 	if err != nil {
@@ -155,22 +161,23 @@ func (h *history) open(r *RoundOpened) error {
 			r.Round, r.Job)
 	}
 	if j.waiting {
-		return fmt.Errorf("round %d of job %s opened while the job rested", r.Round, r.Job)
+		return fmt.Errorf("round %d of job %s opened while the job was idle between runs", r.Round, r.Job)
 	}
 	if j.unmasked {
-		return fmt.Errorf("round %d of job %s opened, and nodes may have unmasked round %d, which is "+
+		return fmt.Errorf("round %d of job %s opened although round %d may have been unmasked and is "+
 			"neither closed nor void", r.Round, r.Job, j.last.Round)
 	}
 	if j.mustFail {
-		return fmt.Errorf("round %d of job %s opened in a run that has lost the figures of round %d",
+		return fmt.Errorf("round %d of job %s opened in a run that must fail because the result of "+
+			"round %d was lost",
 			r.Round, r.Job, j.last.Round)
 	}
 	if j.last == nil && !j.hasStartModel && r.Round == 1 && r.RoundKind == roundTraining {
-		// without a statistics round, this is the job's first model
+		// A job without a statistics round names its initial model here.
 		j.next, j.model = 1, r.Model
 	}
 	if next := h.nextAttempt(j); r.Round != j.next || r.Attempt != next {
-		return fmt.Errorf("round %d attempt %d of job %s opened, want round %d attempt %d",
+		return fmt.Errorf("round %d attempt %d of job %s opened; expected round %d attempt %d",
 			r.Round, r.Attempt, r.Job, j.next, next)
 	}
 	if err := j.checkRoundKind(r); err != nil {
@@ -191,8 +198,9 @@ func (h *history) open(r *RoundOpened) error {
 	return nil
 }
 
-// checkRoundKind checks the kind of a round and the model it starts from: first statistics, then
-// training from the last round's model, then an evaluation.
+// checkRoundKind checks the kind of a round and the model that it starts from. The statistics round
+// comes first, then training rounds that each start from the previous round's model, then an
+// evaluation round.
 func (j *jobHistory) checkRoundKind(r *RoundOpened) error {
 	var want []uint8
 	switch {
@@ -200,7 +208,7 @@ func (j *jobHistory) checkRoundKind(r *RoundOpened) error {
 		want = []uint8{j.last.RoundKind}
 	case r.Round == j.run.Began:
 		want = []uint8{roundStatistics}
-	case j.candidates != nil: // nothing follows the evaluation
+	case j.candidates != nil: // no round may follow the evaluation
 	case j.trained == 0 && !j.hasStartModel, j.run.Began > 0 && j.trained <= j.run.Began:
 		want = []uint8{roundTraining}
 	default:
@@ -214,65 +222,68 @@ func (j *jobHistory) checkRoundKind(r *RoundOpened) error {
 		from = j.model
 	}
 	if r.Model != from {
-		return fmt.Errorf("it does not start from the model that the round before it made")
+		return fmt.Errorf("the round does not start from the previous round's model")
 	}
 	if r.RoundKind == roundTraining && r.Model == [32]byte{} {
-		return fmt.Errorf("it names no model to start from")
+		return fmt.Errorf("the training round has no model to start from")
 	}
 	var left [32]byte
 	if r.RoundKind == roundTraining {
 		left = j.strategy
 	}
 	if r.Strategy != left {
-		return fmt.Errorf("it does not start from the strategy's state after the last round")
+		return fmt.Errorf("the round does not start from the previous round's strategy state")
 	}
 	if (r.RoundKind == roundEvaluation) != (len(r.Candidates) > 0) {
-		return fmt.Errorf("%d candidates in a round of kind %d", len(r.Candidates), r.RoundKind)
+		return fmt.Errorf("%d candidate models are invalid in a round of kind %d",
+			len(r.Candidates), r.RoundKind)
 	}
 	if len(r.Candidates) > 0 && r.Candidates[0] != j.model {
-		return fmt.Errorf("its first candidate is not the model that training made")
+		return fmt.Errorf("the first candidate is not the model that training produced")
 	}
 	return nil
 }
 
 func (h *history) checkCohort(j *jobHistory, r *RoundOpened) error {
 	if !ascending(r.Cohort, func(name string) string { return name }) {
-		return fmt.Errorf("its cohort is not a sorted set")
+		return fmt.Errorf("the cohort is not sorted or contains duplicates")
 	}
 	for _, n := range r.Cohort {
 		if h.nodes[n] == nil || h.revoked[n] {
-			return fmt.Errorf("its cohort names node %s, which is not enrolled, or revoked", n)
+			return fmt.Errorf("the cohort contains node %s, which is revoked or not enrolled", n)
 		}
 	}
 	if r.MinimumCohort < 1 || r.Goal < r.MinimumCohort || uint64(r.Goal) > uint64(len(r.Cohort)) {
-		return fmt.Errorf("its goal is %d of a cohort of %d, the minimum is %d",
+		return fmt.Errorf("the goal of %d updates, the cohort of %d nodes and the minimum cohort of %d "+
+			"are inconsistent",
 			r.Goal, len(r.Cohort), r.MinimumCohort)
 	}
 	if j.terms == nil && j.last != nil && r.MinimumCohort != j.last.MinimumCohort {
-		return fmt.Errorf("its minimum cohort is %d, that of the round before %d",
+		return fmt.Errorf("the minimum cohort is %d, but was %d in the previous round",
 			r.MinimumCohort, j.last.MinimumCohort)
 	}
 	return nil
 }
 
-// accept counts the updates of a batch.
+// accept checks a batch and counts its updates.
 func (h *history) accept(r *BatchAccepted) error {
 	_, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen)
 	switch {
 	case err != nil:
 		return err
 	case a.batches[r.Batch]:
-		return fmt.Errorf("round %d of job %s accepts one batch twice", r.Round, r.Job)
+		return fmt.Errorf("round %d of job %s accepts the same batch twice", r.Round, r.Job)
 	case len(a.accepted) >= a.goal:
-		return fmt.Errorf("round %d of job %s accepts a batch beyond its goal of %d",
+		return fmt.Errorf("round %d of job %s accepts a batch after reaching its goal of %d updates",
 			r.Round, r.Job, a.goal)
 	case len(r.Accepted) == 0:
 		return fmt.Errorf("round %d of job %s accepts an empty batch", r.Round, r.Job)
 	case h.keys[r.Coordinator] == nil:
-		return fmt.Errorf("round %d of job %s accepts a batch of %s, which is not a coordinator",
+		return fmt.Errorf("round %d of job %s accepts a batch from %s, which is not a coordinator",
 			r.Round, r.Job, r.Coordinator)
 	case !ascending(r.Accepted, func(u Accepted) string { return u.Node }):
-		return fmt.Errorf("round %d of job %s accepts a batch whose nodes are not a sorted set",
+		return fmt.Errorf("round %d of job %s accepts a batch whose nodes are not sorted or contain "+
+			"duplicates",
 			r.Round, r.Job)
 	}
 	a.batches[r.Batch], a.sum = true, r.Sum
@@ -284,21 +295,21 @@ func (h *history) accept(r *BatchAccepted) error {
 	return a.markSurvivors(r)
 }
 
-// count counts one update.
+// count checks one update and adds it to the attempt's totals.
 func (h *history) count(a *attemptHistory, u Accepted) error {
 	switch {
 	case !a.invites(u.Node):
-		return fmt.Errorf("it is not in the cohort")
+		return fmt.Errorf("the node is not in the cohort")
 	case h.revoked[u.Node]:
-		return fmt.Errorf("it was revoked")
+		return fmt.Errorf("the node was revoked")
 	case a.accepted[u.Node]:
-		return fmt.Errorf("it is counted already")
+		return fmt.Errorf("the node was already counted")
 	case h.updates[u.Update]:
-		return fmt.Errorf("its update is counted already")
+		return fmt.Errorf("the node's update was already counted")
 	case u.Weight < 1 || u.Weight > maxWeight:
 		return fmt.Errorf("weight %d is outside [1, %d]", u.Weight, maxWeight)
 	case a.weight+u.Weight > maxTotalWeight:
-		return fmt.Errorf("the round's weight passes %d", int64(maxTotalWeight))
+		return fmt.Errorf("the round's total weight exceeds %d", int64(maxTotalWeight))
 	}
 	a.accepted[u.Node], h.updates[u.Update] = true, true
 	a.count, a.weight = a.count+1, a.weight+u.Weight
@@ -308,7 +319,8 @@ func (h *history) count(a *attemptHistory, u Accepted) error {
 // checkCounts checks the counts in a record against the accepted batches.
 func (a *attemptHistory) checkCounts(r Record, count uint64, weight int64) error {
 	if count != uint64(a.count) || weight != a.weight {
-		return fmt.Errorf("%v of round %d of job %s: it counts %d updates of weight %d, the accepted batches hold %d of %d",
+		return fmt.Errorf("%v of round %d of job %s: the record has %d updates with total weight %d, "+
+			"but the accepted batches have %d with total weight %d",
 			r.Kind(), a.Round, a.Job, count, weight, a.count, a.weight)
 	}
 	return nil
@@ -320,7 +332,8 @@ func (h *history) cut(r *RoundCut) error {
 		return err
 	}
 	if len(a.accepted) < int(a.MinimumCohort) {
-		return fmt.Errorf("round %d of job %s was cut with %d updates, its minimum cohort is %d", a.Round,
+		return fmt.Errorf("round %d of job %s was cut with %d updates, but its minimum cohort is %d",
+			a.Round,
 			a.Job, len(a.accepted), a.MinimumCohort)
 	}
 	a.phase = phaseCut
@@ -336,8 +349,8 @@ func (h *history) charge(r *Charged) error {
 	return cmp.Or(a.checkStep(r, stepConfirmed), a.checkCounts(r, r.Nodes, a.weight))
 }
 
-// close checks the results of a round against its batches. The sum can be checked only if there was
-// a single batch, without masks.
+// close checks the results of a round against its batches. The sum can be checked only for an
+// unmasked round with a single batch.
 func (h *history) close(r *RoundClosed) error {
 	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseCharged)
 	if err != nil {
@@ -347,29 +360,32 @@ func (h *history) close(r *RoundClosed) error {
 		return err
 	}
 	if len(a.batches) == 1 && a.masks == nil && r.Sum != a.sum {
-		return fmt.Errorf("round %d of job %s closed with another sum than that of its only batch",
+		return fmt.Errorf("round %d of job %s closed with a sum that differs from the sum of its "+
+			"only batch",
 			r.Round, r.Job)
 	}
 	if m := a.masks; m != nil && m.inSets && !m.evaluated && r.EvalExamples != 0 {
-		return a.errorf(r, "it has an evaluation of no whole set")
+		return a.errorf(r, "the record contains an evaluation, but no complete fixed set was evaluated")
 	}
 	none := [32]byte{}
 	if (r.Model != none) != (a.RoundKind != roundEvaluation && !j.terms.IsQuery()) ||
 		(r.Statistics != none) != (a.RoundKind == roundStatistics) {
-		return fmt.Errorf("round %d of job %s closed with results that a round of kind %d does not have",
+		return fmt.Errorf("round %d of job %s closed with the wrong results for a round of kind %d",
 			r.Round,
 			r.Job, a.RoundKind)
 	}
 	if r.Strategy != none && a.RoundKind != roundTraining {
-		return fmt.Errorf("round %d of job %s closed with a strategy's state, which a round of kind %d does not have", r.Round, r.Job, a.RoundKind)
+		return fmt.Errorf("round %d of job %s closed with a strategy state, which is not allowed in a "+
+			"round of kind %d", r.Round, r.Job, a.RoundKind)
 	}
 	if r.Shadow != none && a.RoundKind != roundTraining {
-		return fmt.Errorf("round %d of job %s closed with a shadow, which a round of kind %d does not "+
-			"have", r.Round, r.Job, a.RoundKind)
+		return fmt.Errorf("round %d of job %s closed with a shadow model, which is not allowed in a "+
+			"round of kind %d", r.Round, r.Job, a.RoundKind)
 	}
 	if r.EvalCorrect < 0 || r.EvalCorrect > r.EvalExamples || r.EvalLoss < 0 ||
 		a.RoundKind == roundStatistics && r.EvalExamples != 0 {
-		return fmt.Errorf("round %d of job %s closed with %d of %d examples correct and a loss of %d",
+		return fmt.Errorf("round %d of job %s closed with an invalid evaluation: %d of %d examples "+
+			"correct and a loss of %d",
 			r.Round, r.Job, r.EvalCorrect, r.EvalExamples, r.EvalLoss)
 	}
 	if a.RoundKind == roundEvaluation {
@@ -397,9 +413,10 @@ func (h *history) abandon(r *RoundAbandoned) error {
 	return nil
 }
 
-// mayRelease reports whether the model of a round may be released: that of the last training round,
-// or an earlier one that the evaluation also measured. Measurements by coordinators on a public set
-// are not in the records.
+// mayRelease reports whether the model of a round may be released. That is true for the last
+// training round, and for an earlier round whose model the evaluation round also measured. Without
+// an evaluation round, any training round qualifies, because the log does not record the
+// coordinators' measurements on a public validation set.
 func (j *jobHistory) mayRelease(round uint64) bool {
 	model, made := j.roundModels[round]
 	return made && (round == j.trained || j.candidates == nil ||
@@ -407,7 +424,8 @@ func (j *jobHistory) mayRelease(round uint64) bool {
 }
 
 // wasEvaluated reports whether the evaluation round measured exactly these variants of the round's
-// model. If it measured the models of two rounds, the variants of the last one come first.
+// model. If it measured the models of two rounds, the candidates list the variants of the later
+// round first.
 func (j *jobHistory) wasEvaluated(round uint64, variants []Variant) bool {
 	from := 0
 	if round != j.trained {
@@ -423,7 +441,7 @@ func (j *jobHistory) wasEvaluated(round uint64, variants []Variant) bool {
 	return slices.EqualFunc(variants, own, func(v Variant, c [32]byte) bool { return v.Blob == c })
 }
 
-// madeByRound reports whether a training round made the model.
+// madeByRound reports whether a training round produced the model.
 func (j *jobHistory) madeByRound(model [32]byte) bool {
 	for _, m := range j.roundModels {
 		if m == model {
@@ -433,7 +451,7 @@ func (j *jobHistory) madeByRound(model [32]byte) bool {
 	return false
 }
 
-// release checks that a training round made the published model, and that the evaluation round
+// release checks that a training round produced the released model, and that the evaluation round
 // measured its variants.
 func (h *history) release(r *Released) error {
 	defer func() { h.announced = nil }()
@@ -448,21 +466,23 @@ func (h *history) release(r *Released) error {
 	case err != nil:
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	case j.paused || j.stopping:
-		return fmt.Errorf("job %s released while it was paused or stopping", r.Job)
+		return fmt.Errorf("job %s created a release while it was paused or stopping", r.Job)
 	case j.halted:
-		return fmt.Errorf("job %s released after an officer halted it", r.Job)
+		return fmt.Errorf("job %s created a release after an officer halted it", r.Job)
 	case j.released > 0 && j.released == j.trained:
-		return fmt.Errorf("job %s released twice", r.Job)
+		return fmt.Errorf("job %s created two releases without training in between", r.Job)
 	case r.Version != h.nextRelease(r.Model):
-		return fmt.Errorf("release %d of model %s does not follow %d",
+		return fmt.Errorf("release %d of model %s is not the next version after %d",
 			r.Version, r.Model, h.models[r.Model])
 	case !j.mayRelease(r.Round):
-		return fmt.Errorf("release %d of model %s is of round %d of job %s, whose last training round is %d", r.Version, r.Model, r.Round, r.Job, j.trained)
+		return fmt.Errorf("release %d of model %s is from round %d of job %s, but the job's last "+
+			"training round is %d", r.Version, r.Model, r.Round, r.Job, j.trained)
 	case len(r.Variants) == 0 || r.Variants[0].Blob != j.roundModels[r.Round]:
-		return fmt.Errorf("release %d of model %s does not begin with the model that round %d made",
+		return fmt.Errorf("the first variant of release %d of model %s is not the model that round %d "+
+			"produced",
 			r.Version, r.Model, r.Round)
 	case j.candidates != nil && !j.wasEvaluated(r.Round, r.Variants):
-		return fmt.Errorf("release %d of model %s: its variants are not those that were evaluated",
+		return fmt.Errorf("release %d of model %s: the variants differ from those that were evaluated",
 			r.Version, r.Model)
 	}
 	for i, v := range r.Variants {
@@ -470,7 +490,8 @@ func (h *history) release(r *Released) error {
 			return fmt.Errorf("release %d of model %s names variant %s twice", r.Version, r.Model, v.Name)
 		}
 		if v.Published != (v.Reason == "") {
-			return fmt.Errorf("release %d of model %s: variant %s missed its gate and was published, or was withheld for no reason", r.Version, r.Model, v.Name)
+			return fmt.Errorf("release %d of model %s: variant %s was published despite failing its "+
+				"quality gate, or was withheld without a reason", r.Version, r.Model, v.Name)
 		}
 	}
 	j.released = j.trained
@@ -491,17 +512,18 @@ func (h *history) endJob(r *JobEnded) error {
 		}
 	case "stopped":
 		if !j.stopping {
-			return fmt.Errorf("job %s stopped without a request", r.Job)
+			return fmt.Errorf("job %s stopped although no stop was requested", r.Job)
 		}
 	default:
-		return fmt.Errorf("job %s ended as %q, which is neither finished, failed nor stopped",
+		return fmt.Errorf("job %s ended in state %q; expected finished, failed or stopped",
 			r.Job, r.State)
 	}
 	j.ended, j.paused, j.stopping = r.State, false, false
 	return nil
 }
 
-// control checks an operator's action on a job. An action without an effect is not recorded.
+// control checks an action on a job. Actions that have no effect are never recorded, so it rejects
+// them.
 func (h *history) control(r *JobControlled) error {
 	j := h.jobs[r.Job]
 	if j == nil {
@@ -527,15 +549,17 @@ func (h *history) control(r *JobControlled) error {
 		allowed = allowed && !j.halted && !j.unmasked
 		j.addRounds(r.Rounds)
 		j.continueJob(r.Rounds)
-	case "early": // the job ends after its present training round
+	case "early": // early stopping: the job ends after its current training round
 		allowed = allowed && j.ended == "" && j.trained > 0 && j.last.phase == phaseOver &&
 			j.last.RoundKind == roundTraining
-	case "rest": // after a release, or without one if the served model is better or rounds were void
+	// a run ended, with a release or because the served model is better or rounds were void
+	case "rest":
 		evaluable := !j.paused && !j.stopping && (j.trained > 0 || j.hasStartModel)
 		allowed = allowed && j.ended == "" && !j.waiting &&
 			(j.last == nil || j.last.phase == phaseOver) && (evaluable || j.last != nil && j.last.void)
 		j.waiting = true
-	case "again", "onward": // from the served release, or from the job's last model
+	// start a new run from the served release or the job's last model, respectively
+	case "again", "onward":
 		allowed = j.ended == "" && !j.paused && !j.stopping && j.waiting && r.Rounds > 0 &&
 			j.recur(r.Rounds)
 		failed = j.dropFailedRun()
@@ -544,7 +568,7 @@ func (h *history) control(r *JobControlled) error {
 			j.startFromServed()
 		}
 		j.resumedAt, j.unplanned = len(h.before), true
-	case "keep": // only the number of models that coordinators keep changes
+	case "keep": // changes only the number of models that coordinators keep
 	case ActionRegroup:
 		allowed = allowed && j.isOrGetsMasked()
 		j.regroups, j.approved = true, false
@@ -554,28 +578,31 @@ func (h *history) control(r *JobControlled) error {
 		allowed = false
 	}
 	if !allowed {
-		return fmt.Errorf("job %s was told to %q with %d more rounds, which was not possible at that time",
+		return fmt.Errorf("job %s received the action %q with %d added rounds, which was not allowed "+
+			"at that point",
 			r.Job, r.Action, r.Rounds)
 	}
-	// after a run that failed before its first round, the next has the same rounds
+	// If a run failed before its first round, the next run plans the same rounds, so the
+	// specification may be unchanged.
 	changed := r.Spec != j.spec || failed
 	if changed != (r.Rounds > 0 || r.Action == "early") {
-		return fmt.Errorf("job %s was told to %q with %d more rounds; its specification must change exactly if its rounds do", r.Job, r.Action, r.Rounds)
+		return fmt.Errorf("job %s received the action %q with %d added rounds; the specification must "+
+			"change if and only if the number of rounds changes", r.Job, r.Action, r.Rounds)
 	}
 	j.spec = r.Spec
 	return nil
 }
 
-// startFromServed makes the next round start from the newest release. If the last round made
-// another model, the strategy's state is reset.
+// startFromServed makes the next round start from the newest release. It resets the strategy state
+// if the last round produced a different model.
 func (j *jobHistory) startFromServed() {
 	if j.served != [32]byte{} && j.served != j.model {
 		j.model, j.strategy = j.served, [32]byte{}
 	}
 }
 
-// continueJob lets a job continue. With additional rounds the evaluation is over: its number is
-// used, whether or not it measured anything.
+// continueJob lets a job continue. If rounds are added, the evaluation round is finished and its
+// round number is not reused, whether or not it measured anything.
 func (j *jobHistory) continueJob(rounds uint64) {
 	j.ended = ""
 	if rounds > 0 {

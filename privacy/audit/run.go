@@ -8,32 +8,34 @@ import (
 // KindRunPlanned is the kind of RunPlanned.
 const KindRunPlanned Kind = 70
 
-// MostTrials is the number of trials that may follow an ordinary run of a recurring job.
+// MostTrials is the maximum number of trials that may follow an ordinary run of a recurring job.
 const MostTrials = 2
 
-// RunPlanned says how a recurring job trains in the run that has just begun. The strategy starts
-// without state. A run has no such record if it and the run before read all rows and train on.
+// RunPlanned records how a recurring job trains in the run that has just started. The strategy
+// state is reset. The record is omitted if both this run and the previous one read all rows and
+// continue training an existing model.
 type RunPlanned struct {
 	Job string
-	// Its training rounds follow this number. If it is Anew, the statistics round has the number.
-	// 0: they follow the job's last round, and all other fields are zero.
+	// Began is the round number after which the run's training rounds start. If Anew is true, the
+	// statistics round has this number. If Began is 0, training continues after the job's last
+	// round, and all other fields except Job are zero.
 	Began        uint64
 	Train, Judge Window
-	Anew         bool     // it begins with new statistics and a new model
-	Start        [32]byte // the model whose weights the new one has; zero if they are random
-	Trial        bool     // it follows another run without a rest
-	Margin       int64    // by how many tenths of a standard error it must beat the served model
+	Anew         bool     // true if the run starts from scratch, with new statistics and a new model
+	Start        [32]byte // model whose weights initialise the new model; zero for random weights
+	Trial        bool     // true if the run is a trial, which directly follows another run
+	Margin       int64    // required improvement over the served model, in tenths of a standard error
 	Why          string
 }
 
-// Window names each node's newest rows: a share of those that it had at a time, and all that came
-// later. The zero value has all rows.
+// Window selects each node's newest rows: a fraction of the rows that the node had at time At, plus
+// all rows that arrived later. The zero value selects all rows.
 type Window struct {
 	At     int64  // in Unix milliseconds
-	Newest uint32 // the share, in millionths
+	Newest uint32 // the fraction, in millionths
 }
 
-// Kind returns the kind of the record.
+// Kind returns KindRunPlanned.
 func (*RunPlanned) Kind() Kind { return KindRunPlanned }
 
 func (r *RunPlanned) visit(v visitor) {
@@ -50,7 +52,7 @@ func (r *RunPlanned) visit(v visitor) {
 	v.str(&r.Why)
 }
 
-// planRun checks that a plan comes before its run's first round, and uses no number again.
+// planRun checks that a plan precedes the first round of its run and does not reuse a round number.
 func (h *history) planRun(r *RunPlanned) error {
 	j, err := h.idleJob(r.Job)
 	if err != nil {
@@ -62,19 +64,19 @@ func (h *history) planRun(r *RunPlanned) error {
 	}
 	switch {
 	case !j.unplanned:
-		err = errors.New("it does not begin a run")
+		err = errors.New("the plan is not at the start of a run")
 	case r.Began == 0 && *r != RunPlanned{Job: r.Job}:
-		err = errors.New("it does not say where its rounds begin")
+		err = errors.New("the plan has settings but no starting round")
 	case r.Began > 0 && j.last != nil && first <= j.last.Round:
-		err = fmt.Errorf("it uses the number of round %d again", first)
+		err = fmt.Errorf("the plan reuses round number %d", first)
 	case r.Start != [32]byte{} && (!r.Anew || r.Start != j.model):
-		err = errors.New("it takes its weights from another model than the job's")
+		err = errors.New("the plan takes its initial weights from a model other than the job's")
 	case r.Anew && !j.terms.MayRenew() && (j.hasStatistics || j.hasStartModel):
-		err = errors.New("its terms allow no new statistics")
+		err = errors.New("the job's terms do not allow new statistics")
 	case r.Trial && j.trials >= MostTrials:
-		err = fmt.Errorf("more than %d trials follow each other", MostTrials)
+		err = fmt.Errorf("there are more than %d consecutive trials", MostTrials)
 	case j.terms.Protects() && (r.Trial || r.Train != Window{} || r.Judge != Window{}):
-		err = errors.New("a private job has neither trials nor windows of the newest rows")
+		err = errors.New("a private job cannot run trials or restrict a run to the newest rows")
 	}
 	if err != nil {
 		return fmt.Errorf("plan of job %s: %w", r.Job, err)

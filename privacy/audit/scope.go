@@ -7,41 +7,45 @@ import (
 	"time"
 )
 
-// Scope is the part of a job's terms that says what it reads, where, and how often. Jobs from
-// before protocol 3 have none.
+// Scope is the part of a job's terms that specifies which data the job reads, on which nodes, and
+// how often. Jobs from before protocol 3 have no scope.
 type Scope struct {
-	Model       string // name of its releases
+	Model       string // model name of the job's releases
 	Table       string // empty for a job without a schema
 	Columns     []string
-	MoreColumns uint32 // number of further columns, whose names did not fit into the log
+	MoreColumns uint32 // number of additional columns whose names did not fit in the record
 	Label       string
-	Where       []Condition // on the labels of nodes; all must hold
-	Goal        uint32      // updates wanted per round; 0: one from every node
-	// pause after each release, and training rounds after each pause; 0 if the job runs once
+	Where       []Condition // conditions on node labels; all must hold
+	Goal        uint32      // target number of updates per round; 0 means one from every node
+	// EveryMS is the pause after each release, in milliseconds, and EveryRounds is the number of
+	// training rounds after each pause. Both are 0 if the job runs only once.
 	EveryMS, EveryRounds uint64
-	// if trainers do the job: the JSON object of its settings for them, which may have no keys
+	// Trainer holds the settings for external trainers as a JSON object, which may be empty. It is
+	// "" if the job does not use external trainers.
 	Trainer string
-	// whether a masked or private job may gather its statistics again; other jobs always may
+	// Renews is true if a masked or private job may recollect its statistics. Other jobs may always
+	// do so.
 	Renews bool
-	// of a query, in words. A query has one statistics round, and neither model nor label.
+	// Question is a human-readable description of a query, and is empty for other jobs. A query has
+	// one statistics round, and no model or label.
 	Question string
 	Encoders []Encoder
 }
 
-// Encoder is the pretrained model that turns a column's texts into vectors.
+// Encoder identifies the pretrained model that converts the text in a column into vectors.
 type Encoder struct {
 	Column string `json:"column"`
 	Name   string `json:"name"`
-	Digest string `json:"digest"` // blob id of its file, in hex
+	Digest string `json:"digest"` // blob id of the encoder's file, in hex
 }
 
-// Condition holds for nodes whose label has one of the values.
+// Condition selects the nodes whose label Label has one of the listed values.
 type Condition struct {
 	Label  string   `json:"label"`
 	Values []string `json:"values"`
 }
 
-// IsZero reports whether the log does not record the scope.
+// IsZero reports whether the scope is empty, which means that the log does not record it.
 func (s *Scope) IsZero() bool { return reflect.ValueOf(*s).IsZero() }
 
 func (s *Scope) visit(v visitor) {
@@ -58,7 +62,7 @@ func (s *Scope) visit(v visitor) {
 	v.uint(&s.EveryMS)
 	v.uint(&s.EveryRounds)
 	if s.IsZero() {
-		v.fail("an empty scope")
+		v.fail("the optional scope is present but empty")
 	}
 	encodes := len(s.Encoders) > 0
 	if !v.more(s.Trainer != "" || s.Renews || s.Question != "" || encodes) {
@@ -67,21 +71,21 @@ func (s *Scope) visit(v visitor) {
 	v.str(&s.Trainer)
 	if !v.more(s.Renews || s.Question != "" || encodes) {
 		if s.Trainer == "" {
-			v.fail("empty settings")
+			v.fail("the optional trainer settings are present but empty")
 		}
 		return
 	}
 	v.bool(&s.Renews)
 	if !v.more(s.Question != "" || encodes) {
 		if !s.Renews {
-			v.fail("no renewal at the end")
+			v.fail("the optional statistics renewal flag is present but false")
 		}
 		return
 	}
 	v.str(&s.Question)
 	if !v.more(encodes) {
 		if s.Question == "" {
-			v.fail("an empty question")
+			v.fail("the optional query description is present but empty")
 		}
 		return
 	}
@@ -91,19 +95,19 @@ func (s *Scope) visit(v visitor) {
 		v.str(&e.Digest)
 	})
 	if len(s.Encoders) == 0 {
-		v.fail("no encoders at the end")
+		v.fail("the optional list of encoders is present but empty")
 	}
 }
 
-// Limits bound an approval. One without them, as all before protocol 3, has no end and covers
-// rounds that operators add later.
+// Limits restricts an approval. An approval without limits never expires, and also covers rounds
+// that operators add later. Approvals from before protocol 3 have no limits.
 type Limits struct {
 	Set   bool
-	Added uint64 // rounds that operators have added so far; more need a new approval
-	Until int64  // last day in UTC, counted from 1970; 0: no end
+	Added uint64 // rounds that operators had added when approved; adding more requires a new approval
+	Until int64  // last valid UTC day, in days since 1970; 0 means no expiry
 }
 
-// lastDay is 9999-12-31.
+// lastDay is 9999-12-31, in days since 1970.
 const lastDay = 2_932_896
 
 func (l *Limits) visit(v visitor) {
@@ -111,14 +115,15 @@ func (l *Limits) visit(v visitor) {
 	v.uint(&l.Added)
 	v.int(&l.Until)
 	if *l == (Limits{}) {
-		v.fail("empty limits")
+		v.fail("the optional approval limits are present but empty")
 	}
 }
 
-// Ended reports whether a day, counted from 1970, is past the approval's end.
+// Ended reports whether the approval has expired on the given day, in days since 1970.
 func (l Limits) Ended(day int64) bool { return l.Until != 0 && day > l.Until }
 
-// LastDay returns Until as a date, such as 2026-12-31. It is empty without an end.
+// LastDay returns Until as a date, such as 2026-12-31. It returns "" if the approval does not
+// expire.
 func (l Limits) LastDay() string {
 	if l.Until == 0 {
 		return ""
@@ -126,29 +131,32 @@ func (l Limits) LastDay() string {
 	return time.UnixMilli(l.Until * dayMS).UTC().Format(time.DateOnly)
 }
 
-// CheckLimits refuses malformed limits, and those of an officer who has not seen all the rounds
-// that were added to the job.
+// CheckLimits rejects malformed limits, and limits whose number of added rounds differs from added.
+// A difference means that the officer has not seen all the rounds that were added to the job.
 func (r *Decision) CheckLimits(added uint64) error {
 	switch l := r.Limits; {
 	case l == Limits{}:
 		return nil
 	case !l.Set || r.Action != DecideApprove || l.Until < 0 || l.Until > lastDay:
-		return errors.New("only an approval has limits, and it ends before the year 10000")
+		return errors.New("only an approval can have limits, and its expiry date must be before the " +
+			"year 10000")
 	case l.Added != added:
-		return fmt.Errorf("it approves %d added rounds, and the job has %d; approve it again",
+		return fmt.Errorf("the approval covers %d added rounds, but the job has %d; approve the "+
+			"job again",
 			l.Added, added)
 	}
 	return nil
 }
 
-// addRounds notes that an operator added rounds. That ends an approval with limits.
+// addRounds records that an operator added n rounds. Adding rounds invalidates an approval that has
+// limits.
 func (j *jobHistory) addRounds(n uint64) {
 	j.added += n
 	j.approved = j.approved && (n == 0 || !j.limits.Set)
 }
 
-// checkScope holds a round against what the job's terms say about rounds and nodes. Evaluations
-// take up numbers too, so only training rounds are counted.
+// checkScope checks a round against the goal and the number of rounds in the job's terms. It counts
+// training rounds instead of comparing round numbers, because evaluation rounds also use numbers.
 func (j *jobHistory) checkScope(r *RoundOpened) error {
 	if j.terms == nil || j.terms.Scope.IsZero() {
 		return nil
@@ -156,14 +164,15 @@ func (j *jobHistory) checkScope(r *RoundOpened) error {
 	limit := j.submitted + j.added + j.recurred
 	switch goal := j.terms.Scope.Goal; {
 	case goal > 0 && r.Goal > goal:
-		return errors.New("its goal is above that of the job's terms")
+		return errors.New("the round's goal exceeds the goal in the job's terms")
 	case r.RoundKind == roundTraining && j.trainings >= limit:
-		return fmt.Errorf("the job's terms allow %d training rounds", limit)
+		return fmt.Errorf("the job's terms allow only %d training rounds", limit)
 	}
 	return nil
 }
 
-// recur checks that the job's terms let it train again, for so many rounds.
+// recur records a new run with the given number of rounds, and reports whether the job's terms
+// allow it.
 func (j *jobHistory) recur(rounds uint64) bool {
 	j.recurred += rounds
 	return j.terms == nil || j.terms.Scope.IsZero() || rounds == j.terms.Scope.EveryRounds

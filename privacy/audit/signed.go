@@ -6,14 +6,14 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Domains of signatures over the encodings in this package.
+// Domain separation strings for signatures over the encodings in this package.
 const (
 	DomainHead    = "choir/head/v1"
 	DomainReceipt = "choir/receipt/v1"
 	DomainRefusal = "choir/refusal/v1"
 )
 
-// Head is the log's size and root, with coordinators' signatures over both.
+// Head is a log head: the log's size and Merkle root, signed by coordinators.
 type Head struct {
 	Cluster    string
 	Size       uint64
@@ -27,7 +27,7 @@ type Signature struct {
 	Signature []byte
 }
 
-// Message returns the signed bytes.
+// Message returns the bytes that coordinators sign.
 func (h Head) Message() []byte {
 	var w canon.Writer
 	w.String(h.Cluster)
@@ -49,15 +49,15 @@ func (h *Head) visit(v visitor) {
 // Encode returns the head's canonical encoding.
 func (h Head) Encode() []byte { return encode(&h) }
 
-// DecodeHead reads what Encode wrote.
+// DecodeHead decodes the output of Head.Encode.
 func DecodeHead(b []byte) (Head, error) {
 	var h Head
 	err := decode("head", b, &h)
 	return h, err
 }
 
-// Receipt is a coordinator's signed statement that an update counts. Index is the raft index of its
-// acceptance.
+// Receipt is a coordinator's signed statement that an update was counted. Index is the Raft log
+// index at which the update was accepted.
 type Receipt struct {
 	Cluster string
 	Job     string
@@ -81,15 +81,15 @@ func (r *Receipt) visit(v visitor) {
 // Encode returns the receipt's canonical encoding, which is signed.
 func (r Receipt) Encode() []byte { return encode(&r) }
 
-// DecodeReceipt reads what Encode wrote.
+// DecodeReceipt decodes the output of Receipt.Encode.
 func DecodeReceipt(b []byte) (Receipt, error) {
 	var r Receipt
 	err := decode("receipt", b, &r)
 	return r, err
 }
 
-// Refusal is a coordinator's signed statement that an update does not count and never will. Index
-// is the raft index since when this holds.
+// Refusal is a coordinator's signed statement that an update was not counted and never will be.
+// Index is the Raft log index from which this is true.
 type Refusal struct {
 	Cluster string
 	Job     string
@@ -113,7 +113,7 @@ func (r *Refusal) visit(v visitor) {
 // Encode returns the refusal's canonical encoding, which is signed.
 func (r Refusal) Encode() []byte { return encode(&r) }
 
-// DecodeRefusal reads what Encode wrote.
+// DecodeRefusal decodes the output of Refusal.Encode.
 func DecodeRefusal(b []byte) (Refusal, error) {
 	var r Refusal
 	err := decode("refusal", b, &r)
@@ -132,7 +132,7 @@ func encode(x visitable) []byte {
 func decode(what string, b []byte, x visitable) error {
 	r := canon.NewReader(b)
 	if v := r.Uint(); r.Err() == nil && v != recordVersion {
-		return fmt.Errorf("decode %s: version %d is not known", what, v)
+		return fmt.Errorf("decode %s: unknown version %d", what, v)
 	}
 	x.visit(&reader{r})
 	if err := r.Close(); err != nil {

@@ -9,17 +9,17 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Spending is the epsilon that the rows of one node have spent in all private jobs. Each figure
-// takes its best order, so it is a guarantee only if the jobs did not depend on earlier results;
-// otherwise the cap is.
+// Spending is the epsilon that one node's rows have spent over all private jobs. Each value is
+// computed at the Rényi order that minimises it, so it is a guarantee only if the jobs were not
+// chosen based on earlier results. Otherwise, the guarantee is the cap.
 type Spending struct {
 	Node    string
-	Epsilon float64     // of the period that has spent most
-	Base    float64     // of all days outside Periods, also of future ones
-	Periods []dp.Period // days that jobs with a window have read, ascending; nodes may share it
+	Epsilon float64     // highest epsilon of any period
+	Base    float64     // epsilon of all days outside Periods, including future days
+	Periods []dp.Period // days read by jobs with a window, ascending; nodes may share this slice
 }
 
-// Spending returns the spending of some nodes, at a delta.
+// Spending returns the spending of each of the nodes, with epsilon computed at the given delta.
 func (l Ledger) Spending(nodes []string, delta float64) []Spending {
 	all, known := make([]Spending, len(nodes)), map[*total]Spending{}
 	for i, node := range nodes {
@@ -30,7 +30,7 @@ func (l Ledger) Spending(nodes []string, delta float64) []Spending {
 			s.Epsilon = s.Base
 			for k := range s.Periods {
 				p := &s.Periods[k]
-				p.Epsilon = min(p.Epsilon, math.MaxFloat32) // JSON has no infinity
+				p.Epsilon = min(p.Epsilon, math.MaxFloat32) // JSON cannot represent infinity
 				s.Epsilon = max(s.Epsilon, p.Epsilon)
 			}
 			known[t] = s
@@ -41,7 +41,7 @@ func (l Ledger) Spending(nodes []string, delta float64) []Spending {
 	return all
 }
 
-// spending adds what the nodes have spent.
+// spending adds each node's spent privacy budget to the report.
 func (r *Report) spending(h *history) {
 	r.Delta = mechanism.TotalsDelta(h.capDelta)
 	r.Spending = h.ledger.Spending(slices.Sorted(maps.Keys(h.ledger.totals)), r.Delta)

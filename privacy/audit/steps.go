@@ -8,16 +8,16 @@ import (
 	"choir.example/internal/encoding/intcodec"
 )
 
-// RoundSteps follows the opening of a training round whose updates are rounded by the adaptive
-// codec. A round with the codec's first steps has no such record.
+// RoundSteps records the quantisation step sizes of a training round that uses the adaptive codec.
+// It follows the RoundOpened record, and is omitted if the round uses the codec's initial steps.
 type RoundSteps struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
-	Steps   []int64 // of each vector of an update: the grid's step is 2^(step/4)
+	Steps   []int64 // one per vector of an update; the grid spacing is 2^(step/4)
 }
 
-// Kind returns the kind of the record.
+// Kind returns KindRoundSteps.
 func (*RoundSteps) Kind() Kind { return KindRoundSteps }
 
 func (r *RoundSteps) visit(v visitor) {
@@ -25,8 +25,9 @@ func (r *RoundSteps) visit(v visitor) {
 	list(v, &r.Steps, v.int)
 }
 
-// setSteps checks that the steps precede the round's updates, and lie near those before. Under
-// masks a round without steps may lie in between, so only their bounds are checked.
+// setSteps checks that the quantisation steps precede the round's updates and are close to the
+// previous steps. In a masked job, the previous round may have recorded no steps, so only their
+// bounds are checked.
 func (h *history) setSteps(r *RoundSteps) error {
 	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen)
 	if err != nil {
@@ -41,9 +42,9 @@ func (h *history) setSteps(r *RoundSteps) error {
 	}
 	switch err = intcodec.CheckStep(j.steps, next); {
 	case a.RoundKind != roundTraining || a.stepped || len(a.batches) > 0 || len(next) == 0:
-		err = errors.New("steps come once, when a training round opens")
+		err = errors.New("quantisation steps must be recorded once, when a training round opens")
 	case j.steps != nil && j.stepped == r.Round && !slices.Equal(j.steps, next):
-		err = errors.New("its attempts have different steps")
+		err = errors.New("attempts at the same round have different quantisation steps")
 	}
 	if err != nil {
 		return fmt.Errorf("round %d of job %s: %w", r.Round, r.Job, err)

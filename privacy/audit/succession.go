@@ -12,23 +12,28 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Succeeded says that a node has restored the rows of another, and so takes over its account.
+// Succeeded records that a node has restored another node's rows, and therefore takes over the
+// privacy budget that the other node has spent.
 type Succeeded struct {
 	Succession
-	// With BasisFinal: when From retired, the SHA-256 of its final ledger, and its signature.
+	// The following fields are set only with BasisFinal: the time at which From retired, the
+	// SHA-256 of its final ledger, and its signature.
 	TimeMS    int64
 	Ledger    [32]byte
 	Signature []byte
 }
 
-// A Succession leads from the node that had some rows to the one that has restored them.
+// Succession records that Node has restored the rows of the node From. Basis is one of the Basis
+// constants.
 type Succession struct{ Node, From, Basis string }
 
-// Bases of a succession: why the old node spends no more.
+// Values of Succession.Basis. Each is a reason why the successor's account can be trusted to
+// include everything that the old node has spent.
 const (
-	BasisFinal   = "final"   // it has signed its final ledger; the record revokes it
-	BasisLog     = "log"     // it was revoked, and the owner trusts the log
-	BasisUnspent = "unspent" // it has paid nothing; it stays a member, and nothing is inherited
+	BasisFinal = "final" // the old node signed its final ledger; the record revokes that node
+	BasisLog   = "log"   // the old node was revoked, and the node owner trusts the log
+	// the old node spent nothing; it remains a member, and nothing is inherited
+	BasisUnspent = "unspent"
 )
 
 const domainFinal = "choir/final-ledger/v1"
@@ -36,7 +41,7 @@ const domainFinal = "choir/final-ledger/v1"
 // KindSucceeded is the kind of Succeeded.
 const KindSucceeded Kind = 56
 
-// Kind returns the kind of the record.
+// Kind returns KindSucceeded.
 func (*Succeeded) Kind() Kind { return KindSucceeded }
 
 func (r *Succeeded) visit(v visitor) {
@@ -48,17 +53,18 @@ func (r *Succeeded) visit(v visitor) {
 	v.bytes(&r.Signature)
 }
 
-// String says what happened, for people.
+// String returns a human-readable description of the succession.
 func (s Succession) String() string {
 	switch s.Basis {
 	case BasisFinal:
-		return fmt.Sprintf("node %s succeeded %s by its signed final ledger, and inherited its "+
-			"spending; %[2]s is retired", s.Node, s.From)
+		return fmt.Sprintf("node %s took over from %s using that node's signed final ledger, and "+
+			"inherited its spent privacy budget; %[2]s is retired", s.Node, s.From)
 	case BasisLog:
-		return fmt.Sprintf("node %s succeeded %s without a final ledger, and inherited the spending "+
-			"that this log shows", s.Node, s.From)
+		return fmt.Sprintf("node %s took over from %s without a final ledger, and inherited the spent "+
+			"privacy budget that this log shows", s.Node, s.From)
 	}
-	return fmt.Sprintf("node %s restored the rows of %s, which had spent nothing", s.Node, s.From)
+	return fmt.Sprintf("node %s restored the rows of %s, which had spent no privacy budget",
+		s.Node, s.From)
 }
 
 func (r *Succeeded) message(cluster string) []byte {
@@ -71,19 +77,20 @@ func (r *Succeeded) message(cluster string) []byte {
 	return w.Buf
 }
 
-// Sign signs a final ledger with the old node's key. The signature names the successor, and a name
-// enrols only one key ever, so no second machine can use it.
+// Sign signs the final ledger with the old node's key. The signature covers the successor's name,
+// and a name can only ever be enrolled with one key, so no other machine can use the signature.
 func (r *Succeeded) Sign(cluster string, key ed25519.PrivateKey) {
 	r.Signature = seal.Sign(key, domainFinal, r.message(cluster))
 }
 
-// SignedBy reports whether the key has signed the final ledger in that federation.
+// SignedBy reports whether the final ledger was signed with key for the named federation.
 func (r *Succeeded) SignedBy(cluster string, key []byte) bool {
 	return seal.Verify(key, domainFinal, r.message(cluster), r.Signature)
 }
 
-// Check has the rule of coordinators and verifier alike: no other node that had these rows can
-// still spend. member returns a node's key, nil if it never enrolled.
+// Check verifies that no other node that has held these rows can still spend privacy budget. Both
+// the coordinators and the verifier use it. member returns a node's key, which is nil if the node
+// never enrolled, and whether the node is revoked.
 func (r *Succeeded) Check(
 	cluster string, l Ledger, member func(node string) (key []byte, revoked bool),
 ) error {
@@ -91,21 +98,23 @@ func (r *Succeeded) Check(
 	successor, gone := member(r.Node)
 	switch {
 	case key == nil || successor == nil || gone || r.Node == r.From:
-		return errors.New("they are not two nodes of this federation, or the successor is revoked")
+		return errors.New("the old node and the successor must be two different nodes of this " +
+			"federation, and the successor must not be revoked")
 	case r.Basis == BasisFinal && !r.SignedBy(cluster, key):
-		return fmt.Errorf("the final ledger is not one that %s signed for %s", r.From, r.Node)
+		return fmt.Errorf("the final ledger was not signed by %s for the successor %s", r.From, r.Node)
 	case r.Basis != BasisFinal && (r.Basis != BasisLog && r.Basis != BasisUnspent ||
 		r.TimeMS != 0 || r.Ledger != [32]byte{} || len(r.Signature) > 0):
-		return errors.New("its basis is not known, or has a final ledger that it does not need")
+		return errors.New("the succession has an unknown basis, or a final ledger that its basis " +
+			"does not use")
 	}
 	for _, node := range l.Holders(r.Succession) {
 		_, revoked := member(node)
 		switch {
 		case r.Basis == BasisUnspent && l.HasPaid(node):
-			return fmt.Errorf("the log shows that node %s has paid for private jobs", node)
+			return fmt.Errorf("the log shows that node %s has spent privacy budget", node)
 		case r.Basis != BasisUnspent && !revoked && (r.Basis == BasisLog || node != r.From):
-			return fmt.Errorf("node %s has these rows too and may still spend; an operator retires it "+
-				"with choir cluster revoke %[1]s", node)
+			return fmt.Errorf("node %s also holds these rows and can still spend privacy budget; ask an "+
+				"operator to run choir cluster revoke %[1]s", node)
 		}
 	}
 	return nil
@@ -119,10 +128,10 @@ func (h *history) succeed(r *Succeeded) error {
 		return h.nodes[node].Key, h.revoked[node]
 	})
 	if err == nil && slices.Contains(h.ledger.Successions, r.Succession) {
-		err = errors.New("it has done so before")
+		err = errors.New("this succession is already recorded")
 	}
 	if err != nil {
-		return fmt.Errorf("node %s succeeded %s: %w", r.Node, r.From, err)
+		return fmt.Errorf("succession of node %s from %s: %w", r.Node, r.From, err)
 	}
 	h.orders = h.orders.Inherited(r.Succession)
 	if r.Basis == BasisFinal {
@@ -131,12 +140,13 @@ func (h *history) succeed(r *Succeeded) error {
 	return nil
 }
 
-// HasPaid reports whether a node has paid or inherited anything.
+// HasPaid reports whether a node has been charged by any private job, directly or through a
+// succession.
 func (l Ledger) HasPaid(node string) bool { return l.total(node).jobs > 0 }
 
-// Holders returns the other nodes that have had the rows of a succession: the old node, and those
-// linked to it by earlier successions. A copy of unspent rows links only from the original to the
-// copy, and does not hinder a node that retires by its own signature.
+// Holders returns the nodes other than the successor that have held the rows of a succession: the
+// old node, and the nodes linked to it by earlier successions. An earlier BasisUnspent succession
+// is followed only from the original to the copy, and is ignored if of has BasisFinal.
 func (l Ledger) Holders(of Succession) []string {
 	nodes := []string{of.From}
 	add := func(node string) {
@@ -156,8 +166,8 @@ func (l Ledger) Holders(of Succession) []string {
 	return slices.DeleteFunc(nodes, func(node string) bool { return node == of.Node })
 }
 
-// inherit gives a successor, in each job and on each day, the most that any holder of its rows has
-// paid. It changes nothing that the ledger shares with its copies.
+// inherit raises a successor's spent budget, for each job and day, to the maximum that any holder
+// of its rows has spent. It does not modify data that the ledger shares with its copies.
 func (l *Ledger) inherit(s Succession) {
 	holders := l.Holders(s)
 	l.Successions = append(slices.Clip(l.Successions), s)
@@ -180,8 +190,8 @@ func (l *Ledger) inherit(s Succession) {
 	}
 }
 
-// inherited returns the account after a succession. The successor lacks the old node's last update,
-// so a further attempt at that round is not free.
+// inherited returns a copy of the account with a succession applied. The successor does not have
+// the old node's last update, so another attempt at that round is charged.
 func (a Account) inherited(successor, from string) *Account {
 	a.Paid, a.Days = maps.Clone(a.Paid), maps.Clone(a.Days)
 	paid := a.Paid[successor]
@@ -198,8 +208,8 @@ func (a Account) inherited(successor, from string) *Account {
 	return &a
 }
 
-// MostOf returns, by period, the most that any of some nodes has paid, and the sorted names of the
-// jobs without a window that they have entered.
+// MostOf returns the maximum that any of the nodes has spent, by period. It also returns the sorted
+// names of the jobs without a window that have charged any of these nodes.
 func (l Ledger) MostOf(nodes []string) (highest dp.Account, entered []string) {
 	for _, node := range nodes {
 		highest = highest.Max(l.Of(node))

@@ -14,29 +14,32 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Unprotected is JobTerms.Privacy of a job without differential privacy.
+// Unprotected is the value of JobTerms.Privacy for a job without differential privacy.
 const Unprotected = mechanism.None
 
-// UncoveredStart is what people must know about a private job with a StartModel.
+// UncoveredStart is the warning to show for a private job with a StartModel, whose initial model is
+// not covered by the job's privacy guarantee.
 const UncoveredStart = mechanism.WarmStartCaveat
 
-// JobTerms says why a job runs, what it protects and what that costs. It is what an officer
-// approves, and only a JobUpdated replaces it. Jobs from before protocol 2 have none, and no
-// protection.
+// JobTerms records a job's purpose, its privacy protection and its privacy cost. An officer
+// approves these terms, and only a JobUpdated record can replace them. Jobs from before protocol 2
+// have no terms and no privacy protection.
 type JobTerms struct {
 	Job           string
-	Spec          [32]byte // as submitted
+	Spec          [32]byte // digest of the specification as submitted
 	Purpose       string
 	By            string // operator who submitted the job
-	Rounds        uint64 // as submitted
+	Rounds        uint64 // number of training rounds as submitted
 	MinimumCohort uint32
 	Privacy       string // JSON of fedavg.Privacy, or Unprotected
-	// each a dp.Price, or empty without protection: what a node pays once, what it pays for each
-	// training round, and the most that it may pay in this job; see dp.Charges
+	// EntryPrice is the one-time cost to a node, RoundPrice is the cost of each training round, and
+	// Budget is the maximum that a node may spend in this job. Each is a dp.Price, or empty for a
+	// non-private job. See dp.Charges.
 	EntryPrice, RoundPrice, Budget []int64
-	Masks                          Masks // zero if the job's updates are plain
-	// with masks: whether the job's groups are fixed, and whether the sum of a training round would
-	// repeat in the next one, so that no round may be void
+	Masks                          Masks // zero without secure aggregation
+	// FixedGroups and Repeats apply only to masked jobs. FixedGroups is true if the job's groups
+	// never change. Repeats is true if the next round would repeat the sum of a void training
+	// round, so no round may be void.
 	FixedGroups, Repeats bool
 
 	Scope Scope
@@ -64,15 +67,15 @@ func (r *JobTerms) visit(v visitor) {
 	}
 	plain := r.Masks == Masks{} && !r.FixedGroups && !r.Repeats && !r.Scope.IsZero()
 	if r.Masks.HideAmong == 0 && !plain {
-		v.fail("masks that hide among nobody")
+		v.fail("the secure aggregation settings have a hide_among of 0")
 	}
 }
 
-// Masks are the thresholds of secure aggregation, which a job has or a policy demands. The zero
-// value stands for plain updates.
+// Masks holds the secure aggregation thresholds that a job uses or a policy requires. The zero
+// value means unmasked updates.
 type Masks struct {
-	HideAmong uint32 // least number of honest nodes in a sum
-	Colluders uint32 // number of nodes in a group that may help lying coordinators
+	HideAmong uint32 // minimum number of honest nodes in a sum
+	Colluders uint32 // number of nodes in a group that may collude with malicious coordinators
 }
 
 func (m *Masks) visit(v visitor) {
@@ -80,24 +83,24 @@ func (m *Masks) visit(v visitor) {
 	v.uint32(&m.Colluders)
 }
 
-// Meets reports whether the thresholds are at least those that are demanded.
+// Meets reports whether both thresholds are at least as high as those in minimum.
 func (m Masks) Meets(minimum Masks) bool {
 	return m.HideAmong >= minimum.HideAmong && m.Colluders >= minimum.Colluders
 }
 
-// String describes the updates for people.
+// String returns a human-readable description of how updates are protected.
 func (m Masks) String() string {
 	if m == (Masks{}) {
-		return "plain updates"
+		return "unmasked updates"
 	}
 	return fmt.Sprintf("masked updates (hide_among %d, colluders %d)", m.HideAmong, m.Colluders)
 }
 
-// Check refuses thresholds that no group can meet, and those of plain updates.
+// Check rejects thresholds that no group can meet. It also rejects the zero value.
 func (m Masks) Check() error {
 	if m.HideAmong < 2 || uint64(m.HideAmong)+uint64(m.Colluders) > mechanism.MaxGroup {
-		return fmt.Errorf("hide_among is %d and colluders %d; want hide_among of at least 2, "+
-			"and together at most %d, the size of the largest group",
+		return fmt.Errorf("hide_among is %d and colluders is %d; hide_among must be at least 2, and "+
+			"their sum must be at most %d, the maximum group size",
 			m.HideAmong, m.Colluders, mechanism.MaxGroup)
 	}
 	return nil
@@ -111,19 +114,19 @@ func (r *JobTerms) Masking() (m Masks, masked bool) {
 	return r.Masks, r.Masks != Masks{}
 }
 
-// MayRenew reports whether the job may gather its statistics again. r may be nil.
+// MayRenew reports whether the job may recollect its statistics. r may be nil.
 func (r *JobTerms) MayRenew() bool {
 	_, masked := r.Masking()
 	return !masked && !r.Protects() || r.Scope.Renews
 }
 
-// IsQuery reports whether the job asks a question, and trains nothing. r may be nil.
+// IsQuery reports whether the job is a query, which trains no model. r may be nil.
 func (r *JobTerms) IsQuery() bool { return r != nil && r.Scope.Question != "" }
 
-// Protects reports whether the job is private. r may be nil.
+// Protects reports whether the job uses differential privacy. r may be nil.
 func (r *JobTerms) Protects() bool { return r != nil && r.Privacy != Unprotected }
 
-// Digest names the terms in a Decision. It is zero for nil.
+// Digest returns the SHA-256 that identifies the terms in a Decision. It returns zero if r is nil.
 func (r *JobTerms) Digest() [32]byte {
 	if r == nil {
 		return [32]byte{}
@@ -131,7 +134,8 @@ func (r *JobTerms) Digest() [32]byte {
 	return sha256.Sum256(Encode(r))
 }
 
-// Mechanism returns the job's privacy settings, zero if it has no protection.
+// Mechanism returns the job's differential privacy settings, or the zero value for a non-private
+// job.
 func (r *JobTerms) Mechanism() (p mechanism.Privacy, err error) {
 	if r.Protects() {
 		err = json.Unmarshal([]byte(r.Privacy), &p)
@@ -139,7 +143,7 @@ func (r *JobTerms) Mechanism() (p mechanism.Privacy, err error) {
 	return p, err
 }
 
-// String describes the terms for people. r may be nil.
+// String returns a human-readable description of the terms. r may be nil.
 func (r *JobTerms) String() string {
 	if r == nil {
 		return "no purpose stated, no differential privacy"
@@ -148,7 +152,7 @@ func (r *JobTerms) String() string {
 	if r.Purpose != "" {
 		purpose = fmt.Sprintf("purpose %q", r.Purpose)
 	}
-	p, _ := r.Mechanism() // the log refuses settings that cannot be read
+	p, _ := r.Mechanism() // terms with unparsable settings never enter the log
 	promise := mechanism.Of(p).Guarantee(p)
 	if mechanism.SharesNoise(p) {
 		_, _, budget := dp.Charges(p)
@@ -161,10 +165,12 @@ func (r *JobTerms) String() string {
 	return text
 }
 
-// Unit says what a private job hides. p is a fedavg.Privacy.
+// Unit describes the privacy unit of a private job, that is, what its epsilon protects. p is a
+// fedavg.Privacy.
 func Unit(p mechanism.Privacy) string { return mechanism.Unit(p) }
 
-// Check checks the thresholds of masks, and what integers can tell about the prices.
+// Check validates the secure aggregation thresholds, and makes those checks of the privacy costs
+// that need only integer arithmetic.
 func (r *JobTerms) Check() error {
 	if m, masked := r.Masking(); masked && m.Check() != nil {
 		return m.Check()
@@ -175,25 +181,28 @@ func (r *JobTerms) Check() error {
 	}
 	switch {
 	case len(r.EntryPrice) != want || len(r.RoundPrice) != want || len(r.Budget) != want:
-		return fmt.Errorf("want prices and a budget of %d orders", want)
+		return fmt.Errorf("the privacy costs and the budget must each have values for %d Rényi orders",
+			want)
 	case want == 0:
 		return nil
 	case slices.Min(r.EntryPrice) < 0 || slices.Min(r.RoundPrice) < 1:
-		return errors.New("a price is negative, or a round is free")
+		return errors.New("a privacy cost is negative, or the cost of a round is zero")
 	case !dp.Price(r.EntryPrice).Within(dp.Price(r.Budget)):
-		return errors.New("its statistics alone cost more than its epsilon")
+		return errors.New("the statistics round alone costs more than the job's epsilon")
 	}
 	return nil
 }
 
-// checkPrices computes the prices again. That takes floats, so replicas cannot do it.
+// checkPrices recomputes the privacy costs and compares them with the recorded ones. Only the
+// verifier calls it: it uses floating point, which is not deterministic enough for the replicated
+// state.
 func (r *JobTerms) checkPrices() error {
 	if err := r.Check(); err != nil || !r.Protects() {
 		return err
 	}
 	p, err := r.Mechanism()
 	if err != nil || !p.Protects() {
-		return errors.New("it has prices and no mechanism")
+		return errors.New("the terms have privacy costs but no valid privacy mechanism")
 	}
 	if err := mechanism.Check(p); err != nil {
 		return err
@@ -202,28 +211,31 @@ func (r *JobTerms) checkPrices() error {
 	switch {
 	case exceeds(entry, dp.Price(r.EntryPrice), 2),
 		exceeds(round, dp.Price(r.RoundPrice), int64(p.Steps+min(p.Window, 1))):
-		return errors.New("its prices are below what its mechanism costs")
+		return errors.New("the recorded privacy costs are lower than the mechanism's actual costs")
 	case mechanism.SharesNoise(p) && int(r.Masks.HideAmong) < mechanism.MasksOf(p).HideAmong:
-		return errors.New("its shared noise is planned for other masks than it has")
+		return errors.New("the shared noise assumes a higher hide_among than the job has")
 	case r.exceedsEpsilon(p):
-		return errors.New("its budget is above its epsilon")
+		return errors.New("the recorded budget is higher than the job's epsilon allows")
 	}
 	return nil
 }
 
 // exceedsEpsilon reports whether the budget lets a node spend more than the job's epsilon. With
-// shared noise the budget is in the higher prices, so the rounds that it allows decide.
+// shared noise, the budget is expressed in the higher costs that assume no honest peers. In that
+// case it checks the cost, with honest peers, of the number of rounds that the budget allows.
 func (r *JobTerms) exceedsEpsilon(p mechanism.Privacy) bool {
 	a := newAccount(r)
 	if !a.Shared {
 		return exceeds(dp.Price(r.Budget), dp.Budget(p.Epsilon, p.Delta), 1)
 	}
 	a.Entry, a.Round = dp.Prices(p)
-	return !a.Cost(a.Most).Within(dp.Budget(p.Epsilon*(1+1e-6), p.Delta)) // processors round
+	// allow for floating-point rounding
+	return !a.Cost(a.Most).Within(dp.Budget(p.Epsilon*(1+1e-6), p.Delta))
 }
 
-// exceeds reports whether a is above b at some order. Processors round floats differently, so it
-// forgives a billionth, and one unit for each time that a was rounded.
+// exceeds reports whether a is greater than b at any Rényi order. Floating-point rounding differs
+// between processors, so it tolerates a relative error of one billionth, plus one unit for each
+// time that a was rounded.
 func exceeds(a, b dp.Price, roundings int64) bool {
 	for i := range a {
 		if a[i] > 0 && a[i]-a[i]>>30-roundings > max(b[i], 0) {
@@ -236,7 +248,8 @@ func exceeds(a, b dp.Price, roundings int64) bool {
 func (h *history) setTerms(r *JobTerms) error {
 	j := h.jobs[r.Job]
 	if j == nil || j.terms != nil || j.last != nil || j.approved || j.spec != r.Spec {
-		return fmt.Errorf("terms of job %q do not follow its submission", r.Job)
+		return fmt.Errorf("the terms of job %q do not directly follow its submission, or do not match it",
+			r.Job)
 	}
 	if err := r.checkPrices(); err != nil {
 		return fmt.Errorf("terms of job %s: %w", r.Job, err)
@@ -250,39 +263,42 @@ func (h *history) checkRoundAllowed(j *jobHistory, r *RoundOpened) error {
 	if err := cmp.Or(h.checkJobAllowed(r.Job), j.checkScope(r), h.checkExempt(j, r)); err != nil {
 		return err
 	}
-	p, _ := j.terms.Mechanism() // setTerms has read it
+	p, _ := j.terms.Mechanism() // cannot fail: setTerms has already parsed the settings
 	evaluation := capability.Setting("round", r.RoundKind == roundEvaluation, capability.Evaluations)
 	masks, _ := j.terms.Masking()
 	switch {
 	case j.update != nil && j.update.binds:
-		return errors.New("an approved update narrows the job's terms, and has not taken effect")
+		return errors.New("an approved update restricts the job's terms and has not taken effect yet")
 	case !masks.Meets(h.masks):
-		return fmt.Errorf("it has %v, and an officer requires %v", masks, h.masks)
+		return fmt.Errorf("the job has %v, but an officer requires %v", masks, h.masks)
 	case j.terms.IsQuery() && (len(h.ledger.Cap) > 0 || h.masks != Masks{}):
-		return errors.New("it is an exact query, and an officer has set a cap or requires masks")
+		return errors.New("exact queries are not allowed while an officer caps epsilon or requires " +
+			"secure aggregation")
 	case j.terms.IsQuery() && (r.Round != 0 || r.RoundKind != roundStatistics):
 		return errors.New("a query has only one round")
 	case j.terms != nil && r.MinimumCohort != j.terms.MinimumCohort:
-		return errors.New("its minimum cohort is not that of the job's terms")
+		return errors.New("the round's minimum cohort differs from the job's terms")
 	case capability.Check(mechanism.Of(p).Part, evaluation) != nil:
-		return errors.New("nodes of a private job evaluate nothing")
+		return errors.New("a private job cannot have an evaluation round")
 	case len(h.uncharged) > 0:
-		return errors.New("rounds that a restore may have lost are not written off")
+		return errors.New("the rounds that may have been lost in a restore have not been charged yet")
 	}
 	if node, limit := h.ledger.refusesAny(r); limit != "" {
-		return fmt.Errorf("node %s passes %s", node, limit)
+		return fmt.Errorf("node %s would exceed %s", node, limit)
 	}
 	return nil
 }
 
-// WrittenOff follows a restore, for each private job that had rounds left in the backup. Nobody
-// knows how far the job came, so the nodes that it may invite pay for all its remaining rounds.
+// WrittenOff charges a private job's remaining rounds after a restore. There is one such record for
+// each private job that had rounds left in the backup. It is unknown how many of those rounds ran
+// before the restore, so every node that the job may invite is charged for all of them.
 type WrittenOff struct {
 	Job       string
 	After, To uint64 // last closed and last planned training round
 	Nodes     []string
-	// of a job with a window that recurs: its rest between two runs, and the rounds of a run. Only
-	// the days that lost runs may have read pay for them.
+	// EveryMS and EveryRounds are set for a recurring job with a window. They are the pause between
+	// runs and the number of rounds per run. Lost runs are charged only to the days whose rows they
+	// may have read.
 	EveryMS, EveryRounds uint64
 }
 
@@ -295,27 +311,29 @@ func (r *WrittenOff) visit(v visitor) {
 		v.uint(&r.EveryMS)
 		v.uint(&r.EveryRounds)
 		if r.EveryMS == 0 || r.EveryRounds == 0 {
-			v.fail("a job that recurs without a rest or without rounds")
+			v.fail("a recurring job has a pause of zero or no rounds")
 		}
 	}
 }
 
 func (h *history) writeOff(r *WrittenOff) error {
 	j := h.jobs[r.Job]
-	ended := j != nil && j.ended != "" // older logs do not write these off
+	ended := j != nil && j.ended != "" // older logs have no write-offs for ended jobs
 	if h.ledger.Accounts[r.Job] == nil || !h.uncharged[r.Job] && !ended ||
 		r.After != j.trained || r.To < j.terms.Rounds {
-		return fmt.Errorf("job %q wrote off other rounds than a restore may have lost", r.Job)
+		return fmt.Errorf("the rounds that job %q wrote off do not match the rounds that a restore may "+
+			"have lost", r.Job)
 	}
 	s := j.terms.Scope
 	if !s.IsZero() && (r.EveryMS != s.EveryMS || r.EveryRounds != s.EveryRounds) {
-		return fmt.Errorf("job %s wrote off runs of another recurrence than its terms state", r.Job)
+		return fmt.Errorf("job %s wrote off runs with a schedule that differs from its terms", r.Job)
 	}
 	delete(h.uncharged, r.Job)
 	return h.checkNamed(j, r)
 }
 
-// forgetAfterRestore drops approvals, because a halt may be lost, and notes the jobs to write off.
+// forgetAfterRestore clears all approvals, because the restore may have lost a halt, and records
+// which jobs need a write-off.
 func (h *history) forgetAfterRestore() {
 	for _, j := range h.jobs {
 		j.approved = false

@@ -11,33 +11,37 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Kinds of records about updates of jobs.
+// Kinds of records for job updates.
 const (
 	KindJobUpdated Kind = iota + 72
 	KindUpdateSettled
 )
 
-// JobUpdated has the terms that a recurring job is to have from its next run. It replaces a pending
-// update. An approval of these terms covers the job's present ones, too, unless the update narrows
-// them. While such an update is approved, no round opens, and it is neither replaced nor withdrawn.
+// JobUpdated records the terms that a recurring job will have from its next run. It replaces any
+// pending update.
+//
+// An approval of the new terms also covers the job's current terms, unless the update narrows them.
+// While a narrowing update is approved and pending, no round may open, and the update cannot be
+// replaced or withdrawn.
 type JobUpdated struct{ Terms JobTerms }
 
-// Kind returns the kind of the record.
+// Kind returns KindJobUpdated.
 func (*JobUpdated) Kind() Kind { return KindJobUpdated }
 
 func (r *JobUpdated) visit(v visitor) { r.Terms.visit(v) }
 
-// UpdateSettled ends the wait of an update: it takes effect, or an operator has withdrawn it.
-// A job whose update takes effect rests, and its strategy starts without state.
+// UpdateSettled records that a pending job update took effect or was withdrawn by an operator. When
+// an update takes effect, the job waits for its next run, and its strategy state is reset.
 type UpdateSettled struct {
 	Job       string
 	Withdrawn bool
-	Spec      [32]byte // from now on
-	// it goes beyond the job's terms, and no officer has approved it
+	Spec      [32]byte // digest of the job's specification from now on
+	// EndsApproval is true if the update goes beyond the job's previous terms and no officer has
+	// approved the update.
 	EndsApproval bool
 }
 
-// Kind returns the kind of the record.
+// Kind returns KindUpdateSettled.
 func (*UpdateSettled) Kind() Kind { return KindUpdateSettled }
 
 func (r *UpdateSettled) visit(v visitor) {
@@ -47,50 +51,53 @@ func (r *UpdateSettled) visit(v visitor) {
 	v.bool(&r.EndsApproval)
 }
 
-// CheckUpdate refuses terms that no update may give a job with these terms, approved or not.
-// Apply refuses by it, so its rules must never change.
+// CheckUpdate returns an error if a job with the terms r may never be updated to next, even with an
+// approval. The coordinators' state.Apply depends on it, so its rules must never change.
 func (r *JobTerms) CheckUpdate(next *JobTerms) error {
-	const newJob = "; submit a job of another name"
+	const newJob = "; submit a new job with a different name"
 	was, now := &r.Scope, &next.Scope
 	switch {
 	case now.EveryMS == 0:
-		return errors.New("every is missing; to end the job, use choir job stop")
-	case was.IsZero(): // of a job from before protocol 3
+		return errors.New("the every setting is missing; to end the job, run choir job stop")
+	case was.IsZero(): // jobs from before protocol 3 have no scope to compare
 	case was.EveryMS == 0:
 		return errors.New("the job runs only once" + newJob)
 	case now.Model != was.Model:
-		return fmt.Errorf("its model is %s and not %s%s", was.Model, now.Model, newJob)
+		return fmt.Errorf("the model cannot change from %s to %s%s", was.Model, now.Model, newJob)
 	case now.Table != was.Table:
-		return fmt.Errorf("its table is %s and not %s%s", was.Table, now.Table, newJob)
+		return fmt.Errorf("the table cannot change from %s to %s%s", was.Table, now.Table, newJob)
 	case now.Label != was.Label:
-		return fmt.Errorf("its label is %s and not %s%s", was.Label, now.Label, newJob)
+		return fmt.Errorf("the label cannot change from %s to %s%s", was.Label, now.Label, newJob)
 	}
 	switch {
 	case r.Protects() && !r.samePlan(next):
-		return errors.New("the noise of a private job is planned for its privacy, window, every " +
-			"and rounds, so they never change; keep them, or submit a job of another name")
+		return errors.New("a private job cannot change its privacy, window, every or rounds settings, " +
+			"because its noise is calibrated to them; keep them, or submit a new job with a different name")
 	case !r.Protects() && next.Protects():
-		return errors.New("its models have learnt without differential privacy" + newJob)
+		return errors.New("differential privacy cannot be added, because the job's models were trained " +
+			"without it" + newJob)
 	case !next.Masks.Meets(r.Masks):
-		return fmt.Errorf("it has %v, and %v would protect less; keep them%s", r.Masks, next.Masks,
+		return fmt.Errorf("the job has %v, and %v would give weaker protection; keep the current "+
+			"settings%s", r.Masks, next.Masks,
 			newJob)
 	case next.MinimumCohort < r.MinimumCohort:
-		return fmt.Errorf("minimum_cohort %d would protect less than %d; keep it%s",
+		return fmt.Errorf("minimum_cohort %d would give weaker protection than %d; keep the "+
+			"current value%s",
 			next.MinimumCohort, r.MinimumCohort, newJob)
 	}
 	return nil
 }
 
-// samePlan reports whether two terms have the same noise, prices and calendar.
+// samePlan reports whether two sets of terms have the same noise, privacy costs and schedule.
 func (r *JobTerms) samePlan(o *JobTerms) bool {
 	return r.Privacy == o.Privacy && r.Scope.EveryMS == o.Scope.EveryMS &&
 		r.Scope.EveryRounds == o.Scope.EveryRounds && slices.Equal(r.Budget, o.Budget) &&
 		slices.Equal(r.EntryPrice, o.EntryPrice) && slices.Equal(r.RoundPrice, o.RoundPrice)
 }
 
-// Covers reports whether an approval of these terms holds for those of an update, which must have
-// passed CheckUpdate. The update may read fewer columns, train less, and protect more. Apply
-// decides by it, so its rules must never change.
+// Covers reports whether an approval of the terms r also applies to the updated terms next, which
+// must have passed CheckUpdate. A covered update may read fewer columns, train less and add
+// protection. The coordinators' state.Apply depends on it, so its rules must never change.
 func (r *JobTerms) Covers(next *JobTerms) bool {
 	was, now := &r.Scope, &next.Scope
 	known := map[string]bool{}
@@ -109,26 +116,27 @@ func (r *JobTerms) Covers(next *JobTerms) bool {
 		now.Trainer == was.Trainer && (r.MayRenew() || !next.MayRenew())
 }
 
-// NarrowedBy reports whether these terms allow something that those of an update do not. Apply
-// refuses by it, so its rules must never change.
+// NarrowedBy reports whether the terms r allow something that the updated terms next do not. The
+// coordinators' state.Apply depends on it, so its rules must never change.
 func (r *JobTerms) NarrowedBy(next *JobTerms) bool {
 	return next.CheckUpdate(r) != nil || !next.Covers(r)
 }
 
-// asRecorded makes an empty list nil.
+// asRecorded returns a copy of where that is nil if empty, as it is after decoding.
 func asRecorded(where []Condition) []Condition { return append([]Condition(nil), where...) }
 
-// pendingUpdate is an update that has not taken effect.
+// pendingUpdate is a job update that has not taken effect yet.
 type pendingUpdate struct {
 	terms           *JobTerms
-	exceedsApproval bool // the job's approval does not hold for it
-	binds           bool // the latest decision approves it, and it narrows the job's terms
+	exceedsApproval bool // true if the job's approval does not cover the update
+	// true if the latest decision approves the update and it narrows the job's terms
+	binds bool
 }
 
 func (h *history) update(r *JobUpdated) error {
 	j := h.jobs[r.Terms.Job]
 	if j == nil || j.terms == nil {
-		return fmt.Errorf("%v: there is no job %q with terms", r.Kind(), r.Terms.Job)
+		return fmt.Errorf("%v: job %q does not exist or has no terms", r.Kind(), r.Terms.Job)
 	}
 	if err := cmp.Or(j.terms.CheckUpdate(&r.Terms), r.Terms.checkPrices()); err != nil {
 		return fmt.Errorf("update of job %s: %w", r.Terms.Job, err)
@@ -140,8 +148,9 @@ func (h *history) update(r *JobUpdated) error {
 	return nil
 }
 
-// termsNamed returns the digest of the terms that a decision must name: those of the pending
-// update if it names them, or else the job's.
+// termsNamed returns the digest of the terms that a decision must refer to. That is the pending
+// update's digest if the decision approves the update, and otherwise the digest of the job's
+// current terms.
 func (j *jobHistory) termsNamed(d *Decision) [32]byte {
 	if j.approvesUpdate(d) {
 		return d.Terms
@@ -153,7 +162,8 @@ func (j *jobHistory) approvesUpdate(d *Decision) bool {
 	return j.update != nil && d.Action == DecideApprove && d.Terms == j.update.terms.Digest()
 }
 
-// applyDecision notes what a decision about a job means for its update. Only the latest counts.
+// applyDecision records the effect of a decision on the job's pending update. Only the latest
+// decision applies.
 func (j *jobHistory) applyDecision(d *Decision) {
 	if u := j.update; u != nil {
 		u.exceedsApproval = !j.approvesUpdate(d) && !j.terms.Covers(u.terms)
@@ -173,7 +183,7 @@ func (h *history) settleUpdate(r *UpdateSettled) error {
 			return fmt.Errorf("an approved update that narrows the terms of job %s was withdrawn", r.Job)
 		}
 		if r.Spec != j.spec || r.EndsApproval {
-			return fmt.Errorf("job %s changed by an update that was withdrawn", r.Job)
+			return fmt.Errorf("a withdrawn update changed the specification or approval of job %s", r.Job)
 		}
 		return nil
 	}
@@ -181,24 +191,26 @@ func (h *history) settleUpdate(r *UpdateSettled) error {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	}
 	if j.paused || j.stopping || j.unmasked {
-		return fmt.Errorf("the update of job %s took effect while it could open no round", r.Job)
+		return fmt.Errorf("the update of job %s took effect while the job could not open a round", r.Job)
 	}
 	if r.EndsApproval != u.exceedsApproval {
-		return fmt.Errorf("the update of job %s misstates whether an approval holds for it", r.Job)
+		return fmt.Errorf("the update of job %s incorrectly states whether it is covered by an approval",
+			r.Job)
 	}
 	j.terms, j.spec, j.approved = u.terms, r.Spec, j.approved && !u.exceedsApproval
 	j.waiting, j.strategy, j.steps = true, [32]byte{}, nil
 	return nil
 }
 
-// update notes an update of a private job.
+// update records that a private job's update may recollect statistics.
 func (l *Ledger) update(r *JobUpdated) {
 	if a := l.Accounts[r.Terms.Job]; a != nil && r.Terms.Scope.Renews {
 		a.Renews = true
 	}
 }
 
-// settle makes the next attempt at any round cost again: under other settings a node draws anew.
+// settle ensures that the next attempt at any round is charged after an update takes effect,
+// because nodes draw fresh noise when the settings change.
 func (l *Ledger) settle(r *UpdateSettled, inPlace bool) {
 	a := l.Accounts[r.Job]
 	if a == nil || r.Withdrawn {

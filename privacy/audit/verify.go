@@ -13,37 +13,41 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Report is the result of a verification. Its texts contain only printable characters, whatever is
-// in the bundle.
+// Report is the result of verifying an audit bundle. Its strings contain only printable characters,
+// whatever the bundle contains.
 type Report struct {
-	OK bool // whether every check passed and the root matches the fingerprint
-	// whether every check passed, but without a fingerprint to compare the root with: the bundle is
-	// only self-consistent
+	OK bool // true if every check passed and the root matches the fingerprint
+	// Self is true if every check passed but no fingerprint was given to compare the root with. The
+	// bundle is then only known to be self-consistent.
 	Self bool
-	// whether the log has records that this program does not know, as a later release may write.
-	// Nothing from there on was checked, so they may be forged, too.
+	// Newer is true if the log contains records that this version of choir cannot read, such as
+	// those written by a later version. Nothing from the first such record on was checked, so those
+	// records could also be forged.
 	Newer   bool
 	Cluster string
 	Records int
-	Rounds  int // closed rounds
-	// the log's last date, at which the signers were judged. It is their own claim.
+	Rounds  int // number of closed rounds
+	// AsOf is the log's last date, at which the signers' certificates were validated. Only the
+	// signers attest to this date.
 	AsOf     time.Time
 	Checks   []Check
 	Roots    []RootReport // the federation's roots, oldest first, according to the records
-	Officers []string     // SHA-256 of the public keys of present officers
-	// of the nodes that have paid for private jobs, by name; empty if the history is not valid
+	Officers []string     // SHA-256 digests of the current officers' public keys
+	// Spending has an entry for each node that a private job has charged, sorted by name. It is
+	// empty if the history is invalid.
 	Spending []Spending
-	Delta    float64 // of Spending: that of the cap, or 1e-5
+	Delta    float64 // delta used for Spending: the cap's delta, or 1e-5
 }
 
-// Check is the result of one check.
+// Check is the result of one verification check.
 type Check struct {
 	Name   string
 	OK     bool
 	Detail string
 }
 
-// add adds a check, with the detail if it passed and the error if not.
+// add appends the result of a check. If err is not nil, the check failed and the error replaces
+// detail.
 func (r *Report) add(name string, err error, detail string) {
 	if err != nil {
 		detail = err.Error()
@@ -51,8 +55,8 @@ func (r *Report) add(name string, err error, detail string) {
 	r.Checks = append(r.Checks, Check{Name: name, OK: err == nil, Detail: printable(detail)})
 }
 
-// printable replaces characters that could control a terminal, because names in a bundle come from
-// its author.
+// printable replaces characters that could control a terminal. Names in a bundle are untrusted
+// input.
 func printable(s string) string {
 	return strings.Map(func(c rune) rune {
 		if unicode.IsPrint(c) {
@@ -62,24 +66,26 @@ func printable(s string) string {
 	}, s)
 }
 
-// Verify checks a bundle offline: certificates up to the root, the root against the fingerprint,
-// the tree against the signed head, the signatures of a majority of the coordinators, and that the
-// records tell a history that the rules allow. It trusts only the fingerprint. Without one it can
-// only say that the bundle is consistent, and OK stays false. It makes all checks, unless the file
-// is not a bundle.
+// Verify checks an audit bundle offline. It checks the certificates against the root, the root
+// against the fingerprint, the Merkle tree against the signed head, the signatures of a majority of
+// the coordinators, and every record against the rules of the log. It runs all checks even if one
+// fails, unless the file is not a bundle.
 //
-// The fingerprint may be that of the founding root or of any later one. The records of rotations
-// lead from each root to the next, which it certified, and the head is signed under the last one.
+// Only the fingerprint is trusted. Without a fingerprint, Verify can show only that the bundle is
+// self-consistent, and Report.OK is false. The fingerprint may be that of the initial root or of
+// any later root. Each root certifies the next in a rotation record, and the head is signed under
+// the last root.
 //
-// Coordinators' certificates must have been valid at the time in the record that names them. Those
-// of the signers must also be valid at the log's last date, so a bundle outlasts them. The signers
-// chose that date: whoever gets a majority's keys, even expired ones, can sign another past. Only
-// a head that was kept elsewhere rules that out; see Since. The time now decides nothing: the
-// report only remarks on a date that lies after it.
+// A coordinator's certificate must have been valid at the time of the record that introduces it.
+// The signers' certificates must also be valid at the log's last date, so a bundle can still be
+// verified after they expire. The signers choose that date, so anyone who obtains the keys of a
+// majority, even expired keys, can sign a different history. Only a head that was saved elsewhere
+// rules this out; see Since. The argument now does not affect the result. It is used only to point
+// out a last date that is in the future.
 func Verify(file []byte, fingerprint string, now time.Time) Report {
 	var r Report
 	b, err := DecodeBundle(file)
-	r.add("format", err, "one canonical encoding, checksum matches")
+	r.add("format", err, "the encoding is canonical and the checksum matches")
 	if err != nil {
 		return r
 	}
@@ -88,11 +94,13 @@ func Verify(file []byte, fingerprint string, now time.Time) Report {
 	r.Newer = errors.Is(err, errNewer)
 	r.Rounds, r.Roots, r.Officers = h.closed, h.roots, h.countedOfficers()
 	r.root(b, h, fingerprint)
-	r.add("tree", checkTree(b), fmt.Sprintf("root of %d records is the head's", len(b.Records)))
-	r.add("history", err, "each closed round follows from its accepted batches")
+	r.add("tree", checkTree(b), fmt.Sprintf("the Merkle root of the %d records matches the log head",
+		len(b.Records)))
+	r.add("history", err, "every closed round is consistent with its accepted batches")
 	if n := len(h.ledger.Accounts); n > 0 && err == nil {
 		r.add("ledger", nil,
-			fmt.Sprintf("prices cover the mechanisms, and no round passed a cap; private jobs: %d", n))
+			fmt.Sprintf("the recorded privacy costs cover the mechanisms, and no round exceeded a limit; "+
+				"private jobs: %d", n))
 		r.spending(h)
 	}
 	if h.masked.groups > 0 && err == nil {
@@ -108,8 +116,8 @@ func Verify(file []byte, fingerprint string, now time.Time) Report {
 	return r
 }
 
-// VerifyFile is Verify for a file. It detects a file that is not a bundle, or a damaged one, with
-// little memory. The error is only for read errors.
+// VerifyFile is like Verify but reads the bundle from a file. It detects a damaged file, or one
+// that is not a bundle, without loading it into memory. It returns an error only if reading fails.
 func VerifyFile(file io.ReadSeeker, fingerprint string, now time.Time) (Report, error) {
 	var r Report
 	err := verifyChecksum(file)
@@ -127,13 +135,14 @@ func VerifyFile(file io.ReadSeeker, fingerprint string, now time.Time) (Report, 
 	return Verify(all, fingerprint, now), nil
 }
 
-// root checks which of the federation's roots has the fingerprint. A retired root still leads to
-// the present one, but so does anything forged with its stolen key.
+// root checks that the fingerprint belongs to one of the federation's roots, and reports which. It
+// warns about a retired root, because someone who stole that root's key could forge a bundle that
+// passes the same checks.
 func (r *Report) root(b *Bundle, h *history, fingerprint string) {
 	founding := seal.Fingerprint(b.Root)
 	roots := h.roots
 	if len(roots) == 0 || roots[0].Fingerprint != founding {
-		roots = []RootReport{{Fingerprint: founding}} // the check of signatures reports the problem
+		roots = []RootReport{{Fingerprint: founding}} // the "signatures" check reports this problem
 	}
 	i := slices.IndexFunc(roots, func(x RootReport) bool { return x.Fingerprint == fingerprint })
 	switch {
@@ -158,50 +167,56 @@ func whichRoot(roots []RootReport, i int) string {
 	}
 	switch {
 	case i == last:
-		return fmt.Sprintf(": the present root, after %s from the founding root %s",
+		return fmt.Sprintf(": the current root, after %s from the initial root %s",
 			rotations, roots[0].Fingerprint)
 	case roots[i].Retired:
-		return fmt.Sprintf(": an earlier root that was RETIRED; anybody with its stolen key can forge such a bundle; check it with the present root %s from a source you trust", roots[last].Fingerprint)
+		return fmt.Sprintf(": an earlier root that was RETIRED; anyone who has stolen its key can "+
+			"forge such a bundle; verify again with the current root %s, obtained from a source you trust",
+			roots[last].Fingerprint)
 	case i == 0:
-		return fmt.Sprintf(": the founding root; %s lead to the present root %s",
+		return fmt.Sprintf(": the initial root; after %s, the current root is %s",
 			rotations, roots[last].Fingerprint)
 	}
-	return fmt.Sprintf(": an earlier root; the recorded rotations lead to the present root %s",
+	return fmt.Sprintf(": an earlier root; the recorded rotations lead to the current root %s",
 		roots[last].Fingerprint)
 }
 
 func checkTree(b *Bundle) error {
 	if b.Head.Size != uint64(len(b.Records)) {
-		return fmt.Errorf("the head covers %d records, the bundle holds %d", b.Head.Size, len(b.Records))
+		return fmt.Errorf("the log head covers %d records, but the bundle contains %d",
+			b.Head.Size, len(b.Records))
 	}
 	if b.Head.Root != rootOf(b.Records) {
-		return errors.New("the root over the records is not the head's")
+		return errors.New("the Merkle root of the records does not match the log head")
 	}
 	return nil
 }
 
 func (r *Report) signatures(b *Bundle, h *history) {
 	if h.genesis == nil {
-		r.add("signatures", errors.New("there is no valid genesis record to check them against"), "")
+		r.add("signatures", errors.New("the signatures cannot be checked without a valid "+
+			"genesis record"), "")
 		return
 	}
 	r.Cluster = printable(h.genesis.Cluster)
 	r.add("signatures", checkSignatures(b, h),
-		fmt.Sprintf("%d of %d coordinators signed the head", len(b.Head.Signatures), len(h.voters)))
+		fmt.Sprintf("%d of %d coordinators signed the log head", len(b.Head.Signatures), len(h.voters)))
 }
 
-// checkSignatures checks that a majority of the present coordinators signed the head. The bundle
-// must contain exactly the signers' chains, as recorded.
+// checkSignatures checks that a majority of the current coordinators signed the head. The bundle
+// must contain exactly the signers' certificate chains, as recorded in the log.
 func checkSignatures(b *Bundle, h *history) error {
 	g, sigs := h.genesis, b.Head.Signatures
 	if !bytes.Equal(g.Root, b.Root) || g.Cluster != b.Head.Cluster {
-		return errors.New("genesis, head and root certificate do not name one federation")
+		return errors.New("the genesis record, log head and root certificate do not belong to the same " +
+			"federation")
 	}
 	if len(b.Chains) != len(sigs) {
-		return fmt.Errorf("%d chains for %d signatures", len(b.Chains), len(sigs))
+		return fmt.Errorf("the bundle has %d certificate chains for %d signatures",
+			len(b.Chains), len(sigs))
 	}
 	if !ascending(sigs, func(s Signature) string { return s.Signer }) {
-		return errors.New("signers are not in order, or one signed twice")
+		return errors.New("the signers are not sorted or contain duplicates")
 	}
 	for i, sig := range sigs {
 		if err := checkSigner(b, h, sig, b.Chains[i]); err != nil {
@@ -209,7 +224,7 @@ func checkSignatures(b *Bundle, h *history) error {
 		}
 	}
 	if majority := len(h.voters)/2 + 1; len(sigs) < majority {
-		return fmt.Errorf("%d of %d coordinators signed, a majority is %d",
+		return fmt.Errorf("%d of %d coordinators signed, but a majority is %d",
 			len(sigs), len(h.voters), majority)
 	}
 	return nil
@@ -221,7 +236,7 @@ func checkSigner(b *Bundle, h *history, sig Signature, chain Chain) error {
 		return errors.New("the signer is not a coordinator")
 	}
 	if chain.Name != sig.Signer || !slices.EqualFunc(chain.Certificates, own, bytes.Equal) {
-		return errors.New("its certificate is not the recorded one")
+		return errors.New("the signer's certificate differs from the one recorded in the log")
 	}
 	if _, err := seal.VerifyChain(chain.Certificates, h.root, h.dates.latest); err != nil {
 		return fmt.Errorf("at the log's last date, %s: %w", h.dates.latest.Format(time.DateTime), err)

@@ -6,8 +6,8 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// visitor receives each field of a value in the order of its encoding. One description thus serves
-// for both writing and reading.
+// visitor receives each field of a value in encoding order. This lets a single visit method per
+// type implement both encoding and decoding.
 type visitor interface {
 	str(*string)
 	bytes(*[]byte)
@@ -17,15 +17,16 @@ type visitor interface {
 	uint8(*uint8)
 	int(*int64)
 	bool(*bool)
-	length(n int) int // writes n, or returns the length read
-	failed() bool     // whether reading has failed; all further values are then empty
-	// whether an optional last field follows: has when writing, or whether bytes are left when reading
+	length(n int) int // encoding: writes and returns n; decoding: returns the length read
+	failed() bool     // reports whether decoding has failed; all later values are then empty
+	// more reports whether an optional trailing field follows. When encoding, it returns has. When
+	// decoding, it reports whether any bytes remain.
 	more(has bool) bool
-	fail(why string) // reading: rejects an encoding that is not canonical
+	fail(why string) // decoding: rejects a non-canonical encoding; encoding: does nothing
 }
 
-// list visits a slice. Reading appends element by element and stops at the first error, so that a
-// false length allocates nothing.
+// list visits a slice. When decoding, it appends one element at a time and stops at the first
+// error, so that a corrupt length cannot cause a large allocation.
 func list[T any](v visitor, s *[]T, each func(*T)) {
 	n := v.length(len(*s))
 	for i := 0; i < n && !v.failed(); i++ {
@@ -37,30 +38,30 @@ func list[T any](v visitor, s *[]T, each func(*T)) {
 	}
 }
 
-// trailing visits a slice at the end of a value, which older encodings do not have. An empty slice
-// is not written.
+// trailing visits an optional slice at the end of a value, which older encodings lack. An empty
+// slice is not encoded.
 func trailing[T any](v visitor, s *[]T, each func(*T)) {
 	if !v.more(len(*s) > 0) {
 		return
 	}
 	list(v, s, each)
 	if len(*s) == 0 {
-		v.fail("an empty list at the end")
+		v.fail("an optional list is present but empty")
 	}
 }
 
-// trailingDigest visits a digest at the end of a value in the same way: zeros are not written.
+// trailingDigest is like trailing for a digest. A zero digest is not encoded.
 func trailingDigest(v visitor, p *[32]byte) {
 	if !v.more(*p != [32]byte{}) {
 		return
 	}
 	v.digest(p)
 	if *p == [32]byte{} {
-		v.fail("a digest of zeros at the end")
+		v.fail("an optional digest is present but zero")
 	}
 }
 
-// visitAttempt visits the three fields that name an attempt at a round.
+// visitAttempt visits the three fields that identify an attempt at a round.
 func visitAttempt(v visitor, job *string, round *uint64, attempt *uint32) {
 	v.str(job)
 	v.uint(round)
@@ -100,7 +101,7 @@ func (x *reader) fail(why string)    { x.r.Fail("%s", why) }
 func (x *reader) bounded(top uint64) uint64 {
 	v := x.r.Uint()
 	if v > top {
-		x.r.Fail("%d is larger than %d", v, top)
+		x.r.Fail("the value %d exceeds the maximum of %d", v, top)
 	}
 	return v
 }

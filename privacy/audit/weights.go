@@ -8,12 +8,13 @@ import (
 // KindWeights is the kind of a Weights record.
 const KindWeights Kind = 60
 
-// Weights says which weights some model files hold. A file also holds a name and thresholds, so its
-// own digest changes with them, and that of its weights does not. Coordinators write the record
-// from protocol 4 on: before the first record that names a file, and later for older files.
+// Weights records the weights digests of model files. A model file also contains a name and
+// thresholds, so the file's digest changes when they do, but the digest of its weights does not.
+// From protocol 4 on, coordinators write this record before the first record that refers to a file.
+// For older files, they write it later.
 type Weights struct{ Files []FileWeights }
 
-// FileWeights ties a model file to the digest of its weights.
+// FileWeights maps a model file to the digest of its weights.
 type FileWeights struct{ Blob, Weights [32]byte }
 
 // Kind returns KindWeights.
@@ -28,7 +29,7 @@ func (r *Weights) visit(v visitor) {
 
 func (h *history) recordWeights(r *Weights) error {
 	if len(r.Files) == 0 {
-		return errors.New("weights of no file")
+		return errors.New("the weights record lists no files")
 	}
 	if h.weights == nil {
 		h.weights = weightsIndex{}
@@ -36,19 +37,20 @@ func (h *history) recordWeights(r *Weights) error {
 	for _, f := range r.Files {
 		switch {
 		case f.Blob == [32]byte{} || f.Weights == [32]byte{}:
-			return errors.New("weights with a digest of zeros")
+			return errors.New("the weights record contains a zero digest")
 		case h.weights.knows(f.Blob) && h.weights[f.Blob] != f.Weights:
-			return fmt.Errorf("model file %x had other weights before", f.Blob)
+			return fmt.Errorf("model file %x was already recorded with different weights", f.Blob)
 		}
 		h.weights[f.Blob] = f.Weights
 	}
 	return nil
 }
 
-// weightsIndex has the weights of model files, by blob.
+// weightsIndex maps the blob digest of a model file to the digest of its weights.
 type weightsIndex map[[32]byte][32]byte
 
-// weightsOf reads a whole log, since the weights of an old file may come long after it.
+// weightsOf builds the index from a whole log, because the Weights record of an old file may come
+// long after the file's first use.
 func weightsOf(records []Record) weightsIndex {
 	w := weightsIndex{}
 	for _, record := range records {
@@ -66,7 +68,8 @@ func (w weightsIndex) knows(blob [32]byte) bool {
 	return ok
 }
 
-// model returns what identifies the model in a file: its weights, or else the file itself.
+// model returns the digest that identifies the model in a file: the weights digest if it is known,
+// and otherwise the blob digest.
 func (w weightsIndex) model(blob [32]byte) [32]byte {
 	if weights, ok := w[blob]; ok {
 		return weights

@@ -12,16 +12,16 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// KindWithdrawn is the kind of a Withdrawn.
+// KindWithdrawn is the kind of a Withdrawn record.
 const KindWithdrawn Kind = 48
 
 const domainWithdrawal = "choir/withdrawal/v1"
 
-// Withdrawn is a node's own statement that it leaves the federation for good. It has the effect of
-// NodeRevoked, and may follow that.
+// Withdrawn is a node's signed statement that it is leaving the federation permanently. It has the
+// same effect as NodeRevoked, and is also allowed after a NodeRevoked record.
 type Withdrawn struct {
 	Cluster, Node string
-	TimeMS        int64 // by the node's clock
+	TimeMS        int64 // according to the node's clock
 	Signature     []byte
 }
 
@@ -50,7 +50,8 @@ func (r *Withdrawn) Sign(key ed25519.PrivateKey) {
 	r.Signature = seal.Sign(key, domainWithdrawal, r.message())
 }
 
-// Check checks that a node of the federation signed it. key is nil if no such node has enrolled.
+// Check verifies that the named node of this federation signed the withdrawal. key is that node's
+// key, or nil if the node never enrolled.
 func (r *Withdrawn) Check(cluster string, key []byte) error {
 	if r.Cluster != cluster || !seal.Verify(key, domainWithdrawal, r.message(), r.Signature) {
 		return fmt.Errorf("node %.64q is not enrolled with the key that signed its withdrawal", r.Node)
@@ -72,15 +73,17 @@ func (h *history) withdraw(r *Withdrawn) error {
 	return nil
 }
 
-// WithdrawalMagic is the first line of a file with a WithdrawalReceipt.
+// WithdrawalMagic is the first line of a WithdrawalReceipt file.
 const WithdrawalMagic = "choir-withdrawal-1\n"
 
-// WithdrawalReceipt shows, without the log, that the coordinators have recorded a withdrawal.
+// WithdrawalReceipt proves that the coordinators recorded a node's withdrawal. It can be verified
+// without the log.
 type WithdrawalReceipt struct {
-	Root         []byte        // the root's certificate at that time
+	Root         []byte        // root certificate at the time of the withdrawal
 	Coordinators []Coordinator // sorted by name
-	Proof        Proof         // of the Withdrawn
-	TimeMS       int64         // when the node got it; certificates are judged at that time
+	Proof        Proof         // inclusion proof of the Withdrawn record
+	// when the node received the receipt; certificates are validated at this time
+	TimeMS int64
 }
 
 func (r *WithdrawalReceipt) visit(v visitor) {
@@ -90,28 +93,30 @@ func (r *WithdrawalReceipt) visit(v visitor) {
 	v.int(&r.TimeMS)
 }
 
-// Encode returns the receipt as a file.
+// Encode returns the contents of the receipt file.
 func (r WithdrawalReceipt) Encode() []byte { return append([]byte(WithdrawalMagic), encode(&r)...) }
 
-// DecodeWithdrawalReceipt reads what Encode wrote. It verifies nothing.
+// DecodeWithdrawalReceipt decodes the output of WithdrawalReceipt.Encode. It does not verify the
+// receipt.
 func DecodeWithdrawalReceipt(file []byte) (r WithdrawalReceipt, err error) {
 	b, ok := bytes.CutPrefix(file, []byte(WithdrawalMagic))
 	if !ok {
-		return r, errors.New("this is not the receipt of a withdrawal")
+		return r, errors.New("the file is not a withdrawal receipt")
 	}
-	err = decode("receipt of a withdrawal", b, &r)
+	err = decode("withdrawal receipt", b, &r)
 	return r, err
 }
 
-// Verify returns the withdrawal if the root with that fingerprint certified the coordinators, and a
-// majority of them signed a log that has it.
+// Verify checks the receipt and returns the withdrawal. The root with the given fingerprint must
+// have certified the coordinators, and a majority of them must have signed a log that contains the
+// withdrawal.
 func (r WithdrawalReceipt) Verify(fingerprint string) (*Withdrawn, error) {
 	root, err := x509.ParseCertificate(r.Root)
 	if err != nil {
-		return nil, fmt.Errorf("its root: %w", err)
+		return nil, fmt.Errorf("root certificate of the receipt: %w", err)
 	}
 	if own := seal.Fingerprint(r.Root); own != fingerprint {
-		return nil, fmt.Errorf("its root is %s, not %s", own, fingerprint)
+		return nil, fmt.Errorf("the receipt's root is %s, not %s", own, fingerprint)
 	}
 	roster := Roster{Cluster: root.Subject.CommonName, Coordinators: r.Coordinators}
 	record, err := r.Proof.Verify(roster, root, time.UnixMilli(r.TimeMS))
@@ -120,7 +125,7 @@ func (r WithdrawalReceipt) Verify(fingerprint string) (*Withdrawn, error) {
 	}
 	w, ok := record.(*Withdrawn)
 	if !ok {
-		return nil, fmt.Errorf("it proves another record: %s", record.Kind())
+		return nil, fmt.Errorf("the receipt proves a record that is not a withdrawal: %s", record.Kind())
 	}
 	return w, nil
 }

@@ -8,9 +8,10 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// checkNamed refuses a write-off that spares a node which its job may invite, from protocol 4 on.
-// The log has no labels of nodes. So if the job chooses by labels, a node may be missing unless it
-// has paid for the job, and the job must not invite it afterwards.
+// checkNamed rejects a write-off that omits a node which the job may invite. The check applies from
+// protocol 4 on. The log does not contain node labels, so if the job selects nodes by label, the
+// write-off may omit a node that the job has never charged. The job must not invite such a node
+// afterwards.
 func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	if !protocol.NamedWriteOffs.In(h.protocol) {
 		return nil
@@ -23,7 +24,7 @@ func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	scope := j.terms.Scope
 	for _, node := range slices.Sorted(maps.Keys(spared)) {
 		if !scope.IsZero() && len(scope.Where) == 0 || h.wasInvited(r.Job, node) {
-			return fmt.Errorf("job %s wrote off no rounds of node %s, which it may invite", r.Job, node)
+			return fmt.Errorf("the write-off of job %s omits node %s, which the job may invite", r.Job, node)
 		}
 	}
 	for node, enrolled := range spared {
@@ -32,20 +33,22 @@ func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	return nil
 }
 
-// wasInvited reports whether a private job has invited a node that still has the same labels. A
-// node gets others when it enrols again, and a successor may have paid by inheritance alone.
+// wasInvited reports whether a private job has invited a node whose labels cannot have changed
+// since. It is false for a node that has re-enrolled, which can change its labels, and for a
+// successor, which may only have inherited its charges.
 func (h *history) wasInvited(job, node string) bool {
 	_, paid := h.ledger.Accounts[job].Paid[node]
 	return paid && !h.enrolledAgain[node] &&
 		!slices.ContainsFunc(h.ledger.Successions, func(s Succession) bool { return s.Node == node })
 }
 
-// checkExempt refuses a round that invites a node which a write-off has left out, unless the node
-// has enrolled again since.
+// checkExempt rejects a round that invites a node which a write-off omitted, unless the node has
+// re-enrolled since.
 func (h *history) checkExempt(j *jobHistory, r *RoundOpened) error {
 	for _, node := range r.Cohort {
 		if was := j.exempt[node]; was != nil && was == h.nodes[node] {
-			return fmt.Errorf("it invites node %s, whose rounds a restore did not write off", node)
+			return fmt.Errorf("the round invites node %s, which was not charged in the write-off after "+
+				"a restore", node)
 		}
 	}
 	return nil
