@@ -1,5 +1,5 @@
-// Package format formats sizes, counts and untrusted text for display. Commands, the console and
-// reports all use it, so one size reads the same everywhere.
+// Package format formats sizes, counts, metrics and untrusted text for display. Commands, the
+// console and reports all use it, so that a value looks the same everywhere.
 package format
 
 import (
@@ -7,12 +7,13 @@ import (
 	"strconv"
 )
 
-// Integer is any type in which choir counts bytes or things.
+// Integer is the set of integer types that choir uses for sizes and counts.
 type Integer interface {
 	~int | ~int32 | ~int64 | ~uint | ~uint32 | ~uint64
 }
 
-// Bytes writes a size with three digits and a decimal unit: 512 B, 1.50 kB, 36.2 kB, 480 MB.
+// Bytes formats a size with three significant digits and a decimal unit: 512 B, 1.50 kB, 36.2 kB,
+// 480 MB.
 func Bytes[N Integer](n N) string {
 	unit, symbol := ByteUnit(float64(n))
 	value, decimals := float64(n)/unit, 0
@@ -26,11 +27,11 @@ func Bytes[N Integer](n N) string {
 	return strconv.FormatFloat(value, 'f', decimals, 64) + " " + symbol
 }
 
-// ByteUnit returns the unit in which Bytes writes a size, such as 1000 and "kB".
+// ByteUnit returns the unit that Bytes uses for a size, such as 1000 and "kB".
 func ByteUnit(bytes float64) (unit float64, symbol string) {
 	unit, symbol = 1, "B"
 	for _, larger := range []string{"kB", "MB", "GB", "TB"} {
-		if bytes < 999.5*unit { // anything more would be rounded to four digits
+		if bytes < 999.5*unit { // larger values would round to four digits
 			break
 		}
 		unit, symbol = 1000*unit, larger
@@ -38,10 +39,10 @@ func ByteUnit(bytes float64) (unit float64, symbol string) {
 	return unit, symbol
 }
 
-// Count writes a number with a noun whose plural ends in s: 1 node, 3 nodes.
+// Count formats a number followed by a noun whose plural ends in s: 1 node, 3 nodes.
 func Count[N Integer](n N, noun string) string { return Plural(fmt.Sprint(n), noun, noun+"s") }
 
-// Plural puts the right form of a noun after a number that is already written out.
+// Plural appends the singular or plural form of a noun to an already formatted number.
 func Plural(number, one, many string) string {
 	if number == "1" {
 		return number + " " + one
@@ -49,7 +50,7 @@ func Plural(number, one, many string) string {
 	return number + " " + many
 }
 
-// Thousands puts a separator between the thousands of a whole number.
+// Thousands inserts a thousands separator into a formatted integer.
 func Thousands(digits, separator string) string {
 	for i := len(digits) - 3; i > 0 && digits[i-1] != '-'; i -= 3 {
 		digits = digits[:i] + separator + digits[i:]

@@ -1,5 +1,6 @@
-// Package groups describes the groups of masked rounds for people. Commands, the audit report and
-// the console use the same words. A summary is one line, however many groups a round has.
+// Package groups summarises the secure aggregation groups of a masked round for display. Commands,
+// the audit report and the console share it so that they use the same wording. [Of] converts a
+// round's status, and [Attempt.Summary] describes it in one line.
 package groups
 
 import (
@@ -9,7 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Group is one group of an attempt. Its counts grow as the attempt goes through its steps.
+// Group describes one secure aggregation group of an attempt. Its counts grow as the attempt
+// progresses.
 type Group struct {
 	Threshold uint32 `json:"threshold"`
 	HideAmong uint32 `json:"hide_among"`
@@ -17,17 +19,18 @@ type Group struct {
 	Members   uint32 `json:"members"`
 	Sharers   uint32 `json:"sharers"`   // members that shared their seeds
 	Survivors uint32 `json:"survivors"` // sharers whose masked updates were accepted
-	Counted   bool   `json:"counted"`   // the round closed with the group in its sum
+	Counted   bool   `json:"counted"`   // the round's final sum includes this group
 }
 
-// Attempt is the secure aggregation of one attempt at a round. It is nil for plain updates.
+// Attempt describes the secure aggregation of one attempt at a round. A nil *Attempt means that the
+// round is not masked.
 type Attempt struct {
 	Step   string  `json:"step,omitempty"` // empty when the attempt is over
-	Groups []Group `json:"groups"`         // empty before they are fixed
-	Void   bool    `json:"void"`           // the round is used up, and gave no sum
+	Groups []Group `json:"groups"`         // empty until the groups are formed
+	Void   bool    `json:"void"`           // the round produced no sum and cannot be retried
 }
 
-// Of converts a status, which may be nil.
+// Of converts a round's masking status to an Attempt. It returns nil if s is nil.
 func Of(s *choirv1.MaskingStatus) *Attempt {
 	if s == nil {
 		return nil
@@ -40,7 +43,8 @@ func Of(s *choirv1.MaskingStatus) *Attempt {
 	return a
 }
 
-// Step names a step, such as "shares". It is empty for none.
+// Step returns the name of a secure aggregation step, such as "shares", or "" if the step is
+// unspecified.
 func Step(s choirv1.Step) string {
 	if s == choirv1.Step_STEP_UNSPECIFIED {
 		return ""
@@ -48,7 +52,7 @@ func Step(s choirv1.Step) string {
 	return strings.ToLower(strings.TrimPrefix(s.String(), "STEP_"))
 }
 
-// State returns "void" for a void attempt, and otherwise the state that it is given.
+// State returns "void" for a void attempt, and state otherwise.
 func (a *Attempt) State(state string) string {
 	if a != nil && a.Void {
 		return "void"
@@ -56,8 +60,8 @@ func (a *Attempt) State(state string) string {
 	return state
 }
 
-// Summary says in one line how many groups there are, their thresholds and their survivors, such as
-// "2 of 3 groups counted, thresholds 26 to 27, 130 of 151 survived". It is empty without groups.
+// Summary describes the groups, their thresholds and their survivors in one line, such as "2 of 3
+// groups counted, thresholds 26 to 27, 130 of 151 survived". It returns "" if there are no groups.
 func (a *Attempt) Summary() string {
 	if a == nil || len(a.Groups) == 0 {
 		return ""
@@ -82,13 +86,14 @@ func (a *Attempt) Summary() string {
 	} else {
 		text += fmt.Sprintf(", thresholds %d to %d", minThreshold, maxThreshold)
 	}
-	if a.Step != "" && survivors == 0 { // nobody has uploaded yet, so nobody is lost
+	if a.Step != "" && survivors == 0 { // no uploads yet, so no member has dropped out
 		return fmt.Sprintf("%s, %d members", text, members)
 	}
 	return fmt.Sprintf("%s, %d of %d survived", text, survivors, members)
 }
 
-// Names returns the members that a set of the audit log names: bit i stands for the i-th.
+// Names returns the members selected by a bit set from the audit log, in which bit i selects
+// members[i].
 func Names(members []string, set uint64) []string {
 	names := []string{}
 	for i, name := range members {

@@ -13,24 +13,27 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Quality is what was measured of a model. It is an object of figures in JSON.
+// Quality holds the metrics from one evaluation of a model. It is encoded in JSON as an object that
+// maps metric keys to values.
 type Quality struct {
-	Examples, Nodes float64 // how many there were; no nodes if the examples were a public set
+	Examples, Nodes float64 // counts; Nodes is 0 for a public data set
 	Figures         []*choirv1.Figure
-	Reported        []*choirv1.Figure // by trainers, under names of their own
+	Reported        []*choirv1.Figure // custom metrics reported by external trainers
 }
 
-// Of reads an evaluation of a coordinator. It is empty if there was none.
+// Of converts a coordinator's aggregated evaluation. If no examples were evaluated, the result
+// contains only the metrics that trainers reported.
 func Of(e *choirv1.EvaluationSum) Quality {
 	if e.GetExamples() == 0 {
 		return Quality{Reported: e.GetReported()}
 	}
 	q := Quality{Examples: float64(e.Examples), Nodes: float64(e.Nodes), Figures: e.Figures,
 		Reported: e.Reported}
-	if len(q.Figures) == 0 { // an older coordinator
+	if len(q.Figures) == 0 { // older coordinators do not send Figures
 		q.Figures = legacyMetrics(e)
 	}
-	// A trainer with data of its own gives only these two, and no correct answers if it counts none.
+	// An external trainer with its own data reports only accuracy and loss. If it does not count
+	// correct predictions, the accuracy is meaningless, so keep only the loss.
 	if f := q.Figures; e.Correct == 0 && len(f) == 2 && f[0].Key == "accuracy" {
 		q.Figures = []*choirv1.Figure{{Key: "loss", Title: "loss", Millionths: f[1].Millionths,
 			Lower: true}}
@@ -38,10 +41,10 @@ func Of(e *choirv1.EvaluationSum) Quality {
 	return q
 }
 
-// legacyMetrics returns the figures that coordinators of protocol V1 answer with.
+// legacyMetrics computes the metrics from the fields that coordinators of protocol V1 send.
 func legacyMetrics(e *choirv1.EvaluationSum) (out []*choirv1.Figure) {
 	classification := task.ForClasses(1)
-	if e.AucMillionths == 0 { // several classes, or only one of two was there
+	if e.AucMillionths == 0 { // multiclass, or only one of two classes occurred
 		classification = task.ForClasses(2)
 	}
 	values := task.Values(classification,
@@ -58,8 +61,8 @@ func legacyMetrics(e *choirv1.EvaluationSum) (out []*choirv1.Figure) {
 	return out
 }
 
-// MarshalJSON writes the figures by their names for programs. They replace a trainer's metrics of
-// the same names.
+// MarshalJSON encodes the metrics as an object indexed by metric key. A built-in metric overrides a
+// trainer's metric with the same key.
 func (q Quality) MarshalJSON() ([]byte, error) {
 	all := map[string]float64{}
 	for _, f := range q.Reported {
@@ -74,7 +77,7 @@ func (q Quality) MarshalJSON() ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// First is the figure that decides, nil if nothing was measured.
+// First returns the primary metric, or nil if nothing was measured.
 func (q Quality) First() *choirv1.Figure {
 	if len(q.Figures) == 0 {
 		return nil
@@ -82,7 +85,7 @@ func (q Quality) First() *choirv1.Figure {
 	return q.Figures[0]
 }
 
-// Others describes the figures after the first, such as "macro F1 0.871, cross entropy 0.512".
+// Others formats all metrics except the primary one, such as "macro F1 0.871, cross entropy 0.512".
 func (q Quality) Others() string {
 	var each []string
 	for _, f := range q.Figures[min(1, len(q.Figures)):] {
@@ -91,7 +94,7 @@ func (q Quality) Others() string {
 	return strings.Join(each, ", ")
 }
 
-// OfTrainers describes the trainers' own metrics, such as "f1 0.871, train.loss 0.512".
+// OfTrainers formats the custom metrics of external trainers, such as "f1 0.871, train.loss 0.512".
 func (q Quality) OfTrainers() string {
 	var each []string
 	for _, f := range q.Reported {
@@ -100,7 +103,7 @@ func (q Quality) OfTrainers() string {
 	return strings.Join(each, ", ")
 }
 
-// Text returns a figure such as 0.931, empty for nil.
+// Text formats a metric's value, such as "0.931". It returns "" if f is nil.
 func Text(f *choirv1.Figure) string {
 	if f == nil {
 		return ""
@@ -126,18 +129,18 @@ func Better(a, b *choirv1.Figure) bool {
 	return rounded(a) != rounded(b) && rounded(a) > rounded(b) != a.Lower
 }
 
-// WorseThanMean warns of a model of a number whose R² is negative.
-const WorseThanMean = "warning: R² is below 0, so always answering the mean would be better; " +
-	"remove longTail from the label if it has it, or train longer; in a private job, narrow the " +
+// WorseThanMean is the warning for a regression model whose R² is negative.
+const WorseThanMean = "warning: R² is below 0, so always predicting the mean would be better; " +
+	"remove longTail from the label if it is set, or train longer; in a private job, narrow the " +
 	"label's range"
 
-// Miscalibrated warns of a private model whose mean answer over the mean label is far from 1. It is
-// empty for others.
+// Miscalibrated returns a warning for a differentially private model if ratio, the mean prediction
+// divided by the mean label, is far from 1. Otherwise it returns "".
 func Miscalibrated(ratio float64) string {
 	if math.Abs(ratio-1) <= .15 {
 		return ""
 	}
-	return fmt.Sprintf("warning: on average the answers are %s times the labels; if the job "+
-		"names clip or clipping: plain, remove that; otherwise use more rows, a larger epsilon, or "+
-		"a narrower range for a numeric label", format.Metric(ratio))
+	return fmt.Sprintf("warning: the mean prediction is %s times the mean label; if the job sets "+
+		"clip or clipping: plain, remove that setting; otherwise use more rows, a larger epsilon, or a "+
+		"narrower range for a numeric label", format.Metric(ratio))
 }

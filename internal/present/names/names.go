@@ -28,7 +28,8 @@ var (
 	hyphens   = regexp.MustCompile(`-+`)
 	ligatures = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o",
 		"ł", "l", "đ", "d", "ı", "i")
-	// A single code point, such as u1234, is more likely a user's own identifier.
+	// codePoints matches two or more code points, because a single one, such as u1234, is more
+	// likely a user's own identifier.
 	codePoints = regexp.MustCompile(`\bu[0-9a-f]{4,5}(-u[0-9a-f]{4,5})+\b`)
 	// A word that mixes these scripts could imitate another node's name.
 	lookalike = regexp.MustCompile(`[a-z][\p{Cyrillic}\p{Greek}]|[\p{Cyrillic}\p{Greek}][a-z]`)

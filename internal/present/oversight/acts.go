@@ -9,19 +9,21 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Act is something that a person did.
+// Act is an action by a person, such as an operator or an officer, as recorded in the audit log.
 type Act struct {
 	Record int `json:"record"`
-	// in UTC, such as 2026-03-31. Before protocol 3 it is the log's last date, so the act may be later
+	// Day is the UTC date, such as 2026-03-31. Before protocol 3, it is the last date recorded in
+	// the log before the action, so the action may have happened later.
 	Day  string `json:"day,omitempty"`
 	Time string `json:"time,omitempty"` // RFC 3339, to the second; absent before protocol 3
 	By   string `json:"by,omitempty"`   // such as "operator ada"; often absent before protocol 3
 	Text string `json:"text"`
-	// of an update: how it differs from the terms that the job has until it takes effect
+	// Changes is set for a job update. It lists the differences from the job terms that were in
+	// force when the update was submitted.
 	Changes []Change `json:"changes,omitempty"`
 }
 
-// Acts lists what people did, oldest first.
+// Acts returns the actions by people in the audit log records, oldest first.
 func Acts(records []audit.Record) []Act {
 	acts, day, holders := []Act{}, "", map[[32]byte]string{}
 	var before audit.Record
@@ -61,7 +63,8 @@ func Acts(records []audit.Record) []Act {
 	return acts
 }
 
-// addChanges says what an update changes, if the records had the job's earlier terms.
+// addChanges adds the changes of a job update to a. It does nothing if record is not an update, or
+// if the job's earlier terms are unknown.
 func (a *Act) addChanges(record audit.Record, jobs Jobs) {
 	r, ok := record.(*audit.JobUpdated)
 	if !ok || jobs[r.Terms.Job] == nil {
@@ -72,12 +75,13 @@ func (a *Act) addChanges(record audit.Record, jobs Jobs) {
 	a.Text += ": " + DescribeChanges(a.Changes)
 }
 
-// Person names who acted, such as "operator ada".
+// Person returns the role and name of the person who acted, such as "operator ada".
 func Person(r *audit.Acted) string { return r.Role + " " + r.Name }
 
 func formatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
-// legacyPerson returns the person of an act from before protocol 3, if its records have one.
+// legacyPerson returns the person responsible for an action recorded before protocol 3, or "" if
+// the records do not name one.
 func legacyPerson(record, after audit.Record) string {
 	switch r := record.(type) {
 	case *audit.Decision:
@@ -91,7 +95,8 @@ func legacyPerson(record, after audit.Record) string {
 	return ""
 }
 
-// describe words an act. holders has the people who acted before, by their certificates.
+// describe returns the text for the action in record. after is the next record in the log. holders
+// maps certificate fingerprints to the people who acted earlier.
 func describe(record, after audit.Record, holders map[[32]byte]string) string {
 	switch r := record.(type) {
 	case *audit.TokenCreated:
@@ -115,12 +120,12 @@ func describe(record, after audit.Record, holders map[[32]byte]string) string {
 	case *audit.CoordinatorRenewed:
 		return "renewed coordinator " + r.Name
 	case *audit.RootRotated:
-		return "rotated the root"
+		return "rotated the root key"
 	case *audit.Restored:
 		return "restored the federation from a backup"
 	case *audit.JobSubmitted:
 		if terms, ok := after.(*audit.JobTerms); ok && terms.IsQuery() {
-			return format.OneLine(fmt.Sprintf("asked %s about table %s: %s", r.Job, terms.Scope.Table,
+			return format.OneLine(fmt.Sprintf("submitted %s on table %s: %s", r.Job, terms.Scope.Table,
 				terms.Scope.Question))
 		}
 		return "submitted job " + r.Job
@@ -153,7 +158,7 @@ func describeControl(r *audit.JobControlled) string {
 	case "stop":
 		return "stopped job " + r.Job
 	}
-	return r.Action + "d job " + r.Job // pause, resume, delete
+	return r.Action + "d job " + r.Job // forms "paused", "resumed" or "deleted"
 }
 
 func describeRollout(r *audit.RolledOut) string {
@@ -185,7 +190,8 @@ func describeDecision(d *audit.Decision) (text string) {
 	return text
 }
 
-// Within reports whether the act may be of the days from and to, both included. Either may be empty.
+// Within reports whether the action may have happened between the dates from and to, inclusive. An
+// empty date means no limit.
 func (a Act) Within(from, to string) bool {
 	return a.Day == "" || from <= a.Day && (to == "" || a.Day <= to)
 }

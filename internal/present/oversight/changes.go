@@ -8,16 +8,16 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Change is one line of the terms that an update changes.
+// Change describes one of the job terms that an update changes.
 type Change struct {
 	Name string `json:"name"`
 	From string `json:"from"`
 	To   string `json:"to"`
 
-	brief string // if the two texts would be too long
+	brief string // short summary, used instead of From and To if set
 }
 
-// String words the change on one line.
+// String describes the change in one line.
 func (c Change) String() string {
 	if c.brief != "" {
 		return strings.ToLower(c.Name) + ": " + c.brief
@@ -25,12 +25,13 @@ func (c Change) String() string {
 	return fmt.Sprintf("%s: from [%s] to [%s]", strings.ToLower(c.Name), c.From, c.To)
 }
 
-// Changes compares the terms with later ones of the same job. It leaves out what no update sets:
-// added rounds, the end date and the first model.
+// Changes returns the differences between t and next, which are later terms of the same job. It
+// ignores what an update cannot change: added rounds, the end date and the initial model.
 func (t *Terms) Changes(next *Terms) (all []Change) {
 	was, now := t.updatable(), next.updatable()
 	for i, l := range was {
-		if l == now[i] || l.Name == "Sums" && t.HideAmong == 0 { // Protection names new masks
+		// Protection already shows newly enabled masking
+		if l == now[i] || l.Name == "Sums" && t.HideAmong == 0 {
 			continue
 		}
 		c := Change{Name: l.Name, From: format.OneLine(l.Text), To: format.OneLine(now[i].Text)}
@@ -42,7 +43,8 @@ func (t *Terms) Changes(next *Terms) (all []Change) {
 	return all
 }
 
-// updatable returns the lines that an update may change. All terms have all of them.
+// updatable returns the lines that an update can change. It always returns the same names in the
+// same order, so that two results can be compared by index.
 func (t *Terms) updatable() []Line {
 	return []Line{
 		{"Purpose", t.purpose()},
@@ -56,7 +58,7 @@ func (t *Terms) updatable() []Line {
 	}
 }
 
-// maxNamedColumns is the most columns that a change names in a list.
+// maxNamedColumns is the maximum number of added or dropped columns that a change lists.
 const maxNamedColumns = 20
 
 func describeColumnChanges(was, now []string) string {
@@ -75,15 +77,15 @@ func describeColumnChanges(was, now []string) string {
 	note("adds", now, was)
 	note("drops", was, now)
 	if len(parts) == 0 {
-		return "another order"
+		return "reordered"
 	}
 	return strings.Join(parts, " and ")
 }
 
-// DescribeChanges words the changes of one update.
+// DescribeChanges describes the changes of one job update in one line.
 func DescribeChanges(all []Change) string {
 	if len(all) == 0 {
-		return "only settings that are not in its terms"
+		return "only settings outside the job terms changed"
 	}
 	var texts []string
 	for _, c := range all {

@@ -9,38 +9,40 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Gap is a reason why an erasure is partial, in words.
+// Gap describes why a node could only partially erase a customer, and how to fix that.
 type Gap struct {
 	Why string
-	Fix string // what the node's owner does about it
+	Fix string // what the node owner should do, as an imperative
 }
 
-// GapOf words one of audit.Gaps.
+// GapOf returns the description of the gap with the given name, which is one of those in
+// [audit.Gaps].
 func GapOf(name string) Gap {
 	return cmp.Or(map[string]Gap{
-		audit.GapColumn: {"a table has no owner column",
-			"give its schema a column with owner: true and import its files again, or drop the table"},
-		audit.GapCollisions: {"an owner column cannot tell customers apart",
-			"drop the table, remove min and max of that column, and import the files again"},
-		audit.GapRows: {"some rows have no owner",
-			"import their files again with the owner column, and then destroy the rest with " +
-				"choir data erase --ownerless --yes"},
-		audit.GapPredictions: {"remembered predictions have no owner",
-			"send the owner column with every prediction; earlier ones go after 24 hours, or with a " +
-				"restart of the node"},
-		audit.GapTrainer: {"the trainer may read data of its own",
-			"erase the customer there by hand; only a node without a trainer, or with " +
+		audit.GapColumn: {"a table has no customer column",
+			"add a column with owner: true to the table's schema and import its files again, or drop " +
+				"the table"},
+		audit.GapCollisions: {"a customer column cannot distinguish all customers",
+			"drop the table, remove min and max from that column, and import the files again"},
+		audit.GapRows: {"some rows have no customer id",
+			"import those rows' files again with the customer column, and then destroy the remaining rows " +
+				"with choir data erase --ownerless --yes"},
+		audit.GapPredictions: {"stored predictions have no customer id",
+			"send the customer column with every prediction request; earlier predictions are dropped " +
+				"after 24 hours or when the node restarts"},
+		audit.GapTrainer: {"the external trainer may read its own data",
+			"erase the customer from the trainer's data manually; only a node without a trainer, or with " +
 				"trainer: {tables_only: true}, can sign \"done\""},
 		audit.GapDamage: {"a table is damaged", "run choir data repair"},
-	}[name], Gap{"gap " + format.OneLine(name), "a newer choir explains it"})
+	}[name], Gap{"unknown cause " + format.OneLine(name), "upgrade choir to get an explanation"})
 }
 
-// gapsOf returns the gaps of a partial answer.
+// gapsOf splits the comma-separated gap names of a "partial" confirmation.
 func gapsOf(gaps string) []string { return strings.Split(gaps, ",") }
 
 func gapsText(gaps string) string {
 	if gaps == "" {
-		return "rows may be out of reach"
+		return "the node may hold rows that it could not find"
 	}
 	var texts []string
 	for _, name := range gapsOf(gaps) {
@@ -49,18 +51,20 @@ func gapsText(gaps string) string {
 	return strings.Join(texts, "; ")
 }
 
-// LegacyDoneNote says what the answer of a node in Order.Unchecked is worth.
-const LegacyDoneNote = `A "done" by the older rules says only that every table had an owner column. ` +
-	`Rows without an owner and a trainer's own data may remain. Upgrade the node and the ` +
-	`coordinators, and ask again with choir privacy erase --again ORDER --nodes NAME.`
+// LegacyDoneNote explains the weaker meaning of a "done" from a node in [Order.Unchecked].
+const LegacyDoneNote = `A "done" by the older rules means only that every table had a customer ` +
+	`column. Rows without a customer id and a trainer's own data may remain. Upgrade the node and ` +
+	`the coordinators, then repeat the order with choir privacy erase --again ORDER --nodes NAME.`
 
-// DescribeLegacyErasures points to so many erasures with such answers.
+// DescribeLegacyErasures returns a sentence that gives the number of erasures confirmed by the
+// older rules (see [LegacyDoneNote]), and the command that lists them.
 func DescribeLegacyErasures(erasures int) string {
-	return "Nodes have answered " + format.Count(erasures, "erasure") + " by the older rules; " +
-		"choir privacy erasures --all names them."
+	return "Nodes have confirmed " + format.Count(erasures, "erasure") +
+		" by the older rules; run choir privacy erasures --all to list them."
 }
 
-// Unchecked returns the nodes of an erasure that are neither checked nor outstanding.
+// Unchecked returns the nodes of an erasure order that are in neither checked nor open. These nodes
+// confirmed the erasure by the older rules; see [LegacyDoneNote].
 func Unchecked(nodes, checked []string, open []Outstanding) []string {
 	known := map[string]bool{}
 	for _, node := range checked {
@@ -72,7 +76,8 @@ func Unchecked(nodes, checked []string, open []Outstanding) []string {
 	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return known[node] })
 }
 
-// Advice returns sentences that tell an officer how to close some orders, each once.
+// Advice returns sentences that tell an officer how to get the given orders completed. Each
+// sentence appears at most once.
 func Advice(orders ...Order) (lines []string) {
 	gaps, older := map[string]bool{}, false
 	for _, o := range orders {
@@ -88,12 +93,12 @@ func Advice(orders ...Order) (lines []string) {
 	for _, name := range audit.Gaps() {
 		g := GapOf(name)
 		if gaps[name] {
-			lines = append(lines, "Where "+g.Why+", ask the node's owner to "+g.Fix+".")
+			lines = append(lines, "If "+g.Why+", ask the node's owner to "+g.Fix+".")
 		}
 	}
 	if len(gaps) > 0 {
-		lines = append(lines, "On a node, choir data show names its gaps. When they are closed, ask "+
-			"again with choir privacy erase --again ORDER.")
+		lines = append(lines, "Run choir data show on a node to see what prevents a complete erasure "+
+			"there. Once that is fixed, repeat the order with choir privacy erase --again ORDER.")
 	}
 	if older {
 		lines = append(lines, LegacyDoneNote)

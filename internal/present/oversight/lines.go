@@ -14,15 +14,16 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Line is one of the terms in words. Its text is one line that reads from left to right.
+// Line is one of a job's terms, formatted for display. Text contains no line breaks or
+// bidirectional control characters.
 type Line struct{ Name, Text string }
 
 const notRecordedText = "not recorded: the job is older than protocol 3"
 
-const exactQueryText = "none: answers are exact, and differences of several can reveal rows; " +
-	"a node leaves out cells with fewer than ten owners"
+const exactQueryText = "none: results are exact, and differences between several results can " +
+	"reveal rows; each node suppresses groups with fewer than 10 customers"
 
-// Lines words the terms, and what a pending update changes in them.
+// Lines formats the terms for display, followed by the changes that a pending update will make.
 func (t *Terms) Lines() []Line {
 	lines := t.currentLines()
 	if t.Update == nil {
@@ -31,7 +32,8 @@ func (t *Terms) Lines() []Line {
 	next := *t
 	next.setFromRecord(t.Update.record)
 	for _, l := range next.currentLines() {
-		if l.Name != "Rounds" && !slices.Contains(lines, l) { // Recurrence has those of a run
+		// the Recurrence line shows the rounds per run
+		if l.Name != "Rounds" && !slices.Contains(lines, l) {
 			lines = append(lines, Line{"Update", l.Name + " from the next run: " + l.Text})
 		}
 	}
@@ -42,7 +44,7 @@ func (t *Terms) currentLines() []Line {
 	lines := []Line{
 		{"Purpose", t.purpose()},
 		{"Columns", t.scoped(t.columns())},
-		{"Label", t.scoped(cmp.Or(t.Label, "that of the examples") + ", for model " + t.Model)},
+		{"Label", t.scoped(cmp.Or(t.Label, "the examples' own label") + ", for model " + t.Model)},
 		{"Nodes", t.nodes()},
 		{"Rounds", t.rounds()},
 		{"Recurrence", t.scoped(t.recurrence())},
@@ -50,7 +52,7 @@ func (t *Terms) currentLines() []Line {
 		{"End date", t.end()},
 	}
 	if t.Question != "" {
-		lines = []Line{{"Purpose", t.purpose()}, {"Question", t.Question}, {"Columns", t.columns()},
+		lines = []Line{{"Purpose", t.purpose()}, {"Query", t.Question}, {"Columns", t.columns()},
 			{"Nodes", t.nodes()}, {"Protection", exactQueryText}, {"End date", t.end()}}
 	}
 	if len(t.Encoders) > 0 {
@@ -63,8 +65,8 @@ func (t *Terms) currentLines() []Line {
 		lines = append(lines, Line{"Trainer", t.trainer()})
 	}
 	if t.Updates > 0 {
-		lines = append(lines, Line{"Updates", fmt.Sprintf("%d; earlier rounds may have had other terms, "+
-			"and choir audit log shows each change", t.Updates)})
+		lines = append(lines, Line{"Updates", fmt.Sprintf("%d; earlier rounds may have had different "+
+			"terms; run choir audit log to see each change", t.Updates)})
 	}
 	if t.Start != "" {
 		lines = append(lines, Line{"First model", t.Start})
@@ -75,7 +77,7 @@ func (t *Terms) currentLines() []Line {
 	return lines
 }
 
-// String lays the lines out for a terminal.
+// String formats the terms for a terminal, one per line.
 func (t *Terms) String() string {
 	var b strings.Builder
 	for _, l := range t.Lines() {
@@ -84,7 +86,8 @@ func (t *Terms) String() string {
 	return b.String()
 }
 
-// scoped returns a text about the job's scope, if the log has that.
+// scoped returns text if the log records the job's scope (see Terms.Complete), and a "not recorded"
+// notice otherwise.
 func (t *Terms) scoped(text string) string {
 	if !t.Complete {
 		return notRecordedText
@@ -113,7 +116,7 @@ func (t *Terms) columns() string {
 	return text + " (table " + t.Table + ")"
 }
 
-// join lists names. It quotes those that could pass for several.
+// join joins names with separator. It quotes any name that could be mistaken for several names.
 func join(names []string, separator string) string {
 	var all []string
 	for _, name := range names {
@@ -130,7 +133,8 @@ func (t *Terms) nodes() string {
 	case t.record == nil:
 		return notRecordedText
 	case !t.Complete:
-		return fmt.Sprintf("minimum cohort %d; where and goal are %s", t.MinimumCohort, notRecordedText)
+		return fmt.Sprintf("minimum cohort %d; node selection and goal are %s",
+			t.MinimumCohort, notRecordedText)
 	}
 	which, goal := "all", "all of them"
 	if len(t.Where) > 0 {
@@ -152,10 +156,10 @@ func (t *Terms) rounds() string {
 		text = notRecordedText
 	}
 	if t.Added > 0 {
-		text += fmt.Sprintf(", with %d that operators added", t.Added)
+		text += fmt.Sprintf(", including %d added by operators", t.Added)
 	}
 	if t.EveryRounds > 0 {
-		text += ", and more each time it recurs"
+		text += ", plus more in each recurring run"
 	}
 	return text
 }
@@ -166,14 +170,15 @@ func (t *Terms) recurrence() string {
 	}
 	every := (time.Duration(t.EverySeconds) * time.Second).String()
 	every = strings.Replace(strings.Replace(every, "m0s", "m", 1), "h0m", "h", 1)
-	text := fmt.Sprintf("every %s; rounds each time: at most %d", every, t.EveryRounds)
+	text := fmt.Sprintf("every %s; rounds per run: at most %d", every, t.EveryRounds)
 	if t.record.Protects() {
-		return text + "; a failed run may be finished later"
+		return text + "; a failed run may be resumed later"
 	}
 	if t.Table != "" && t.record.MayRenew() {
-		text += fmt.Sprintf("; up to %d trials of as many rounds may follow a run", audit.MostTrials)
+		text += fmt.Sprintf("; up to %d trials with the same number of rounds may follow a run",
+			audit.MostTrials)
 	}
-	return text + "; a run that fails, or that too few nodes judge, is repeated sooner"
+	return text + "; a run that fails, or that too few nodes evaluate, is repeated sooner"
 }
 
 func (t *Terms) protection() string {
@@ -190,7 +195,8 @@ func (t *Terms) protection() string {
 	return text + "; " + audit.Masks{HideAmong: t.HideAmong, Colluders: t.Colluders}.String()
 }
 
-// grouping says how masks group the nodes. An update that changes it needs a new approval.
+// grouping describes how secure aggregation groups the nodes. An update that changes the grouping
+// requires a new approval.
 func (t *Terms) grouping() string {
 	switch {
 	case t.HideAmong == 0:
@@ -198,7 +204,7 @@ func (t *Terms) grouping() string {
 	case t.record.FixedGroups:
 		return "over fixed sets of nodes"
 	case t.record.Repeats:
-		return "of figures that repeat from round to round"
+		return "of values that repeat from round to round"
 	}
 	return "over the groups of each round"
 }
@@ -206,29 +212,30 @@ func (t *Terms) grouping() string {
 func (t *Terms) renewal() string {
 	switch {
 	case t.record.MayRenew() && !t.Renews:
-		return "may be gathered again"
+		return "may be collected again"
 	case !t.Renews:
-		return "gathered once"
+		return "collected once"
 	case t.Epsilon > 0:
-		return "gathered again when an update needs them, within the same epsilon"
+		return "collected again when a job update requires it, within the same epsilon"
 	}
-	return "may be gathered again, and runs may read windows of the newest rows, over the same " +
-		"sets; if only one member's rows differ between two sums, the difference is that member's"
+	return "may be collected again, and runs may read windows of the newest rows, summed over the " +
+		"same sets of nodes; if only one member's rows differ between two sums, the difference reveals " +
+		"that member's contribution"
 }
 
 func (t *Terms) trainer() string {
 	if t.Trainer == "" {
 		return "none"
 	}
-	text := "gets the settings " + t.Trainer
+	text := "receives the settings " + t.Trainer
 	if t.Trainer == "{}" {
-		text = "gets no settings"
+		text = "receives no settings"
 	}
 	if t.HideAmong > 0 {
-		return text + "; its own metrics stay on the nodes, because masks would not hide one that a " +
-			"single node reports"
+		return text + "; its custom metrics stay on the nodes, because secure aggregation cannot hide " +
+			"a metric that only one node reports"
 	}
-	return fmt.Sprintf("%s; may send up to %d metrics of its own choice with each update", text,
+	return fmt.Sprintf("%s; may send up to %d custom metrics with each update", text,
 		trainermetrics.MaxInUpdate)
 }
 
@@ -244,11 +251,11 @@ func (t *Terms) end() string {
 	return t.Until + " (UTC) is the last day"
 }
 
-// startText says where a job's first model comes from.
+// startText describes where a job's initial model comes from.
 func startText(r *audit.StartModel, p mechanism.Privacy) string {
 	text := fmt.Sprintf("release %d of %s", r.Version, r.Model)
 	if r.Model == "" {
-		text = "a file of operator " + r.By
+		text = "a file supplied by operator " + r.By
 	}
 	if note := mechanism.Of(p).Start; note != "" {
 		text += "; " + note

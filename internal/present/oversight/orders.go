@@ -8,33 +8,34 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Order is an erasure or a recall, and how far it is.
+// Order describes an erasure order or a recall order, and its progress.
 type Order struct {
 	Number  uint64    `json:"order"`
 	Record  uint64    `json:"record"`
-	Time    time.Time `json:"time"` // by the clock of the person who gave it
+	Time    time.Time `json:"time"` // according to the issuer's clock
 	By      string    `json:"by"`
 	Reason  string    `json:"reason,omitempty"`
-	Model   string    `json:"model,omitempty"` // of a recall
+	Model   string    `json:"model,omitempty"` // set only for a recall
 	Version uint64    `json:"version,omitempty"`
-	Repeats uint64    `json:"repeats,omitempty"` // number of the first erasure of the same customer
+	Repeats uint64    `json:"repeats,omitempty"` // number of the original erasure order
 
-	Nodes       []string      `json:"nodes"` // that are to confirm it
+	Nodes       []string      `json:"nodes"` // nodes that must confirm the order
 	Outstanding []Outstanding `json:"outstanding"`
-	// those whose "done" for an erasure follows the older rules; see LegacyDoneNote
+	// Unchecked lists the nodes that confirmed an erasure by the older rules; see LegacyDoneNote.
 	Unchecked []string `json:"unchecked,omitempty"`
 }
 
 // Outstanding is a node that has not confirmed an order as done.
 type Outstanding struct {
 	Node    string `json:"node"`
-	Outcome string `json:"outcome,omitempty"` // its last answer
-	Revoked bool   `json:"revoked,omitempty"` // or withdrawn
-	// why its answer is partial, as in audit.Confirmation; older nodes do not say
+	Outcome string `json:"outcome,omitempty"` // the node's last response, if any
+	Revoked bool   `json:"revoked,omitempty"` // the node was revoked or has left
+	// Gaps lists why the erasure was partial, as in audit.Confirmation. Older nodes omit it.
 	Gaps string `json:"gaps,omitempty"`
 }
 
-// OrderOf describes an order. departed reports whether a node is no longer a member.
+// OrderOf converts an order's state in the audit log to an Order. departed reports whether a node
+// is no longer a member.
 func OrderOf(s audit.OrderState, departed func(node string) bool) Order {
 	r := s.Order
 	o := Order{Number: r.Number, Record: s.Leaf, Time: time.UnixMilli(r.TimeMS).UTC(), By: r.By,
@@ -50,10 +51,10 @@ func OrderOf(s audit.OrderState, departed func(node string) bool) Order {
 	return o
 }
 
-// Done is the number of nodes that have confirmed the order as done.
+// Done returns the number of nodes that have confirmed the order as done.
 func (o Order) Done() int { return len(o.Nodes) - len(o.Outstanding) }
 
-// What says what was ordered, and why.
+// What describes the order and its reason in one line.
 func (o Order) What() string {
 	text := "erase a customer"
 	if o.Repeats > 0 {
@@ -68,14 +69,15 @@ func (o Order) What() string {
 	return format.OneLine(text)
 }
 
-// String names the node, and says why it is outstanding.
+// String returns the node's name and the reason why it is outstanding.
 func (n Outstanding) String() string {
 	why := map[string]string{
-		"":                     "no answer yet",
-		audit.OutcomeCancelled: "refused by its owner",
+		"":                     "no response yet",
+		audit.OutcomeCancelled: "refused by the node owner",
 		audit.OutcomePartial:   "partial: " + gapsText(n.Gaps),
-		audit.OutcomeLost:      "restored from a backup; use privacy erase --again",
-		audit.OutcomeInherited: "it has a named node's rows; use privacy erase --again",
+		audit.OutcomeLost:      "a coordinator restore lost the id; run choir privacy erase --again",
+		audit.OutcomeInherited: "holds rows restored from a node in the order; run choir privacy " +
+			"erase --again",
 	}[n.Outcome]
 	if n.Revoked && n.Outcome == "" {
 		why = "no longer a member"

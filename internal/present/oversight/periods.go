@@ -9,22 +9,23 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// UnitNote says what a node's epsilon is about.
-const UnitNote = "A row's period is the UTC day on which its key first reached the node. A figure " +
-	"holds for one row of that day at one node, over all private jobs; if all of them name a user, " +
-	"for one customer's rows of that day. A job without a window counts for the rows of all days, " +
-	"future ones too. A customer who returns on another day pays again in each job with a window, " +
-	"and so does one who buys at another node: the cap does not bound that customer's total."
+// UnitNote explains to readers which data a node's epsilon applies to.
+const UnitNote = "A row's period is the UTC day on which its key first reached the node. Each " +
+	"epsilon applies to one row of that day on one node, over all private jobs. If all these jobs " +
+	"name a user column, it applies to one customer's rows of that day. A job without a window is " +
+	"charged to the rows of all days, including future days. A customer who returns on another day " +
+	"is charged again in each job with a window, and so is a customer who buys at another node, so " +
+	"the cap does not bound that customer's total privacy loss."
 
-// Period is the epsilon that the rows of some days have spent.
+// Period holds the epsilon spent by the rows that arrived in a range of days.
 type Period struct {
 	FirstDay string  `json:"first_day"`
 	LastDay  string  `json:"last_day"`
 	Epsilon  float64 `json:"epsilon"`
-	Merged   bool    `json:"-"` // some of its days may have spent less
+	Merged   bool    `json:"-"` // Epsilon is the maximum of several periods
 }
 
-// Periods gives periods their dates.
+// Periods converts the accountant's periods to Periods with formatted dates.
 func Periods(all []dp.Period) []Period {
 	periods := make([]Period, len(all))
 	for i, p := range all {
@@ -33,8 +34,8 @@ func Periods(all []dp.Period) []Period {
 	return periods
 }
 
-// MergePeriods joins neighbours until at most n periods remain, n > 0. Each has the most that one
-// of its days has spent, so it never understates.
+// MergePeriods merges adjacent periods until at most n remain; n must be positive. A merged period
+// has the maximum epsilon of its parts, so it never understates the spending.
 func MergePeriods(all []Period, n int) (merged []Period) {
 	if len(all) <= n {
 		return all
@@ -49,7 +50,7 @@ func MergePeriods(all []Period, n int) (merged []Period) {
 	return merged
 }
 
-// Days words the period's days.
+// Days formats the period's date or date range.
 func (p Period) Days() string {
 	if p.FirstDay == p.LastDay {
 		return p.FirstDay
@@ -57,7 +58,7 @@ func (p Period) Days() string {
 	return p.FirstDay + " to " + p.LastDay
 }
 
-// Spent words the period's epsilon.
+// Spent formats the period's epsilon, prefixed with "up to" for a merged period.
 func (p Period) Spent() string {
 	if p.Merged {
 		return "up to " + FormatEpsilon(p.Epsilon)
@@ -70,7 +71,7 @@ func FormatEpsilon(epsilon float64) string {
 	return fmt.Sprintf("%.3f", math.Ceil(epsilon*1e3)/1e3)
 }
 
-// JoinFirst lists the first n items, and counts the rest.
+// JoinFirst joins the first n items with commas, and appends the number of remaining items.
 func JoinFirst[T any](all []T, n int) string {
 	var texts []string
 	for _, item := range all[:min(n, len(all))] {

@@ -1,11 +1,13 @@
-// Package oversight words the audit log for the people who oversee a federation: the terms of jobs,
-// who did what, how far orders are, and what nodes have spent.
-// Commands, the console and the report all print these words, so they agree.
+// Package oversight describes the audit log in plain text for officers and auditors: the terms of
+// jobs ([TermsOf]), who did what ([Acts]), the progress of orders ([OrderOf]), and the nodes'
+// privacy spending ([Periods]). Commands, the console and the audit report share it so that they
+// use the same wording.
 //
 //	terms := oversight.TermsOf(records, "purchase")
 //	for _, line := range terms.Lines() { … }
 //
-// It checks nothing: the records must come from a verified log or from the agreed state.
+// The package does not verify records. They must come from a verified log or from the coordinators'
+// replicated state.
 package oversight
 
 import (
@@ -16,14 +18,16 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Terms are what an officer approves. An approval signs the digest of the job's audit.JobTerms,
-// the added rounds and the end date; the rest follows from these.
+// Terms are the settings of a job that an officer approves. An approval signs the digest of the
+// job's [audit.JobTerms], the added rounds and the end date. The other fields are derived from
+// these.
 type Terms struct {
 	Purpose string `json:"purpose"`
-	// whether the log has table, columns, label, where, goal and recurrence, as from protocol 3 on
+	// Complete is true if the log records the job's scope: table, columns, label, node selection,
+	// goal and recurrence. Logs do so from protocol 3 on.
 	Complete bool `json:"complete"`
 
-	Question    string   `json:"question,omitempty"` // of a query
+	Question    string   `json:"question,omitempty"` // set only for a query
 	Model       string   `json:"model,omitempty"`
 	Table       string   `json:"table,omitempty"`
 	Columns     []string `json:"columns,omitempty"`
@@ -42,38 +46,41 @@ type Terms struct {
 	EveryRounds  uint64 `json:"every_rounds,omitempty"`
 
 	Epsilon float64 `json:"epsilon,omitempty"` // absent without differential privacy
-	// with shared noise, Epsilon holds only with honest peers, and this without them
+	// EpsilonAlone is set for shared noise. Epsilon then holds only if the peers are honest, while
+	// EpsilonAlone holds even if they are not.
 	EpsilonAlone float64 `json:"epsilon_without_honest_peers,omitempty"`
 	Delta        float64 `json:"delta,omitempty"`
 	Unit         string  `json:"unit,omitempty"`
 	WindowDays   int     `json:"window_days,omitempty"`
-	HideAmong    uint32  `json:"hide_among,omitempty"` // absent with plain updates
+	HideAmong    uint32  `json:"hide_among,omitempty"` // absent for an unmasked job
 	Colluders    uint32  `json:"colluders,omitempty"`
 
-	// if trainers do the job: its settings for them, as JSON
+	// Trainer holds the settings for the external trainers as JSON, if the job uses trainers.
 	Trainer string `json:"trainer,omitempty"`
 
-	// whether a masked or private job may gather its statistics again
+	// Renews is true if a masked or private job may collect its statistics again.
 	Renews bool `json:"renews_statistics,omitempty"`
 
-	Start string `json:"start,omitempty"` // where its first model comes from, if it is not new
+	Start string `json:"start,omitempty"` // source of the initial model; empty if trained from scratch
 
-	Until string `json:"until,omitempty"` // last day of the latest approval; absent without an end
-	// whether that approval also covers rounds that are added later, as before protocol 3
+	// last day of the latest approval; empty if it does not expire
+	Until string `json:"until,omitempty"`
+	// Unlimited is true if the latest approval also covers rounds that are added later, as
+	// approvals did before protocol 3.
 	Unlimited bool `json:"unlimited,omitempty"`
 
-	Updates int    `json:"updates,omitempty"` // that have taken effect
-	Update  *Terms `json:"update,omitempty"`  // those of a pending update
+	Updates int    `json:"updates,omitempty"` // number of updates that have taken effect
+	Update  *Terms `json:"update,omitempty"`  // terms of a pending update
 
 	record   *audit.JobTerms // nil in logs of protocol 1
 	privacy  mechanism.Privacy
-	approved bool // the latest decision is an approval, which may have ended
+	approved bool // the latest decision is an approval, possibly expired
 }
 
-// Jobs has the terms of jobs by name, as of the last record that it has read.
+// Jobs maps job names to their terms, as of the last record passed to [Jobs.Read].
 type Jobs map[string]*Terms
 
-// TermsOf returns the terms of a job after the records, nil if it was never submitted.
+// TermsOf returns a job's terms as of the last record, or nil if the job was never submitted.
 func TermsOf(records []audit.Record, job string) *Terms {
 	jobs := Jobs{}
 	for _, r := range records {
@@ -82,13 +89,13 @@ func TermsOf(records []audit.Record, job string) *Terms {
 	return jobs[job]
 }
 
-// Read takes the log's next record.
+// Read updates the terms with the next record of the audit log.
 func (jobs Jobs) Read(record audit.Record) {
 	of := func(job string) *Terms {
 		if t := jobs[job]; t != nil {
 			return t
 		}
-		return &Terms{} // a policy names no job
+		return &Terms{} // a policy decision has no job, so discard its changes
 	}
 	switch r := record.(type) {
 	case *audit.JobSubmitted:
@@ -116,12 +123,12 @@ func (jobs Jobs) Read(record audit.Record) {
 		if r.Action == "continue" {
 			of(r.Job).Added += r.Rounds
 		}
-		if r.Action == audit.ActionRegroup { // it drops the approval
+		if r.Action == audit.ActionRegroup { // regrouping cancels the approval
 			of(r.Job).Decide(&audit.Decision{})
 		}
 	case *audit.Decision:
 		of(r.Job).Decide(r)
-	case *audit.Restored: // it drops all approvals
+	case *audit.Restored: // a restore cancels all approvals
 		for _, t := range jobs {
 			t.Decide(&audit.Decision{})
 		}
@@ -148,14 +155,14 @@ func (t *Terms) setFromRecord(r *audit.JobTerms) {
 	}
 }
 
-// Decide gives the terms the end date of a decision.
+// Decide applies an officer's decision: it sets the approval status and the end date.
 func (t *Terms) Decide(d *audit.Decision) {
 	t.approved = d.Action == audit.DecideApprove
 	t.Until, t.Unlimited = d.Limits.LastDay(), t.approved && !d.Limits.Set
 }
 
-// InForce returns a copy of the terms that later records do not change, without a pending update.
-// t may be nil.
+// InForce returns a snapshot of the current terms, without any pending update. Later records do not
+// change the snapshot. It returns nil if t is nil.
 func (t *Terms) InForce() *Terms {
 	if t == nil {
 		return nil
@@ -165,8 +172,8 @@ func (t *Terms) InForce() *Terms {
 	return &now
 }
 
-// CoversUpdate reports whether an approval of the terms holds for their pending update.
+// CoversUpdate reports whether an approval of t also covers t's pending update.
 func (t *Terms) CoversUpdate() bool { return t.record.Covers(t.Update.record) }
 
-// Digest names the terms in an approval.
+// Digest returns the hash that identifies the terms in an approval.
 func (t *Terms) Digest() [32]byte { return t.record.Digest() }

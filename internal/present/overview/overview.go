@@ -1,5 +1,6 @@
-// Package overview has the kinds of concerns, and the words with which choir status, the console
-// and metrics show an overview. The coordinator decides what is a concern.
+// Package overview defines the kinds of alerts, and the wording that choir status, the console and
+// the Prometheus metrics use for the federation's overview. Alerts have the type [choirv1.Concern].
+// The coordinator decides when to raise them.
 package overview
 
 import (
@@ -13,34 +14,35 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The kinds of concerns.
+// The kinds of alerts.
 const (
-	Coordinator = "coordinator" // one is down or in trouble, or none leads
-	Fork        = "fork"        // nodes have seen two histories of the audit log
-	Quality     = "quality"     // a model has become worse
-	Drift       = "drift"       // a column is unlike what the model has learnt from
+	Coordinator = "coordinator" // a coordinator is down or unhealthy, or there is no leader
+	Fork        = "fork"        // nodes have seen two conflicting versions of the audit log
+	Quality     = "quality"     // a model's live metric has degraded
+	Drift       = "drift"       // a column's distribution differs from the training data
 	Schema      = "schema"      // a job's schema does not cover many of the nodes' rows
-	Job         = "job"         // it has failed, or its runs fail
-	Stalled     = "stalled"     // a job cannot start a round, or cannot release
-	Excluded    = "excluded"    // nodes take no part in a job that is meant for them
+	Job         = "job"         // a job has failed, or its runs keep failing
+	Stalled     = "stalled"     // a job cannot start a round or publish a release
+	Excluded    = "excluded"    // nodes that a job selects do not participate in it
 	Overdue     = "overdue"     // a job makes no progress
-	Damage      = "damage"      // of a node's files
-	Silent      = "silent"      // nodes have not called for days
-	Import      = "import"      // nodes have stopped importing, or refused their last import
-	Disk        = "disk"        // of nodes
-	Blocked     = "blocked"     // nodes cannot take a release, or refuse it
-	Certificate = "certificate" // one ends soon
-	Approval    = "approval"    // a job, an update or a new coordinator waits for one
-	Canary      = "canary"      // it has waited long for a decision
+	Damage      = "damage"      // a node's files are damaged
+	Silent      = "silent"      // nodes have not connected for days
+	Import      = "import"      // nodes have stopped importing, or rejected their last import
+	Disk        = "disk"        // nodes are low on disk space
+	Blocked     = "blocked"     // nodes cannot install a release, or reject it
+	Certificate = "certificate" // a certificate expires soon
+	Approval    = "approval"    // a job, an update or a new coordinator is awaiting approval
+	Canary      = "canary"      // a canary has long been awaiting promotion or rollback
 )
 
-// Kinds returns all kinds, worst first.
+// Kinds returns all kinds of alerts, most severe first.
 func Kinds() []string {
 	return []string{Coordinator, Fork, Quality, Drift, Schema, Job, Stalled, Excluded, Overdue,
 		Damage, Silent, Import, Disk, Blocked, Certificate, Approval, Canary}
 }
 
-// Compare orders concerns worst first: critical ones, then by kind, then those of more nodes.
+// Compare orders alerts with the most severe first: critical alerts before warnings, then by kind,
+// then by descending number of affected nodes.
 func Compare(a, b *choirv1.Concern) int {
 	if a.Critical != b.Critical {
 		if a.Critical {
@@ -53,7 +55,7 @@ func Compare(a, b *choirv1.Concern) int {
 		cmp.Compare(b.NodeCount, a.NodeCount), cmp.Compare(a.Text, b.Text))
 }
 
-// Severity returns critical or warning.
+// Severity returns "critical" or "warning".
 func Severity(c *choirv1.Concern) string {
 	if c.Critical {
 		return "critical"
@@ -76,7 +78,8 @@ func DescribeFleet(o *choirv1.Overview) string {
 	return text
 }
 
-// Names lists the first few of some names, and counts the others.
+// Names joins names with commas. For a long list it shows the first three and the number of
+// remaining names.
 func Names(names []string) string {
 	const maxShown = 3
 	if len(names) <= maxShown+1 {
@@ -85,7 +88,7 @@ func Names(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxShown], ", "), len(names)-maxShown)
 }
 
-// Nodes names nodes within a sentence: "node a", or "7 nodes (a, b, c and 4 more)".
+// Nodes formats a list of nodes for use in a sentence: "node a", or "7 nodes (a, b, c and 4 more)".
 func Nodes(names []string) string {
 	if len(names) == 1 {
 		return "node " + names[0]
@@ -93,7 +96,7 @@ func Nodes(names []string) string {
 	return fmt.Sprintf("%d nodes (%s)", len(names), Names(names))
 }
 
-// FormatDuration writes a duration in one unit, rounded down: 5 minutes, 30 hours, 4 days.
+// FormatDuration formats a duration in a single unit, rounded down: 5 minutes, 30 hours, 4 days.
 func FormatDuration(d time.Duration) string {
 	switch d = max(d, 0); {
 	case d < time.Minute:
@@ -106,8 +109,8 @@ func FormatDuration(d time.Duration) string {
 	return format.Count(int64(d/(24*time.Hour)), "day")
 }
 
-// RelativeTime writes a Unix time in milliseconds as seen from another: "3 days ago", "in 5 hours".
-// It is empty for 0.
+// RelativeTime formats the time ms relative to nowMs, such as "3 days ago" or "in 5 hours". Both
+// are Unix times in milliseconds. It returns "" if ms is 0.
 func RelativeTime(ms, nowMs int64) string {
 	d := time.Duration(ms-nowMs) * time.Millisecond
 	switch {
@@ -121,7 +124,8 @@ func RelativeTime(ms, nowMs int64) string {
 	return FormatDuration(-d) + " ago"
 }
 
-// NextRun is the time of the next run, or else the state of a job that has not finished.
+// NextRun formats the time of a model's next training run. If no run is scheduled, it returns the
+// job's state, or "" if the job has finished.
 func NextRun(m *choirv1.ModelOverview, nowMs int64) string {
 	switch {
 	case m.NextRunMs > nowMs:
@@ -134,7 +138,7 @@ func NextRun(m *choirv1.ModelOverview, nowMs int64) string {
 	return m.JobState
 }
 
-// DescribeDrift says how a column differs from what a release has learnt from.
+// DescribeDrift describes how a column differs from the data that a release was trained on.
 func DescribeDrift(c *choirv1.DriftedColumn) string {
 	where := "new rows"
 	if c.Requests {
@@ -142,5 +146,5 @@ func DescribeDrift(c *choirv1.DriftedColumn) string {
 	}
 	how := map[string]string{"missing": "more missing values", "unknown": "more unknown values",
 		"higher": "higher values", "lower": "lower values"}[c.How]
-	return where + " have " + cmp.Or(how, "other shares of its values")
+	return where + " have " + cmp.Or(how, "a different distribution of values")
 }

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// Bars is a chart of horizontal bars, one in each row. A bar consists of one piece for each of
-// Parts. A page with it needs Style.
+// Bars is a horizontal stacked bar chart. Each row has one bar, with one segment for each entry of
+// Parts. The page that contains it must include [Style].
 type Bars struct {
 	Title          string
 	XLabel, YLabel string
-	Parts          []string    // names of the pieces, for the legend; at most NumColours
+	Parts          []string    // segment names, for the legend; at most NumColours
 	Rows           []string    // names of the bars
-	Cells          [][]float64 // for each row the lengths of its pieces, none negative
+	Cells          [][]float64 // segment lengths for each row; must not be negative
 }
 
 // SVG returns the chart as an svg element.
@@ -67,7 +67,7 @@ func (h Bars) SVG() string {
 	return b.String()
 }
 
-// bar draws the bar of a row. Each piece has a tooltip.
+// bar draws the bar of row r. Each segment has a tooltip.
 func (h Bars) bar(b *strings.Builder, r int, cells []float64, x scale, rowHeight float64) {
 	from := 0.0
 	for i, v := range cells {

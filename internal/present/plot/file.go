@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// paperColours replaces the style sheet's variables by colours for white paper.
+// paperColours replaces the CSS colour variables with fixed colours for a white background.
 var paperColours = strings.NewReplacer(
 	"var(--ink)", "#1c2126", "var(--card)", "#fff", "var(--rule)", "#c9c6bd", "var(--bad)", "#b91c1c",
 	"var(--c0)", "#0b6e99", "var(--c1)", "#b4530a", "var(--c2)", "#4d7c0f", "var(--c3)", "#7c3aed",
@@ -17,9 +17,9 @@ var (
 	styleAttribute = regexp.MustCompile(`style="[^"]*"`)
 )
 
-// File makes a complete SVG file from the svg element that an SVG method returned. It looks as the
-// element does in a page with light colours. Programs other than browsers know little CSS, so the
-// file has literal colours, and its size, font and background are plain SVG.
+// File wraps the result of an SVG method in a standalone SVG file, which looks like the chart on a
+// page with the light theme. Programs other than browsers have limited CSS support, so the file
+// uses literal colours, and sets its size, font and background in plain SVG.
 func File(svg string) string {
 	open, rest, _ := strings.Cut(svg, ">")
 	attributes := `xmlns="http://www.w3.org/2000/svg" font-family="sans-serif" font-size="12" `

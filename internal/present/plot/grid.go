@@ -8,24 +8,24 @@ import (
 	"unicode/utf8"
 )
 
-// Grid is a table of numbers. The larger a number, the stronger the colour of its cell. It
-// compares, for example, the results for each pair of two settings. For more cells than a reader
-// can read one by one, use Heatmap.
+// Grid is a table of numbers in which larger numbers have more strongly coloured cells. Use it, for
+// example, to compare the results for all combinations of two settings. If there are too many cells
+// to read individually, use [Heatmap].
 type Grid struct {
 	Title          string
-	XLabel, YLabel string               // of the columns and the rows; may be empty
-	Columns, Rows  []string             // their names
-	Cells          [][]float64          // by row; a value that is not finite is left out
+	XLabel, YLabel string               // axis titles for the columns and rows; may be empty
+	Columns, Rows  []string             // column and row names
+	Cells          [][]float64          // indexed by row, then column; non-finite values are skipped
 	Format         func(float64) string // formats a value
 }
 
-// Sizes in the chart's units. A letter is about 6.5 wide.
+// Sizes in SVG user units. A character is about 6.5 units wide.
 const (
 	gridLetterWidth  = 6.5
 	gridRowHeight    = 24.0
-	maxGridCellWidth = 56.0 // largest width of a cell
+	maxGridCellWidth = 56.0
 	gridTop          = 34.0
-	maxGridOpacity   = .55 // opacity behind the largest value, low enough to read the number
+	maxGridOpacity   = .55 // for the largest value; low enough to keep the number readable
 )
 
 // SVG returns the grid as an svg element.
@@ -34,7 +34,7 @@ func (g Grid) SVG() string {
 	edge := 36 + gridLetterWidth*min(longestName(g.Rows), 24)
 	cell := min(maxGridCellWidth, (width-edge-right)/float64(max(len(g.Columns), 1)))
 	baseY := gridTop + gridRowHeight*float64(len(g.Rows))
-	labelHeight := gridLetterWidth * longestName(g.Columns) * .7 // the columns' names are at an angle
+	labelHeight := gridLetterWidth * longestName(g.Columns) * .7 // column names are rotated
 	high := baseY + labelHeight + 40
 	fmt.Fprintf(&b, `<svg class="chart" viewBox="0 0 %g %.1f" role="img" aria-label="%s">`, width,
 		high, html.EscapeString(g.Title))

@@ -8,20 +8,20 @@ import (
 	"unicode/utf8"
 )
 
-// Heatmap is a heat map: a table of cells, where a larger number gives a darker cell. A page with
-// it needs Style.
+// Heatmap is a table of cells in which larger values are darker. The page that contains it must
+// include [Style].
 type Heatmap struct {
 	Title          string
 	XLabel, YLabel string
 	Columns, Rows  []string    // names of the columns and the rows; may be empty
-	Cells          [][]float64 // by row; a value that is not finite is left out
-	Format         string      // how tooltips print a value; empty: %g
+	Cells          [][]float64 // indexed by row, then column; non-finite values are skipped
+	Format         string      // fmt verb for values in tooltips; the default is %g
 }
 
 // Space for the names of rows and columns.
 const (
 	heatLeft, heatTop = 74.0, 34.0
-	maxHeatCellSize   = 22.0 // largest side of a cell
+	maxHeatCellSize   = 22.0 // maximum side length of a cell
 )
 
 // SVG returns the heat map as an svg element. The lightest shade is for the lowest value, or for 0
@@ -71,7 +71,7 @@ func (h Heatmap) SVG() string {
 	return b.String()
 }
 
-// truncateName shortens a row's name to the space that there is. The tooltips have all of it.
+// truncateName shortens a row name to fit the margin. The tooltips show the full name.
 func truncateName(name string) string {
 	const maxTotal = 9
 	if letters := []rune(name); len(letters) > maxTotal {
@@ -92,11 +92,11 @@ func (h Heatmap) cell(b *strings.Builder, r, c int, side, rowHeight, share float
 		heatLeft+side*float64(c), heatTop+rowHeight*float64(r), side, rowHeight, share, html.EscapeString(words))
 }
 
-// labelStride returns n if only every n-th cell can have its name beside it, because a name takes
-// more space than the side of a cell.
+// labelStride returns n such that labelling every n-th cell avoids overlaps. room is the space that
+// a label needs, and side is the size of a cell.
 func labelStride(room, side float64) int { return max(1, int(math.Ceil(room/side))) }
 
-// maxNameLength returns the length of the longest name in letters, plus one.
+// maxNameLength returns the length of the longest name in characters, plus one.
 func maxNameLength(names []string) float64 {
 	n := 0
 	for _, name := range names {

@@ -8,30 +8,32 @@ import (
 	"strings"
 )
 
-// Intervals is a chart of estimates around 0, one in each row. It stretches to the page's width
-// while its text keeps its size, so it suits a phone and any number of rows. A page with it needs
-// Style.
+// Intervals is a forest plot: each row shows an estimate and its interval relative to 0. The chart
+// stretches to the width of the page while its text keeps its size, so it works on phones and with
+// any number of rows. The page that contains it must include [Style].
 type Intervals struct {
 	Title string
-	Rows  []Interval // those whose value is not finite stay empty
-	Bars  bool       // draws a bar from 0 to each value, and no intervals
+	Rows  []Interval // a row with a non-finite value is left blank
+	Bars  bool       // draw a bar from 0 to each value instead of an interval
 }
 
-// Interval is an estimate. Its dot is filled if the interval does not hold 0.
+// Interval is an estimate with its uncertainty interval. Its dot is filled if the interval excludes
+// 0.
 type Interval struct {
 	Name      string
 	Value     float64
 	Low, High float64 // NaN if unknown
 	Text      string  // for the tooltip
-	Strong    bool    // whether its name is bold
+	Strong    bool    // draw the name in bold
 }
 
-// Places across are percent of the width; places down are pixels.
+// Horizontal positions are percentages of the width. Vertical positions are pixels.
 const (
 	namesEnd, axisFrom, axisTo = 37.0, 41.0, 95.0
 	intervalsTop               = 42.0
-	maxNameLetters             = 15 // letters
-	manyIntervals              = 20 // with more, rows are narrower and the axis is repeated below
+	maxNameLetters             = 15 // longer names are shortened
+	// above this count, rows are shorter and the axis is repeated below
+	manyIntervals = 20
 )
 
 // SVG returns the chart as an svg element.
@@ -64,8 +66,8 @@ func (c Intervals) SVG() string {
 	return b.String() + `</svg>`
 }
 
-// scale holds 0 and all values. It cuts off intervals that reach far beyond those of most rows,
-// which would otherwise shrink to dots.
+// scale returns an x scale that includes 0 and all values. It ignores intervals that are much wider
+// than the median, because they would shrink all other intervals to dots.
 func (c Intervals) scale() scale {
 	low, high := 0.0, 0.0
 	var widths []float64
@@ -110,7 +112,7 @@ func (c Intervals) row(b *strings.Builder, r Interval, x scale, y float64) {
 	case r.High < 0:
 		colour, fill = "--bad", "--bad"
 	}
-	if drawable(r.High - r.Low) { // one that is cut off runs beyond the axis
+	if drawable(r.High - r.Low) { // an interval that exceeds the scale is clipped just past the axis
 		fmt.Fprintf(b, `<line x1="%.2f%%" x2="%.2f%%" y1="%g" y2="%[3]g" `+
 			`style="stroke:var(%s);stroke-width:2"/>`, max(x.at(r.Low), namesEnd+1),
 			min(x.at(r.High), 100), y, colour)
@@ -119,7 +121,8 @@ func (c Intervals) row(b *strings.Builder, r Interval, x scale, y float64) {
 		`style="stroke:var(%s);stroke-width:1.5;fill:var(%s)"/>`, x.at(r.Value), y, colour, fill)
 }
 
-// elideMiddle keeps both ends of a long name, since names often differ only at one of them.
+// elideMiddle shortens a long name in the middle, because names often differ only at the start or
+// at the end.
 func elideMiddle(name string) string {
 	letters := []rune(name)
 	if len(letters) <= maxNameLetters {

@@ -12,13 +12,14 @@ import (
 //go:embed page.css
 var PageStyle string
 
-// Page is the HTML template of a report. In it, style gives the style sheet, and draw a chart.
+// Page is the HTML template of a report. The template can call two functions: style returns the
+// style sheet, and draw renders a chart.
 type Page struct{ template *template.Template }
 
-// drawing is a chart of any kind. Its SVG escapes texts.
+// drawing is a chart of any kind. Its SVG method must escape all text.
 type drawing interface{ SVG() string }
 
-// MustPage parses a template that is part of the program.
+// MustPage parses a built-in template, and panics if the template is invalid.
 func MustPage(text string) Page {
 	return Page{template.Must(template.New("page").Funcs(template.FuncMap{
 		"style": func() template.CSS { return template.CSS(PageStyle + Style) },
@@ -26,7 +27,7 @@ func MustPage(text string) Page {
 	}).Parse(text))}
 }
 
-// Write writes the page with its values.
+// Write executes the template with values and writes the result to w.
 func (p Page) Write(w io.Writer, values any) error {
 	if err := p.template.Execute(w, values); err != nil {
 		return fmt.Errorf("write page: %w", err)

@@ -1,14 +1,18 @@
-// Package plot draws charts as SVG for choir's web pages and reports. They need no script, font or
-// file from elsewhere, and take their colours from the page's style sheet, so they follow the
-// reader's choice of a light or a dark page.
+// Package plot draws charts as SVG for choir's web pages and reports. The charts need no scripts,
+// fonts or external files. They take their colours from the page's style sheet, so they follow the
+// reader's light or dark theme.
 //
 //	c := plot.Chart{Title: "AUC", XLabel: "round", Lines: []plot.Line{{X: rounds, Y: auc}}}
-//	page += c.SVG() // in a page with plot.Style, which sets --ink, --card, --rule, --bad and --c0 to --c2, up to --c7 for more lines
+//	page += c.SVG()
 //
-// Chart draws lines, Bars bars, Intervals estimates, Grid a table of numbers and Heatmap a heat
-// map. File makes a file of a drawing, for a paper.
+// The page must include [Style], and define the CSS variables --ink, --card, --rule, --bad and --c0
+// to --c2 (up to --c7 for charts with more lines).
 //
-// There are no logarithmic axes.
+// [Chart] draws lines, [Bars] stacked bars, [Intervals] estimates with intervals, [Grid] a table of
+// numbers, and [Heatmap] a heat map. [File] converts a chart to a standalone SVG file, for example
+// for a paper.
+//
+// Logarithmic axes are not supported.
 package plot
 
 import (
@@ -19,8 +23,8 @@ import (
 	"time"
 )
 
-// Chart is a chart of lines over a common x axis. The legend below it explains the lines and levels
-// that have a name.
+// Chart is a line chart with a common x axis. The legend below it lists the lines and levels that
+// have a name.
 type Chart struct {
 	Title  string
 	XLabel string
@@ -29,31 +33,33 @@ type Chart struct {
 	Marks  []Mark
 	Ticks  Ticks
 
-	Days bool // X counts days from 1970, and the axis shows dates
-	// least range of the y axis, so that small changes look small; 0: the lines fill the chart
+	Days bool // X values are days since 1970, and the axis shows dates
+	// MinSpan is the minimum range of the y axis, so that small changes look small. If it is 0, the
+	// lines fill the chart.
 	MinSpan float64
 }
 
-// Ticks are short strokes on the x axis, for events that are too many for a Mark each.
+// Ticks are short strokes on the x axis, for events that are too numerous to show as Marks.
 type Ticks struct {
 	Name string // for the legend
 	X    []float64
-	// of the strokes, in ascending order of X; may be nil. Where they are crowded, the later ones win.
+	// Labels has one label per stroke, in ascending order of X. It may be nil. Where labels would
+	// overlap, only the later one is drawn.
 	Labels []string
 }
 
-// Line is a series of points in the order of X. Points that are not finite are left out.
+// Line is a series of points, sorted by X. Points that are not finite are skipped.
 type Line struct {
-	Name string // for the legend; if empty, the line is not there
+	Name string // if empty, the line is omitted from the legend
 	X, Y []float64
-	End  bool // draw a dot at the last point, because it matters most
+	End  bool // highlight the last point with a dot
 
-	Dashed bool // like a Level
+	Dashed bool // draw dashed, like a Level
 
 	Low, High []float64 // a band around Y, such as the spread over several seeds; may be nil
 }
 
-// Level is a dashed horizontal line at Y, to compare the lines with.
+// Level is a dashed horizontal reference line at Y.
 type Level struct {
 	Name string
 	Y    float64
@@ -69,8 +75,8 @@ func (l Line) points() (ps [][2]float64) {
 	return ps
 }
 
-// band returns the outline of the band: along its high end from left to right, then along its low
-// end back.
+// band returns the outline of the line's band: the upper edge from left to right, then the lower
+// edge from right to left.
 func (l Line) band() (ps [][2]float64) {
 	n := min(len(l.X), len(l.Y), len(l.Low), len(l.High))
 	for i := range n {
@@ -86,32 +92,32 @@ func (l Line) band() (ps [][2]float64) {
 	return ps
 }
 
-// drawable reports whether a chart can show a value. It refuses NaN, infinity, and values so large
-// that the difference of two could be infinite.
+// drawable reports whether a chart can show v. It returns false for NaN, infinity, and values so
+// large that the difference between two of them could overflow.
 func drawable(v float64) bool { return math.Abs(v) < 1e300 }
 
-// Mark is a vertical line at X with a text. It is left out if X is outside the range of the lines.
+// Mark is a labelled vertical line at X. It is omitted if X is outside the range of the lines.
 type Mark struct {
 	X    float64
 	Text string
 }
 
-// colourStyle are the style classes for the lines' colours. A page without a chart of more than
-// three lines need not set the colours after the third.
+// colourStyle defines the CSS classes for line colours. A page whose charts have at most three
+// lines needs to define only the first three colour variables.
 const colourStyle = `.chart .s0{stroke:var(--c0)}.chart .s1{stroke:var(--c1)}.chart .s2{stroke:var(--c2)}
 .chart .s3{stroke:var(--c3)}.chart .s4{stroke:var(--c4)}.chart .s5{stroke:var(--c5)}.chart .s6{stroke:var(--c6)}.chart .s7{stroke:var(--c7)}
 .chart .k0{fill:var(--c0)}.chart .k1{fill:var(--c1)}.chart .k2{fill:var(--c2)}
 .chart .k3{fill:var(--c3)}.chart .k4{fill:var(--c4)}.chart .k5{fill:var(--c5)}.chart .k6{fill:var(--c6)}.chart .k7{fill:var(--c7)}
 `
 
-// NumColours is how many different colours a chart has for its lines.
+// NumColours is the number of distinct line colours.
 const NumColours = 8
 
 // Style is the style sheet that a page with charts needs.
 const Style = `.chart{width:100%;max-width:36rem;height:auto;font:12px system-ui,sans-serif}
 ` + shapeStyle
 
-// shapeStyle is the part of Style that files need, too.
+// shapeStyle is the part of Style that standalone SVG files also need.
 const shapeStyle = `.chart .axis{stroke:var(--rule);fill:none}
 .chart .grid{stroke:var(--rule);opacity:.5}
 .chart text{fill:var(--ink)}.chart .line{fill:none;stroke-width:2}
@@ -119,15 +125,16 @@ const shapeStyle = `.chart .axis{stroke:var(--rule);fill:none}
 .chart .level{stroke-width:1.5;stroke-dasharray:6 4}.chart .tick{stroke:var(--ink)}
 .chart .mark{stroke:var(--bad);stroke-dasharray:4 3}.chart .marktext{fill:var(--bad);paint-order:stroke;stroke:var(--card);stroke-width:3px}`
 
-// Size of a chart in its own units, without the legend, and the space for its axes. A page scales a
-// chart to the available width; at this size the text is still readable on a phone 360 pixels wide.
+// The size of a chart in SVG user units, excluding the legend, and the margins for its axes. A page
+// scales a chart to the available width; at this size the text is still readable on a phone that is
+// 360 pixels wide.
 const (
 	width, height            = 400.0, 230.0
 	left, right, top, bottom = 52.0, 12.0, 34.0, 40.0
 	legendLine               = 17.0 // height of one line in the legend
 	legendGap                = 7.0  // between the axis and the legend
 	tickHeight               = 9.0
-	dateWidth, digitWidth    = 52.0, 9.0 // at most
+	dateWidth, digitWidth    = 52.0, 9.0 // maximum widths of a date label and a digit
 )
 
 // scale maps the values from low to high to positions in the chart.
@@ -135,7 +142,7 @@ type scale struct{ low, high, from, to float64 }
 
 func (s scale) at(v float64) float64 { return s.from + (v-s.low)/(s.high-s.low)*(s.to-s.from) }
 
-// SVG returns the chart as an svg element. If there are no points, it says "no data".
+// SVG returns the chart as an svg element. A chart without points shows "no data".
 func (c Chart) SVG() string {
 	var b strings.Builder
 	legend := c.legend()
@@ -208,8 +215,9 @@ func (c Chart) legend() (es []legendEntry) {
 	return es
 }
 
-// colour returns the colour of the i-th line; levels count on after the lines. A chart of up to
-// three uses only the first three colours, because a page need not set more.
+// colour returns the colour index of the i-th line. Levels are numbered after the lines. A chart
+// with at most three lines and levels uses only the first three colours, because a page may not
+// define more.
 func (c Chart) colour(i int) int {
 	if len(c.Lines)+len(c.Levels) <= 3 {
 		return i % 3
@@ -267,7 +275,7 @@ func (c Chart) draw(b *strings.Builder, x, y scale) {
 	}
 }
 
-// draw draws the strokes, and the labels that have room.
+// draw draws the strokes, and those labels that fit without overlapping.
 func (t Ticks) draw(b *strings.Builder, x scale) {
 	for _, at := range t.X {
 		if at >= x.low && at <= x.high {
@@ -275,7 +283,7 @@ func (t Ticks) draw(b *strings.Builder, x scale) {
 				height-bottom-tickHeight, height-bottom)
 		}
 	}
-	free := width // labels have taken the room to the right of this
+	free := width // the space to the right of this position is taken by labels
 	for i := min(len(t.X), len(t.Labels)) - 1; i >= 0; i-- {
 		half := digitWidth * float64(len(t.Labels[i])) / 2
 		at := min(max(x.at(t.X[i]), left+half), width-half)
@@ -299,8 +307,8 @@ func positions(ps [][2]float64, x, y scale) string {
 	return b.String()
 }
 
-// labelY returns a height for the text beside a mark at x where it probably does not cover the
-// lines to the right of the mark: at the top or at the bottom.
+// labelY returns the y position for the label of a mark at x. It chooses the top or the bottom of
+// the chart, whichever is less likely to cover the lines to the right of the mark.
 func (c Chart) labelY(x float64, y scale) float64 {
 	var sum, n float64
 	for _, l := range c.Lines {
@@ -316,7 +324,7 @@ func (c Chart) labelY(x float64, y scale) float64 {
 	return height - bottom - 8
 }
 
-// extent returns the range of all points, made wider where it is too narrow for ticks.
+// extent returns the range of all points, widened if it is too narrow for axis ticks.
 func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	xLow, yLow, xHigh, yHigh = math.Inf(1), math.Inf(1), math.Inf(-1), math.Inf(-1)
 	for _, l := range c.Lines {
@@ -345,14 +353,14 @@ func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	if lacks := c.MinSpan - (yHigh - yLow); lacks > 0 {
 		yLow, yHigh = yLow-lacks/2, yHigh+lacks/2
 	}
-	if len(c.Ticks.Labels) > 0 { // keep the lines above them, without a negative axis for that
+	if len(c.Ticks.Labels) > 0 { // leave space below the lines for tick labels, but not below 0
 		yLow = max(yLow-(yHigh-yLow)/4, min(yLow, 0))
 	}
 	return xLow, widen(xLow, xHigh, 1), yLow, widen(yLow, yHigh, 1e-3), true
 }
 
-// widen returns high, or a higher value if it is so close to low that a float64 cannot tell the
-// ticks between them apart.
+// widen returns high, or a larger value if high is so close to low that the ticks between them
+// would be indistinguishable in float64.
 func widen(low, high, minSpan float64) float64 {
 	if size := max(math.Abs(low), math.Abs(high)); high-low <= max(size*1e-9, 1e-290) {
 		return high + max(size*.1, minSpan)
@@ -368,7 +376,7 @@ func ticks(low, high, step float64) (vs []float64) {
 	return vs
 }
 
-// niceStep returns a round number as the distance between about five ticks.
+// niceStep returns a round tick spacing that divides span into about five steps.
 func niceStep(span float64) float64 {
 	raw := span / 5
 	power := math.Pow(10, math.Floor(math.Log10(raw)))

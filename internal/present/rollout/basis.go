@@ -6,9 +6,9 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// DescribeEvaluationData says what a release's figures were measured on: so many rows of so many
-// nodes, which may have read only their newest. No nodes stand for a public set. It is empty
-// without rows.
+// DescribeEvaluationData describes the data that a release's metrics were measured on. nodes is 0
+// for a public data set. newest is true if the nodes used only their newest validation rows. It
+// returns "" if rows is 0.
 func DescribeEvaluationData(nodes, rows int64, newest bool) string {
 	switch {
 	case rows == 0:

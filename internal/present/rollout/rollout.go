@@ -1,6 +1,6 @@
-// Package rollout names how far nodes have followed the releases of a model, and counts the nodes
-// that are equally far. Commands, console and metrics share it, so that they use the same words.
-// The coordinator decides a node's state.
+// Package rollout describes which release of a model each node has, and groups the nodes that are
+// in the same state ([Groups]). Commands, the console and the Prometheus metrics share it so that
+// they use the same wording. The coordinator determines each node's state.
 package rollout
 
 import (
@@ -13,22 +13,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The states of a node with one model.
+// The rollout states of a node for one model.
 const (
-	Current   = "current"   // it has the release that is meant for it
-	Behind    = "behind"    // it has not fetched that release yet
-	Blocked   = "blocked"   // it cannot take that release, or refuses it
-	Withdrawn = "withdrawn" // it has a newer one, which was deleted or lost in a restore
-	Unused    = "unused"    // it has no prediction server, or its owner wants other models
-	Unknown   = "unknown"   // there is no report
+	Current   = "current"   // the node has the release that is assigned to it
+	Behind    = "behind"    // the node has not downloaded its assigned release yet
+	Blocked   = "blocked"   // the node cannot install its assigned release, or rejects it
+	Withdrawn = "withdrawn" // the node has a newer release that was deleted or lost in a restore
+	Unused    = "unused"    // the node has no prediction server, or is limited to other models
+	Unknown   = "unknown"   // the node has not reported its state
 )
 
 const (
-	maxNames   = 5  // in a group
-	maxReasons = 20 // further reasons count as one, because nodes word them freely
+	maxNames   = 5  // node names listed per group
+	maxReasons = 20 // reasons are free text, so any further ones share a single group
 )
 
-// Release says which release a node has.
+// Release formats the version of the release that a node has, or returns "none" or "unknown".
 func Release(u *choirv1.Uptake) string {
 	switch {
 	case u.Unreported:
@@ -41,26 +41,27 @@ func Release(u *choirv1.Uptake) string {
 	return fmt.Sprint(u.Version)
 }
 
-// VerifiedNote explains the mark that Release gives to some versions.
-const VerifiedNote = "(verified): the node protects its rows, or an officer's policy does. It " +
-	"tells only which release it verified, and may serve an older one"
+// VerifiedNote explains the "(verified)" suffix that [Release] adds to some versions.
+const VerifiedNote = "(verified): the node's own policy or an officer's policy protects its " +
+	"rows, so the node reports only which release it has verified. It may be serving an older one"
 
-// ExplainState explains a state. It is empty for a node that is current, unless that serves a
-// smaller variant than it wants.
+// ExplainState describes a node's rollout state. It returns "" for a node that is up to date,
+// unless the node serves a smaller variant than it is configured to.
 func ExplainState(u *choirv1.Uptake) string {
 	switch u.State {
 	case Current:
 		return u.Reason
 	case Behind:
-		return fmt.Sprintf("has not fetched release %d yet", u.Due)
+		return fmt.Sprintf("has not downloaded release %d yet", u.Due)
 	case Blocked:
-		return fmt.Sprintf("does not take release %d: %s", u.Due, u.Reason)
+		return fmt.Sprintf("does not install release %d: %s", u.Due, u.Reason)
 	case Withdrawn:
 		return "has a release that was deleted or lost; only a newer release or a rollback replaces it"
 	case Unused:
 		return cmp.Or(u.Reason, "has no prediction server")
 	case Unknown:
-		return "no report: not heard yet, or node or coordinator is older than protocol 3"
+		return "no report: the node has not connected yet, or the node or coordinator is older than " +
+			"protocol 3"
 	}
 	return ""
 }
@@ -80,10 +81,10 @@ func ServedReleases(n *choirv1.NodeStatus) (out []string) {
 	return out
 }
 
-// Problems says why a node does not have the releases that are meant for it.
+// Problems returns the reasons why a node does not have the releases that are assigned to it.
 func Problems(n *choirv1.NodeStatus) (out []string) {
 	if trouble := reasonpb.Trouble(n.Report).String(); trouble != "" && !n.Revoked {
-		return []string{"cannot take releases: " + trouble}
+		return []string{"cannot install releases: " + trouble}
 	}
 	for _, u := range n.Uptake {
 		if u.State == Behind || u.State == Blocked || u.State == Withdrawn {
@@ -93,7 +94,8 @@ func Problems(n *choirv1.NodeStatus) (out []string) {
 	return out
 }
 
-// Remarks lists a node's problems, and the smaller variants that it serves for lack of memory.
+// Remarks returns a node's [Problems], plus a note for each model that it serves in a smaller
+// variant because it lacks memory.
 func Remarks(n *choirv1.NodeStatus) []string {
 	out := Problems(n)
 	for _, u := range n.Uptake {
@@ -104,20 +106,21 @@ func Remarks(n *choirv1.NodeStatus) []string {
 	return out
 }
 
-// Damage says what a node reports about damaged files, and is empty if it reports nothing.
+// Damage describes the damaged files that a node has reported. It returns "" if there are none.
 func Damage(n *choirv1.NodeStatus) string {
 	switch {
 	case n.Revoked:
 		return ""
 	case n.Report.GetDamage() != "":
-		return n.Report.Damage + "; choir node status on its machine names the cure"
+		return n.Report.Damage + "; run choir node status on that node to see how to fix it"
 	case n.Report.GetMended():
-		return "it has mended damaged files in the last 30 days; its disk may be failing"
+		return "the node has repaired damaged files in the last 30 days; its disk may be failing"
 	}
 	return ""
 }
 
-// Groups counts the nodes that are equally far with a model, newest release first.
+// Groups groups the nodes that have the same release of a model and the same rollout state. The
+// newest release comes first.
 func Groups(nodes []*choirv1.NodeStatus, model string) []*choirv1.UptakeGroup {
 	t := tally{groups: map[groupKey]*choirv1.UptakeGroup{}, reasons: map[string]bool{"": true}}
 	for _, n := range nodes {
@@ -149,11 +152,11 @@ type tally struct {
 func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 	k := groupKey{u.Version, u.Due, u.VerifiedOnly, u.Unreported, u.State, u.Reason}
 	if !t.reasons[k.reason] && len(t.reasons) > maxReasons {
-		k.reason = "other reasons, which choir cluster nodes lists"
+		k.reason = "other reasons; run choir cluster nodes to list them"
 	}
 	t.reasons[k.reason] = true
 	if k.state == Unknown || k.state == Unused {
-		k.due = 0 // a canary does not split these
+		k.due = 0 // group these nodes regardless of any canary assignment
 	}
 	g := t.groups[k]
 	if g == nil {
@@ -170,7 +173,7 @@ func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 	}
 }
 
-// Names lists the first nodes of a group.
+// Names joins the names of a group's first nodes, and appends the number of remaining nodes.
 func Names(g *choirv1.UptakeGroup) string {
 	names := strings.Join(g.Names, ", ")
 	if more := int(g.Nodes) - len(g.Names); more > 0 {

@@ -1,5 +1,7 @@
-// Package schemafit words how the nodes' rows fit a job: what its schema leaves out, and which
-// nodes are far from its statistics. Commands, the console and a node's status share it.
+// Package schemafit describes how well the nodes' rows fit a job: which rows and values the job's
+// schema excludes, and which nodes have columns that are outliers compared with the job's
+// statistics. Commands, the console and a node's status share it. [Of] builds a summary, and
+// [Job.Lines] formats it.
 package schemafit
 
 import (
@@ -12,37 +14,39 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Column counts what a job cannot use of a column as it is.
+// Column counts the values in one column that a job cannot use unchanged.
 type Column struct {
 	Name   string `json:"name"`
-	Rows   int64  `json:"left_out_rows,omitempty"`   // rows that are left out for their value
-	Values int64  `json:"left_out_values,omitempty"` // values that count as unknown, or are cut
-	Beyond int64  `json:"beyond,omitempty"`          // newest values beyond the job's statistics
+	Rows   int64  `json:"left_out_rows,omitempty"`   // rows excluded because of this column
+	Values int64  `json:"left_out_values,omitempty"` // values clamped or treated as unknown
+	Beyond int64  `json:"beyond,omitempty"`          // newest values outside the job's statistics
 }
 
-// Outlier is a column whose numbers are far from the federation's.
+// Outlier identifies a column whose values on one node are far from those of the federation as a
+// whole.
 type Outlier struct {
 	Node   string `json:"node,omitempty"`
 	Column string `json:"column"`
 	How    string `json:"how"`
 }
 
-// Job says how all nodes' rows fit a job. The counts are those of its last evaluation round.
+// Job summarises how well all nodes' rows fit a job. The counts come from the job's last evaluation
+// round.
 type Job struct {
 	LeftOutRows int64     `json:"left_out_rows,omitempty"`
-	CheckedRows int64     `json:"checked_rows,omitempty"` // newest rows, for Column.Beyond
+	CheckedRows int64     `json:"checked_rows,omitempty"` // rows checked for Column.Beyond
 	Columns     []Column  `json:"columns,omitempty"`
 	Odd         []Outlier `json:"odd_nodes,omitempty"`
 }
 
-// MaxNamed is the number of columns or nodes that a text names.
+// MaxNamed is the maximum number of columns or nodes listed in a message.
 const MaxNamed = 5
 
-// Of returns nil if all rows fit.
+// Of builds the summary from a job's review and its outlier nodes. It returns nil if all rows fit.
 func Of(r *choirv1.Review, outlier []*choirv1.OddNode) *Job {
 	j := &Job{LeftOutRows: r.GetLeftOutRows(), CheckedRows: r.GetCheckedRows()}
 	for _, c := range r.GetColumns() {
-		if c.Name != "" { // a masked job does not say which column is beyond its statistics
+		if c.Name != "" { // a masked job does not reveal which column is outside its statistics
 			j.Columns = append(j.Columns, Column{c.Name, c.LeftOutRows, c.LeftOutValues, c.Beyond})
 		}
 	}
@@ -57,47 +61,51 @@ func Of(r *choirv1.Review, outlier []*choirv1.OddNode) *Job {
 	return j
 }
 
-// Lines words it for the operator of a job, with the cures. j may be nil. The model of an external
-// trainer keeps its inputs, so no update can widen them.
+// Lines describes the problems and their fixes for the job's operator. j may be nil. recurs is true
+// for a recurring job. external is true if the job uses an external trainer, whose model has fixed
+// inputs that a job update cannot extend.
 func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) {
 	if j == nil {
 		return nil
 	}
 	learn, widen := "submit a new job", "submit a new job with --schema FILE"
 	if recurs {
-		learn = "the next run learns from them"
-		widen = "run choir job update " + name + " JOBFILE --schema FILE, and name that schema in " +
+		learn = "the next run trains on the corrected rows"
+		widen = "run choir job update " + name + " JOBFILE --schema FILE, and set that schema in " +
 			"JOBFILE for later updates"
 	}
 	if recurs && external {
-		widen = "stop this job, and submit one of another name for the same model, with --schema FILE " +
-			"and a trainer's model that fits it"
+		widen = "stop this job, and submit a job with a different name for the same model, with " +
+			"--schema FILE and a trainer model that matches that schema"
 	}
 	for _, outlier := range j.Odd[:min(len(j.Odd), MaxNamed)] {
-		lines = append(lines, fmt.Sprintf("column %s of node %s is odd: %s", outlier.Column, outlier.Node,
+		lines = append(lines, fmt.Sprintf("column %s of node %s is an outlier: %s",
+			outlier.Column, outlier.Node,
 			outlier.How))
 	}
 	if more := len(j.Odd) - MaxNamed; more > 0 {
-		lines = append(lines, "and "+format.Count(more, "more odd column"))
+		lines = append(lines, "and "+format.Count(more, "more outlier column"))
 	}
 	if len(j.Odd) > 0 {
-		lines = append(lines, "odd rows are not left out, and can spoil the model; if they are in "+
-			"another unit, such as cents, have their owner import them converted; then "+learn)
+		lines = append(lines, "outlier rows are not excluded, and can degrade the model; if they use a "+
+			"different unit, such as cents, ask the node owner to convert and import them "+
+			"again; then "+learn)
 	}
 	if left := DescribeExcluded(j.LeftOutRows, j.Columns); left != "" {
-		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; "+
-			"if they are right, run %s on a node that has them, and then %s", left, ExportCommand(table), widen))
+		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; if the "+
+			"rows are correct, run %s on a node that has them, and then %s",
+			left, ExportCommand(table), widen))
 	}
 	return lines
 }
 
-// ExportCommand returns the command that writes a table's schema into a file that a job can take.
+// ExportCommand returns the command that writes a table's schema to a file for use in a job.
 func ExportCommand(table string) string {
 	return "choir data schema --table " + table + " -o json > FILE"
 }
 
-// DescribeExcluded words what a schema leaves out, the worst columns first. It is empty if that is
-// nothing.
+// DescribeExcluded describes the rows and values that a schema excludes, with the most affected
+// columns first. It returns "" if nothing is excluded.
 func DescribeExcluded(rows int64, columns []Column) string {
 	var parts []string
 	if names := listByCount(columns, func(c Column) int64 { return c.Rows }); names != "" {
@@ -105,10 +113,10 @@ func DescribeExcluded(rows int64, columns []Column) string {
 		if only, ok := strings.CutSuffix(names, " ("+all+")"); ok && !strings.Contains(only, " (") {
 			names = only
 		}
-		parts = append(parts, fmt.Sprintf("it leaves out %s because of %s", all, names))
+		parts = append(parts, fmt.Sprintf("it excludes %s because of %s", all, names))
 	}
 	if names := listByCount(columns, func(c Column) int64 { return c.Values }); names != "" {
-		parts = append(parts, "it cuts values to its range, or takes them as unknown, in "+names)
+		parts = append(parts, "it clamps values to its range, or treats them as unknown, in "+names)
 	}
 	return strings.Join(parts, "; ")
 }

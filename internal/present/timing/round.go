@@ -10,37 +10,37 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Round is where the time of an attempt went.
+// Round is the time breakdown of one attempt at a round.
 type Round struct {
 	Opened    time.Time  `json:"opened"`
 	Seconds   float64    `json:"seconds"`
-	Before    float64    `json:"seconds_before"`  // the job ran without an open round
-	Parts     *Parts     `json:"parts,omitempty"` // absent if it is open, or its leader changed
+	Before    float64    `json:"seconds_before"`  // time before this attempt with no round open
+	Parts     *Parts     `json:"parts,omitempty"` // nil if still open, or if the leader changed
 	WaitedFor *Straggler `json:"waited_for,omitempty"`
 }
 
-// Parts add up to the seconds of an attempt.
+// Parts divides the duration of an attempt between the nodes and the coordinators.
 type Parts struct {
-	Nodes       float64 `json:"nodes_seconds"`       // until their answers were stored
-	Coordinator float64 `json:"coordinator_seconds"` // sums, the next model and commits
-	Steps       []Step  `json:"steps,omitempty"`     // of a masked round; they add up to Nodes
+	Nodes       float64 `json:"nodes_seconds"`       // until the nodes' updates were stored
+	Coordinator float64 `json:"coordinator_seconds"` // aggregation, model update and commits
+	Steps       []Step  `json:"steps,omitempty"`     // masked rounds only; they sum to Nodes
 }
 
-// Step is how long a step of a masked round waited for nodes.
+// Step records how long one step of a masked round waited for nodes.
 type Step struct {
 	Step    string  `json:"step"`
 	Seconds float64 `json:"seconds"`
 }
 
-// Straggler is the node for which a round waited last.
+// Straggler is the last node that a round waited for.
 type Straggler struct {
 	Node    string  `json:"node"`
-	Others  uint32  `json:"others,omitempty"` // that it waited for equally long
-	Seconds float64 `json:"seconds"`          // after all further nodes
-	Missed  bool    `json:"missed,omitempty"` // it waited in vain
+	Others  uint32  `json:"others,omitempty"` // number of other nodes that took equally long
+	Seconds float64 `json:"seconds"`          // extra wait after all remaining nodes
+	Missed  bool    `json:"missed,omitempty"` // no update was received
 }
 
-// RoundOf reads a message, which may be nil.
+// RoundOf converts the protobuf message m to a Round. It returns nil if m is nil.
 func RoundOf(m *choirv1.RoundTime) *Round {
 	if m == nil {
 		return nil
@@ -64,7 +64,7 @@ func RoundOf(m *choirv1.RoundTime) *Round {
 	return r
 }
 
-// Cells returns the duration, the nodes' part of it, and the straggler for a table.
+// Cells returns the table cells for the total duration, the time spent on nodes, and the straggler.
 func (r *Round) Cells() (took, nodes, straggler string) {
 	if r == nil {
 		return "", "", ""
@@ -75,7 +75,7 @@ func (r *Round) Cells() (took, nodes, straggler string) {
 	if s := r.WaitedFor; s != nil {
 		straggler = fmt.Sprintf("%s%s (%s%s)", s.Node,
 			textIf(s.Others > 0, fmt.Sprintf(" +%d", s.Others)),
-			Duration(s.Seconds), textIf(s.Missed, ", in vain"))
+			Duration(s.Seconds), textIf(s.Missed, ", no update received"))
 	}
 	return Duration(r.Seconds), nodes, straggler
 }
@@ -90,7 +90,7 @@ func (p *Parts) text() string {
 }
 
 func (r *Round) text(number uint64) string {
-	parts := "its leader changed, so the parts are not known"
+	parts := "no breakdown is available, because the leader changed"
 	if r.Parts != nil {
 		parts = r.Parts.text()
 	}
@@ -100,14 +100,14 @@ func (r *Round) text(number uint64) string {
 		if s.Others > 0 {
 			who = s.Node + " and " + format.Count(s.Others, "other node")
 		}
-		text += fmt.Sprintf("; it waited %s for %s%s", Duration(s.Seconds), who,
-			textIf(s.Missed, ", in vain"))
+		text += fmt.Sprintf("; it waited an extra %s for %s%s", Duration(s.Seconds), who,
+			textIf(s.Missed, " (no update received)"))
 	}
 	return text
 }
 
-// roundLines describes the last training round that has ended, or else the last of any kind, and
-// then the status's attempts together.
+// roundLines describes the last finished training round (or, if there is none, the last finished
+// round of any kind), followed by the totals over all attempts in s.
 func roundLines(s *choirv1.JobStatus) (lines []string) {
 	const train = choirv1.RoundKind_ROUND_KIND_TRAIN
 	var last *choirv1.RoundStatus
@@ -133,15 +133,15 @@ func roundLines(s *choirv1.JobStatus) (lines []string) {
 	return lines
 }
 
-// attemptTotals adds up the seconds of attempts.
+// attemptTotals accumulates the durations of attempts, in seconds.
 type attemptTotals struct {
 	count            int
-	first, last      uint64 // numbers of rounds
+	first, last      uint64 // round numbers
 	earlierRuns      bool   // some attempts precede the latest run
 	parts            Parts
 	between, unknown float64
-	waited           map[string]float64 // by the node for which they waited alone
-	waits            map[string]int     // how many attempts each of these sums covers
+	waited           map[string]float64 // seconds waited, by node, when it was the only straggler
+	waits            map[string]int     // number of attempts counted in waited, by node
 	slowest          string
 }
 
@@ -177,7 +177,8 @@ func (a *attemptTotals) text() string {
 	}
 	return fmt.Sprintf("%d attempts at %s%s took %s, %s between rounds%s%s", a.count, rounds,
 		textIf(a.earlierRuns, ", including earlier runs,"), a.parts.text(), Duration(a.between),
-		textIf(a.unknown > 0, ", "+Duration(a.unknown)+" across changes of leader"),
-		textIf(a.slowest != "", fmt.Sprintf("; in total they waited most for %s alone: %s, summed over %s",
+		textIf(a.unknown > 0, ", "+Duration(a.unknown)+" during leader changes"),
+		textIf(a.slowest != "", fmt.Sprintf("; the longest total wait for a single node was for %s: "+
+			"%s over %s",
 			a.slowest, Duration(a.waited[a.slowest]), format.Count(a.waits[a.slowest], "attempt"))))
 }

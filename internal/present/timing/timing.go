@@ -1,6 +1,6 @@
-// Package timing words the times and bytes of jobs and rounds, for the commands and the console.
-// Its types are also their JSON. A nil value stands for figures that are not known, and its methods
-// return empty texts.
+// Package timing formats the duration and network traffic of jobs and rounds for the commands and
+// the console. [Lines] summarises a job. [Usage] and [Round] are also the JSON output; a nil
+// pointer to either means that the measurements are unknown, and its methods return empty strings.
 package timing
 
 import (
@@ -11,18 +11,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Usage is the time and traffic of one run, or of all.
+// Usage is the duration and network traffic of one run of a job, or of all its runs.
 type Usage struct {
 	Started    time.Time `json:"started"`
 	Seconds    float64   `json:"seconds"`
-	Up         uint64    `json:"bytes_up"`              // from nodes
-	Down       uint64    `json:"bytes_down"`            // to nodes
-	LacksBytes bool      `json:"lacks_bytes,omitempty"` // there may have been more
-	LacksStart bool      `json:"lacks_start,omitempty"` // only the measurement began at Started
-	Runs       uint64    `json:"runs,omitempty"`        // only if there are several
+	Up         uint64    `json:"bytes_up"`              // sent by nodes
+	Down       uint64    `json:"bytes_down"`            // received by nodes
+	LacksBytes bool      `json:"lacks_bytes,omitempty"` // the byte counts are lower bounds
+	LacksStart bool      `json:"lacks_start,omitempty"` // the run started before Started
+	Runs       uint64    `json:"runs,omitempty"`        // number of runs, if more than one
 }
 
-// UsageOf reads a message, which may be nil.
+// UsageOf converts the protobuf message m to a Usage. It returns nil if m is nil.
 func UsageOf(m *choirv1.Usage) *Usage {
 	if m == nil {
 		return nil
@@ -35,7 +35,8 @@ func UsageOf(m *choirv1.Usage) *Usage {
 	return u
 }
 
-// Cells returns start, duration, bytes up and bytes down for a table. Bounds have a sign.
+// Cells returns the table cells for start time, duration, bytes up and bytes down. A value that is
+// only a bound is prefixed with < or >.
 func (u *Usage) Cells() (started, took, up, down string) {
 	if u == nil {
 		return "", "", "", ""
@@ -49,32 +50,33 @@ func (u *Usage) Cells() (started, took, up, down string) {
 func (u *Usage) text(subject string) string {
 	started := " started "
 	if u.LacksStart {
-		started = " began unmeasured; since "
+		started = " started before measurement began; since "
 	}
 	atLeast := textIf(u.LacksBytes, "at least ")
 	return fmt.Sprintf("%s%s%s: %s of work; nodes sent %s%s and received %s%s%s", subject, started,
 		u.Started.Format(time.RFC3339), Duration(u.Seconds), atLeast, format.Bytes(u.Up), atLeast,
-		format.Bytes(u.Down), textIf(u.LacksBytes, " (a coordinator's last count is missing)"))
+		format.Bytes(u.Down), textIf(u.LacksBytes, " (a coordinator's latest byte count is missing)"))
 }
 
-// Lines describes a job's usage, and where the time of the rounds in its status went.
+// Lines describes a job's duration and traffic, and the time breakdown of the rounds in s.
 func Lines(s *choirv1.JobStatus) (lines []string) {
 	run, total := UsageOf(s.Usage), UsageOf(s.TotalUsage)
 	switch {
 	case total != nil:
 		since := *total
 		since.LacksStart = false
-		lines = append(lines, run.text("its latest run"),
-			since.text(fmt.Sprintf("its %d %sruns", total.Runs, textIf(total.LacksStart, "measured "))))
+		lines = append(lines, run.text("the latest run"),
+			since.text(fmt.Sprintf("the %d %sruns", total.Runs, textIf(total.LacksStart, "measured "))))
 	case run != nil:
-		lines = append(lines, run.text("it"))
+		lines = append(lines, run.text("the job"))
 	case len(s.Rounds) > 0:
-		return []string{"times and bytes are not known: its rounds ran with older coordinators"}
+		return []string{"duration and traffic are unknown, because the rounds ran on an older version " +
+			"of choir"}
 	}
 	return append(lines, roundLines(s)...)
 }
 
-// Duration writes seconds with about three digits: 42 ms, 1.25 s, 36.2 s, 4m10s, 3h5m.
+// Duration formats seconds with about three significant digits: 42 ms, 1.25 s, 36.2 s, 4m10s, 3h5m.
 func Duration(s float64) string {
 	d := time.Duration(s*1e3+.5) * time.Millisecond
 	switch {
@@ -93,7 +95,7 @@ func Duration(s float64) string {
 
 func seconds(ms uint64) float64 { return float64(ms) / 1e3 }
 
-// textIf returns the text if a condition holds.
+// textIf returns text if holds is true, and "" otherwise.
 func textIf(holds bool, text string) string {
 	if holds {
 		return text

@@ -10,21 +10,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// canaryView says which nodes get a release, and how it does there.
+// canaryView describes a canary release: the share of nodes that serve it, and how it performs
+// compared with the previous release.
 type canaryView struct {
-	Percent   uint32       `json:"percent"` // share of the nodes
+	Percent   uint32       `json:"percent"` // share of the nodes that get the canary
 	After     uint64       `json:"after"`   // release that the other nodes keep
 	Own       *servingView `json:"own,omitempty"`
 	Before    *servingView `json:"before,omitempty"`
-	Objection string       `json:"objection,omitempty"` // why it is not promoted without --force
+	Objection string       `json:"objection,omitempty"` // why promoting the canary requires --force
 }
 
-// servingView says how a release does, over the nodes that serve it.
+// servingView holds a release's live metrics, aggregated over the nodes that serve it.
 type servingView struct {
 	Nodes    uint32  `json:"nodes"`
 	Requests int64   `json:"requests"`
 	Failed   int64   `json:"failed"`
-	Latency  float64 `json:"latency_ms"` // 95 % of the answers took at most this long
+	Latency  float64 `json:"latency_ms"` // 95th percentile
 	Outcomes int64   `json:"outcomes"`   // predictions whose outcome is known
 	Correct  int64   `json:"correct"`
 }
@@ -42,13 +43,14 @@ func newServingView(s *choirv1.ServingSum) *servingView {
 		s.Correct}
 }
 
-// print shows how a canary does beside the release before.
+// print shows the canary's live metrics next to those of the previous release.
 func (c *canaryView) print(t *cli.Terminal, r releaseView) error {
-	fmt.Fprintf(t.Out, "%d%% of the nodes get it, the others keep release %d\n", c.Percent, c.After)
+	fmt.Fprintf(t.Out, "%d%% of the nodes get this release; the others keep release %d\n",
+		c.Percent, c.After)
 	if c.Own == nil {
 		return nil
 	}
-	tab := cli.NewTable("RELEASE", "NODES", "REQUESTS", "FAILED", "95% WITHIN", "OUTCOMES", "RIGHT")
+	tab := cli.NewTable("RELEASE", "NODES", "REQUESTS", "FAILED", "P95 LATENCY", "OUTCOMES", "CORRECT")
 	for _, row := range []struct {
 		version uint64
 		*servingView
@@ -65,17 +67,17 @@ func (c *canaryView) print(t *cli.Terminal, r releaseView) error {
 	}
 	c.noteNoOutcomes(t.Out)
 	if c.Objection != "" {
-		fmt.Fprintln(t.Out, "not to be promoted yet:", c.Objection)
+		fmt.Fprintln(t.Out, "not ready for promotion:", c.Objection)
 	}
-	fmt.Fprint(t.Out, "it waits for a person: ")
+	fmt.Fprint(t.Out, "waiting for an operator: ")
 	if !r.Deleted {
-		fmt.Fprintf(t.Out, "choir model promote %s gives it to all nodes, ", r.Model)
+		fmt.Fprintf(t.Out, "choir model promote %s rolls it out to all nodes, ", r.Model)
 	}
-	fmt.Fprintf(t.Out, "choir model rollback %s --to %d ends it\n\n", r.Model, c.After)
+	fmt.Fprintf(t.Out, "choir model rollback %s --to %d ends the canary\n\n", r.Model, c.After)
 	return nil
 }
 
-// noteNoOutcomes says so if the canary is judged without its accuracy.
+// noteNoOutcomes prints a note if accuracy cannot be compared because neither release has feedback.
 func (c *canaryView) noteNoOutcomes(w io.Writer) {
 	if c.Own != nil && c.Own.Outcomes == 0 && c.Before.Outcomes == 0 {
 		fmt.Fprintln(w, "accuracy was not compared: neither release has feedback on two or more nodes")

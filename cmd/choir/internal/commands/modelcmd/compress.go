@@ -19,42 +19,43 @@ import (
 // compressCommand is `choir model compress`.
 type compressCommand struct {
 	cli.OutputFlag
-	File       string      `arg:"" optional:"" help:"A float32 model: an .onnx file, one of XGBoost or LightGBM, or a .safetensors file of choir. None with --teacher-outputs." type:"path"`
-	Schema     string      `help:"The schema of the rows, for an .onnx file of another program and for --teacher-outputs." placeholder:"FILE" type:"path"`
-	Validation string      `help:"Labelled rows to measure the variants on." placeholder:"FILE" type:"path"`
-	Prune      cli.Percent `help:"Share of the weights that pruned-int8 lacks; 0% for no such variant." default:"50%"`
-	Out        string      `help:"Write each variant to DIR/VARIANT.safetensors, whether or not it passes its gate." placeholder:"DIR" type:"path"`
+	File       string      `arg:"" optional:"" help:"A float32 model: an .onnx file, an XGBoost or LightGBM model, or a .safetensors file written by choir. Omit it with --teacher-outputs." type:"path"`
+	Schema     string      `help:"The schema of the rows. Required for an .onnx file from another program and for --teacher-outputs." placeholder:"FILE" type:"path"`
+	Validation string      `help:"Labelled rows to evaluate the variants on." placeholder:"FILE" type:"path"`
+	Prune      cli.Percent `help:"Share of the weights to remove in pruned-int8; 0% skips this variant." default:"50%"`
+	Out        string      `help:"Write each variant to DIR/VARIANT.safetensors, whether or not it passes its quality gate." placeholder:"DIR" type:"path"`
 	Force      bool        `help:"Overwrite existing files."`
 	modelfile.ParityFlags
 	StudentFlags
 	rowsfile.Flags
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (compressCommand) Help() string {
-	return `Makes int8, pruned-int8, student and student-int8 as coordinators do, and holds them to the usual
-gates; see docs/reference/gates.md. It shows each variant's size, metric, agreement with the model,
-and the median time of a whole prediction on this machine. Agreement is R² of the probabilities or
-values: 1 for the same answers, 0 for a constant. For a recommender it is the share of rows with the
-same best item.
+	return `Builds the variants int8, pruned-int8, student and student-int8 in the same way as the
+coordinators, and checks them against the default quality gates; see docs/reference/gates.md. The
+output shows each variant's size, metric, agreement with the original model, and median end-to-end
+prediction latency on this machine. Agreement is the R² of the predicted probabilities or values: 1
+for identical predictions, 0 for a constant prediction. For a recommender it is the share of rows
+with the same top item.
 
-A student learns from --public rows, which need no labels, and for tables from synthetic rows too.
-Without --public, a student of images or texts learns from half of the validation rows, and all
-variants are measured on the other half.
+The student is distilled on the --public rows, which need no labels. For tabular data, synthetic
+rows are used too. Without --public, an image or text student is distilled on half of the validation
+rows, and all variants are evaluated on the other half.
 
-If a text column names an encoder, the student reads hashed n-grams in its place. Such a student is
-small, and ONNX and web pages can run it.
+If a text column uses an encoder, the student uses hashed n-grams instead. Such a student is small,
+can be exported to ONNX, and can run in web pages.
 
---teacher-outputs needs no model. It has a line of logits, probabilities or numbers for each row of
---public; for a recommender, its best items and then their scores. A fifth of the rows, at most
-5000, is held out to compare student and teacher.
+With --teacher-outputs, no model file is needed. The file has one line of logits, probabilities or
+numbers for each row of --public; for a recommender, the top items followed by their scores. A fifth
+of the rows, at most 5000, is held out to compare the student with the teacher.
 
-To let nodes train the student further, release it: choir model push DIR/student.safetensors
+To let nodes continue training the student, release it: choir model push DIR/student.safetensors
 
 Example: choir model compress cnn.onnx --schema images.yaml --validation val.csv --answers val.npy --public all.csv --out small`
 }
 
-// Run makes, measures and shows the variants.
+// Run builds and evaluates the variants, and prints the results.
 func (c *compressCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.check(); err != nil {
 		return err
@@ -91,14 +92,16 @@ func (c *compressCommand) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *compressCommand) check() error {
 	switch {
 	case c.Prune > 99:
-		return usererr.Usage("--prune is 100%, want 0% to 99%", "")
+		return usererr.Usage("--prune is 100%; expected 0% to 99%", "")
 	case c.File != "" && c.Validation == "" && c.TeacherOutputs == "":
-		return usererr.Usage("--validation is missing", "name a file of labelled rows to measure on")
+		return usererr.Usage("--validation is missing",
+			"pass a file of labelled rows to evaluate the variants on")
 	}
 	return c.StudentFlags.check(c.File)
 }
 
-// prepareOut makes the directory, and refuses existing files before any work is done.
+// prepareOut creates the output directory. It checks for existing files first, so that the command
+// fails before doing any work.
 func (c *compressCommand) prepareOut(variants []string) error {
 	if c.Out == "" {
 		return nil
@@ -115,7 +118,7 @@ func (c *compressCommand) path(variant string) string {
 	return filepath.Join(c.Out, variant+modelfile.Suffix)
 }
 
-// save writes a variant's file if --out asks for it, and returns its path.
+// save writes a variant to the --out directory and returns its path. It does nothing without --out.
 func (c *compressCommand) save(m *model.Model, file []byte) (string, error) {
 	if c.Out == "" {
 		return "", nil
@@ -127,7 +130,8 @@ func (c *compressCommand) save(m *model.Model, file []byte) (string, error) {
 	return path, nil
 }
 
-// compressHost gives model compression the command's progress display and text encoders.
+// compressHost provides package modelcompress with the command's progress display and text
+// encoders.
 type compressHost struct {
 	*cli.Stages
 	*encoderloader.Files

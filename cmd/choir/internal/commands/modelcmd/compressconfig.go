@@ -22,8 +22,8 @@ import (
 	"choir.example/model/task"
 )
 
-// compressConfig reads the teacher and the rows that the flags name. The teacher is the model file
-// at path, or --teacher-outputs.
+// compressConfig loads the teacher and the data files given by the flags. The teacher is either the
+// model file at path or the recorded predictions in --teacher-outputs.
 func (f *StudentFlags) compressConfig(
 	ctx context.Context, t *cli.Terminal, source modelfile.Source, path string,
 ) (cfg modelcompress.Config, err error) {
@@ -64,9 +64,9 @@ func isColumnMismatch(err error) bool {
 	return errors.Is(err, validate.ErrMissingColumn) || errors.Is(err, validate.ErrUnknownColumn)
 }
 
-// readPublicTexts reads only the text columns of --public, whose columns have given the error
-// mismatch. The other columns come from the validation rows in turn, so that the student sees
-// typical values in them.
+// readPublicTexts reads only the text columns of --public. It is the fallback after reading all
+// columns failed with the error mismatch. The other columns are filled in by cycling through the
+// validation rows, so that the student sees typical values in them.
 func (f *StudentFlags) readPublicTexts(
 	t *cli.Terminal, source modelfile.Source, s *schemas.Schema, validation []schemas.Row,
 	mismatch error,
@@ -86,8 +86,8 @@ func (f *StudentFlags) readPublicTexts(
 	names := strings.Join(texts, ", ")
 	rows, err := source.Rows(t, f.Public, only, true)
 	if isColumnMismatch(err) {
-		return nil, usererr.WithHint(mismatch, "--public takes rows like those of --validation, "+
-			"or a CSV file of only texts, whose first line is: "+strings.Join(texts, ","))
+		return nil, usererr.WithHint(mismatch, "--public must have the same columns as --validation, "+
+			"or be a CSV file of only the text columns, with this header: "+strings.Join(texts, ","))
 	} else if err != nil {
 		return nil, err
 	}
@@ -100,8 +100,8 @@ func (f *StudentFlags) readPublicTexts(
 			copy(rows[i][at:], read[from:to])
 		}
 	}
-	fmt.Fprintf(t.Err, "note: %s lacks columns, so the student takes only %s from it, and the "+
-		"other inputs from the validation rows\n", filepath.Base(f.Public), names)
+	fmt.Fprintf(t.Err, "note: %s is missing some columns, so distillation uses only %s from it and "+
+		"takes the other inputs from the validation rows\n", filepath.Base(f.Public), names)
 	return rows, nil
 }
 
@@ -110,12 +110,12 @@ func (f *StudentFlags) readRecordedTeacher(
 ) (cfg modelcompress.Config, err error) {
 	if source.Given() {
 		return cfg, usererr.Usage("--teacher-outputs replaces the model file",
-			"leave --answers and --codes out")
+			"omit --answers and --codes")
 	}
 	path := cmp.Or(f.Public, source.Validation)
 	if source.Schema == "" || path == "" {
 		return cfg, usererr.Usage("--teacher-outputs needs --schema and --public",
-			"name the rows that the teacher answered, and their schema")
+			"pass the rows that the teacher's outputs were computed for, and their schema")
 	}
 	s, files, err := modelfile.ResolveSchema(ctx, t, source.Schema)
 	if err != nil {

@@ -37,15 +37,15 @@ func printCompressResult(w io.Writer, r *modelcompress.Result) error {
 	if err := tab.Print(w, "no variants"); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\ncompared on %s; no student has learnt from them\n",
+	_, err := fmt.Fprintf(w, "\ncompared on %s that no student was trained on\n",
 		format.Count(r.Rows, "row"))
 	if r.MetricRows > 0 && err == nil {
-		_, err = fmt.Fprintf(w, "the table's metrics are of %s instead, which the teacher has not "+
-			"answered\n", format.Count(r.MetricRows, "validation row"))
+		_, err = fmt.Fprintf(w, "the metrics in the table were measured on %s instead, for which there "+
+			"are no teacher outputs\n", format.Count(r.MetricRows, "validation row"))
 	}
 	for _, v := range r.Variants[1:] {
 		if v.Hint != "" && err == nil {
-			_, err = fmt.Fprintf(w, "%s fails: %s\n  %s\n", v.Name, v.Reason, v.Hint)
+			_, err = fmt.Fprintf(w, "%s fails its quality gate: %s\n  %s\n", v.Name, v.Reason, v.Hint)
 		}
 	}
 	return err
@@ -54,7 +54,7 @@ func printCompressResult(w io.Writer, r *modelcompress.Result) error {
 func gateStatus(v modelcompress.Variant) string {
 	switch {
 	case v.Passes == nil:
-		return "none: no labels"
+		return "skipped (no labels)"
 	case *v.Passes:
 		return "passes"
 	}

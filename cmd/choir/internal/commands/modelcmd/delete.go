@@ -14,14 +14,15 @@ type deleteCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Name    string `arg:"" help:"The model's name." identifier:""`
-	Version uint64 `help:"Which release." required:"" placeholder:"N"`
+	Version uint64 `help:"Version of the release to delete." required:"" placeholder:"N"`
 	Yes     bool   `help:"Do not ask for confirmation."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (deleteCommand) Help() string {
-	return `Deletes the files of a release on all coordinators. The release's record and version number stay,
-and nodes that have the files keep serving them; choir model recall takes a release from them.
+	return `Deletes the files of a release on all coordinators. The release's record and version
+number are kept. Nodes that already have the files keep serving them; to remove a release from
+nodes, run choir model recall.
 
 Example: choir model delete purchase --version 3 --yes`
 }
@@ -48,5 +49,5 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	return c.PrintResult(t, t.Err, map[string]any{"model": c.Name, "version": c.Version,
 		"deleted": true},
-		"the files of %s, release %d, are deleted", c.Name, c.Version)
+		"deleted the files of %s, release %d", c.Name, c.Version)
 }

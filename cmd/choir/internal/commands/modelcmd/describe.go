@@ -18,14 +18,15 @@ type describeCommand struct {
 	cli.OutputFlag
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (describeCommand) Help() string {
-	return `Prints each layer with the shape of its output, its parameters and its operations for one example (a
-multiplication and an addition are two). These names need no file: ` +
+	return `Prints each layer with its output shape, parameter count and FLOPs per example (a
+multiply-add counts as two). These architectures are built in and need no file: ` +
 		strings.Join(model.Architectures(), ", ") + `.
 
-A file has the keys input, layers and loss. Each layer has a kind and the settings of that kind, and may have a
-name. It reads the layer before it, or the layers that from names; "input" is the example.
+An architecture file has the keys input, layers and loss. Each layer has a kind, the settings for
+that kind, and an optional name. A layer's input is the previous layer, or the layers listed in its
+"from" key, where "input" means the network's input.
 
   input: [28, 28, 1]
   layers:
@@ -41,7 +42,7 @@ Losses: ` + strings.Join(model.Losses(), ", ") + `.
 Example: choir model describe cnn --input 28,28,1 --outputs 10`
 }
 
-// description is a network in JSON.
+// description is the JSON output of `choir model describe`.
 type description struct {
 	Input      []int             `json:"input"`
 	Loss       string            `json:"loss"`
@@ -53,13 +54,13 @@ type description struct {
 	Encoders   []encoderView     `json:"encoders,omitempty"`
 }
 
-// encoderView is the encoder of a column of a model file.
+// encoderView describes the text encoder that a model uses for one column.
 type encoderView struct {
 	Column string `json:"column"`
 	Name   string `json:"name"`
 	Digest string `json:"digest"`
 	Dim    int    `json:"dim"`
-	Bytes  int    `json:"bytes"` // 0 if the file does not carry it
+	Bytes  int    `json:"bytes"` // 0 if the model file does not embed the encoder
 }
 
 func (e encoderView) String() string {
@@ -67,17 +68,19 @@ func (e encoderView) String() string {
 	if e.Bytes == 0 {
 		where = "not in the file"
 	}
-	return fmt.Sprintf("before that, the encoder %s makes %d numbers of column %s: %s, digest %s",
+	return fmt.Sprintf("preprocessing: the encoder %s produces %d features from column %s (%s, "+
+		"digest %s)",
 		e.Name, e.Dim, e.Column, where, e.Digest)
 }
 
-// encoders returns those of a model file.
+// encoders returns the text encoders that the model file uses, or nil if the argument is not a
+// model file.
 func (c *describeCommand) encoders() (all []encoderView, _ error) {
 	if !strings.HasSuffix(c.Spec, modelfile.Suffix) {
 		return nil, nil
 	}
 	var files encoderloader.Files
-	m, err := modelfile.ReadWith(c.Spec, &files, io.Discard) // Run has read it before
+	m, err := modelfile.ReadWith(c.Spec, &files, io.Discard) // Run has already printed any warnings
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +113,7 @@ func (c *describeCommand) Run(t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, d)
 	}
-	tab := cli.NewTable("LAYER", "KIND", "READS", "OUTPUT", "PARAMETERS", "FLOPS")
+	tab := cli.NewTable("LAYER", "KIND", "INPUT", "OUTPUT", "PARAMETERS", "FLOPS")
 	for _, l := range d.Layers {
 		tab.Add(l.Name, l.Kind, strings.Join(l.From, " "), shape(l.Output), l.Parameters, l.FLOPs)
 	}
@@ -118,7 +121,7 @@ func (c *describeCommand) Run(t *cli.Terminal) error {
 		return err
 	}
 	_, err = fmt.Fprintf(t.Out,
-		"\ninput %s, loss %s: %d parameters, %d FLOPs an example, %d bytes, %d in int8\n",
+		"\ninput %s, loss %s: %d parameters, %d FLOPs per example, %d bytes (%d in int8)\n",
 		shape(d.Input), d.Loss, d.Parameters, d.FLOPs, d.Bytes, d.Int8Bytes)
 	for _, e := range d.Encoders {
 		fmt.Fprintln(t.Out, e)
@@ -126,7 +129,7 @@ func (c *describeCommand) Run(t *cli.Terminal) error {
 	return err
 }
 
-// shape writes a shape as 28×28×1.
+// shape formats a tensor shape, for example as 28×28×1.
 func shape(axes []int) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(axes), "[]"), " ", "×")
 }

@@ -20,59 +20,59 @@ import (
 type exportCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name    string      `arg:"" help:"The name of a released model, a .safetensors file of choir train or choir model pull, an .onnx file, or one of XGBoost or LightGBM." placeholder:"NAME|FILE" identifier:"or-file"`
+	Name    string      `arg:"" help:"The name of a released model, a .safetensors file from choir train or choir model pull, an .onnx file, or an XGBoost or LightGBM model." placeholder:"NAME|FILE" identifier:"or-file"`
 	Version uint64      `help:"The release's version; 0 is the newest." default:"0"`
-	Variant string      `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: float32 for a release, and the file's own for a file. int8 rounds a file's float32 weights, and pruned-int8 drops some of them, too." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
-	Prune   cli.Percent `help:"Share of a file's weights that pruned-int8 drops." default:"50%"`
-	Format  string      `help:"File format: safetensors, onnx, c, or h for the declarations of c. Default: the ending of --to if it is one of these, else safetensors." enum:"safetensors,onnx,c,h," default:""`
-	Prefix  string      `help:"For c and h: the beginning of all C names. Default: choir_ and the model's name." placeholder:"NAME"`
+	Variant string      `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: float32 for a release; for a file, the variant that it contains. For a float32 file, int8 quantises the weights, and pruned-int8 also removes some of them." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
+	Prune   cli.Percent `help:"Share of a file's weights to remove in pruned-int8." default:"50%"`
+	Format  string      `help:"File format: safetensors, onnx, c (C source) or h (C header). Default: the extension of --to if it is one of these, otherwise safetensors." enum:"safetensors,onnx,c,h," default:""`
+	Prefix  string      `help:"For c and h: the prefix of all C identifiers. Default: choir_ followed by the model's name." placeholder:"NAME"`
 	To      string      `help:"File to write." placeholder:"FILE" type:"path" required:""`
 	Force   bool        `help:"Overwrite an existing file."`
 
-	MissingBooleans bool `help:"For onnx: take booleans that may be missing as float32, with NaN for a missing value."`
+	MissingBooleans bool `help:"For onnx: make optional boolean inputs float32, with NaN for a missing value."`
 
-	Schema     string `help:"For an imported model: the schema of the rows that it reads. Needs --validation." placeholder:"FILE" type:"path"`
-	Validation string `help:"With --schema: public rows, which give the model's statistics." placeholder:"FILE" type:"path"`
+	Schema     string `help:"For an imported model: the schema of its input rows. Requires --validation." placeholder:"FILE" type:"path"`
+	Validation string `help:"With --schema: public rows from which to compute the model's feature statistics." placeholder:"FILE" type:"path"`
 	modelfile.ParityFlags
 	rowsfile.Flags
 
-	encoders encoderloader.Files // of the model, for safetensors
+	encoders encoderloader.Files // the model's text encoders, embedded in safetensors output
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (exportCommand) Help() string {
-	return `safetensors: tensors are named LAYER.weight (outputs × inputs) and LAYER.bias. int8 weights have a
-LAYER.scale with a number for each output. The metadata key "choir" holds the architecture; for a
-model of rows it also holds the schema and the statistics that standardise features. Only
-this format carries the encoder of a text column; for the others, choir model compress makes a
-student of hashed n-grams.
+	return `safetensors: tensors are named LAYER.weight (outputs × inputs) and LAYER.bias. int8
+weights also have a LAYER.scale with one value per output. The metadata key "choir" holds the
+architecture; for a model with a schema, it also holds the schema and the statistics used to
+standardise features. Only this format can embed a text column's encoder. For the other formats,
+first run choir model compress to distil a student that uses hashed n-grams.
 
-onnx: a graph for onnxruntime and others, opset 13. The graph of a model of rows standardises its
-inputs. It has an input for each column of the schema, of shape [rows, 1]: numbers are float32
-(NaN is missing), categories strings ("" is missing), booleans bool, ids int64 (0 is missing).
-Sequences and texts, as the ids that they hash to, are int64 of shape [rows, length]. In Python,
-choir.exports.feed makes all inputs from raw values. The outputs are "output" and "probability" or
-"value". The graph never refuses a value: it takes the nearest bound for a number, and an unknown
-category as missing. It has the same metadata as safetensors. Any other network reads "input" and
-gives "output", in the shapes that choir model describe shows, for any number of examples; ids are
-int64.
+onnx: a graph for onnxruntime and other runtimes, opset 13. For a model with a schema, the graph
+standardises its inputs. It has one input per column, of shape [rows, 1]: numbers are float32
+(NaN is missing), categories are strings ("" is missing), booleans are bool, and ids are int64 (0 is
+missing). Sequences and texts are passed as hashed ids: int64 of shape [rows, length]. In Python,
+choir.exports.feed builds all inputs from raw values. The outputs are "output" and either
+"probability" or "value". The graph never rejects a value: it clamps numbers to their bounds and
+treats an unknown category as missing. It has the same metadata as safetensors. A network without a
+schema has one "input" and one "output", with the shapes that choir model describe shows and any
+batch size; ids are int64.
 
-c: one C99 file for a microcontroller, from raw values to the answer, without a heap or a C
-library. It is for networks and trees that read numbers, booleans, categories and ids. h has only
-its declarations.
+c: a single C99 file for microcontrollers that computes predictions from raw values, without a heap
+or a C library. It supports networks and trees whose inputs are numbers, booleans, categories and
+ids. The format h contains only the declarations.
 
-You can export a file that choir train wrote, too: choir model export cnn.safetensors --format
-onnx --to cnn.onnx. With --schema and --validation, another program's .onnx file becomes a file
-that choir predict and choir model push read.
+You can also export a file written by choir train: choir model export cnn.safetensors --format
+onnx --to cnn.onnx. With --schema and --validation, the command converts another program's .onnx
+file into a file that choir predict and choir model push can read.
 
 Example: choir model export purchase --variant int8 --format onnx --to purchase.onnx`
 }
 
-// exportResult says what was written.
+// exportResult describes the exported file in JSON output.
 type exportResult struct {
 	File    string `json:"file"`
-	Model   string `json:"model"`             // the release's, or the file that was read
-	Version uint64 `json:"version,omitempty"` // of the release
+	Model   string `json:"model"`             // model name, or path of the input file
+	Version uint64 `json:"version,omitempty"` // release version; 0 for a file
 	Variant string `json:"variant"`
 	Bytes   int    `json:"bytes"`
 	Format  string `json:"format"`
@@ -82,11 +82,11 @@ type exportResult struct {
 func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	c.Format = cmp.Or(c.Format, modelfile.FormatOf(c.To))
 	if c.Prefix != "" && c.Format != "c" && c.Format != "h" {
-		return usererr.Usage("--prefix is for the formats c and h", "")
+		return usererr.Usage("--prefix applies only to the formats c and h", "")
 	}
 	if c.MissingBooleans && c.Format != "onnx" {
-		return usererr.Usage("--missing-booleans is for the format onnx",
-			"leave it out: the other formats always take missing booleans")
+		return usererr.Usage("--missing-booleans applies only to the format onnx",
+			"omit the flag; the other formats always accept missing booleans")
 	}
 	m, version, err := c.model(ctx, t)
 	if err != nil {
@@ -94,8 +94,8 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	out, err := c.encode(ctx, t, m)
 	if err != nil && c.Format != "safetensors" && vectors.NeedsEncoder(m.Schema) {
-		return usererr.WithHint(err, "FILE is the float32 model, which choir model pull NAME --variant "+
-			"float32 writes; TEXTS is a CSV file with a header, and needs only the texts")
+		return usererr.WithHint(err, "FILE is the float32 model (download it with choir model pull "+
+			"NAME --variant float32); TEXTS is a CSV file with a header, and needs only the text columns")
 	} else if err != nil {
 		return err
 	}
@@ -140,8 +140,8 @@ func (c *exportCommand) encode(
 	return files.Source, err
 }
 
-// safetensors returns a file that carries the model's encoders. One that the model's own file
-// lacks is looked up by its name, and must have the model's digest.
+// safetensors returns the model as a safetensors file with its text encoders embedded. An encoder
+// that is missing from the input file is looked up by name, and must match the digest in the model.
 func (c *exportCommand) safetensors(
 	ctx context.Context, t *cli.Terminal, m *model.Model,
 ) ([]byte, error) {
@@ -157,18 +157,19 @@ func (c *exportCommand) safetensors(
 	return c.encoders.Attach(head, m.Schema)
 }
 
-// model reads the file or fetches the release. It returns the release's version.
+// model reads the model from a file or downloads it from a release. It also returns the release's
+// version, or 0 for a file.
 func (c *exportCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model, uint64, error) {
 	switch release := !modelfile.IsFile(c.Name) && c.Schema == ""; {
 	case c.Schema == "" && c.Answers == "" && c.Validation != "":
 		return nil, 0, usererr.Usage("--validation needs --schema", "")
 	case release && c.Given():
-		return nil, 0, usererr.Usage("--answers and --codes are for a file, not for a release", "")
+		return nil, 0, usererr.Usage("--answers and --codes apply only to a file, not to a release", "")
 	case release:
 		return c.release(ctx, t)
 	}
 	if c.Version != 0 {
-		return nil, 0, usererr.Usage("--version is for a release, not for a file", "")
+		return nil, 0, usererr.Usage("--version applies only to a release, not to a file", "")
 	}
 	m, err := c.file(ctx, t)
 	if err == nil {

@@ -16,7 +16,7 @@ type groupView struct {
 	view.Delivery
 	Nodes uint32   `json:"nodes"`
 	Away  uint32   `json:"away"`
-	Names []string `json:"names"` // the first few
+	Names []string `json:"names"` // names of the first few nodes
 }
 
 // printFleet shows which releases of a model the nodes serve.
@@ -38,11 +38,11 @@ func printFleet(w io.Writer, groups []*choirv1.UptakeGroup) error {
 	return err
 }
 
-// warnStillServed tells a person who deletes a release that this does not take it from nodes.
+// warnStillServed warns that nodes will keep serving a release after it is deleted.
 func warnStillServed(w io.Writer, r *choirv1.Release) {
 	if r.Canary.GetOwn() != nil {
-		fmt.Fprintf(w, "warning: release %d is a running canary: its nodes go on serving it, and once "+
-			"deleted it cannot be promoted\nhint: choir model rollback %s --to %d ends the canary\n",
+		fmt.Fprintf(w, "warning: release %d is a running canary; after deletion its nodes keep serving "+
+			"it, and it cannot be promoted\nhint: run choir model rollback %s --to %d to end the canary\n",
 			r.Version, r.Model, r.Canary.After)
 		return
 	}
@@ -53,7 +53,7 @@ func warnStillServed(w io.Writer, r *choirv1.Release) {
 		}
 	}
 	if nodes > 0 {
-		fmt.Fprintf(w, "warning: release %d stays on %s\nhint: choir model rollback %s --to VERSION "+
-			"replaces it\n", r.Version, format.Count(nodes, "node"), r.Model)
+		fmt.Fprintf(w, "warning: release %d remains in use on %s\nhint: run choir model rollback %s "+
+			"--to VERSION to replace it\n", r.Version, format.Count(nodes, "node"), r.Model)
 	}
 }

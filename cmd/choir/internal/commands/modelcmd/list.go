@@ -13,7 +13,7 @@ import (
 // listCommand is `choir model list`.
 type listCommand struct{ client.ListFlags }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (listCommand) Help() string { return "Example: choir model list" }
 
 // Run lists releases.
@@ -29,7 +29,8 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// variants names the published variants.
+// variants returns the text of the VARIANTS column: the names of the published variants, or
+// "recalled" or "deleted".
 func (r *releaseView) variants() string {
 	if r.Recalled {
 		return "recalled"

@@ -1,17 +1,17 @@
-// Package modelcmd is `choir model`: it lists, fetches, exports, pushes, rolls out and recalls
-// releases, and compresses model files.
+// Package modelcmd implements `choir model`, which lists, downloads, exports, pushes, rolls out and
+// recalls releases, and compresses model files. [Command] defines the subcommands.
 package modelcmd
 
 // Command is `choir model`.
 type Command struct {
 	List     listCommand     `cmd:"" help:"List releases."`
-	Show     showCommand     `cmd:"" help:"Show a release, its variants, and what nodes serve."`
-	Pull     pullCommand     `cmd:"" help:"Fetch a variant of a release."`
-	Export   exportCommand   `cmd:"" help:"Write a model as safetensors or ONNX, for other programs."`
+	Show     showCommand     `cmd:"" help:"Show a release, its variants, and which releases the nodes serve."`
+	Pull     pullCommand     `cmd:"" help:"Download a variant of a release."`
+	Export   exportCommand   `cmd:"" help:"Export a model as safetensors, ONNX or C for other programs."`
 	Push     pushCommand     `cmd:"" help:"Release a model that was trained elsewhere."`
-	Compress compressCommand `cmd:"" help:"Make and measure a model's small variants, without a cluster."`
-	Promote  promoteCommand  `cmd:"" help:"Give a release to all nodes that some of them got first."`
-	Rollback rollbackCommand `cmd:"" help:"Give nodes an earlier release's model again."`
+	Compress compressCommand `cmd:"" help:"Quantise, prune and distil a model locally, and evaluate the results."`
+	Promote  promoteCommand  `cmd:"" help:"Roll out a canary release to all nodes."`
+	Rollback rollbackCommand `cmd:"" help:"Roll nodes back to the model of an earlier release."`
 	Recall   recallCommand   `cmd:"" help:"Make all nodes stop serving a release and destroy it."`
 	Delete   deleteCommand   `cmd:"" help:"Delete the files of a release."`
 	Describe describeCommand `cmd:"" help:"Show an architecture's layers, parameters, operations and size."`

@@ -10,7 +10,8 @@ import (
 	"choir.example/model"
 )
 
-// onnxInputWarnings says which columns of a model's ONNX graph cannot simply take their raw values.
+// onnxInputWarnings returns warnings about the columns whose raw values cannot be passed directly
+// to the model's ONNX graph.
 func onnxInputWarnings(m *model.Model, missingBooleans bool) (lines []string) {
 	s := m.Schema
 	if s == nil || s.Image != nil || m.External != nil && m.External.Graph != nil {
@@ -34,14 +35,13 @@ func onnxInputWarnings(m *model.Model, missingBooleans bool) (lines []string) {
 			lines = append(lines, fmt.Sprintf(format, strings.Join(names, ", ")))
 		}
 	}
-	warn(booleans, "warning: the model tells a missing value of %s from false, "+
-		"but the graph takes only true or false\nhint: add --missing-booleans")
-	warn(imprecise, "warning: float32 has too few digits for the range of %s, "+
-		"so the graph's answers differ from a node's\n"+
-		"hint: subtract a constant from such a column, and train again")
-	warn(texts, "note: the graph takes %s as numbers, not as text\n"+
-		"hint: choir.exports.feed in the Python package makes them; "+
-		"docs/reference/predictions.md#in-onnxruntime has them for other languages")
+	warn(booleans, "warning: the model distinguishes a missing value of %s from false, but the "+
+		"graph accepts only true or false\nhint: add --missing-booleans")
+	warn(imprecise, "warning: float32 is not precise enough for the range of %s, so the graph's "+
+		"predictions differ from a node's\nhint: subtract a constant from each such column and retrain")
+	warn(texts, "note: the graph expects %s as numeric ids, not as text\nhint: compute the ids with "+
+		"choir.exports.feed in the Python package; for other languages, see "+
+		"docs/reference/predictions.md#in-onnxruntime")
 	return lines
 }
 
@@ -50,8 +50,9 @@ func exceedsFloat32(c schemas.Column) bool {
 	return (c.Max-c.Min)/max(math.Abs(c.Min), math.Abs(c.Max)) < 1e4*0x1p-23
 }
 
-// distinguishesMissing reports whether a model reads a missing value of a boolean column
-// differently from false. With raw inputs, only an imported imputer makes it so.
+// distinguishesMissing reports whether a model treats a missing value in a boolean column
+// differently from false. For a model with raw inputs, this happens only if it was imported with an
+// imputer.
 func distinguishesMissing(m *model.Model, column string) bool {
 	s := m.Schema
 	if s.Inputs() != schemas.InputsRaw {

@@ -18,16 +18,19 @@ type promoteCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Name  string `arg:"" help:"The model's name." identifier:""`
-	Force bool   `help:"Promote it whatever the nodes report."`
+	Force bool   `help:"Promote the release regardless of the metrics that nodes report."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (promoteCommand) Help() string {
-	return `Gives the newest release to all nodes after a canary. Nodes report failed requests, latency, and how
-often they were right where the outcome is known. The command refuses a release that does worse than
-the one before, or about which too little is known. choir model show NAME prints these metrics.
-Without any feedback it compares only failures and latency, and says so. Where nodes may send no
-such metrics, as under an officer's cap or required masks, it needs --force.
+	return `Rolls out the newest release to all nodes after a canary. Nodes report failed requests,
+latency, and accuracy on predictions whose outcome is known. The command refuses to promote a
+release that performs worse than the previous one, or that has too little data. choir model show
+NAME prints these metrics.
+
+Without any feedback, the command compares only failures and latency, and prints a note. If nodes
+are not allowed to report these metrics, for example because an officer has capped epsilon or
+requires secure aggregation, you must add --force.
 
 Example: choir model promote purchase`
 }
@@ -46,21 +49,21 @@ func (c *promoteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		newCanaryView(r.Canary).noteNoOutcomes(t.Err)
 	}
 	return c.PrintResult(t, t.Out, map[string]any{"model": r.Model, "version": r.Version},
-		"%s, release %d: all nodes fetch it", r.Model, r.Version)
+		"%s, release %d: rolling out to all nodes", r.Model, r.Version)
 }
 
-// explain adds what to do to a refusal.
+// explain adds a hint to the error returned by a failed promotion.
 func (c *promoteCommand) explain(ctx context.Context, f *client.Federation, err error) error {
 	hint := ""
 	switch {
 	case rpc.Reason(err) == rpc.CanaryWorse, rpc.Reason(err) == rpc.CanaryNoData:
 		r, _ := f.Operators().GetRelease(ctx, &choirv1.ReleaseRequest{Model: c.Name})
-		hint = fmt.Sprintf("take it back with choir model rollback %s --to %d, or add --force", c.Name,
+		hint = fmt.Sprintf("roll back with choir model rollback %s --to %d, or add --force", c.Name,
 			r.GetCanary().GetAfter())
 	case rpc.Reason(err) == rpc.CanaryUnknown:
 		hint = "try again later, or add --force"
 	case status.Code(err) == codes.NotFound, status.Code(err) == codes.FailedPrecondition:
-		hint = "choir model list shows the releases"
+		hint = "run choir model list to see the releases"
 	default:
 		return client.Explain(err)
 	}

@@ -20,21 +20,21 @@ import (
 type pullCommand struct {
 	releaseName
 	cli.OutputFlag
-	Variant string `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: int8 if the release has it, else the first that it has." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
-	To      string `help:"File to write. Default: NAME-vVERSION-VARIANT.safetensors here." placeholder:"FILE" type:"path"`
+	Variant string `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: int8 if the release has it, otherwise the first published variant." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
+	To      string `help:"File to write. Default: NAME-vVERSION-VARIANT.safetensors in the current directory." placeholder:"FILE" type:"path"`
 	Force   bool   `help:"Overwrite an existing file."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (pullCommand) Help() string {
-	return `Writes a safetensors file. Its metadata hold the schema and the statistics that a prediction
-needs. Its digest is the one in the audit log. If a text column names an encoder, the file carries
-that too, and the digest is that of the file without it.
+	return `Writes a safetensors file whose metadata holds the schema and the statistics needed for
+prediction. The file's digest matches the digest in the audit log. If a text column uses an encoder,
+the file also embeds the encoder, and the digest covers the file without the encoder.
 
 Example: choir model pull purchase`
 }
 
-// Run fetches a variant.
+// Run downloads a variant.
 func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	f, r, err := c.get(ctx, t)
 	if err != nil {
@@ -64,12 +64,12 @@ func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// withEncoders returns a release's file that carries the encoders of its schema.
+// withEncoders returns the model file head with the text encoders of its schema embedded.
 func withEncoders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, head []byte,
 ) ([]byte, error) {
 	m, unknown := model.DecodeAny(head)
-	if unknown != nil { // a newer program may read it
+	if unknown != nil { // a newer version of choir may be able to read the file
 		return head, nil
 	}
 	var files encoderloader.Files
@@ -79,7 +79,8 @@ func withEncoders(
 	return files.Attach(head, m.Schema)
 }
 
-// fetchEncoders adds the encoders of a release's schema to files. They come from the coordinators.
+// fetchEncoders downloads the text encoders that s uses from the coordinators and adds them to
+// files.
 func fetchEncoders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, s *schemas.Schema,
 	files *encoderloader.Files,
@@ -93,7 +94,8 @@ func fetchEncoders(
 	})
 }
 
-// defaultVariant returns int8 or else float32, as nodes choose, or any other that was published.
+// defaultVariant returns the first published variant in this order: int8, float32 (the order that
+// nodes prefer), then any other.
 func defaultVariant(r *choirv1.Release) string {
 	var published []string
 	for _, v := range r.Variants {
@@ -106,5 +108,5 @@ func defaultVariant(r *choirv1.Release) string {
 			return name
 		}
 	}
-	return model.VariantFloat32 // every release has made it, so its error says why it was withheld
+	return model.VariantFloat32 // always built, so fetching it reports why it was withheld
 }

@@ -35,42 +35,45 @@ const defaultImportPrune cli.Percent = 50
 type pushCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	File       string       `arg:"" optional:"" help:"A float32 model: an .onnx file or one of XGBoost or LightGBM, with --schema; or a .safetensors file of choir train --out, or of another program with --like. None with --teacher-outputs." type:"path"`
-	Name       string       `help:"Name to release it under. Default: that of --like, or of the file's schema." placeholder:"MODEL" identifier:""`
-	Like       string       `help:"The release that says what the file's tensors are: its architecture, schema and statistics." placeholder:"RELEASE" identifier:""`
-	Schema     string       `help:"For an imported model or --teacher-outputs: the schema of the rows that the model reads. A graph needs --validation." placeholder:"FILE" type:"path"`
-	Validation string       `help:"Public rows to measure the variants on. Default: nodes measure them on their own rows." placeholder:"FILE" type:"path"`
-	Canary     cli.Percent  `help:"Give it to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
-	Alert      *float64     `help:"Probability from which an answer is an alert; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
-	Unsure     *float64     `help:"Probability below which an answer names no class; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
-	Prune      *cli.Percent `help:"Also release pruned-int8, without this share of the weights; 0% for none. Default: as in the served release; 50% for a first .onnx file." placeholder:"SHARE"`
+	File       string       `arg:"" optional:"" help:"A float32 model: an .onnx, XGBoost or LightGBM file (with --schema), a .safetensors file from choir train --out, or a .safetensors file from another program (with --like). Omit it with --teacher-outputs." type:"path"`
+	Name       string       `help:"Name to release the model under. Default: the name of the --like model, or of the file's schema." placeholder:"MODEL" identifier:""`
+	Like       string       `help:"An existing release that supplies the architecture, schema and statistics for the file's tensors." placeholder:"RELEASE" identifier:""`
+	Schema     string       `help:"For an imported model or --teacher-outputs: the schema of the model's input rows. An ONNX graph also requires --validation." placeholder:"FILE" type:"path"`
+	Validation string       `help:"Public rows to evaluate the variants on. Default: nodes evaluate the variants on their own rows." placeholder:"FILE" type:"path"`
+	Canary     cli.Percent  `help:"Roll out to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
+	Alert      *float64     `help:"Flag a prediction as an alert at or above this probability; 0 disables this. Default: the value in the file, or else in the served release." placeholder:"P"`
+	Unsure     *float64     `help:"Predict no class if the highest probability is below this value; 0 disables this. Default: the value in the file, or else in the served release." placeholder:"P"`
+	Prune      *cli.Percent `help:"Also release pruned-int8 with this share of the weights removed; 0% skips it. Default: as in the served release, or 50% for the first release of an .onnx file." placeholder:"SHARE"`
 	modelfile.ParityFlags
 	StudentFlags
 	rowsfile.Flags
 
-	encoders encoderloader.Files // that the model's file carries
+	encoders encoderloader.Files // text encoders embedded in the model file
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (pushCommand) Help() string {
-	return `Coordinators make the variants, measure them, and release those within the usual gates. This runs
-as a job of no rounds, which the command follows to its end. The audit log names the operator.
-A model that measures worse than the served release is published too, with a warning.
-If the policy asks for an approval, the job waits for an officer's choir job approve. If it
-requires masks, nodes mask their measurements.
+	return `The coordinators build the variants, evaluate them, and release those that pass the
+default quality gates. This runs as a job without training rounds, and the command waits for it to
+finish. The audit log records the operator. A model that scores worse than the served release is
+still published, with a warning.
 
-An .onnx file, or the model file of XGBoost or LightGBM, is imported into choir's own layers or
-trees; see docs/how-to/import-models.md. The graph gets the
-schema's raw values, by name or in column order, and pixels from 0 to 255. Its outputs are logits
-unless it ends in a sigmoid or softmax. --answers proves that it answers as it did at home.
+If the policy requires approval, the job waits until an officer runs choir job approve. If the
+policy requires secure aggregation, nodes mask their evaluation results.
 
-The student learns from --public rows; see choir model compress --help, which makes the same
-variants here, and from any number of rows. With --teacher-outputs, the student is made here and
-released as the model.
+An .onnx, XGBoost or LightGBM file is converted to choir's own layers or trees; see
+docs/how-to/import-models.md. An ONNX graph receives the schema's raw values, by name or in column
+order, and pixels from 0 to 255. Its outputs are treated as logits unless it ends in a sigmoid or
+softmax. --answers checks that the imported model reproduces the original's predictions.
 
-PyTorch and others write their tensors with safetensors. Such a file needs --like purchase, or
-purchase@3 for a version. It has that model's tensors in float32, with their names or in shapes that
-tell them apart. The model must have learnt from features standardised like the release's.
+The student is distilled on the --public rows. choir model compress builds the same variants
+locally, from any number of rows; see its --help. With --teacher-outputs, the student is trained
+locally and released as the model.
+
+A safetensors file written by PyTorch or another framework requires --like, for example --like
+purchase, or purchase@3 for a specific version. The file must contain that model's tensors in
+float32, either with the same names or with shapes that identify them. The model must have been
+trained on features that were standardised in the same way as in that release.
 
 Example: choir model push shop.onnx --name purchase --schema shop.yaml --validation public.csv --answers answers.npy`
 }
@@ -123,16 +126,16 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	reply, err := pushJob(ctx, f, req, file)
 	switch {
 	case status.Code(err) == codes.AlreadyExists:
-		return usererr.WithHint(fmt.Errorf("%s was pushed before, by job %s",
+		return usererr.WithHint(fmt.Errorf("%s was already pushed by job %s",
 			cmp.Or(c.File, c.TeacherOutputs), req.Spec.Name),
 			pushedHint(ctx, f, req.Spec, served))
 	case err != nil:
 		return client.Explain(err)
 	}
 	if c.Validation == "" {
-		fmt.Fprintf(t.Err, "note: nodes measure the model, so the push waits until %d of them have "+
-			"rows of schema %s\nhint: if they have none, run choir job stop %s, and push again with "+
-			"--validation FILE\n", req.Spec.MinimumCohort, p.Model.Schema.Name, reply.Name)
+		fmt.Fprintf(t.Err, "note: nodes evaluate the model, so the push waits until %d of them have "+
+			"rows with schema %s\nhint: if they have no such rows, run choir job stop %s, and push again "+
+			"with --validation FILE\n", req.Spec.MinimumCohort, p.Model.Schema.Name, reply.Name)
 	}
 	watch := jobcmd.WatchCommand{ContextFlag: c.ContextFlag, OutputFlag: c.OutputFlag,
 		Name: reply.Name}
@@ -148,8 +151,9 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// sendEncoders uploads the model's encoders, unless the coordinators have them. One that the file
-// does not carry is looked up by its name, and must have the model's digest.
+// sendEncoders uploads the model's text encoders, unless the coordinators already have them. An
+// encoder that is not embedded in the model file is looked up by name, and must match the digest in
+// the model.
 func (c *pushCommand) sendEncoders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, spec *choirv1.JobSpec,
 	s *schemas.Schema,
@@ -163,19 +167,19 @@ func (c *pushCommand) sendEncoders(
 	}, t.Err)
 }
 
-// printParityNote says that nodes serve another variant than the one that --answers has checked.
+// printParityNote prints a note if nodes will serve int8 although --answers checked only float32.
 func (c *pushCommand) printParityNote(w io.Writer, r *choirv1.Release) {
 	for _, v := range r.Variants {
 		if c.Answers != "" && v.Published && v.Name == model.VariantInt8 {
-			fmt.Fprintln(w, "note: the original was compared with float32; nodes serve int8 by default, "+
-				"whose answers differ a little\nhint: for the original's answers, set variant: float32 "+
-				"in each node's configuration")
+			fmt.Fprintln(w, "note: the original model was compared with float32, but nodes serve int8 by "+
+				"default, whose predictions differ slightly\nhint: to get the original's predictions, set "+
+				"variant: float32 in each node's configuration")
 		}
 	}
 }
 
-// requiredMasks returns the masks that the policy requires of the nodes' measurements, if they make
-// any.
+// requiredMasks returns the secure aggregation settings that the policy requires for evaluation on
+// nodes. It returns the zero value with --validation, because nodes then evaluate nothing.
 func (c *pushCommand) requiredMasks(
 	ctx context.Context, t *cli.Terminal, f *client.Federation,
 ) (none mechanism.Masks, err error) {
@@ -190,16 +194,16 @@ func (c *pushCommand) requiredMasks(
 		return none, client.Explain(err)
 	case c.Canary > 0:
 		return none, usererr.WithHint(
-			errors.New("an officer requires masks, and a masked job has no canary"),
-			"give public rows with --validation FILE, so that nodes measure nothing")
+			errors.New("an officer requires secure aggregation, and a masked job cannot have a canary"),
+			"pass public rows with --validation FILE, so that nodes do not have to evaluate the model")
 	}
-	fmt.Fprintf(t.Err, "an officer requires masks, so nodes measure the model with %v\n",
+	fmt.Fprintf(t.Err, "an officer requires secure aggregation, so nodes evaluate the model with %v\n",
 		client.RequiredMasks(p))
 	return mechanism.Masks{On: true, HideAmong: int(p.HideAmong), Colluders: int(p.Colluders)}, nil
 }
 
-// pushJob submits the job of a push. The name of a deleted job stays taken, so a push that repeats
-// a deleted one gets a number.
+// pushJob submits the job that evaluates and releases a pushed model. The name of a deleted job
+// cannot be reused, so repeating a push whose job was deleted adds a numeric suffix to the name.
 func pushJob(
 	ctx context.Context, f *client.Federation, req *choirv1.SubmitJobRequest, file []byte,
 ) (*choirv1.SubmitJobReply, error) {
@@ -216,7 +220,8 @@ func pushJob(
 	}
 }
 
-// servedRelease returns the newest release of a model that went to all nodes, nil if there is none.
+// servedRelease returns the newest release of a model that was rolled out to all nodes, or nil if
+// there is none.
 func servedRelease(
 	ctx context.Context, f *client.Federation, name string,
 ) (served *choirv1.Release, err error) {
@@ -230,16 +235,16 @@ func servedRelease(
 	return served, client.Explain(err)
 }
 
-// resolveSettings takes thresholds and pruning from the flags, or else from the file, or else from
-// the served release, which may be nil.
+// resolveSettings sets the thresholds and the pruning share. Flags take precedence over the model
+// file, which takes precedence over the served release. served may be nil.
 func (c *pushCommand) resolveSettings(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, p *jobfile.Pushed,
 	served *choirv1.Release,
 ) error {
 	m := p.Model
 	if served.GetDeleted() {
-		fmt.Fprintf(t.Err, "warning: the files of release %d are deleted, so its alert, unsure and "+
-			"unseen are not kept\n",
+		fmt.Fprintf(t.Err, "warning: the files of release %d were deleted, so its settings alert, "+
+			"unsure and unseen are not carried over\n",
 			served.Version)
 	} else if served != nil {
 		old, err := fetchFloat32(ctx, t, f, served)

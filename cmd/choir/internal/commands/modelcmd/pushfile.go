@@ -18,10 +18,12 @@ func (c *pushCommand) source() modelfile.Source {
 		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &c.encoders}
 }
 
-// loadImported reads an ONNX file, or any file that is to be compared with its original.
+// loadImported reads an ONNX file, or any model file that must be checked against the original's
+// predictions.
 func (c *pushCommand) loadImported(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.Like != "" {
-		return nil, usererr.Usage("--like is for a .safetensors file, and --schema for an .onnx file",
+		return nil, usererr.Usage("--like applies only to a .safetensors file; use --schema for an "+
+			".onnx file",
 			"--answers and --codes cannot be used with --like, either")
 	}
 	m, _, err := c.source().Load(ctx, t, c.File)
@@ -32,14 +34,16 @@ func (c *pushCommand) loadImported(ctx context.Context, t *cli.Terminal) (*model
 }
 
 func (c *pushCommand) errInt8() error {
-	return usererr.WithHint(fmt.Errorf("%s has int8 weights, want float32", c.File),
-		"push the file that they were made from; coordinators make int8 themselves")
+	return usererr.WithHint(fmt.Errorf("%s has int8 weights; expected float32", c.File),
+		"push the original float32 file; the coordinators quantise it themselves")
 }
 
-// loadModel reads the file. With --like it takes everything but the parameters from a release.
+// loadModel reads the model file. With --like, only the parameters come from the file, and
+// everything else comes from that release.
 func (c *pushCommand) loadModel(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.TeacherOutputs != "" && c.Like != "" {
-		return nil, usererr.Usage("--like is for a .safetensors file; --teacher-outputs needs --schema",
+		return nil, usererr.Usage("--like applies only to a .safetensors file; use --schema with "+
+			"--teacher-outputs",
 			"")
 	} else if c.TeacherOutputs != "" {
 		return c.distil(ctx, t)
@@ -59,15 +63,17 @@ func (c *pushCommand) loadModel(ctx context.Context, t *cli.Terminal) (*model.Mo
 	case err == nil && m.Quantised != nil:
 		return nil, c.errInt8()
 	case err == nil && m.Schema != nil && c.Like != "":
-		return nil, usererr.Usage(fmt.Sprintf("--like is for a file without a schema, and %s has one",
+		return nil, usererr.Usage(fmt.Sprintf("--like applies only to a file without a schema, but "+
+			"%s has one",
 			c.File), "")
 	case err == nil && m.Schema != nil:
 		return m, nil
 	case c.Like == "" && err != nil && !modelfile.IsForeignSafetensors(body):
 		return nil, fmt.Errorf("%s: %w", c.File, err)
 	case c.Like == "":
-		return nil, usererr.WithHint(fmt.Errorf("%s does not say which columns the model reads", c.File),
-			"name a release with the same architecture and schema, such as --like purchase")
+		return nil, usererr.WithHint(fmt.Errorf("%s has no schema, so the model's input columns "+
+			"are unknown", c.File),
+			"specify a release with the same architecture and schema, such as --like purchase")
 	}
 	ref, err := job.ParseRelease(c.Like)
 	if err != nil {
@@ -86,7 +92,8 @@ func (c *pushCommand) loadModel(ctx context.Context, t *cli.Terminal) (*model.Mo
 	return m, nil
 }
 
-// distil returns the student of --teacher-outputs, and prints how it compares with its teacher.
+// distil trains and returns a student from --teacher-outputs, and prints how it compares with the
+// teacher.
 func (c *pushCommand) distil(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	stages := cli.NewStages(t.Err, "distil")
 	defer stages.End()
@@ -95,7 +102,7 @@ func (c *pushCommand) distil(ctx context.Context, t *cli.Terminal) (*model.Model
 	if err != nil {
 		return nil, err
 	}
-	cfg.Student.SkipInt8 = true // coordinators make it
+	cfg.Student.SkipInt8 = true // the coordinators build the int8 variant
 	host := compressHost{stages, &c.encoders, t}
 	plan, err := modelcompress.NewPlan(ctx, cfg, host, host)
 	if err != nil {
@@ -114,8 +121,8 @@ func (c *pushCommand) distil(ctx context.Context, t *cli.Terminal) (*model.Model
 		return nil, err
 	}
 	if passes := r.Variants[1].Passes; passes != nil && !*passes {
-		fmt.Fprintln(t.Err, "warning: the student is released, though it is worse than its "+
-			"teacher by more than the gate; more rows or a larger --student may help")
+		fmt.Fprintln(t.Err, "warning: the student is being released although it falls further behind "+
+			"its teacher than the quality gate allows; more rows or a larger --student may help")
 	}
 	student.Variant = model.VariantFloat32
 	return student, nil

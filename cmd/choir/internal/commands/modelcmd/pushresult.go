@@ -13,7 +13,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// pushedRelease returns the job of a push, and its release if it published one.
+// pushedRelease returns the status of a push's job, and the release that the job published, if any.
 func pushedRelease(
 	ctx context.Context, f *client.Federation, spec *choirv1.JobSpec,
 ) (*choirv1.JobStatus, *choirv1.Release, error) {
@@ -26,7 +26,8 @@ func pushedRelease(
 	return j, r, client.Explain(err)
 }
 
-// pushedHint says what became of an earlier push of the same model, and what to do now.
+// pushedHint returns a hint with the outcome of an earlier push of the same model, and what to do
+// next.
 func pushedHint(
 	ctx context.Context, f *client.Federation, spec *choirv1.JobSpec, served *choirv1.Release,
 ) string {
@@ -35,40 +36,40 @@ func pushedHint(
 	again := "; to push it again, first run choir job delete " + spec.Name
 	switch {
 	case err != nil || !slices.Contains(ended, j.State):
-		return "choir job watch " + spec.Name + " follows it"
+		return "run choir job watch " + spec.Name + " to follow its progress"
 	case r == nil:
-		return "that job published nothing" + again
+		return "that job did not publish a release" + again
 	case r.Deleted:
-		return "the files of its release are deleted" + again
+		return "the files of that job's release were deleted" + again
 	case served.GetJob() == spec.Name:
-		return fmt.Sprintf("nodes have it as release %d", served.Version)
+		return fmt.Sprintf("nodes already serve it as release %d", served.Version)
 	case r.Canary != nil && r.Version > served.GetVersion():
 		return fmt.Sprintf("it became release %d, a canary; see choir model show %s", r.Version, r.Model)
 	}
-	return fmt.Sprintf("choir model rollback %s --to %d brings it back", r.Model, r.Version)
+	return fmt.Sprintf("run choir model rollback %s --to %d to restore it", r.Model, r.Version)
 }
 
-// printRollout says what became of --canary.
+// printRollout reports whether the release became a canary, and warns if --canary had no effect.
 func (c *pushCommand) printRollout(w io.Writer, r *choirv1.Release) {
 	switch {
 	case r.Canary != nil:
 		fmt.Fprintf(w, "release %d is a canary: %s\n", r.Version, rolloutText(r))
-		fmt.Fprintf(w, "choir model show %[1]s compares them; choir model promote %[1]s gives it to "+
-			"all nodes\n",
+		fmt.Fprintf(w, "run choir model show %[1]s to compare the releases, and choir model promote "+
+			"%[1]s to roll out to all nodes\n",
 			r.Model)
 	case c.Canary > 0:
-		fmt.Fprintf(w, "warning: --canary had no effect: %s has no earlier release to keep, so all "+
-			"nodes fetch this one\n",
+		fmt.Fprintf(w, "warning: --canary had no effect: %s has no earlier release, so all nodes get "+
+			"this one\n",
 			r.Model)
 	}
 }
 
-// minDegradation is the share of a metric that a pushed model may lose without a warning. Releases
-// are often measured on different rows, so small differences mean nothing.
+// minDegradation is the relative drop in a metric above which a pushed model triggers a warning.
+// Releases are often evaluated on different rows, so smaller differences are not meaningful.
 const minDegradation = 0.01
 
-// warnOfRegression warns if a pushed release lacks a variant of the served one, which may be nil,
-// or measures clearly worse.
+// warnOfRegression warns if the pushed release r scores clearly worse than the served release or
+// lacks one of its variants. served may be nil.
 func warnOfRegression(w io.Writer, r, served *choirv1.Release) {
 	if served == nil {
 		return
@@ -88,11 +89,11 @@ func warnOfRegression(w io.Writer, r, served *choirv1.Release) {
 		return
 	}
 	nowText, beforeText := metricfmt.Pair(now, before)
-	fmt.Fprintf(w, "warning: release %d is published, but worse than release %d: %s %s against "+
-		"%s, each on its job's validation rows\n",
+	fmt.Fprintf(w, "warning: release %d was published, but is worse than release %d: %s %s versus "+
+		"%s, each measured on its own job's validation rows\n",
 		r.Version, served.Version, now.Title, nowText, beforeText)
 	if !served.Deleted {
-		fmt.Fprintf(w, "hint: take it back with choir model rollback %s --to %d\n", r.Model,
+		fmt.Fprintf(w, "hint: roll back with choir model rollback %s --to %d\n", r.Model,
 			served.Version)
 	}
 }

@@ -23,31 +23,31 @@ type recallCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Name    string        `arg:"" help:"The model's name." identifier:""`
-	Version uint64        `help:"Which release." required:"" placeholder:"N"`
-	Reason  string        `help:"Why, for the audit log. A new recall needs it." placeholder:"TEXT"`
+	Version uint64        `help:"Version of the release to recall." required:"" placeholder:"N"`
+	Reason  string        `help:"Reason for the recall, recorded in the audit log. Required for a new recall." placeholder:"TEXT"`
 	Wait    time.Duration `help:"How long to wait for the nodes' confirmations." default:"5s"`
-	Lost    bool          `help:"Recall a release that a restore has lost, and that nodes may still serve."`
+	Lost    bool          `help:"Recall a release that was lost when the coordinators were restored, but that nodes may still serve."`
 	Yes     bool          `help:"Do not ask for confirmation."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (recallCommand) Help() string {
-	return `Orders all nodes to stop serving a release and to destroy it; a node that is off does so at its first
-contact. Nodes get the newest earlier release instead, if there is one. Jobs that train from the model
-end, and it can never be released again. Releases with the same weights are recalled with it, whatever
-their names. An officer or an operator signs the orders.
+	return `Orders all nodes to stop serving a release and to destroy it. An offline node does so when
+it next connects. Nodes fall back to the newest earlier release, if there is one. Jobs that started
+from the model are ended, and the model can never be released again. Releases with the same weights
+are recalled too, whatever their names. An officer or an operator signs the recall orders.
 
-The command lists the releases that descend from this one, which stay until you recall them too, the jobs
-whose rounds the coordinators still keep, and the nodes that have not confirmed. Run it again to see how
-far they are.
+The command lists the releases derived from this one (they remain until you recall them too), the
+jobs whose round models the coordinators still store, and the nodes that have not confirmed the
+recall. Run the command again to check progress.
 
 Example: choir model recall purchase --version 3 --reason no-consent --yes`
 }
 
-// Run recalls the release, unless that is done, and shows how far the recall is.
+// Run recalls the release, unless it is already recalled, and shows the progress of the recall.
 func (c *recallCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Version == 0 {
-		return usererr.Usage("there is no release 0", "choir model list shows the releases")
+		return usererr.Usage("there is no release 0", "run choir model list to see the releases")
 	}
 	f, err := c.Open(t)
 	if err != nil {
@@ -62,7 +62,7 @@ func (c *recallCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if view == nil && strings.TrimSpace(c.Reason) == "" {
-		return usererr.Usage("a recall needs a reason", "add --reason TEXT")
+		return usererr.Usage("a recall requires a reason", "add --reason TEXT")
 	}
 	log, issued, err := c.issueOrders(ctx, t, f, o, view == nil)
 	if err != nil {
@@ -73,7 +73,8 @@ func (c *recallCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if err := result.complete(ctx, f, log); err != nil {
-		return fmt.Errorf("release %d of %s is recalled, but: %w", c.Version, c.Name, err)
+		return fmt.Errorf("release %d of %s was recalled, but the report is incomplete: %w",
+			c.Version, c.Name, err)
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, result)
@@ -81,13 +82,13 @@ func (c *recallCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return result.print(t.Out)
 }
 
-// order returns the recall, without number and signature.
+// order builds the recall order, which is not yet numbered or signed.
 func (c *recallCommand) order(ctx context.Context, f *client.Federation) (*audit.Order, error) {
 	r, err := f.Operators().GetRelease(ctx, &choirv1.ReleaseRequest{Model: c.Name, Version: c.Version})
 	switch missing := status.Code(err) == codes.NotFound; {
 	case missing && !c.Lost:
 		return nil, usererr.WithHint(client.Explain(err),
-			"choir model list shows the releases; add --lost if a restore has lost this one")
+			"run choir model list to see the releases; add --lost if this release was lost in a restore")
 	case err != nil && !missing:
 		return nil, client.Explain(err)
 	}
@@ -104,9 +105,10 @@ func variantBlobs(r *choirv1.Release) (blobs [][32]byte) {
 	return blobs
 }
 
-// issueOrders recalls the release if it is due, and with a reason also its copies. Nodes know only
-// files, so each copy gets an order of its own. It reads the log again until no copy is left, since
-// one may have been released meanwhile, and returns the last reading.
+// issueOrders submits the recall order o if due is true. If --reason is given, it also recalls the
+// release's copies (releases with the same weights). Nodes identify models only by their files, so
+// each copy needs its own order. Because a new copy may be released concurrently, issueOrders
+// rereads the audit log until no copy is left, and returns the last log that it read.
 func (c *recallCommand) issueOrders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order, due bool,
 ) (log *recallLog, issued bool, _ error) {
@@ -129,7 +131,7 @@ func (c *recallCommand) issueOrders(
 			if err := f.SubmitOrder(ctx, one, nil); err != nil && one != o {
 				return nil, issued, usererr.WithHint(
 					fmt.Errorf("recall the copy %s, release %d: %w", one.Model, one.Version, err),
-					"run this command again; it recalls the copies that are left")
+					"run this command again to recall the remaining copies")
 			} else if err != nil {
 				return nil, issued, err
 			}
@@ -142,10 +144,11 @@ func recallQuestion(orders []*audit.Order) string {
 	for _, o := range orders {
 		names = append(names, fmt.Sprintf("%s, release %d,", o.Model, o.Version))
 	}
-	return "recall " + strings.Join(names, " and its copy ") + " from all nodes, for good?"
+	return "permanently recall " + strings.Join(names, " and its copy ") + " from all nodes?"
 }
 
-// await returns how far the recall is. After new orders it waits up to --wait for the nodes.
+// await returns the progress of the recall. If wait is true, it first waits up to --wait for the
+// nodes to confirm.
 func (c *recallCommand) await(
 	ctx context.Context, f *client.Federation, wait bool, o *audit.Order, copies []*audit.Order,
 ) (*recallView, error) {
@@ -153,7 +156,7 @@ func (c *recallCommand) await(
 	for end := time.Now().Add(c.Wait); ; {
 		view, err := findRecall(ctx, f, o, copies...)
 		if err == nil && view == nil {
-			err = fmt.Errorf("the coordinator took order %d, and does not list it", o.Number)
+			err = fmt.Errorf("the coordinator accepted order %d but does not list it", o.Number)
 		}
 		if err != nil || !wait || !slices.ContainsFunc(view.Outstanding, member) ||
 			!time.Now().Before(end) || pause.For(ctx, 250*time.Millisecond) != nil {
@@ -162,15 +165,15 @@ func (c *recallCommand) await(
 	}
 }
 
-// findRecall returns the recall of the release that an order names, nil if there is none. A node is
-// outstanding until it has confirmed the orders for the copies, too.
+// findRecall returns the progress of the recall of the given release, or nil if the release is not
+// recalled. A node counts as outstanding until it has also confirmed the orders for the copies.
 func findRecall(
 	ctx context.Context, f *client.Federation, release *audit.Order, copies ...*audit.Order,
 ) (view *recallView, _ error) {
 	list, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: audit.OrderRecall})
 	asked, revoked := uint32(0), map[string]bool{}
 	for _, s := range list.GetOrders() {
-		record, _ := audit.Decode(s.Record) // a newer program may list other records
+		record, _ := audit.Decode(s.Record) // a newer version of choir may send unknown records
 		o, ok := record.(*audit.Order)
 		recalls := func(r *audit.Order) bool { return ok && o.Recalls(r.Model, r.Version, r.Blobs...) }
 		if !recalls(release) && !slices.ContainsFunc(copies, recalls) {
@@ -195,13 +198,13 @@ func findRecall(
 	return view, nil
 }
 
-// recallLog is what the verified audit log says about a release and its copies.
+// recallLog holds the information about a release and its copies from the verified audit log.
 type recallLog struct {
 	audit.Reach
 	records []audit.Record
 	orders  audit.Orders
-	lost    bool  // the log lacks the release
-	err     error // why the log was not read; that must not keep anybody from a recall
+	lost    bool  // the release is missing from the log
+	err     error // why the log could not be read; this must not block a recall
 }
 
 func readRecallLog(
@@ -215,7 +218,8 @@ func readRecallLog(
 		orders: audit.OrdersOf(log.Records), lost: len(o.Blobs) == 0}
 }
 
-// copies returns a recall for each release with the same weights, without reason and signature.
+// copies returns a recall order for each release with the same weights. The orders have no reason
+// or signature yet.
 func (l *recallLog) copies() (all []*audit.Order) {
 	for _, r := range l.Copies {
 		all = append(all, &audit.Order{Action: audit.OrderRecall, Model: r.Model, Version: r.Version,
@@ -224,11 +228,12 @@ func (l *recallLog) copies() (all []*audit.Order) {
 	return all
 }
 
-// addPendingCopies adds the recalls of those copies that have a file which no order names yet.
+// addPendingCopies appends a recall order for each copy that has a file not yet covered by any
+// order.
 func (l *recallLog) addPendingCopies(orders []*audit.Order, reason string) []*audit.Order {
 	isWeights := func(r audit.Record) bool { return r.Kind() == audit.KindWeights }
 	if !slices.ContainsFunc(l.records, isWeights) {
-		return orders // before protocol 4, copies share a file, and one order is all that they can get
+		return orders // before protocol 4, copies share one file, so they get only one order
 	}
 	named := l.orders.RecalledBlobs()
 	name := func(o *audit.Order) {

@@ -17,13 +17,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// recallView is a recall for programs.
+// recallView is the JSON representation of a recall.
 type recallView struct {
 	Order       uint64            `json:"order"`
 	By          string            `json:"by"`
 	Time        time.Time         `json:"time"`
 	Reason      string            `json:"reason"`
-	Nodes       uint32            `json:"nodes"` // how many must confirm
+	Nodes       uint32            `json:"nodes"` // number of nodes that must confirm
 	Outstanding []unconfirmedView `json:"outstanding"`
 }
 
@@ -32,55 +32,58 @@ type unconfirmedView struct {
 	Revoked bool   `json:"revoked,omitempty"`
 }
 
-// descendantView is a release that descends from a recalled one.
+// descendantView describes a release that was derived from a recalled release.
 type descendantView struct {
 	Model         string `json:"model"`
 	Version       uint64 `json:"version"`
 	Job           string `json:"job"`
 	ParentModel   string `json:"parent_model"`
 	ParentVersion uint64 `json:"parent_version"`
-	Same          bool   `json:"same_model"` // it has its parent's weights
+	Same          bool   `json:"same_model"` // has the same weights as its parent
 	Recalled      bool   `json:"recalled"`
-	Copy          bool   `json:"copy"` // it has weights of the recalled release, or of a copy of that
-	// it comes from this round of its parent's job, which led to the parent
+	Copy          bool   `json:"copy"` // has weights of the recalled release or one of its copies
+	// Round is set if the release was derived from an intermediate round of its parent's job.
 	Round uint64 `json:"parent_round,omitempty"`
 }
 
-// keptJobView is a job that has other models which come from a recalled one, or led to it.
+// keptJobView describes a job whose stored models are ancestors or descendants of a recalled model.
 type keptJobView struct {
 	Name  string `json:"name"`
 	Ended bool   `json:"ended"`
 }
 
-// uncertainView is a release of which the log cannot tell whether it descends.
+// uncertainView identifies a release that may be derived from the recalled one; the audit log has
+// too little information to decide.
 type uncertainView struct {
 	Model   string `json:"model"`
 	Version uint64 `json:"version"`
 }
 
-// recallResult is what the command prints.
+// recallResult is the output of `choir model recall`.
 type recallResult struct {
 	Model   string `json:"model"`
 	Version uint64 `json:"version"`
 	*recallView
-	Serves      uint64           `json:"serves"`                // release that nodes get now; 0: none
-	ServesFrom  uint64           `json:"serves_from,omitempty"` // earlier release whose model it has
+	// release that nodes get now; 0 if none
+	Serves      uint64           `json:"serves"`
+	ServesFrom  uint64           `json:"serves_from,omitempty"` // earlier release that Serves restores
 	Descendants []descendantView `json:"descendants"`
 	Uncertain   []uncertainView  `json:"doubtful"`
-	Lost        bool             `json:"lost,omitempty"` // the log lacks it, and so its descendants
+	Lost        bool             `json:"lost,omitempty"` // not in the log; descendants unknown
 	Jobs        []keptJobView    `json:"jobs"`
 }
 
-// complete adds how far the model has got, and the release that nodes get.
+// complete adds the releases and jobs related to the recalled model, and the release that nodes now
+// get.
 func (r *recallResult) complete(ctx context.Context, f *client.Federation, log *recallLog) error {
 	if log.err != nil {
-		return fmt.Errorf("its copies are not known: %w", log.err)
+		return fmt.Errorf("cannot determine the release's copies: %w", log.err)
 	}
 	r.addLineage(log)
 	return r.addServed(ctx, f)
 }
 
-// addLineage adds the releases and jobs that have to do with the model.
+// addLineage adds the releases and jobs that are related to the recalled model.
 func (r *recallResult) addLineage(log *recallLog) {
 	recalled := func(r *audit.Released) bool {
 		return log.orders.Recalling(r.Model, r.Version, r.Blobs()...) != nil
@@ -136,15 +139,17 @@ func (r *recallResult) print(w io.Writer) error {
 	r.recallView.print(w)
 	switch {
 	case r.Serves == 0:
-		fmt.Fprintf(w, "no release replaces it: predictions of %s fail until there is a new one\n",
+		fmt.Fprintf(w, "there is no replacement release: predictions with %s fail until a new one is "+
+			"published\n",
 			r.Model)
 	case r.ServesFrom > 0:
-		fmt.Fprintf(w, "nodes get release %d, the model of release %d\n", r.Serves, r.ServesFrom)
+		fmt.Fprintf(w, "nodes get release %d, which restores the model of release %d\n",
+			r.Serves, r.ServesFrom)
 	default:
 		fmt.Fprintf(w, "nodes get release %d\n", r.Serves)
 	}
 	if len(r.Descendants)+len(r.Uncertain) == 0 && !r.Lost {
-		fmt.Fprintln(w, "no release descends from it")
+		fmt.Fprintln(w, "no other release was derived from it")
 	}
 	if err := r.printDescendants(w); err != nil {
 		return err
@@ -157,14 +162,14 @@ func (r *recallResult) printDescendants(w io.Writer) error {
 	if len(r.Descendants) == 0 {
 		return nil
 	}
-	fmt.Fprintln(w, "\nthese releases descend from it:")
-	tab, left := cli.NewTable("MODEL", "VERSION", "JOB", "DESCENT", "TO RECALL IT"), false
+	fmt.Fprintln(w, "\nreleases derived from the recalled release:")
+	tab, left := cli.NewTable("MODEL", "VERSION", "JOB", "RELATION", "RECALL COMMAND"), false
 	for _, d := range r.Descendants {
-		how, hint := "trained from", "is recalled"
+		how, hint := "trained from", "already recalled"
 		if d.Same {
-			how = "the model of"
+			how = "same model as"
 		} else if d.Round > 0 {
-			how = fmt.Sprintf("from round %d on the way to", d.Round)
+			how = fmt.Sprintf("from round %d of the job that produced", d.Round)
 		}
 		if !d.Recalled {
 			hint = fmt.Sprintf("choir model recall %s --version %d --reason TEXT", d.Model, d.Version)
@@ -175,23 +180,25 @@ func (r *recallResult) printDescendants(w io.Writer) error {
 	}
 	err := tab.Print(w, "")
 	if left {
-		fmt.Fprintln(w, "nodes may still serve copies of it; add --reason TEXT to recall them all")
+		fmt.Fprintln(w, "nodes may still serve copies of this release; add --reason TEXT to recall "+
+			"them all")
 	}
 	return err
 }
 
 func (r *recallResult) printUncertain(w io.Writer) {
 	if r.Lost {
-		fmt.Fprintln(w, "\nchoir cannot tell which releases descend from it: the audit log lacks it")
+		fmt.Fprintln(w, "\ncannot determine which releases were derived from this one, because it is "+
+			"missing from the audit log")
 	}
 	var names []string
 	for _, d := range r.Uncertain {
 		names = append(names, fmt.Sprintf("%s %d", d.Model, d.Version))
 	}
 	if len(names) > 0 {
-		fmt.Fprintf(w, "\nchoir cannot tell whether these releases share its weights or descend from "+
-			"it: %s\nthe audit log lacks the weights of some older files; choir audit trace "+
-			"MODEL@VERSION says who pushed each\n", strings.Join(names, ", "))
+		fmt.Fprintf(w, "\ncannot determine whether these releases share its weights or were derived "+
+			"from it: %s\nthe audit log does not record the weights of some older files; run choir audit "+
+			"trace MODEL@VERSION to see who pushed each release\n", strings.Join(names, ", "))
 	}
 }
 
@@ -199,8 +206,9 @@ func (r *recallResult) printJobs(w io.Writer) error {
 	if len(r.Jobs) == 0 {
 		return nil
 	}
-	fmt.Fprintln(w, "\ncoordinators keep the models of these jobs, which led to it or come from it:")
-	tab := cli.NewTable("JOB", "TO DELETE THEM")
+	fmt.Fprintln(w, "\nthe coordinators still store models of these jobs, which produced the "+
+		"release or started from it:")
+	tab := cli.NewTable("JOB", "DELETE COMMAND")
 	for _, j := range r.Jobs {
 		hint := "choir job delete " + j.Name
 		if !j.Ended {
@@ -211,7 +219,7 @@ func (r *recallResult) printJobs(w io.Writer) error {
 	return tab.Print(w, "")
 }
 
-// print says who recalled a release, and which nodes have not confirmed.
+// print shows who recalled the release, and which nodes have not confirmed the recall.
 func (v *recallView) print(w io.Writer) {
 	fmt.Fprintf(w, "recalled by %s on %s (order %d): %q\n", v.By,
 		v.Time.Format("2006-01-02 15:04 MST"),

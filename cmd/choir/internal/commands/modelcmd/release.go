@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// releaseView is a release for programs.
+// releaseView is the JSON representation of a release.
 type releaseView struct {
 	Model    string         `json:"model"`
 	Version  uint64         `json:"version"`
@@ -24,13 +24,14 @@ type releaseView struct {
 	Deleted  bool           `json:"deleted,omitempty"` // the files were deleted, but not the record
 	Recalled bool           `json:"recalled,omitempty"`
 	Recall   *recallView    `json:"recall,omitempty"` // only in model show
-	From     uint64         `json:"from,omitempty"`   // earlier release whose model it has
-	By       string         `json:"by,omitempty"`     // operator who ordered it
-	Canary   *canaryView    `json:"canary,omitempty"` // null: all nodes get it
+	From     uint64         `json:"from,omitempty"`   // earlier release whose model this one restores
+	By       string         `json:"by,omitempty"`     // operator who ordered the rollback
+	Canary   *canaryView    `json:"canary,omitempty"` // nil if all nodes get the release
 	Variants []view.Variant `json:"variants"`
 	Fleet    []groupView    `json:"fleet,omitempty"` // which releases of the model the nodes serve
 
-	// whether its figures are of the newest validation rows only, and what they were measured on
+	// NewestRows is true if the metrics cover only the newest validation rows. Basis describes the
+	// data that the metrics were measured on.
 	NewestRows bool   `json:"newest_rows,omitempty"`
 	Basis      string `json:"basis,omitempty"`
 }
@@ -53,7 +54,7 @@ func newReleaseView(r *choirv1.Release) releaseView {
 	return v
 }
 
-// releaseName names a release; version 0 is the newest.
+// releaseName holds the arguments that identify a release. Version 0 means the newest.
 type releaseName struct {
 	client.ContextFlag
 	Name    string `arg:"" help:"The model's name." identifier:""`
@@ -66,7 +67,8 @@ func (n releaseName) get(
 	return n.fetch(ctx, t, false)
 }
 
-// fetch fetches the release. With fleet it also asks which releases the nodes serve.
+// fetch gets the release from the coordinators. If fleet is true, the result also lists which
+// releases the nodes serve.
 func (n releaseName) fetch(
 	ctx context.Context, t *cli.Terminal, fleet bool,
 ) (*client.Federation, *choirv1.Release, error) {
@@ -77,12 +79,12 @@ func (n releaseName) fetch(
 	r, err := f.Operators().GetRelease(ctx, &choirv1.ReleaseRequest{Model: n.Name, Version: n.Version,
 		Fleet: fleet})
 	if status.Code(err) == codes.NotFound {
-		return nil, nil, usererr.WithHint(client.Explain(err), "choir model list shows the releases")
+		return nil, nil, usererr.WithHint(client.Explain(err), "run choir model list to see the releases")
 	}
 	return f, r, client.Explain(err)
 }
 
-// fetchVariant fetches a published variant and checks it against its digest.
+// fetchVariant downloads a published variant and verifies its digest.
 func fetchVariant(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, r *choirv1.Release, name string,
 ) ([]byte, *choirv1.Variant, error) {
@@ -95,15 +97,15 @@ func fetchVariant(
 	switch {
 	case r.Recalled > 0:
 		return nil, nil, usererr.WithHint(fmt.Errorf("release %d of %s was recalled", r.Version, r.Model),
-			"choir model list shows which releases still have files")
+			"run choir model list to see which releases still have files")
 	case r.Deleted:
 		return nil, nil, usererr.WithHint(fmt.Errorf("the files of release %d of %s were deleted",
 			r.Version,
-			r.Model), "choir model list shows which releases still have files")
+			r.Model), "run choir model list to see which releases still have files")
 	case v == nil:
 		return nil, nil, usererr.WithHint(fmt.Errorf("release %d of %s has no variant %s",
 			r.Version, r.Model,
-			name), "choir model show "+r.Model+" lists the variants")
+			name), "run choir model show "+r.Model+" to list the variants")
 	case !v.Published:
 		return nil, nil, usererr.WithHint(fmt.Errorf("variant %s of release %d of %s was not published: %s",
 			name, r.Version, r.Model, v.Reason), unpublishedHint(r))
@@ -112,7 +114,7 @@ func fetchVariant(
 	return body, v, err
 }
 
-// unpublishedHint is the hint for a variant that was not published.
+// unpublishedHint returns the hint to show when the requested variant was not published.
 func unpublishedHint(r *choirv1.Release) string {
 	variants := view.Variants(r.Variants)
 	for _, v := range variants {

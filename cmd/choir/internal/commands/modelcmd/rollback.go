@@ -17,19 +17,20 @@ type rollbackCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Name   string      `arg:"" help:"The model's name." identifier:""`
-	To     uint64      `help:"The release whose model to bring back." required:"" placeholder:"VERSION"`
-	Canary cli.Percent `help:"Give it to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
+	To     uint64      `help:"The release whose model to restore." required:"" placeholder:"VERSION"`
+	Canary cli.Percent `help:"Roll out to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (rollbackCommand) Help() string {
-	return `Releases the model of an earlier release again, under the next version number. Nodes fetch it like
-any release and serve it at once. The audit log records who ordered it.
+	return `Publishes the model of an earlier release again, under the next version number. Nodes
+download it like any other release and serve it immediately. The audit log records who ordered the
+rollback.
 
 Example: choir model rollback purchase --to 3`
 }
 
-// Run rolls back.
+// Run publishes the earlier release's model as a new release.
 func (c *rollbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	f, err := c.Open(t)
 	if err != nil {
@@ -38,23 +39,24 @@ func (c *rollbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	r, err := f.Rollouts().RollBack(ctx, &choirv1.RollBackRequest{Model: c.Name, Version: c.To,
 		CanaryPercent: uint32(c.Canary)})
 	if code := status.Code(err); code == codes.NotFound || code == codes.FailedPrecondition {
-		return usererr.WithHint(client.Explain(err), "choir model list shows the releases")
+		return usererr.WithHint(client.Explain(err), "run choir model list to see the releases")
 	} else if err != nil {
 		return client.Explain(err)
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, newReleaseView(r))
 	}
-	_, err = fmt.Fprintf(t.Out, "%s, release %d: the model of release %d; %s\n", r.Model, r.Version,
+	_, err = fmt.Fprintf(t.Out, "%s, release %d: restores the model of release %d; %s\n",
+		r.Model, r.Version,
 		r.From, rolloutText(r))
 	return err
 }
 
-// rolloutText says which nodes get a release.
+// rolloutText describes which nodes get a release.
 func rolloutText(r *choirv1.Release) string {
 	if r.Canary == nil {
-		return "all nodes fetch it"
+		return "rolling out to all nodes"
 	}
-	return fmt.Sprintf("%d%% of the nodes fetch it, the others keep release %d",
+	return fmt.Sprintf("rolling out to %d%% of the nodes; the others keep release %d",
 		r.Canary.Percent, r.Canary.After)
 }

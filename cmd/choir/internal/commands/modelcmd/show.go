@@ -19,7 +19,7 @@ type showCommand struct {
 	cli.OutputFlag
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (showCommand) Help() string { return "Example: choir model show purchase -o json" }
 
 // Run shows a release.
@@ -40,7 +40,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	fmt.Fprintf(t.Out, "%s, release %d: round %d of job %s\n", v.Model, v.Version, v.Round, v.Job)
 	if v.From > 0 {
-		fmt.Fprintf(t.Out, "the model of release %d, brought back by %s\n", v.From,
+		fmt.Fprintf(t.Out, "same model as release %d, restored by %s\n", v.From,
 			cmp.Or(v.By, "a recall"))
 	}
 	if v.Recall != nil {
@@ -51,7 +51,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 	}
 	if v.Deleted {
-		fmt.Fprintln(t.Out, "its files are deleted")
+		fmt.Fprintln(t.Out, "the release's files were deleted")
 	}
 	if err := v.printVariants(t); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 			}
 		}
 		var nodes any = int64(x.Metrics.Nodes)
-		if x.Metrics.Nodes == 0 { // a coordinator has measured it
+		if x.Metrics.Nodes == 0 { // evaluated by a coordinator, not by nodes
 			nodes = "-"
 		}
 		tab.Add(x.Name, x.Bytes, metricfmt.Text(x.Metrics.First()), published, x.Digest, nodes,

@@ -14,53 +14,55 @@ import (
 	"choir.example/model/compress"
 )
 
-// StudentFlags say what a student is, and what it learns from.
+// StudentFlags are the flags that configure distillation: the student's architecture and its
+// training data.
 type StudentFlags struct {
-	Student        string `help:"The student: widths of hidden layers such as 64,32, a name such as mobile, a YAML file with what a job's key student has, or none. Default: one that suits the schema." placeholder:"ARCHITECTURE"`
-	StudentEpochs  uint32 `help:"Passes of the student over its rows. Default: 15; with --teacher-outputs more for few rows, and fewer for a recommender with many." placeholder:"N"`
-	Public         string `help:"Rows that the student learns from. They need no labels." placeholder:"FILE" type:"path"`
-	TeacherOutputs string `help:"What any model answered to each row of --public, or else of --validation: a CSV or .npy file. It replaces the model file." placeholder:"FILE" type:"path"`
-	TeacherGives   string `help:"What these outputs are, for a label with classes or items: logits or probabilities. Default: detected." enum:"logits,probabilities," default:""`
+	Student        string `help:"The student's architecture: hidden layer widths such as 64,32, a name such as mobile, a YAML file in the format of a job file's student section, or none. Default: chosen from the schema." placeholder:"ARCHITECTURE"`
+	StudentEpochs  uint32 `help:"Number of epochs to train the student. Default: 15; with --teacher-outputs, more for a small data set and fewer for a recommender with many rows." placeholder:"N"`
+	Public         string `help:"Rows to distil the student on. They need no labels." placeholder:"FILE" type:"path"`
+	TeacherOutputs string `help:"A CSV or .npy file with any model's predictions for each row of --public (or of --validation, without --public). Use it instead of a model file." placeholder:"FILE" type:"path"`
+	TeacherGives   string `help:"What --teacher-outputs contains, for a label with classes or items: logits or probabilities. Default: detected from the values." enum:"logits,probabilities," default:""`
 }
 
-// noStudent is the value of --student for no student.
+// noStudent is the value of --student that disables distillation.
 const noStudent = "none"
 
-// maxEpochs is the bound of a job's key student_epochs.
+// maxEpochs is the maximum for --student-epochs, the same as for student_epochs in a job file.
 const maxEpochs = 1000
 
-// check refuses flags that do not go with each other, or with the model file, which may be empty.
+// check rejects flags that conflict with each other or with the model file argument. file is empty
+// if no model file was given.
 func (f *StudentFlags) check(file string) error {
 	switch {
 	case file == "" && f.TeacherOutputs == "":
 		return usererr.Usage("the model file is missing",
-			"name an .onnx or .safetensors file, or give a model's answers with --teacher-outputs")
+			"pass an .onnx or .safetensors file, or a model's predictions with --teacher-outputs")
 	case file != "" && f.TeacherOutputs != "":
-		return usererr.Usage("both a model file and --teacher-outputs, want one teacher", "")
+		return usererr.Usage("a model file cannot be combined with --teacher-outputs", "")
 	case f.Student == noStudent && f.Public+f.TeacherOutputs != "":
 		return usererr.Usage(
-			"--student is none, and --public and --teacher-outputs are for a student", "")
+			"--student none cannot be combined with --public or --teacher-outputs", "")
 	case f.TeacherGives != "" && f.TeacherOutputs == "":
-		return usererr.Usage("--teacher-gives is for --teacher-outputs", "")
+		return usererr.Usage("--teacher-gives requires --teacher-outputs", "")
 	case f.StudentEpochs > maxEpochs:
-		return usererr.Usage(fmt.Sprintf("--student-epochs is %d, want at most %d", f.StudentEpochs,
+		return usererr.Usage(fmt.Sprintf("--student-epochs is %d; expected at most %d", f.StudentEpochs,
 			maxEpochs), "")
 	}
 	return nil
 }
 
-// applyToPush writes the flags into a push, which has its model. An imported model gets a student
-// even without public rows.
+// applyToPush copies the flags into p, whose Model must already be set. An imported model gets a
+// student even without public rows.
 func (f *StudentFlags) applyToPush(p *jobfile.Pushed, imported bool) (err error) {
 	switch {
-	case f.TeacherOutputs != "": // the flags have made the model
+	case f.TeacherOutputs != "": // the pushed model is already the student
 		if p.Validation != "" && (f.Public == "" || jobfile.SameFile(f.Public, p.Validation)) {
-			fmt.Fprintln(p.Stderr, "the release is measured on all validation rows, most of which the "+
-				"student has learnt from; trust the figures above")
+			fmt.Fprintln(p.Stderr, "the release is evaluated on all validation rows, but the student was "+
+				"trained on most of them; rely on the metrics above instead")
 		}
 		return nil
 	case f.Student == noStudent && compress.Synthesises(p.Model.Schema):
-		p.Student.Name = jobspec.NoStudent // others have none without public rows
+		p.Student.Name = jobspec.NoStudent // only needed if synthetic rows can train a student
 		return nil
 	}
 	p.Public = f.Public
@@ -70,7 +72,7 @@ func (f *StudentFlags) applyToPush(p *jobfile.Pushed, imported bool) (err error)
 	return err
 }
 
-// architecture reads --student. It is zero without the flag.
+// architecture parses --student. It returns the zero value if the flag is unset or "none".
 func (f *StudentFlags) architecture() (a model.Architecture, err error) {
 	switch {
 	case f.Student == "" || f.Student == noStudent:
@@ -83,8 +85,8 @@ func (f *StudentFlags) architecture() (a model.Architecture, err error) {
 	for word := range strings.SplitSeq(f.Student, ",") {
 		width, err := strconv.Atoi(strings.TrimSpace(word))
 		if err != nil || width < 1 {
-			return a, usererr.Usage(fmt.Sprintf("--student is %.40q, want widths such as 64,32, "+
-				"a YAML file, or one of %s", f.Student, strings.Join(model.Architectures(), ", ")), "")
+			return a, usererr.Usage(fmt.Sprintf("--student is %.40q; expected widths such as 64,32, a "+
+				"YAML file, or one of %s", f.Student, strings.Join(model.Architectures(), ", ")), "")
 		}
 		a.Name, a.Hidden = "mlp", append(a.Hidden, width)
 	}

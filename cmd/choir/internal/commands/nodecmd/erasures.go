@@ -18,25 +18,25 @@ import (
 type erasuresCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	Cancel    []uint64 `xor:"cancel" help:"Refuse the orders with these numbers." placeholder:"ORDER"`
-	CancelAll bool     `xor:"cancel" help:"Refuse all orders that wait."`
+	Cancel    []uint64 `xor:"cancel" help:"Cancel the erasure orders with these numbers." placeholder:"ORDER"`
+	CancelAll bool     `xor:"cancel" help:"Cancel all pending erasure orders."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (erasuresCommand) Help() string {
-	return `Lists the erasures that officers have ordered on this node, with the customers' ids. Their rows are
-hidden, and are destroyed when the node has run for the time left. If you cancel an order, the rows
-come back into use, and the audit log records that you refused it. The command works whether the
-node runs or not.
+	return `Lists the erasures that officers have ordered on this node, with the customers' ids. The
+affected rows are hidden, and are destroyed once the node has run for the remaining time shown. If
+you cancel an order, the rows are used again, and the audit log records that you refused the order.
+The command works whether or not the node is running.
 
 Example: choir node erasures --cancel 7`
 }
 
-// Run lists pending erasures, after it has cancelled some.
+// Run cancels the selected erasure orders, then lists those that are still pending.
 func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	var pending []node.Erasure
 	cancel := append([]uint64{}, c.Cancel...)
-	name, err := c.WithEraser(ctx, t, "reading the orders", func(h localnode.Eraser) (err error) {
+	name, err := c.WithEraser(ctx, t, "reading erasure orders", func(h localnode.Eraser) (err error) {
 		if pending, err = h.Erasures(ctx); err != nil {
 			return err
 		}
@@ -57,35 +57,35 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.PrintJSON(t.Out, map[string]any{"node": name, "cancelled": cancel, "pending": pending})
 	}
 	for _, number := range cancel {
-		fmt.Fprintf(t.Out, "order %d is cancelled; the officer will see that you refused it\n", number)
+		fmt.Fprintf(t.Out, "cancelled order %d; the officer will see that you refused it\n", number)
 	}
 	tab := cli.NewTable("ORDER", "TIME", "OFFICER", "REASON", "CUSTOMER", "ROWS ARE DESTROYED")
 	for _, e := range pending {
 		tab.Add(e.Order, e.Time.Format(time.RFC3339), e.Officer, e.Reason, e.Owner, destructionTime(e))
 	}
-	return tab.Print(t.Out, "no ordered erasure waits on this node")
+	return tab.Print(t.Out, "no erasure orders are pending on this node")
 }
 
 func destructionTime(e node.Erasure) string {
-	text := fmt.Sprintf("after %v of running", time.Duration(e.SecondsLeft)*time.Second)
+	text := fmt.Sprintf("after %v of node uptime", time.Duration(e.SecondsLeft)*time.Second)
 	switch {
 	case e.Failure != "":
-		return "when this is mended: " + e.Failure
+		return "once this error is fixed: " + e.Failure
 	case e.OverLimit:
 		return text + ", because of the daily limit"
 	}
 	return text
 }
 
-// printErasures is the line of `choir node status` about pending erasures.
+// printErasures prints the line about pending erasures in `choir node status`.
 func printErasures(w io.Writer, pending []node.Erasure) {
 	var texts []string
 	for _, e := range pending {
 		texts = append(texts, fmt.Sprintf("order %d %s", e.Order, destructionTime(e)))
 	}
 	if len(texts) > 0 {
-		fmt.Fprintf(w, "hides rows for %s, and will destroy them: %s; choir node erasures shows or "+
-			"cancels them\n", format.Count(len(texts), "ordered erasure"),
+		fmt.Fprintf(w, "rows are hidden for %s and will be destroyed: %s; run choir node erasures to "+
+			"list or cancel the orders\n", format.Count(len(texts), "erasure order"),
 			oversight.JoinFirst(texts, view.MaxNamedNodes))
 	}
 }

@@ -16,11 +16,12 @@ type fingerprintCommand struct {
 	cli.OutputFlag
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (fingerprintCommand) Help() string {
-	return `Prints the SHA-256 of the node's public key, and its name. Give this line to the
-owners of the other nodes, by a way that coordinators do not control. They add it to the file that
-policy.peers names. The key stays when the certificate is renewed. The node may run or be stopped.
+	return `Prints the SHA-256 digest of the node's public key, followed by the node's name. Send this
+line to the owners of the other nodes over a channel that the coordinators do not control. They add
+it to the file set in policy.peers. Renewing the certificate does not change the key. The command
+works whether or not the node is running.
 
 Example: choir node fingerprint --config n1.yaml`
 }
@@ -36,8 +37,8 @@ func (c *fingerprintCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	case err != nil:
 		return err
 	case s.Fingerprint == "":
-		return usererr.WithHint(errors.New("the node runs an older version of choir"),
-			"restart it with this one")
+		return usererr.WithHint(errors.New("the node is running an older version of choir"),
+			"restart the node with this version")
 	case c.JSON():
 		return cli.PrintJSON(t.Out, map[string]string{"name": s.Name, "fingerprint": s.Fingerprint})
 	}

@@ -20,17 +20,18 @@ type headCommand struct {
 	Force bool   `help:"Overwrite an existing file."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (headCommand) Help() string {
-	return `Writes the newest head of the audit log that this node has verified, with the coordinators'
-signatures. choir audit verify --since checks that a later bundle extends it. The file also has
-both heads of a fork, and those from before restores. It holds no secret and no row. The node may
-run or be stopped.
+	return `Writes the newest log head that this node has verified, with the coordinators' signatures.
+A log head is the size and digest of the audit log; choir audit verify --since checks that a later
+audit bundle extends it. The file also contains both heads of any fork, and the heads from before
+any restore. It contains no secrets and no rows. The command works whether or not the node is
+running.
 
 Example: choir node head n1.head --config n1.yaml`
 }
 
-// Run writes the node's heads.
+// Run writes the node's log heads to a file.
 func (c *headCommand) Run(t *cli.Terminal) error {
 	file, err := c.ReadConfig()
 	if err != nil {
@@ -38,8 +39,8 @@ func (c *headCommand) Run(t *cli.Terminal) error {
 	}
 	kept, err := node.ReadHeads(file.Dir)
 	if errors.Is(err, os.ErrNotExist) {
-		return usererr.WithHint(fmt.Errorf("the node in %s has seen no head yet", file.Dir),
-			"let it run until it reaches a coordinator; give its configuration with --config")
+		return usererr.WithHint(fmt.Errorf("the node in %s has not received a log head yet", file.Dir),
+			"run the node until it reaches a coordinator, and pass its configuration with --config")
 	}
 	if err != nil {
 		return err
@@ -56,7 +57,7 @@ func (c *headCommand) Run(t *cli.Terminal) error {
 	if len(kept.Fork) > 0 {
 		fork = ", and both heads of a fork"
 	}
-	_, err = fmt.Fprintf(t.Out, "%s: head of %d records, seen %s%s; compare it with choir audit "+
+	_, err = fmt.Fprintf(t.Out, "%s: log head of %d records, seen %s%s; check it with choir audit "+
 		"verify BUNDLE --root %s --since %s\n", c.File, records, seen.Format(time.RFC3339), fork,
 		kept.Root, c.File)
 	return err

@@ -15,14 +15,14 @@ type readyCommand struct {
 	daemon.AliveFlag
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (readyCommand) Help() string {
 	return daemon.ReadyHelp + `
 
 Example: choir node ready --config n1.yaml`
 }
 
-// Run asks the node.
+// Run probes the node's health endpoint.
 func (c *readyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	file, err := c.ReadConfig()
 	if err != nil {

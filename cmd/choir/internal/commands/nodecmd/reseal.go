@@ -14,12 +14,12 @@ type resealCommand struct {
 	daemon.ResealFlags
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (resealCommand) Help() string {
 	return daemon.ResealHelp + "Example: choir node reseal --config n1.yaml"
 }
 
-// Run changes how the node's keys are sealed.
+// Run changes how the node's keys are encrypted.
 func (c *resealCommand) Run(_ context.Context, t *cli.Terminal) error {
 	file, err := c.ReadConfig()
 	if err != nil {

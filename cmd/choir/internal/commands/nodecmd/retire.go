@@ -12,19 +12,20 @@ import (
 type retireCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	File      string `arg:"" help:"The final ledger to write." type:"path"`
+	File      string `arg:"" help:"File to write the final ledger to." type:"path"`
 	Successor string `required:"" help:"Name of the node that takes over. It need not be enrolled yet." placeholder:"NAME" identifier:""`
 	Yes       bool   `help:"Do not ask for confirmation."`
 	Force     bool   `help:"Overwrite an existing file."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (retireCommand) Help() string {
-	return `Writes the node's signed final ledger: what its rows have spent in private jobs. Only the successor
-can use it, and the name cannot be changed afterwards. From now on this node takes part in no
-private job; it is revoked when the successor takes over. The node may be running or stopped.
+	return `Writes the node's signed final ledger, which records the privacy budget that its rows have
+spent in private jobs. Only the named successor can use the ledger, and the successor cannot be
+changed later. This node then no longer participates in private jobs, and it is revoked when the
+successor takes over. The command works whether or not the node is running.
 
-choir data backup --successor does the same, and puts the final ledger into a backup.
+choir data backup --successor does the same, and includes the final ledger in a backup.
 
 Example: choir node retire --successor n2 n1.final`
 }
@@ -40,10 +41,11 @@ func (c *retireCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			return err
 		}
 		if err := cli.WriteNew(c.File, final, c.Force); err != nil {
-			return usererr.WithHint(err, "the node has retired; repeat the command with another file")
+			return usererr.WithHint(err, "the node has already retired; repeat the command with a "+
+				"different file")
 		}
 		return c.PrintResult(t, t.Out, map[string]any{"file": c.File, "successor": c.Successor},
-			"the node has retired from private jobs; restore its backup on %s, and run there: "+
-				"choir node succeed --final-ledger %s", c.Successor, c.File)
+			"the node has retired from private jobs; restore its backup on %s, then run this there: choir "+
+				"node succeed --final-ledger %s", c.Successor, c.File)
 	})
 }

@@ -18,25 +18,26 @@ import (
 // runCommand is `choir node [run]`.
 type runCommand struct {
 	client.ContextFlag
-	Config string `help:"Configuration, YAML. docs/reference/configuration.md explains the keys. Default: all keys have their defaults." placeholder:"FILE" type:"path"`
-	Join   string `name:"join-file" help:"Enrol with the token in FILE, then run. - reads it from standard input." placeholder:"FILE"`
+	Config string `help:"YAML configuration file; see docs/reference/configuration.md. Without it, all settings have their defaults." placeholder:"FILE" type:"path"`
+	Join   string `name:"join-file" help:"Enrol with the token in FILE, then run. Use - to read the token from standard input." placeholder:"FILE"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (runCommand) Help() string {
-	return `Give --join-file once, to enrol the node. An enrolled node continues where it was, with or without
-it. If no coordinator answers yet, the node waits for one until the token expires. Enrolling also
-stores in the context where the node is, so that choir data, predict and feedback find it.
+	return `Pass --join-file the first time, to enrol the node. An enrolled node resumes where it
+stopped, with or without this flag. If no coordinator responds yet, the node waits until the token
+expires. Enrolling also records the node's location in the context, so that choir data, predict and
+feedback can find it.
 
-SIGTERM stops the node; it sends unfinished updates after the next start. SIGHUP reads the
-configuration again: a new log level takes effect at once, and the log names the keys that need a
-restart. If CHOIR_NAME is set in the environment, it replaces name in the configuration, so that
+SIGTERM stops the node; pending updates are sent after the next start. SIGHUP reloads the
+configuration: a new log level takes effect immediately, and the log lists the changed settings that
+require a restart. The environment variable CHOIR_NAME overrides name in the configuration, so that
 many nodes can share one file.
 
 Example: choir node --join-file n1.token --config n1.yaml`
 }
 
-// Run runs the node until it is told to stop.
+// Run runs the node until ctx is cancelled.
 func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) (err error) {
 	file, err := localnode.ReadConfig(c.Config)
 	if err != nil {
@@ -47,7 +48,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		return err
 	}
 	log = log.With("node", file.Name)
-	if err := tunnel.Check(); err != nil { // predictions do not need the proxy, so the node starts
+	if err := tunnel.Check(); err != nil { // not fatal: predictions work without the proxy
 		log.Error("the proxy cannot be used", "error", err)
 	}
 	cfg := file.Config()
@@ -75,7 +76,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	defer func() { err = errors.Join(err, n.Close()) }()
 	daemon.ReloadOnHangup(ctx, log, level, file,
 		func() (any, error) { return localnode.ReadConfig(c.Config) })
-	log.Info("node starts", "predictions", n.Address(), "version", string(version))
+	log.Info("node is starting", "predictions", n.Address(), "version", string(version))
 	if err := n.Run(ctx); err != nil {
 		return err
 	}
@@ -83,8 +84,9 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	return nil
 }
 
-// notEnrolledHint adds a hint. If --join-file was given, the error is that its file is missing:
-// Enrol ignores that for enrolled nodes.
+// notEnrolledHint adds a hint to a "not enrolled" error. If --join-file was given, it returns the
+// error from reading that file instead, because Enrol ignores a missing token file when the node
+// appears to be enrolled.
 func (c *runCommand) notEnrolledHint(err error) error {
 	if _, missing := daemon.ReadToken(c.Join); c.Join != "" && missing != nil {
 		return missing
@@ -92,7 +94,8 @@ func (c *runCommand) notEnrolledHint(err error) error {
 	return usererr.WithHint(err, "enrol it with a token: choir node --join-file TOKEN-FILE --config FILE")
 }
 
-// Enrol enrols the node. It does nothing if the node is enrolled and the token's file is gone.
+// Enrol enrols the node. It does nothing if the node is already enrolled and the token file no
+// longer exists.
 func (c *runCommand) Enrol(ctx context.Context, cfg node.Config, deps node.Deps) error {
 	token, err := daemon.ReadToken(c.Join)
 	if err != nil {

@@ -23,20 +23,24 @@ import (
 type statusCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	All bool `help:"List all recorded updates, declined tasks, days and columns, not only the last."`
+	All bool `help:"List all recorded updates, declined tasks, days and columns, not only the most recent."`
 }
 
-// maxRecentLines is the length of a list without --all, so that what needs a person stays in sight.
+// maxRecentLines limits the length of each list without --all, so that problems do not scroll off
+// the screen.
 const maxRecentLines = 10
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (statusCommand) Help() string {
-	return `Shows what the node holds, what it does, and the last updates that left this machine: job,
-round, size, time, digest, privacy policy, and whether the update counted. The node records 1,000.
-It also compares shared and personal models with ones trained alone, on the node's validation rows
-and on the rows that came after these models. It shows live quality by day, drifted columns, and
-what coordinators hear of them.
-If the node does not run, the command reads its directory.
+	return `Shows the node's data, its current activity, and the most recent updates that it sent:
+job, round, size, time, digest, privacy policy, and whether the update counted. The node keeps a
+record of the last 1,000 updates.
+
+The command also compares federated and personal models with local models, both on the node's
+validation rows and on rows that arrived after the models were trained. It shows live metrics by
+day, drifted columns, and what the node reports about them to the coordinators.
+
+If the node is not running, the command reads the node's directory.
 
 Example: choir node status --config n1.yaml`
 }
@@ -58,31 +62,31 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
-	state := "does not run"
+	state := "is not running"
 	switch {
 	case s.NotReady != "":
-		state = "runs, but is not ready: " + s.NotReady
+		state = "is running, but is not ready: " + s.NotReady
 	case s.Running && s.Doing != "":
-		state = "runs: " + s.Doing
+		state = "is running: " + s.Doing
 	case s.Running && (s.Fork != "" || s.Resting != "" && strings.Contains(s.Damaged, s.Resting)):
-		state = "runs, and does not train"
+		state = "is running, but is not training"
 	case s.Running && s.Resting != "":
-		state = "runs, rests: " + s.Resting
+		state = "is running, but is idle: " + s.Resting
 	case s.Running:
-		state = "runs"
+		state = "is running"
 	}
-	fmt.Fprintf(t.Out, "%s of federation %s %s; certificate until %s\n", s.Name, s.Federation, state,
+	fmt.Fprintf(t.Out, "%s of federation %s %s; certificate expires %s\n", s.Name, s.Federation, state,
 		s.CertificateExpires.UTC().Format(time.RFC3339))
-	fmt.Fprintf(t.Out, "holds %s for training, %d for validation, %d held back",
+	fmt.Fprintf(t.Out, "holds %s for training, %d for validation, %d held out",
 		format.Count(s.Rows[node.Train], "row"), s.Rows[node.Validation], s.Rows[node.Held])
 	if s.Schema != "" && len(s.Tables) < 2 {
-		fmt.Fprintf(t.Out, ", of schema %s", s.Schema)
+		fmt.Fprintf(t.Out, ", with schema %s", s.Schema)
 	}
 	fmt.Fprintln(t.Out)
 	view.PrintTableRows(t.Out, s.Tables)
 	view.PrintZones(t.Out, s.Tables)
 	if s.Hours != "" {
-		fmt.Fprintln(t.Out, "trains in the hours", s.Hours)
+		fmt.Fprintln(t.Out, "training hours:", s.Hours)
 	}
 	for _, cut := range s.Cuts {
 		fmt.Fprintln(t.Out, cut)
@@ -100,7 +104,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
 	}
 	for _, m := range s.Mended {
-		fmt.Fprintf(t.Out, "mended %s on %s: %s\n", m.File, m.Time.Format(time.DateOnly), m.How)
+		fmt.Fprintf(t.Out, "repaired %s on %s: %s\n", m.File, m.Time.Format(time.DateOnly), m.How)
 	}
 	if s.Fork != "" {
 		fmt.Fprintln(t.Out, s.Fork)
@@ -108,7 +112,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	view.PrintHiddenRows(t.Out, s.Expiry)
 	printErasures(t.Out, s.Erasures)
 	if s.Erasing {
-		fmt.Fprintln(t.Out, "an erasure is not finished; repeat choir data erase to see why")
+		fmt.Fprintln(t.Out, "an erasure has not finished; run choir data erase again to see why")
 	}
 	if s.Spent != nil {
 		printSpent(t, s.Spent)
@@ -119,14 +123,15 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintln(t.Out, "the trainer", s.Trainer)
 	}
 	for _, e := range s.SharedErrors {
-		fmt.Fprintf(t.Out, "told operators at %s why the trainer failed in round %d of job %s:\n  %s\n",
+		fmt.Fprintf(t.Out, "at %s, reported to operators why the trainer failed in round %d of job "+
+			"%s:\n  %s\n",
 			e.Time.Format(time.RFC3339), e.Round, e.Job, strings.Join(e.Lines, "\n  "))
 	}
 	if len(s.OnlyModels) > 0 {
-		fmt.Fprintln(t.Out, "fetches releases only of", strings.Join(s.OnlyModels, ", "))
+		fmt.Fprintln(t.Out, "downloads only releases of", strings.Join(s.OnlyModels, ", "))
 	}
 	for _, m := range s.Models {
-		fmt.Fprintf(t.Out, "answers with model %s, release %d, %s, digest %s\n", m.Name, m.Version,
+		fmt.Fprintf(t.Out, "serves model %s, release %d, %s, digest %s\n", m.Name, m.Version,
 			m.Variant, m.Digest)
 	}
 	for _, p := range s.Personal {
@@ -144,19 +149,20 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	c.printReported(t.Out, s.Told)
 	for _, x := range s.Serving {
 		fmt.Fprintf(t.Out,
-			"tells coordinators about model %s, release %d: %d requests, %d failed; %d outcomes, %d "+
-				"predicted right\n",
+			"reports to the coordinators for model %s, release %d: %d requests, %d failed; %d outcomes, "+
+				"%d predicted correctly\n",
 			x.Model, x.Version, x.Requests, x.Failed, x.Examples, x.Correct)
 	}
 	return c.printSent(t, s)
 }
 
-// printReported lists what leaves with the node's polls. Without --all it shortens lists of
-// figures.
+// printReported lists the information that the node sends to the coordinators when it polls.
+// Without --all, long lists of metrics are shortened.
 func (c *statusCommand) printReported(out io.Writer, lines []string) {
 	const shown = 3
 	if len(lines) > 0 {
-		fmt.Fprintln(out, "tells coordinators (report: false stops live metrics, but not rounds):")
+		fmt.Fprintln(out, "reports to the coordinators (setting report: false stops live metrics, but "+
+			"not rounds):")
 	}
 	for _, line := range lines {
 		if parts := strings.Split(line, "; "); !c.All && len(parts) > shown {
@@ -166,18 +172,19 @@ func (c *statusCommand) printReported(out io.Writer, lines []string) {
 	}
 }
 
-// printMasks says what the owner demands of secure aggregation, and which masked rounds are under
-// way.
+// printMasks prints the node owner's secure aggregation requirements and the masked rounds in
+// progress.
 func printMasks(out io.Writer, s *node.Status) {
 	if m := s.Masks; m != nil {
 		fmt.Fprintf(out, "sends only masked updates (hide_among %d, colluders %d), and pins %s\n",
 			m.HideAmong, m.Colluders, format.Count(m.Peers, "peer"))
 		if m.MaxShare > 0 {
-			fmt.Fprintf(out, "leaves a round in which it could be more than %.4g %% of the sum\n",
+			fmt.Fprintf(out, "withdraws from any round in which its update could be more than %.4g %% of "+
+				"the sum\n",
 				100*m.MaxShare)
 		}
 		if m.Trouble != "" {
-			fmt.Fprintln(out, "can take part in no job:", m.Trouble)
+			fmt.Fprintln(out, "cannot participate in any job:", m.Trouble)
 		}
 	}
 	for _, r := range s.Masking {
@@ -187,7 +194,7 @@ func printMasks(out io.Writer, s *node.Status) {
 	printShares(out, s.Sent)
 }
 
-// printShares names the jobs whose last masked update could be most of its sum.
+// printShares warns about each job in which the node's last masked update could dominate the sum.
 func printShares(out io.Writer, sent []node.Sent) {
 	last := map[string]float64{}
 	for _, x := range sent {
@@ -195,15 +202,16 @@ func printShares(out io.Writer, sent []node.Sent) {
 	}
 	for _, job := range slices.Sorted(maps.Keys(last)) {
 		if last[job] > weight.DominantShare {
-			fmt.Fprintf(out, "can be %d %% of a masked sum of job %s, so masks may hide little; "+
-				"policy.max_share bounds that, with a weight_cap in the job\n", weight.Percent(last[job]), job)
+			fmt.Fprintf(out, "this node's update can be %d %% of a masked sum in job %s, so secure "+
+				"aggregation may hide little; to limit this, set policy.max_share on the node and weight_cap "+
+				"in the job\n", weight.Percent(last[job]), job)
 		}
 	}
 }
 
-// printSent lists the updates that left the machine, and the declined tasks.
+// printSent lists the updates that the node sent and the tasks that it declined.
 func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
-	fmt.Fprintf(t.Out, "%d updates wait for an answer\n\nwhat left this machine\n", s.Waiting)
+	fmt.Fprintf(t.Out, "%d updates are awaiting a response\n\nwhat left this machine\n", s.Waiting)
 	tab := cli.NewTable("TIME", "JOB", "ROUND", "KIND", "BYTES", "POLICY", "NOISE", "CLIP", "OUTCOME",
 		"DIGEST")
 	shown := s.Sent[c.skipOldest(t.Out, len(s.Sent)):]
@@ -222,17 +230,17 @@ func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
 	}
 	for _, x := range shown {
 		if x.Question != "" {
-			fmt.Fprintf(t.Out, "%s asked about %s\n", x.Job, format.OneLine(x.Question))
+			fmt.Fprintf(t.Out, "%s requested: %s\n", x.Job, format.OneLine(x.Question))
 		}
 	}
 	if slices.ContainsFunc(s.Sent, func(x node.Sent) bool { return x.Kind == "evaluate" }) {
-		fmt.Fprintln(t.Out, "an evaluation has the models' figures, and may have their losses by age of "+
-			"rows, and counts of rows by age and by column")
+		fmt.Fprintln(t.Out, "an evaluation contains the models' metrics, and may contain their losses "+
+			"by row age, and row counts by age and by column")
 	}
 	if len(s.Declined) == 0 {
 		return nil
 	}
-	fmt.Fprintln(t.Out, "\nwhat it declined")
+	fmt.Fprintln(t.Out, "\ndeclined tasks")
 	tab = cli.NewTable("TIME", "JOB", "ROUND", "REASON")
 	for _, x := range s.Declined[c.skipOldest(t.Out, len(s.Declined)):] {
 		tab.Add(x.Time.UTC().Format(time.RFC3339), x.Job, fmt.Sprintf("%d.%d", x.Round, x.Attempt),
@@ -241,17 +249,18 @@ func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
 	return tab.Print(t.Out, "nothing")
 }
 
-// skipOldest returns how many of a list's oldest lines are left out, and says how to see them.
+// skipOldest returns the number of oldest lines to omit from a list. If it omits any, it prints how
+// to see them.
 func (c *statusCommand) skipOldest(out io.Writer, lines int) int {
 	if c.All || lines <= maxRecentLines {
 		return 0
 	}
-	fmt.Fprintf(out, "the last %d of %d; --all lists the others\n", maxRecentLines, lines)
+	fmt.Fprintf(out, "showing the last %d of %d; add --all to list them all\n", maxRecentLines, lines)
 	return lines - maxRecentLines
 }
 
-// printLocalEvaluations prints how good released models are on the node's own rows, and which it
-// does not serve.
+// printLocalEvaluations prints how released models perform on the node's own rows, and which
+// releases the node refuses to serve.
 func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 	for _, w := range all {
 		if w.Others != nil {
@@ -260,11 +269,12 @@ func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 		if w.Later != nil {
 			fmt.Fprintf(t.Out, "%s: %s\n", w.Model, w.Later)
 		} else if w.Others != nil {
-			fmt.Fprintf(t.Out, "%s: that is provisional: validation rows may have helped to choose "+
-				"these models, and rows that arrive later will test them\n", w.Model)
+			fmt.Fprintf(t.Out, "%s: this result is provisional, because the validation rows may have been "+
+				"used to select these models; rows that arrive later will provide an independent test\n",
+				w.Model)
 		}
 		if w.Unjudged != "" {
-			fmt.Fprintf(t.Out, "takes releases of %s without comparing them: %s\n", w.Model, w.Unjudged)
+			fmt.Fprintf(t.Out, "installs releases of %s without comparing them: %s\n", w.Model, w.Unjudged)
 		}
 		if w.Refused != nil {
 			fmt.Fprintf(t.Out, "does not serve release %d of %s: %s\n", w.Refused.Release, w.Model,
@@ -273,7 +283,8 @@ func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 	}
 }
 
-// printSpent says what private jobs have cost, and what that figure does not cover.
+// printSpent prints the epsilon that the node has spent in private jobs, and what that epsilon does
+// not cover.
 func printSpent(t *cli.Terminal, p *node.Spent) {
 	if p.Standing != nil && slices.ContainsFunc(p.Standing.Holds, isLost) {
 		fmt.Fprint(t.Out, "has spent an unknown epsilon")
@@ -285,7 +296,7 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 			format.Count(p.Jobs, "private job"))
 	}
 	if p.HonestPeers > 0 {
-		fmt.Fprintf(t.Out, ", and %.2f if its pinned peers are honest", p.HonestPeers)
+		fmt.Fprintf(t.Out, ", or %.2f if its pinned peers are honest", p.HonestPeers)
 	}
 	if p.Policy.Epsilon > 0 {
 		fmt.Fprintf(t.Out, "; its policy allows %v", p.Policy.Epsilon)
@@ -294,23 +305,24 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 		}
 	}
 	if p.Unprotected > 0 {
-		fmt.Fprintf(t.Out, "; this does not cover %s without protection",
+		fmt.Fprintf(t.Out, "; this does not cover %s without differential privacy",
 			format.Count(p.Unprotected, "job"))
 	}
 	if p.Queries > 0 {
-		fmt.Fprintf(t.Out, "; no epsilon covers its exact answers to %s",
+		fmt.Fprintf(t.Out, "; no epsilon covers its exact results for %s",
 			format.Plural(fmt.Sprint(p.Queries), "query", "queries"))
 	}
 	if p.OtherUnit > 0 {
-		fmt.Fprintf(t.Out, "; this is no bound for one %s, because %s protected another or an "+
-			"unknown unit",
+		fmt.Fprintf(t.Out, "; this is not a bound per %s, because %s protected a different or unknown "+
+			"privacy unit",
 			cmp.Or(p.Policy.User, "row"), format.Count(p.OtherUnit, "job"))
 	}
 	fmt.Fprintln(t.Out)
 	if d := p.Days; d != nil {
 		last := d.Periods[len(d.Periods)-1]
-		fmt.Fprintf(t.Out, "that is the most for the rows of one day: those of %s have spent %.2f, and "+
-			"later ones start at %.2f; -o json lists all days\n", last.Last, last.Epsilon, d.NewRows)
+		fmt.Fprintf(t.Out, "this is the maximum over the days on which rows arrived: rows from %s have "+
+			"spent %.2f, and later rows start at %.2f; -o json lists all days\n",
+			last.Last, last.Epsilon, d.NewRows)
 	}
 	view.WarnIfWeak(t.Err, p.Epsilon, p.Delta)
 }

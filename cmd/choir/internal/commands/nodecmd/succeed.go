@@ -17,23 +17,24 @@ type succeedCommand struct {
 	localnode.ClaimFlags
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (succeedCommand) Help() string {
-	return `A backup does not know what was spent after it was made, so restored rows count as spent, and
-private jobs are declined for them. This command takes over the old node's spending, here and on
-the coordinators, and so frees what is left of the budget. If the node is stopped or the
-coordinators refuse, the node keeps asking them; choir node status shows the outcome.
+	return `A backup has no record of the privacy budget that was spent after it was made. Restored
+rows therefore count as having spent their whole budget, and the node declines private jobs on them.
+This command takes over the old node's actual spending, both on this node and on the coordinators,
+which makes the remaining budget available again. If the node is stopped or the coordinators reject
+the request, the node keeps retrying; choir node status shows the outcome.
 
-A node that has lost its own ledger uses --trust-log, too, and need not be revoked.
+A node that has lost its own ledger can also use --trust-log, and does not need to be revoked.
 
 Example: choir node succeed --final-ledger n1.final`
 }
 
-// Run makes the claim.
+// Run takes over the old node's privacy spending.
 func (c *succeedCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if !c.Given() {
-		return usererr.Usage("nothing says what the old node has spent",
-			"give --final-ledger FILE, or --trust-log if the old machine is lost")
+		return usererr.Usage("no record of the old node's privacy spending was given",
+			"pass --final-ledger FILE, or --trust-log if the old machine is lost")
 	}
 	claim, err := c.Claim()
 	if err != nil {
@@ -47,7 +48,7 @@ func (c *succeedCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		case c.JSON():
 			return cli.PrintJSON(t.Out, map[string]any{"spent": spent})
 		case spent == nil || spent.Standing == nil:
-			fmt.Fprintln(t.Out, "no rows count as spent because of a restore")
+			fmt.Fprintln(t.Out, "no rows have their privacy budget blocked by a restore")
 		}
 		view.PrintBudget(t.Out, spent)
 		return nil

@@ -23,42 +23,44 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// batch is some rows of a file, in their order.
+// batch holds consecutive rows of an input file.
 type batch struct {
 	layout dialects.Layout
 	rows   []predictionfile.Row
-	values []schemas.Row // of the rows without an error
-	cells  []string      // of all rows
-	bytes  int           // in those
+	values []schemas.Row // parsed values of the valid rows
+	cells  []string      // raw cells of all rows
+	bytes  int           // memory used by cells
 }
 
 const (
-	maxBatchBytes   = 256 << 10 // of cells, at which a batch is full however few its rows are
-	cellOverhead    = 16        // what an empty cell takes
-	maxBadRowsShown = 20        // bad rows that standard error names
+	maxBatchBytes   = 256 << 10 // a batch is full at this cell size, regardless of its row count
+	cellOverhead    = 16        // bytes of memory used by an empty cell
+	maxBadRowsShown = 20        // maximum number of bad rows listed on standard error
 )
 
-// batcher reads a file into batches. It also receives the file's bad rows.
+// batcher splits an input file into batches. Its Take method also receives the rows that fail
+// validation.
 type batcher struct {
 	t          *cli.Terminal
 	path       string
 	name       string
 	schema     *schemas.Schema
-	maxRows    int // rows of a batch
+	maxRows    int // maximum rows per batch
 	batches    chan batch
-	done       <-chan struct{} // closed when nobody takes batches any more
+	done       <-chan struct{} // closed when the consumer stops reading batches
 	meter      *cli.Meter
-	countsRows bool // whether the meter shows rows, and not bytes
+	countsRows bool // the meter counts rows rather than bytes
 
 	file          readers.Scoring
 	next          batch
 	rows, badRows int
 	firstBad      error
-	pending       []unknownValue // in the present row
-	unknownValues []unknownValue // one for each column that has any
+	pending       []unknownValue // unknown values in the current row
+	unknownValues []unknownValue // the first unknown value of each column
 }
 
-// unknownValue is a column's first value that the model does not know.
+// unknownValue records the first value in a column that is unknown to the model, and the number of
+// rows with such values.
 type unknownValue struct {
 	column, reason, treatedAs string
 	line, rows                int
@@ -80,7 +82,8 @@ func newBatcher(t *cli.Terminal, path string, s *scorer) *batcher {
 	return b
 }
 
-// read sends all batches, at least one, and closes their channel.
+// read sends the file's rows to b.batches and then closes the channel. On success it sends at least
+// one batch, even if that is empty.
 func (b *batcher) read(
 	ctx context.Context, file io.ReadSeeker, size int64, kind readers.Format, how readers.CSV,
 ) (validate.Skipped, error) {
@@ -88,7 +91,7 @@ func (b *batcher) read(
 	b.done, b.meter = ctx.Done(), cli.NewMeter(b.t.Err, "scoring "+b.name)
 	defer b.meter.Finish()
 	head, from := readHead(b.path), file
-	// A workbook or Parquet file is not read from start to end.
+	// Workbooks and Parquet files are not read sequentially, so show progress in rows.
 	b.countsRows = size == 0 || bytes.HasPrefix(head, []byte("PK")) ||
 		bytes.HasPrefix(head, []byte("PAR1"))
 	if !b.countsRows {
@@ -121,11 +124,11 @@ func (b *batcher) addValidRow(line int, row schemas.Row) error {
 	return b.add("")
 }
 
-// Take receives a bad row.
+// Take records a row that failed validation and adds it to the batch with its error.
 func (b *batcher) Take(bad *validate.BadRow) error {
 	b.badRows, b.firstBad = b.badRows+1, cmp.Or(b.firstBad, error(bad))
 	if b.badRows <= maxBadRowsShown {
-		fmt.Fprintf(b.t.Err, "no answer: %s\n", format.ShowBidi([]byte(bad.Error())))
+		fmt.Fprintf(b.t.Err, "no prediction: %s\n", format.ShowBidi([]byte(bad.Error())))
 	}
 	var reasons []string
 	for _, f := range bad.Faults() {
@@ -138,7 +141,7 @@ func (b *batcher) Take(bad *validate.BadRow) error {
 	return b.add(strings.Join(reasons, "; "))
 }
 
-// add appends the present row to the next batch, and sends that if it is full.
+// add appends the current row to the next batch, and sends the batch if it is full.
 func (b *batcher) add(reason string) error {
 	n, from := &b.next, len(b.next.cells)
 	n.cells = append(n.cells, b.file.Cells...)
@@ -169,13 +172,14 @@ func (b *batcher) send() error {
 	}
 }
 
-// warn says what was not read as it is written, once for the whole file.
+// warn prints a summary, for the whole file, of the rows and values that were skipped or replaced.
 func (b *batcher) warn(skipped validate.Skipped) {
 	if more := b.badRows - maxBadRowsShown; more > 0 {
-		fmt.Fprintf(b.t.Err, "no answer: %d more\n", more)
+		fmt.Fprintf(b.t.Err, "no prediction: %d more rows\n", more)
 	}
 	if len(skipped.Absent) > 0 {
-		fmt.Fprintf(b.t.Err, "warning: absent inputs are taken as missing: %s\n",
+		fmt.Fprintf(b.t.Err, "warning: these input columns are absent and are treated as missing "+
+			"values: %s\n",
 			strings.Join(skipped.Absent, ", "))
 	}
 	rowsfile.PrintSkipped(b.t, validate.Skipped{Warnings: skipped.Warnings, Doubts: skipped.Doubts})
@@ -188,6 +192,6 @@ func (b *batcher) warn(skipped validate.Skipped) {
 		fmt.Fprintln(b.t.Err)
 	}
 	if more := len(b.unknownValues) - maxBadRowsShown; more > 0 {
-		fmt.Fprintf(b.t.Err, "warning: %d more columns have such values\n", more)
+		fmt.Fprintf(b.t.Err, "warning: %d more columns have values that are unknown to the model\n", more)
 	}
 }

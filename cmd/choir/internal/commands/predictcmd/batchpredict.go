@@ -27,8 +27,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// isRowsFile reports whether a word on the command line is a file of rows, and neither KEY=VALUE
-// nor an image.
+// isRowsFile reports whether a command-line argument names a data file, as opposed to a KEY=VALUE
+// pair or an image.
 func isRowsFile(word string) bool {
 	info, err := os.Stat(word)
 	switch {
@@ -46,15 +46,16 @@ func isRowsFile(word string) bool {
 	return !bytes.HasPrefix(head, []byte("\x89PNG")) && !bytes.HasPrefix(head, []byte("\xff\xd8\xff"))
 }
 
-// hasTableExtension reports whether a word names an existing file with the extension of a file of
-// rows.
+// hasTableExtension reports whether word names an existing file with a data file extension, such as
+// .csv.
 func hasTableExtension(word string) bool {
 	extension := filepath.Ext(strings.TrimSuffix(strings.ToLower(word), ".gz"))
 	return cli.Exists(word) && slices.Contains(
 		[]string{".csv", ".tsv", ".txt", ".jsonl", ".json", ".xlsx", ".parquet"}, extension)
 }
 
-// readHead returns the first bytes of a regular file. It uses up nothing of a pipe.
+// readHead returns the first four bytes of a regular file. It returns nil for anything else, so
+// that it never consumes data from a pipe.
 func readHead(path string) []byte {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
@@ -64,11 +65,11 @@ func readHead(path string) []byte {
 		return nil
 	}
 	defer file.Close()
-	head, _ := io.ReadAll(io.LimitReader(file, 4)) // an error recurs when the file is read
+	head, _ := io.ReadAll(io.LimitReader(file, 4)) // any error is reported when the file is read
 	return head
 }
 
-// scoreFile writes the rows of a file with their answers.
+// scoreFile runs batch prediction: it writes each row of a data file together with its prediction.
 func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) error {
 	kind, how, err := c.ReadOptions(c.Format)
 	if err != nil {
@@ -91,7 +92,7 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	out := &predictionWriter{w: t.Out, scorer: s, asJSON: c.JSON(), buffering: size > 0}
 	var skipped validate.Skipped
 	g, both := errgroup.WithContext(ctx)
-	stop := context.AfterFunc(both, func() { file.Close() }) // ends a read from a pipe
+	stop := context.AfterFunc(both, func() { file.Close() }) // interrupts a blocked read from a pipe
 	g.Go(func() (err error) {
 		skipped, err = in.read(both, file, size, kind, how)
 		return err
@@ -110,7 +111,8 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	return c.printSummary(t, in, s)
 }
 
-// checkPaths refuses a file that is not there, or that is the output, before anybody waits.
+// checkPaths rejects an input file that does not exist or is also the output. It runs first, so
+// that the command fails before it waits for a node.
 func checkPaths(path string, out io.Writer) error {
 	if path == "-" {
 		return nil
@@ -121,7 +123,8 @@ func checkPaths(path string, out io.Writer) error {
 	}
 	if file, ok := out.(*os.File); ok && info.Mode().IsRegular() {
 		if own, err := file.Stat(); err == nil && os.SameFile(info, own) {
-			return usererr.Usage(path+" is both the input and the output", "write to another file")
+			return usererr.Usage(path+" is both the input and the output",
+				"write the output to a different file")
 		}
 	}
 	return nil
@@ -130,8 +133,8 @@ func checkPaths(path string, out io.Writer) error {
 func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
 	switch {
 	case !c.isModelFile() && c.Schema != "":
-		return nil, usererr.Usage("--schema is for a model file",
-			"a node reads by its table's schema; choir data schema FILE changes that")
+		return nil, usererr.Usage("--schema applies only to a model file",
+			"a node uses its table's schema; to change that schema, run choir data schema FILE")
 	case !c.isModelFile():
 		return c.nodeScorer(ctx, t)
 	}
@@ -148,8 +151,9 @@ func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) 
 	return s, nil
 }
 
-// rememberedDialect returns how earlier files were written. It is never that of a table before its
-// first file, which would refuse a decimal comma however plain it is.
+// rememberedDialect returns the format options of previously imported files. It never returns the
+// zero value, which denotes a table without imports and would make the reader reject even an
+// unambiguous decimal comma.
 func rememberedDialect(remembered *dialects.Dialect) *dialects.Dialect {
 	d := *cmp.Or(remembered, &dialects.Dialect{ArrowZones: true})
 	if d == (dialects.Dialect{}) {
@@ -158,13 +162,14 @@ func rememberedDialect(remembered *dialects.Dialect) *dialects.Dialect {
 	return &d
 }
 
-// openRows opens a file, a folder or standard input. The size is 0 for a pipe and for a folder.
+// openRows opens a file, a directory or standard input, and returns its size. The size is 0 for a
+// pipe or a directory.
 func openRows(
 	ctx context.Context, path string, how *readers.CSV, s *schemas.Schema,
 ) (io.ReadSeekCloser, int64, error) {
 	if path == "-" && cli.IsTerminal(os.Stdin) {
-		return nil, 0, usererr.Usage("standard input is a terminal, not rows",
-			"put the program that writes them in front: cat rows.csv | choir predict MODEL -")
+		return nil, 0, usererr.Usage("expected rows on standard input, but it is a terminal",
+			"pipe the rows into the command: cat rows.csv | choir predict MODEL -")
 	}
 	if path == "-" {
 		return rowsfile.OpenOrPipe(ctx, path)
@@ -186,32 +191,36 @@ func interruptedError(ctx context.Context, err error) error {
 	return err
 }
 
-// printSummary says what was done. Bad rows are an error, unless --skip-bad allows so many.
+// printSummary prints the number of scored rows. It returns an error if there were more bad rows
+// than --skip-bad allows.
 func (c *Command) printSummary(t *cli.Terminal, in *batcher, s *scorer) error {
 	fmt.Fprintf(t.Err, "scored %s with %s\n", rowCount(in.rows-in.badRows), s.source)
 	if in.badRows <= c.SkipBad {
 		return nil
 	}
-	hint := "each keeps its place, with the reason in its last column; --skip-bad N accepts N of them"
+	hint := "these rows stay in the output, with the reason in the last column; add --skip-bad N to " +
+		"allow up to N of them"
 	if specific := rowsHint(in.firstBad, s.Schema); specific != "" {
 		hint = specific + "; " + hint
 	}
-	return usererr.WithHint(fmt.Errorf("%d of %s got no answer", in.badRows, rowCount(in.rows)), hint)
+	return usererr.WithHint(fmt.Errorf("%d of %s got no prediction",
+		in.badRows, rowCount(in.rows)), hint)
 }
 
 func rowCount(n int) string { return format.Plural(fmt.Sprint(n), "row", "rows") }
 
-// rowsHint returns the cure for an error about a file; empty if none is known.
+// rowsHint returns a hint for an error in a data file, or "" if there is none.
 func rowsHint(err error, s *schemas.Schema) string {
-	const renamed = "if a column has another name, give it aliases in the table's schema, " +
-		"which a model file takes from --schema"
+	const renamed = "if a column has a different name in the file, add it to the column's aliases " +
+		"in the table's schema (for a model file, pass that schema with --schema)"
 	onlyText := len(s.Columns) == 2 &&
 		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Text })
 	switch {
 	case errors.Is(err, validate.ErrOtherRows) && onlyText:
-		return "a file with a text in each line, and no header, needs --format text"
+		return "for a file with one text per line and no header, add --format text"
 	case errors.Is(err, validate.ErrOtherRows):
-		return "is it the right file for this model? If so, --as-is takes the others as missing; " +
+		return "check that this is the right file for the model; if it is, add --as-is to treat the " +
+			"absent columns as missing values; " +
 			renamed
 	case errors.Is(err, validate.ErrMissingColumn):
 		return renamed
@@ -219,26 +228,26 @@ func rowsHint(err error, s *schemas.Schema) string {
 	return rowsfile.ScoringHint(err)
 }
 
-// predictionWriter answers batches and writes them.
+// predictionWriter scores batches and writes the rows with their predictions.
 type predictionWriter struct {
 	w         io.Writer
 	scorer    *scorer
 	asJSON    bool
-	buffering bool // whether it waits with the first write
+	buffering bool // whether to delay the first write; see maxBufferedBytes
 
 	format         predictionfile.Format
-	last           batch               // without its rows
-	predictions    scoring.Predictions // of that batch
-	pending        []byte              // not yet written
-	pendingRows    int                 // in text
-	writtenRows    int                 // rows
+	last           batch               // layout of the last batch, without its rows
+	predictions    scoring.Predictions // predictions for the last batch
+	pending        []byte              // output not yet written
+	pendingRows    int                 // number of rows in pending
+	writtenRows    int                 // number of rows already written
 	started        bool                // whether any bytes were written
 	unknownOwners  int
-	truncatedTexts int // texts of which an encoder read only the beginning
+	truncatedTexts int // texts that an encoder truncated
 }
 
-// maxBufferedBytes is the size up to which the output for a file is written at once. Some faults
-// show only at a file's end, and then leave no output at all.
+// maxBufferedBytes is the amount of output that is buffered before the first write. Some errors are
+// detected only at the end of the input; with buffering, they leave no partial output.
 const maxBufferedBytes = 2 << 20
 
 func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) error {
@@ -265,8 +274,8 @@ func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) e
 	return nil
 }
 
-// errWrite is wrapped by errors of the output.
-var errWrite = errors.New("write the answers")
+// errWrite is wrapped by errors from writing the output.
+var errWrite = errors.New("write predictions")
 
 func (o *predictionWriter) flush() error {
 	o.started = true
@@ -280,8 +289,8 @@ func (o *predictionWriter) flush() error {
 	return nil
 }
 
-// writeAbortRow ends an output that has begun with a row that says so, for those who miss the exit
-// code.
+// writeAbortRow appends an error row if output has already been written, so that consumers who
+// ignore the exit code still notice the failure. It returns err with a hint.
 func (o *predictionWriter) writeAbortRow(err error) error {
 	if !o.started {
 		return err
@@ -289,11 +298,11 @@ func (o *predictionWriter) writeAbortRow(err error) error {
 	if !errors.Is(err, errWrite) {
 		last := predictionfile.Row{Error: "choir predict failed here; do not use this file: " +
 			err.Error()}
-		// the error at hand matters more than this one
+		// Ignore write errors, because err is more important.
 		_, _ = o.w.Write(o.format.Append(nil, o.last.layout, []predictionfile.Row{last},
 			o.predictions.Outputs))
 	}
-	hint := fmt.Sprintf("do not use the output, which has %s; score the file again",
+	hint := fmt.Sprintf("do not use the incomplete output (%s); score the file again",
 		rowCount(o.writtenRows))
 	if known, ok := errors.AsType[*usererr.Hinted](err); ok {
 		hint = known.Hint + "; " + hint
@@ -307,7 +316,8 @@ func (o *predictionWriter) warn(t *cli.Terminal) {
 	}
 	encoderloader.WarnTruncated(t, o.truncatedTexts)
 	if o.unknownOwners > 0 {
-		fmt.Fprintf(t.Err, "warning: %s answered without a history: %s\n", rowCount(o.unknownOwners),
+		fmt.Fprintf(t.Err, "warning: %s scored without a customer history: %s\n",
+			rowCount(o.unknownOwners),
 			o.scorer.unknownOwnerNote)
 	}
 }

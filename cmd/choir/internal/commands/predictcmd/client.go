@@ -27,12 +27,12 @@ import (
 	"choir.example/node"
 )
 
-// serverFlag has the flags that find the prediction server.
+// serverFlag holds the flags for connecting to a node's prediction server.
 type serverFlag struct {
 	localnode.Flag
-	URL   string `name:"url" help:"Address of the prediction server. Default: the one in the node's configuration." placeholder:"URL"`
+	URL   string `name:"url" help:"Address of the prediction server. Default: from the node's configuration." placeholder:"URL"`
 	Token string `name:"token-file" help:"File with the bearer token. Default: http.token in the node's directory." placeholder:"FILE" type:"path"`
-	CA    string `name:"ca" help:"PEM file of the certificate to trust for an https URL. Default: the one in the node's configuration." placeholder:"FILE" type:"path"`
+	CA    string `name:"ca" help:"PEM file with the certificate to trust for an https URL. Default: from the node's configuration." placeholder:"FILE" type:"path"`
 }
 
 // predictionClient is a client of the prediction server.
@@ -42,14 +42,15 @@ type predictionClient struct {
 	client *http.Client
 }
 
-// newClient finds the address and the token. The token may be missing if it is not needed.
+// newClient creates a client from the flags and the node's configuration. A missing default token
+// file is not an error, because the server may not require a token.
 func (s serverFlag) newClient() (*predictionClient, error) {
 	out := &predictionClient{url: strings.TrimRight(s.URL, "/"),
 		client: &http.Client{Timeout: 30 * time.Second}}
 	if u, err := url.Parse(out.url); s.URL != "" &&
 		(err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		return nil, usererr.Usage(fmt.Sprintf("--url is %q, want the address of a prediction server",
-			s.URL), "give one such as http://127.0.0.1:8080")
+		return nil, usererr.Usage(fmt.Sprintf("--url is %q; expected the address of a prediction server",
+			s.URL), "use an address such as http://127.0.0.1:8080")
 	}
 	path, ca := s.Token, s.CA
 	if s.URL == "" || path == "" {
@@ -59,7 +60,7 @@ func (s serverFlag) newClient() (*predictionClient, error) {
 			return nil, err
 		case err == nil && s.URL == "" && file.HTTP == "":
 			return nil, usererr.WithHint(errors.New("the node has no prediction server"),
-				"set http in its configuration, such as 127.0.0.1:8080")
+				"set http in the node's configuration, for example to 127.0.0.1:8080")
 		case err == nil && s.URL == "":
 			out.url = "http://" + file.HTTP
 			if file.Certificate != "" {
@@ -78,7 +79,7 @@ func (s serverFlag) newClient() (*predictionClient, error) {
 		}
 		pool := x509.NewCertPool()
 		if !pool.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%s holds no certificate in PEM form", ca)
+			return nil, fmt.Errorf("%s contains no PEM certificate", ca)
 		}
 		out.client.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool,
 			MinVersion: tls.VersionTLS13}}
@@ -99,7 +100,8 @@ func (s *predictionClient) models(ctx context.Context) ([]string, error) {
 	return served.Models, err
 }
 
-// call sends body as JSON, unless it is nil, and decodes the answer.
+// call sends a request with body encoded as JSON, and decodes the JSON response into into. Both
+// body and into may be nil.
 func (s *predictionClient) call(ctx context.Context, method, path string, body, into any) error {
 	var text []byte
 	if body != nil {
@@ -113,18 +115,19 @@ func (s *predictionClient) call(ctx context.Context, method, path string, body, 
 		return err
 	}
 	if err := json.Unmarshal(reply, into); err != nil {
-		return fmt.Errorf("%s answered no JSON: %w", s.url, err)
+		return fmt.Errorf("the response from %s is not valid JSON: %w", s.url, err)
 	}
 	return nil
 }
 
-// send sends a body of some content type, unless it is nil, and returns the answer.
+// send sends a request and returns the response body. kind is the content type of body, which may
+// be nil.
 func (s *predictionClient) send(
 	ctx context.Context, method, path, kind string, body []byte,
 ) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, s.url+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("ask the node at %s: %w", s.url, err)
+		return nil, fmt.Errorf("request to the node at %s: %w", s.url, err)
 	}
 	if body != nil {
 		req.Header.Set("Content-Type", kind)
@@ -135,8 +138,8 @@ func (s *predictionClient) send(
 	resp, err := s.client.Do(req)
 	if err != nil {
 		return nil, usererr.WithHint(noResponseError(err),
-			"does the node run, and does its configuration have this http address? "+
-				"After choir up, change to its folder")
+			"check that the node is running and that its configuration has this http address; if you "+
+				"started it with choir up, change to that directory")
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, 32<<20))
@@ -149,14 +152,14 @@ func (s *predictionClient) send(
 	return b, nil
 }
 
-// unreachableError says that the node does not listen, or has hung up.
+// unreachableError indicates that the node is not listening or has closed the connection.
 type unreachableError struct{ error }
 
 func (e *unreachableError) Unwrap() error { return e.error }
 
-// noResponseError returns the error about a request without a whole answer.
+// noResponseError wraps the error of a request that received no complete response.
 func noResponseError(err error) error {
-	err = fmt.Errorf("ask the node: %w", err)
+	err = fmt.Errorf("request to the node: %w", err)
 	if errors.As(err, new(*net.OpError)) || errors.Is(err, io.EOF) ||
 		errors.Is(err, io.ErrUnexpectedEOF) {
 		return &unreachableError{err}
@@ -164,34 +167,34 @@ func noResponseError(err error) error {
 	return err
 }
 
-// serverError returns the node's error with a hint.
+// serverError converts the node's error response into an error with a hint.
 func serverError(code int, body []byte) error {
 	var lastReason node.ErrorReply
 	if json.Unmarshal(body, &lastReason) != nil || lastReason.Error == "" {
 		lastReason.Error = http.StatusText(code)
 	}
-	err := fmt.Errorf("the node answered: %w", lastReason.Err())
+	err := fmt.Errorf("the node responded: %w", lastReason.Err())
 	if errors.Is(err, schemas.ErrNewID) {
 		return usererr.WithHint(err, rowsfile.GrowthHint)
 	}
 	switch code {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return usererr.WithHint(err,
-			"give the node's token with --token-file; it is in http.token in the node's directory")
+			"pass the node's token with --token-file; it is in http.token in the node's directory")
 	case http.StatusNotFound:
 		if errors.Is(err, node.ErrUnknownPrediction) {
-			return usererr.WithHint(err, "give the inputs again: choir feedback ID yes KEY=VALUE …")
+			return usererr.WithHint(err, "pass the inputs again: choir feedback ID yes KEY=VALUE …")
 		}
 		return usererr.WithHint(&notFoundError{err, errors.Is(err, reasons.UnknownPath)},
-			"choir node status lists the node's models")
+			"run choir node status to list the node's models")
 	}
 	return err
 }
 
-// notFoundError says that the node does not have what was asked for.
+// notFoundError indicates that the node responded with 404 Not Found.
 type notFoundError struct {
 	error
-	unknownPath bool // it does not know the path
+	unknownPath bool // the node does not implement the endpoint
 }
 
 func (e *notFoundError) Unwrap() error { return e.error }

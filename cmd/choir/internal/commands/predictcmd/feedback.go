@@ -18,27 +18,27 @@ type FeedbackCommand struct {
 	serverFlag
 	cli.OutputFlag
 	ID      string   `arg:"" help:"The prediction's id."`
-	Outcome string   `arg:"" help:"What really happened: yes or no, the label, the number, or the item."`
-	Values  []string `arg:"" optional:"" help:"KEY=VALUE for each input, if the node no longer remembers the prediction." placeholder:"KEY=VALUE"`
-	Model   string   `help:"The model that made the prediction. Needed with inputs, if the node serves several." placeholder:"NAME" identifier:""`
-	And     []string `help:"Further items of the same basket." placeholder:"ITEM"`
-	Row     int      `help:"The row of a prediction for several rows, from 1." placeholder:"N"`
-	Replace bool     `help:"Correct earlier feedback: this outcome or basket takes its place."`
+	Outcome string   `arg:"" help:"The actual outcome: yes or no, a label, a number, or an item."`
+	Values  []string `arg:"" optional:"" help:"KEY=VALUE for each input. Needed only if the node no longer has the prediction." placeholder:"KEY=VALUE"`
+	Model   string   `help:"The model that made the prediction. Required if you pass inputs and the node serves several models." placeholder:"NAME" identifier:""`
+	And     []string `help:"Additional items in the same basket." placeholder:"ITEM"`
+	Row     int      `help:"For a prediction with several rows: the row number, starting at 1." placeholder:"N"`
+	Replace bool     `help:"Replace earlier feedback for this prediction with this outcome or basket."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (FeedbackCommand) Help() string {
-	return `The outcome and the inputs become a labelled example on this node and take part in the next round.
-Each predicted row gives one example, or one for each item of a basket. The node remembers the
-last 100,000 predictions for 24 hours, and forgets them when it restarts. For a forgotten
-prediction, give the inputs again.
+	return `The outcome and the prediction's inputs become a labelled example on this node, which is
+used from the next round on. Each predicted row produces one example, or one for each item in a
+basket. The node keeps the last 100,000 predictions for 24 hours, and loses them when it restarts.
+If the node no longer has the prediction, pass the inputs again.
 
 Example: choir feedback 2c09d30a2378d684816958b10c68cc7a yes`
 }
 
-// ChooseNode takes the shop that the inputs name.
+// ChooseNode selects the node of the shop that is named in the inputs.
 func (c *FeedbackCommand) ChooseNode(t *cli.Terminal) error {
-	if c.URL != "" { // the address has chosen the node
+	if c.URL != "" { // --url already identifies the node
 		return c.ChooseNodeBy(t, c.Values)
 	}
 	return c.RequireNodeBy(t, c.Values)
@@ -55,7 +55,7 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	var taken node.FeedbackTaken
-	for _, name := range names { // only the model that made the prediction remembers it
+	for _, name := range names { // only the model that made the prediction has it cached
 		if err = c.send(ctx, s, name, &taken); !errors.Is(err, node.ErrUnknownPrediction) {
 			break
 		}
@@ -66,18 +66,18 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, taken)
 	}
-	summary := fmt.Sprintf("%d examples kept", taken.Examples)
+	summary := fmt.Sprintf("%d examples stored", taken.Examples)
 	if taken.Examples == 1 {
-		summary = "1 example kept"
+		summary = "1 example stored"
 	}
 	if c.Replace {
 		summary += fmt.Sprintf(", %d corrected", taken.Corrected)
 	}
 	if taken.Expired > 0 {
-		summary += fmt.Sprintf(", %d older than keep left out", taken.Expired)
+		summary += fmt.Sprintf(", %d skipped (older than the keep period)", taken.Expired)
 	}
 	if taken.Blocked > 0 {
-		summary += fmt.Sprintf(", %d of erased customers blocked", taken.Blocked)
+		summary += fmt.Sprintf(", %d blocked (erased customers)", taken.Blocked)
 	}
 	if taken.Grown != nil {
 		summary += "; " + taken.Grown.String()
@@ -87,7 +87,7 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// send sends the outcome to a model.
+// send posts the feedback to one model's endpoint.
 func (c *FeedbackCommand) send(
 	ctx context.Context, s *predictionClient, model string, taken any,
 ) error {
@@ -102,8 +102,8 @@ func (c *FeedbackCommand) send(
 	return s.call(ctx, http.MethodPost, path+"/feedback", body, taken)
 }
 
-// body returns the feedback without inputs. It has only the keys in use, because an older node
-// refuses the others.
+// body returns the feedback request without the inputs. It omits unused keys, because an older node
+// rejects keys that it does not support.
 func (c *FeedbackCommand) body() map[string]any {
 	body := map[string]any{"prediction_id": c.ID, "outcome": c.Outcome}
 	if len(c.And) > 0 {
@@ -118,7 +118,8 @@ func (c *FeedbackCommand) body() map[string]any {
 	return body
 }
 
-// models returns --model, or the node's models that may have made the prediction.
+// models returns the model given by --model or, without the flag, all of the node's models that
+// could have made the prediction.
 func (c *FeedbackCommand) models(ctx context.Context, t *cli.Terminal) (names []string, _ error) {
 	if c.Model != "" {
 		return []string{c.Model}, nil
@@ -133,10 +134,10 @@ func (c *FeedbackCommand) models(ctx context.Context, t *cli.Terminal) (names []
 		return nil, err
 	case len(status.Models) == 0:
 		return nil, usererr.WithHint(errors.New("the node serves no model"),
-			"choir node status shows what the node does; give the model with --model")
+			"run choir node status to check the node, or specify the model with --model")
 	case len(status.Models) > 1 && len(c.Values) > 0:
 		return nil, usererr.Usage("the node serves several models",
-			"give the model that made the prediction with --model")
+			"use --model to specify the model that made the prediction")
 	}
 	for _, m := range status.Models {
 		names = append(names, m.Name)

@@ -20,14 +20,14 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// A node fetches a new release a moment after its job has finished. So the command repeats its
-// request for a missing model, every releasePollInterval, until releaseWait has passed.
+// A node downloads a new release shortly after the job finishes. If the model is not found, the
+// command therefore retries every releasePollInterval until releaseWait has passed.
 const (
 	releaseWait         = 2 * time.Second
 	releasePollInterval = 100 * time.Millisecond
 )
 
-// modelInputs is what a prediction request needs to know of a model.
+// modelInputs holds the inputs and the model metadata needed for a prediction request.
 type modelInputs struct {
 	columns []tensorView // inputs with their values
 	outputs []tensorName
@@ -38,7 +38,8 @@ type tensorName struct {
 	Name string `json:"name"`
 }
 
-// inputs asks for the model's inputs and fills them from KEY=VALUE.
+// inputs requests the model's metadata from the node, and parses the KEY=VALUE arguments into the
+// model's inputs.
 func (s *predictionClient) inputs(
 	ctx context.Context, path string, values []string,
 ) (a modelInputs, err error) {
@@ -65,14 +66,14 @@ func (s *predictionClient) inputs(
 	a.outputs = meta.Outputs
 	if text := meta.Properties.Labels; text != "" {
 		if err := json.Unmarshal([]byte(text), &a.labels); err != nil {
-			return a, fmt.Errorf("labels of the model: %w", err)
+			return a, fmt.Errorf("decode the model's labels: %w", err)
 		}
 	}
-	// leave out the input that has all features in one
+	// Skip the input that combines all features in one tensor.
 	columns := slices.DeleteFunc(meta.Inputs, func(in tensorView) bool { return len(in.Shape) > 1 })
-	var further []string // the table's keys and owners, for feedback
+	var further []string // the table's key and owner columns, used for feedback
 	if err := json.Unmarshal([]byte(cmp.Or(meta.Properties.Identity, "[]")), &further); err != nil {
-		return a, fmt.Errorf("keys of the model's table: %w", err)
+		return a, fmt.Errorf("decode the key columns of the model's table: %w", err)
 	}
 	for _, name := range further {
 		columns = append(columns, tensorView{Name: name, Datatype: "BYTES"})
@@ -85,10 +86,10 @@ func (s *predictionClient) inputs(
 	}
 	var ignored []string
 	if err := json.Unmarshal([]byte(cmp.Or(meta.Properties.Ignored, "[]")), &ignored); err != nil {
-		return a, fmt.Errorf("ignored columns of the model: %w", err)
+		return a, fmt.Errorf("decode the model's ignored columns: %w", err)
 	}
 	for i := range columns {
-		if columns[i].Name == meta.Properties.Time { // it may be a date
+		if columns[i].Name == meta.Properties.Time { // the value may be a date string
 			columns[i].Datatype = "BYTES"
 		}
 	}
@@ -96,15 +97,15 @@ func (s *predictionClient) inputs(
 	return a, err
 }
 
-// parseInputs makes inputs of one row from KEY=VALUE. It passes over the ignored keys, so that a
-// row of an export can be given whole.
+// parseInputs converts KEY=VALUE arguments into the input tensors for one row. It skips keys that
+// are in ignored, so that users can pass a complete row of an exported file.
 func parseInputs(known []tensorView, ignored, values []string) ([]tensorView, error) {
 	out := []tensorView{}
 	for _, text := range values {
 		key, value, ok := strings.Cut(text, "=")
 		if !ok {
 			return nil, usererr.Usage(fmt.Sprintf("%q is not KEY=VALUE", text),
-				"choir predict NAME pages=12 weekend=true")
+				"for example: choir predict NAME pages=12 weekend=true")
 		}
 		i := slices.IndexFunc(known, func(in tensorView) bool { return in.Name == key })
 		if i < 0 && slices.Contains(ignored, key) {
@@ -119,20 +120,20 @@ func parseInputs(known []tensorView, ignored, values []string) ([]tensorView, er
 		}
 		v, err := parseInput(known[i].Datatype, value)
 		if err != nil {
-			return nil, usererr.Usage(fmt.Sprintf("%s is %q, want %v", key, value, err), "")
+			return nil, usererr.Usage(fmt.Sprintf("%s is %q; expected %v", key, value, err), "")
 		}
 		out = append(out, tensorView{Name: key, Datatype: known[i].Datatype, Shape: []int{1},
 			Data: []any{v}})
 	}
 	if len(out) == 0 {
-		return nil, usererr.Usage("there are no inputs",
-			"give KEY=VALUE for the inputs that you know: "+joinFirst(inputNames(known))+
-				"; or give a file of rows")
+		return nil, usererr.Usage("no inputs were given",
+			"pass KEY=VALUE for the inputs that you know: "+joinFirst(inputNames(known))+
+				"; or pass a data file")
 	}
 	return out, nil
 }
 
-// joinFirst joins the first words of a long list.
+// joinFirst joins words with commas, truncating a long list with an ellipsis.
 func joinFirst(words []string) string {
 	const maxShown = 20
 	if len(words) <= maxShown {
@@ -148,7 +149,7 @@ func inputNames(inputs []tensorView) (out []string) {
 	return slices.Compact(out)
 }
 
-// parseInput converts a value to the type of an input. An empty one is missing.
+// parseInput converts value to an input's datatype. An empty string means a missing value.
 func parseInput(datatype, value string) (any, error) {
 	if value == "" && datatype != "BYTES" {
 		return nil, nil
@@ -157,7 +158,7 @@ func parseInput(datatype, value string) (any, error) {
 	case "BOOL":
 		row, flag := make(schemas.Row, 1),
 			&schemas.Schema{Columns: []schemas.Column{{Kind: schemas.Boolean}}}
-		if growth.New(flag).Set(row, "", value) != nil { // it knows the words of files
+		if growth.New(flag).Set(row, "", value) != nil { // accepts the same words as data files
 			return nil, errors.New("true or false")
 		}
 		return row[0] == 1, nil

@@ -16,11 +16,11 @@ import (
 	"choir.example/model/task"
 )
 
-// predictFromFile predicts with the model in a file, as a node would, without a node.
+// predictFromFile makes a prediction directly from a model file, in the same way as a node would.
 func (c *Command) predictFromFile(t *cli.Terminal) error {
 	var schema *schemas.Schema
 	release, err := loadRelease(c, func(file []byte) (*predict.Release, error) {
-		head, _, _ := safetensors.Detach(file) // an error recurs in Load
+		head, _, _ := safetensors.Detach(file) // Load reports any error
 		if m, err := model.Decode(head); err == nil {
 			schema = m.Schema
 		}
@@ -65,14 +65,14 @@ func (c *Command) predictFromFile(t *cli.Terminal) error {
 	return err
 }
 
-// loadRelease reads a model file that can answer without a node.
+// loadRelease reads the model file c.Name and parses it with load, for prediction without a node.
 func loadRelease[R any](c *Command, load func(file []byte) (*R, error)) (*R, error) {
 	if c.URL != "" || c.Token != "" || c.CA != "" {
 		return nil, usererr.Usage("--url, --token-file and --ca cannot be used with a model file",
-			"choir predict "+filepath.Base(c.Name)+" KEY=VALUE …")
+			"omit these flags: choir predict "+filepath.Base(c.Name)+" KEY=VALUE …")
 	}
 	if c.Items < 1 {
-		return nil, usererr.Usage(fmt.Sprintf("--items is %d, want at least 1", c.Items), "")
+		return nil, usererr.Usage(fmt.Sprintf("--items is %d; expected at least 1", c.Items), "")
 	}
 	path := c.Name
 	file, err := os.ReadFile(path)
@@ -84,17 +84,18 @@ func loadRelease[R any](c *Command, load func(file []byte) (*R, error)) (*R, err
 		return release, nil
 	}
 	if m, bad := model.DecodeAny(file); bad == nil && m.Schema == nil {
-		return nil, usererr.WithHint(fmt.Errorf("%s has no schema, which says what the inputs mean",
+		return nil, usererr.WithHint(fmt.Errorf("%s has no schema, so the model's input columns "+
+			"are unknown",
 			path),
-			"choir train writes the schema for models of rows")
+			"choir train includes the schema when it trains on rows that have one")
 	}
 	if err = fmt.Errorf("%s: %w", path, err); errors.Is(err, model.ErrExternal) {
-		return nil, usererr.WithHint(err, "ask a node that has the trainer")
+		return nil, usererr.WithHint(err, "request the prediction from a node that has the trainer")
 	}
 	return nil, err
 }
 
-// tensorViews returns an answer for one row.
+// tensorViews converts the outputs for one row to the format of the prediction protocol.
 func tensorViews(response []task.Tensor) (views []tensorView) {
 	for _, a := range response {
 		v := tensorView{Name: a.Name, Datatype: a.Datatype(), Shape: []int{1}}

@@ -1,5 +1,6 @@
-// Package predictcmd is `choir predict` and `choir feedback`. Both are clients of a node's
-// prediction server; predict also answers from a model file.
+// Package predictcmd implements `choir predict` ([Command]) and `choir feedback`
+// ([FeedbackCommand]). Both are clients of a node's prediction server. `choir predict` can also
+// make predictions directly from a model file.
 package predictcmd
 
 import (
@@ -28,39 +29,41 @@ type Command struct {
 	serverFlag
 	cli.OutputFlag
 	Name       string   `arg:"" help:"The model's name, or a model file." placeholder:"NAME|FILE"`
-	Reasons    bool     `help:"Also name the inputs that spoke most for the answer."`
-	Shared     bool     `help:"Ask the shared model, even if the node has a personal one."`
-	Items      int      `short:"k" default:"10" help:"Number of items that a recommender offers."`
-	Exclude    []string `help:"Items that a recommender must not offer, such as those sold out." placeholder:"ITEM"`
-	Candidates []string `help:"The only items that a recommender may offer." placeholder:"ITEM"`
-	Values     []string `arg:"" optional:"" help:"A file of rows, - for standard input, or KEY=VALUE for each input. Inputs that you leave out are missing values." placeholder:"FILE|KEY=VALUE"`
+	Reasons    bool     `help:"Also list the inputs that contributed most to the prediction."`
+	Shared     bool     `help:"Use the federated model, even if the node has a personal model."`
+	Items      int      `short:"k" default:"10" help:"Number of items to recommend."`
+	Exclude    []string `help:"Items that must not be recommended, such as those that are sold out." placeholder:"ITEM"`
+	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM"`
+	Values     []string `arg:"" optional:"" help:"A data file, - for standard input, or KEY=VALUE for each input. Omitted inputs are treated as missing values." placeholder:"FILE|KEY=VALUE"`
 
-	Format string        `help:"Format of the file of rows: csv, jsonl or text. Default: detected, except for text." enum:"csv,jsonl,text," default:""`
-	Schema string        `help:"For a model file: the table's schema, whose other names of columns and zone then hold for the file of rows." placeholder:"FILE" type:"path"`
-	Wait   time.Duration `help:"How long a file waits for the node and its model. Default: 15s for the node, 2m for its first model." placeholder:"DURATION"`
+	Format string        `help:"Format of the data file: csv, jsonl or text. Default: detected, except for text." enum:"csv,jsonl,text," default:""`
+	Schema string        `help:"For a model file: the table's schema, whose column aliases and time zone are then applied to the data file." placeholder:"FILE" type:"path"`
+	Wait   time.Duration `help:"For a data file: how long to wait for the node and its model. Default: 15s for the node, 2m for its first model." placeholder:"DURATION"`
 	rowsfile.Flags
 
-	node *predictionClient // that has answered the last batch of a file
+	node *predictionClient // client used for the previous batch
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (Command) Help() string {
-	return `Scores a file of rows: any that an import reads, with or without its label. The output has
-the file's rows and columns, and then the answers: as CSV, or as JSON lines for a file of JSON and
-with -o json. A bad row keeps its place, with the reason in the column error. The exit code is then
-1, unless --skip-bad allows so many. The node remembers nothing; outcomes come with the next import.
+	return `Batch prediction: scores a data file in any format that choir can import, with or without
+the label column. The output contains the file's rows and columns, followed by the predictions. It
+is CSV, or JSON Lines for a JSON input file or with -o json. An invalid row stays in the output,
+with the reason in the column "error". The exit code is 1 if there are more invalid rows than
+--skip-bad allows. The node does not store these predictions; their outcomes arrive with the next
+import.
 
-With KEY=VALUE it asks for one prediction: choir predict purchase pages=12 weekend=true. Keep the
-prediction's id for choir feedback. A model of images takes the path of a PNG or JPEG file: choir
-predict pets cat.jpg.
+With KEY=VALUE arguments, the command makes one prediction: choir predict purchase pages=12
+weekend=true. Keep the prediction's id for choir feedback. For an image model, pass the path of a
+PNG or JPEG file: choir predict pets cat.jpg.
 
-The node on this machine answers. A model file of choir train or choir model pull answers without
-a node: choir predict purchase.safetensors visits.csv.
+By default, the node on this machine makes the predictions. A model file from choir train or choir
+model pull works without a node: choir predict purchase.safetensors visits.csv.
 
 Example: choir predict returned open-orders.csv > scored.csv`
 }
 
-// tensorView is an input or output of the protocol.
+// tensorView is an input or output tensor in the prediction server's JSON protocol.
 type tensorView struct {
 	Name     string `json:"name"`
 	Datatype string `json:"datatype"`
@@ -68,7 +71,7 @@ type tensorView struct {
 	Data     []any  `json:"data,omitempty"`
 }
 
-// prediction is the protocol's answer.
+// prediction is the prediction server's response.
 type prediction struct {
 	ModelName    string            `json:"model_name"`
 	ModelVersion string            `json:"model_version"`
@@ -76,11 +79,11 @@ type prediction struct {
 	Outputs      []tensorView      `json:"outputs"`
 }
 
-// Run asks for a prediction.
+// Run makes one prediction, or scores a data file.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if len(c.Values) == 0 && hasTableExtension(c.Name) {
-		return usererr.Usage(c.Name+" is a file of rows, and no model",
-			"name the model first: choir predict MODEL "+cli.ShellQuote(c.Name))
+		return usererr.Usage(c.Name+" is a data file, not a model",
+			"put the model first: choir predict MODEL "+cli.ShellQuote(c.Name))
 	}
 	if !c.isModelFile() && c.URL == "" && c.Wait == 0 {
 		if err := c.AwaitUp(ctx, t); err != nil {
@@ -91,10 +94,11 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	case at >= 0 && len(c.Values) == 1:
 		return c.scoreFile(ctx, t, c.Values[0])
 	case at >= 0 && !strings.Contains(c.Values[at], "="):
-		return usererr.Usage(c.Values[at]+" is not the only input",
-			"score one file at a time, or give KEY=VALUE for each input")
+		return usererr.Usage(c.Values[at]+" cannot be combined with other inputs",
+			"score one file at a time, or pass KEY=VALUE for each input")
 	case c.Flags != rowsfile.Flags{} || c.Format != "" || c.Schema != "" || c.Wait != 0:
-		return usererr.Usage("flags about a file of rows need such a file", "choir predict MODEL FILE")
+		return usererr.Usage("flags for reading a data file were given, but no data file",
+			"pass the file: choir predict MODEL FILE")
 	case c.isModelFile():
 		return c.predictFromFile(t)
 	}
@@ -129,9 +133,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	response.print(t.Out, inputs.labels)
 	if response.Parameters["answer"] == "personal" {
-		note := "the answer is personal: the node has adapted the release to its own rows"
+		note := "this prediction is from the personal model, which the node adapted to its own rows"
 		if c.Reasons {
-			note += "; the reasons are the shared model's"
+			note += "; the reasons are from the federated model"
 		}
 		fmt.Fprintln(t.Err, "choir:", note)
 	}
@@ -141,12 +145,12 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// modelPath returns the path of the model on a node. The name may also be a label, after which
-// choir try has named the model.
+// modelPath returns the model's URL path on a node. c.Name may also be the name of a label column,
+// from which choir try derived the model's name.
 func (c *Command) modelPath(ctx context.Context, node *predictionClient) string {
 	name := c.Name
 	if named := shopsfile.ModelName(name); named != name {
-		served, _ := node.models(ctx) // an error recurs in the request for the model
+		served, _ := node.models(ctx) // the request for the model reports any error
 		for _, id := range []string{c.Name, named, names.Slug(c.Name)} {
 			if slices.Contains(served, id) {
 				name = id
@@ -157,7 +161,8 @@ func (c *Command) modelPath(ctx context.Context, node *predictionClient) string 
 	return "/v2/models/" + url.PathEscape(name)
 }
 
-// ChooseNode names no node if a model file or another server answers.
+// ChooseNode selects the node that makes the prediction. It does nothing for a model file or with
+// --url.
 func (c *Command) ChooseNode(t *cli.Terminal) error {
 	if c.isModelFile() || c.URL != "" {
 		return nil
@@ -165,23 +170,23 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	if c.Node == "" && c.Combined("") != nil && slices.ContainsFunc(c.Values, isRowsFile) &&
 		!c.Shared {
 		c.Shared = true // one shop's personal model must not predict for the others
-		fmt.Fprintln(t.Err, "choir: the shared model scores the file, which may have rows of all "+
-			"shops; --node NAME uses one shop's personal model")
+		fmt.Fprintln(t.Err, "choir: using the federated model, because the file may contain rows from "+
+			"all shops; add --node NAME to use one shop's personal model")
 	}
 	return c.ChooseNodeBy(t, c.Values)
 }
 
-// isModelFile reports whether the model is a file, and no name.
+// isModelFile reports whether c.Name is a file path rather than a model name.
 func (c *Command) isModelFile() bool {
 	return strings.HasSuffix(c.Name, modelfile.Suffix) ||
 		strings.ContainsRune(c.Name, filepath.Separator)
 }
 
-// maxLabelsShown is how many labels people see with their probabilities.
+// maxLabelsShown is the maximum number of class probabilities in the text output.
 const maxLabelsShown = 3
 
-// print prints the outputs for one row. Of several probabilities it prints the highest, with the
-// labels that they belong to.
+// print prints the outputs for one row. For class probabilities it prints only the highest few,
+// each with its label.
 func (p *prediction) print(w io.Writer, labels []string) {
 	for _, o := range p.Outputs {
 		if len(labels) == 0 || len(o.Data) != len(labels) || o.Name != "probabilities" {
@@ -200,7 +205,7 @@ func (p *prediction) print(w io.Writer, labels []string) {
 	}
 }
 
-// text returns the values with blanks between them. Items that have blanks get quotes.
+// text joins the values with spaces. Items that contain spaces are quoted.
 func (t *tensorView) text() string {
 	words := make([]string, len(t.Data))
 	for i, v := range t.Data {

@@ -20,11 +20,11 @@ import (
 	"choir.example/model"
 )
 
-// scorer answers the batches of a file, all with the same model.
+// scorer makes the predictions for a data file, using the same model for every batch.
 type scorer struct {
 	scoring.Model
-	source           string // says which model that is
-	unknownOwnerNote string // says why an owner has no history
+	source           string // describes the model, for the summary line
+	unknownOwnerNote string // explains why a row owner has no history
 	score            func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error)
 }
 
@@ -33,7 +33,7 @@ func (c *Command) scoringOptions() scoring.Request {
 		Candidates: c.Candidates}
 }
 
-// fileScorer answers with a model file.
+// fileScorer returns a scorer that uses a model file.
 func (c *Command) fileScorer() (*scorer, error) {
 	var files encoderloader.Files
 	m, err := loadRelease(c, func(file []byte) (*model.Model, error) {
@@ -58,10 +58,11 @@ func (c *Command) fileScorer() (*scorer, error) {
 		return nil, err
 	}
 	s := &scorer{Model: scoring.Describe(m),
-		source:           fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
-		unknownOwnerNote: "a model file has no histories; give them in a column, or ask a node"}
+		source: fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
+		unknownOwnerNote: "a model file contains no histories; supply them in a column, or predict " +
+			"on a node"}
 	emptyHistory, q := schemas.NewHoldings(m.Schema, nil), c.scoringOptions()
-	quiet := &cli.Terminal{Err: io.Discard} // the reader of the file shows the progress
+	quiet := &cli.Terminal{Err: io.Discard} // the batcher already shows progress
 	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error) {
 		cut, err := files.Put(ctx, quiet, m.Schema, rows)
 		if err != nil {
@@ -80,10 +81,10 @@ func (c *Command) fileScorer() (*scorer, error) {
 	return s, nil
 }
 
-// nodeScorer asks a node. If the node has no personal model yet, the shared one answers the whole
-// file.
+// nodeScorer returns a scorer that sends batches to a node. If the node has no personal model at
+// the start, the federated model scores the whole file.
 func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
-	s := &scorer{unknownOwnerNote: "the node has no rows of them that the model knows"}
+	s := &scorer{unknownOwnerNote: "the node has no rows for these customers that the model can use"}
 	var path string
 	err := c.withRetry(ctx, t, func(node *predictionClient) error {
 		path = c.modelPath(ctx, node) + "/scores"
@@ -93,9 +94,9 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 		return nil, err
 	}
 	if s.Schema == nil || s.Schema.Validate() != nil {
-		return nil, errors.New("the node answered no valid schema")
+		return nil, errors.New("the node did not return a valid schema")
 	}
-	q, kind := c.scoringOptions(), "shared"
+	q, kind := c.scoringOptions(), "federated"
 	q.Model = s.Shared
 	if s.Personal != "" && !c.Shared {
 		q.Model, kind = s.Personal, "personal"
@@ -116,14 +117,14 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 	return s, nil
 }
 
-// How long to wait without --wait: for a node to start, and for its first release.
+// Default timeouts without --wait: for a node to start, and for it to load its first release.
 const (
 	nodeStartTimeout    = 15 * time.Second
 	firstReleaseTimeout = 2 * time.Minute
 )
 
-// withRetry repeats a request while the node is away or serves no model. It reads the node's
-// configuration again, because a node that starts may have a new port.
+// withRetry retries a request while the node is unreachable or serves no model. It rereads the
+// node's configuration each time, because a node that is starting may get a new port.
 func (c *Command) withRetry(
 	ctx context.Context, t *cli.Terminal, request func(*predictionClient) error,
 ) error {
@@ -153,13 +154,13 @@ func (c *Command) withRetry(
 	}
 }
 
-// retryReason says why and how long it is worth waiting after an error; why is empty if it is not.
-// It returns the error with its cure.
+// retryReason decides whether to retry after err. It returns the reason for waiting (empty if
+// retrying is pointless), the maximum time to wait, and err with a hint added.
 func (c *Command) retryReason(
 	ctx context.Context, err error,
 ) (why string, _ time.Duration, _ error) {
 	if errors.As(err, new(*unreachableError)) {
-		return "the node does not answer", nodeStartTimeout, err
+		return "the node is not responding", nodeStartTimeout, err
 	}
 	if c.node == nil && c.Config == "" && c.URL == "" && cli.Exists(shopsfile.Name) {
 		return "choir up has not started this node yet", nodeStartTimeout, err
@@ -174,11 +175,13 @@ func (c *Command) retryReason(
 	}
 	switch {
 	case missing.unknownPath:
-		return "", 0, usererr.WithHint(errors.New("the node is too old to score files"),
-			"update it, or score with a file of choir model pull")
+		return "", 0, usererr.WithHint(errors.New("the node's version of choir is too old for batch "+
+			"prediction"),
+			"upgrade the node, or score with a model file from choir model pull")
 	case len(served) == 0:
 		return "the node serves no model yet", firstReleaseTimeout, usererr.WithHint(missing,
-			"choir job list shows whether it is trained yet, and choir node status what the node does")
+			"run choir job list to see whether training has finished, and choir node status to check "+
+				"the node")
 	}
 	return "the node does not serve " + c.Name, releaseWait,
 		usererr.WithHint(missing, usererr.Suggest(c.Name, served))

@@ -9,14 +9,15 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// accountingFlags describe the training that the accountants are asked about.
+// accountingFlags describe the DP-SGD training whose privacy loss is computed.
 type accountingFlags struct {
 	SampleRate float64 `required:"" placeholder:"Q" help:"Probability that a step samples a row; 1 means all rows."`
-	Steps      int     `required:"" placeholder:"N" help:"Number of steps in all rounds together."`
+	Steps      int     `required:"" placeholder:"N" help:"Total number of steps over all rounds."`
 	Delta      float64 `default:"1e-5" help:"Delta of the guarantee. Keep it well below 1 / rows."`
 }
 
-// accountedEpsilon holds the results of both accountants.
+// accountedEpsilon holds the epsilon computed by the privacy loss distribution (PLD) accountant and
+// by the Rényi (RDP) accountant.
 type accountedEpsilon struct {
 	PLD float64 `json:"pld"`
 	RDP float64 `json:"rdp"`
@@ -33,7 +34,7 @@ func (f accountingFlags) account(multiplier float64) (e accountedEpsilon, err er
 	return e, nil
 }
 
-// describe rounds up, so that the printed figures are still upper bounds.
+// describe formats both epsilons. It rounds up, so that the printed values are still upper bounds.
 func (f accountingFlags) describe(e accountedEpsilon) string {
 	return fmt.Sprintf("epsilon %.10g (Rényi), %.10g (privacy loss distribution) at delta %g",
 		math.Ceil(e.RDP*1e4)/1e4, math.Ceil(e.PLD*1e4)/1e4, f.Delta)
@@ -42,20 +43,20 @@ func (f accountingFlags) describe(e accountedEpsilon) string {
 // epsilonCommand is `choir privacy epsilon`.
 type epsilonCommand struct {
 	cli.OutputFlag
-	NoiseMultiplier float64 `required:"" placeholder:"S" help:"Deviation of the noise divided by the clip norm."`
+	NoiseMultiplier float64 `required:"" placeholder:"S" help:"Standard deviation of the noise divided by the clip norm."`
 	accountingFlags
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (epsilonCommand) Help() string {
-	return `Computes what DP-SGD with Poisson sampling can reveal about one row more or less.
-Both figures are upper bounds. Jobs and ledgers use the Rényi accountant (rdp). The privacy loss
-distribution (pld) is closer to the true epsilon.
+	return `Computes the epsilon of DP-SGD with Poisson sampling, for adding or removing one row.
+Both results are upper bounds. Jobs and ledgers use the Rényi accountant (rdp). The privacy loss
+distribution accountant (pld) is closer to the true epsilon.
 
 Example: choir privacy epsilon --noise-multiplier 1.5 --sample-rate 0.04 --steps 2250`
 }
 
-// Run prints the epsilon by both accountants.
+// Run prints the epsilon according to both accountants.
 func (c *epsilonCommand) Run(t *cli.Terminal) error {
 	e, err := c.account(c.NoiseMultiplier)
 	if err != nil {
@@ -67,21 +68,22 @@ func (c *epsilonCommand) Run(t *cli.Terminal) error {
 // noiseCommand is `choir privacy noise`.
 type noiseCommand struct {
 	cli.OutputFlag
-	Epsilon float64 `required:"" placeholder:"E" help:"The epsilon to keep."`
+	Epsilon float64 `required:"" placeholder:"E" help:"The target epsilon."`
 	accountingFlags
-	Accountant string `enum:"rdp,pld" default:"rdp" help:"Accountant to plan with: ${enum}."`
+	Accountant string `enum:"rdp,pld" default:"rdp" help:"Accountant to calibrate the noise with: ${enum}."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (noiseCommand) Help() string {
-	return `Finds the least noise multiplier with which DP-SGD keeps an epsilon. Jobs and ledgers
-use the Rényi accountant (rdp). A job needs a little more noise than this command shows, because it
-also pays for its row counts and statistics.
+	return `Finds the smallest noise multiplier with which DP-SGD stays within a target epsilon. Jobs
+and ledgers use the Rényi accountant (rdp). A job needs slightly more noise than this command shows,
+because it also spends budget on its row counts and statistics.
 
 Example: choir privacy noise --epsilon 3 --sample-rate 0.05 --steps 400 --delta 1e-5`
 }
 
-// Run prints the least noise multiplier and its epsilon by both accountants.
+// Run prints the smallest sufficient noise multiplier, and its epsilon according to both
+// accountants.
 func (c *noiseCommand) Run(t *cli.Terminal) error {
 	accountant := dp.RDP
 	if c.Accountant == "pld" {

@@ -13,28 +13,29 @@ import (
 // auditCommand is `choir privacy audit`.
 type auditCommand struct {
 	cli.OutputFlag
-	Epsilon  float64 `default:"3" help:"Epsilon of the job that is attacked."`
+	Epsilon  float64 `default:"3" help:"Epsilon of the job to attack."`
 	Canaries int     `default:"1000" help:"Number of canaries, 200 to 5000."`
-	Seed     uint64  `default:"0" help:"Random seed of canaries and noise."`
+	Seed     uint64  `default:"0" help:"Random seed for the canaries and the noise."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (auditCommand) Help() string {
 	return `Starts a coordinator and a node in this process, and gives the node a random half of the
-canaries: made-up rows that are easy to find in a model. After a private job an attack guesses which
-ones the node had. Its success gives a lower bound on epsilon, with 95 % confidence. The same attack
-then runs without noise, to show what it can find.
+canaries: synthetic rows that are easy to detect in a model. After a differentially private job, a
+membership inference attack guesses which canaries the node had. The attack's success rate gives a
+lower bound on epsilon, with 95 % confidence. The same attack then runs without noise, to show how
+strong it is.
 
-It exits 1 if the bound is above the accountant's figure. An audit can find a fault, but cannot prove
-that there is none.
+The exit code is 1 if the lower bound exceeds the accountant's epsilon. An audit can find a bug, but
+cannot prove that there is none.
 
 Example: choir privacy audit --epsilon 3`
 }
 
-// Run attacks a run with noise and one without.
+// Run attacks one training run with noise and one without.
 func (c *auditCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if !(c.Epsilon > 0) {
-		return usererr.Usage(fmt.Sprintf("--epsilon is %v, want more than 0", c.Epsilon), "")
+		return usererr.Usage(fmt.Sprintf("--epsilon is %v; expected more than 0", c.Epsilon), "")
 	}
 	on, err := simulate.AuditCanaries(ctx, c.Canaries, c.Epsilon, c.Seed)
 	if err != nil {
@@ -45,7 +46,8 @@ func (c *auditCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	found := func(r simulate.CanaryResult) string {
-		return fmt.Sprintf("epsilon at least %.2f (%d of %d guesses right)", r.Bound, r.Right, r.Guesses)
+		return fmt.Sprintf("epsilon at least %.2f (%d of %d guesses correct)",
+			r.Bound, r.Right, r.Guesses)
 	}
 	err = c.PrintResult(t, t.Out, map[string]any{"canaries": c.Canaries, "with_noise": on,
 		"without_noise": off},
@@ -56,7 +58,7 @@ func (c *auditCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			"smaller epsilon")
 	}
 	if on.Bound > on.Spent.Epsilon {
-		return errors.New("the attack found more than the accountant allows")
+		return errors.New("the attack's lower bound on epsilon exceeds the accountant's upper bound")
 	}
 	return err
 }

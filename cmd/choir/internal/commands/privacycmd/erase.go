@@ -28,30 +28,34 @@ import (
 type eraseCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Owner     string        `xor:"id" required:"" help:"The customer's id. Your shell's history keeps it; --owner-file avoids that." placeholder:"ID"`
-	OwnerFile string        `xor:"id" required:"" help:"File with the id; - reads standard input." placeholder:"FILE"`
-	Nodes     []string      `help:"The nodes on which this id means this customer." placeholder:"NAME" identifier:""`
-	AllNodes  bool          `help:"All nodes that are members now, if the id means the same customer on each."`
-	Again     uint64        `help:"Repeat this order, for the same customer, on the members that have not done it. Their answers close it." placeholder:"ORDER"`
-	Reason    string        `help:"A note for the audit log, such as a ticket's number. Name no person." placeholder:"TEXT"`
-	Wait      time.Duration `help:"Wait this long for the nodes' signed answers, and list them." placeholder:"DURATION"`
-	DryRun    bool          `help:"Say which nodes it would name and what it could reveal, and order nothing."`
+	Owner     string        `xor:"id" required:"" help:"The customer's id. It ends up in your shell history; use --owner-file to avoid that." placeholder:"ID"`
+	OwnerFile string        `xor:"id" required:"" help:"File that contains the customer's id; - reads standard input." placeholder:"FILE"`
+	Nodes     []string      `help:"The nodes on which this id identifies the customer." placeholder:"NAME" identifier:""`
+	AllNodes  bool          `help:"Send the order to all current nodes. Use this only if the id identifies the same customer on each."`
+	Again     uint64        `help:"Repeat this order, for the same customer, on the nodes that have not completed it. Their confirmations also close the original order." placeholder:"ORDER"`
+	Reason    string        `help:"A note for the audit log, such as a ticket number. Do not name any person." placeholder:"TEXT"`
+	Wait      time.Duration `help:"Wait this long for the nodes' signed confirmations, and list them." placeholder:"DURATION"`
+	DryRun    bool          `help:"Show which nodes would get the order and what it could reveal, without issuing it."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (eraseCommand) Help() string {
-	return `Signs an order to erase a customer; only an officer can. Each named node hides the rows at once. It
-destroys them after a delay in which its owner can cancel, 72 hours unless the owner chose another.
-Then it signs "done", whether or not it held anything, or "partial" if rows may be out of its reach.
---wait lists the answers, and exits 1 if one is not "done". choir privacy erasures lists them later.
+	return `Signs an order to erase a customer's rows. Only an officer can do this. Each named node
+hides the rows immediately, and destroys them after a delay during which the node owner can cancel
+the order (72 hours, unless the owner has changed it). The node then signs "done", whether or not it
+held any rows, or "partial" if there may be rows that it cannot find. --wait lists the
+confirmations, and exits with code 1 if any is not "done". You can also list them later with choir
+privacy erasures.
 
-The audit log never holds the id. But it has each node's weight in plain jobs without
-differential privacy, and that can show which node had the customer. The command says so first.
+The audit log never contains the id. However, it records each node's weight in unmasked jobs without
+differential privacy, which can reveal which node had the customer. The command warns about this
+first.
 
---again repeats an order, such as for a node that has succeeded a named one. Give the id again: the
-coordinators no longer have it, and nothing can check that it is the same.
+--again repeats an order, for example for the successor of a named node. You must pass the id again:
+the coordinators no longer have it, and choir cannot check that it is the same id.
 
-Erasure changes no shared model; choir model recall and retraining do. See docs/how-to/retention.md.
+Erasure does not change any federated model; for that, use choir model recall and retrain. See
+docs/how-to/retention.md.
 
 Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-88 --context olga`
 }
@@ -59,12 +63,12 @@ Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-8
 // Run orders an erasure.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Again > 0 && c.AllNodes {
-		return usererr.Usage("--again is for the nodes that have not done that order",
-			"leave out --all-nodes")
+		return usererr.Usage("--again applies only to the nodes that have not completed that order",
+			"omit --all-nodes")
 	}
 	if c.Again == 0 && c.AllNodes == (len(c.Nodes) > 0) {
-		return usererr.Usage("want either --nodes or --all-nodes",
-			"the same id may be another customer in another shop, so name the nodes that you mean")
+		return usererr.Usage("specify either --nodes or --all-nodes",
+			"the same id may identify a different customer in another shop, so list the nodes that you mean")
 	}
 	secret, err := c.packOwnerID()
 	if err != nil {
@@ -88,42 +92,46 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if c.DryRun {
 		return c.PrintResult(t, t.Out, map[string]any{"nodes": order.Nodes, "dry_run": true},
-			"an order would tell %s to erase this customer: %s\nnothing was ordered",
+			"this would order %s to erase the customer: %s\nno order was issued",
 			format.Count(len(order.Nodes), "node"), oversight.JoinFirst(order.Nodes, view.MaxNamedNodes))
 	}
 	if err := o.SubmitOrder(ctx, order, secret); err != nil {
 		return err
 	}
-	fmt.Fprintln(t.Err, "erasure changes no shared model; choir model recall and retraining do")
+	fmt.Fprintln(t.Err, "erasure does not change any federated model; for that, use choir model "+
+		"recall and retrain")
 	if c.Wait > 0 {
 		return c.awaitConfirmations(ctx, t, o.Federation, order)
 	}
 	return c.PrintResult(t, t.Out, map[string]any{"order": order.Number, "nodes": order.Nodes},
-		"order %d tells %s to erase this customer: %s\nnote its number, because the log does not "+
-			"have the id; choir privacy erasures lists who is outstanding", order.Number,
+		"order %d instructs %s to erase this customer: %s\nnote the order number, because the audit "+
+			"log does not contain the id; run choir privacy erasures to see which nodes have not confirmed",
+		order.Number,
 		format.Count(len(order.Nodes), "node"), oversight.JoinFirst(order.Nodes, view.MaxNamedNodes))
 }
 
-// warnAboutExactWeights says what an erasure can reveal. It asks no question, because scripts give
-// orders.
+// warnAboutExactWeights warns about what an erasure can reveal. It does not prompt for
+// confirmation, because the command is also run from scripts.
 func warnAboutExactWeights(ctx context.Context, t *cli.Terminal, f *client.Federation) error {
 	plain, err := jobsWithExactWeights(ctx, f)
 	if err != nil {
 		return client.Explain(err)
 	}
 	if len(plain) > 0 {
-		fmt.Fprintf(t.Err, "warning: the audit log has each node's weight in %s without differential "+
-			"privacy: %s\nafter this order, the next such round can show every reader of the log which "+
-			"node had the customer, and how many rows\n", format.Count(len(plain), "job"),
+		fmt.Fprintf(t.Err, "warning: the audit log records each node's weight in %s without "+
+			"differential privacy: %s\nafter this order, the next round of such a job can reveal to every "+
+			"reader of the log which node had the customer, and how many rows\n",
+			format.Count(len(plain), "job"),
 			oversight.JoinFirst(plain, view.MaxNamedNodes))
 	}
-	fmt.Fprintln(t.Err, "without differential privacy, also in deleted jobs, sums and weights from "+
-		"before and after reveal the erased rows")
+	fmt.Fprintln(t.Err, "in jobs without differential privacy, including deleted jobs, comparing "+
+		"the sums and weights from before and after the erasure reveals the erased rows")
 	return nil
 }
 
-// jobsWithExactWeights returns the jobs that have logged exact numbers of rows, or may do so again.
-// A masked job's weights are coarse, except those of older nodes.
+// jobsWithExactWeights returns the jobs that have recorded exact row counts in the audit log, or
+// may do so in future rounds. Masked jobs record only coarse weights, except for nodes that run an
+// older version.
 func jobsWithExactWeights(ctx context.Context, f *client.Federation) (names []string, _ error) {
 	jobs, err := f.Jobs(ctx)
 	if err != nil {
@@ -140,13 +148,13 @@ func jobsWithExactWeights(ctx context.Context, f *client.Federation) (names []st
 		}
 		last, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: j.Name, Last: 1})
 		if err != nil || len(last.Rounds) > 0 && (!coarse || last.Rounds[0].Masking == nil) {
-			names = append(names, j.Name) // in doubt, it warns
+			names = append(names, j.Name) // also warn if the job's status is unavailable
 		}
 	}
 	return names, nil
 }
 
-// packOwnerID returns the id as it travels to the nodes.
+// packOwnerID reads the customer's id and encodes it for sending to the nodes.
 func (c *eraseCommand) packOwnerID() ([]byte, error) {
 	id, in := c.Owner, os.Stdin
 	if c.OwnerFile != "" {
@@ -165,23 +173,24 @@ func (c *eraseCommand) packOwnerID() ([]byte, error) {
 	}
 	secret, err := ownerid.Pack(id)
 	if err != nil {
-		return nil, usererr.Usage(err.Error(), "give one order for each customer")
+		return nil, usererr.Usage(err.Error(), "issue a separate order for each customer")
 	}
 	if strings.Contains(strings.ToLower(c.Reason), strings.ToLower(strings.TrimSpace(id))) {
-		return nil, usererr.Usage("--reason contains the customer's id, and the audit log keeps it for ever",
-			"write another reason, or none")
+		return nil, usererr.Usage("--reason contains the customer's id, which the audit log would keep "+
+			"permanently",
+			"use a different reason, or omit it")
 	}
 	return secret, nil
 }
 
-// repeatedOrder returns the number of the first order for the customer of --again. Without --nodes
-// it chooses the members that are outstanding.
+// repeatedOrder returns the number of the original order that --again repeats. Without --nodes, it
+// also sets c.Nodes to the members that have not completed the order.
 func (c *eraseCommand) repeatedOrder(ctx context.Context, f *client.Federation) (uint64, error) {
 	reply, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: audit.OrderErase})
 	if err != nil {
 		return 0, client.Explain(err)
 	}
-	const hint = "choir privacy erasures lists the open ones"
+	const hint = "run choir privacy erasures to list the open orders"
 	for _, status := range reply.Orders {
 		record, _ := audit.Decode(status.Record)
 		o, ok := record.(*audit.Order)
@@ -195,14 +204,16 @@ func (c *eraseCommand) repeatedOrder(ctx context.Context, f *client.Federation) 
 			}
 		}
 		if len(c.Nodes) == 0 {
-			return 0, usererr.WithHint(fmt.Errorf("no member is outstanding for order %d", c.Again), hint)
+			return 0, usererr.WithHint(fmt.Errorf("order %d is not outstanding on any current node",
+				c.Again), hint)
 		}
 		return cmp.Or(o.Repeats, o.Number), nil
 	}
-	return 0, usererr.WithHint(fmt.Errorf("no erasure has the number %d", c.Again), hint)
+	return 0, usererr.WithHint(fmt.Errorf("there is no erasure order %d", c.Again), hint)
 }
 
-// targetNodes returns the names for the order, sorted. All of them are members.
+// targetNodes returns the sorted names of the nodes that get the order. It fails if one is not a
+// member of the federation.
 func (c *eraseCommand) targetNodes(ctx context.Context, f *client.Federation) ([]string, error) {
 	all, err := f.Nodes(ctx)
 	if err != nil {
@@ -216,8 +227,9 @@ func (c *eraseCommand) targetNodes(ctx context.Context, f *client.Federation) ([
 	}
 	for _, name := range c.Nodes {
 		if !slices.Contains(members, name) {
-			return nil, usererr.WithHint(fmt.Errorf("node %.64q is not a member", name),
-				"choir cluster nodes lists them; the owner of a former node can use choir data erase")
+			return nil, usererr.WithHint(fmt.Errorf("node %.64q is not a member of the federation", name),
+				"run choir cluster nodes to list the members; the owner of a former node can use choir "+
+					"data erase")
 		}
 	}
 	if len(members) == 0 {

@@ -20,13 +20,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// awaitConfirmations waits until all members have answered an erasure, or --wait is over, and lists
-// the answers. It keeps waiting while coordinators are down, since nodes may take days.
+// awaitConfirmations waits until all members have responded to an erasure order or --wait has
+// passed, and then lists the responses. Nodes may take days, so it keeps waiting even while the
+// coordinators are down.
 func (c *eraseCommand) awaitConfirmations(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order,
 ) error {
-	fmt.Fprintf(t.Err, "order %d is given; note its number, because the log does not have the id\n"+
-		"waiting for the nodes; Ctrl-C ends only the wait\n", o.Number)
+	fmt.Fprintf(t.Err, "order %d was issued; note the order number, because the audit log does not "+
+		"contain the id\nwaiting for the nodes; Ctrl-C stops waiting but does not cancel the order\n",
+		o.Number)
 	silent := func(n oversight.Outstanding) bool { return n.Outcome == "" && !n.Revoked }
 	end := time.Now().Add(c.Wait)
 	for step := 250 * time.Millisecond; ; step = min(2*step, time.Minute) {
@@ -36,14 +38,15 @@ func (c *eraseCommand) awaitConfirmations(
 			continue
 		}
 		if err != nil {
-			return usererr.WithHint(fmt.Errorf("order %d is given, but: %w", o.Number, err),
-				"choir privacy erasures lists the answers")
+			return usererr.WithHint(fmt.Errorf("order %d was issued, but its status is unavailable: %w",
+				o.Number, err),
+				"run choir privacy erasures to list the confirmations")
 		}
 		return c.checkConfirmations(t, answers)
 	}
 }
 
-// fetchConfirmations returns how far an order is.
+// fetchConfirmations returns the progress of an order.
 func fetchConfirmations(
 	ctx context.Context, f *client.Federation, o *audit.Order,
 ) (oversight.Order, error) {
@@ -55,13 +58,13 @@ func fetchConfirmations(
 	i := slices.IndexFunc(reply.Orders,
 		func(s *choirv1.OrderStatus) bool { return bytes.Equal(s.Record, record) })
 	if i < 0 {
-		return oversight.Order{}, errors.New("the coordinator does not list it")
+		return oversight.Order{}, errors.New("the coordinator does not list the order")
 	}
 	return orderProgress(o, reply.Orders[i]), nil
 }
 
-// checkConfirmations fails if a node has given another answer than "done". One that is silent may
-// still be waiting for its delay.
+// checkConfirmations prints the nodes' responses, and returns an error if any is not "done". A
+// missing response is not an error, because the node's cancellation delay may still be running.
 func (c *eraseCommand) checkConfirmations(t *cli.Terminal, o oversight.Order) error {
 	done, failed := slices.Clone(o.Nodes), 0
 	for _, n := range o.Outstanding {

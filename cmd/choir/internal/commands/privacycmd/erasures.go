@@ -17,28 +17,28 @@ import (
 // erasuresCommand is `choir privacy erasures`.
 type erasuresCommand struct {
 	client.ListFlags
-	All bool `help:"List finished erasures too."`
+	All bool `help:"Also list completed erasures."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (erasuresCommand) Help() string {
-	return `Lists the erasures that officers have ordered, with the nodes that have not signed "done", and
-why. A node answers only after its owner's delay. -o json names all outstanding nodes. choir
-privacy erase --again ORDER repeats an order for them.
+	return `Lists the erasures that officers have ordered, with the nodes that have not signed "done"
+and the reasons. A node confirms only after its owner's cancellation delay. -o json lists all
+outstanding nodes. To repeat an order for those nodes, run choir privacy erase --again ORDER.
 
 Example: choir privacy erasures`
 }
 
-// erasureStatus is an order and who has not done it.
+// erasureStatus describes an erasure order and the nodes that have not completed it.
 type erasureStatus struct {
 	Order       uint64                  `json:"order"`
 	Officer     string                  `json:"officer"`
 	Time        time.Time               `json:"time"`
 	Reason      string                  `json:"reason,omitempty"`
-	Repeats     uint64                  `json:"repeats,omitempty"` // the customer's first order
-	Nodes       []string                `json:"nodes"`             // that the order names
+	Repeats     uint64                  `json:"repeats,omitempty"` // number of the original order
+	Nodes       []string                `json:"nodes"`             // nodes named in the order
 	Outstanding []oversight.Outstanding `json:"outstanding"`
-	Unchecked   []string                `json:"unchecked,omitempty"` // as in oversight.Order
+	Unchecked   []string                `json:"unchecked,omitempty"` // see oversight.Order.Unchecked
 }
 
 // Run lists erasures.
@@ -58,7 +58,8 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		record, _ := audit.Decode(status.Record)
 		o, ok := record.(*audit.Order)
 		if !ok {
-			return errors.New("a coordinator lists a record that is no order; try another")
+			return errors.New("the coordinator returned a record that is not an order; try another " +
+				"coordinator")
 		}
 		p := orderProgress(o, status)
 		if !c.All && len(p.Outstanding) == 0 {
@@ -78,7 +79,7 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, all)
 	}
-	err = tab.Print(t.Out, "no erasure is open")
+	err = tab.Print(t.Out, "no open erasure orders")
 	printAdvice(t, listed...)
 	if older > 0 {
 		fmt.Fprintln(t.Err, oversight.DescribeLegacyErasures(older))
@@ -86,8 +87,8 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// orderProgress returns the number and nodes of an order, and what a coordinator lists of its
-// answers.
+// orderProgress combines an order's number and nodes with the confirmations that a coordinator
+// reports for it.
 func orderProgress(o *audit.Order, status *choirv1.OrderStatus) oversight.Order {
 	open := []oversight.Outstanding{}
 	for _, n := range status.Outstanding {

@@ -26,37 +26,38 @@ import (
 
 // planCommand is `choir privacy plan`.
 type planCommand struct {
-	Job string `arg:"" help:"A job's file, or an experiment's name or file." placeholder:"JOB"`
+	Job string `arg:"" help:"A job file, or the name or file of an experiment." placeholder:"JOB"`
 	cli.OutputFlag
-	Data    string    `help:"Public or made-up rows of the job's schema, as many as all nodes have." placeholder:"FILE" type:"path"`
-	Nodes   int       `help:"Number of nodes that share the rows. Default: as in choir simulate." placeholder:"N"`
+	Data    string    `help:"Public or synthetic rows in the job's schema. Use about as many rows as all nodes have in total." placeholder:"FILE" type:"path"`
+	Nodes   int       `help:"Number of nodes to partition the rows among. Default: the same as in choir simulate." placeholder:"N"`
 	Epsilon []float64 `default:"0.5,1,2,3,5,8" help:"Epsilons to try."`
 	Seed    uint64    `default:"0" help:"Random seed."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (planCommand) Help() string {
-	return `Simulates a job at each epsilon and without privacy, and draws how good the models are.
-All other settings stay as they are; without local.learning_rate, each run takes one that suits it.
-Choosing settings on private rows spends privacy that no ledger counts, so use public or made-up rows.
+	return `Simulates a job at each epsilon and without differential privacy, and charts the models'
+quality. All other settings stay the same. If local.learning_rate is not set, each run uses a rate
+that suits its epsilon. Tuning settings on private rows causes privacy loss that no ledger records,
+so use public or synthetic rows.
 
 Example: choir privacy plan job.yaml --data public.csv --nodes 9 --epsilon 1,3,8`
 }
 
-// plannedRun is how good a job is at one epsilon.
+// plannedRun holds the result of simulating a job at one epsilon.
 type plannedRun struct {
-	Epsilon         float64            `json:"epsilon,omitempty"` // 0: no privacy
+	Epsilon         float64            `json:"epsilon,omitempty"` // 0 means no differential privacy
 	NoiseMultiplier float64            `json:"noise_multiplier"`
 	Figures         map[string]float64 `json:"figures"` // nil if training diverged
 	Decides         string             `json:"-"`
-	// with shared noise, the epsilon if no peer is honest
+	// Alone is set for shared noise. It is the epsilon that holds even if no peer is honest.
 	Alone float64 `json:"epsilon_without_honest_peers,omitempty"`
 }
 
 // Run simulates the job at each epsilon.
 func (c *planCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if slices.ContainsFunc(c.Epsilon, func(e float64) bool { return !(e > 0) }) {
-		return usererr.Usage(fmt.Sprintf("--epsilon is %v, want numbers above 0", c.Epsilon), "")
+		return usererr.Usage(fmt.Sprintf("--epsilon is %v; expected numbers above 0", c.Epsilon), "")
 	}
 	cfg := simulate.RunConfig{Seed: c.Seed, Loader: &experimentfile.NewLoader(ctx, t).Loader}
 	x, err := experimentfile.Flags{Experiment: c.Job}.Read()
@@ -86,7 +87,8 @@ func (c *planCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return drawPlan(t.Out, runs)
 }
 
-// experimentOfJob returns the job as an experiment: on --data, or on built-in rows of its schema.
+// experimentOfJob converts the job file to an experiment. The experiment uses --data, or else a
+// built-in data set with the job's schema.
 func (c *planCommand) experimentOfJob(
 	cfg simulate.RunConfig, stderr io.Writer,
 ) (x simulate.Experiment, err error) {
@@ -103,16 +105,18 @@ func (c *planCommand) experimentOfJob(
 		d.Settings, d.Rounds = named.Settings, named.Rounds // defaults differ with and without privacy
 	}
 	d.Strategy = named.Strategy
-	d.StopEarly, d.Release = job.StopEarly{}, "" // private runs evaluate nothing
+	d.StopEarly, d.Release = job.StopEarly{}, "" // private jobs do not evaluate
 	d.ToExperiment(&x)
 	if d.Window != "" {
 		declared := jobspec.Declare(file.Spec)
 		x.Privacy.Window, x.Rounds = declared.Privacy.Window, int(declared.RoundsOfRow(file.Spec))
-		if x.Local.Optimiser == (model.Optimiser{}) { // the job's default suits only its own epsilon
+		// the job's default rate suits only the job's epsilon
+		if x.Local.Optimiser == (model.Optimiser{}) {
 			x.Local.LearningRate = named.Local.LearningRate
 		}
-		fmt.Fprintf(stderr, "choir: note: %s\nchoir: note: simulating the %d rounds that read one row, "+
-			"with the data as one window; the noise is that of each run\n", file.WindowNote(), x.Rounds)
+		fmt.Fprintf(stderr, "choir: note: %s\nchoir: note: simulating the %d rounds that use any "+
+			"single row, treating the data as one window; the noise shown applies to each run\n",
+			file.WindowNote(), x.Rounds)
 	}
 	x.Cohort.Nodes = int(file.Spec.Goal)
 	if c.Data != "" {
@@ -125,11 +129,12 @@ func (c *planCommand) experimentOfJob(
 			return x, err
 		}
 	}
-	return x, usererr.Usage("there are no rows to simulate job "+x.Name+" on",
-		"give public or made-up rows of its schema with --data FILE")
+	return x, usererr.Usage("no data is available to simulate job "+x.Name+" with",
+		"pass public or synthetic rows in the job's schema with --data FILE")
 }
 
-// withEpsilon returns the experiment with another epsilon; 0: without privacy.
+// withEpsilon returns a copy of the experiment with a different epsilon. An epsilon of 0 turns off
+// differential privacy.
 func withEpsilon(x simulate.Experiment, epsilon float64) simulate.Experiment {
 	if x.Privacy.Protects() != (epsilon > 0) {
 		x.Privacy, x.Local.Epochs, x.Local.Batch = fedavg.Privacy{}, 0, 0
@@ -141,7 +146,8 @@ func withEpsilon(x simulate.Experiment, epsilon float64) simulate.Experiment {
 	return x
 }
 
-// drawPlan prints the deciding figure of each run with a bar, from its least to its largest value.
+// drawPlan prints each run's primary metric with a bar. The bars are scaled from the lowest to the
+// highest value among the runs.
 func drawPlan(w io.Writer, runs []plannedRun) error {
 	key, low, high := "", math.Inf(1), math.Inf(-1)
 	for _, r := range runs {
@@ -149,7 +155,7 @@ func drawPlan(w io.Writer, runs []plannedRun) error {
 			key, low, high = r.Decides, min(low, r.Figures[r.Decides]), max(high, r.Figures[r.Decides])
 		}
 	}
-	table := cli.NewTable("EPSILON", "NOISE", strings.ToUpper(key), "LEAST TO MOST")
+	table := cli.NewTable("EPSILON", "NOISE", strings.ToUpper(key), "LOW TO HIGH")
 	for _, r := range runs {
 		epsilon, metric, bar := fmt.Sprint(r.Epsilon), "diverged", ""
 		if r.Epsilon == 0 {

@@ -16,38 +16,39 @@ import (
 var errInterrupted = errors.New("interrupted")
 
 func resumeHint(name string) string {
-	return "choir query --resume " + name + " prints its answer, and choir job stop " + name +
-		" ends it"
+	return "run choir query --resume " + name + " to print its result, or choir job stop " + name +
+		" to cancel it"
 }
 
-// submitError words the error of the call that asks a query.
+// submitError converts the error from submitting a query into a message for the user.
 func submitError(err error) error {
 	if rpc.HasCode(err, codes.PermissionDenied) && rpc.Cause(err).Is(reasons.WrongRole) {
-		return usererr.WithHint(errors.New("only an operator asks queries"),
-			"choose an operator's credential with --context; choir credential list shows your roles")
+		return usererr.WithHint(errors.New("only an operator can run queries"),
+			"select an operator's credential with --context; run choir credential list to see your roles")
 	}
 	return client.Explain(err)
 }
 
-// declineHints say what to do about the reasons that nodes give for not answering.
+// declineHints maps the reasons for which nodes decline a query to hints for the user.
 var declineHints = []struct {
 	code reasons.Code
 	hint string
 }{
-	{reasons.QueriesOff, "only a node's owner can allow queries, in its node.yaml"},
-	{reasons.ReportsOff, "a node with report: false answers no query"},
+	{reasons.QueriesOff, "only a node's owner can allow queries, in the node's node.yaml"},
+	{reasons.ReportsOff, "a node with report: false declines all queries"},
 	{reasons.RowsProtected,
-		"a node that protects its rows answers no query, whatever its settings"},
-	{reasons.NoTable, "the name in --schema must be that of the nodes' table"},
-	{reasons.UnsuitableColumn, "give --schema the schema that the nodes imported with"},
-	{reasons.NoColumn, "ask only about columns that the nodes' tables have"},
-	{reasons.PolicyCohort, "raise --minimum-cohort to what the nodes' policy demands"},
+		"a node whose rows are protected by secure aggregation or differential privacy declines all " +
+			"queries, regardless of its settings"},
+	{reasons.NoTable, "the name in --schema must match the name of the nodes' table"},
+	{reasons.UnsuitableColumn, "set --schema to the schema that the nodes used for their import"},
+	{reasons.NoColumn, "query only columns that exist in the nodes' tables"},
+	{reasons.PolicyCohort, "raise --minimum-cohort to the value that the nodes' policy requires"},
 }
 
 // failureError returns the error of a failed query, with a hint for each kind of reason that nodes
 // gave.
 func failureError(name string, why *reasons.Reason) error {
-	if why.Is(reasons.RoundAbandoned) && len(why.Args) == 3 { // a query's user knows of no rounds
+	if why.Is(reasons.RoundAbandoned) && len(why.Args) == 3 { // queries do not expose rounds to users
 		why = why.Args[2]
 	}
 	var hints []string
@@ -57,10 +58,11 @@ func failureError(name string, why *reasons.Reason) error {
 		}
 	}
 	if len(hints) == 0 {
-		hints = append(hints, "choir cluster nodes shows which nodes are present and do not rest")
+		hints = append(hints, "run choir cluster nodes to see which nodes are connected and within "+
+			"their training hours")
 	}
 	if why.Has(reasons.QueryCohort) && !why.Has(reasons.PolicyCohort) {
-		hints = append(hints, "--minimum-cohort sets how many must answer")
+		hints = append(hints, "--minimum-cohort sets the number of nodes that must respond")
 	}
 	return usererr.WithHint(fmt.Errorf("query %s failed: %s", name, why), strings.Join(hints, "; "))
 }

@@ -16,14 +16,14 @@ import (
 	"choir.example/simulate/report"
 )
 
-// suppressionNote is what every answer says about its cells.
-const suppressionNote = "cells may be short: a node leaves out those with fewer than ten owners, " +
-	"or ten rows if its table has no owners"
+// suppressionNote is printed with every query result.
+const suppressionNote = "totals may be incomplete: each node suppresses groups with fewer than " +
+	"10 customers, or fewer than 10 rows if its table has no customer column"
 
 func (c *Command) print(t *cli.Terminal, r *result) (err error) {
-	hint := "fewer cells get finer bins"
+	hint := "query fewer groups to get finer bins"
 	if r.plan.Refined(r.Answer) != nil {
-		hint = "choir query --resume " + r.Name + " --finer asks again with finer bins"
+		hint = "run choir query --resume " + r.Name + " --finer to repeat the query with finer bins"
 	}
 	r.DropCoarse()
 	notes := r.notes(hint)
@@ -35,9 +35,10 @@ func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 	default:
 		err = printTable(t.Out, c.resultTable(r))
 	}
-	fmt.Fprintf(t.Err, "choir: %s answered %s\n", format.Count(r.Nodes, "node"), r.Name)
+	fmt.Fprintf(t.Err, "choir: %s responded to %s\n", format.Count(r.Nodes, "node"), r.Name)
 	for _, s := range r.Silent {
-		fmt.Fprintf(t.Err, "choir: no answer from %s: %s\n", joinFirst(s.Nodes), format.OneLine(s.Reason))
+		fmt.Fprintf(t.Err, "choir: no response from %s: %s\n",
+			joinFirst(s.Nodes), format.OneLine(s.Reason))
 	}
 	for _, note := range notes {
 		fmt.Fprintln(t.Err, "choir: note:", format.OneLine(note))
@@ -45,7 +46,8 @@ func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 	return err
 }
 
-// notes says where the figures are not what they seem. hint says how to get coarse quantiles.
+// notes returns the caveats for a query result. hint tells the user how to obtain the quantiles
+// that were omitted as too imprecise.
 func (r *result) notes(hint string) []string {
 	notes := []string{suppressionNote}
 	add := func(text string, args ...any) {
@@ -57,21 +59,22 @@ func (r *result) notes(hint string) []string {
 		for _, c := range t.Cells {
 			for i, value := range c.Group {
 				if value == query.Other && t.By[i] == query.TimeColumn(r.plan.Schema) {
-					add("%s has the days outside %v; choose others with --from and --to", value, r.plan.Days)
+					add("%s contains the days outside %v; select other days with --from and --to",
+						value, r.plan.Days)
 				} else if value == query.Other {
-					add("%s has the values of %s that the schema does not list", value, t.By[i])
+					add("%s contains the values of %s that are not listed in the schema", value, t.By[i])
 				}
 			}
 			for _, m := range c.Measures {
 				if m.TooLarge {
-					add("%s has values of 1e30 or more, so some cells have no sum and no mean", m.Column)
+					add("%s has values of 1e30 or more, so the sum and mean are missing for some groups", m.Column)
 				}
 				if len(m.Withheld) > 0 {
-					add("some quantiles of %s are withheld: they would lie within five values of a "+
-						"cell's end; quartiles need 20 values, and p99 needs 500", m.Column)
+					add("some quantiles of %s are withheld, because they would be within 5 values of a group's "+
+						"minimum or maximum; quartiles need 20 values, and p99 needs 500", m.Column)
 				}
 				if len(m.Coarse) > 0 {
-					add("some quantiles of %s are left out: they may be off by more than 1 %% of rank; %s",
+					add("some quantiles of %s are omitted, because their rank error may exceed 1 %%; %s",
 						m.Column, hint)
 				}
 			}
@@ -96,13 +99,14 @@ func printJSON(w io.Writer, r *result, notes []string) error {
 	}{r, notes})
 }
 
-// resultTable is an answer as a header and lines.
+// resultTable is a query result laid out as a header and lines of text.
 type resultTable struct {
 	head  []columnHeader
 	lines [][]string
 }
 
-// columnHeader is a figure, a column, or a figure of a column.
+// columnHeader labels an output column with a statistic ("rows"), a data column ("paid"), or both
+// ("sum total").
 type columnHeader struct{ statistic, column string }
 
 func (c *Command) resultTable(r *result) (s resultTable) {
@@ -147,7 +151,8 @@ func (c *Command) resultTable(r *result) (s resultTable) {
 	return s
 }
 
-// summaryTable has a line for all rows, for each column of numbers, and for each listed value.
+// summaryTable builds the output of a query without --by or statistics. It has one line for all
+// rows, one for each numeric column, and one for each category.
 func (c *Command) summaryTable(r *result) resultTable {
 	var s resultTable
 	for _, statistic := range strings.Fields("column value rows nodes mean p25 p50 p75") {
@@ -176,7 +181,8 @@ func (c *Command) summaryTable(r *result) resultTable {
 	return s
 }
 
-// mergeDays joins the cells of days into one, which has the nodes of the best-covered day.
+// mergeDays merges the per-day cells into one cell for the whole date range. Its node count is the
+// maximum over the days.
 func mergeDays(cells []query.Cell) []query.Cell {
 	var days query.Cell
 	n := 0
@@ -200,7 +206,8 @@ func formatFloat(x float64) string {
 	return strconv.FormatFloat(x, 'f', -1, 64)
 }
 
-// formatMean has all digits for programs. People get six, and at least two after the point.
+// formatMean formats a mean with full precision for CSV. For tables it rounds to six significant
+// digits or two decimals, whichever is more precise.
 func (c *Command) formatMean(m query.MeasureResult) string {
 	switch {
 	case m.Mean == nil:
@@ -235,7 +242,7 @@ func printTable(w io.Writer, s resultTable) error {
 		}
 		table.Add(cells...)
 	}
-	return table.Print(w, "no cells")
+	return table.Print(w, "no groups")
 }
 
 func (h columnHeader) join(separator string) string {

@@ -1,4 +1,5 @@
-// Package querycmd is `choir query`.
+// Package querycmd implements `choir query`, which computes counts, sums, means and quantiles over
+// the nodes' tables without collecting their rows. [Command] is the entry point.
 package querycmd
 
 import (
@@ -20,39 +21,42 @@ type Command struct {
 	Output string `short:"o" help:"Output format: ${enum}." enum:"table,json,csv" default:"table"`
 
 	Schema    string    `help:"Schema of the nodes' table." type:"path" placeholder:"FILE"`
-	By        []string  `help:"Group by one or two columns of categories or booleans, or by day." placeholder:"COLUMN"`
-	Count     bool      `help:"Count rows. Every other measure does that, too."`
+	By        []string  `help:"Group by one or two categorical or boolean columns, or by day." placeholder:"COLUMN"`
+	Count     bool      `help:"Count rows. All other statistics include the count too."`
 	Sum       []string  `help:"Sum these columns." placeholder:"COLUMN"`
 	Mean      []string  `help:"Average these columns." placeholder:"COLUMN"`
-	Median    []string  `help:"Give the medians of these columns." placeholder:"COLUMN"`
-	Quantiles []string  `help:"Give quantiles of these columns." placeholder:"COLUMN"`
-	Percent   []float64 `help:"The quantiles to give, from 1 to 99; default: 25,50,75." placeholder:"P"`
-	Where     []string  `help:"Count only rows with this value. Repeat a column for any of several values." sep:"none" placeholder:"COLUMN=VALUE"`
-	From      string    `help:"Count only rows from this day on, such as 2026-03-01." placeholder:"DAY"`
-	To        string    `help:"Count only rows up to and including this day." placeholder:"DAY"`
+	Median    []string  `help:"Compute the median of these columns." placeholder:"COLUMN"`
+	Quantiles []string  `help:"Compute quantiles of these columns." placeholder:"COLUMN"`
+	Percent   []float64 `help:"Percentiles for --quantiles, from 1 to 99. Default: 25,50,75." placeholder:"P"`
+	Where     []string  `help:"Include only rows with this value. Repeat the flag with the same column to match any of several values." sep:"none" placeholder:"COLUMN=VALUE"`
+	From      string    `help:"Include only rows from this day on, such as 2026-03-01." placeholder:"DAY"`
+	To        string    `help:"Include only rows up to and including this day." placeholder:"DAY"`
 
-	MinimumCohort uint32 `help:"Fewest nodes that must answer; default: 2." default:"2" placeholder:"N"`
-	Purpose       string `help:"Why you ask, for officers and auditors." placeholder:"TEXT"`
-	Resume        string `help:"Wait for an earlier query and print its answer, in place of a question. It asks nothing." placeholder:"NAME"`
-	Finer         bool   `help:"With --resume: ask again with finer bins, if quantiles need them."`
+	MinimumCohort uint32 `help:"Minimum number of nodes that must respond. Default: 2." default:"2" placeholder:"N"`
+	Purpose       string `help:"The purpose of the query, for officers and auditors." placeholder:"TEXT"`
+	Resume        string `help:"Wait for an earlier query and print its result, without submitting a new query." placeholder:"NAME"`
+	Finer         bool   `help:"With --resume: repeat the query with finer bins if its quantiles are too imprecise."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (Command) Help() string {
-	return `Asks all nodes that are there about one table, and adds up their answers. Without --by and
-measures it describes the columns. Sums are exact, and quantiles are within 1 % of rank.
+	return `Queries one table on all connected nodes, and aggregates their results. Without --by or
+any statistic, it summarises all columns. Sums are exact, and quantiles have a rank error of at most
+1 %.
 
-A node answers only if its owner has set queries: exact in node.yaml, and never if it protects its
-rows by masks or noise. It leaves out cells with fewer than ten owners, or ten rows in a table
-without owners, so cells may be short. No query reads keys, owners, ids or texts.
+A node responds only if its owner has set queries: exact in node.yaml, and never if it protects its
+rows with secure aggregation or differential privacy. Each node suppresses groups with fewer than 10
+customers (or fewer than 10 rows, in a table without a customer column), so totals may be
+incomplete. Queries cannot read key, customer, id or text columns.
 
-The question stands in the audit log, and may need an officer's approval. Differences of exact
-answers can reveal rows, and quantiles show coordinators single values; see docs/how-to/query.md.
+The query is recorded in the audit log, and may require an officer's approval. Differences between
+exact results can reveal rows, and quantiles reveal individual values to the coordinators; see
+docs/how-to/query.md.
 
 Example: choir query --schema orders.yaml --by category --sum amount --where paid=card`
 }
 
-// Run asks a question and prints its answer.
+// Run submits or resumes a query and prints its result.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	spec, err := c.spec(time.Now())
 	if err != nil {
@@ -79,8 +83,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.print(t, r)
 }
 
-// refineQuantiles asks again until all quantiles are near enough. If that fails, it returns the
-// last answer.
+// refineQuantiles repeats the query with finer bins until all quantiles are precise enough. If a
+// repetition fails, it returns the previous result.
 func refineQuantiles(
 	ctx context.Context, f *client.Federation, r *result, stderr io.Writer,
 ) (*result, error) {
@@ -89,14 +93,16 @@ func refineQuantiles(
 		if finer == nil {
 			break
 		}
-		fmt.Fprintln(stderr, "choir: many values lie close to a quantile; asking again with finer bins")
+		fmt.Fprintln(stderr, "choir: many values are close to a quantile; repeating the query with "+
+			"finer bins")
 		r.spec.Query = finer.Encode()
 		next, err := submitQuery(ctx, f, r.spec, stderr)
 		if err != nil && ctx.Err() != nil {
 			return nil, err
 		}
 		if err != nil {
-			fmt.Fprintln(stderr, "choir: warning: no finer answer:", format.OneLine(err.Error()))
+			fmt.Fprintln(stderr, "choir: warning: the query with finer bins failed:",
+				format.OneLine(err.Error()))
 			break
 		}
 		r = next
@@ -104,7 +110,7 @@ func refineQuantiles(
 	return r, nil
 }
 
-// result is a query with its answer.
+// result holds a finished query and its result.
 type result struct {
 	Name string `json:"name"`
 	*query.Answer

@@ -15,24 +15,29 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// byDay stands for the days of the time column, unless a column has this name.
+// byDay is the --by value that groups by the day of the time column. A column that is actually
+// named "day" takes precedence.
 const byDay = "day"
 
-// spec returns the query that the flags ask for, without a name; nil with --resume.
+// spec builds the job specification for the query from the flags, leaving its name empty. It
+// returns nil with --resume.
 func (c *Command) spec(now time.Time) (*choirv1.JobSpec, error) {
 	switch asks := !c.isSummary() || len(c.Where) > 0 || c.Schema+c.From+c.To+c.Purpose != ""; {
 	case c.Resume != "" && asks:
-		return nil, usererr.Usage("--resume takes no question", "the query has one already")
+		return nil, usererr.Usage("--resume cannot be combined with flags that define a query",
+			"omit those flags; the earlier query is already defined")
 	case c.Resume == "" && c.Finer:
-		return nil, usererr.Usage("--finer is for --resume", "a new question gets finer bins by itself")
+		return nil, usererr.Usage("--finer requires --resume",
+			"a new query uses finer bins automatically when it needs them")
 	case c.Resume != "":
 		return nil, nil
 	case c.Schema == "":
-		return nil, usererr.Usage("missing flag --schema", "name the schema that the nodes imported with")
+		return nil, usererr.Usage("missing flag --schema",
+			"pass the schema that the nodes used for their import")
 	case len(c.Percent) > 0 && len(c.Quantiles) == 0:
-		return nil, usererr.Usage("--percent is for --quantiles", "add --quantiles COLUMN")
+		return nil, usererr.Usage("--percent requires --quantiles", "add --quantiles COLUMN")
 	case c.MinimumCohort < 1:
-		return nil, usererr.Usage("--minimum-cohort is 0", "want 1 or more")
+		return nil, usererr.Usage("--minimum-cohort is 0", "use 1 or more")
 	}
 	schema, err := rowsfile.ReadTableSchema(c.Schema)
 	if err != nil {
@@ -78,7 +83,7 @@ func (c *Command) question(schema *schemas.Schema, now time.Time) (_ *query.Ques
 	}
 	all := query.AllDays()
 	days := *cmp.Or(q.Within, &all)
-	if days.Last == all.Last { // in the east it may be tomorrow
+	if days.Last == all.Last { // it may already be tomorrow east of UTC
 		days.Last = max(days.First, query.DayOf(now.UTC())+1)
 	}
 	q.Days = &days
@@ -88,7 +93,8 @@ func (c *Command) question(schema *schemas.Schema, now time.Time) (_ *query.Ques
 	return q, nil
 }
 
-// columnOf returns the column that a word stands for.
+// columnOf resolves a column argument: it maps byDay to the schema's time column, and returns other
+// names unchanged.
 func columnOf(schema *schemas.Schema, word string) string {
 	named := slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Name == word })
 	if word == byDay && !named {
@@ -97,7 +103,7 @@ func columnOf(schema *schemas.Schema, word string) string {
 	return word
 }
 
-// days returns the range of --from and --to, nil without them.
+// days returns the date range given by --from and --to, or nil if neither is set.
 func (c *Command) days() (_ *query.Days, err error) {
 	if c.From+c.To == "" {
 		return nil, nil
@@ -122,8 +128,8 @@ func (c *Command) days() (_ *query.Days, err error) {
 func parseDay(flag, text string) (int, error) {
 	t, err := time.Parse(time.DateOnly, text)
 	if err != nil {
-		return 0, usererr.Usage(fmt.Sprintf("%s is %.40q, which is no day", flag, text),
-			"queries take whole days, such as 2026-03-31")
+		return 0, usererr.Usage(fmt.Sprintf("%s is %.40q, which is not a valid date", flag, text),
+			"use a date without a time, such as 2026-03-31")
 	}
 	return query.DayOf(t), nil
 }
@@ -134,10 +140,12 @@ func addFilter(q *query.Question, schema *schemas.Schema, text string) error {
 	i := slices.IndexFunc(schema.Columns, func(c schemas.Column) bool { return c.Name == name })
 	switch {
 	case !found || i < 0 && strings.ContainsAny(name, "<>!"):
-		return usererr.Usage(fmt.Sprintf("--where is %.60q, want COLUMN=VALUE", text),
-			"filters take listed categories and booleans; a range of numbers could single out a customer")
+		return usererr.Usage(fmt.Sprintf("--where is %.60q; expected COLUMN=VALUE", text),
+			"filters accept only booleans and categories listed in the schema, because a numeric range "+
+				"could single out a customer")
 	case name != "" && columnOf(schema, name) == query.TimeColumn(schema):
-		return usererr.Usage("--where takes no times", "choose days with --from and --to")
+		return usererr.Usage("--where cannot filter on the time column",
+			"select days with --from and --to")
 	case i >= 0 && schema.Columns[i].Kind == schemas.Boolean:
 		switch strings.ToLower(value) {
 		case "true", "yes", "1":
@@ -154,7 +162,7 @@ func addFilter(q *query.Question, schema *schemas.Schema, text string) error {
 	return nil
 }
 
-// measures returns one measure for each column that a flag names.
+// measures returns one measure for each column named in --sum, --mean, --median or --quantiles.
 func (c *Command) measures() (all []query.Measure) {
 	for _, name := range slices.Concat(c.Sum, c.Mean, c.Median, c.Quantiles) {
 		if slices.ContainsFunc(all, func(m query.Measure) bool { return m.Column == name }) {
@@ -177,16 +185,16 @@ func (c *Command) measures() (all []query.Measure) {
 	return all
 }
 
-// hintFor says what to do about a question that cannot be asked.
+// hintFor returns a hint for an invalid query.
 func hintFor(err error, schema *schemas.Schema) string {
 	if unknown, ok := errors.AsType[*query.UnknownError](err); ok {
 		if unknown.Word == byDay && query.TimeColumn(schema) == "" {
-			return "days need a column of kind time"
+			return "grouping by day requires a column of kind time"
 		}
 		return usererr.Suggest(unknown.Word, unknown.Known)
 	}
 	if errors.Is(err, query.ErrTooLarge) {
-		return "ask for fewer days with --from and --to, or for fewer columns or quantiles"
+		return "query fewer days with --from and --to, or fewer columns or quantiles"
 	}
 	var by, numbers []string
 	for _, p := range query.Describe(schema) {
@@ -198,10 +206,11 @@ func hintFor(err error, schema *schemas.Schema) string {
 	if i := slices.Index(by, query.TimeColumn(schema)); i >= 0 {
 		by[i] = byDay
 	}
-	return fmt.Sprintf("columns to group by: %s; numbers: %s", joinFirst(by), joinFirst(numbers))
+	return fmt.Sprintf("columns to group by: %s; numeric columns: %s",
+		joinFirst(by), joinFirst(numbers))
 }
 
-// joinFirst lists the first names.
+// joinFirst joins names with commas, truncating a long list. It returns "none" for an empty list.
 func joinFirst(names []string) string {
 	const maxShown = 10
 	if len(names) > maxShown {

@@ -25,10 +25,10 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// leaderTimeout is how long calls are repeated while no coordinator answers.
+// leaderTimeout is how long a call is retried while no coordinator is available.
 const leaderTimeout = 20 * time.Second
 
-// withRetry repeats a call while the coordinators elect a leader.
+// withRetry retries a call while the coordinators are electing a leader.
 func withRetry(ctx context.Context, call func() error) error {
 	for began := time.Now(); ; {
 		err := call()
@@ -39,7 +39,7 @@ func withRetry(ctx context.Context, call func() error) error {
 	}
 }
 
-// submitQuery submits a query under a new name, and waits for its answer.
+// submitQuery submits a query under a new random name, and waits for its result.
 func submitQuery(
 	ctx context.Context, f *client.Federation, spec *choirv1.JobSpec, stderr io.Writer,
 ) (*result, error) {
@@ -47,7 +47,8 @@ func submitQuery(
 	spec.Model = spec.Name
 	if _, err := f.Queries().Ask(ctx, &choirv1.AskRequest{Spec: spec}); err != nil {
 		if ctx.Err() != nil {
-			return nil, usererr.WithHint(errInterrupted, "if the query has arrived, "+resumeHint(spec.Name))
+			return nil, usererr.WithHint(errInterrupted, "if the query reached the "+
+				"coordinators, "+resumeHint(spec.Name))
 		}
 		return nil, submitError(err)
 	}
@@ -61,7 +62,7 @@ func hasQuantiles(spec *choirv1.JobSpec) bool {
 	})
 }
 
-// awaitResult waits until a query has ended, and fetches its answer.
+// awaitResult waits until a query has ended, and fetches its result.
 func awaitResult(ctx context.Context, f *client.Federation, w watcher) (*result, error) {
 	var status *choirv1.JobStatus
 	name := w.name
@@ -72,7 +73,7 @@ func awaitResult(ctx context.Context, f *client.Federation, w watcher) (*result,
 		})
 		if rpc.HasCode(err, codes.NotFound) {
 			return nil, usererr.WithHint(fmt.Errorf("there is no query %q", name),
-				"the coordinators keep the answers of the last 20 queries; ask again")
+				"the coordinators keep only the results of the last 20 queries; run the query again")
 		}
 		if err == nil && w.hasEnded(status) {
 			break
@@ -84,7 +85,8 @@ func awaitResult(ctx context.Context, f *client.Federation, w watcher) (*result,
 			err = errInterrupted
 		}
 		if err != nil {
-			return nil, usererr.WithHint(client.Explain(err), "the query goes on; "+resumeHint(name))
+			return nil, usererr.WithHint(client.Explain(err), "the query is still "+
+				"running; "+resumeHint(name))
 		}
 	}
 	if status.State == "failed" {
@@ -96,7 +98,8 @@ func awaitResult(ctx context.Context, f *client.Federation, w watcher) (*result,
 		return err
 	})
 	if err != nil && ctx.Err() != nil {
-		return nil, usererr.WithHint(errInterrupted, "choir query --resume "+name+" prints the answer")
+		return nil, usererr.WithHint(errInterrupted, "run choir query "+
+			"--resume "+name+" to print the result")
 	}
 	if err != nil {
 		return nil, client.Explain(err)
@@ -104,13 +107,13 @@ func awaitResult(ctx context.Context, f *client.Federation, w watcher) (*result,
 	return r, nil
 }
 
-// watcher tells what keeps a query waiting for a person.
+// watcher notifies the user when a query is blocked because it is paused or needs approval.
 type watcher struct {
 	name        string
 	stderr      io.Writer
 	lastMessage string
 
-	mayRefine bool // queries with finer bins may follow
+	mayRefine bool // follow-up queries with finer bins are possible
 }
 
 func (w *watcher) hasEnded(s *choirv1.JobStatus) bool {
@@ -119,7 +122,7 @@ func (w *watcher) hasEnded(s *choirv1.JobStatus) bool {
 	case s.State == "finished" || s.State == "failed" || s.State == "stopped":
 		return true
 	case s.State == "paused":
-		why = "is paused: choir job resume " + w.name
+		why = "is paused; to continue it, run choir job resume " + w.name
 	case reasonpb.Of(s).Is(reasons.AwaitsApproval):
 		why = reasonpb.Of(s).String()
 		if w.mayRefine {
@@ -127,14 +130,14 @@ func (w *watcher) hasEnded(s *choirv1.JobStatus) bool {
 		}
 	}
 	if why != "" && why != w.lastMessage {
-		fmt.Fprintf(w.stderr, "choir: the query %s\nchoir: if you do not wait, choir query --resume %s "+
-			"prints the answer later\n", format.OneLine(why), w.name)
+		fmt.Fprintf(w.stderr, "choir: the query %s\nchoir: you can stop waiting, and print the result "+
+			"later with choir query --resume %s\n", format.OneLine(why), w.name)
 	}
 	w.lastMessage = why
 	return false
 }
 
-// fetchResult returns a query with its answer.
+// fetchResult downloads a finished query's specification and result.
 func fetchResult(ctx context.Context, f *client.Federation, name string) (*result, error) {
 	stream, err := f.Queries().GetAnswer(ctx, &choirv1.GetAnswerRequest{Name: name})
 	if err != nil {
@@ -155,7 +158,7 @@ func fetchResult(ctx context.Context, f *client.Federation, name string) (*resul
 		}
 	}
 	if json.Unmarshal(body, &r.Answer) != nil || r.Answer == nil || !jobspec.IsQuery(r.spec) {
-		return nil, fmt.Errorf("the answer of query %s is malformed", name)
+		return nil, fmt.Errorf("the result of query %s is malformed", name)
 	}
 	j, err := jobspec.Parse(r.spec, nil)
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// overviewView is the overview in JSON. Its lists are never null.
+// overviewView is the JSON output of `choir status`. Its lists are never null.
 type overviewView struct {
 	Cluster    string      `json:"cluster"`
 	Time       string      `json:"time"`
-	Confirmed  bool        `json:"confirmed"` // by a leader; otherwise it has no nodes or models
+	Confirmed  bool        `json:"confirmed"` // false without a leader; then no nodes or models
 	Nodes      uint32      `json:"nodes"`
 	Present    uint32      `json:"present"`
 	Resting    uint32      `json:"resting"`
@@ -34,7 +34,7 @@ type modelView struct {
 	Live        *float64      `json:"live"`
 	LiveRows    uint64        `json:"live_rows"`
 	LiveNodes   uint32        `json:"live_nodes"`
-	LiveRelease uint64        `json:"live_release,omitempty"` // the newest that Live has rows of
+	LiveRelease uint64        `json:"live_release,omitempty"` // newest release included in Live
 	Blind       string        `json:"blind,omitempty"`
 	Serving     uint32        `json:"serving"`
 	Due         uint32        `json:"due"`
@@ -62,7 +62,7 @@ type alertView struct {
 	Fix       string   `json:"cure"`
 	Model     string   `json:"model,omitempty"`
 	Job       string   `json:"job,omitempty"`
-	Nodes     []string `json:"nodes"` // the first 20
+	Nodes     []string `json:"nodes"` // the first 20 affected nodes
 	NodeCount uint32   `json:"node_count"`
 }
 

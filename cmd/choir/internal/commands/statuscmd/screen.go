@@ -13,7 +13,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The most that one screen shows.
+// Limits on the number of models and alerts in the default output.
 const maxModels, maxAlerts = 10, 8
 
 func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
@@ -32,22 +32,22 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 		fmt.Fprintf(&b, "%s has no leader\n", o.Cluster)
 	}
 	if len(alerts) == 0 {
-		b.WriteString("\nNothing needs you.\n")
+		b.WriteString("\nNo alerts.\n")
 	} else {
-		fmt.Fprintf(&b, "\n%s:\n", format.Count(len(o.Concerns), "concern"))
+		fmt.Fprintf(&b, "\n%s:\n", format.Count(len(o.Concerns), "alert"))
 	}
 	for _, c := range alerts {
-		fmt.Fprintf(&b, "%-9s %s\n%9s cure: %s\n", overview.Severity(c), c.Text, "", c.Cure)
+		fmt.Fprintf(&b, "%-9s %s\n%9s fix: %s\n", overview.Severity(c), c.Text, "", c.Cure)
 	}
-	printMore(&b, len(o.Concerns)-len(alerts), "concern")
+	printMore(&b, len(o.Concerns)-len(alerts), "alert")
 	blind := slices.Clone(o.BlindSpots)
 	for _, m := range models {
 		if all && m.Release > 0 && m.Live != nil && m.Blind != "" {
-			blind = append(blind, "live quality of "+m.Model+": "+m.Blind)
+			blind = append(blind, "live metrics of "+m.Model+": "+m.Blind)
 		}
 	}
 	if len(blind) > 0 {
-		fmt.Fprintf(&b, "\nNot seen:\n  %s\n", strings.Join(blind, "\n  "))
+		fmt.Fprintf(&b, "\nNot monitored:\n  %s\n", strings.Join(blind, "\n  "))
 	}
 	_, err := w.Write(format.ShowBidi([]byte(b.String())))
 	return err
@@ -55,11 +55,11 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 
 func printMore(w io.Writer, n int, noun string) {
 	if n > 0 {
-		fmt.Fprintf(w, "and %s: choir status --all\n", format.Count(n, "more "+noun))
+		fmt.Fprintf(w, "and %s; run choir status --all\n", format.Count(n, "more "+noun))
 	}
 }
 
-// firstModels returns a screen of models. If not all fit, those with concerns come first.
+// firstModels returns at most maxModels models. If there are more, models with alerts come first.
 func firstModels(o *choirv1.Overview) []*choirv1.ModelOverview {
 	if len(o.Models) <= maxModels {
 		return o.Models
@@ -76,7 +76,7 @@ func firstModels(o *choirv1.Overview) []*choirv1.ModelOverview {
 }
 
 func modelTable(models []*choirv1.ModelOverview, nowMs int64) *cli.Table {
-	tab := cli.NewTable("MODEL", "RELEASE", "AGE", "LAST RUN", "NEXT RUN", "PROMISED", "LIVE",
+	tab := cli.NewTable("MODEL", "RELEASE", "AGE", "LAST RUN", "NEXT RUN", "AT RELEASE", "LIVE",
 		"SERVED BY")
 	for _, m := range models {
 		release, age, live, served := "", "", formatMetric(m.Live), ""

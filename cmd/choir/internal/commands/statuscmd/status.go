@@ -1,4 +1,5 @@
-// Package statuscmd is `choir status`: how the models do, and what needs a person.
+// Package statuscmd implements `choir status`, which shows model quality and open alerts. [Command]
+// is the entry point.
 package statuscmd
 
 import (
@@ -21,16 +22,17 @@ import (
 type Command struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Check bool `help:"Exit with 1 if there is any concern."`
-	All   bool `help:"Show all models and concerns, not only a screen of them."`
+	Check bool `help:"Exit with code 1 if there are any alerts."`
+	All   bool `help:"Show all models and alerts, not only the first few."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (Command) Help() string {
-	return `Shows each model's release, its runs, the metric that the release promised, the same metric
-on the nodes' newer rows, and how many nodes serve it. Then come the concerns, worst first, each
-with its cure, and what the coordinators cannot see. A concern ends when its cause does. Without a
-leader it shows only the coordinators. JSON has everything, with each model's curve.
+	return `Shows each model's release, its last and next run, its validation metric at release, the
+same metric measured live on the nodes' newer rows, and how many nodes serve it. It then lists the
+open alerts, most severe first, each with a suggested fix, and anything that the coordinators cannot
+monitor. An alert clears when its cause is resolved. If there is no leader, only the coordinators
+are shown. The JSON output is complete, and includes each model's live metric by day.
 
 Example: choir status --check`
 }
@@ -59,22 +61,24 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// fetchOverview returns the overview, or one of the coordinators alone if no leader confirms any.
+// fetchOverview returns the overview of the federation. If there is no leader, it returns an
+// overview that covers only the coordinators, and confirmed is false.
 func fetchOverview(
 	ctx context.Context, monitoring choirv1.MonitoringClient, operators choirv1.OperatorsClient,
 ) (o *choirv1.Overview, confirmed bool, err error) {
 	o, err = monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
 	switch status.Code(err) {
 	case codes.Unimplemented:
-		return nil, false, usererr.WithHint(errors.New("the coordinator is too old for choir status"),
-			"upgrade the coordinators; until then see choir cluster status, choir cluster nodes and "+
+		return nil, false, usererr.WithHint(errors.New(
+			"the coordinator's version of choir is too old for choir status"),
+			"upgrade the coordinators; until then, use choir cluster status, choir cluster nodes and "+
 				"choir job list")
 	case codes.Unavailable:
 		s, failed := operators.GetStatus(ctx, &choirv1.StatusRequest{Unconfirmed: true})
 		if failed == nil && s.Unconfirmed != "" {
 			return overviewWithoutLeader(s), false, nil
 		}
-		if failed == nil { // an election has just ended
+		if failed == nil { // a leader has just been elected
 			o, err = monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
 		}
 	}
@@ -86,10 +90,10 @@ func overviewWithoutLeader(s *choirv1.StatusReply) *choirv1.Overview {
 	others := overview.CoordinatorAlerts(s.Replicas, now)
 	slices.SortStableFunc(others, overview.Compare)
 	leader := &choirv1.Concern{Kind: overview.Coordinator, Critical: true,
-		Text: "no leader answers, so nothing trains; nodes go on predicting",
-		Cure: "a majority of the coordinators must run and reach each other; if it is lost for good, " +
-			"see choir cluster restore --help"}
+		Text: "no leader is available, so training has stopped; nodes continue to serve predictions",
+		Cure: "make sure that a majority of the coordinators are running and can reach each other; if " +
+			"the majority is permanently lost, see choir cluster restore --help"}
 	return &choirv1.Overview{Cluster: s.Cluster, TimeMs: now.UnixMilli(),
 		Concerns:   append([]*choirv1.Concern{leader}, others...),
-		BlindSpots: []string{"models, jobs and nodes, until a leader answers"}}
+		BlindSpots: []string{"models, jobs and nodes, until a leader is available"}}
 }
