@@ -23,52 +23,53 @@ import (
 )
 
 const (
-	attestRetry  = time.Second
-	proofTimeout = 5 * time.Second // how long a node that asks for a release waits for its proof
+	attestRetry = time.Second
+	// how long a node's request for a release waits for the inclusion proof
+	proofTimeout = 5 * time.Second
 )
 
-// releaseName names a version of a model.
+// releaseName identifies a release by model name and version.
 type releaseName struct {
 	model   string
 	version uint64
 }
 
-// attestedHead is a log head that a majority of the voters has signed, with the position of each
-// release under it. It does not change.
+// attestedHead is a log head that a majority of the voters has signed, together with the log
+// position of each release that the head covers. It is immutable.
 type attestedHead struct {
 	audit.Head
-	roster uint64                 // version of the voter list whose majority signed
-	leaves map[releaseName]uint64 // places in the log
-	next   chan struct{}          // closed when a later one is there
+	roster uint64                 // version of the roster whose majority signed
+	leaves map[releaseName]uint64 // position of each release in the audit log
+	next   chan struct{}          // closed when a newer head is available
 }
 
 func newAttestedHead() *attestedHead { return &attestedHead{next: make(chan struct{})} }
 
-// attester gathers the voters' signatures over heads of the audit log. With them it proves to
-// nodes, which trust no single coordinator, that a record was committed.
+// attester collects the voters' signatures over heads of the audit log. Nodes do not trust any
+// single coordinator, so they need these signatures as proof that a record was committed.
 type attester struct {
-	name     string                    // of this coordinator
-	key      func() ed25519.PrivateKey // its certified key
+	name     string                    // this coordinator's name
+	key      func() ed25519.PrivateKey // returns this coordinator's signing key
 	log      *slog.Logger
 	replica  *cluster.Replica
 	peers    *cluster.Peers
-	stopping <-chan struct{} // ends the waiting for a proof
+	stopping <-chan struct{} // closed on shutdown; aborts waiting for a proof
 
-	latest atomic.Pointer[attestedHead] // covers releases, orders and regroupings
+	latest atomic.Pointer[attestedHead] // newest head signed by a majority
 }
 
-// run gathers the voters' signatures for a new log head when a release, an order or a regrouping is
-// not covered yet, or the voters have changed. A node takes them only with the proof that they were
-// committed.
+// run collects the voters' signatures for a new log head whenever the latest signed head does not
+// cover a release, an order or a regrouping, or the voters have changed. Nodes accept these records
+// only with a proof that they were committed.
 func (a *attester) run(ctx context.Context) {
 	releases, read, lastReported := map[releaseName]uint64{}, uint64(0), ""
-	regrouped := uint64(0) // size of the log after the last regrouping
+	regrouped := uint64(0) // size of the log after the last regrouping record
 	for ctx.Err() == nil {
 		changed := a.replica.Changed()
 		s := a.replica.State()
 		for ; read < s.Log.Size(); read++ {
 			if r, err := audit.Decode(s.Log.Record(read)); err == nil {
-				// records of a later version are no releases
+				// Records that this version cannot decode are skipped; they are not releases.
 				if r, ok := r.(*audit.Released); ok {
 					releases[releaseName{r.Model, r.Version}] = read
 				}
@@ -91,7 +92,7 @@ func (a *attester) run(ctx context.Context) {
 		if err != nil {
 			if ctx.Err() == nil && lastReported != err.Error() {
 				lastReported = err.Error()
-				a.log.Warn("releases are not proved to nodes yet", "error", err)
+				a.log.Warn("cannot prove releases to nodes yet; retrying", "error", err)
 			}
 			pause.For(ctx, attestRetry)
 			continue
@@ -104,16 +105,17 @@ func (a *attester) run(ctx context.Context) {
 	}
 }
 
-// signedHead returns the head of a state's log with the signatures of its voters, in order of
-// names. It asks all voters at once and waits until enough have signed. Fewer than a majority are
-// an error.
+// signedHead returns the head of the audit log in s with the voters' signatures, sorted by name. It
+// contacts all voters concurrently and waits until enough of them have signed. It returns an error
+// if fewer than a majority sign.
 func (a *attester) signedHead(
 	ctx context.Context, s *state.State, enough int,
 ) (audit.Head, error) {
 	h := audit.Head{Cluster: s.Cluster, Size: s.Log.Size(), Root: s.Log.Root()}
 	signers, err := a.collectSignatures(ctx, s, h, enough)
 	if len(signers) < s.Majority() {
-		return h, fmt.Errorf("%d of %d coordinators signed the head, a majority is %d: %w", len(signers),
+		return h, fmt.Errorf("only %d of %d coordinators signed the log head, but %d are required: %w",
+			len(signers),
 			len(s.Coordinators), s.Majority(), err)
 	}
 	for _, v := range s.Coordinators {
@@ -124,9 +126,9 @@ func (a *attester) signedHead(
 	return h, nil
 }
 
-// prove returns the proof that a record was committed. find returns the record's position, if a
-// head covers it. prove waits until a majority has signed such a head, and returns nil after a
-// timeout.
+// prove returns the proof that a record was committed. The callback find returns the record's
+// position and whether the given head covers the record. prove waits until a majority has signed
+// such a head, and returns nil after a timeout.
 func (a *attester) prove(ctx context.Context, find func(*attestedHead) (uint64, bool)) []byte {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
@@ -135,7 +137,8 @@ func (a *attester) prove(ctx context.Context, find func(*attestedHead) (uint64, 
 		if leaf, ok := find(held); ok {
 			p, err := a.replica.State().Log.Prove(leaf, held.Head)
 			if err != nil {
-				a.log.Error("record not proved", "record", leaf, "error", err)
+				a.log.Error("cannot create the inclusion proof for an audit record",
+					"record", leaf, "error", err)
 				return nil
 			}
 			return p.Encode()
@@ -150,14 +153,15 @@ func (a *attester) prove(ctx context.Context, find func(*attestedHead) (uint64, 
 	}
 }
 
-// signHead signs a head with this coordinator's certified key.
+// signHead signs a log head with this coordinator's certified key.
 func (a *attester) signHead(h audit.Head) audit.Signature {
 	return audit.Signature{Signer: a.name,
 		Signature: seal.Sign(a.key(), audit.DomainHead, h.Message())}
 }
 
-// collectSignatures collects the voters' signatures for a head, by name, until enough have signed
-// or no more will. The error says why others have not.
+// collectSignatures collects the voters' signatures for a log head, keyed by voter name. It returns
+// when enough voters have signed or all requests have finished. The error explains the missing
+// signatures.
 func (a *attester) collectSignatures(
 	ctx context.Context, s *state.State, h audit.Head, enough int,
 ) (map[string][]byte, error) {
@@ -181,7 +185,7 @@ func (a *attester) collectSignatures(
 			if err != nil {
 				reasons = append(reasons, fmt.Errorf("%s: %w", v.Name, err))
 				if status.Code(err) == codes.DataLoss {
-					a.log.Error("coordinators disagree about the log", "coordinator", v.Name, "error", err)
+					a.log.Error("coordinators have conflicting audit logs", "coordinator", v.Name, "error", err)
 				}
 				return
 			}
@@ -195,7 +199,7 @@ func (a *attester) collectSignatures(
 	return signers, errors.Join(reasons...)
 }
 
-// requestSignature asks one voter for its signature over a head, and verifies it.
+// requestSignature requests one voter's signature over a log head and verifies the signature.
 func (a *attester) requestSignature(
 	ctx context.Context, v state.Coordinator, h audit.Head,
 ) ([]byte, error) {

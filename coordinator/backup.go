@@ -21,18 +21,19 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A backup of a federation starts with backupMagic. The state at one index follows, then each blob
-// that a restored federation needs or keeps. Each of these is a length in eight bytes and that many
-// bytes. A backup holds no private key. The caller who writes it to a file seals it.
+// backupMagic is the header of a federation backup. It is followed by the replicated state at one
+// log index, and then by each blob that a restored federation needs or retains. Each of these
+// sections is prefixed with its length in eight bytes. A backup contains no private keys. The
+// caller is responsible for encrypting it when writing it to a file.
 const backupMagic = "choir cluster backup 1\n"
 
-// ErrBadBackup is returned for a file that is cut or damaged, or is not a backup.
-var ErrBadBackup = errors.New("this is not a backup of a federation, or it is damaged")
+// ErrBadBackup is returned for a file that is truncated, damaged or not a backup.
+var ErrBadBackup = errors.New("the file is damaged or is not a federation backup")
 
-// maxBackupStateBytes bounds the state in a backup, in bytes.
+// maxBackupStateBytes is the maximum size of the state in a backup.
 const maxBackupStateBytes = 16 << 30
 
-// Backup streams the agreed state and its blobs.
+// Backup streams the replicated state and the blobs that it references.
 func (c upkeepService) Backup(
 	req *choirv1.BackupRequest, stream choirv1.Upkeep_BackupServer,
 ) error {
@@ -40,7 +41,8 @@ func (c upkeepService) Backup(
 	if err != nil {
 		return err
 	}
-	defer c.blobKeeper.obsolete.hold(append(backupBlobs(s), keptModels(s)...))() // rounds go on meanwhile
+	// keep these blobs while rounds continue
+	defer c.blobKeeper.obsolete.hold(append(backupBlobs(s), keptModels(s)...))()
 	w := bufio.NewWriterSize(chunkWriter{stream.Send}, rpc.ChunkBytes)
 	err = writeBackup(w, s,
 		func(id state.Digest) (*blobs.Reader, error) { return c.blobs.Open(stream.Context(), id) })
@@ -53,8 +55,9 @@ func (c upkeepService) Backup(
 	return nil
 }
 
-// stateToBackUp returns the confirmed state. If there is none and the caller accepts that, it
-// returns all that this coordinator's log holds.
+// stateToBackUp returns the state after the leader has confirmed that it is up to date. If
+// confirmation fails and unconfirmed is true, it returns the state built from every entry in this
+// coordinator's log.
 func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*state.State, error) {
 	staleErr := c.freshness.confirm(ctx)
 	if staleErr == nil {
@@ -65,19 +68,21 @@ func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*sta
 	}
 	s, err := c.replica.StateOfWholeLog()
 	if err == nil && s.Cluster == "" {
-		err = errors.New("the log has not arrived yet")
+		err = errors.New("this coordinator has not received the Raft log yet")
 	}
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "backup: %v", err)
 	}
-	// The caller was admitted by the applied state, which may not know of a revocation.
+	// The caller was authorised against the applied state, which may lack a revocation that the
+	// whole log contains.
 	if who := caller(ctx); s.Retired(who.Root) || s.Revoked[seal.Fingerprint(who.Certificate.Raw)] {
 		return nil, status.Errorf(codes.Unauthenticated, "%s %s: %v", who.Role, who.Name, seal.ErrRevoked)
 	}
 	return s, nil
 }
 
-// chunkWriter sends what is written, in chunks. It copies them, because gRPC reads them later.
+// chunkWriter is an io.Writer that sends data as BlobChunk messages. It copies the data, because
+// gRPC may read a message after Write has returned.
 type chunkWriter struct {
 	send func(*choirv1.BlobChunk) error
 }
@@ -111,7 +116,7 @@ func writeBackup(
 			return fmt.Errorf("blob %v: %w", id, err)
 		}
 		if err != nil {
-			continue // only live blobs are sure to be on some coordinator
+			continue // only live blobs are guaranteed to exist on some coordinator
 		}
 		err = writePart(w, blob, blob.Size())
 		blob.Close()
@@ -130,7 +135,8 @@ func writePart(w io.Writer, body io.Reader, size int64) error {
 	return err
 }
 
-// readPart returns io.EOF at the end of the backup.
+// readPart reads one length-prefixed section of a backup. It returns io.EOF at the end of the
+// backup.
 func readPart(r io.Reader, limit uint64) ([]byte, error) {
 	var length [8]byte
 	if _, err := io.ReadFull(r, length[:]); err != nil {
@@ -138,17 +144,18 @@ func readPart(r io.Reader, limit uint64) ([]byte, error) {
 	}
 	n := binary.BigEndian.Uint64(length[:])
 	if n > limit {
-		return nil, fmt.Errorf("%w: a part of %d bytes", ErrBadBackup, n)
+		return nil, fmt.Errorf("%w: a section of %d bytes exceeds the size limit", ErrBadBackup, n)
 	}
 	body, err := io.ReadAll(io.LimitReader(r, int64(n)))
 	if err == nil && uint64(len(body)) < n {
-		err = fmt.Errorf("%w: it is cut", ErrBadBackup)
+		err = fmt.Errorf("%w: the file is truncated", ErrBadBackup)
 	}
 	return body, err
 }
 
-// keptModels are the models of past rounds that jobs keep, and their idle blobs, besides the live
-// ones. Jobs from before retention existed keep every model; a backup leaves those out.
+// keptModels returns the blobs that a backup includes in addition to the live ones: the models that
+// jobs retain from past rounds, and each job's idleBlobs. Jobs created before retention limits
+// existed retain every model; a backup omits those models.
 func keptModels(s *state.State) (out []state.Digest) {
 	live := backupBlobs(s)
 	for _, j := range s.Jobs {
@@ -167,8 +174,9 @@ func keptModels(s *state.State) (out []state.Digest) {
 	return out
 }
 
-// backupBlobs are the live blobs that are still useful after all coordinators are lost. Open
-// rounds end with the coordinators, because nobody else can open their updates.
+// backupBlobs returns the live blobs that are still useful after all coordinators are lost. It
+// omits the blobs of open rounds, because only the lost coordinators could decrypt those rounds'
+// updates.
 func backupBlobs(s *state.State) []state.Digest {
 	closed := *s
 	closed.Jobs = maps.Clone(s.Jobs)

@@ -11,16 +11,16 @@ import (
 // BackupSummary describes an intact backup.
 type BackupSummary struct {
 	Cluster string
-	Root    string // fingerprint of the root whose key a restore needs
-	Records uint64 // in the audit log
-	Nodes   int    // that are not revoked
+	Root    string // fingerprint of the root certificate; a restore requires its key
+	Records uint64 // number of records in the audit log
+	Nodes   int    // number of nodes that are not revoked
 	Jobs    int
-	Blobs   int // models, statistics and public sets
+	Blobs   int // number of models, statistics and public datasets
 }
 
-// VerifyBackup reads a decrypted backup to its end, as Restore does, but needs no key and writes
-// nothing. The state must be intact, all blobs that it needs must be there, and every blob must
-// have a digest that the state names. Errors wrap ErrBadBackup or state.ErrNewer.
+// VerifyBackup checks a decrypted backup. Like Restore, it reads the whole backup, but it needs no
+// key and writes nothing. The state must be intact, all required blobs must be present, and the
+// state must reference the digest of every blob. Errors wrap ErrBadBackup or state.ErrNewer.
 func VerifyBackup(backup io.Reader) (*BackupSummary, error) {
 	s, err := readState(backup)
 	if err != nil {
@@ -35,7 +35,7 @@ func VerifyBackup(backup io.Reader) (*BackupSummary, error) {
 	err = readBlobs(backup, s, func(id state.Digest, _ []byte) error {
 		out.Blobs++
 		if !named[id] {
-			return fmt.Errorf("%w: blob %d has a wrong digest", ErrBadBackup, out.Blobs)
+			return fmt.Errorf("%w: blob %d has an unexpected digest", ErrBadBackup, out.Blobs)
 		}
 		return nil
 	})

@@ -17,46 +17,46 @@ import (
 )
 
 const (
-	// how often a coordinator looks for live blobs that are missing here
+	// how often a coordinator scans its disk for missing live blobs
 	inventoryInterval = 5 * time.Second
-	// first pause before it asks again for a blob that nobody had; the pause doubles
+	// initial backoff before retrying a blob that no peer had; doubles on each retry
 	minRefetchDelay  = time.Second
-	maxRefetchDelay  = 30 * time.Second // longest such pause
-	replicationGrace = 5 * time.Second  // how long a new blob may take to arrive by itself
+	maxRefetchDelay  = 30 * time.Second // maximum backoff
+	replicationGrace = 5 * time.Second  // time allowed for a new blob to be replicated here
 )
 
-// blobKeeper looks after the blobs of this coordinator. It fetches live blobs that are missing
-// here, reads the others now and then to find damage, and deletes what nothing needs.
+// blobKeeper maintains this coordinator's blobs. It fetches missing live blobs, periodically reads
+// the stored ones to detect damage, and deletes blobs that are no longer needed.
 type blobKeeper struct {
 	log         *slog.Logger
 	now         func() time.Time
 	replica     *cluster.Replica
 	blobs       *blobs.Store
 	freshness   *freshnessChecker
-	warnMissing func(error) // warns now and then that nobody has a live blob
+	warnMissing func(error) // logs a rate-limited warning that a live blob is unavailable
 	inventory   *inventory
 	obsolete    obsoleteBlobs
 }
 
-// inventory is which live blobs were here at the last look.
+// inventory records which live blobs were on this coordinator's disk at the last scan.
 type inventory struct {
 	mu      sync.Mutex // guards the fields below
-	scanned bool       // there was a look since the log was up to date
+	scanned bool       // a scan has finished since the log first caught up
 	present map[state.Digest]bool
 	missing map[state.Digest]missingBlob
-	wake    chan struct{} // holds one signal: a blob was found to be gone
+	wake    chan struct{} // capacity 1; signals that a blob has disappeared
 }
 
-// missingBlob is a live blob that is not here.
+// missingBlob describes a live blob that is not on this coordinator's disk.
 type missingBlob struct {
-	due time.Time // from when it counts as missing; until then it may be on its way
-	err error     // nil: nobody was asked yet
+	due time.Time // when the blob starts to count as missing; it may be in transit until then
+	err error     // error of the last fetch; nil if no fetch was attempted
 }
 
 func newInventory() *inventory { return &inventory{wake: make(chan struct{}, 1)} }
 
-// update notes the result of a look and returns the blobs to fetch now. A blob that was here
-// before, or that a start does not find, is due at once.
+// update records the result of a scan and returns the blobs to fetch now. A new blob gets a grace
+// period. A blob that was present before, or that is missing at startup, is returned immediately.
 func (k *inventory) update(live, missing []state.Digest, now time.Time) (due []state.Digest) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -83,7 +83,7 @@ func (k *inventory) update(live, missing []state.Digest, now time.Time) (due []s
 	return due
 }
 
-// fetched notes how the attempt to get a blob ended.
+// fetched records the result of an attempt to fetch a blob.
 func (k *inventory) fetched(id state.Digest, why error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -103,7 +103,7 @@ func (k *inventory) finish(current bool) {
 	k.scanned = k.scanned || current
 }
 
-// missing returns all live blobs, and those of them that are not here.
+// missing returns all live blobs, and the subset that is not on this coordinator's disk.
 func (u *blobKeeper) missing(s *state.State) (live, missing []state.Digest) {
 	live = liveBlobs(s)
 	for _, id := range live {
@@ -114,8 +114,8 @@ func (u *blobKeeper) missing(s *state.State) (live, missing []state.Digest) {
 	return live, missing
 }
 
-// repair fetches live blobs that are not here, because this coordinator is new, its disk lost them,
-// or somebody deleted them. It starts when the log is up to date, or after a while without a
+// repair fetches live blobs that are missing because this coordinator is new, its disk lost them or
+// someone deleted them. It starts once the log is up to date, or after a timeout if there is no
 // leader.
 func (u *blobKeeper) repair(ctx context.Context) {
 	select {
@@ -140,8 +140,8 @@ func (u *blobKeeper) repair(ctx context.Context) {
 	}
 }
 
-// fetchMissing fetches the blobs that a look finds missing. It counts those it got and those that
-// nobody had.
+// fetchMissing scans for missing blobs and fetches them. It returns the numbers of successful and
+// failed fetches.
 func (u *blobKeeper) fetchMissing(ctx context.Context, s *state.State) (got, lacking int) {
 	live, missing := u.missing(s)
 	for _, id := range u.inventory.update(live, missing, u.now()) {
@@ -158,13 +158,13 @@ func (u *blobKeeper) fetchMissing(ctx context.Context, s *state.State) (got, lac
 		}
 	}
 	if got > 0 {
-		u.log.Info("missing live blobs were fetched", "count", got)
+		u.log.Info("fetched missing blobs from other coordinators", "count", got)
 	}
 	return got, lacking
 }
 
-// awaitNextScan waits until it is time to look again, a blob is found to be gone, or there are new
-// peers to ask.
+// awaitNextScan waits until the next scan is due, a blob is found to have disappeared, or the set
+// of peers changes.
 func (u *blobKeeper) awaitNextScan(
 	ctx context.Context, s *state.State, wait time.Duration, current bool,
 ) {
@@ -193,11 +193,11 @@ func (u *blobKeeper) awaitNextScan(
 	}
 }
 
-// checkComplete returns an error if a live blob is not here. This coordinator may then be the last
-// that held it, and should not be restarted.
+// checkComplete returns an error if a live blob is missing from the disk. In that case this
+// coordinator may have held the last copy, and should not be restarted.
 func (u *blobKeeper) checkComplete() error {
 	_, missing := u.missing(u.replica.State())
-	if len(missing) > 0 { // a blob that is not live any more may have been deleted meanwhile
+	if len(missing) > 0 { // the blob may have just become obsolete and been deleted
 		live := liveBlobs(u.replica.State())
 		missing = slices.DeleteFunc(missing,
 			func(id state.Digest) bool { return !slices.Contains(live, id) })
@@ -222,18 +222,19 @@ func (u *blobKeeper) checkComplete() error {
 	case len(lost) > 0:
 		return u.missingError(lost)
 	case !u.inventory.scanned:
-		return errors.New("it is not known yet whether every model is here")
+		return errors.New("this coordinator has not yet checked that it has every model")
 	}
 	return nil
 }
 
-// missingError names one of the blobs that are not here, with the reason; u.inventory.mu is held.
+// missingError returns an error that names one of the missing blobs and explains why it is missing.
+// The caller must hold u.inventory.mu.
 func (u *blobKeeper) missingError(lost []state.Digest) error {
 	s, rank := u.replica.State(), map[state.Digest]int{}
 	for _, releases := range s.Releases {
 		for _, r := range releases {
 			for _, v := range r.Variants {
-				rank[v.Blob] = -1 // a release matters most
+				rank[v.Blob] = -1 // report releases first
 			}
 		}
 	}
@@ -241,27 +242,28 @@ func (u *blobKeeper) missingError(lost []state.Digest) error {
 		return cmp.Or(cmp.Compare(rank[a], rank[b]), bytes.Compare(a[:], b[:]))
 	})
 	first := lost[0]
-	for _, id := range lost { // a blob that nobody has says more than one that was not asked for yet
+	// prefer a blob whose fetch failed, because its error is more informative
+	for _, id := range lost {
 		if u.inventory.missing[id].err != nil {
 			first = id
 			break
 		}
 	}
-	why := "it is being fetched"
+	why := "the download is in progress"
 	switch err := u.inventory.missing[first].err; {
 	case errors.Is(err, blobs.ErrMissing):
-		why = "no coordinator that answers has it"
+		why = "no reachable coordinator has a copy"
 	case err != nil:
 		why = err.Error()
 	}
-	text := fmt.Sprintf("%s is not here: %s", describeBlob(s, first), why)
+	text := fmt.Sprintf("%s is missing on this coordinator: %s", describeBlob(s, first), why)
 	if len(lost) > 1 {
-		text += fmt.Sprintf("; nor are %d more", len(lost)-1)
+		text += fmt.Sprintf("; other missing blobs: %d", len(lost)-1)
 	}
 	return errors.New(text)
 }
 
-// describeBlob says what a live blob is for.
+// describeBlob describes the purpose of a live blob, for use in messages.
 func describeBlob(s *state.State, id state.Digest) string {
 	short := id.String()[:16]
 	for model, rs := range s.Releases {
@@ -278,8 +280,8 @@ func describeBlob(s *state.State, id state.Digest) string {
 		case j.Model == id, j.Best.Model == id:
 			return fmt.Sprintf("a model of job %s (blob %s)", name, short)
 		case j.Statistics == id, j.Strategy == id, j.Shadow.Blob == id:
-			return fmt.Sprintf("what job %s needs to go on (blob %s)", name, short)
+			return fmt.Sprintf("the training state of job %s (blob %s)", name, short)
 		}
 	}
-	return "blob " + short + " of a job under way"
+	return "blob " + short + " of an unfinished job"
 }

@@ -16,24 +16,26 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// What one identity may have under way at a coordinator at once. A correct node has one poll and
-// one upload. A connection that broke unnoticed may leave another of each.
+// Limits on the concurrent calls of one caller at one coordinator. A well-behaved node has one poll
+// and one upload in progress. A broken connection that has not been detected yet may add another of
+// each.
 const (
 	maxPollsPerCaller   = 4
 	maxUploadsPerCaller = 2
 	maxCallsPerCaller   = 32
-	// a node holds one exchange for each masked job; they must not use up its other calls
+	// A node keeps one Exchange call open per masked job. These calls have a separate limit so that
+	// they cannot block the node's other calls.
 	maxExchangesPerCaller = 64
-	maxAnonymousCalls     = 16 // calls of one address without a certificate
+	maxAnonymousCalls     = 16 // per IP address, for callers without a certificate
 )
 
-// callerLimits counts what each identity has under way.
+// callerLimits tracks the calls and upload bytes that each caller has in progress.
 type callerLimits struct {
 	mu             sync.Mutex // guards the fields below
 	calls          map[string]int
 	bytes          map[string]int64
-	enrolmentLocks map[string]chan struct{} // by address: one enrolment at a time
-	lockUsers      map[string]int           // waiting for a lane, or in it
+	enrolmentLocks map[string]chan struct{} // serialises enrolments per address
+	lockUsers      map[string]int           // number of callers that hold or wait for each lock
 }
 
 func newCallerLimits() *callerLimits {
@@ -41,13 +43,13 @@ func newCallerLimits() *callerLimits {
 		enrolmentLocks: map[string]chan struct{}{}, lockUsers: map[string]int{}}
 }
 
-// acquireCall counts a call of an identity, and refuses it if too many are under way.
+// acquireCall registers a call, or rejects it if the caller already has limit calls in progress.
 func (l *callerLimits) acquireCall(who string, limit int) (leave func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.calls[who] >= limit {
 		return nil, status.Errorf(codes.ResourceExhausted,
-			"%s has %d calls under way, which is the limit; try again", who, limit)
+			"%s has reached the limit of %d concurrent calls; try again later", who, limit)
 	}
 	l.calls[who]++
 	return func() {
@@ -59,13 +61,15 @@ func (l *callerLimits) acquireCall(who string, limit int) (leave func(), err err
 	}, nil
 }
 
-// acquireBytes counts the bytes that a node is uploading.
+// acquireBytes registers an upload of n bytes. It rejects the upload if the node has other uploads
+// in progress and the total would exceed limit.
 func (l *callerLimits) acquireBytes(node string, n, limit int64) (done func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.bytes[node] > 0 && l.bytes[node]+n > limit {
 		return nil, status.Errorf(codes.ResourceExhausted,
-			"node %s has %d bytes under way; %d more would pass %d", node, l.bytes[node], n, limit)
+			"node %s is already uploading %d bytes; another %d would exceed the limit of %d",
+			node, l.bytes[node], n, limit)
 	}
 	l.bytes[node] += n
 	return func() {
@@ -77,7 +81,8 @@ func (l *callerLimits) acquireBytes(node string, n, limit int64) (done func(), e
 	}, nil
 }
 
-// lockEnrolment waits until no other enrolment of the address is under way.
+// lockEnrolment acquires the enrolment lock of an address, so that only one enrolment from that
+// address runs at a time.
 func (l *callerLimits) lockEnrolment(ctx context.Context, address string) (done func(), err error) {
 	l.mu.Lock()
 	lane, ok := l.enrolmentLocks[address]
@@ -101,7 +106,7 @@ func (l *callerLimits) lockEnrolment(ctx context.Context, address string) (done 
 	case <-ctx.Done():
 		leave()
 		return nil, status.Errorf(codes.ResourceExhausted,
-			"another enrolment from %s is under way; try again", address)
+			"another enrolment from %s is in progress; try again later", address)
 	}
 }
 
@@ -109,21 +114,22 @@ func (l *callerLimits) lockEnrolment(ctx context.Context, address string) (done 
 func (c *Coordinator) admitCall(ctx context.Context, method string) (leave func(), err error) {
 	id := caller(ctx)
 	switch {
-	case id.Role == seal.RoleCoordinator: // batches come in bursts; the voters are few and known
+	// no limit: coordinators are few and known, and send batches in bursts
+	case id.Role == seal.RoleCoordinator:
 		return func() {}, nil
 	case id.Role == seal.RoleNone:
 		return c.limits.acquireCall("address "+hostOf(ctx), maxAnonymousCalls)
 	case method == choirv1.Nodes_Poll_FullMethodName:
-		return c.limits.acquireCall(cluster.CallerName(id)+", polling,", maxPollsPerCaller)
+		return c.limits.acquireCall(cluster.CallerName(id)+" (polls)", maxPollsPerCaller)
 	case method == choirv1.Nodes_Upload_FullMethodName:
-		return c.limits.acquireCall(cluster.CallerName(id)+", uploading,", maxUploadsPerCaller)
+		return c.limits.acquireCall(cluster.CallerName(id)+" (uploads)", maxUploadsPerCaller)
 	case method == choirv1.Masking_Exchange_FullMethodName:
-		return c.limits.acquireCall(cluster.CallerName(id)+", exchanging,", maxExchangesPerCaller)
+		return c.limits.acquireCall(cluster.CallerName(id)+" (secure aggregation)", maxExchangesPerCaller)
 	}
 	return c.limits.acquireCall(cluster.CallerName(id), maxCallsPerCaller)
 }
 
-// hostOf is the address a call comes from, without the port.
+// hostOf returns the caller's network address without the port.
 func hostOf(ctx context.Context) string {
 	p, ok := peer.FromContext(ctx)
 	if !ok {

@@ -8,13 +8,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// callRule says who may make a call, and how fresh its answer must be.
+// callRule defines which roles may make a call, and how up to date the coordinator must be to serve
+// it.
 type callRule struct {
 	roles []seal.Role
 	fresh freshness
 }
 
-// The callers of a call. RoleNone is a caller without a client certificate.
+// Sets of roles that may make a call. RoleNone is a caller without a client certificate.
 var (
 	byCoordinators        = []seal.Role{seal.RoleCoordinator}
 	byNodesOrAnonymous    = []seal.Role{seal.RoleNone, seal.RoleNode}
@@ -24,48 +25,52 @@ var (
 	byOfficers            = []seal.Role{seal.RoleOfficer}
 	byOperatorsOrOfficers = []seal.Role{seal.RoleOperator, seal.RoleOfficer}
 
-	// readers are the roles of people. All of them may read what the console shows.
+	// readers lists the roles of human users. All of them may read the data that the console shows.
 	readers = []seal.Role{seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor}
 )
 
-// freshness is how sure a coordinator must be that it is up to date before it answers a call.
+// freshness is the consistency level of a call: how certain a coordinator must be that its state is
+// up to date before it responds.
 type freshness int
 
 const (
-	// anyFreshness: the answer does not depend on being up to date, or the handler checks that itself.
+	// anyFreshness means that the response does not depend on an up-to-date state, or that the
+	// handler does its own check.
 	anyFreshness freshness = iota + 1
-	// unlessBehind: the call is refused if this coordinator is known to be stuck behind the others. A
-	// caller without a certificate cannot make coordinators ask each other. If there is no leader,
-	// the entry that the call makes waits for one. After a start, this rule and the next refuse until
-	// the log is applied.
+	// unlessBehind rejects the call if this coordinator is known to lag behind the others. It sends
+	// no message, so a caller without a certificate cannot cause traffic between coordinators. If
+	// there is no leader, the call proceeds, and the log entry that it proposes waits for an
+	// election. After a restart, unlessBehind and unlessStale reject calls until the log has been
+	// replayed.
 	unlessBehind
-	// unlessStale: the call is refused if this coordinator is known to be behind or hears of no
-	// leader. That costs no message, but the answer may be a few seconds old.
+	// unlessStale rejects the call if this coordinator is known to lag behind or cannot reach a
+	// leader. The check sends no message, but the response may be a few seconds out of date.
 	unlessStale
-	// confirmed: after the call arrives, a leader confirms that this coordinator knows all that
-	// anybody was told before.
+	// confirmed makes the call a linearisable read: after the call arrives, the leader confirms
+	// that this coordinator has applied every entry committed so far.
 	confirmed
-	// command: as confirmed, but it waits for a leader as long as the entry that follows would.
+	// command is like confirmed, but waits for a leader for as long as a commit would. It is for
+	// calls that propose a log entry.
 	command
 )
 
-// calls has one row for every RPC, and for the protocols beside gRPC by their ALPN names. What is
-// not in the table is refused.
+// calls holds the rule for every RPC, and for each protocol other than gRPC under its ALPN name.
+// Anything that is not in the table is rejected.
 var calls = map[string]callRule{
 	cluster.ProtoRaft:   {byCoordinators, anyFreshness},
 	cluster.ProtoGossip: {byCoordinators, anyFreshness},
 	cluster.ProtoHTTP:   {readers, anyFreshness},
 
 	choirv1.Enrolment_Enrol_FullMethodName: {byNodesOrAnonymous, unlessBehind},
-	// an old state would not know who was revoked
+	// A stale state might lack recent revocations.
 	choirv1.Enrolment_Renew_FullMethodName: {byNodesOrAnonymous, unlessStale},
 	choirv1.Enrolment_Join_FullMethodName:  {byAnonymous, unlessBehind},
-	// it answers only what stays true, or nothing
+	// The response is either empty or a fact that never changes.
 	choirv1.Enrolment_Membership_FullMethodName: {byAnonymous, anyFreshness},
 
-	// the root signed it
+	// The response is signed by the root key.
 	choirv1.Restorations_Restoration_FullMethodName: {byAnonymous, anyFreshness},
-	// majorities signed it
+	// Each roster in the response is signed by a majority of the coordinators.
 	choirv1.Rosters_CatchUp_FullMethodName: {byAnonymous, anyFreshness},
 
 	choirv1.Withdrawals_Withdraw_FullMethodName: {byAnonymous, unlessBehind},
@@ -73,13 +78,13 @@ var calls = map[string]callRule{
 	choirv1.Nodes_Poll_FullMethodName:       {byNodes, unlessStale},
 	choirv1.Nodes_Upload_FullMethodName:     {byNodes, unlessStale},
 	choirv1.Nodes_GetOutcome_FullMethodName: {byNodes, unlessStale},
-	// the id is the content's hash
+	// A blob's ID is the hash of its content, so a blob cannot be out of date.
 	choirv1.Nodes_GetBlob_FullMethodName: {byNodes, anyFreshness},
-	// a release never changes
+	// A release never changes.
 	choirv1.Nodes_GetRelease_FullMethodName: {byNodes, anyFreshness},
 
 	choirv1.Successions_Succeed_FullMethodName: {byNodes, command},
-	// a majority signed it, and nodes notice an old one
+	// A majority has signed the log head, and nodes detect an outdated one.
 	choirv1.Heads_Prove_FullMethodName: {byNodes, anyFreshness},
 
 	choirv1.Masking_Exchange_FullMethodName: {byNodes, unlessStale},
@@ -90,7 +95,7 @@ var calls = map[string]callRule{
 	choirv1.Operators_WatchJob_FullMethodName:    {readers, confirmed},
 	choirv1.Operators_GetRelease_FullMethodName:  {readers, confirmed},
 	choirv1.Operators_GetBlob_FullMethodName:     {byOperators, confirmed},
-	// the handler asks for confirmation, and says if there is none
+	// The handler requests the leader's confirmation itself, and reports if that fails.
 	choirv1.Operators_GetStatus_FullMethodName:          {readers, anyFreshness},
 	choirv1.Operators_GetBundle_FullMethodName:          {readers, confirmed},
 	choirv1.Operators_ListTokens_FullMethodName:         {byOperators, confirmed},
@@ -109,7 +114,7 @@ var calls = map[string]callRule{
 	choirv1.Operators_ControlJob_FullMethodName:         {byOperators, command},
 	choirv1.Upkeep_DeleteJob_FullMethodName:             {byOperators, command},
 	choirv1.Operators_ListReleases_FullMethodName:       {readers, confirmed},
-	// the handler asks for confirmation, as GetStatus does
+	// Like GetStatus, the handler requests the leader's confirmation itself.
 	choirv1.Upkeep_Backup_FullMethodName:        {byOperators, anyFreshness},
 	choirv1.Upkeep_DeleteRelease_FullMethodName: {byOperators, command},
 

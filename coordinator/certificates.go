@@ -16,15 +16,16 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// certificates are what this coordinator shows to others: certificates, by one root, for the two
-// keys that it keeps for life. Rotating the root or renewing replaces all of them together.
+// certificates holds this coordinator's identity certificate and issuing certificate, both signed
+// by the same root. The two keys never change. A root rotation or a renewal replaces all
+// certificates together.
 type certificates struct {
 	root       *x509.Certificate
 	credential *seal.Credential
 	issuer     *seal.Issuer
-	// version of the voter list that brought them; 0 for those of the founding or of joining
+	// roster version that introduced these certificates; 0 if they date from bootstrap or joining
 	since   uint64
-	expires time.Time // when the first of them ends
+	expires time.Time // earliest expiry time of the two certificates
 }
 
 func newCertificates(
@@ -43,17 +44,17 @@ func newCertificates(
 	return p, nil
 }
 
-// key is the identity's private key.
+// key returns this coordinator's private identity key.
 func (p *certificates) key() ed25519.PrivateKey { return p.credential.Key }
 
-// syncIdentity installs the certificates and the address that the federation has agreed on for this
-// coordinator whenever they differ from its own: first on disk, then in memory.
+// syncIdentity installs the certificates and the address that the replicated state holds for this
+// coordinator whenever they differ from those in use. It updates the disk first, and then memory.
 func (c *Coordinator) syncIdentity(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()
 		s := c.replica.State()
 		if err := cmp.Or(c.syncIdentityOnce(s), c.saveAddress(s)); err != nil {
-			c.deps.Log.Error("new certificates or address not installed; trying again", "error", err)
+			c.deps.Log.Error("cannot install the new certificates or address; retrying", "error", err)
 			pause.For(ctx, epochRetry)
 			continue
 		}
@@ -69,7 +70,7 @@ func (c *Coordinator) syncIdentityOnce(s *state.State) error {
 	was := c.certificates.Load()
 	if !ok || len(v.Issuer) == 0 || c.usesAgreedCertificates(s) || !c.isSelf(v) ||
 		s.RosterVersion() <= was.since {
-		return nil // a log that is replayed also holds older certificates
+		return nil // also ignores older certificates seen while the log is replayed
 	}
 	root, err := seal.ParseRoot(s.Root)
 	if err != nil {
@@ -89,13 +90,13 @@ func (c *Coordinator) syncIdentityOnce(s *state.State) error {
 		return err
 	}
 	c.certificates.Store(next)
-	c.peers.CloseExcept(nil) // calls to peers use the new ones
+	c.peers.CloseExcept(nil) // reconnect to peers with the new certificates
 	c.deps.Log.Info("this coordinator's certificates were replaced", "root",
 		seal.Fingerprint(root.Raw), "expires", next.expires)
 	return nil
 }
 
-// save writes the certificates into the identity's file.
+// save writes the certificates to the identity file.
 func (p *certificates) save(dir string, box *seal.Box) error {
 	return editIdentity(dir, box, func(id *identity) {
 		id.Root, id.Chain, id.IssuerCert = p.root.Raw, p.credential.Chain, p.issuer.Certificate
@@ -114,7 +115,7 @@ func editIdentity(dir string, box *seal.Box, edit func(*identity)) error {
 }
 
 // usesAgreedCertificates reports whether this coordinator uses the certificates that the state
-// holds for it. It is true if the state holds none.
+// holds for it. The issuing certificate is compared only if the state holds one.
 func (c *Coordinator) usesAgreedCertificates(s *state.State) bool {
 	v, ok := s.Coordinator(c.cfg.Name)
 	own := c.certificates.Load()
@@ -122,13 +123,14 @@ func (c *Coordinator) usesAgreedCertificates(s *state.State) bool {
 		(len(v.Issuer) == 0 || bytes.Equal(v.Issuer, own.issuer.Certificate))
 }
 
-// isSelf reports whether an entry of the voter list is this coordinator. Another one may have its
-// name by now.
+// isSelf reports whether a roster entry belongs to this coordinator. It compares keys, because
+// another coordinator may have reused the name.
 func (c *Coordinator) isSelf(v state.Coordinator) bool {
 	return certifies(v.Chain, c.certificates.Load().key().Public().(ed25519.PublicKey))
 }
 
-// ownChain is this coordinator's certificate chain, as answers carry it.
+// ownChain returns this coordinator's certificate chain, followed by the roots' cross-certificates,
+// for inclusion in signed responses.
 func (c *Coordinator) ownChain() [][]byte {
 	return append(slices.Clone(c.certificates.Load().credential.Chain), c.replica.State().Crosses()...)
 }

@@ -1,5 +1,5 @@
 package coordinator
 
-// ClockChanged says that Deps.Now has jumped. A job whose rest is over then runs at once, instead
-// of within a second, and an old epoch key is replaced.
+// ClockChanged notifies the coordinator that the clock in Deps.Now has jumped. A job whose next run
+// is now due starts immediately instead of within a second, and an expired epoch key is replaced.
 func (c *Coordinator) ClockChanged() { c.replica.Wake() }

@@ -23,46 +23,54 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Config says how one coordinator runs. The zero value is not usable; start from DefaultConfig.
+// Config holds the settings of one coordinator. The zero value is not usable; start from
+// DefaultConfig.
 type Config struct {
-	Name    string // of this coordinator; also its raft id
+	Name    string // name of this coordinator; also its Raft server ID
 	Cluster string // name of the federation
-	Dir     string // directory for keys, log, blobs and spool; made with mode 0700
-	Address string // host:port under which nodes and peers reach it; default: the listener's
-	Listen  string // host:port to listen on, where that differs; default: Address
-	Health  string // loopback host:port for /healthz, /readyz and /metrics; empty: none
+	Dir     string // directory for keys, log, blobs and spool; created with mode 0700
+	Address string // host:port that nodes and peers connect to; default: the listener's address
+	Listen  string // host:port to listen on; default: Address
+	Health  string // loopback host:port for /healthz, /readyz and /metrics; empty disables them
 
-	// lets the only coordinator of a federation take Address, although it is known at another one
+	// MayMove allows the only coordinator of a federation to start with an Address that differs
+	// from its registered address.
 	MayMove bool
 
-	// where a collector on another machine reads /metrics; the zero value: nowhere
+	// Metrics configures a /metrics endpoint for a collector on another machine. The zero value
+	// disables the endpoint.
 	Metrics scrape.Config
 
-	// the founding coordinators, including this one; the same list on each. It is read from Dir if
-	// Deps has no credential.
+	// Voters lists the initial coordinators, including this one. The list must be the same on each
+	// of them. It is read from Dir if Deps has no credential.
 	Voters []cluster.Voter
 
-	// SHA-256 of the officers' public keys, in order; founders write them into the genesis
+	// Officers lists the SHA-256 digests of the officers' public keys, in order. The initial
+	// coordinators write them into the genesis record.
 	Officers [][]byte
-	// makes every job of the federation need an officer's approval; false does not take that back
+	// OfficerRequired makes every job in the federation require an officer's approval. Setting it
+	// to false later does not remove the requirement.
 	OfficerRequired bool
 
-	Heartbeat    time.Duration // raft heartbeat and election timeout, in [50 ms, 10 s]; default 500 ms
-	BatchUpdates int           // a batch is cut at this many updates, in [1, 64]; default 16
-	// or when its first update has waited this long, in [1 ms, 10 s]; default 500 ms
+	Heartbeat    time.Duration // Raft heartbeat and election timeout, in [50 ms, 10 s]; default 500 ms
+	BatchUpdates int           // maximum number of updates in a batch, in [1, 64]; default 16
+	// BatchDelay is the maximum time that the first update of a batch waits for more updates,
+	// in [1 ms, 10 s]; default 500 ms.
 	BatchDelay time.Duration
-	Uploads    int // updates verified at once; more wait, in [1, 1024]; default 16
-	// age at which the newest epoch key is replaced, in [1 min, 30 d]; default 24 h
+	Uploads    int // maximum number of updates verified concurrently, in [1, 1024]; default 16
+	// EpochLife is the age at which the current epoch key is replaced, in [1 min, 30 d];
+	// default 24 h.
 	EpochLife time.Duration
-	MaxUpdate int64 // largest envelope in bytes, in [1 KiB, 1 GiB]; default 1 GiB
-	// the size, such as 8GiB, beyond which it declines a job; default: the machine's or container's
+	MaxUpdate int64 // maximum size of an encrypted update in bytes, in [1 KiB, 1 GiB]; default 1 GiB
+	// Memory is a size such as 8GiB. The coordinator rejects jobs that would need more memory. The
+	// default is the memory of the machine or container.
 	Memory string
 }
 
-// Voter is a founding coordinator.
+// Voter describes one of a federation's initial coordinators.
 type Voter = cluster.Voter
 
-// DefaultConfig is a coordinator for one site.
+// DefaultConfig returns the default settings, which suit coordinators that run at one site.
 func DefaultConfig() Config {
 	return Config{
 		Heartbeat: 500 * time.Millisecond, BatchUpdates: 16, BatchDelay: 500 * time.Millisecond,
@@ -70,12 +78,13 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate names the first field that is missing or outside its range.
+// Validate returns an error that names the first field that is missing or out of range.
 func (c Config) Validate() error {
 	return configFieldError(c.check())
 }
 
-// configFieldError names the field of a Config that an error is about.
+// configFieldError adds the prefix "coordinator config" to an error about a Config field. It
+// returns nil if err is nil.
 func configFieldError(err error) error {
 	if err == nil {
 		return nil
@@ -101,7 +110,7 @@ func (c Config) check() error {
 		{"Voters", int64(len(c.Voters)), 1, 7, "coordinators"},
 	} {
 		if f.value < f.low || f.value > f.up {
-			return setting.Errorf(f.field, " is %d, want %d to %d %s", f.value, f.low, f.up, f.unit)
+			return setting.Errorf(f.field, " is %d; expected %d to %d %s", f.value, f.low, f.up, f.unit)
 		}
 	}
 	for _, f := range []struct{ field, value string }{{"Cluster", c.Cluster}, {"Dir", c.Dir},
@@ -111,7 +120,7 @@ func (c Config) check() error {
 		}
 	}
 	if _, err := c.memoryBytes(); err != nil {
-		return setting.Errorf("Memory", " is %.40q, %w", c.Memory, err)
+		return setting.Errorf("Memory", " is %.40q; %w", c.Memory, err)
 	}
 	if err := c.checkAddresses(); err != nil {
 		return err
@@ -119,7 +128,7 @@ func (c Config) check() error {
 	if c.Health != "" {
 		host, err := hostOfAddress(c.Health)
 		if ip := net.ParseIP(host); err != nil || host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-			return setting.Errorf("Health", " is %s, want a loopback address such as 127.0.0.1:9101",
+			return setting.Errorf("Health", " is %s; expected a loopback address such as 127.0.0.1:9101",
 				c.Health)
 		}
 	}
@@ -131,13 +140,14 @@ func (c Config) check() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s is not among Voters", c.Name)
+	return fmt.Errorf("%s is not listed in Voters", c.Name)
 }
 
-// minMemory is the program and a small model, in bytes.
+// minMemory is the number of bytes needed for the program itself and a small model.
 const minMemory = 96 << 20
 
-// memoryBytes returns the coordinator's memory, 0 if the system does not say.
+// memoryBytes returns the coordinator's memory limit. It returns 0 if no limit is configured and
+// the system does not report its memory.
 func (c Config) memoryBytes() (int64, error) {
 	if c.Memory == "" {
 		if all, known := memory.Available(); known {
@@ -147,81 +157,89 @@ func (c Config) memoryBytes() (int64, error) {
 	}
 	size, err := memory.ParseSize(c.Memory)
 	if err == nil && size < minMemory {
-		err = fmt.Errorf("want at least %s", memory.FormatSize(minMemory))
+		err = fmt.Errorf("expected at least %s", memory.FormatSize(minMemory))
 	}
 	return size, err
 }
 
-// checkAddresses refuses an address that nobody can dial. Log, tokens and contexts would keep it.
+// checkAddresses rejects an address that cannot be dialled. Such an address would otherwise be
+// stored in the log, in tokens and in CLI contexts.
 func (c Config) checkAddresses() error {
 	host, err := hostOfAddress(c.Address)
 	if err != nil {
-		return setting.Errorf("Address", " is %s, want %w", c.Address, err)
+		return setting.Errorf("Address", " is %s; expected %w", c.Address, err)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		return setting.Errorf("Address",
-			" is %s, want a host that nodes and peers can dial, such as coordinator-1.example:7101 "+
-				"(where to listen is another key)", c.Address)
+			" is %s; expected a host that nodes and peers can connect to, such as "+
+				"coordinator-1.example:7101 (use the listen setting for the address to listen on)", c.Address)
 	}
 	if c.Listen == "" {
 		return nil
 	}
 	if _, err := hostOfAddress(c.Listen); err != nil {
-		return setting.Errorf("Listen", " is %s, want %w", c.Listen, err)
+		return setting.Errorf("Listen", " is %s; expected %w", c.Listen, err)
 	}
 	return nil
 }
 
-// hostOfAddress is the host of host:port.
+// hostOfAddress validates a host:port address and returns the host.
 func hostOfAddress(address string) (host string, err error) {
 	host, port, err := net.SplitHostPort(address)
 	if n, e := strconv.ParseUint(port, 10, 16); err != nil || e != nil || n == 0 {
-		return "", errors.New("host:port, the port from 1 to 65535")
+		return "", errors.New("host:port with a port from 1 to 65535")
 	}
 	return host, nil
 }
 
-// Deps are what a coordinator works with. It owns none of them but the listener, which Run closes.
+// Deps holds a coordinator's dependencies. The caller keeps ownership of all of them except
+// Listener, which Run closes.
 type Deps struct {
-	Log *slog.Logger // never nil
-	// nil: Run listens on the configuration's Address
+	Log *slog.Logger // must not be nil
+	// Listener accepts connections. If it is nil, Run listens on the configured address.
 	Listener net.Listener
-	// connects by TCP; TLS is added on top. nil: net.Dialer
+	// Dial opens a TCP connection, to which the coordinator adds TLS. If it is nil, a net.Dialer is
+	// used.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// the wall clock; several goroutines call it
+	// Now returns the wall-clock time. It must be safe for concurrent use.
 	Now func() time.Time
-	// crypto/rand.Reader, except in tests
+	// Rand must be crypto/rand.Reader, except in tests.
 	Rand io.Reader
-	// of the federation; nil only together with Credential
+	// Root is the federation's root certificate. It may be nil only if Credential is nil.
 	Root *x509.Certificate
-	// identity of role coordinator; nil: it, Root and Issuer are read from Dir
+	// Credential is an identity with the coordinator role. If it is nil, Credential, Root and
+	// Issuer are read from Config.Dir.
 	Credential *seal.Credential
-	Issuer     *seal.Issuer // certifies nodes
-	// opens the data key in a directory; nil: seal.OpenKeys
+	Issuer     *seal.Issuer // issues node certificates
+	// Keys opens the data key in a directory. If it is nil, seal.OpenKeys is used.
 	Keys func(dir string) (*seal.Box, error)
-	// the zero value observes nothing
+	// Observe holds optional event callbacks.
 	Observe Observer
-	// of the program, for people
+	// Version is the program version that is shown to users.
 	Version string
 
-	// The three below are for experiments, and nil in a deployment. Several goroutines call them at
-	// once.
-	// Algorithm replaces what the job's specification says.
+	// Algorithm, Available and Trusted are hooks for experiments, and are nil in a deployment. They
+	// must be safe for concurrent use.
+	//
+	// Algorithm overrides the algorithm in the job specification.
 	Algorithm jobspec.Builder
-	// Available reports whether a node is there in a round. The round then waits for all that are.
+	// Available reports whether a node is available in a round. If it is set, a round waits for all
+	// available nodes.
 	Available func(job string, round uint64, node string) bool
-	// Trusted makes the server's own update, from examples that Work lacks.
+	// Trusted computes the server's own update. It supplies the examples itself, because w contains
+	// none.
 	Trusted func(ctx context.Context, w fedavg.Work) (*fedavg.Update, error)
 }
 
-// dataKey opens the data key of a coordinator's directory. It makes one if nothing is sealed yet.
+// dataKey opens the data key of a coordinator's directory. It creates a new key only if the
+// directory contains no encrypted files yet.
 func (d Deps) dataKey(dir string) (*seal.Box, error) {
 	keys := filepath.Join(dir, "keys")
 	if err := seal.KeyLost(keys, dir, identityFile, joiningFile, cluster.LogFile, "snapshots/*",
 		"blobs/*",
 		"keys/epoch*.key"); err != nil {
-		return nil, fmt.Errorf("%w: this coordinator's identity, its log and its models are lost, "+
-			"unless a copy of %s is put back; otherwise %s", err, keys, cluster.RejoinHint)
+		return nil, fmt.Errorf("%w: this coordinator's identity, log and models are lost unless you "+
+			"restore a copy of %s; otherwise %s", err, keys, cluster.RejoinHint)
 	}
 	if d.Keys != nil {
 		return d.Keys(keys)
@@ -229,40 +247,45 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 	return seal.OpenKeys(keys, d.Rand)
 }
 
-// Observer is told what happens, in the goroutine in which it happens, so the next step waits for
-// it. Any field may be nil.
+// Observer holds callbacks for a coordinator's events. Callbacks run synchronously, so the
+// coordinator's next step waits until they return. Any field may be nil.
 type Observer struct {
-	// this coordinator leads, and has applied all that was committed before
+	// Leading is called when this coordinator has become the leader and has applied all previously
+	// committed entries.
 	Leading     func(coordinator string, term uint64)
-	RoundOpened func(coordinator string, e RoundEvent) // applied here
-	// an update is verified and durable here, but not committed
+	RoundOpened func(coordinator string, e RoundEvent) // called when the opening is applied locally
+	// Spooled is called when an update has been verified and stored durably on this coordinator,
+	// before it is committed.
 	Spooled func(coordinator string, e RoundEvent, node string)
-	// applied here, whichever coordinator proposed it
+	// BatchApplied is called when this coordinator applies a batch, whichever coordinator proposed
+	// the batch.
 	BatchApplied func(coordinator string, e RoundEvent, b BatchEvent)
-	// this coordinator leads, and the round's updates gave no model
+	// StepFailed is called on the leader when a round's updates do not produce a usable model.
 	StepFailed func(coordinator string, e RoundEvent, err error)
-	// applied here; abandoned rounds are not reported
+	// RoundClosed is called when this coordinator applies the closing of a round. It is not called
+	// for abandoned rounds.
 	RoundClosed func(coordinator string, e RoundEvent)
-	// applied here; the first version is 1
+	// Released is called when this coordinator applies a release. Versions start at 1.
 	Released func(coordinator string, model string, version uint64)
-	// this coordinator leads, and has fixed a masked round's sharers. shares has the sealed shares of
-	// each group. Neither they nor the roster may be changed.
+	// Shared is called on the leader after it has fixed the sharers of a masked round. shares holds
+	// each group's encrypted secret shares. The callback must not modify shares or roster.
 	Shared func(coordinator string, e RoundEvent, roster *secagg.Roster, shares []secagg.Messages)
-	// a node's answer in the step unmask is opened and verified here. It is secret.
+	// Answered is called when this coordinator has decrypted and verified a node's response in the
+	// unmasking step. The response is secret.
 	Answered func(coordinator string, e RoundEvent, node string, answer []byte)
 }
 
-// RoundEvent names an attempt at a round.
+// RoundEvent identifies one attempt at a round.
 type RoundEvent struct {
-	Job     string // its name
-	Round   uint64 // of the job; 0 is the statistics round
-	Attempt uint32 // at the round, from 1
-	Kind    string // statistics, train, evaluate
+	Job     string // job name
+	Round   uint64 // round number; 0 is the statistics round
+	Attempt uint32 // attempt number, starting at 1
+	Kind    string // "statistics", "train" or "evaluate"
 }
 
 // BatchEvent describes a committed batch.
 type BatchEvent struct {
-	Index, Term uint64   // of the raft entry
-	Coordinator string   // that added it up and proposed it
-	Nodes       []string // whose updates it counts, in order of names; not to be changed
+	Index, Term uint64   // index and term of the Raft entry
+	Coordinator string   // the coordinator that summed and proposed the batch
+	Nodes       []string // sorted names of the nodes in the batch; must not be modified
 }

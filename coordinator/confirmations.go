@@ -15,31 +15,32 @@ import (
 )
 
 const (
-	confirmationBatchDelay = time.Second // how long the first one waits for others
-	maxConfirmationBatch   = 280         // of at most 220 bytes each, so that they fit into a command
+	confirmationBatchDelay = time.Second // how long a batch waits for more confirmations
+	maxConfirmationBatch   = 280         // 280 confirmations of up to 220 bytes fit in one command
 )
 
-// confirmationQueue are nodes' answers to orders, on their way to the log. They are only in memory:
-// a node repeats an answer while polls say that the log lacks it.
+// confirmationQueue buffers nodes' confirmations of erasure and recall orders until they are
+// committed to the log. The queue is not persisted: a node resends a confirmation for as long as
+// poll responses show that the log lacks it.
 type confirmationQueue struct {
 	proposer *cluster.Proposer
-	added    chan struct{} // buffers one signal
+	added    chan struct{} // capacity 1; signals new confirmations
 
 	mu      sync.Mutex                               // guards waiting
-	waiting map[string]map[uint64]audit.Confirmation // by node and order
+	waiting map[string]map[uint64]audit.Confirmation // keyed by node name and order number
 }
 
-// add takes those of a node's confirmations that are genuine and new.
+// add queues those of a node's confirmations that are authentic and not yet in the log.
 func (q *confirmationQueue) add(s *state.State, node string, encoded [][]byte) error {
 	var batch []audit.Confirmation
 	for _, b := range encoded[:min(len(encoded), maxUnanswered)] {
 		c, err := audit.DecodeConfirmation(b)
 		if err != nil || c.Node != node {
-			return fmt.Errorf("want confirmations of node %s", node)
+			return fmt.Errorf("expected valid confirmations from node %s", node)
 		}
 		batch = append(batch, c)
 	}
-	fresh, _ := s.SiftConfirmations(batch) // a node that restarts repeats itself
+	fresh, _ := s.SiftConfirmations(batch) // a restarted node may send duplicates
 	q.put(fresh)
 	return nil
 }
@@ -76,7 +77,7 @@ func (q *confirmationQueue) take() (all []audit.Confirmation) {
 	return all
 }
 
-// run puts confirmations into the log, in batches.
+// run commits the queued confirmations to the log in batches.
 func (q *confirmationQueue) run(ctx context.Context) {
 	for {
 		select {
@@ -90,7 +91,7 @@ func (q *confirmationQueue) run(ctx context.Context) {
 			cmd := &choirv1.Command{Body: &choirv1.Command_ConfirmOrders{
 				ConfirmOrders: &choirv1.ConfirmOrders{TimeMs: q.proposer.Now().UnixMilli(),
 					Record: audit.Encode(&audit.OrdersConfirmed{Confirmations: batch})}}}
-			// A refusal says that the log has them all.
+			// If the command is rejected, the log already contains all of these confirmations.
 			if err := q.proposer.Commit(ctx, cmd, nil); err != nil && !cluster.IsRefusal(err) {
 				q.put(batch)
 			}

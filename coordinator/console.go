@@ -18,10 +18,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// consoleGrace is how long pages under way may take to end when the coordinator stops.
+// consoleGrace is how long console requests in progress may take to finish during shutdown.
 const consoleGrace = time.Second
 
-// serveConsole serves the pages for people until ctx ends.
+// serveConsole serves the web console until ctx is cancelled.
 func (c *Coordinator) serveConsole(ctx context.Context) {
 	server := &http.Server{
 		Handler: c.console(), BaseContext: func(net.Listener) context.Context { return ctx },
@@ -41,11 +41,12 @@ func (c *Coordinator) serveConsole(ctx context.Context) {
 	<-served
 }
 
-// noUpgrade keeps the server to HTTP/1.1: HTTP/2 on this port is gRPC.
+// noUpgrade restricts the console server to HTTP/1.1, because HTTP/2 on this port is reserved for
+// gRPC.
 var noUpgrade = map[string]func(*http.Server, *tls.Conn, http.Handler){}
 
-// console serves the pages to people who may see them. It checks the caller on each request,
-// because connections live long.
+// console returns the handler of the web console. It authorises the caller on every request,
+// because a connection may outlive the caller's access.
 func (c *Coordinator) console() http.Handler {
 	pages := web.New(c.cfg.Name, consoleSource{c}, c.deps.Log)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -61,27 +62,29 @@ func (c *Coordinator) console() http.Handler {
 			return
 		}
 		if !allowed(cluster.ProtoHTTP, id.Role) {
-			http.Error(w, cluster.CallerName(id)+" may not see the console", http.StatusForbidden)
+			http.Error(w, cluster.CallerName(id)+" is not allowed to view the console",
+				http.StatusForbidden)
 			return
 		}
 		pages.ServeHTTP(w, r)
 	})
 }
 
-// consoleSource is what the pages show: the agreed state, and what this coordinator sees of the
-// others.
+// consoleSource supplies the console's data: the replicated state and this coordinator's view of
+// its peers.
 type consoleSource struct{ *Coordinator }
 
-// Now is the time by which approvals end.
+// Now returns the current time, which the console uses to decide whether approvals have expired.
 func (c consoleSource) Now() time.Time { return c.deps.Now() }
 
-// State is the state applied here. staleErr says why no leader confirms it.
+// State returns the locally applied state. staleErr is non-nil if the leader could not confirm that
+// the state is up to date.
 func (c consoleSource) State(ctx context.Context) (s *state.State, staleErr error) {
 	staleErr = c.freshness.confirm(ctx)
 	return c.replica.State(), staleErr
 }
 
-// Cluster returns the same as GetStatus.
+// Cluster returns the leader and the replica statuses, as GetStatus reports them.
 func (c consoleSource) Cluster(ctx context.Context) (web.Cluster, error) {
 	reply, err := operatorsService{Coordinator: c.Coordinator}.GetStatus(ctx,
 		&choirv1.StatusRequest{Unconfirmed: true})
@@ -95,7 +98,8 @@ func (c consoleSource) Cluster(ctx context.Context) (web.Cluster, error) {
 	return out, nil
 }
 
-// Waiting returns the same as GetJob about a waiting job.
+// Waiting returns why a job is waiting and why each excluded node is excluded, as GetJob reports
+// them.
 func (c consoleSource) Waiting(
 	ctx context.Context, job string,
 ) (reason string, leftOut map[string]string) {
@@ -106,7 +110,7 @@ func (c consoleSource) Waiting(
 	}
 	now := c.statuses(ctx, s, j)[0]
 	if reason = reasonpb.Of(now).String(); reason == j.Why().String() {
-		reason = "" // the page shows it elsewhere
+		reason = "" // the page already shows this reason elsewhere
 	}
 	leftOut = map[string]string{}
 	for _, n := range now.LeftOut {
@@ -115,7 +119,7 @@ func (c consoleSource) Waiting(
 	return reason, leftOut
 }
 
-// Canary returns the same as GetRelease about a release that only some nodes have.
+// Canary returns the canary status of a release, as GetRelease reports it.
 func (c consoleSource) Canary(
 	ctx context.Context, model string, version uint64,
 ) (*choirv1.Canary, error) {
@@ -124,17 +128,18 @@ func (c consoleSource) Canary(
 	return r.GetCanary(), err
 }
 
-// Nodes describes all nodes as ListNodes does, without their rounds.
+// Nodes returns the status of all nodes, as ListNodes does, but without their round counts.
 func (c consoleSource) Nodes(ctx context.Context, s *state.State) []*choirv1.NodeStatus {
 	return c.nodeStatuses(ctx, s, s.NodeNames(), modelNames(s))
 }
 
-// Overview returns the same as GetOverview, without the caller's own certificate.
+// Overview is like GetOverview, but omits the alert about the caller's own certificate.
 func (c consoleSource) Overview(ctx context.Context, s *state.State) *choirv1.Overview {
 	return c.overview(ctx, s)
 }
 
-// Condition returns what may be shown of a node's condition, its concerns, and the overview.
+// Condition returns the part of a node's condition report that may be shown, the node's alerts, and
+// the federation overview.
 func (c consoleSource) Condition(
 	ctx context.Context, s *state.State, node string,
 ) (*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview) {
@@ -143,7 +148,7 @@ func (c consoleSource) Condition(
 	return reported, concerns, report.Overview
 }
 
-// Present returns the nodes that a coordinator heard lately.
+// Present returns the nodes that have recently contacted any coordinator.
 func (c consoleSource) Present(ctx context.Context) map[string]bool {
 	names := map[string]bool{}
 	for name := range c.presence.PresentNodes(ctx, c.replica.State()) {

@@ -1,27 +1,31 @@
-// Package coordinator is one replica of the cluster that runs a federation's rounds. It invites
-// nodes, takes their sealed updates, adds them up exactly, agrees with its peers on what counts,
-// and publishes the models.
+// Package coordinator implements the server side of a federation. A Coordinator is one replica of
+// the Raft cluster that runs training rounds. It invites nodes, receives their encrypted updates,
+// sums them exactly, agrees with its peers on which updates count, and publishes the models. The
+// choir command and the simulator use this package.
+//
+// Prepare a directory with Found, Join or Restore, and then run the coordinator:
 //
 //	c, err := coordinator.New(cfg, deps)
-//	err = c.Run(ctx) // until ctx ends
+//	err = c.Run(ctx) // blocks until ctx is cancelled
 //
-// This package has the table of calls (calls.go), their services (service_….go), the cluster's
-// membership (membership.go, certificates.go) and the repair of blobs (blobinventory.go). Below it:
+// This package contains the access rules for RPCs (calls.go), the gRPC services (service_….go),
+// cluster membership (membership.go, certificates.go) and blob repair (blobinventory.go). Its
+// subpackages are:
 //
-//	state               what all replicas agree on: pure functions of the log
-//	internal/rounds     the rounds of jobs; a round is one function, (*Rounds).round
-//	internal/presence   which nodes are there, and how long to wait for them
-//	internal/monitor    how the models do, and what needs a person
-//	internal/meter      the bytes of each job
-//	internal/intake     uploads, their spool, and the verification of updates
-//	internal/keyring    the epoch keys to which nodes seal updates
-//	internal/cluster    the replicated log, and connections between coordinators
-//	internal/blobs      models and batches on disk and on peers
+//	state               the replicated state machine: pure functions of the log
+//	internal/rounds     runs the rounds of jobs; see (*Rounds).round
+//	internal/presence   tracks which nodes are online and how long to wait for them
+//	internal/monitor    computes model metrics and alerts for the overview
+//	internal/meter      counts the bytes that each job transfers
+//	internal/intake     receives, spools and verifies uploaded updates
+//	internal/keyring    stores the epoch keys to which nodes encrypt updates
+//	internal/cluster    the Raft log and the connections between coordinators
+//	internal/blobs      stores models and batches on disk and on peers
 //
-// Any coordinator takes uploads and answers polls; only the leader opens and closes rounds. Any
-// machine may die at any moment: the next leader carries on what was committed, and nodes send the
-// rest again. The package does not protect against coordinators that lie
-// (docs/explanation/threat-model.md).
+// Any coordinator accepts uploads and responds to polls, but only the leader opens and closes
+// rounds. Any machine may crash at any time: the next leader resumes from the committed state, and
+// nodes resend uncommitted updates. The package does not protect against malicious coordinators
+// (see docs/explanation/threat-model.md).
 package coordinator
 
 import (
@@ -54,33 +58,34 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Coordinator is one replica. Make it with New, start it with Run.
+// Coordinator is one replica of a federation's Raft cluster. Create it with New and start it with
+// Run.
 type Coordinator struct {
 	cfg  Config
 	deps Deps
 
-	// Its directory.
-	box        *seal.Box // the data key
+	// Local storage.
+	box        *seal.Box // encrypts files with the data key
 	gate       *disk.Gate
 	unlock     func()
 	blobs      *blobs.Store
 	blobKeeper *blobKeeper
 	diskUsage  diskUsage
-	blobDamage damageLog // of blobs
+	blobDamage damageLog
 	logDamage  damageLog
 
-	// Its identity, and whom it trusts.
-	onDisk bool // the identity lies in the directory
-	// the address in the file identity; after the start only syncIdentity uses it
+	// This coordinator's identity and trust roots.
+	onDisk bool // the identity was loaded from the directory
+	// the address stored in the identity file; after startup, only syncIdentity accesses it
 	savedAddress string
-	bootstraps   bool             // it starts raft's log with the founding voters
-	epochs       *keyring.Keyring // open what nodes seal to this voter
+	bootstraps   bool             // initialises the Raft log with the initial voters
+	epochs       *keyring.Keyring // decrypts updates sent to this coordinator
 	certificates atomic.Pointer[certificates]
 	trustedRoots atomic.Pointer[rootCache]
-	callers      seal.Known // whose certificates were verified before
+	callers      seal.Known // cache of verified caller certificates
 	removedKeys  removedKeys
 
-	// The other coordinators, and the log that they share.
+	// Peer coordinators and the replicated log.
 	wire         *cluster.Wire
 	replica      *cluster.Replica
 	members      *cluster.Members
@@ -89,9 +94,9 @@ type Coordinator struct {
 	freshness    *freshnessChecker
 	handover     *handover
 	attester     *attester
-	roster       atomic.Pointer[signedRoster] // the latest that a majority has signed
+	roster       atomic.Pointer[signedRoster] // newest roster signed by a majority
 	rosterOffers rosterOffers
-	laterRestore atomic.Bool // a node said that it follows a later restore
+	laterRestore atomic.Bool // a node has reported a newer restore
 
 	// Nodes and their rounds.
 	presence      *presence.Tracker
@@ -106,20 +111,20 @@ type Coordinator struct {
 
 	// Calls and background work.
 	limits     *callerLimits
-	enrolments chan struct{} // one slot for each enrolment under way
+	enrolments chan struct{} // semaphore that limits concurrent enrolments
 	metrics    *metrics
-	health     net.Listener   // nil without Health
-	scraped    *scrape.Server // nil without Metrics
+	health     net.Listener   // nil unless Config.Health is set
+	scraped    *scrape.Server // nil unless Config.Metrics is set
 	tasks      tasks.Group
-	stopping   chan struct{} // closed when Run begins to end
+	stopping   chan struct{} // closed when Run starts to shut down
 
 	mu   sync.Mutex // guards load
-	load int        // updates under way
+	load int        // number of updates being processed
 }
 
-// New opens the directory and everything in it, and locks it until Run has returned. It sends
-// nothing to anybody. If deps has no credential, the identity is read from the directory, where
-// Found or Join has put it.
+// New opens the coordinator's directory and locks it until Run returns. It does not use the
+// network. If deps has no credential, New reads the identity that Found or Join stored in the
+// directory.
 func New(cfg Config, deps Deps) (*Coordinator, error) {
 	if cfg.Address == "" && deps.Listener != nil {
 		cfg.Address = deps.Listener.Addr().String()
@@ -129,12 +134,12 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 	}
 	check := cfg.Validate
 	if deps.Credential == nil {
-		check = cfg.checkSelf // the other fields are on disk
+		check = cfg.checkSelf // the remaining settings are read from disk
 	}
 	if err := check(); err != nil {
 		return nil, err
 	}
-	if deps.Credential == nil && !Furnished(cfg.Dir) { // only looks, and creates nothing
+	if deps.Credential == nil && !Furnished(cfg.Dir) { // check before anything is created
 		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, noIdentityError(cfg.Dir))
 	}
 	if err := osfile.MkdirAll(cfg.Dir); err != nil {
@@ -153,7 +158,8 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 	return c, nil
 }
 
-// open opens a locked directory. If the caller gives no identity, it is read from there.
+// open creates a Coordinator from a directory that is already locked. If deps has no credential, it
+// reads the identity from the directory.
 func open(cfg Config, deps Deps) (*Coordinator, error) {
 	box, err := deps.dataKey(cfg.Dir)
 	if err != nil {
@@ -174,7 +180,7 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 		replica:      cluster.NewReplica(), assessments: monitor.NewAssessments(),
 		gate: &disk.Gate{}, limits: newCallerLimits(), diskUsage: diskUsage{dir: cfg.Dir},
 		blobDamage: damageLog{kind: "blobs"},
-		logDamage:  damageLog{kind: "parts of its log"},
+		logDamage:  damageLog{kind: "Raft log entries or snapshots"},
 		metrics:    newMetrics(),
 		enrolments: make(chan struct{}, 4),
 		stopping:   make(chan struct{}),
@@ -192,7 +198,8 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 	return c, nil
 }
 
-// prepareCluster makes the parts that talk to other coordinators. They call nobody before Run.
+// prepareCluster creates the components that communicate with other coordinators. They do not use
+// the network until Run is called.
 func (c *Coordinator) prepareCluster() {
 	c.peers = cluster.NewPeers(c.cfg.Name,
 		func(name, address string) (*grpc.ClientConn, error) { return c.wire.DialPeer(name, address) },
@@ -209,7 +216,7 @@ func (c *Coordinator) prepareCluster() {
 	c.confirmations = confirmationQueue{proposer: c.proposer, added: make(chan struct{}, 1)}
 }
 
-// openDir opens what lies on disk.
+// openDir opens the epoch keys, the blob store and the round data on disk.
 func (c *Coordinator) openDir() (err error) {
 	if c.epochs, err = keyring.Open(filepath.Join(c.cfg.Dir, "keys"), c.box, c.gate,
 		c.deps.Now); err != nil {
@@ -218,7 +225,7 @@ func (c *Coordinator) openDir() (err error) {
 	c.blobs = &blobs.Store{
 		Gate: c.gate, Dir: filepath.Join(c.cfg.Dir, "blobs"), Self: c.cfg.Name, Box: c.box.Sub("blobs"),
 		Log:       c.deps.Log,
-		PutFailed: disk.RateLimitedWarning(c.deps.Log, "blob of a peer not kept"),
+		PutFailed: disk.RateLimitedWarning(c.deps.Log, "cannot store a blob sent by another coordinator"),
 		Damaged: func(id [32]byte) {
 			c.blobDamage.add(describeBlob(c.replica.State(), id), c.deps.Now())
 		},
@@ -227,14 +234,14 @@ func (c *Coordinator) openDir() (err error) {
 	c.blobKeeper = &blobKeeper{
 		log: c.deps.Log, now: c.deps.Now, replica: c.replica, blobs: c.blobs, freshness: c.freshness,
 		warnMissing: disk.RateLimitedWarning(c.deps.Log,
-			"a model or batch that is still needed is not here"),
+			"a required model or batch is missing on this coordinator"),
 		inventory: newInventory(),
 	}
 	return c.openRounds()
 }
 
-// foundingVoters are the voters with which raft's empty log begins. It is nil for a coordinator
-// that joined, which gets the log from the others.
+// foundingVoters returns the voters with which an empty Raft log is bootstrapped. It returns nil
+// for a coordinator that joined later, because such a coordinator receives the log from its peers.
 func (c *Coordinator) foundingVoters() []cluster.Voter {
 	if !c.bootstraps {
 		return nil
@@ -242,7 +249,7 @@ func (c *Coordinator) foundingVoters() []cluster.Voter {
 	return c.cfg.Voters
 }
 
-// blobPeers are the other voters.
+// blobPeers returns all voters except this coordinator, as peers for blob replication.
 func (c *Coordinator) blobPeers() []blobs.Peer {
 	var out []blobs.Peer
 	for _, v := range c.voters() {
@@ -255,7 +262,7 @@ func (c *Coordinator) blobPeers() []blobs.Peer {
 	return out
 }
 
-// start opens the port, and begins to replicate and to gossip.
+// start opens the listeners and starts Raft replication and gossip.
 func (c *Coordinator) start() (err error) {
 	if c.cfg.Health != "" {
 		if c.health, err = openHealth(c.cfg.Health); err != nil {
@@ -303,7 +310,7 @@ func (c *Coordinator) start() (err error) {
 		c.wire.Close()
 		return errors.Join(addressMismatchError(c.cfg, c.savedAddress), c.replica.Close(false))
 	}
-	c.wire.Start() // only now: admit reads the replica's state
+	c.wire.Start() // must follow Open, because admit reads the replica's state
 	if c.members, err = cluster.OpenMembers(c.cfg.Name, c.cfg.Address, c.voters, c.wire); err != nil {
 		c.wire.Close()
 		return errors.Join(err, c.replica.Close(false))
@@ -311,9 +318,9 @@ func (c *Coordinator) start() (err error) {
 	return nil
 }
 
-// Run takes part in the federation until ctx ends, and then stops what it started. It hands
-// leadership on and loses nothing that is committed; nodes send again what was being uploaded. It
-// returns nil when it stopped because ctx ended.
+// Run serves the federation until ctx is cancelled, and then shuts the coordinator down. On
+// shutdown it transfers leadership. No committed data is lost, and nodes resend interrupted
+// uploads. Run returns nil if it stopped because ctx was cancelled.
 func (c *Coordinator) Run(ctx context.Context) error {
 	defer c.unlock()
 	ctx, cancel := context.WithCancel(ctx)
@@ -341,7 +348,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	if c.scraped != nil {
 		c.tasks.Spawn(func(ctx context.Context) {
 			if err := c.scraped.Serve(ctx); err != nil {
-				c.deps.Log.Error("metrics are not served any more", "error", err)
+				c.deps.Log.Error("the metrics server has stopped", "error", err)
 			}
 		})
 	}
@@ -362,7 +369,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		err = fmt.Errorf("run coordinator %s: serve: %w", c.cfg.Name, err)
 		served <- nil
 	}
-	// otherwise calls under way would wait for the disk, and Run for them
+	// Otherwise calls in progress would wait for the disk, and Run would wait for those calls.
 	c.replica.StopWaitingForDisk()
 	close(c.stopping)
 	cancel()
@@ -376,7 +383,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	return errors.Join(err, c.stop())
 }
 
-// stop ends gossip, raft and the port.
+// stop shuts down gossip and Raft, and closes the listener.
 func (c *Coordinator) stop() error {
 	c.peers.Close()
 	err := errors.Join(c.replica.Close(c.gate.Check() == nil), c.members.Close())
@@ -384,16 +391,16 @@ func (c *Coordinator) stop() error {
 	return err
 }
 
-// Kill makes the coordinator vanish as a power cut would: all its connections are cut, nothing more
-// reaches its directory, and no peer is told. It returns once that is so. The caller then ends
-// Run's context to release the memory.
+// Kill simulates a power failure: it cuts all connections and blocks all further writes to the
+// directory, without notifying any peer. These effects are complete when Kill returns. The caller
+// should then cancel Run's context to free memory.
 func (c *Coordinator) Kill() {
 	c.gate.Kill()
 	c.wire.Kill()
 }
 
-// trackUpload counts an update as under way, from its first byte to its outcome. Gossip tells the
-// others this load.
+// trackUpload counts an update towards this coordinator's load, from its first byte until its
+// outcome is known. The load is gossiped to the other coordinators.
 func (c *Coordinator) trackUpload() (done func()) {
 	change := func(by int) {
 		c.mu.Lock()

@@ -8,23 +8,24 @@ import (
 	"time"
 )
 
-// diskUsageInterval is how often the directory is read again for the sizes. It may hold ten
-// thousand files.
+// diskUsageInterval is how long the measured size of the directory is cached. The directory may
+// contain ten thousand files.
 const diskUsageInterval = 30 * time.Second
 
-// diskUsage is what a coordinator's directory holds.
+// diskUsage measures and caches the size of a coordinator's directory.
 type diskUsage struct {
 	dir string
 
 	mu    sync.Mutex // guards the fields below
-	at    time.Time  // of the last look
+	at    time.Time  // time of the last scan
 	known dirSizes
 }
 
-// dirSizes is what a directory holds: sizes in bytes, and a number of files.
+// dirSizes holds a directory's total size in bytes, its number of blobs, and their size in bytes.
 type dirSizes struct{ bytes, blobs, blobBytes uint64 }
 
-// get returns what the directory held lately. It leaves out files that vanish while it counts.
+// get returns the directory's sizes, and rescans the directory if the cached values are too old. It
+// skips files that are deleted during the scan.
 func (u *diskUsage) get(now time.Time) dirSizes {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -44,7 +45,7 @@ func (u *diskUsage) get(now time.Time) dirSizes {
 		size := uint64(info.Size())
 		u.known.bytes += size
 		if strings.HasPrefix(path, blobs) && !strings.HasPrefix(d.Name(), ".") {
-			// leaves out a blob that is being written
+			// Names that start with a dot belong to blobs that are still being written.
 			u.known.blobs++
 			u.known.blobBytes += size
 		}

@@ -10,12 +10,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// epochRetry is the pause after an epoch key could not be made, announced or destroyed.
+// epochRetry is the retry delay after a failure to create, announce or destroy an epoch key.
 const epochRetry = time.Second
 
-// runEpochKeys keeps the federation and the epoch keys in step. It commits the public half of a new
-// key, makes the next key when the newest is old or a job has ended, and destroys keys that no
-// round names any more.
+// runEpochKeys keeps the epoch keys consistent with the replicated state. It commits the public
+// half of each new key, rotates the key when it is too old or a job has ended, and destroys keys
+// that no round references any more.
 func (c *Coordinator) runEpochKeys(ctx context.Context) {
 	ended, first := 0, true
 	for ctx.Err() == nil {
@@ -29,7 +29,7 @@ func (c *Coordinator) runEpochKeys(ctx context.Context) {
 			ended = n
 		}
 		if err := c.maintainEpochKeys(ctx, s, wait <= 0); err != nil && ctx.Err() == nil {
-			c.deps.Log.Error("epoch keys not up to date", "error", err)
+			c.deps.Log.Error("cannot update the epoch keys; retrying", "error", err)
 			wait = epochRetry
 		}
 		first = first && s.Cluster == ""
@@ -58,7 +58,7 @@ func (c *Coordinator) maintainEpochKeys(ctx context.Context, s *state.State, due
 		return nil
 	}
 	newest := c.epochs.Newest()
-	if due && v.Epoch.Epoch == newest.Epoch { // a key that is not announced yet is new enough
+	if due && v.Epoch.Epoch == newest.Epoch { // never rotate a key that is still unannounced
 		if err := c.epochs.Rotate(); err != nil {
 			return err
 		}

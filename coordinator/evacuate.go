@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	quorumTimeout = 5 * time.Second // time in which a majority must answer before a removal
+	quorumTimeout = 5 * time.Second // how long a removal waits for a majority to respond
 	quorumRetry   = 200 * time.Millisecond
 )
 
-// checkRemainingQuorum checks that a majority of the voters that stay is there. Without one nothing
-// could be committed any more, and the removal could not be undone. It asks again for a while, as a
-// voter may be slow or have just started.
+// checkRemainingQuorum checks that a majority of the remaining voters is reachable before a
+// coordinator is removed. Without such a majority nothing could be committed, so the removal could
+// not be undone. It retries for up to quorumTimeout, because a voter may be slow or may have just
+// started.
 func (c operatorsService) checkRemainingQuorum(
 	ctx context.Context, s *state.State, leaving string,
 ) error {
@@ -35,15 +36,15 @@ func (c operatorsService) checkRemainingQuorum(
 		}
 		pause.For(within, quorumRetry)
 		if within.Err() != nil {
-			return fmt.Errorf("only %d of the %d coordinators that stay answer, a majority is %d; "+
-				"start those that are down, or remove them first",
+			return fmt.Errorf("only %d of the %d remaining coordinators respond, but %d are required for "+
+				"a majority; start the coordinators that are down, or remove them first",
 				alive, stay, stay/2+1)
 		}
 	}
 }
 
-// responsiveVoters counts the voters that answer, including this one and without the one that
-// leaves.
+// responsiveVoters counts the voters that respond. The count includes this coordinator and excludes
+// the leaving one.
 func (c operatorsService) responsiveVoters(
 	ctx context.Context, s *state.State, leaving string,
 ) (n int) {
@@ -57,22 +58,23 @@ func (c operatorsService) responsiveVoters(
 	return n
 }
 
-// evacuate makes sure that every live blob is on a majority of the voters that stay. It copies what
-// this coordinator holds or can fetch. If that is not enough, the removal is refused.
+// evacuate ensures that every live blob is stored on a majority of the remaining voters before a
+// coordinator is removed. It copies the blobs that this coordinator has or can fetch. It returns an
+// error, which prevents the removal, if a blob would have too few copies.
 func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving string) error {
 	stay := slices.DeleteFunc(c.blobPeers(), func(p blobs.Peer) bool { return p.Name == leaving })
 	all := len(stay)
 	if leaving != c.cfg.Name {
-		all++ // this one stays, too
+		all++ // this coordinator also remains
 	}
 	if all == 0 {
-		return errors.New("it is the last one")
+		return errors.New("the last coordinator cannot be removed")
 	}
 	for _, id := range liveBlobs(s) {
 		err := c.blobs.Repair(ctx, id)
 		if own := (*blobs.LocalDiskError)(nil); err != nil &&
-			(leaving != c.cfg.Name || !errors.As(err, &own)) { // one that leaves may have no room
-			return fmt.Errorf("get live blob %v: %w", id, err)
+			(leaving != c.cfg.Name || !errors.As(err, &own)) { // the leaving disk may be full
+			return fmt.Errorf("fetch required blob %v: %w", id, err)
 		}
 		holders := 0
 		if leaving != c.cfg.Name {
@@ -87,16 +89,17 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 			holders++
 		}
 		if holders < all/2+1 {
-			return fmt.Errorf("live blob %v would be on %d of the %d coordinators that stay, fewer than "+
-				"a majority: %w",
+			return fmt.Errorf("required blob %v would be stored on only %d of the %d remaining "+
+				"coordinators, which is not a majority: %w",
 				id, holders, all, errors.Join(reasons...))
 		}
 	}
 	return nil
 }
 
-// liveBlobs are the blobs that something may still need: the current and best models of jobs, their
-// schemas, statistics and public sets, all that open rounds name, published variants, and encoders.
+// liveBlobs returns the blobs that may still be needed: each job's current and best models,
+// schemas, statistics and public datasets, every blob referenced by an open round, published
+// variants, and encoders.
 func liveBlobs(s *state.State) (out []state.Digest) {
 	seen, recalled := map[state.Digest]bool{{}: true}, s.Orders.RecalledBlobs()
 	add := func(ids ...state.Digest) {
@@ -110,7 +113,7 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 	for _, j := range s.Jobs {
 		add(j.Model, j.Statistics, j.Strategy, j.Best.Model, j.Shadow.Blob)
 		for _, spec := range j.Specs() {
-			add(schemaBlob(spec)) // a job that has ended may be continued
+			add(schemaBlob(spec)) // needed even after the job ends, because it may be continued
 			if !j.Ended() {
 				add(publicSets(spec)...)
 			}

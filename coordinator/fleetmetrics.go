@@ -18,23 +18,25 @@ import (
 )
 
 const (
-	maxModelSeries = 32 // that have series of their own, the first by name
-	maxLabelValues = 8  // of a label that nodes choose; rarer ones count as "other"
-	// A node renews its certificate days before its end, so less than this means that it could not.
+	maxModelSeries = 32 // maximum number of models with their own series, taken in name order
+	maxLabelValues = 8  // maximum values of a node-supplied label; rarer ones count as "other"
+	// A node renews its certificate days before it expires, so a remaining lifetime below
+	// expiresSoon means that renewal has failed.
 	expiresSoon = 48 * time.Hour
-	// The series of a fleet are reused for this multiple of the time that they took, so that scrapes
-	// cost a fiftieth of a core, but for maxCacheAge at most.
+	// The fleet's series are cached for cacheAgeFactor times as long as they took to compute, which
+	// limits scrapes to 2% of one core. They are never cached for longer than maxCacheAge.
 	cacheAgeFactor = 50
 	maxCacheAge    = time.Minute
 )
 
-// fleetMetrics gives the overview, and counts the nodes that are not revoked. No label names a
-// node, so the number of series does not grow with the fleet.
+// fleetMetrics is a Prometheus collector for the federation overview and for counts of the nodes
+// that are not revoked. No label contains a node name, so the number of series does not grow with
+// the number of nodes.
 type fleetMetrics struct {
 	fetch func() (*state.State, *monitor.Report)
 	now   func() time.Time
 
-	mu          sync.Mutex // guards the fields below, and is held while they are renewed
+	mu          sync.Mutex // guards the fields below; held while they are recomputed
 	series      gauges
 	made, stale time.Time
 }
@@ -42,17 +44,17 @@ type fleetMetrics struct {
 func (c *Coordinator) fleetMetrics() *fleetMetrics {
 	return &fleetMetrics{now: c.deps.Now, fetch: func() (*state.State, *monitor.Report) {
 		s := c.replica.State()
-		facts := c.facts(context.Background(), s) // asking the others takes a second at most
-		// No series has a text, and this one would ask them again for each job.
+		facts := c.facts(context.Background(), s) // querying the peers takes at most a second
+		// The series contain no text, and WhyWaits would query the peers again for each job.
 		facts.WhyWaits = func(*state.Job) string { return "" }
 		return s, monitor.Assess(facts)
 	}}
 }
 
-// Describe names no metrics in advance, which Prometheus allows.
+// Describe sends no descriptors, which makes this an unchecked Prometheus collector.
 func (*fleetMetrics) Describe(chan<- *prometheus.Desc) {}
 
-// Collect gives the last series again while they are fresh.
+// Collect sends the cached series, after recomputing them if the cache has expired.
 func (m *fleetMetrics) Collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -65,7 +67,7 @@ func (m *fleetMetrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// measure asks the other coordinators once for all series.
+// measure computes all series from a single round of queries to the other coordinators.
 func (m *fleetMetrics) measure() (g gauges) {
 	s, report := m.fetch()
 	var nodes []*choirv1.NodeStatus
@@ -82,7 +84,7 @@ func (m *fleetMetrics) measure() (g gauges) {
 	return g
 }
 
-// gauges takes the series of one scrape.
+// gauges accumulates the series of one scrape.
 type gauges []prometheus.Metric
 
 func (g *gauges) set(name, help string, value float64, labels prometheus.Labels) {
@@ -105,18 +107,21 @@ func (g *gauges) setNodes(nodes []*choirv1.NodeStatus, now time.Time) {
 		}
 		versions[cmp.Or(strings.ToValidUTF8(n.Report.GetVersion(), "?"), "unknown")]++
 	}
-	g.set("choir_coordinator_nodes_present", "Nodes that any coordinator has heard lately.",
+	g.set("choir_coordinator_nodes_present", "Number of nodes that have recently contacted any "+
+		"coordinator.",
 		present, nil)
-	g.set("choir_coordinator_nodes_blocked", "Nodes that cannot take a release, or refuse it.",
+	g.set("choir_coordinator_nodes_blocked", "Number of nodes that cannot install a release or have "+
+		"rejected it.",
 		blocked, nil)
 	g.set("choir_coordinator_nodes_expiring",
-		"Nodes whose certificate ends within two days, or has ended.", expiring, nil)
+		"Number of nodes whose certificate has expired or expires within two days.", expiring, nil)
 	for name := range spans {
-		g.set("choir_coordinator_nodes_silent", "Nodes without a known contact within this time.",
+		g.set("choir_coordinator_nodes_silent", "Number of nodes with no known contact within the "+
+			"given period.",
 			silent[name], prometheus.Labels{"within": name})
 	}
 	for version, n := range topCounts(versions) {
-		g.set("choir_coordinator_nodes_by_version", "Nodes by the version of their program.", n,
+		g.set("choir_coordinator_nodes_by_version", "Number of nodes by choir version.", n,
 			prometheus.Labels{"version": version})
 	}
 }
@@ -131,15 +136,17 @@ func (g *gauges) setModel(s *state.State, model string, groups []*choirv1.Uptake
 	}
 	for name, n := range states {
 		g.set("choir_coordinator_nodes_by_uptake",
-			"Nodes by whether they have the release that is meant for them.", n,
+			"Number of nodes by whether they have installed the release intended for them.", n,
 			prometheus.Labels{"model": model, "state": name})
 	}
 	for release, n := range topCounts(releases) {
-		g.set("choir_coordinator_nodes_by_release", "Nodes by the release that they report.", n,
+		g.set("choir_coordinator_nodes_by_release",
+			"Number of nodes by the release that they report using.", n,
 			prometheus.Labels{"model": model, "release": release})
 	}
 	newest, _ := s.Newest(model)
-	g.set("choir_coordinator_canary", "1 while a canary waits for a promotion or a rollback.",
+	g.set("choir_coordinator_canary", "1 if a canary release is waiting to be promoted or rolled "+
+		"back, otherwise 0.",
 		boolToFloat(newest.IsCanary()), prometheus.Labels{"model": model})
 }
 

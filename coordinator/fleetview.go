@@ -20,12 +20,13 @@ import (
 )
 
 const (
-	maxReportedModels = 64      // a report with so many models may lack others
-	nodePageBytes     = 3 << 20 // a message may have 4 MiB
+	maxReportedModels = 64      // a report that lists this many models may be truncated
+	nodePageBytes     = 3 << 20 // stays below the gRPC message limit of 4 MiB
 )
 
-// nodeStatuses describes the named nodes by what all coordinators have heard from them, with their
-// releases of the given models. Commands, console and metrics all show this.
+// nodeStatuses returns the status of the named nodes, including their releases of the given models.
+// It merges the reports that all coordinators have received. The CLI, the console and the metrics
+// all use this view.
 func (c *Coordinator) nodeStatuses(
 	ctx context.Context, s *state.State, names, models []string,
 ) []*choirv1.NodeStatus {
@@ -73,14 +74,15 @@ func addSpending(n *choirv1.NodeStatus, s audit.Spending) {
 
 func modelNames(s *state.State) []string { return slices.Sorted(maps.Keys(s.Releases)) }
 
-// servable reports whether a model has a published release, and a schema that tells its inputs.
+// servable reports whether a model has a published release and a schema that describes its inputs.
 func servable(s *state.State, model string) bool {
 	newest, ok := s.Newest(model)
 	j := s.Jobs[newest.Job]
 	return ok && (j == nil || len(j.MustSpec().Schema) > 0)
 }
 
-// rolloutStatus compares what a node reports about a model with the release that is meant for it.
+// rolloutStatus compares the release that a node reports for a model with the release that the node
+// should have.
 func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1.Uptake {
 	due := targetRelease(s, model, n.Name)
 	lastReported, known := modelReport(n.Report, model)
@@ -88,14 +90,15 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 		VerifiedOnly: lastReported.GetVerifiedOnly(), Unreported: !known}
 	switch lost := lostRecall(s, model, lastReported); {
 	case lost > 0:
-		u.State, u.Reason = rollout.Blocked, fmt.Sprintf("a restore lost the recall of release %d; "+
-			"repeat choir model recall %s --version %[1]d", lost, model)
+		u.State, u.Reason = rollout.Blocked, fmt.Sprintf("the recall of release %d was lost when a "+
+			"backup was restored; run choir model recall %s --version %[1]d again", lost, model)
 	case n.Report != nil && !n.Report.Predicts:
 		u.State = rollout.Unused
 	case len(n.Report.GetOnlyModels()) > 0 && !slices.Contains(n.Report.OnlyModels, model):
-		u.State, u.Reason = rollout.Unused, "serves other models only, by its configuration"
+		u.State, u.Reason = rollout.Unused, "is configured to serve other models only"
 	case (n.Present || n.Resting) && protocol.Of(due.Protocol) > n.Protocol:
-		u.State, u.Reason = rollout.Blocked, "its program is too old for this release; upgrade it"
+		u.State, u.Reason = rollout.Blocked, "its version of choir is too old for this release; "+
+			"upgrade the node"
 	case !known:
 		u.State = rollout.Unknown
 	case u.Version == u.Due:
@@ -115,14 +118,16 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 	return u
 }
 
-// setBlocked records why a node does not take a release. The text is in the present wording, which
-// cannot be decoded, so it needs a cause even if the report had none.
+// setBlocked records why a node does not install a release. The text uses the current wording, from
+// which reasons.Decode cannot recover a code, so the cause is always set, even if the node's report
+// had none.
 func setBlocked(u *choirv1.Uptake, why *reasons.Reason) {
 	u.State, u.Reason = rollout.Blocked, why.String()
 	_, u.Cause = reasonpb.Encode(why)
 }
 
-// lostRecall returns a release that a node knows as recalled and the log does not, or 0.
+// lostRecall returns the version of a release that a node reports as recalled although the log of a
+// restored federation has no such recall. It returns 0 if there is none.
 func lostRecall(s *state.State, model string, lastReported *choirv1.ModelReport) uint64 {
 	for _, version := range lastReported.GetRecalled() {
 		r, _ := s.Release(model, version)
@@ -133,7 +138,8 @@ func lostRecall(s *state.State, model string, lastReported *choirv1.ModelReport)
 	return 0
 }
 
-// targetRelease is the release of a model that is meant for a node; its version is 0 if none is.
+// targetRelease returns the release of a model that a node should have. Its Version is 0 if there
+// is none.
 func targetRelease(s *state.State, model, node string) state.Release {
 	for _, r := range slices.Backward(s.Releases[model]) {
 		if r.Ends(node) {
@@ -146,8 +152,8 @@ func targetRelease(s *state.State, model, node string) state.Release {
 	return state.Release{}
 }
 
-// modelReport returns what a report says about a model. nil and true mean that the node has no
-// release.
+// modelReport returns the entry for a model in a node's report. A nil entry with known set to true
+// means that the node has no release of the model.
 func modelReport(
 	r *choirv1.NodeReport, model string,
 ) (lastReported *choirv1.ModelReport, known bool) {
@@ -159,8 +165,8 @@ func modelReport(
 	return nil, r != nil && len(r.Models) < maxReportedModels
 }
 
-// truncateNodes keeps a list of nodes within one message. It ends a page early; a caller that reads
-// no pages gets all nodes, but no reports.
+// truncateNodes shrinks a list of nodes to fit in one message. For a paginated request, it ends the
+// page early. Otherwise it keeps all nodes but drops their reports.
 func truncateNodes(reply *choirv1.ListNodesReply, paged bool) {
 	size := 0
 	over := slices.IndexFunc(reply.Nodes, func(n *choirv1.NodeStatus) bool {
@@ -178,7 +184,8 @@ func truncateNodes(reply *choirv1.ListNodesReply, paged bool) {
 	}
 }
 
-// canaryNote says that a resting job's release waits for a person.
+// canaryNote returns a note that an idle job's release is a canary and must be promoted. It returns
+// nil if that is not the case.
 func canaryNote(s *state.State, j *state.Job) *reasons.Reason {
 	if j.Shown() != state.JobResting {
 		return nil
@@ -187,6 +194,6 @@ func canaryNote(s *state.State, j *state.Job) *reasons.Reason {
 	if !ok || !r.IsCanary() || r.Deleted {
 		return nil
 	}
-	return reasons.Plain(fmt.Sprintf("release %d is a canary: the other nodes keep release %d "+
-		"until a person runs choir model promote %s", r.Version, r.Canary.After, r.Model))
+	return reasons.Plain(fmt.Sprintf("release %d is a canary: the other nodes keep release %d until "+
+		"an operator runs choir model promote %s", r.Version, r.Canary.After, r.Model))
 }

@@ -18,21 +18,22 @@ import (
 )
 
 const (
-	// for a leader to confirm, including an election, and for catching up with it
+	// time limit for getting the leader's confirmation, including an election, and for catching up
 	confirmTimeout        = 3 * time.Second
-	confirmAttemptTimeout = time.Second // for one leader to answer
-	// how often a coordinator checks on its own whether it is behind
+	confirmAttemptTimeout = time.Second // time limit for one request to the leader
+	// interval of the background check for whether this coordinator lags behind
 	confirmInterval      = time.Second
-	staleRecheckInterval = 100 * time.Millisecond // pause before the next check while it is behind
+	staleRecheckInterval = 100 * time.Millisecond // check interval while this coordinator lags behind
 )
 
-// errNoLeader means that no leader confirms what this coordinator knows.
+// errNoLeader means that no leader could confirm that this coordinator's state is up to date. Older
+// versions recognise this error by its text.
 var errNoLeader = errors.New("no leader confirms what this coordinator knows")
 
-// freshnessChecker finds out whether this coordinator is up to date, and remembers the latest
-// answer.
+// freshnessChecker checks whether this coordinator's state is up to date, and caches the latest
+// result.
 type freshnessChecker struct {
-	name    string // of this coordinator
+	name    string // this coordinator's name
 	log     *slog.Logger
 	replica *cluster.Replica
 	peers   *cluster.Peers
@@ -40,8 +41,8 @@ type freshnessChecker struct {
 	mu       sync.Mutex // guards the fields below
 	checked  bool
 	staleErr error
-	changed  chan struct{} // closed when doubt comes or goes
-	first    *state.State  // the first state since the start in which this coordinator was up to date
+	changed  chan struct{} // closed after the first check, and when staleErr is set or cleared
+	first    *state.State  // the first up-to-date state since startup
 	firstSet chan struct{} // closed once first is set
 }
 
@@ -52,7 +53,8 @@ func newFreshnessChecker(
 		changed: make(chan struct{}), firstSet: make(chan struct{})}
 }
 
-// require refuses a call if the answer could be out of date. Callers then try the next coordinator.
+// require rejects a call with code Unavailable if this coordinator's state does not meet the
+// required freshness. The client then tries the next coordinator.
 func (u *freshnessChecker) require(ctx context.Context, want freshness) error {
 	var staleErr error
 	switch want {
@@ -76,17 +78,17 @@ func (u *freshnessChecker) require(ctx context.Context, want freshness) error {
 	return nil
 }
 
-// awaitFounding covers the moment between a new federation's first election and its first entry.
-// If that takes longer than a commit may, the call's handler reports it.
+// awaitFounding waits for the genesis entry, which a new federation commits shortly after its first
+// election. If the wait times out, the call's handler reports the error.
 func (u *freshnessChecker) awaitFounding(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	_, _ = u.replica.Wait(ctx, func(s *state.State) bool { return s.Cluster != "" })
 }
 
-// checkReplayed returns why this coordinator may be behind. After a start it waits for the first
-// check: a log that is being replayed lacks members and tokens, and is full of rounds that ended
-// long ago.
+// checkReplayed returns an error if this coordinator may lag behind. After startup it waits for the
+// first check, because a partly replayed log lacks members and tokens, and shows rounds as open
+// that ended long ago.
 func (u *freshnessChecker) checkReplayed(ctx context.Context) error {
 	freshnessChanged, _ := u.status()
 	if !u.hasChecked() {
@@ -99,8 +101,8 @@ func (u *freshnessChecker) checkReplayed(ctx context.Context) error {
 	return u.ready()
 }
 
-// confirm returns nil once this coordinator has applied all that was committed before the call. If
-// it is known to be behind, it returns the reason at once.
+// confirm returns nil once this coordinator has applied every entry that was committed before the
+// call. If the coordinator is already known to lag behind, confirm returns that error immediately.
 func (u *freshnessChecker) confirm(ctx context.Context) error {
 	if _, staleErr := u.status(); staleErr != nil {
 		return staleErr
@@ -110,7 +112,7 @@ func (u *freshnessChecker) confirm(ctx context.Context) error {
 	return u.catchUp(ctx)
 }
 
-// await is confirm, but it waits up to cluster.CommitTimeout for an election.
+// await is like confirm, but waits up to cluster.CommitTimeout for an election.
 func (u *freshnessChecker) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
@@ -123,7 +125,8 @@ func (u *freshnessChecker) await(ctx context.Context) error {
 	}
 }
 
-// catchUp asks the leader how far the log is committed, and waits until that much is applied here.
+// catchUp requests the leader's commit index and waits until this coordinator has applied the log
+// up to that index.
 func (u *freshnessChecker) catchUp(ctx context.Context) error {
 	index, err := u.leaderCommitIndex(ctx)
 	if err != nil {
@@ -133,19 +136,21 @@ func (u *freshnessChecker) catchUp(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	return u.withDiskError(fmt.Errorf("coordinator %s is behind, at entry %d of %d", u.name,
+	return u.withDiskError(fmt.Errorf("coordinator %s lags behind: it has applied %d of %d "+
+		"log entries", u.name,
 		u.replica.State().Index, index))
 }
 
 // withDiskError adds the likely cause to staleErr, if the last write to the log failed.
 func (u *freshnessChecker) withDiskError(staleErr error) error {
 	if why := u.replica.LastWriteError(); why != nil {
-		return fmt.Errorf("%w: its disk takes no more: %w", staleErr, why)
+		return fmt.Errorf("%w: cannot write to disk: %w", staleErr, why)
 	}
 	return staleErr
 }
 
-// leaderCommitIndex asks the leader, through changes of leader, until ctx ends.
+// leaderCommitIndex requests the leader's commit index. It retries across leader changes until ctx
+// is cancelled.
 func (u *freshnessChecker) leaderCommitIndex(ctx context.Context) (index uint64, err error) {
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, 200*time.Millisecond) {
 		if index, err = u.requestCommitIndex(ctx); err == nil {
@@ -165,7 +170,8 @@ func (u *freshnessChecker) requestCommitIndex(ctx context.Context) (uint64, erro
 	}
 	name, address := u.replica.Leader()
 	if name == "" || name == u.name {
-		return 0, errors.New("a majority of the coordinators must be running and reach each other")
+		return 0, errors.New("a majority of the coordinators must be running and able to reach " +
+			"each other")
 	}
 	peer, err := u.peers.Client(name, address)
 	if err != nil {
@@ -175,13 +181,14 @@ func (u *freshnessChecker) requestCommitIndex(ctx context.Context) (uint64, erro
 	defer cancel()
 	reply, err := peer.Committed(ctx, &choirv1.CommittedRequest{})
 	if err != nil {
-		return 0, fmt.Errorf("ask %s: %w", name, err)
+		return 0, fmt.Errorf("contact leader %s: %w", name, err)
 	}
 	return reply.Index, nil
 }
 
-// run checks again and again whether this coordinator is behind. If so, nodes and others
-// that wait here for news are sent elsewhere. It costs one message a second, however many wait.
+// run periodically checks whether this coordinator lags behind. If it does, nodes and other clients
+// that are waiting here for changes are redirected to other coordinators. The check costs one
+// message per second, regardless of the number of waiting clients.
 func (u *freshnessChecker) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		within, cancel := context.WithTimeout(ctx, confirmTimeout)
@@ -191,7 +198,7 @@ func (u *freshnessChecker) run(ctx context.Context) {
 			u.markFresh(u.replica.State())
 		}
 		if err := u.replica.CheckWritable(); staleErr == nil && err != nil {
-			staleErr = fmt.Errorf("the disk of coordinator %s takes no more: %w", u.name, err)
+			staleErr = fmt.Errorf("coordinator %s cannot write to its disk: %w", u.name, err)
 		}
 		if ctx.Err() != nil {
 			return
@@ -201,7 +208,8 @@ func (u *freshnessChecker) run(ctx context.Context) {
 		case staleErr == nil && was != nil:
 			u.log.Info("this coordinator is up to date again")
 		case staleErr != nil && was == nil:
-			u.log.Warn("this coordinator sends nodes and operators to others", "reason", staleErr)
+			u.log.Warn("this coordinator is redirecting nodes and operators to other coordinators",
+				"reason", staleErr)
 		}
 		if staleErr != nil {
 			pause.For(ctx, staleRecheckInterval)
@@ -211,15 +219,15 @@ func (u *freshnessChecker) run(ctx context.Context) {
 	}
 }
 
-// firstFreshState returns the first state since the start in which this coordinator was up to date,
-// or nil. What that state holds is no news.
+// firstFreshState returns the first up-to-date state since startup, or nil if there has been none.
+// Events that this state already contains are history, and should not be reported as new.
 func (u *freshnessChecker) firstFreshState() *state.State {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.first
 }
 
-// markFresh notes a state in which this coordinator is up to date.
+// markFresh records an up-to-date state, if it is the first one since startup.
 func (u *freshnessChecker) markFresh(now *state.State) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -229,7 +237,7 @@ func (u *freshnessChecker) markFresh(now *state.State) {
 	}
 }
 
-// status returns why this coordinator may be behind, or nil. freshnessChanged closes when that
+// status returns an error if this coordinator may lag behind. freshnessChanged is closed when that
 // changes.
 func (u *freshnessChecker) status() (freshnessChanged <-chan struct{}, staleErr error) {
 	u.mu.Lock()
@@ -237,20 +245,21 @@ func (u *freshnessChecker) status() (freshnessChanged <-chan struct{}, staleErr 
 	return u.changed, u.staleErr
 }
 
-// hasChecked reports whether this coordinator has checked since its start. Until then its log may
-// still be replayed.
+// hasChecked reports whether the first check since startup has finished. Until then, the log may
+// still be replaying.
 func (u *freshnessChecker) hasChecked() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.checked
 }
 
-// ready is look for callers that must wait for the first check.
+// ready returns the result of the latest check, or an error if the first check has not finished
+// yet.
 func (u *freshnessChecker) ready() error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if !u.checked {
-		return errors.New("it is not known yet whether this coordinator is up to date")
+		return errors.New("this coordinator has not yet checked whether it is up to date")
 	}
 	return u.staleErr
 }

@@ -14,31 +14,34 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Raft keeps a leader as long as it can call the others. But they must call it, too, to confirm
-// reads and to commit batches. So a leader hands over if no calls of a majority arrive, and that
-// majority says that it tries in vain. Calls still arrive at a leader that is merely slow, and the
-// followers behind one broken line are no majority.
+// Raft keeps a leader for as long as the leader can reach its followers. However, followers must
+// also be able to call the leader, to confirm reads and to commit batches. A leader therefore
+// transfers leadership if it receives no calls from a majority and that majority reports that its
+// calls fail. This rule does not affect a leader that is merely slow, because calls still arrive. A
+// single broken connection does not trigger it either, because the affected followers are not a
+// majority.
 const (
-	// A follower is silent after so many checks without its call. Counting checks instead of time
-	// keeps a leader whose process was paused from blaming its line. A follower that reconnects
-	// pauses for up to 4.4 s between two handshakes.
+	// A follower counts as silent after this number of checks without a call from it. Counting
+	// checks instead of time prevents a leader whose process was paused from assuming a network
+	// failure. A reconnecting follower waits up to 4.4 s between two handshakes.
 	maxMissedChecks  = 5
-	handoverCooldown = time.Minute // least time between two such handovers by one coordinator
+	handoverCooldown = time.Minute // minimum time between two handovers by one coordinator
 )
 
-// handover gives up the lead of a coordinator that the others cannot call.
+// handover transfers leadership away from a coordinator that the other coordinators cannot call.
 type handover struct {
-	name, address string // of this coordinator
+	name, address string // this coordinator's name and address
 	log           *slog.Logger
 	replica       *cluster.Replica
 	peers         *cluster.Peers
 	calls         followerCalls
 }
 
-// followerCalls notes which followers reach this leader. Each calls at least every few seconds.
+// followerCalls tracks which followers can reach this leader. Each follower calls at least every
+// few seconds.
 type followerCalls struct {
 	mu     sync.Mutex     // guards missed
-	missed map[string]int // by follower: checks since its last call
+	missed map[string]int // number of checks since each follower's last call
 }
 
 func (f *followerCalls) arrived(name string) {
@@ -47,7 +50,8 @@ func (f *followerCalls) arrived(name string) {
 	delete(f.missed, name)
 }
 
-// check counts one check and returns the silent followers. It forgets all other coordinators.
+// check records one check and returns the silent followers. It drops the counters of coordinators
+// that are not in followers.
 func (f *followerCalls) check(followers []state.Coordinator) (silent []state.Coordinator) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -61,7 +65,7 @@ func (f *followerCalls) check(followers []state.Coordinator) (silent []state.Coo
 	return silent
 }
 
-// run gives up the lead whenever a majority cannot call this coordinator.
+// run transfers leadership whenever a majority cannot call this coordinator.
 func (h *handover) run(ctx context.Context) {
 	for tries := 0; ctx.Err() == nil; pause.For(ctx, confirmInterval) {
 		cutOff := h.cutOffMajority(ctx)
@@ -70,10 +74,10 @@ func (h *handover) run(ctx context.Context) {
 		}
 		next := cutOff[tries%len(cutOff)]
 		tries++
-		h.log.Warn("the others cannot call this leader, so it hands over; "+
-			"check its firewall and load balancer", "address", h.address, "to", next.Name)
+		h.log.Warn("transferring leadership because the other coordinators cannot connect to this "+
+			"leader; check its firewall and load balancer", "address", h.address, "to", next.Name)
 		if err := h.replica.TransferLeadership(ctx, next); err != nil {
-			h.log.Warn("leadership was not handed over", "to", next.Name, "error", err)
+			h.log.Warn("cannot transfer leadership", "to", next.Name, "error", err)
 			continue
 		}
 		h.calls.check(nil)
@@ -81,8 +85,8 @@ func (h *handover) run(ctx context.Context) {
 	}
 }
 
-// cutOffMajority returns the followers that cannot call this leader, if they are enough to elect
-// another without it.
+// cutOffMajority returns the followers that cannot call this leader, if there are enough of them to
+// elect a new leader on their own. Otherwise it returns nil.
 func (h *handover) cutOffMajority(ctx context.Context) (cutOff []state.Coordinator) {
 	followers := h.followers()
 	majority := (len(followers)+1)/2 + 1
@@ -102,7 +106,7 @@ func (h *handover) cutOffMajority(ctx context.Context) (cutOff []state.Coordinat
 	return cutOff
 }
 
-// followers returns the other voters while this coordinator leads.
+// followers returns the other voters if this coordinator is the leader, and nil otherwise.
 func (h *handover) followers() (out []state.Coordinator) {
 	if leader, _ := h.replica.Leader(); leader != h.name {
 		return nil

@@ -25,7 +25,7 @@ func openHealth(address string) (net.Listener, error) {
 	return l, nil
 }
 
-// serveHealth answers on the listener until ctx ends.
+// serveHealth serves /healthz, /readyz and /metrics on l until ctx is cancelled.
 func (c *Coordinator) serveHealth(ctx context.Context, l net.Listener) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz",
@@ -43,11 +43,11 @@ func (c *Coordinator) serveHealth(ctx context.Context, l net.Listener) {
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		c.deps.Log.Error("health and metrics are not served any more", "error", err)
+		c.deps.Log.Error("the health and metrics server has stopped", "error", err)
 	}
 }
 
-// ready returns why this coordinator cannot do its part now, or nil.
+// ready returns nil if this coordinator is ready to serve, and otherwise the reason why it is not.
 func (c *Coordinator) ready() error {
 	s := c.replica.State()
 	leader, _ := c.replica.Leader()
@@ -55,32 +55,33 @@ func (c *Coordinator) ready() error {
 	switch _, voter := s.Coordinator(c.cfg.Name); {
 	case leader == "":
 		return c.freshness.withDiskError(errors.New(
-			"no leader is known: a majority of the coordinators must be running and reach each other"))
+			"no leader is known: a majority of the coordinators must be running and able to reach " +
+				"each other"))
 	case s.Cluster == "":
-		return errors.New("the log has not arrived yet")
+		return errors.New("this coordinator has not received the Raft log yet")
 	case !voter:
 		return errors.New("this coordinator is not a voter")
 	case !c.replica.HasVote(c.cfg.Name):
-		return errors.New("this coordinator has no vote yet: it gets one when it has caught up")
+		return errors.New("this coordinator cannot vote until it has caught up with the Raft log")
 	case staleErr != nil:
 		return staleErr
 	case c.deps.Now().After(c.certificates.Load().expires):
-		return fmt.Errorf("the certificate ended at %s",
+		return fmt.Errorf("this coordinator's certificate expired at %s",
 			c.certificates.Load().expires.UTC().Format(time.DateTime))
 	}
 	if err := c.blobs.CheckWritable(); err != nil {
-		return fmt.Errorf("the disk of coordinator %s takes no models: %w", c.cfg.Name, err)
+		return fmt.Errorf("coordinator %s cannot write models to its disk: %w", c.cfg.Name, err)
 	}
 	return c.blobKeeper.checkComplete()
 }
 
-// healthProblem says why this coordinator is not ready, or else what was wrong with its disk. It is
-// empty if all is well.
+// healthProblem returns why this coordinator is not ready. If it is ready, healthProblem returns a
+// summary of past disk damage, or nil if there was none.
 func (c *Coordinator) healthProblem() *reasons.Reason {
-	// The disk comes first: coordinators whose disks are full cannot elect a leader either.
+	// Check the disk first, because full disks also prevent coordinators from electing a leader.
 	if err := cmp.Or(c.replica.LastWriteError(), c.blobs.CheckWritable()); err != nil {
 		return reasons.New(reasons.NotReady,
-			fmt.Sprintf("its disk takes no more: %v; make room in %s", err, c.cfg.Dir))
+			fmt.Sprintf("cannot write to disk: %v; free up space in %s", err, c.cfg.Dir))
 	}
 	switch err := c.ready(); {
 	case errors.Is(err, errNoLeader):
@@ -91,7 +92,8 @@ func (c *Coordinator) healthProblem() *reasons.Reason {
 	return reasons.Plain(c.damageSummary())
 }
 
-// damageSummary says what was wrong with this coordinator's disk, or nothing.
+// damageSummary describes the damage found on this coordinator's disk. It returns "" if there was
+// none.
 func (c *Coordinator) damageSummary() string {
 	blobs, log := c.blobDamage.summary(), c.logDamage.summary()
 	if blobs != "" && log != "" {
@@ -100,8 +102,8 @@ func (c *Coordinator) damageSummary() string {
 	return blobs + log
 }
 
-// loopbackOnly answers callers that use a loopback name. A web page elsewhere cannot make a browser
-// read it.
+// loopbackOnly rejects requests whose Host header is not a loopback name. This prevents a remote
+// web page from reading the endpoints through a browser (DNS rebinding).
 func loopbackOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, _, err := net.SplitHostPort(r.Host)
@@ -109,7 +111,7 @@ func loopbackOnly(next http.Handler) http.Handler {
 			host = r.Host
 		}
 		if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-			http.Error(w, "only loopback names are answered", http.StatusForbidden)
+			http.Error(w, "the Host header must be localhost or a loopback address", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -28,36 +28,36 @@ import (
 const CertificateLife = 5 * 365 * 24 * time.Hour
 
 // ErrNoIdentity is returned for a directory that neither Found nor Join has prepared.
-var ErrNoIdentity = errors.New("no coordinator's identity")
+var ErrNoIdentity = errors.New("the directory has no coordinator identity")
 
 const (
-	identityFile = "identity" // who this coordinator is, once it is certified
-	joiningFile  = "joining"  // the keys of a coordinator that waits for approval
-	removedFile  = "removed"  // takes the place of the identity after a removal
+	identityFile = "identity" // this coordinator's keys and certificates
+	joiningFile  = "joining"  // the keys of a coordinator that is waiting for approval
+	removedFile  = "removed"  // marker that replaces the identity file after a removal
 	joinRetry    = 2 * time.Second
 )
 
-// identity is what makes a directory a coordinator's. It is one file of mode 0600, sealed under the
-// directory's data key.
+// identity holds a coordinator's name, keys and certificates. It is stored in one file with mode
+// 0600, encrypted with the directory's data key.
 type identity struct {
 	Cluster    string
 	Name       string
 	Address    string
-	Root       []byte // certificate, DER
-	Key        []byte // seed of the identity's key
+	Root       []byte // DER-encoded root certificate
+	Key        []byte // Ed25519 seed of the identity key
 	Chain      [][]byte
-	IssuerKey  []byte // seed
+	IssuerKey  []byte // Ed25519 seed of the issuing key
 	IssuerCert []byte
-	Voters     []cluster.Voter // when it was founded or joined
-	// this coordinator started raft's log; one that joined gets it from the others
+	Voters     []cluster.Voter // the voters at the time of bootstrap or joining
+	// true if this coordinator bootstrapped the Raft log, false if it joined an existing cluster
 	Founder bool
 
-	// version of the voter list that brought the certificates, if they were replaced
+	// roster version that introduced the certificates; 0 if they were never replaced
 	Since    uint64   `json:",omitempty"`
-	Officers [][]byte `json:",omitempty"` // SHA-256 of the officers' keys that a founder pins
+	Officers [][]byte `json:",omitempty"` // SHA-256 digests of the initial officers' keys
 }
 
-// Furnished reports whether Found or Join has made the directory a coordinator's.
+// Furnished reports whether dir has been initialised as a coordinator's directory by Found or Join.
 func Furnished(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, identityFile))
 	return err == nil || wasRemoved(dir)
@@ -68,9 +68,9 @@ func wasRemoved(dir string) bool {
 	return err == nil
 }
 
-// destroyKeys overwrites the signing, issuing and epoch keys of a removed coordinator. Nodes that
-// are off still trust them. It marks the directory first, so that the next start completes the work
-// after a crash.
+// destroyKeys overwrites the signing, issuing and epoch keys of a removed coordinator, because
+// offline nodes still trust those keys. It writes the removal marker first, so that the next start
+// finishes the work after a crash.
 func destroyKeys(dir string) error {
 	marked := seal.WriteFile(filepath.Join(dir, removedFile), []byte(ErrRemoved.Error()+"\n"))
 	epochs, err := fs.Glob(os.DirFS(dir), "keys/epoch*.key")
@@ -81,23 +81,25 @@ func destroyKeys(dir string) error {
 }
 
 func noIdentityError(dir string) error {
-	return fmt.Errorf("%s: %w; found a federation with --bootstrap, or join one with --join TOKEN",
+	return fmt.Errorf("%s: %w; create a federation with --bootstrap, or join one with --join TOKEN",
 		dir, ErrNoIdentity)
 }
 
-// Found makes cfg.Dir the directory of a federation's first coordinator: keys, certificates, and
-// itself as the only founding voter. cfg needs Name, Cluster, Dir and Address; deps needs Now and
-// Rand. It refuses a directory that already belongs to a coordinator.
+// Found creates a new federation by initialising cfg.Dir for its first coordinator. It generates
+// keys and certificates, and records this coordinator as the only initial voter. cfg must set Name,
+// Cluster, Dir and Address; deps must set Now and Rand. Found returns an error if the directory
+// already belongs to a coordinator.
 func Found(cfg Config, deps Deps, root *seal.Root) error {
 	if err := cfg.checkSelf(); err != nil {
 		return err
 	}
 	if cluster := root.Certificate().Subject.CommonName; cluster != cfg.Cluster {
-		return fmt.Errorf("found federation %s: the root key is of federation %s", cfg.Cluster, cluster)
+		return fmt.Errorf("create federation %s: the root key belongs to federation %s",
+			cfg.Cluster, cluster)
 	}
 	box, unlock, err := openUnusedDir(cfg, deps)
 	if err != nil {
-		return fmt.Errorf("found federation %s: %w", cfg.Cluster, err)
+		return fmt.Errorf("create federation %s: %w", cfg.Cluster, err)
 	}
 	defer unlock()
 	k, err := newJoinKeys(deps)
@@ -124,8 +126,8 @@ func dialDirect(ctx context.Context, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
-// openUnusedDir opens and locks a directory that must not belong to a coordinator yet. It leaves an
-// empty raft log there, so that a log that is missing later was lost.
+// openUnusedDir opens and locks a directory that must not belong to a coordinator yet. It creates
+// an empty Raft log there, so that a missing log file can later be recognised as data loss.
 func openUnusedDir(cfg Config, deps Deps) (box *seal.Box, unlock func(), err error) {
 	if err := osfile.MkdirAll(cfg.Dir); err != nil {
 		return nil, nil, err
@@ -140,8 +142,8 @@ func openUnusedDir(cfg Config, deps Deps) (box *seal.Box, unlock func(), err err
 		}
 	}()
 	if Furnished(cfg.Dir) {
-		return nil, nil, fmt.Errorf("%s is a coordinator's directory already; "+
-			"start it without --bootstrap and --join, or take an empty directory", cfg.Dir)
+		return nil, nil, fmt.Errorf("%s already belongs to a coordinator; start it without --bootstrap "+
+			"and --join, or use an empty directory", cfg.Dir)
 	}
 	if box, err = deps.dataKey(cfg.Dir); err != nil {
 		return nil, nil, err
@@ -170,13 +172,15 @@ func readSealed(path, place string, box *seal.Box, v any) (ok bool, err error) {
 		err = json.Unmarshal(plain, v)
 	}
 	if err != nil {
-		return false, fmt.Errorf("read %s: it is damaged or sealed under another data key; %s: %w", path,
+		return false, fmt.Errorf("read %s: the file is damaged or was encrypted with a different data "+
+			"key; %s: %w", path,
 			cluster.DamageHint, err)
 	}
 	return true, nil
 }
 
-// check returns an error unless keys and certificates belong together and are valid now.
+// check verifies that the keys match the certificates and that the certificates are valid at the
+// given time. It returns the root certificate.
 func (id *identity) check(now time.Time) (*x509.Certificate, error) {
 	root, err := x509.ParseCertificate(id.Root)
 	if err != nil {
@@ -187,14 +191,14 @@ func (id *identity) check(now time.Time) (*x509.Certificate, error) {
 	}
 	who, err := seal.VerifyChain(id.Chain, root, now)
 	if err != nil {
-		return nil, fmt.Errorf("certificate of %s: %w (this machine's clock says %s)", id.Name, err,
+		return nil, fmt.Errorf("certificate of %s: %w (the time on this machine is %s)", id.Name, err,
 			now.UTC().Format(time.DateTime))
 	}
 	keys := joinKeys{id.Key, id.IssuerKey}
 	if who.Role != seal.RoleCoordinator || who.Name != id.Name || who.Cluster != id.Cluster ||
 		!who.Key.Equal(keys.public()) {
-		return nil, fmt.Errorf("certificate is of %s %s of federation %s, want coordinator %s of %s, "+
-			"with its own key",
+		return nil, fmt.Errorf("the certificate belongs to %s %s of federation %s; expected "+
+			"coordinator %s of %s, with a matching key",
 			who.Role, who.Name, who.Cluster, id.Name, id.Cluster)
 	}
 	issuer := &seal.Issuer{Certificate: id.IssuerCert, Key: ed25519.NewKeyFromSeed(id.IssuerKey)}
@@ -208,8 +212,8 @@ func (id *identity) check(now time.Time) (*x509.Certificate, error) {
 	return root, nil
 }
 
-// openIdentity fills in configuration and dependencies from the directory if the caller gives no
-// identity.
+// openIdentity reads the identity from the directory and fills in the corresponding fields of cfg
+// and deps. It is used when the caller supplies no credential.
 func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (*identity, error) {
 	if wasRemoved(cfg.Dir) {
 		return nil, errors.Join(ErrRemoved, destroyKeys(cfg.Dir))
@@ -224,11 +228,11 @@ func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (*identity, error) {
 	}
 	switch {
 	case cfg.Name != id.Name:
-		return nil, fmt.Errorf("%s belongs to coordinator %s, the configuration says %s; "+
-			"set the name or the directory right", cfg.Dir, id.Name, cfg.Name)
+		return nil, fmt.Errorf("%s belongs to coordinator %s, but the configuration specifies %s; "+
+			"correct the name or the directory", cfg.Dir, id.Name, cfg.Name)
 	case cfg.Cluster != "" && cfg.Cluster != id.Cluster:
-		return nil, fmt.Errorf("%s belongs to federation %s, the configuration says %s; "+
-			"set the cluster or the directory right", cfg.Dir, id.Cluster, cfg.Cluster)
+		return nil, fmt.Errorf("%s belongs to federation %s, but the configuration specifies %s; "+
+			"correct the cluster setting or the directory", cfg.Dir, id.Cluster, cfg.Cluster)
 	case cfg.Address != id.Address && !cfg.MayMove:
 		return nil, addressMismatchError(*cfg, id.Address)
 	}
@@ -238,8 +242,8 @@ func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (*identity, error) {
 	}
 	path := filepath.Join(cfg.Dir, cluster.LogFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("raft log %s is missing, and with it the votes that this replica "+
-			"gave: it must not vote again: %s", path, cluster.RejoinHint)
+		return nil, fmt.Errorf("the Raft log %s is missing, including the record of this coordinator's "+
+			"votes, so the coordinator must not vote again: %s", path, cluster.RejoinHint)
 	}
 	cfg.Cluster, cfg.Voters, cfg.Officers = id.Cluster, id.Voters, id.Officers
 	deps.Root = root
@@ -248,7 +252,7 @@ func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (*identity, error) {
 	return id, nil
 }
 
-// checkSelf refuses a configuration with which a coordinator can neither found nor join.
+// checkSelf validates the settings that Found and Join require: Name, Dir and the addresses.
 func (c Config) checkSelf() error {
 	if err := state.CheckName("coordinator", c.Name); err != nil {
 		return configFieldError(setting.In("Name", err))

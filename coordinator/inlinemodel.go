@@ -11,11 +11,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// inlineModelTimeout is how long a task may wait for its enclosure, which a peer may have to send.
+// inlineModelTimeout is how long a task may be delayed to load its inline model, which may have to
+// be fetched from a peer.
 const inlineModelTimeout = 250 * time.Millisecond
 
-// inlineModel returns a task's model, or its differences from one that the node has, if the poll
-// has room for that. It saves the node a call. Without it the node calls GetBlob.
+// inlineModel returns a task's model for inclusion in a poll response, or its differences from a
+// model that the node already has. This saves the node a GetBlob call. It returns nil if the node
+// does not need the data, or if the data is too large or unavailable.
 func (c nodesService) inlineModel(
 	ctx context.Context, s *state.State, t *choirv1.Task, req *choirv1.PollRequest,
 ) *choirv1.Enclosure {
@@ -42,8 +44,8 @@ func (c nodesService) inlineModel(
 	return e
 }
 
-// blobsToReach returns the blobs that bring a node to a task's model: the differences from one of
-// the models that it holds, or else the model. Their size is 0 if it is unknown.
+// blobsToReach returns the blobs that a node needs to obtain a task's model: the differences from a
+// model that the node already has, or else the whole model. The size is 0 if it is unknown.
 func (c nodesService) blobsToReach(
 	s *state.State, t *choirv1.Task, held [][]byte,
 ) (base []byte, parts []state.Digest, size uint64) {

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// GetJob tells where a job stands.
+// GetJob returns the status of a job.
 func (c operatorsService) GetJob(
 	ctx context.Context, req *choirv1.GetJobRequest,
 ) (*choirv1.JobStatus, error) {
@@ -33,7 +33,7 @@ func (c operatorsService) GetJob(
 	}
 	out := c.statuses(ctx, s, j)[0]
 	addRounds(out, j, requestedAttempts(req, j), c.deps.Now())
-	if req.Before == 0 { // later pages need none
+	if req.Before == 0 { // only the first page includes these details
 		c.addSchemaFit(ctx, s, j, out)
 		c.addUpdate(ctx, s, j, out)
 		out.TrainerFailures = c.trainerFailures(ctx, s, j)
@@ -44,8 +44,8 @@ func (c operatorsService) GetJob(
 	return out, nil
 }
 
-// WatchJob sends the status whenever it, or what the job waits for, changes, until the job has
-// ended.
+// WatchJob streams a job's status until the job ends. It sends a new status whenever the job or its
+// reason for waiting changes.
 func (c operatorsService) WatchJob(
 	req *choirv1.GetJobRequest, stream choirv1.Operators_WatchJobServer,
 ) error {
@@ -100,11 +100,12 @@ func (c operatorsService) WatchJob(
 	}
 }
 
-// largeCohort is the size of a cohort from which a watcher does not hear of each batch. Each status
-// asks all coordinators about all nodes.
+// largeCohort is the cohort size from which watchers are no longer notified of every batch. Each
+// status is expensive, because it queries all coordinators about all nodes.
 const largeCohort = 100
 
-// onlyCountsChanged reports whether a large round that was open is open still.
+// onlyCountsChanged reports whether the same attempt with a large cohort is still open, so that
+// only its update counts can have changed.
 func onlyCountsChanged(was, now *state.Job) bool {
 	r := now.Active()
 	return was != nil && was.Attempts() == now.Attempts() && !now.Ended() && r != nil &&
@@ -114,7 +115,7 @@ func onlyCountsChanged(was, now *state.Job) bool {
 // attemptRange is the half-open range [from, to) of a job's attempts.
 type attemptRange struct{ from, to int }
 
-// requestedAttempts returns the attempts that a request asks for.
+// requestedAttempts returns the range of attempts that req selects.
 func requestedAttempts(req *choirv1.GetJobRequest, j *state.Job) attemptRange {
 	to := len(j.Rounds)
 	if req.Before > 0 {
@@ -126,23 +127,26 @@ func requestedAttempts(req *choirv1.GetJobRequest, j *state.Job) attemptRange {
 	return attemptRange{max(0, to-int(req.Last)), to}
 }
 
-// maxResentAttempts is how many attempts a status may repeat. They take about 1 MB.
+// maxResentAttempts is the maximum number of attempts that one status may resend. That many
+// attempts take about 1 MB.
 const maxResentAttempts = 8192
 
-// unsentAttempts returns the attempts that a watcher lacks. Positions count from the oldest attempt
-// that the job still has, so the watcher gets all again after the job has dropped some.
+// unsentAttempts returns the attempts that a watcher has not received in their final form.
+// Positions are relative to the oldest attempt that the job retains, so all attempts are resent
+// after the job has dropped old ones.
 func unsentAttempts(sent, j *state.Job) (attemptRange, error) {
 	switch {
 	case sent.Dropped == j.Dropped:
 		return attemptRange{settledAttempts(sent.Rounds), len(j.Rounds)}, nil
 	case len(j.Rounds) > maxResentAttempts:
 		return attemptRange{}, status.Error(codes.Unavailable,
-			"the job has dropped old rounds; watch it again")
+			"old rounds were dropped from the job's history; start watching the job again")
 	}
 	return attemptRange{0, len(j.Rounds)}, nil
 }
 
-// settledAttempts is how many attempts were over when they were sent. They do not change any more.
+// settledAttempts returns the number of attempts that had already ended when they were sent. Those
+// attempts never change again.
 func settledAttempts(sent []*state.Round) int {
 	if i := slices.IndexFunc(sent, func(r *state.Round) bool { return !r.Over() }); i >= 0 {
 		return i
@@ -150,7 +154,7 @@ func settledAttempts(sent []*state.Round) int {
 	return len(sent)
 }
 
-// jobStatus describes a job without its rounds.
+// jobStatus returns a job's status without its rounds.
 func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	out := &choirv1.JobStatus{Name: j.Name, State: j.Shown(), Round: j.Trained, EarlyRound: j.Early,
 		BestRound: j.Best.Round}
@@ -174,7 +178,7 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	return out
 }
 
-// addRounds describes some of a job's attempts at rounds.
+// addRounds adds the status of the given range of a job's attempts to out.
 func addRounds(out *choirv1.JobStatus, j *state.Job, part attemptRange, now time.Time) {
 	kept := map[*state.Round]bool{}
 	for _, r := range j.Kept() {
@@ -205,14 +209,15 @@ func addRounds(out *choirv1.JobStatus, j *state.Job, part attemptRange, now time
 	}
 }
 
-// evaluationStatus has the figures instead of the sums that they follow from.
+// evaluationStatus converts an evaluation to its RPC form, which includes the metrics computed from
+// the raw sums.
 func evaluationStatus(labelTask task.Task, e state.Evaluation) *choirv1.EvaluationSum {
 	var own []*choirv1.Figure
 	for _, name := range slices.Sorted(maps.Keys(e.Reported)) {
 		own = append(own, &choirv1.Figure{Key: name, Millionths: e.Reported[name]})
 	}
 	if e.Examples == 0 {
-		return &choirv1.EvaluationSum{Reported: own} // an AUC of no examples would mislead
+		return &choirv1.EvaluationSum{Reported: own} // an AUC over zero examples would be misleading
 	}
 	out := &choirv1.EvaluationSum{
 		Nodes: uint64(e.Nodes), Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
@@ -239,8 +244,8 @@ func evaluationStatus(labelTask task.Task, e state.Evaluation) *choirv1.Evaluati
 	return out
 }
 
-// statuses describes jobs, with what each waits for and which nodes it leaves out. If there are
-// several jobs, only running ones have these two.
+// statuses returns the status of each job, including what the job is waiting for and which nodes it
+// excludes. If several jobs are given, these two details are filled in only for running jobs.
 func (c *Coordinator) statuses(
 	ctx context.Context, s *state.State, jobs ...*state.Job,
 ) (out []*choirv1.JobStatus) {
@@ -276,8 +281,8 @@ func (c *Coordinator) statuses(
 	return out
 }
 
-// excludingJobs returns for each node the running jobs, by name, that do not invite it although it
-// is there.
+// excludingJobs returns, for each node, the running jobs that exclude the node although it is
+// online. The jobs are sorted by name.
 func (c operatorsService) excludingJobs(ctx context.Context,
 	s *state.State) map[string][]*choirv1.JobDecline {
 	out := map[string][]*choirv1.JobDecline{}

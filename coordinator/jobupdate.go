@@ -13,31 +13,34 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// update commits an update of a recurring job, unless it would change nothing.
+// update commits new settings for a recurring job. It commits nothing if the job already has these
+// settings.
 func (c *Coordinator) update(
 	ctx context.Context, req *choirv1.SubmitJobRequest,
 ) (*choirv1.SubmitJobReply, error) {
 	const doing = "update job"
 	if req.Spec != nil {
-		return nil, status.Error(codes.InvalidArgument, doing+": want spec or update, not both")
+		return nil, status.Error(codes.InvalidArgument, doing+
+			": the request must set either spec or update, not both")
 	}
 	req.Spec = req.Update
 	name, s := req.Spec.Name, c.replica.State()
 	j := s.Jobs[name]
 	switch {
 	case !protocol.JobUpdates.In(s.Speaks()):
-		return nil, status.Errorf(codes.FailedPrecondition, "%s: it needs protocol %d, and the "+
-			"coordinators have agreed on %d; upgrade all of them", doing,
+		return nil, status.Errorf(codes.FailedPrecondition, "%s: this requires protocol %d, but the "+
+			"coordinators use protocol %d; upgrade all coordinators", doing,
 			protocol.JobUpdates.Version(), s.Speaks())
 	case j == nil:
 		return nil, status.Errorf(codes.NotFound, "job %q does not exist", name)
 	case j.MustSpec().EveryMs == 0:
-		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: it does not recur; submit a job "+
-			"of another name, with model: %s", doing, name, j.MustSpec().Model)
+		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: only recurring jobs can be "+
+			"updated; submit a job with a different name and model: %s", doing, name, j.MustSpec().Model)
 	case !protocol.SwitchToMasking.In(s.Speaks()) && !j.Declared().Guarded() &&
 		jobspec.Declare(req.Spec).NeedsSets():
-		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: a switch to masks needs protocol "+
-			"%d, and the coordinators have agreed on %d; upgrade all of them", doing, name,
+		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: switching to secure aggregation "+
+			"requires protocol %d, but the coordinators use protocol %d; upgrade all coordinators",
+			doing, name,
 			protocol.SwitchToMasking.Version(), s.Speaks())
 	}
 	if _, err := c.checkJob(ctx, doing, req, func() error { return nil }); err != nil {
@@ -66,18 +69,18 @@ func (c *Coordinator) update(
 	}
 	update, err := c.describeCommitted(ctx, j, cmd)
 	if err != nil {
-		return nil, rpcError("the job is updated, but describe its update", err)
+		return nil, rpcError("the job was updated, but the changes cannot be listed", err)
 	}
 	update.Repeated = repeated
 	reply := &choirv1.SubmitJobReply{Name: name, Update: update}
-	if !jobspec.Declare(cmd.Spec).Guarded() { // it may invite further nodes
+	if !jobspec.Declare(cmd.Spec).Guarded() { // the updated job may invite additional nodes
 		reply.Warnings = rounds.PlainJobWarnings(s, j)
 	}
 	return reply, nil
 }
 
-// inheritDefaults gives an update what coordinators have chosen for its job, so that the job's own
-// file changes nothing.
+// inheritDefaults copies the values that the coordinators chose for a job into an update of that
+// job, so that resubmitting the original job file changes nothing.
 func inheritDefaults(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
 	spec := req.Spec
 	if req.FitDuration && (present.LongestMs > 0 || present.DurationMs != spec.DurationMs) {
@@ -87,13 +90,14 @@ func inheritDefaults(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
 		spec.Protocol = max(spec.Protocol, protocol.LargeJobs.Version())
 	}
 	if len(present.StartStatistics) > 0 && protocol.ImputationValues.In(present.Protocol) &&
-		!protocol.ImputationValues.In(state.SpecNeeds(present)) { // its statistics need that
+		// required by the job's stored statistics
+		!protocol.ImputationValues.In(state.SpecNeeds(present)) {
 		spec.Protocol = max(spec.Protocol, present.Protocol)
 	}
 }
 
-// describeCommitted describes an update of a job, which is given as it was before. The update may
-// have taken effect already.
+// describeCommitted describes a committed job update, which may already have taken effect. before
+// is the job as it was before the update.
 func (c *Coordinator) describeCommitted(
 	ctx context.Context, before *state.Job, cmd *choirv1.SubmitJob,
 ) (*choirv1.JobUpdate, error) {
@@ -127,6 +131,6 @@ func (c *Coordinator) addUpdate(
 	}
 	var err error
 	if out.Update, err = c.rounds.DescribeUpdate(ctx, s, j); err != nil {
-		out.Notes = append(out.Notes, "it has a pending update: "+err.Error())
+		out.Notes = append(out.Notes, "the job has a pending update: "+err.Error())
 	}
 }

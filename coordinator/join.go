@@ -23,20 +23,20 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Join asks a federation to admit this coordinator by a token of role coordinator, and waits until
-// an operator approves. The keys are kept, so the same call can be repeated after an interruption.
-// It returns at once if the directory already belongs to a coordinator. cfg needs Name, Dir and
-// Address; deps needs Log, Dial, Now and Rand.
+// Join requests admission to an existing federation with a token for the coordinator role, and
+// waits until an operator approves. It stores the generated keys, so the call can be repeated after
+// an interruption. It returns immediately if the directory already belongs to a coordinator. cfg
+// must set Name, Dir and Address; deps must set Log, Dial, Now and Rand.
 func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 	if err := cfg.checkSelf(); err != nil {
 		return err
 	}
 	if Furnished(cfg.Dir) {
-		return nil // Open checks it
+		return nil // New validates the existing identity
 	}
 	if token.Role != seal.RoleCoordinator {
-		return usererr.WithKind(fmt.Errorf("join: the token is for a %s; an operator makes one for a "+
-			"coordinator with: choir token create --role coordinator", token.Role), seal.ErrUnfitToken)
+		return usererr.WithKind(fmt.Errorf("join: the token is for a %s, not a coordinator; ask an "+
+			"operator to run choir token create --role coordinator", token.Role), seal.ErrUnfitToken)
 	}
 	box, unlock, err := openUnusedDir(cfg, deps)
 	if err != nil {
@@ -60,7 +60,8 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 		id.Voters = append(id.Voters, cluster.Voter{Name: v.Name, Address: v.Address, Chain: v.Chain})
 	}
 	if cfg.Cluster != "" && cfg.Cluster != id.Cluster {
-		return usererr.WithKind(fmt.Errorf("join: the token leads to federation %s, the configuration says %s",
+		return usererr.WithKind(fmt.Errorf("join: the token is for federation %s, but the "+
+			"configuration specifies %s",
 			id.Cluster, cfg.Cluster), seal.ErrUnfitToken)
 	}
 	if _, err := id.check(deps.Now()); err != nil {
@@ -72,7 +73,8 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 	return os.Remove(filepath.Join(cfg.Dir, joiningFile))
 }
 
-// awaitApproval sends the request to one address after the other until it is approved or refused.
+// awaitApproval sends the join request to the token's addresses in turn until the request is
+// approved or rejected.
 func awaitApproval(
 	ctx context.Context, cfg Config, deps Deps, token *seal.Token, keys *joinKeys,
 ) (*choirv1.JoinReply, error) {
@@ -90,7 +92,7 @@ func awaitApproval(
 			return reply, nil
 		case err == nil && lastReported != "posted":
 			lastReported = "posted"
-			deps.Log.Info("request to join is sent; it waits for approval",
+			deps.Log.Info("sent the join request; waiting for an operator's approval",
 				"fingerprint", fmt.Sprintf("%x", sha256.Sum256(req.PublicKey)), "cure",
 				"choir cluster approve "+cfg.Name)
 		case code == codes.PermissionDenied || code == codes.InvalidArgument ||
@@ -98,17 +100,18 @@ func awaitApproval(
 			return nil, fmt.Errorf("join: %w", rpc.RemoteError(err))
 		case err != nil && ctx.Err() == nil && lastReported != err.Error():
 			lastReported = err.Error()
-			deps.Log.Warn("request to join is not sent; trying again", "address", address, "error", err)
+			deps.Log.Warn("cannot send the join request; retrying", "address", address, "error", err)
 		}
 		pause.For(ctx, joinRetry)
 		if ctx.Err() != nil {
-			return nil, fmt.Errorf("join: not approved yet; the same command asks again: %w", ctx.Err())
+			return nil, fmt.Errorf("join: the request has not been approved yet; run the same command to "+
+				"try again: %w", ctx.Err())
 		}
 	}
 }
 
-// postJoin asks one coordinator. It takes a reply only if the token's root leads to the root that
-// the reply names.
+// postJoin sends the join request to one coordinator. It accepts an approval only if the root
+// certificate in the reply is the token's root or its verified successor.
 func postJoin(
 	ctx context.Context, deps Deps, token *seal.Token, address string, req *choirv1.JoinRequest,
 ) (*choirv1.JoinReply, error) {
@@ -127,13 +130,14 @@ func postJoin(
 	defer cancel()
 	reply, err := choirv1.NewEnrolmentClient(conn).Join(ctx, req)
 	if err == nil && reply.Approved && !bytes.Equal(reply.Root, present.Load().Raw) {
-		return nil, fmt.Errorf("the answer names another root than the coordinator's certificates: %w",
+		return nil, fmt.Errorf("the root certificate in the response does not match the coordinator's "+
+			"certificates: %w",
 			seal.ErrForeign)
 	}
 	return reply, err
 }
 
-// joinKeys are the seeds of a coordinator's two keys.
+// joinKeys holds the seeds of a coordinator's identity key and issuing key.
 type joinKeys struct{ Key, Issuer []byte }
 
 func newJoinKeys(deps Deps) (*joinKeys, error) {
@@ -156,7 +160,8 @@ func (k *joinKeys) issuer() ed25519.PublicKey {
 	return ed25519.NewKeyFromSeed(k.Issuer).Public().(ed25519.PublicKey)
 }
 
-// openJoinKeys reads the keys of a request made earlier, or makes them.
+// openJoinKeys loads the keys of an earlier join request. If there are none, it generates and
+// stores new keys.
 func openJoinKeys(path string, box *seal.Box, deps Deps) (*joinKeys, error) {
 	k := &joinKeys{}
 	if ok, err := readSealed(path, joiningFile, box, k); err != nil || ok {

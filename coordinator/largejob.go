@@ -13,12 +13,12 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// commandHeadroom bounds the bytes that a command gets later: for its person and time, and for the
-// weights of the job's first model.
+// commandHeadroom is the number of bytes reserved for fields that are added to a command later: the
+// user who issued it, the time, and the weights of the job's first model.
 const commandHeadroom = 256 + 80
 
-// offloadSchema moves the schema of a job that is too large for a log entry into a blob. Other jobs
-// stay as they are, so older nodes can take part in them.
+// offloadSchema moves a job's schema into a blob if the job is too large for a log entry. Smaller
+// jobs are left unchanged, so that older nodes can participate in them.
 func (c *Coordinator) offloadSchema(ctx context.Context, cmd *choirv1.SubmitJob) error {
 	schema := cmd.Spec.Schema
 	entry := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}}
@@ -34,11 +34,12 @@ func (c *Coordinator) offloadSchema(ctx context.Context, cmd *choirv1.SubmitJob)
 		}
 	}
 	if err != nil {
-		return status.Errorf(codes.InvalidArgument, "submit job: %v; list fewer values in where", err)
+		return status.Errorf(codes.InvalidArgument,
+			"submit job: %v; list fewer values in the job's where setting", err)
 	}
 	if speaks := c.replica.State().Speaks(); !protocol.LargeJobs.In(speaks) {
-		return status.Errorf(codes.FailedPrecondition, "submit job: a schema of %d bytes needs "+
-			"protocol %d, and the coordinators have agreed on %d; upgrade all of them",
+		return status.Errorf(codes.FailedPrecondition, "submit job: a schema of %d bytes requires "+
+			"protocol %d, but the coordinators use protocol %d; upgrade all coordinators",
 			len(schema), protocol.LargeJobs.Version(), speaks)
 	}
 	if _, err := c.rounds.StoreBlob(ctx, schema); err != nil {
@@ -47,7 +48,8 @@ func (c *Coordinator) offloadSchema(ctx context.Context, cmd *choirv1.SubmitJob)
 	return nil
 }
 
-// schemaBlob returns the blob with a job's schema, zero if the log has the schema.
+// schemaBlob returns the digest of the blob that holds a job's schema. It returns the zero digest
+// if the schema is stored in the log.
 func schemaBlob(spec *choirv1.JobSpec) (id state.Digest) {
 	copy(id[:], spec.SchemaBlob)
 	return id

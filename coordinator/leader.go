@@ -10,9 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// lead runs all jobs at the same time, for as long as this coordinator leads.
+// lead runs all jobs concurrently for as long as this coordinator is the leader.
 func (c *Coordinator) lead(ctx context.Context, term uint64) {
-	c.deps.Log.Info("this coordinator leads", "term", term)
+	c.deps.Log.Info("this coordinator is now the leader", "term", term)
 	if f := c.deps.Observe.Leading; f != nil {
 		f(c.cfg.Name, term)
 	}
@@ -29,7 +29,7 @@ func (c *Coordinator) lead(ctx context.Context, term uint64) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()
 		for name, j := range c.replica.State().Jobs {
-			if rounds.HasWork(j) && !driven[name] { // also a job that had rested and goes on
+			if rounds.HasWork(j) && !driven[name] { // includes idle jobs whose next run is starting
 				driven[name] = true
 				wg.Go(func() {
 					c.rounds.RunJob(ctx, term, name)
@@ -49,8 +49,8 @@ func (c *Coordinator) lead(ctx context.Context, term uint64) {
 	}
 }
 
-// commitGenesis commits the genesis if nobody has. All founding voters have the same configuration,
-// so any of them may do it.
+// commitGenesis commits the genesis entry unless it already exists. All initial voters have the
+// same configuration, so any of them may commit it.
 func (c *Coordinator) commitGenesis(ctx context.Context) {
 	if c.replica.State().Cluster != "" {
 		return
@@ -67,6 +67,6 @@ func (c *Coordinator) commitGenesis(ctx context.Context) {
 				&choirv1.Command{Body: &choirv1.Command_Genesis{Genesis: g}})
 		})
 	if err != nil && ctx.Err() == nil && !errors.Is(err, state.ErrExists) {
-		c.deps.Log.Error("federation not founded", "error", err)
+		c.deps.Log.Error("cannot create the federation", "error", err)
 	}
 }

@@ -20,18 +20,18 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ErrRemoved is what Run returns when the federation has removed this coordinator.
-var ErrRemoved = errors.New("this coordinator was removed from the federation; " +
-	"to come back it joins again with an empty directory")
+// ErrRemoved is returned by Run when this coordinator has been removed from the federation.
+var ErrRemoved = errors.New("this coordinator was removed from the federation; to add it back, " +
+	"join again with an empty directory")
 
 const (
-	// time in which a removed coordinator may still learn of its removal
+	// how long a removed coordinator stays connected, so that it can receive its own removal
 	removalGrace      = time.Second
 	leavePollInterval = 50 * time.Millisecond
 )
 
-// voters are the coordinators in the replicated state. Before any state is applied they are the
-// founding ones, or those that were there when this one joined.
+// voters returns the coordinators in the replicated state. Before any state has been applied, it
+// returns the initial voters, or the voters at the time when this coordinator joined.
 func (c *Coordinator) voters() []cluster.Voter {
 	s := c.replica.State()
 	if s.Cluster == "" {
@@ -44,8 +44,9 @@ func (c *Coordinator) voters() []cluster.Voter {
 	return out
 }
 
-// admit refuses an identity that is not a member any more. Nodes are checked by the key that they
-// enrolled with, coordinators by the voter list, people by revoked certificates.
+// admit returns an error if an identity is no longer a member of the federation. It checks nodes
+// against their enrolled keys, coordinators against the roster, and users against the list of
+// revoked certificates.
 func (c *Coordinator) admit(id seal.Identity) error {
 	s := c.replica.State()
 	switch id.Role {
@@ -67,8 +68,8 @@ func (c *Coordinator) admit(id seal.Identity) error {
 		}
 		if print := seal.KeyFingerprint(id.Key); id.Role == seal.RoleOfficer &&
 			!s.CountsOfficer(print[:]) {
-			return fmt.Errorf("officer %s: key %x is neither pinned by the genesis nor admitted, or was "+
-				"replaced: %w", id.Name, print, seal.ErrRevoked)
+			return fmt.Errorf("officer %s: key %x was replaced, or is neither an initial nor an admitted "+
+				"officer key: %w", id.Name, print, seal.ErrRevoked)
 		}
 		if s.Revoked[seal.Fingerprint(id.Certificate.Raw)] {
 			return fmt.Errorf("%s %s: %w", id.Role, id.Name, seal.ErrRevoked)
@@ -77,16 +78,21 @@ func (c *Coordinator) admit(id seal.Identity) error {
 	return nil
 }
 
-// errRetired refuses a certificate by a root that was retired.
-var errRetired = fmt.Errorf("its certificate was signed by a root that was retired: %w",
+// errRetired is the error for a certificate that was signed by a retired root key.
+var errRetired = fmt.Errorf("the certificate was signed by a retired root key: %w",
 	seal.ErrRevoked)
 
-// admitHandshake is admit for handshakes. A replica that was away may not know newer coordinators,
-// and one of them may lead. While it hears of no leader that it knows, it accepts every coordinator
-// that the root has certified and that it does not know to be removed. Such a peer may use raft and
-// gossip only, from which the replica learns who belongs; every RPC calls admit. A removed
-// coordinator is accepted until raft has dropped its vote. A node or officer that cannot be judged
-// before the log is replayed is accepted too, so that its call learns why it is refused.
+// admitHandshake is a more lenient version of admit for TLS handshakes.
+//
+// A replica that was offline may not know about newer coordinators, one of which may be the leader.
+// While the replica has no leader that is on its roster, it therefore accepts every coordinator
+// that the root has certified and that is not known to be removed. Such a peer can use only Raft
+// and gossip, because every RPC calls admit. The replica learns the current membership through
+// Raft.
+//
+// A removed coordinator is accepted until Raft has dropped its vote. A node or officer whose
+// membership cannot be checked until the log has been replayed is also accepted, so that its call
+// can return an error that explains the rejection.
 func (c *Coordinator) admitHandshake(id seal.Identity) error {
 	if c.mayBeUnapplied(id) && status.Code(c.admitReplayed(context.Background(), id)) == codes.Unavailable {
 		return nil
@@ -113,29 +119,31 @@ func (c *Coordinator) admitHandshake(id seal.Identity) error {
 	return nil
 }
 
-// isRemoved reports whether a coordinator was removed and raft has dropped its vote. Until both are
-// so the others may need that vote: if one of two is removed, the other commits nothing alone
-// before raft knows that it is alone.
+// isRemoved reports whether a coordinator was removed from the state and Raft has also dropped its
+// vote. Until both have happened, the other coordinators may still need that vote. For example, if
+// one of two coordinators is removed, the other cannot commit on its own until the Raft
+// configuration has changed.
 func (c *Coordinator) isRemoved(name string, key ed25519.PublicKey) bool {
 	s := c.replica.State()
 	if !c.removedKeys.has(s, key) {
 		return false
 	}
-	// a new coordinator of that name was admitted only after the vote of the old one was dropped
+	// If a new coordinator has the same name, the old one's vote was dropped before the new one was
+	// admitted.
 	_, again := s.Coordinator(name)
 	return again || !c.replica.HasServer(name)
 }
 
-// removedKeys remembers the keys of removed coordinators. The state holds only the present ones;
-// the audit log has them all.
+// removedKeys caches the keys of removed coordinators. It reads them from the audit log, because
+// the state lists only the current coordinators.
 type removedKeys struct {
 	mu      sync.Mutex        // guards the fields below
-	read    uint64            // records looked at
-	known   map[string]string // keys by name
-	removed map[string]bool   // keys
+	read    uint64            // number of audit records read so far
+	known   map[string]string // public key of each coordinator, by name
+	removed map[string]bool   // set of removed public keys
 }
 
-// has reports whether the log, up to a state, removed the coordinator with this key.
+// has reports whether the audit log in s records the removal of the coordinator with this key.
 func (f *removedKeys) has(s *state.State, key ed25519.PublicKey) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -145,7 +153,7 @@ func (f *removedKeys) has(s *state.State, key ed25519.PublicKey) bool {
 	for ; f.read < s.Log.Size(); f.read++ {
 		r, err := audit.Decode(s.Log.Record(f.read))
 		if err != nil {
-			continue // records of a later version do not remove anybody
+			continue // record types from newer versions never remove a coordinator
 		}
 		switch r := r.(type) {
 		case *audit.Genesis:
@@ -166,7 +174,7 @@ func (f *removedKeys) has(s *state.State, key ed25519.PublicKey) bool {
 	return f.removed[string(key)]
 }
 
-// add notes a coordinator's key. It counts again if it was removed before.
+// add records a coordinator's key. If the key was marked as removed, add clears the mark.
 func (f *removedKeys) add(v audit.Coordinator) {
 	if key, err := keyOf(v.Chain); err == nil {
 		f.known[v.Name] = string(key)
@@ -174,10 +182,10 @@ func (f *removedKeys) add(v audit.Coordinator) {
 	}
 }
 
-// keyOf is the public key that a chain certifies.
+// keyOf returns the public key of the leaf certificate in a chain.
 func keyOf(chain [][]byte) (ed25519.PublicKey, error) {
 	if len(chain) == 0 {
-		return nil, errors.New("no certificate")
+		return nil, errors.New("the certificate chain is empty")
 	}
 	leaf, err := x509.ParseCertificate(chain[0])
 	if err != nil {
@@ -185,14 +193,14 @@ func keyOf(chain [][]byte) (ed25519.PublicKey, error) {
 	}
 	key, ok := leaf.PublicKey.(ed25519.PublicKey)
 	if !ok {
-		return nil, errors.New("no Ed25519 key")
+		return nil, errors.New("the certificate does not contain an Ed25519 key")
 	}
 	return key, nil
 }
 
-// watchMembership closes connections, clients and this coordinator itself when their membership
-// ends. It returns when ctx ends, or when this coordinator was removed and raft has dropped its
-// vote.
+// watchMembership closes the connections of callers and peers whose membership has ended. It
+// returns nil when ctx is cancelled, and ErrRemoved when this coordinator has been removed and Raft
+// has dropped its vote.
 func (c *Coordinator) watchMembership(ctx context.Context) error {
 	type version struct {
 		roster, voters   uint64
@@ -214,14 +222,15 @@ func (c *Coordinator) watchMembership(ctx context.Context) error {
 			s.Cluster != ""}); now != seen {
 			seen = now
 			if c.removedKeys.has(s, c.publicKey()) {
-				// time to answer the caller that asked this coordinator to remove itself
+				// Allow time to respond to the caller that requested this coordinator's removal.
 				leaving = time.After(removalGrace / 4)
 			}
 			c.wire.Recheck(func(id seal.Identity) error {
 				err := c.admit(id)
 				if id.Role == seal.RoleCoordinator || errors.Is(err, errRetired) {
-					// a removed peer may hear why; the operator who rotates the root still has a certificate of
-					// the old one
+					// Keep these connections for now. A removed peer should still receive its
+					// removal, and the operator who is rotating the root still has a certificate
+					// from the old root.
 					return nil
 				}
 				return err
@@ -235,12 +244,12 @@ func (c *Coordinator) watchMembership(ctx context.Context) error {
 		case <-removalSeen:
 			return ErrRemoved
 		case <-leaving:
-			// raft's configuration is not part of the state, so it must be checked again and again
+			// The Raft configuration is not part of the state, so it has to be polled.
 			if c.isRemoved(c.cfg.Name, c.publicKey()) {
 				return ErrRemoved
 			}
 			leaving = time.After(leavePollInterval)
-		case <-farewell: // by now a removed coordinator has heard of it
+		case <-farewell: // a removed coordinator has had time to receive its removal
 			farewell = nil
 			c.wire.Recheck(c.admitHandshake)
 			c.peers.CloseExcept(c.voters())

@@ -8,22 +8,23 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The only coordinator of a federation can take another address; see Config.MayMove. It commits
-// the address first and saves it then. A start in between moves it to wherever its configuration
-// says.
+// A federation's only coordinator can change its address; see Config.MayMove. It commits the new
+// address first, and then saves it in the identity file. If the coordinator restarts between these
+// steps, it moves to the address in its configuration.
 
-// addressMismatchError is the error of a coordinator that is started at an address that it cannot
-// take.
+// addressMismatchError returns the error for a coordinator whose configured address differs from
+// its registered address and cannot be changed.
 func addressMismatchError(cfg Config, known string) error {
-	fix := "set address back, and listen to where it listens now, or remove it and join again"
+	fix := "change address back and set listen to the new address, or remove the coordinator and " +
+		"join again"
 	if cfg.MayMove {
-		fix = "only a federation's sole coordinator can move"
+		fix = "a coordinator can change its address only if it is the federation's only coordinator"
 	}
-	return fmt.Errorf("coordinator %s is known to its federation at %s, the configuration says "+
-		"%s; %s", cfg.Name, known, cfg.Address, fix)
+	return fmt.Errorf("coordinator %s is registered at %s, but the configuration specifies %s; %s",
+		cfg.Name, known, cfg.Address, fix)
 }
 
-// move commits this coordinator's address, if it may move and the state has another one.
+// move commits the configured address if MayMove is set and the state holds a different address.
 func (c *Coordinator) move(ctx context.Context) {
 	moved := func(s *state.State) bool {
 		own, _ := s.Coordinator(c.cfg.Name)
@@ -36,11 +37,11 @@ func (c *Coordinator) move(ctx context.Context) {
 		MoveCoordinator: &choirv1.MoveCoordinator{Name: c.cfg.Name, Address: c.cfg.Address,
 			TimeMs: c.deps.Now().UnixMilli()}}}, moved)
 	if err != nil && ctx.Err() == nil {
-		c.deps.Log.Error("address not changed", "error", err)
+		c.deps.Log.Error("cannot change this coordinator's address", "error", err)
 	}
 }
 
-// saveAddress writes a new address into the identity's file once it is agreed.
+// saveAddress writes a new address to the identity file once the address has been committed.
 func (c *Coordinator) saveAddress(s *state.State) error {
 	own, _ := s.Coordinator(c.cfg.Name)
 	if c.savedAddress == c.cfg.Address || own.Address != c.cfg.Address {

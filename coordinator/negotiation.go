@@ -10,16 +10,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// How long the leader waits before it asks the voters again which protocol they speak. It asks soon
-// after an election, when the others may just be starting, and less often while one of them stays
-// old.
+// Bounds on the interval at which the leader polls the voters for their protocol versions. The
+// interval is short after an election, when other voters may be starting, and grows while a voter
+// still runs an older version.
 const (
 	minNegotiationInterval = 50 * time.Millisecond
 	maxNegotiationInterval = 5 * time.Second
 )
 
-// negotiateProtocol brings into force the newest protocol that all voters speak. It runs while this
-// coordinator leads, and returns once this program knows no newer protocol.
+// negotiateProtocol adopts the newest protocol version that all voters support. It runs while this
+// coordinator is the leader, and returns once the federation uses protocol.Current.
 func (c *Coordinator) negotiateProtocol(ctx context.Context) {
 	lastReported := ""
 	for wait := minNegotiationInterval; ctx.Err() == nil; wait = min(2*wait, maxNegotiationInterval) {
@@ -36,20 +36,21 @@ func (c *Coordinator) negotiateProtocol(ctx context.Context) {
 					Version: newest, Voters: s.RosterVersion(),
 				}}})
 			if err == nil {
-				c.deps.Log.Info("a newer protocol is in force: all coordinators speak it", "protocol", newest)
+				c.deps.Log.Info("switched to a newer protocol, which all coordinators support",
+					"protocol", newest)
 				continue
 			}
 		case wait == maxNegotiationInterval && lastReported != oldest:
 			lastReported = oldest
-			c.deps.Log.Info("an older protocol stays in force until every coordinator is upgraded",
+			c.deps.Log.Info("using an older protocol until every coordinator is upgraded",
 				"protocol", s.Speaks(), "oldest", oldest)
 		}
 		pause.For(ctx, wait)
 	}
 }
 
-// commonProtocol asks all voters which protocol they speak. It returns the newest one that all
-// understand, and the name of a voter that speaks no newer one.
+// commonProtocol queries the protocol versions of all voters. It returns the newest version that
+// all of them support, and the name of a voter that supports no newer version.
 func (c *Coordinator) commonProtocol(
 	ctx context.Context, s *state.State,
 ) (newest uint32, oldest string) {
@@ -61,7 +62,7 @@ func (c *Coordinator) commonProtocol(
 		}
 		reply, ok := answers[v.Name]
 		if !ok {
-			return protocol.Oldest, v.Name + ", which does not answer"
+			return protocol.Oldest, v.Name + " (not responding)"
 		}
 		if speaks := protocol.Of(reply.Protocol); speaks < newest {
 			newest, oldest = speaks, v.Name

@@ -13,20 +13,21 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Clients choose a job's defaults before they submit it. This file tells them what the choice
-// depends on besides the schema.
+// Clients choose a job's default settings before they submit the job. The defaults depend on the
+// schema and on the protocol versions of the nodes, which the code in this file reports.
 
-// maxOlderNodeNames is how many older nodes a status names.
+// maxOlderNodeNames is the maximum number of outdated nodes that a status lists by name.
 const maxOlderNodeNames = 3
 
-// addOlderNodes adds to a status the nodes that lack a protocol, the newest if it is 0. If all
-// coordinators speak the newest protocol, it waits until they have agreed on it.
+// addOlderNodes adds to out the nodes whose protocol version is below than; 0 means
+// protocol.Current. If all coordinators support the newest protocol, it first waits until they have
+// adopted it.
 func (c *Coordinator) addOlderNodes(ctx context.Context, than uint32, out *choirv1.StatusReply) {
 	if !slices.ContainsFunc(out.Replicas,
 		func(r *choirv1.ReplicaStatus) bool { return r.Protocol < protocol.Current }) {
 		within, cancel := context.WithTimeout(ctx, 2*maxNegotiationInterval)
 		defer cancel()
-		// without an agreement the status has the older protocol
+		// If the wait times out, the status reports the older protocol.
 		_, _ = c.replica.Wait(within, func(s *state.State) bool { return s.Speaks() >= protocol.Current })
 	}
 	s := c.replica.State()
@@ -35,8 +36,8 @@ func (c *Coordinator) addOlderNodes(ctx context.Context, than uint32, out *choir
 	out.OlderNodes = older[:min(len(older), maxOlderNodeNames)]
 }
 
-// olderNodes returns the members that were last seen with a protocol before than, and the least
-// such protocol, or 0.
+// olderNodes returns the enrolled nodes whose last known protocol version is below than. It also
+// returns the lowest of their versions, or 0 if there are no such nodes.
 func (c *Coordinator) olderNodes(
 	ctx context.Context, s *state.State, than uint32,
 ) (names []string, oldest uint32) {
@@ -44,7 +45,7 @@ func (c *Coordinator) olderNodes(
 	for _, name := range s.NodeNames() {
 		n, one := s.Nodes[name], all[name]
 		older := protocol.Of(one.Protocol) < than
-		if one.Expires == 0 { // no poll is known: the node is new, or has been off since an upgrade
+		if one.Expires == 0 { // no poll recorded: the node is new, or offline since an upgrade
 			older = n.Spent > 0 || one.Restored
 		}
 		speaks := protocol.Of(one.Protocol)
@@ -55,8 +56,9 @@ func (c *Coordinator) olderNodes(
 	return names, oldest
 }
 
-// algorithmOf returns settings with the architecture and inputs of a release: those of its job, or,
-// if that is deleted or may have changed since, those of its model.
+// algorithmOf returns encoded settings that hold a release's architecture and inputs. It takes them
+// from the release's job. If the job was deleted or may have changed since the release, it takes
+// them from the released model.
 func (c *Coordinator) algorithmOf(ctx context.Context, rel *choirv1.Release) ([]byte, error) {
 	j := c.replica.State().Jobs[rel.Job]
 	if j != nil && (j.Updated == nil || rel.Version > j.Updated.Over && rel.From == 0) {

@@ -8,9 +8,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// outcome answers what became of a node's update: a receipt if it is counted, a refusal if it never
-// will be, pending otherwise. It reads the applied log alone, so every coordinator gives the same
-// answer, signed by itself.
+// outcome returns the result of a node's update: a receipt if the update was counted, a refusal if
+// it never will be, and "pending" otherwise. The result depends only on the applied log, so every
+// coordinator returns the same result, with its own signature.
 func (c nodesService) outcome(
 	s *state.State, key attempt.ID, node string, update state.Digest,
 ) *choirv1.Outcome {
@@ -85,8 +85,8 @@ func (c nodesService) refusal(
 	}}}
 }
 
-// sign signs with this coordinator's certified key. The answer has room for a majority of
-// signatures.
+// sign signs body with this coordinator's certified key. It returns a list of one signature,
+// because the message format allows for the signatures of a majority.
 func (c nodesService) sign(domain string, body []byte) []*choirv1.Signature {
 	return []*choirv1.Signature{{Signer: c.cfg.Name,
 		Signature: seal.Sign(c.certificates.Load().key(), domain, body)}}

@@ -15,10 +15,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// callerExpiryNotice is how long before its end the caller's own certificate is a concern.
+// callerExpiryNotice is how long before the caller's own certificate expires an alert is shown.
 const callerExpiryNotice = 30 * 24 * time.Hour
 
-// monitoringService tells people how the federation does.
+// monitoringService reports the health of the federation and its models to users.
 type monitoringService struct {
 	choirv1.UnimplementedMonitoringServer
 	*Coordinator
@@ -30,20 +30,20 @@ func (c monitoringService) GetOverview(
 ) (*choirv1.Overview, error) {
 	out, who := c.overview(ctx, c.replica.State()), caller(ctx)
 	out.Concerns = append(out.Concerns, overview.CertificateAlert(
-		fmt.Sprintf("your certificate, of %s %s,", who.Role, who.Name), who.Certificate.NotAfter,
+		fmt.Sprintf("your certificate (%s %s)", who.Role, who.Name), who.Certificate.NotAfter,
 		c.deps.Now(), callerExpiryNotice,
 		fmt.Sprintf("choir credential create %s --renew --root-key FILE", who.Role))...)
 	slices.SortStableFunc(out.Concerns, overview.Compare)
 	return out, nil
 }
 
-// overview says how the models do, and what needs a person.
+// overview returns the metrics of the models and the current alerts.
 func (c *Coordinator) overview(ctx context.Context, s *state.State) *choirv1.Overview {
 	return c.assess(ctx, s).Overview
 }
 
-// assess asks all coordinators what they know. Its report has the overview, and each node's
-// condition and concerns.
+// assess queries all coordinators and returns a report with the overview and with each node's
+// condition and alerts.
 func (c *Coordinator) assess(ctx context.Context, s *state.State) *monitor.Report {
 	return monitor.Assess(c.facts(ctx, s))
 }
@@ -89,7 +89,8 @@ func (c *Coordinator) nodeFacts(ctx context.Context, s *state.State) (nodes []mo
 	return nodes
 }
 
-// outlooks asks all coordinators once for each running job.
+// outlooks returns the rounds.Outlook of each running job. It queries all coordinators once per
+// job.
 func (c *Coordinator) outlooks(ctx context.Context, s *state.State) map[string]rounds.Outlook {
 	all := map[string]rounds.Outlook{}
 	for name, j := range s.Jobs {
@@ -100,8 +101,8 @@ func (c *Coordinator) outlooks(ctx context.Context, s *state.State) map[string]r
 	return all
 }
 
-// neverTrained returns the nodes that have missed all training rounds since their enrolment. It
-// reads the audit log only if an absent node may be among them.
+// neverTrained returns the nodes that have missed every training round since they enrolled. It
+// reads the audit log only if an offline node might be one of them.
 func (c *Coordinator) neverTrained(s *state.State, nodes []*choirv1.NodeStatus) map[string]bool {
 	suspect := func(n *choirv1.NodeStatus) bool { return n.Spent == 0 && !n.Present && !n.Resting }
 	if !slices.ContainsFunc(nodes, suspect) {
@@ -109,7 +110,7 @@ func (c *Coordinator) neverTrained(s *state.State, nodes []*choirv1.NodeStatus) 
 	}
 	took, could, err := c.participation.Counts(s)
 	if err != nil {
-		c.deps.Log.Warn("the nodes' training rounds cannot be counted", "error", err)
+		c.deps.Log.Warn("cannot count the nodes' training rounds", "error", err)
 	}
 	found := map[string]bool{}
 	for name, n := range could {

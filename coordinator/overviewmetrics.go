@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// setOverview gives what choir status shows, without the names of nodes.
+// setOverview exports the alerts and model metrics that choir status shows, without node names.
 func (g *gauges) setOverview(o *choirv1.Overview) {
 	for _, kind := range overview.Kinds() {
 		counts := map[string]float64{"critical": 0, "warning": 0}
@@ -18,7 +18,8 @@ func (g *gauges) setOverview(o *choirv1.Overview) {
 			counts[overview.Severity(c)] += boolToFloat(c.Kind == kind)
 		}
 		for severity, n := range counts {
-			g.set("choir_coordinator_concerns", "What needs a person; choir status names each.", n,
+			g.set("choir_coordinator_concerns", "Number of alerts by kind and severity; choir status "+
+				"lists them.", n,
 				prometheus.Labels{"kind": kind, "severity": severity})
 		}
 	}
@@ -27,7 +28,8 @@ func (g *gauges) setOverview(o *choirv1.Overview) {
 	}
 }
 
-// setQuality leaves out a figure that is unknown, because 0 would look like a good or a bad one.
+// setQuality exports a model's metrics. It omits unknown metrics, because 0 would be mistaken for a
+// real value.
 func (g *gauges) setQuality(m *choirv1.ModelOverview) {
 	setMetric := func(name, help string, f *choirv1.Figure) {
 		if f != nil {
@@ -35,18 +37,20 @@ func (g *gauges) setQuality(m *choirv1.ModelOverview) {
 				prometheus.Labels{"model": m.Model, "metric": f.Key})
 		}
 	}
-	setMetric("choir_coordinator_model_promised", "The first metric of the newest release.",
+	setMetric("choir_coordinator_model_promised", "Primary validation metric of the newest release.",
 		m.Promised)
-	setMetric("choir_coordinator_model_live", "The first metric on the nodes' newest rows.", m.Live)
+	setMetric("choir_coordinator_model_live", "Primary live metric, measured on the nodes' "+
+		"newest rows.", m.Live)
 	model := prometheus.Labels{"model": m.Model}
-	g.set("choir_coordinator_model_live_rows", "Outcomes behind the live metric.",
+	g.set("choir_coordinator_model_live_rows", "Number of outcomes from which the live metric is "+
+		"computed.",
 		float64(m.LiveRows), model)
-	g.set("choir_coordinator_model_live_nodes", "Nodes behind the live metric.",
+	g.set("choir_coordinator_model_live_nodes", "Number of nodes that contribute to the live metric.",
 		float64(m.LiveNodes), model)
 }
 
-// nodeStates are the values of the label state. Each node has one of the first three, and any of
-// the others.
+// nodeStates returns a predicate for each value of the "state" label. Every node is exactly one of
+// present, resting and away, and may also match any of the other values.
 func nodeStates() map[string]func(monitor.Node) bool {
 	return map[string]func(monitor.Node) bool{
 		"present": func(n monitor.Node) bool { return n.Present },
@@ -73,7 +77,8 @@ func (g *gauges) setStates(nodes []monitor.Node) {
 			count += boolToFloat(holds(n))
 		}
 		g.set("choir_coordinator_nodes_by_state",
-			"Nodes that are present, resting or away, and those of them with each kind of trouble.",
+			"Number of nodes by state: present, resting (outside training hours) or away, and separately "+
+				"by kind of problem.",
 			count, prometheus.Labels{"state": name})
 	}
 }

@@ -2,14 +2,15 @@ package coordinator
 
 import "sort"
 
-// pageRequest is a request for a part of a list.
+// pageRequest is a request for one page of a list.
 type pageRequest interface {
 	GetPageSize() uint32
 	GetPageToken() string
 }
 
-// paginate returns the part of a list that a request asks for, and a token for the next part. The
-// token is the key of the last element, so the list may change between two pages. Keys must ascend.
+// paginate returns the requested page of a list, and a token for the next page. The token is the
+// key of the page's last element, so the list may safely change between pages. The list must be
+// sorted by ascending key.
 func paginate[T any](all []T, key func(T) string, req pageRequest) (part []T, next string) {
 	after := req.GetPageToken()
 	part = all[sort.Search(len(all), func(i int) bool { return key(all[i]) > after }):]
@@ -20,5 +21,5 @@ func paginate[T any](all []T, key func(T) string, req pageRequest) (part []T, ne
 	return part[:size], key(part[size-1])
 }
 
-// nameKey is the key of a list of names.
+// nameKey is the pagination key function for a list of names.
 func nameKey(name string) string { return name }

@@ -22,7 +22,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Poll holds the call until there is a task or something to fetch for the node.
+// Poll is a long poll: it blocks until the node has a task or something to fetch, or until the
+// requested wait time has passed.
 func (c nodesService) Poll(
 	ctx context.Context, req *choirv1.PollRequest,
 ) (*choirv1.PollReply, error) {
@@ -33,7 +34,8 @@ func (c nodesService) Poll(
 	c.presence.NoteReport(ctx, node, req.Report, caller(ctx).Certificate.NotAfter)
 	c.canaries.Record(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
-		c.presence.NoteTrainerFailures(c.replica.State(), node, req.Declined) // before a round ends
+		// first, as a decline may end the round
+		c.presence.NoteTrainerFailures(c.replica.State(), node, req.Declined)
 		c.rounds.NoteDeclines(c.replica.State(), node, req.Declined)
 	}
 	ctx, cancel := context.WithTimeout(ctx,
@@ -57,7 +59,8 @@ func (c nodesService) Poll(
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}
-		if t := reply.GetTask(); t.GetGrouping() > 1 { // the poll's own time may be over
+		// ctx may have expired, so the proof uses its own timeout
+		if t := reply.GetTask(); t.GetGrouping() > 1 {
 			t.Regrouping = c.attester.prove(context.WithoutCancel(ctx),
 				func(held *attestedHead) (uint64, bool) { return t.Grouping, t.Grouping < held.Size })
 		}
@@ -69,7 +72,7 @@ func (c nodesService) Poll(
 			return reply, nil
 		}
 		if !req.Onward || !isWantedElsewhere(s, req.Working.GetKey().GetJob(), node) {
-			changed = nil // a counted update is no roundsChanged, unless another task waits for that
+			changed = nil // wake on a counted update only if another job is waiting for this node
 		}
 		select {
 		case <-roundsChanged:
@@ -82,8 +85,8 @@ func (c nodesService) Poll(
 	}
 }
 
-// pollReply returns the reply to a poll. It returns nil if there is no news, unless the reply is
-// due.
+// pollReply builds the reply to a poll. It returns nil if there is nothing new for the node, unless
+// due is true.
 func (c nodesService) pollReply(
 	s *state.State, node string, req *choirv1.PollRequest, due bool,
 ) (_ *choirv1.PollReply, err error) {
@@ -126,7 +129,7 @@ func isCounted(s *state.State, key *choirv1.RoundKey, node string) bool {
 	return counted
 }
 
-// isWantedElsewhere reports whether a round of another job wants a node.
+// isWantedElsewhere reports whether an open round of another job expects an update from the node.
 func isWantedElsewhere(s *state.State, job, node string) bool {
 	for name, j := range s.Jobs {
 		if r := j.Active(); name != job && r != nil && !j.Ended() && r.Wants(node) {
@@ -136,8 +139,8 @@ func isWantedElsewhere(s *state.State, job, node string) bool {
 	return false
 }
 
-// isClosedTo reports whether an attempt takes no update of a node any more. One that this replica
-// does not know yet is not over.
+// isClosedTo reports whether an attempt no longer accepts an update from the node. It returns false
+// for an attempt that this replica has not seen yet.
 func isClosedTo(s *state.State, key attempt.ID, node string) bool {
 	j := s.Jobs[key.Job]
 	gone := s.Deleted[key.Job] || j.HasDropped(key.Round) || lostByRestore(s, key) > 0
@@ -148,11 +151,12 @@ func isClosedTo(s *state.State, key attempt.ID, node string) bool {
 	return r != nil && (r.Phase != state.PhaseOpen || j.Ended() || r.Invites(node) && !r.Wants(node))
 }
 
-// maxOutcomeQueries bounds how many attempts a poll may ask about. A node asks about one for each
-// job.
+// maxOutcomeQueries is the maximum number of attempts whose outcome one poll may request. A node
+// requests one per job.
 const maxOutcomeQueries = 64
 
-// attemptOutcomes returns how attempts ended for a node. It leaves out those that are still open.
+// attemptOutcomes returns how the given attempts ended for a node. It omits attempts that are still
+// open.
 func attemptOutcomes(
 	s *state.State, node string, keys []*choirv1.RoundKey,
 ) (out []*choirv1.RoundEnd) {
@@ -167,14 +171,16 @@ func attemptOutcomes(
 		}
 		if r := j.Find(k.Round, k.Attempt); r != nil && r.Over() {
 			out = append(out, &choirv1.RoundEnd{Key: k, Closed: rounds.KeepsUpdate(r, node)})
-		} else if j.HasDropped(k.Round) { // in doubt, a node must assume that its update was used
+		} else if j.HasDropped(k.Round) {
+			// outcome unknown: the node must assume that its update was used
 			out = append(out, &choirv1.RoundEnd{Key: k, Closed: true})
 		}
 	}
 	return out
 }
 
-// newerReleases lists the newest release of each model that the node can serve and does not have.
+// newerReleases returns, for each model, the newest release that the node can serve, unless the
+// node already has that release.
 func newerReleases(
 	s *state.State, node string, held map[string]uint64, speaks uint32,
 ) []*choirv1.ReleaseRef {
@@ -184,7 +190,7 @@ func newerReleases(
 			if protocol.Of(r.Protocol) > speaks {
 				continue
 			}
-			if r.Ends(node) { // an earlier one comes back only by a rollback
+			if r.Ends(node) { // only a rollback reinstates an earlier release
 				break
 			}
 			if r.Deleted || r.Withheld() != "" || !r.Gets(node) {
@@ -199,7 +205,8 @@ func newerReleases(
 	return out
 }
 
-// taskFor is the task that answers a poll, or nil if there is none or the node rests or works.
+// taskFor returns the task to send in a poll response. It returns nil if there is no task, or if
+// the node is outside its training hours, shutting down or already working.
 func (c nodesService) taskFor(
 	s *state.State, node string, req *choirv1.PollRequest,
 ) (*choirv1.Task, error) {
@@ -209,9 +216,11 @@ func (c nodesService) taskFor(
 	return c.task(s, node, protocol.Of(req.Protocol), append(req.Finished, req.Done))
 }
 
-// task is the node's invitation, or nil. It is an open round that invites the node, has not counted
-// it, and is later than the node's last one. If several jobs have one, the job comes first for
-// which the node has worked least recently. A node whose program is too old for the job declines.
+// task returns the node's next task, or nil if there is none. A task is an open round that invites
+// the node, has not counted an update from it, and is later than the last round that the node
+// finished for that job. If several jobs have a task, the job that the node served least recently
+// comes first. If the node's protocol is too old for a job, task records a decline on the node's
+// behalf.
 func (c nodesService) task(
 	s *state.State, node string, speaks uint32, finished []*choirv1.RoundKey,
 ) (*choirv1.Task, error) {
@@ -232,11 +241,11 @@ func (c nodesService) task(
 		}
 		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key, speaks)
 		t.Protocol, t.Grouped = min(speaks, protocol.Of(r.Protocol)), rounds.IsGrouped(r)
-		if !protocol.TreeEdits.In(t.Protocol) && r.Shadow == r.Model { // it cannot apply edits
+		if !protocol.TreeEdits.In(t.Protocol) && r.Shadow == r.Model { // the node cannot apply tree edits
 			t.Shadowed = false
 		}
 		t.Next = c.rounds.Next(s, name, r)
-		if t.Grouped && !r.Adopted() { // each step has its own time
+		if t.Grouped && !r.Adopted() { // each step of a masked round has its own deadline
 			t.RemainingMs = max(t.Job.DurationMs, t.Job.LongestMs)
 		}
 		return t, nil
@@ -244,19 +253,19 @@ func (c nodesService) task(
 	return nil, nil
 }
 
-// leastRecentlyServed orders jobs by when the node last finished a task for them, then by name.
-// Jobs that it has not worked for come first.
+// leastRecentlyServed returns the job names, sorted by when the node last finished a task for each
+// job, and then by name. Jobs that the node has never worked on come first.
 func leastRecentlyServed(jobs map[string]*state.Job, finished []*choirv1.RoundKey) []string {
 	last := map[string]int{}
-	for i, k := range finished { // the latest stands last
+	for i, k := range finished { // finished is ordered from oldest to newest
 		last[k.GetJob()] = i + 1
 	}
 	return slices.SortedFunc(maps.Keys(jobs),
 		func(a, b string) int { return cmp.Or(cmp.Compare(last[a], last[b]), cmp.Compare(a, b)) })
 }
 
-// isLaterAttempt reports whether an attempt is later than one that a node has finished. Rounds lost
-// in a restore may have had higher numbers.
+// isLaterAttempt reports whether r is later than the attempt that a node has finished. It compares
+// restore numbers first, because rounds that were lost in a restore may have had higher numbers.
 func isLaterAttempt(r *state.Round, done *choirv1.RoundKey) bool {
 	if now, then := audit.RestoreOf(r.Attempt), audit.RestoreOf(done.Attempt); now != then {
 		return now > then
@@ -264,7 +273,7 @@ func isLaterAttempt(r *state.Round, done *choirv1.RoundKey) bool {
 	return r.Number > done.Round || r.Number == done.Round && r.Attempt > done.Attempt
 }
 
-// epochKeys are the keys to which nodes seal their updates of a round.
+// epochKeys returns the keys to which nodes encrypt their updates in a round.
 func epochKeys(s *state.State, r *state.Round) []*choirv1.EpochKey {
 	var out []*choirv1.EpochKey
 	for _, k := range s.RoundKeys(r) {
@@ -276,9 +285,9 @@ func epochKeys(s *state.State, r *state.Round) []*choirv1.EpochKey {
 	return out
 }
 
-// addresses orders the voters by their load, as gossip tells it. Voters that gossip does not know
-// come last, by name. A coordinator that joined after the task's round began cannot open its
-// updates, and is left out.
+// addresses returns the voters' upload addresses, sorted by gossiped load. Voters whose load is
+// unknown come last, in name order. A coordinator that joined after the task's round started is
+// omitted, because it cannot decrypt that round's updates.
 func (c nodesService) addresses(s *state.State, task *choirv1.Task) []*choirv1.UploadAddress {
 	var out []*choirv1.UploadAddress
 	listed := map[string]bool{}

@@ -13,15 +13,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// isPublicBlob reports whether nodes and operators may read a blob: models, statistics, shared
-// strategy state, candidates under evaluation, published variants, and schemas. Batches and partial
-// sums are never public, nor are recalled models. For encoders see streamPublic.
+// isPublicBlob reports whether nodes and operators may read a blob. Public blobs are models,
+// statistics, shared strategy state, candidates under evaluation, published variants and schemas.
+// Batches, partial sums and recalled models are never public. For encoders, see streamPublic.
 func isPublicBlob(s *state.State, id state.Digest) bool {
 	if s.RecallOf(id) != nil {
 		return false
 	}
 	for _, j := range s.Jobs {
-		if j.IsQuery() { // only GetAnswer tells its answer
+		if j.IsQuery() { // a query's result is available only through GetAnswer
 			continue
 		}
 		if j.Model == id || j.Statistics == id || j.Strategy == id || j.Shadow.Blob == id {
@@ -43,7 +43,7 @@ func isPublicBlob(s *state.State, id state.Digest) bool {
 			}
 		}
 	}
-	for _, j := range s.Jobs { // last, because it decodes specifications
+	for _, j := range s.Jobs { // checked last, because decoding specifications is slow
 		if schemaBlob(j.MustSpec()) == id {
 			return true
 		}
@@ -57,17 +57,17 @@ func (c *Coordinator) streamPublic(
 ) error {
 	ctx, send := stream.Context(), stream.Send
 	if len(req.Id) != 32 {
-		return status.Errorf(codes.InvalidArgument, "blob id of %d bytes, want 32", len(req.Id))
+		return status.Errorf(codes.InvalidArgument, "the blob ID has %d bytes; expected 32", len(req.Id))
 	}
 	if o := c.replica.State().RecallOf([32]byte(req.Id)); o != nil {
-		return status.Errorf(codes.NotFound, "%s, which has this model", state.WhyRecalled(o))
+		return status.Errorf(codes.NotFound, "%s, which contains this model", state.WhyRecalled(o))
 	}
 	shared := c.blobs.IsShared([32]byte(req.Id))
 	if s, id := c.replica.State(), state.Digest(req.Id); !isPublicBlob(s, id) {
 		if !slices.Contains(liveEncoders(s), id) {
 			return status.Errorf(codes.NotFound, "blob %x is not public", req.Id)
 		}
-		shared = false // it would push the models of rounds out of memory
+		shared = false // caching an encoder would evict the rounds' models
 	}
 	if len(req.Base) > 0 {
 		return c.streamChain(ctx, req, send)
@@ -82,7 +82,8 @@ func (c *Coordinator) streamPublic(
 	err := serve(ctx, [32]byte(req.Id), req.Offset, minPublicChunk,
 		func(m *choirv1.BlobChunk) error {
 			total = max(total, m.Total)
-			if left := total - req.Offset - sent; left > req.Omit { // so the chunk is not left empty
+			// trim the omitted suffix, but never send an empty chunk
+			if left := total - req.Offset - sent; left > req.Omit {
 				m.Data = m.Data[:min(uint64(len(m.Data)), left-req.Omit)]
 			}
 			sent += uint64(len(m.Data))
@@ -100,9 +101,9 @@ func (c *Coordinator) streamPublic(
 	return status.Errorf(codes.Unavailable, "blob %x: %v", req.Id, err)
 }
 
-// errStreamComplete ends a stream whose receiver has the rest.
-var errStreamComplete = errors.New("the receiver has the rest")
+// errStreamComplete stops a stream early when the receiver already has the remaining bytes.
+var errStreamComplete = errors.New("the receiver already has the remaining bytes")
 
-// minPublicChunk is the least size of a chunk for nodes, in bytes. A cut connection loses the chunk
-// under way; at 64 kbit/s this is two seconds.
+// minPublicChunk is the minimum size in bytes of a chunk that is sent to nodes. A dropped
+// connection loses the chunk in transit, which is two seconds of transfer at 64 kbit/s.
 const minPublicChunk = 16 << 10

@@ -10,9 +10,9 @@ import (
 
 const reconcileRetry = time.Second
 
-// reconcile makes raft's configuration follow the voter list while this coordinator leads. A
-// removed coordinator loses its vote at once. A new one gets the log first, and a vote when it has
-// caught up.
+// reconcile keeps the Raft configuration in line with the roster while this coordinator is the
+// leader. A removed coordinator loses its vote immediately. A new coordinator first replicates the
+// log, and gets a vote once it has caught up.
 func (c *Coordinator) reconcile(ctx context.Context) {
 	lastReported := ""
 	for ctx.Err() == nil {
@@ -22,7 +22,7 @@ func (c *Coordinator) reconcile(ctx context.Context) {
 		})
 		if err != nil && ctx.Err() == nil && lastReported != err.Error() {
 			lastReported = err.Error()
-			c.deps.Log.Warn("voters not changed yet", "error", err)
+			c.deps.Log.Warn("cannot update the Raft voters yet; retrying", "error", err)
 		}
 		if err == nil && !pending {
 			lastReported = ""

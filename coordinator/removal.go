@@ -23,16 +23,16 @@ import (
 )
 
 const (
-	// how often a coordinator that hears of no leader asks whether it was removed
+	// how often a coordinator without a leader checks whether it has been removed
 	removalCheckInterval = 2 * time.Second
-	// restoreCheckInterval is how often every coordinator asks whether the federation was restored
-	// without it. A majority that was thought lost hears of a leader when it comes back, so that alone
-	// tells nothing.
+	// restoreCheckInterval is how often every coordinator checks whether the federation was
+	// restored from a backup without it. The check runs even if there is a leader, because a
+	// majority that was presumed lost elects its own leader when it comes back.
 	restoreCheckInterval = time.Minute
 )
 
-// Membership tells the holder of a certificate whether its membership was ended. Nobody else learns
-// anything.
+// Membership reports to the holder of a certificate whether its membership has ended. It reveals
+// nothing to anyone else.
 func (c enrolmentService) Membership(
 	_ context.Context, req *choirv1.MembershipRequest,
 ) (*choirv1.MembershipReply, error) {
@@ -44,19 +44,21 @@ func (c enrolmentService) Membership(
 		TimeMs: c.deps.Now().UnixMilli()}, nil
 }
 
-// lostInRestore reports whether a restore lost a node's enrolment.
+// lostInRestore reports whether a node's enrolment was lost when the federation was restored from a
+// backup.
 func (c enrolmentService) lostInRestore(id seal.Identity) bool {
 	s := c.replica.State()
 	_, ok := s.Nodes[id.Name]
 	return id.Role == seal.RoleNode && !ok && len(s.Restored.Numbers) > 0 && c.freshness.ready() == nil
 }
 
-// requester returns who asks. The certificate may have expired meanwhile.
+// requester verifies a membership request and returns the sender's identity. It accepts expired
+// certificates.
 func requester(
 	req *choirv1.MembershipRequest, roots seal.Lineage, now time.Time,
 ) (id seal.Identity, err error) {
 	if len(req.Chain) == 0 {
-		return id, errors.New("no certificate")
+		return id, errors.New("the request contains no certificate")
 	}
 	leaf, err := x509.ParseCertificate(req.Chain[0])
 	if err != nil {
@@ -66,13 +68,13 @@ func requester(
 		return id, err
 	}
 	if !seal.VerifyMembership(id.Key, req.Chain[0], req.Signature) {
-		return id, fmt.Errorf("the question is not signed by the key of %s", cluster.CallerName(id))
+		return id, fmt.Errorf("the request is not signed by the key of %s", cluster.CallerName(id))
 	}
 	return id, nil
 }
 
-// clampToValidity returns the time nearest to now at which a certificate is valid. It begins in the
-// future if its issuer's clock was ahead.
+// clampToValidity returns the time nearest to now at which a certificate is valid. The validity
+// period may start in the future if the issuer's clock was ahead.
 func clampToValidity(leaf *x509.Certificate, now time.Time) time.Time {
 	switch {
 	case now.After(leaf.NotAfter):
@@ -83,8 +85,8 @@ func clampToValidity(leaf *x509.Certificate, now time.Time) time.Time {
 	return now
 }
 
-// membershipEnded reports whether the log here ended somebody's membership. Unlike admit, it does
-// not take a member that is not known here yet for one that was removed.
+// membershipEnded reports whether the local log records the end of id's membership. Unlike admit,
+// it does not treat an unknown member as removed.
 func (c enrolmentService) membershipEnded(id seal.Identity) bool {
 	s := c.replica.State()
 	switch id.Role {
@@ -97,9 +99,10 @@ func (c enrolmentService) membershipEnded(id seal.Identity) bool {
 	return s.Revoked[seal.Fingerprint(id.Certificate.Raw)]
 }
 
-// awaitRemoval waits until another coordinator says that this one was removed, or shows that the
-// federation was restored without it. A removed coordinator may miss both, because the others shut
-// it out. One answer is enough: a removal is final. It returns false when ctx ends.
+// awaitRemoval blocks until another coordinator reports that this coordinator was removed, or
+// proves that the federation was restored without it. Polling is necessary because the other
+// coordinators reject a removed one, which may therefore never receive the log entry. A single
+// response is enough, because a removal is final. awaitRemoval returns false when ctx is cancelled.
 func (c *Coordinator) awaitRemoval(ctx context.Context) bool {
 	var asked time.Time
 	for {
@@ -107,7 +110,7 @@ func (c *Coordinator) awaitRemoval(ctx context.Context) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		// a coordinator that is still catching up knows of no restore
+		// A coordinator that is still catching up may not have applied the latest restore yet.
 		if now := c.deps.Now(); c.freshness.ready() == nil && now.Sub(asked) >= restoreCheckInterval {
 			asked = now
 			if slices.ContainsFunc(c.peerAddresses(),
@@ -129,8 +132,8 @@ func (c *Coordinator) awaitRemoval(ctx context.Context) bool {
 	}
 }
 
-// peerAddresses are the addresses of the coordinators in raft's configuration, which may be newer
-// than the state.
+// peerAddresses returns the addresses of the other coordinators in the Raft configuration, which
+// may be newer than the state.
 func (c *Coordinator) peerAddresses() (addresses []string) {
 	servers, err := c.replica.Servers()
 	if err != nil {
@@ -144,8 +147,8 @@ func (c *Coordinator) peerAddresses() (addresses []string) {
 	return addresses
 }
 
-// queryMembership asks one coordinator, without a certificate: a removed one would be refused with
-// it.
+// queryMembership sends a membership request to one coordinator. It connects without a client
+// certificate, because the certificate of a removed coordinator would be rejected.
 func (c *Coordinator) queryMembership(
 	ctx context.Context, address string, req *choirv1.MembershipRequest,
 ) (reply *choirv1.MembershipReply, err error) {
@@ -159,8 +162,9 @@ func (c *Coordinator) queryMembership(
 	return reply, err
 }
 
-// provesLaterRestore reports whether a coordinator proves, by the root's signature, a later restore
-// than this one knows. The coordinator that answers need not be a voter here.
+// provesLaterRestore reports whether the coordinator at address presents a root-signed record of a
+// restore that this coordinator has not applied. The other coordinator need not be on the local
+// roster.
 func (c *Coordinator) provesLaterRestore(ctx context.Context, address string) bool {
 	root, restored := c.roots().Present(), false
 	stranger := seal.ClientTLS(nil, root, c.deps.Now, cluster.ProtoGRPC, nil)

@@ -20,26 +20,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Restoration tells what a restore did.
+// Restoration describes the result of Restore.
 type Restoration struct {
 	Cluster string
-	Number  uint64   // of the restore
-	Records uint64   // in the backup's audit log
-	Lost    []string // names of the coordinators that count no more
-	// the new coordinator has the address of a lost one, where running nodes look for it
+	Number  uint64   // sequence number of the restore
+	Records uint64   // number of records in the backup's audit log
+	Lost    []string // names of the backup's coordinators, which are no longer members
+	// Known is true if the new coordinator has the address of a lost one, so running nodes can find
+	// it.
 	Known bool
 }
 
-// restoredTerm is raft's term when a restored log begins.
+// restoredTerm is the Raft term in which a restored log starts.
 const restoredTerm = 1
 
-// Restore makes cfg.Dir the directory of a new coordinator that goes on alone from a backup, by the
-// authority of the root. The coordinators in the backup no longer count, and none of them may run.
-// number is the number of the restore; 0 means one more than the last that the backup knows. cfg
-// needs Name, Dir and Address; deps needs Log, Now and Rand.
+// Restore recreates a federation from a backup. It initialises cfg.Dir for a new, single
+// coordinator, and authorises the restore with the root key. The coordinators in the backup are no
+// longer members, and none of them may be running. number is the sequence number of the restore; 0
+// means one more than the last restore in the backup. cfg must set Name, Dir and Address; deps must
+// set Log, Now and Rand.
 //
-// Nobody can tell what running nodes have seen since the backup. So all numbers that nodes remember
-// continue above that; audit.Restored says how.
+// Running nodes may have seen events that are newer than the backup. All counters that nodes
+// remember therefore resume above any value that a node can have seen; see audit.Restored.
 func Restore(
 	cfg Config, deps Deps, root *seal.Root, backup io.Reader, number uint64,
 ) (*Restoration, error) {
@@ -64,11 +66,13 @@ func restore(
 		return nil, err
 	}
 	if !bytes.Equal(s.Root, root.Certificate().Raw) {
-		return nil, fmt.Errorf("the backup is of federation %s with root %s, the root key is %s: %w",
+		return nil, fmt.Errorf("the backup belongs to federation %s with root %s, but the given root "+
+			"key is %s: %w",
 			s.Cluster, seal.Fingerprint(s.Root), root.Fingerprint(), seal.ErrForeign)
 	}
 	if cfg.Cluster != "" && cfg.Cluster != s.Cluster {
-		return nil, fmt.Errorf("the backup is of federation %s, the configuration says %s", s.Cluster,
+		return nil, fmt.Errorf("the backup belongs to federation %s, but the configuration specifies %s",
+			s.Cluster,
 			cfg.Cluster)
 	}
 	box, unlock, err := openUnusedDir(cfg, deps)
@@ -77,23 +81,23 @@ func restore(
 	}
 	defer unlock()
 	out, err := writeRestoredDir(cfg, deps, box, root, s, backup, number)
-	if err != nil { // so that another copy of the backup can be tried at once
+	if err != nil { // clean up, so that another copy of the backup can be tried
 		err = errors.Join(err, removeRestoredFiles(cfg.Dir))
 	}
 	return out, err
 }
 
-// restoredFiles are what a restore writes into the directory. The last one makes it a
-// coordinator's.
+// restoredFiles lists the files that a restore writes to the directory. The last one, the identity
+// file, marks the directory as initialised.
 var restoredFiles = []string{"keys", cluster.LogFile, cluster.SnapshotsDir, "blobs", identityFile}
 
-// ErrUsed is returned for a directory that already holds a coordinator's files.
-var ErrUsed = errors.New("a restore needs an empty directory")
+// ErrUsed is returned by Restore for a directory that already contains a coordinator's files.
+var ErrUsed = errors.New("a restore requires an empty directory")
 
 func checkUnusedDir(dir string) error {
 	for _, name := range restoredFiles {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, os.ErrNotExist) {
-			return errors.Join(fmt.Errorf("%s holds %s already: %w", dir, name, ErrUsed), err)
+			return errors.Join(fmt.Errorf("%s already contains %s: %w", dir, name, ErrUsed), err)
 		}
 	}
 	return nil
@@ -131,7 +135,7 @@ func writeRestoredDir(
 		out.Lost = append(out.Lost, v.Name)
 		out.Known = out.Known || v.Address == cfg.Address
 	}
-	return out, id.save(cfg.Dir, box) // last, because it makes the directory a coordinator's
+	return out, id.save(cfg.Dir, box) // written last: marks the directory as initialised
 }
 
 func readState(backup io.Reader) (*state.State, error) {
@@ -150,7 +154,7 @@ func readState(backup io.Reader) (*state.State, error) {
 	return s, err
 }
 
-// badBackup wraps a cause, if there is one, in ErrBadBackup.
+// badBackup returns an error that wraps both ErrBadBackup and cause, which may be nil.
 func badBackup(cause error) error {
 	switch {
 	case cause == nil:
@@ -161,7 +165,7 @@ func badBackup(cause error) error {
 	return fmt.Errorf("%w: %w", ErrBadBackup, cause)
 }
 
-// restoredIdentity is the new coordinator's: new keys, certified by the root.
+// restoredIdentity generates the new coordinator's keys and certifies them with the root key.
 func restoredIdentity(cfg Config, deps Deps, root *seal.Root) (*identity, error) {
 	k, err := newJoinKeys(deps)
 	if err != nil {
@@ -183,8 +187,9 @@ func restoredIdentity(cfg Config, deps Deps, root *seal.Root) (*identity, error)
 	return id, err
 }
 
-// restoredState returns the state after the restore, which is a log entry like any other. The only
-// coordinator left runs this program, so the newest protocol comes into force first.
+// restoredState applies the restore to s as an ordinary log entry, and returns the new state and
+// the restore record. It first adopts the newest protocol, because the only remaining coordinator
+// runs this version of choir.
 func restoredState(
 	s *state.State, id *identity, root *seal.Root, number uint64, time int64,
 ) (*state.State, *audit.Restored, error) {
@@ -222,7 +227,8 @@ func restoredState(
 	return s, r, err
 }
 
-// restoreBlobs takes over the blobs of a backup. All that the state needs must be there.
+// restoreBlobs copies the blobs of a backup to the blob store. It returns an error if a blob that
+// the state needs is missing.
 func restoreBlobs(cfg Config, deps Deps, box *seal.Box, backup io.Reader, s *state.State) error {
 	store := &blobs.Store{Gate: &disk.Gate{}, Dir: filepath.Join(cfg.Dir, "blobs"), Self: cfg.Name,
 		Box: box.Sub("blobs"), Log: deps.Log}
@@ -230,7 +236,8 @@ func restoreBlobs(cfg Config, deps Deps, box *seal.Box, backup io.Reader, s *sta
 		func(id state.Digest, body []byte) error { return store.PutWithID(id, body) })
 }
 
-// readBlobs hands the blobs of a backup to take, and checks that s lacks none that it needs.
+// readBlobs calls take for each blob in a backup, and checks that the backup contains every blob
+// that s needs.
 func readBlobs(backup io.Reader, s *state.State, take func(state.Digest, []byte) error) error {
 	missing := backupBlobs(s)
 	for {
@@ -248,7 +255,8 @@ func readBlobs(backup io.Reader, s *state.State, take func(state.Digest, []byte)
 		missing = slices.DeleteFunc(missing, func(m state.Digest) bool { return m == id })
 	}
 	if len(missing) > 0 {
-		return fmt.Errorf("%w: %d blobs are missing, such as %v", ErrBadBackup, len(missing), missing[0])
+		return fmt.Errorf("%w: %d blobs are missing, including %v",
+			ErrBadBackup, len(missing), missing[0])
 	}
 	return nil
 }

@@ -15,24 +15,25 @@ import (
 )
 
 const (
-	sweepInterval = 5 * time.Second // how often a coordinator looks for blobs that nothing needs
-	// obsoleteBlobGrace is how long nothing must have needed a blob before it is deleted. A command
-	// that is not applied yet may name the same bytes again; commands take at most
-	// cluster.CommitTimeout.
+	sweepInterval = 5 * time.Second // how often a coordinator scans for unused blobs
+	// obsoleteBlobGrace is how long a blob must be unused before it is deleted. The delay is needed
+	// because a pending command may reference the same content again. A command is pending for at
+	// most cluster.CommitTimeout.
 	obsoleteBlobGrace = cluster.CommitTimeout + 15*time.Second
-	// orphanBlobAge is the age at which a blob is deleted that no entry names. It may belong to a
-	// release that is still being measured.
+	// orphanBlobAge is the age at which a blob that no log entry references is deleted. A younger
+	// blob may belong to a release that is still being evaluated.
 	orphanBlobAge = time.Hour
 )
 
-// obsoleteBlobs are the blobs that only finished rounds needed, with the time when they ended.
+// obsoleteBlobs tracks blobs that only finished rounds needed, and the time at which each blob
+// became obsolete.
 type obsoleteBlobs struct {
 	mu    sync.Mutex // guards the fields below
 	since map[state.Digest]time.Time
-	held  map[state.Digest]int // number of backups under way that need it
+	held  map[state.Digest]int // number of running backups that need each blob
 }
 
-// hold keeps blobs from being deleted until release is called.
+// hold prevents the deletion of blobs until release is called.
 func (p *obsoleteBlobs) hold(ids []state.Digest) (release func()) {
 	count := func(by int) {
 		p.mu.Lock()
@@ -71,7 +72,7 @@ func (p *obsoleteBlobs) add(now time.Time, ids ...state.Digest) {
 	}
 }
 
-// forget drops a blob that is gone, or needed again.
+// forget stops tracking a blob that was deleted or is needed again.
 func (p *obsoleteBlobs) forget(id state.Digest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,29 +86,30 @@ func (p *obsoleteBlobs) isExpired(id state.Digest, now time.Time) bool {
 	return known && now.Sub(since) >= obsoleteBlobGrace
 }
 
-// collectGarbage deletes blobs that nothing needs any more: models, batches and strategy state of
-// past rounds, files of deleted jobs and releases, and blobs that no entry ever named.
+// collectGarbage periodically deletes unused blobs: the models, batches and strategy state of past
+// rounds, the files of deleted jobs and releases, and blobs that no log entry has ever referenced.
 func (u *blobKeeper) collectGarbage(ctx context.Context) {
 	lastReported := ""
 	for ctx.Err() == nil {
 		began := time.Now()
 		legacyJob, err := u.sweepBlobs(u.now())
 		if err != nil && !errors.Is(err, disk.ErrKilled) {
-			u.log.Warn("blobs that nothing needs are not deleted", "error", err)
+			u.log.Warn("cannot delete unused blobs", "error", err)
 		}
 		if legacyJob != lastReported && legacyJob != "" {
-			u.log.Info("a job from before retention existed keeps all models, so none are deleted",
+			u.log.Info("no models are being deleted, because a job created by an older version of choir "+
+				"keeps all models",
 				"job", legacyJob, "cure", "choir job keep "+legacyJob+" --models 8")
 		}
 		lastReported = legacyJob
-		// a directory with many files is read less often
+		// Scan less often if the scan is slow, as it is for a directory with many files.
 		pause.For(ctx, max(sweepInterval, 50*time.Since(began)))
 	}
 }
 
-// sweepBlobs deletes blobs that have not been needed for long enough. While a job keeps everything,
-// it deletes only the secrets of orders and returns the job's name, because nobody knows which
-// batches were that job's.
+// sweepBlobs deletes blobs that have been unused for long enough. If a job has no retention limit,
+// sweepBlobs returns that job's name and deletes only the secrets of erasure orders and recalled
+// models, because it cannot determine which batches belong to that job.
 func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
 	u.blobs.ForgetOlder(obsoleteBlobGrace)
 	if !u.freshness.hasChecked() { // the log is still being replayed
@@ -128,9 +130,10 @@ func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
 			}
 		}
 	}
-	ahead := time.Until(u.now()) // of the clock that dates files, in a simulation
+	ahead := time.Until(u.now()) // offset of a simulated clock from file timestamps
 	err = u.blobs.Each(func(id state.Digest, written time.Time) error {
-		// A run anew may make the bytes of a past round again, before any entry names them.
+		// Training from scratch may reproduce a blob of a past round before any log entry
+		// references it, so recently stored blobs are kept.
 		switch recent := u.blobs.StoredWithin(id, obsoleteBlobGrace); {
 		case needed[id]:
 			u.obsolete.forget(id)
@@ -143,8 +146,8 @@ func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
 	return "", err
 }
 
-// shredSecrets overwrites and removes the customers' ids of erasures that all members have
-// answered.
+// shredSecrets overwrites and deletes the blobs that hold the customer IDs of erasure orders, once
+// all nodes have confirmed the order.
 func (u *blobKeeper) shredSecrets(s *state.State, now time.Time) (failed error) {
 	needed := s.OrderSecrets()
 	for _, o := range s.Orders {
@@ -161,8 +164,8 @@ func (u *blobKeeper) shredSecrets(s *state.State, now time.Time) (failed error) 
 	return failed
 }
 
-// removeRecalled deletes recalled models. Nothing can need them again, so they go at once, whatever
-// jobs keep.
+// removeRecalled deletes recalled models. They can never be needed again, so they are deleted
+// immediately, regardless of the jobs' retention settings.
 func (u *blobKeeper) removeRecalled(s *state.State) (failed error) {
 	for id := range s.Orders.RecalledBlobs() {
 		if u.blobs.Has(id) && !u.obsolete.isHeld(id) {
@@ -173,8 +176,9 @@ func (u *blobKeeper) removeRecalled(s *state.State) (failed error) {
 	return failed
 }
 
-// neededBlobs returns the blobs that stay: live ones, and models that jobs keep. If a job from
-// before retention existed keeps all, it returns that job's name.
+// neededBlobs returns the blobs that must be kept: live blobs, idle blobs and the models that jobs
+// retain. If a job predates retention limits and therefore keeps everything, it returns that job's
+// name instead.
 func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string) {
 	needed = map[state.Digest]bool{}
 	for _, j := range s.Jobs {
@@ -196,9 +200,10 @@ func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string
 	return needed, ""
 }
 
-// idleBlobs returns what a job needs if it is resumed, approved or continued: its public sets, and
-// the variants that it has measured. They are not live, because older versions have deleted them.
-// Nor are differences: a node that cannot get them fetches the shadow whole.
+// idleBlobs returns the blobs that a job needs if it is resumed, approved or continued: its public
+// datasets and its evaluated variants. They do not count as live, because older versions may
+// already have deleted them. The result also includes the differences between shadow models. These
+// are not live either, because a node that cannot get them fetches the whole shadow model.
 func idleBlobs(j *state.Job) (ids []state.Digest) {
 	ids = j.Shadow.Blobs()
 	for _, spec := range j.Specs() {
@@ -210,7 +215,7 @@ func idleBlobs(j *state.Job) (ids []state.Digest) {
 	return ids
 }
 
-// publicSets returns the blobs of a job's public rows.
+// publicSets returns the blobs that hold a job's public datasets.
 func publicSets(spec *choirv1.JobSpec) (ids []state.Digest) {
 	for _, id := range [][]byte{spec.Validation, spec.Public} {
 		if len(id) == len(state.Digest{}) {

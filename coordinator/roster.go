@@ -12,9 +12,9 @@ import (
 
 const rosterRetry = time.Second
 
-// runRosterSigning gathers the voters' signatures for the voter list whenever it changes. Nodes
-// take a list that a majority has signed. It continues until all have signed, because a node may
-// know only some of them.
+// runRosterSigning collects the voters' signatures for the roster whenever it changes. Nodes accept
+// a roster that a majority has signed. Collection continues until all voters have signed, because a
+// node may know only some of them.
 func (c *Coordinator) runRosterSigning(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()
@@ -33,12 +33,13 @@ func (c *Coordinator) runRosterSigning(ctx context.Context) {
 	}
 }
 
-// gatherRoster asks all voters once. The list is handed out when a majority has signed.
+// gatherRoster requests each voter's signature once, and returns the number of valid signatures. It
+// publishes the roster to nodes if a majority has signed.
 func (c *Coordinator) gatherRoster(ctx context.Context, s *state.State) (signed int) {
 	r := s.PresentRoster()
 	signatures := map[string][]byte{}
 	if n := len(s.RosterChain); n > 0 {
-		for _, sig := range s.RosterChain[n-1].Roster.Signatures { // also of those that are down
+		for _, sig := range s.RosterChain[n-1].Roster.Signatures { // includes voters that are down
 			signatures[sig.Signer] = sig.Signature
 		}
 	}
@@ -66,7 +67,7 @@ func (c *Coordinator) gatherRoster(ctx context.Context, s *state.State) (signed 
 	return len(r.Signatures)
 }
 
-// signedRoster is a voter list that a majority has signed, and its encoding.
+// signedRoster holds a roster that a majority has signed, and its encoding.
 type signedRoster struct {
 	audit.Roster
 	encoded []byte

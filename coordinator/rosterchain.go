@@ -25,7 +25,7 @@ const (
 )
 
 // signChain commits this coordinator's signature for each roster that lists it. The signatures then
-// outlive it, for nodes that are off now.
+// remain available to offline nodes even after this coordinator is gone.
 func (c *Coordinator) signChain(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()
@@ -38,7 +38,7 @@ func (c *Coordinator) signChain(ctx context.Context) {
 			}
 			continue
 		}
-		if !c.usesAgreedCertificates(s) { // nodes that get the roster expect its certificates in handshakes
+		if !c.usesAgreedCertificates(s) { // nodes expect the roster's certificates in handshakes
 			pause.For(ctx, resignRetry)
 			continue
 		}
@@ -46,7 +46,8 @@ func (c *Coordinator) signChain(ctx context.Context) {
 			Signature: r.Sign(c.cfg.Name, c.certificates.Load().key()).Signature}
 		cmd := &choirv1.Command{Body: &choirv1.Command_SignRoster{SignRoster: sign}}
 		if err := c.proposer.Commit(ctx, cmd, nil); err != nil && ctx.Err() == nil {
-			c.deps.Log.Warn("roster not signed yet", "roster", r.Version, "error", err)
+			c.deps.Log.Warn("cannot commit the roster signature yet; retrying",
+				"roster", r.Version, "error", err)
 			pause.For(ctx, rosterRetry)
 		}
 	}
@@ -66,8 +67,9 @@ func (c *Coordinator) publicKey() ed25519.PublicKey {
 	return c.certificates.Load().key().Public().(ed25519.PublicKey)
 }
 
-// resign returns this coordinator's consent to its removal. It returns nil while the chain lacks
-// one of its signatures, which it could not give later.
+// resign returns this coordinator's signed consent to its own removal. It returns nil while a
+// roster in the chain still lacks this coordinator's signature, because it cannot sign after its
+// removal.
 func (c *Coordinator) resign(s *state.State) []byte {
 	if _, owes := c.unsignedRoster(s); owes {
 		return nil
@@ -75,15 +77,16 @@ func (c *Coordinator) resign(s *state.State) []byte {
 	return s.PresentRoster().Resign(c.certificates.Load().key())
 }
 
-// resignation asks a coordinator to consent to its removal. Nodes follow only a majority of their
-// roster, so the removal goes without consent only if those that stay are such a majority.
+// resignation requests a coordinator's signed consent to its removal. Nodes accept a new roster
+// only if a majority of their current roster has signed. A removal without consent is therefore
+// allowed only if the remaining coordinators form such a majority.
 func (c operatorsService) resignation(
 	ctx context.Context, s *state.State, leaving string,
 ) ([]byte, error) {
 	if !protocol.RosterChain.In(s.Speaks()) {
 		if len(s.Coordinators)-1 < s.Majority() {
-			return nil, errors.New("nodes could not follow the one that stays; " +
-				"first upgrade both coordinators, or let a third one join")
+			return nil, errors.New("nodes would not accept the remaining coordinator on its own; first " +
+				"upgrade both coordinators, or add a third one")
 		}
 		return nil, nil
 	}
@@ -91,14 +94,16 @@ func (c operatorsService) resignation(
 		return signature, nil
 	}
 	if stay := c.responsiveVoters(ctx, s, leaving); stay < s.Majority() {
-		return nil, fmt.Errorf("it has not signed the next roster, and nodes would not follow the "+
-			"%d of %d that can; start the coordinators that are down, and try again",
+		return nil, fmt.Errorf("the coordinator has not signed the next roster, and nodes would not "+
+			"accept a roster signed by only %d of %d coordinators; start the coordinators that are down, "+
+			"and try again",
 			stay, len(s.Coordinators))
 	}
 	return nil, nil
 }
 
-// awaitResignation returns nil if the coordinator does not answer, or does not sign in time.
+// awaitResignation returns the leaving coordinator's signed consent to its removal. It returns nil
+// if that coordinator does not respond or does not sign in time.
 func (c operatorsService) awaitResignation(
 	ctx context.Context, s *state.State, leaving string,
 ) []byte {
@@ -119,18 +124,19 @@ func (c operatorsService) awaitResignation(
 	}
 }
 
-// rostersService answers nodes that have lost track of the coordinators or of the time.
+// rostersService serves nodes whose roster is out of date or whose clock is wrong.
 type rostersService struct {
 	choirv1.UnimplementedRostersServer
 	*Coordinator
 }
 
-// CatchUp returns this coordinator's time, and the rosters from the node's to the present one.
+// CatchUp returns this coordinator's signed time, and the chain of rosters from the node's version
+// to the current one.
 func (c rostersService) CatchUp(
 	_ context.Context, req *choirv1.CatchUpRequest,
 ) (*choirv1.CatchUpReply, error) {
 	if len(req.Nonce) != nonceBytes {
-		return nil, status.Errorf(codes.InvalidArgument, "catch up: nonce of %d bytes, want %d",
+		return nil, status.Errorf(codes.InvalidArgument, "catch up: the nonce has %d bytes; expected %d",
 			len(req.Nonce), nonceBytes)
 	}
 	present, s, now := c.roster.Load(), c.replica.State(), c.deps.Now().UnixMilli()

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	eagerOffers   = 4                // offers of one roster without a pause; a reply may get lost
-	offerInterval = 30 * time.Minute // between later ones
+	eagerOffers   = 4                // immediate offers of one roster, in case a reply is lost
+	offerInterval = 30 * time.Minute // minimum time between later offers
 )
 
-// offerRoster adds the time to a reply, and the voter list if the node holds an older one. It
-// reports whether that ends the poll.
+// offerRoster adds the current time to a poll reply, and also the roster if the node has an older
+// one. It reports whether it added a roster, in which case the poll should return immediately.
 func (c nodesService) offerRoster(
 	node string, req *choirv1.PollRequest, reply *choirv1.PollReply,
 ) bool {
@@ -27,10 +27,11 @@ func (c nodesService) offerRoster(
 		reply.Roster = r.encoded
 		return true
 	}
-	// Older nodes cannot ask for the chain, and poll again at once for what they have refused.
+	// Older nodes cannot request the roster chain, and they poll again immediately after rejecting
+	// a roster. Offers to them are therefore rate-limited.
 	switch count, due := c.rosterOffers.next(node, req.Roster, r, now); {
 	case !due:
-		reply.Releases = nil // it cannot verify them
+		reply.Releases = nil // the node cannot verify releases with its old roster
 	case count%2 == 0 && req.Roster > 0:
 		reply.Roster = c.rosterAfter(req.Roster, r)
 	default:
@@ -39,7 +40,8 @@ func (c nodesService) offerRoster(
 	return len(reply.Roster) > 0
 }
 
-// rosterAfter returns the next roster in the chain that a majority of its coordinators signed.
+// rosterAfter returns the first roster after version held that a majority of its own coordinators
+// has signed. It falls back to the current roster.
 func (c nodesService) rosterAfter(held uint64, present *signedRoster) []byte {
 	for _, l := range c.replica.State().RosterChain {
 		if r := l.Roster; held < r.Version && r.Version < present.Version && r.SignedByMajorityOf(r) {
@@ -49,7 +51,7 @@ func (c nodesService) rosterAfter(held uint64, present *signedRoster) []byte {
 	return present.encoded
 }
 
-// rosterOffers remembers the last offer to each node of an older protocol.
+// rosterOffers records the last roster offer to each node that uses an older protocol.
 type rosterOffers struct {
 	mu     sync.Mutex // guards the fields below
 	roster *signedRoster
@@ -57,12 +59,13 @@ type rosterOffers struct {
 }
 
 type rosterOffer struct {
-	held  uint64 // version that the node had
+	held  uint64 // the node's roster version at the time of the offer
 	count int
 	at    time.Time
 }
 
-// next reports whether another offer is due, and counts it.
+// next reports whether another offer is due, and records the offer if so. It also returns the
+// number of offers so far.
 func (o *rosterOffers) next(
 	node string, held uint64, r *signedRoster, now time.Time,
 ) (count int, due bool) {

@@ -11,7 +11,8 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// openRounds opens what runs rounds: the presence of nodes, the intake of updates, and the rounds.
+// openRounds sets up the components that run rounds: node presence tracking, update intake and the
+// round runner.
 func (c *Coordinator) openRounds() error {
 	c.meter = meter.New(c.cfg.Name, c.replica.State)
 	c.presence = presence.New(presence.Config{
@@ -35,9 +36,9 @@ func (c *Coordinator) openRounds() error {
 	return nil
 }
 
-// roundsConfig is what the rounds of this coordinator need to know.
+// roundsConfig returns the configuration for package rounds.
 func (c *Coordinator) roundsConfig() rounds.Config {
-	memory, _ := c.cfg.memoryBytes() // the configuration is valid
+	memory, _ := c.cfg.memoryBytes() // the configuration has already been validated
 	return rounds.Config{
 		Log: c.deps.Log, Now: c.deps.Now, BatchUpdates: c.cfg.BatchUpdates, BatchDelay: c.cfg.BatchDelay,
 		Algorithm: c.deps.Algorithm, Available: c.deps.Available, Trusted: c.deps.Trusted,

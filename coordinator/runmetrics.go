@@ -12,31 +12,34 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// runMetrics reports whether recurring jobs keep up, and how old the served models are.
+// runMetrics is a Prometheus collector for failed and overdue runs of recurring jobs, and for the
+// age of the newest releases.
 type runMetrics struct {
 	state                func() *state.State
 	now                  func() time.Time
 	failed, overdue, age *prometheus.Desc
 
 	mu sync.Mutex // guards due
-	// for jobs of which no run has ended: when they were due, as far as this coordinator has seen
+	// when each job became due, as first seen by this coordinator; used until a job's first run has
+	// ended
 	due map[string]int64
 }
 
 func newRunMetrics(s func() *state.State, now func() time.Time) *runMetrics {
 	return &runMetrics{state: s, now: now,
 		failed: prometheus.NewDesc("choir_coordinator_job_failed_runs",
-			"Runs in a row that have failed, by name of the job, of at most 100 recurring jobs.",
+			"Number of consecutive failed runs of each recurring job, for at most 100 jobs.",
 			[]string{"name"}, nil),
 		overdue: prometheus.NewDesc("choir_coordinator_job_overdue_seconds",
-			"How long a run has been due without a model that was judged, by name of the job, of at "+
-				"most 100 recurring jobs; 0 while the job is paused.", []string{"name"}, nil),
+			"Seconds for which a run has been due without producing an evaluated model, for at most 100 "+
+				"recurring jobs; 0 while the job is paused.", []string{"name"}, nil),
 		age: prometheus.NewDesc("choir_coordinator_release_age_seconds",
-			"Time since a recurring job made the newest release, by model, of at most 100 models.",
+			"Seconds since a recurring job published the newest release of each model, for at most "+
+				"100 models.",
 			[]string{"model"}, nil)}
 }
 
-// Describe and Collect make it a prometheus.Collector.
+// Describe implements prometheus.Collector.
 func (m *runMetrics) Describe(out chan<- *prometheus.Desc) {
 	out <- m.failed
 	out <- m.overdue

@@ -9,8 +9,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// addSchemaFit tells which nodes are far from a job's statistics, and adds notes about them and
-// about what its schema leaves out. It asks all coordinators for all nodes' reports.
+// addSchemaFit adds to out the nodes whose data differs strongly from the job's statistics, with
+// notes about those nodes and about data that the job's schema does not cover. It queries all
+// coordinators for the reports of all nodes.
 func (c *Coordinator) addSchemaFit(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
@@ -27,7 +28,7 @@ func (c *Coordinator) addSchemaFit(
 		j.Declared().Family.Has(capability.Trainer))...)
 }
 
-// Fit says how the nodes' rows do not fit a job.
+// Fit returns notes on how the nodes' data deviates from a job's schema and statistics.
 func (c consoleSource) Fit(ctx context.Context, s *state.State, j *state.Job) []string {
 	out := &choirv1.JobStatus{}
 	c.addSchemaFit(ctx, s, j, out)

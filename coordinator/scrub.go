@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	scrubInterval = 24 * time.Hour        // how often each live blob is read
-	minScrubPause = 10 * time.Millisecond // after each blob, however small
+	scrubInterval = 24 * time.Hour        // how often each live blob is verified
+	minScrubPause = 10 * time.Millisecond // minimum pause after each blob
 )
 
-// readTimes says which blobs are to be read again.
-type readTimes map[state.Digest]time.Time // when each was read last
+// readTimes tracks which blobs are due to be verified again.
+type readTimes map[state.Digest]time.Time // time of each blob's last verification
 
-// due returns the live blobs that were not read for long. A blob that is new since the last call
-// was just written, so it is not due. Blobs that are not live any more are forgotten.
+// due returns the live blobs that have not been verified within scrubInterval. A blob that is new
+// since the last call was just written, so it is not due. Blobs that are no longer live are dropped
+// from the map.
 func (r *readTimes) due(live []state.Digest, now time.Time) (out []state.Digest) {
 	next := readTimes{}
 	for _, id := range live {
@@ -28,7 +29,7 @@ func (r *readTimes) due(live []state.Digest, now time.Time) (out []state.Digest)
 		if !known && *r != nil {
 			at = now
 		}
-		if age := now.Sub(at); age >= scrubInterval || age < 0 { // also if the clock was set back
+		if age := now.Sub(at); age >= scrubInterval || age < 0 { // age < 0 if the clock was set back
 			out = append(out, id)
 			at = now
 		}
@@ -38,8 +39,8 @@ func (r *readTimes) due(live []state.Digest, now time.Time) (out []state.Digest)
 	return out
 }
 
-// scrub reads each live blob after a start and then once a day, slowly. A blob that the disk has
-// damaged is then fetched again while others have it.
+// scrub verifies each live blob at startup and then once a day, at a limited rate. A damaged blob
+// can then be fetched again while other coordinators still have a copy.
 func (u *blobKeeper) scrub(ctx context.Context) {
 	select {
 	case <-u.freshness.firstSet:
@@ -52,7 +53,7 @@ func (u *blobKeeper) scrub(ctx context.Context) {
 			size, err := u.blobs.Inspect(id)
 			if err != nil {
 				if err := u.blobs.Repair(ctx, id); err != nil && ctx.Err() == nil {
-					u.warnMissing(fmt.Errorf("%s: %w", describeBlob(s, id), err)) // repair goes on asking
+					u.warnMissing(fmt.Errorf("%s: %w", describeBlob(s, id), err)) // the repair loop retries
 				}
 			}
 			pause.For(ctx,
@@ -65,13 +66,13 @@ func (u *blobKeeper) scrub(ctx context.Context) {
 	}
 }
 
-// damageLog is what was wrong on this disk since the coordinator started.
+// damageLog records the damage found on this coordinator's disk since startup.
 type damageLog struct {
-	kind string // what is counted, for people
+	kind string // plural name of the damaged items, for messages
 
 	mu    sync.Mutex // guards the fields below
 	count int
-	last  string // which one it was
+	last  string // description of the last damaged item
 	at    time.Time
 }
 
@@ -81,37 +82,38 @@ func (d *damageLog) add(what string, now time.Time) {
 	d.count, d.last, d.at = d.count+1, what, now
 }
 
-// total is how many were found damaged.
+// total returns the number of damaged items found.
 func (d *damageLog) total() float64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return float64(d.count)
 }
 
-// summary says what was found, or nothing.
+// summary describes the damage found. It returns "" if there was none.
 func (d *damageLog) summary() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.count == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s that its disk has damaged since it started: %d, the last found at %s: "+
-		"%s; look after the disk", d.kind, d.count, d.at.UTC().Format(time.DateTime), d.last)
+	return fmt.Sprintf("damaged %s found on disk since startup: %d, most recently at %s: %s; check "+
+		"the disk", d.kind, d.count, d.at.UTC().Format(time.DateTime), d.last)
 }
 
-// scrubRetry is the pause after damage that could not be repaired.
+// scrubRetry is the retry delay after a failed repair of the Raft log.
 const scrubRetry = 10 * time.Minute
 
-// scrubLog reads raft's log and snapshots once a day; a start has read them already. One damaged
-// entry would keep this coordinator from starting, so it should be found while the others run.
+// scrubLog verifies the Raft log and snapshots once a day; startup has already read them. A single
+// damaged entry would prevent this coordinator from restarting, so damage should be found while the
+// other coordinators are running.
 func (c *Coordinator) scrubLog(ctx context.Context) {
 	last := c.deps.Now()
 	for ctx.Err() == nil {
 		if now := c.deps.Now(); now.Sub(last) >= scrubInterval || now.Before(last) {
 			last = now
 			if err := c.replica.Scrub(ctx, c.logDamaged); err != nil && ctx.Err() == nil {
-				c.deps.Log.Error("raft's log is damaged on this disk and could not be repaired; "+
-					"do not stop this coordinator before another try", "error", err)
+				c.deps.Log.Error("the Raft log on this disk is damaged and could not be repaired; do not "+
+					"stop this coordinator until the repair has been retried", "error", err)
 				last = now.Add(scrubRetry - scrubInterval)
 			}
 		}
@@ -121,7 +123,8 @@ func (c *Coordinator) scrubLog(ctx context.Context) {
 
 // logDamaged logs and counts a damaged entry or snapshot.
 func (c *Coordinator) logDamaged(what string) {
-	c.deps.Log.Warn("raft's log is damaged on this disk; a new snapshot replaces the damaged part",
+	c.deps.Log.Warn("the Raft log on this disk is damaged; replacing the damaged part with a new "+
+		"snapshot",
 		"what", what)
 	c.logDamage.add(what, c.deps.Now())
 }

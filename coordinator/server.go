@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// server makes the gRPC server with all services.
+// server creates the gRPC server and registers all services.
 func (c *Coordinator) server() *grpc.Server {
 	s := grpc.NewServer(append(rpc.ServerOptions(),
 		grpc.Creds(c.wire.ServerCredentials()),
@@ -59,14 +59,16 @@ func (c *Coordinator) server() *grpc.Server {
 // identityKey is the context key of the caller's identity.
 type identityKey struct{}
 
-// caller returns who calls. Its role is RoleNone if it presented no certificate.
+// caller returns the caller's identity. The role is RoleNone if the caller presented no
+// certificate.
 func caller(ctx context.Context) seal.Identity {
 	id, _ := ctx.Value(identityKey{}).(seal.Identity)
 	return id
 }
 
-// authorise puts the caller's identity into the context, or refuses the call. The handshake has
-// verified the certificate. Revocation is checked again here, because connections live long.
+// authorise adds the caller's identity to the context, or rejects the call. The TLS handshake has
+// already verified the certificate. Revocation is checked again here, because connections are
+// long-lived.
 func (c *Coordinator) authorise(ctx context.Context, method string) (context.Context, error) {
 	id := seal.Identity{Role: seal.RoleNone}
 	if p, ok := peer.FromContext(ctx); ok {
@@ -90,8 +92,9 @@ func (c *Coordinator) authorise(ctx context.Context, method string) (context.Con
 	return context.WithValue(ctx, identityKey{}, id), nil
 }
 
-// admitReplayed is admit with a gRPC code. A log that is being replayed lacks nodes and officers,
-// so it waits for the replay before it refuses one, and sends the caller elsewhere if that fails.
+// admitReplayed is like admit but returns a gRPC status error. A partly replayed log may lack nodes
+// and officers, so it waits for the replay before rejecting one of them. If the wait fails, it
+// returns Unavailable, and the caller tries another coordinator.
 func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error {
 	early := c.mayBeUnapplied(id)
 	err := c.admit(id)
@@ -107,7 +110,8 @@ func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error
 	return nil
 }
 
-// mayBeUnapplied reports whether the entry that admits a node or an officer may not be applied yet.
+// mayBeUnapplied reports whether id is a node or an officer whose admission this coordinator may
+// not have replayed from the log yet.
 func (c *Coordinator) mayBeUnapplied(id seal.Identity) bool {
 	return (id.Role == seal.RoleNode || id.Role == seal.RoleOfficer) &&
 		c.freshness.firstFreshState() == nil
@@ -151,8 +155,8 @@ func (c *Coordinator) authoriseStream(
 	return next(srv, c.countStream(&identifiedStream{ss, ctx}))
 }
 
-// requireFresh refuses a call if the answer could be out of date. It admits the caller once more,
-// because the entries that this coordinator has just caught up with may revoke it.
+// requireFresh rejects a call if the response could be out of date. It then checks the caller's
+// membership again, because the entries that were just applied may have revoked it.
 func (c *Coordinator) requireFresh(ctx context.Context, method string) error {
 	if err := c.freshness.require(ctx, calls[method].fresh); err != nil {
 		return err
@@ -167,7 +171,7 @@ func (c *Coordinator) requireFresh(ctx context.Context, method string) error {
 	return nil
 }
 
-// identifiedStream is a stream whose context knows the caller.
+// identifiedStream is a server stream whose context carries the caller's identity.
 type identifiedStream struct {
 	grpc.ServerStream
 	ctx context.Context
@@ -175,7 +179,8 @@ type identifiedStream struct {
 
 func (s *identifiedStream) Context() context.Context { return s.ctx }
 
-// rpcError maps the errors of commands to gRPC codes. No other function does.
+// rpcError converts a command's error to a gRPC status error, prefixed with the action in doing. It
+// is the only place where such errors are mapped to gRPC codes.
 func rpcError(doing string, err error) error {
 	code := codes.Unavailable
 	switch {
@@ -191,7 +196,8 @@ func rpcError(doing string, err error) error {
 		code = codes.InvalidArgument
 	}
 	if errors.Is(err, state.ErrState) || strings.HasPrefix(err.Error(), doing) {
-		// It names the action itself. If it gives a reason too, the words of ErrState add nothing.
+		// The error already names the action. If it also gives a reason, the generic text of
+		// ErrState is redundant.
 		return status.Error(code, strings.Replace(err.Error(), state.ErrState.Error()+": ", "", 1))
 	}
 	return status.Errorf(code, "%s: %v", doing, err)

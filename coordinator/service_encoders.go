@@ -14,15 +14,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// encodersService takes the encoders that jobs are about to name. Coordinators get them in no other
-// way, and never contact a model hub.
+// encodersService receives the text encoders that jobs will reference. This is the only way in
+// which coordinators obtain encoders; they never contact a model hub.
 type encodersService struct {
 	choirv1.UnimplementedEncodersServer
 	*Coordinator
 }
 
-// Put stores an encoder on a majority. One that no job comes to name is deleted after
-// orphanBlobAge.
+// Put stores an encoder on a majority of the coordinators. An encoder that no job references is
+// deleted after orphanBlobAge.
 func (c encodersService) Put(stream choirv1.Encoders_PutServer) error {
 	const doing = "store encoder"
 	first, err := stream.Recv()
@@ -30,11 +30,12 @@ func (c encodersService) Put(stream choirv1.Encoders_PutServer) error {
 	case err != nil:
 		return err
 	case !protocol.TextEncoders.In(speaks):
-		return status.Errorf(codes.FailedPrecondition, "%s: encoders need protocol %d, and the "+
-			"coordinators have agreed on %d; upgrade all of them", doing,
+		return status.Errorf(codes.FailedPrecondition, "%s: text encoders require protocol %d, but the "+
+			"coordinators use protocol %d; upgrade all coordinators", doing,
 			protocol.TextEncoders.Version(), speaks)
 	case len(first.Id) != len(state.Digest{}) || first.Total > textencoder.MaxBytes:
-		return status.Errorf(codes.InvalidArgument, "%s: want its digest, and at most %d bytes", doing,
+		return status.Errorf(codes.InvalidArgument,
+			"%s: expected the encoder's digest and a size of at most %d bytes", doing,
 			textencoder.MaxBytes)
 	}
 	id, asks := state.Digest(first.Id), first.Total == 0
@@ -65,7 +66,8 @@ func (c encodersService) take(
 	return nil
 }
 
-// encoderError lets the caller ask another coordinator, unless the encoder itself is at fault.
+// encoderError converts err to a gRPC error. The code is Unavailable, so that the client tries
+// another coordinator, unless the encoder itself is invalid.
 func encoderError(doing string, err error) error {
 	if errors.Is(err, rounds.ErrEncoder) {
 		return status.Errorf(codes.InvalidArgument, "%s: %v", doing, err)
@@ -73,8 +75,8 @@ func encoderError(doing string, err error) error {
 	return status.Errorf(codes.Unavailable, "%s: %v", doing, err)
 }
 
-// liveEncoders returns the encoders of all jobs, since one that has ended may be continued, and of
-// the releases that nodes may take.
+// liveEncoders returns the encoders of all jobs and of the releases that nodes may install. Jobs
+// that have ended are included, because they may be continued.
 func liveEncoders(s *state.State) (ids []state.Digest) {
 	for _, j := range s.Jobs {
 		for _, spec := range j.Specs() {

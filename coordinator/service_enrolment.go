@@ -17,18 +17,21 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// enrolmentService is open to callers without a certificate.
+// enrolmentService implements the RPCs for enrolling nodes, joining coordinators and renewing
+// certificates. Callers do not need a certificate.
 type enrolmentService struct {
 	choirv1.UnimplementedEnrolmentServer
 	*Coordinator
 }
 
-// Enrol admits a node that proves the secret of a token and the possession of its own key.
+// Enrol admits a node and issues its certificate. The node must present a token's secret and prove
+// possession of its private key.
 func (c enrolmentService) Enrol(
 	ctx context.Context, req *choirv1.EnrolRequest,
 ) (*choirv1.EnrolReply, error) {
 	if !seal.VerifyEnrolment(req.PublicKey, req.TokenId, req.Name, req.Proof) {
-		return nil, status.Error(codes.InvalidArgument, "enrol: the request is not signed by its own key")
+		return nil, status.Error(codes.InvalidArgument,
+			"enrol: the request's signature does not match its public key")
 	}
 	secret := sha256.Sum256(req.TokenSecret)
 	cmd := &choirv1.Command{Body: &choirv1.Command_Enrol{Enrol: &choirv1.Enrol{
@@ -55,10 +58,10 @@ func (c enrolmentService) Enrol(
 	return &choirv1.EnrolReply{Chain: chain, Root: own.root.Raw}, nil
 }
 
-// dryRun applies an enrolment or a request to join to a copy of the state. The callers have no
-// certificate yet, so a request that would be refused, or would change nothing, must not take a
-// place in the log. It waits a moment for an unknown token, which another coordinator may just have
-// made.
+// dryRun applies an enrolment or a join request to a copy of the state, and reports whether the
+// request would change anything. These callers have no certificate yet, so a request that would be
+// rejected or have no effect must not consume a log entry. dryRun waits briefly for an unknown
+// token, because another coordinator may have just created it.
 func (c enrolmentService) dryRun(
 	ctx context.Context, token string, cmd *choirv1.Command,
 ) (isNew bool, err error) {
@@ -70,7 +73,7 @@ func (c enrolmentService) dryRun(
 	defer cancel()
 	s, err := c.replica.Wait(within, func(s *state.State) bool { _, ok := s.Tokens[token]; return ok })
 	if err != nil {
-		if staleErr := c.freshness.ready(); staleErr != nil { // the others may know the token
+		if staleErr := c.freshness.ready(); staleErr != nil { // other coordinators may have the token
 			return false, staleErr
 		}
 		s = c.replica.State()
@@ -82,17 +85,19 @@ func (c enrolmentService) dryRun(
 	return next.Log.Size() != s.Log.Size(), nil
 }
 
-// Join posts a future coordinator's request, and answers it once an operator has approved it.
+// Join records a request to become a coordinator. Once an operator has approved the request, a
+// repeated call returns the new coordinator's certificates.
 func (c enrolmentService) Join(
 	ctx context.Context, req *choirv1.JoinRequest,
 ) (*choirv1.JoinReply, error) {
 	if !seal.VerifyJoin(req.PublicKey, req.TokenId, req.Name, req.Address, req.IssuerKey, req.Proof) {
-		return nil, status.Error(codes.InvalidArgument, "join: the request is not signed by its own key")
+		return nil, status.Error(codes.InvalidArgument,
+			"join: the request's signature does not match its public key")
 	}
 	if speaks, want := protocol.Of(req.Protocol), c.replica.State().Speaks(); speaks < want {
 		return nil, status.Errorf(codes.InvalidArgument,
-			"join: the program of %s speaks protocol %d, and the coordinators have agreed on %d: install "+
-				"the version that they run",
+			"join: %s supports only protocol %d, but the coordinators use protocol %d; install the "+
+				"version of choir that they run",
 			req.Name, speaks, want)
 	}
 	secret := sha256.Sum256(req.TokenSecret)
@@ -105,7 +110,7 @@ func (c enrolmentService) Join(
 	if err != nil {
 		return nil, rpcError("join", err)
 	}
-	if isNew { // a request that is already known takes no place in the log
+	if isNew { // a repeated request is not written to the log again
 		done, err := c.acquireEnrolmentSlot(ctx)
 		if err != nil {
 			return nil, err
@@ -127,8 +132,8 @@ func (c enrolmentService) Join(
 	}, nil
 }
 
-// Renew certifies an enrolled node's key again. The caller proves that it holds the key, so its
-// certificate may have expired.
+// Renew issues a new certificate for an enrolled node's key. The caller proves possession of the
+// key, so an expired certificate can be renewed.
 func (c enrolmentService) Renew(
 	_ context.Context, req *choirv1.RenewRequest,
 ) (*choirv1.EnrolReply, error) {
@@ -137,12 +142,14 @@ func (c enrolmentService) Renew(
 	switch at := time.UnixMilli(req.TimeMs); {
 	case !ok || n.Revoked ||
 		!seal.VerifyRenewal(n.Key, s.Cluster, req.Name, req.TimeMs, req.Signature):
-		// The answer is the same for all three, so a caller without the key learns nothing about names.
+		// All three cases return the same error, so that a caller without the key cannot discover
+		// node names.
 		return nil, status.Errorf(codes.FailedPrecondition,
 			"renew: node %q is not enrolled with this key, or was revoked", req.Name)
 	case at.Before(now.Add(-renewSkew)) || at.After(now.Add(renewSkew)):
 		return nil, status.Errorf(codes.InvalidArgument,
-			"renew: the clock of node %s says %s, this coordinator's %s; set the one that is wrong",
+			"renew: the clock of node %s shows %s, but this coordinator's clock shows %s; correct the "+
+				"wrong clock",
 			req.Name, at.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime))
 	}
 	if err := c.checkRenewable(req, now); err != nil {
@@ -156,33 +163,35 @@ func (c enrolmentService) Renew(
 	return &choirv1.EnrolReply{Chain: chain, Root: own.root.Raw}, nil
 }
 
-// checkRenewable checks that the certificate is the node's and did not end too long ago.
+// checkRenewable checks that the presented certificate belongs to the node and expired no more than
+// renewGrace ago.
 func (c enrolmentService) checkRenewable(req *choirv1.RenewRequest, now time.Time) error {
 	if len(req.Chain) == 0 {
-		return fmt.Errorf("node %s shows no certificate", req.Name)
+		return fmt.Errorf("node %s presented no certificate", req.Name)
 	}
 	leaf, err := x509.ParseCertificate(req.Chain[0])
 	if err != nil {
 		return fmt.Errorf("certificate of node %s: %w", req.Name, err)
 	}
 	if now.After(leaf.NotAfter.Add(renewGrace)) {
-		return fmt.Errorf("the certificate of node %s ended at %s, more than 30 days ago; "+
-			"the node needs a new token",
+		return fmt.Errorf("the certificate of node %s expired at %s, more than 30 days ago; enrol the "+
+			"node again with a new token",
 			req.Name, leaf.NotAfter.UTC().Format(time.DateTime))
 	}
-	// also by a retired root: the key that signed the request is the enrolled one
+	// A certificate from a retired root is accepted too, because the request was signed with the
+	// enrolled key.
 	id, err := c.roots().VerifyChain(req.Chain, clampToValidity(leaf, now))
 	if err != nil {
 		return fmt.Errorf("certificate of node %s: %w", req.Name, err)
 	}
 	if id.Role != seal.RoleNode || id.Name != req.Name {
-		return fmt.Errorf("node %s shows the certificate of %s", req.Name, cluster.CallerName(id))
+		return fmt.Errorf("node %s presented the certificate of %s", req.Name, cluster.CallerName(id))
 	}
 	return nil
 }
 
-// acquireEnrolmentSlot waits for a place to enrol or to ask to join: one for each address, few in
-// all.
+// acquireEnrolmentSlot waits until an enrolment or a join request may proceed. It allows one at a
+// time per address, and only a few in total.
 func (c enrolmentService) acquireEnrolmentSlot(ctx context.Context) (done func(), err error) {
 	leave, err := c.limits.lockEnrolment(ctx, hostOf(ctx))
 	if err != nil {
@@ -193,6 +202,7 @@ func (c enrolmentService) acquireEnrolmentSlot(ctx context.Context) (done func()
 		return func() { <-c.enrolments; leave() }, nil
 	case <-ctx.Done():
 		leave()
-		return nil, status.Error(codes.ResourceExhausted, "too many enrolments at once; try again")
+		return nil, status.Error(codes.ResourceExhausted,
+			"too many concurrent enrolments; try again later")
 	}
 }

@@ -14,23 +14,24 @@ import (
 )
 
 const (
-	headMaxAge  = time.Minute // how long a signed head passes for the newest, however many nodes ask
-	maxPrefixes = 2           // the node's own head, and the one under a proof
+	headMaxAge  = time.Minute // how long a signed head is cached and served as the newest
+	maxPrefixes = 2           // one for the node's own head, one for the head of a proof
 )
 
-// headsService shows nodes that the log extends the heads that they hold.
+// headsService gives nodes consistency proofs, which show that the audit log extends the log heads
+// that they hold.
 type headsService struct {
 	choirv1.UnimplementedHeadsServer
 	*Coordinator
-	turn chan *cachedHead // holds the one value; whoever takes it may gather signatures
+	turn chan *cachedHead // acts as a lock: only the holder of the value collects signatures
 }
 
-// cachedHead is the last head that was signed because a node asked.
+// cachedHead is the last log head that was signed in response to a node's request.
 type cachedHead struct {
 	audit.Head
-	roster uint64    // version of the voter list whose majority signed
-	tried  time.Time // when signatures were last gathered
-	err    error     // of that try
+	roster uint64    // version of the roster whose majority signed
+	tried  time.Time // time of the last attempt to collect signatures
+	err    error     // error of that attempt
 }
 
 func newHeadsService(c *Coordinator) headsService {
@@ -39,20 +40,21 @@ func newHeadsService(c *Coordinator) headsService {
 	return s
 }
 
-// Prove returns a head that a majority has signed, with a prefix for each size that it covers.
+// Prove returns a log head that a majority has signed, with a consistency proof for each requested
+// log size that the head covers.
 func (c headsService) Prove(
 	ctx context.Context, req *choirv1.ProveHeadRequest,
 ) (*choirv1.ProveHeadReply, error) {
 	if len(req.Sizes) > maxPrefixes || slices.Contains(req.Sizes, 0) {
 		return nil, status.Errorf(codes.InvalidArgument,
-			"prove head: want at most %d sizes, each above 0", maxPrefixes)
+			"prove head: expected at most %d sizes, each greater than 0", maxPrefixes)
 	}
 	s, h, err := c.coveringHead(ctx, req)
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "prove head: %v", err)
 	}
 	reply, sizes := &choirv1.ProveHeadReply{Head: h.Encode(), Protocol: s.Speaks()}, req.Sizes
-	record, _ := audit.Decode(s.Restored.Record) // most federations have none
+	record, _ := audit.Decode(s.Restored.Record) // decoding fails if there was no restore
 	if r, ok := record.(*audit.Restored); ok && r.Number > req.Restore {
 		reply.Restored, sizes = s.Restored.Record, append(slices.Clip(sizes), r.Records)
 	}
@@ -73,8 +75,9 @@ func (c headsService) Prove(
 	return reply, nil
 }
 
-// coveringHead returns a signed head that covers as much of a request as this log can, and a state
-// that has its records. While no majority signs, an older head serves where it suffices.
+// coveringHead returns a signed log head that covers as many of the requested sizes as the local
+// log allows, and a state that contains the head's records. If no majority signs, it returns an
+// older head, provided that this head is large enough.
 func (c headsService) coveringHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest,
 ) (*state.State, audit.Head, error) {
@@ -86,7 +89,7 @@ func (c headsService) coveringHead(
 		return nil, audit.Head{}, ctx.Err()
 	}
 	attested := c.attester.latest.Load()
-	s := c.replica.State() // after the heads, so that it has their records
+	s := c.replica.State() // read after the heads, so that it contains their records
 	if held.roster != s.RosterVersion() {
 		*held = cachedHead{roster: s.RosterVersion()}
 	}
@@ -97,7 +100,7 @@ func (c headsService) coveringHead(
 	age := time.Since(held.tried)
 	stale := req.Newest && held.Size < s.Log.Size() && age >= headMaxAge
 	if stale || held.Size < need && (held.err == nil || age >= attestRetry) {
-		// Other nodes wait for this try, so one that hangs up does not end it.
+		// Other nodes are waiting for this result, so a caller that disconnects must not cancel it.
 		h, err := c.attester.signedHead(context.WithoutCancel(ctx), s, s.Majority())
 		held.tried, held.err = time.Now(), err
 		if err == nil {
@@ -110,7 +113,7 @@ func (c headsService) coveringHead(
 	return s, held.Head, nil
 }
 
-// ownHead is the head of the applied log, signed by this coordinator alone.
+// ownHead returns the encoded head of the applied audit log, signed only by this coordinator.
 func (c nodesService) ownHead(s *state.State) []byte {
 	if s.Log.Size() == 0 {
 		return nil

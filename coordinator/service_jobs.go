@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ListJobs lists jobs by name, without their rounds, and without queries that have ended.
+// ListJobs lists jobs in name order, without their rounds. It omits queries that have ended.
 func (c operatorsService) ListJobs(
 	ctx context.Context, req *choirv1.ListJobsRequest,
 ) (*choirv1.ListJobsReply, error) {
@@ -31,7 +31,8 @@ func (c operatorsService) ListJobs(
 	return &choirv1.ListJobsReply{Jobs: c.statuses(ctx, s, jobs...), NextPageToken: next}, nil
 }
 
-// ControlJob pauses, resumes, stops or continues a job, between two steps of a round.
+// ControlJob pauses, resumes, stops or continues a job. The action takes effect between two steps
+// of a round.
 func (c operatorsService) ControlJob(
 	ctx context.Context, req *choirv1.ControlJobRequest,
 ) (*choirv1.ControlJobReply, error) {
@@ -41,10 +42,11 @@ func (c operatorsService) ControlJob(
 		return nil, status.Errorf(codes.NotFound, "job %q does not exist", req.Name)
 	}
 	if req.Action == state.ActionContinue {
-		// After an error the run is tried all the same. It fails, and the job records the cause.
+		// If the check itself fails, start the run anyway. The run then fails, and the job records
+		// the cause.
 		why, _ := c.rounds.WhyCannotRun(ctx, before, was)
 		if why != "" {
-			return nil, status.Errorf(codes.FailedPrecondition, "job %s cannot begin a run: %s",
+			return nil, status.Errorf(codes.FailedPrecondition, "job %s cannot start a run: %s",
 				req.Name, why)
 		}
 	}
@@ -53,7 +55,8 @@ func (c operatorsService) ControlJob(
 		ForProtection: req.ForProtection && protocol.SwitchToMasking.In(before.Speaks()),
 	}}}
 	c.rounds.Measure(ctx, cmd)
-	// Continuing a job twice would be refused because it runs. After a lost answer that means success.
+	// If the response to a commit is lost, the retry is rejected because the job is already
+	// running. That counts as success.
 	goesOn := func(s *state.State) bool {
 		return req.Action == state.ActionContinue && was.Ended() && !s.Jobs[req.Name].Ended()
 	}
@@ -61,7 +64,7 @@ func (c operatorsService) ControlJob(
 		noRounds := cluster.IsRefusal(err) && req.Action == state.ActionContinue &&
 			was.State == state.JobFinished && req.Rounds == 0
 		if req.Action == state.ActionContinue && was.State == state.JobPaused {
-			err = fmt.Errorf("%w; see choir job resume %s", err, req.Name)
+			err = fmt.Errorf("%w; run choir job resume %s", err, req.Name)
 		}
 		err = rpcError("control job", err)
 		if noRounds {
@@ -70,7 +73,7 @@ func (c operatorsService) ControlJob(
 		return nil, err
 	}
 	j, ok := c.replica.State().Jobs[req.Name]
-	if !ok { // deleted since
+	if !ok { // the job was deleted in the meantime
 		return &choirv1.ControlJobReply{}, nil
 	}
 	early := req.Action == state.ActionContinue && was.Shown() == state.JobResting
@@ -81,7 +84,7 @@ func (c operatorsService) ControlJob(
 	return reply, nil
 }
 
-// DeleteJob forgets a job that has ended.
+// DeleteJob deletes a job that has ended.
 func (c upkeepService) DeleteJob(
 	ctx context.Context, req *choirv1.DeleteJobRequest,
 ) (*choirv1.DeleteJobReply, error) {
@@ -112,7 +115,7 @@ func (c upkeepService) DeleteRelease(
 	return &choirv1.DeleteReleaseReply{}, nil
 }
 
-// ListReleases lists the releases of models by name, the newest of each first.
+// ListReleases lists releases by model name, with each model's newest release first.
 func (c operatorsService) ListReleases(
 	_ context.Context, req *choirv1.ListReleasesRequest,
 ) (*choirv1.ListReleasesReply, error) {

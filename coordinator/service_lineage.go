@@ -14,11 +14,11 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// lineageService tells a node which models have learnt from it.
+// lineageService reports to a node which models were trained on its data.
 type lineageService struct {
 	choirv1.UnimplementedLineageServer
 	*Coordinator
-	reading sync.Mutex // a call decodes the whole log, so only one runs at a time
+	reading sync.Mutex // allows one call at a time, because each call decodes the whole log
 }
 
 // Learnt implements choirv1.LineageServer.
@@ -26,7 +26,8 @@ func (c *lineageService) Learnt(
 	ctx context.Context, _ *choirv1.LearntRequest,
 ) (*choirv1.LearntReply, error) {
 	if !c.reading.TryLock() {
-		return nil, status.Error(codes.Unavailable, "it is reading its log for another node")
+		return nil, status.Error(codes.Unavailable,
+			"the coordinator is busy reading the audit log for another node; try again later")
 	}
 	defer c.reading.Unlock()
 	s := c.replica.State()
@@ -55,8 +56,8 @@ func (c *lineageService) Learnt(
 	return reply, nil
 }
 
-// keptContributions returns a node's last contribution to any model that a job keeps, by job. The
-// model of a push is left out once it is a release.
+// keptContributions returns a node's last contribution to any model that j retains, keyed by the
+// job in which the contribution was made. A pushed model is omitted once it has become a release.
 func keptContributions(
 	contributed audit.Taught, s *state.State, j *state.Job,
 ) map[string]audit.Contribution {
@@ -74,7 +75,7 @@ func keptContributions(
 	return last
 }
 
-// contributionEncoder returns a function that puts contributions into the form of the wire.
+// contributionEncoder returns a function that converts contributions to protobuf messages.
 func (c *lineageService) contributionEncoder(
 	s *state.State,
 ) func(map[string]audit.Contribution) []*choirv1.Lesson {
@@ -91,7 +92,8 @@ func (c *lineageService) contributionEncoder(
 	}
 }
 
-// tableOf returns the name of a job's schema, or "" if it is not known, as of a deleted job.
+// tableOf returns the name of a job's schema. It returns "" if the name is unknown, for example
+// because the job was deleted.
 func (c *lineageService) tableOf(j *state.Job) string {
 	if j == nil {
 		return ""

@@ -14,17 +14,17 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// relayRetry is the pause after the leader did not take a message.
+// relayRetry is the retry delay after a message could not be delivered to the leader.
 const relayRetry = 100 * time.Millisecond
 
-// maskingService is what nodes call during masked rounds.
+// maskingService implements the RPCs that nodes call during secure aggregation.
 type maskingService struct {
 	choirv1.UnimplementedMaskingServer
 	*Coordinator
 }
 
-// Exchange hands a node's message to each leader in turn, and holds the call until the round has
-// passed the message's step.
+// Exchange forwards a node's message to the leader, and forwards it again whenever the leader
+// changes. It blocks until the round has completed the step to which the message belongs.
 func (c maskingService) Exchange(
 	ctx context.Context, req *choirv1.ExchangeRequest,
 ) (*choirv1.ExchangeReply, error) {
@@ -32,7 +32,7 @@ func (c maskingService) Exchange(
 		return nil, err
 	}
 	e := &exchange{Coordinator: c.Coordinator, node: caller(ctx).Name, req: req}
-	if !req.Ahead { // a call held between rounds must not get a resting node invited
+	if !req.Ahead { // a call that waits between rounds must not make a node count as available
 		defer c.presence.BeginExchange(e.node)()
 	}
 	due := time.NewTimer(
@@ -69,16 +69,17 @@ func (c maskingService) Exchange(
 	}
 }
 
-// exchange is one held call.
+// exchange holds the state of one blocked Exchange call.
 type exchange struct {
 	*Coordinator
-	node      string
-	req       *choirv1.ExchangeRequest
-	delivered <-chan struct{} // closed when the leader that has the message is gone; nil before
+	node string
+	req  *choirv1.ExchangeRequest
+	// closed when the leader that received the message is gone; nil until delivery
+	delivered <-chan struct{}
 }
 
-// advance returns the reply if there is one. Otherwise it delivers the message to the present
-// leader. If that fails, again says when to retry.
+// advance returns the reply if it is ready. Otherwise it delivers the message to the current
+// leader. If delivery fails, the channel again fires when it is time to retry.
 func (e *exchange) advance(
 	ctx context.Context, s *state.State, reign context.Context,
 ) (reply *choirv1.ExchangeReply, again <-chan time.Time, err error) {
@@ -87,9 +88,9 @@ func (e *exchange) advance(
 	if r == nil || !r.Over() && s.Jobs[key.Job].Ended() {
 		if isClosedTo(s, key, e.node) {
 			reply = &choirv1.ExchangeReply{Step: e.req.Step, Over: true,
-				Reason: "the federation no longer has the attempt"}
+				Reason: "the attempt no longer exists"}
 		}
-		return reply, nil, nil // otherwise this replica is behind
+		return reply, nil, nil // reply is nil if this replica is merely lagging behind
 	}
 	r, req := rounds.Adopter(s.Jobs[key.Job], r, e.req)
 	reply, err = e.rounds.Reply(ctx, s, r, e.node, req)
@@ -112,13 +113,14 @@ func (e *exchange) advance(
 	return nil, time.After(relayRetry), err
 }
 
-// relaysService is what other coordinators call on the leader during masked rounds.
+// relaysService implements the RPC with which coordinators forward nodes' secure aggregation
+// messages to the leader.
 type relaysService struct {
 	choirv1.UnimplementedRelaysServer
 	*Coordinator
 }
 
-// Relay keeps a node's message in memory.
+// Relay stores a node's message in the leader's memory.
 func (c relaysService) Relay(
 	ctx context.Context, req *choirv1.RelayRequest,
 ) (*choirv1.RelayReply, error) {

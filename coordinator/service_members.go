@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	renewSkew  = time.Hour           // how far a renewing node's clock may be off
-	renewGrace = 30 * 24 * time.Hour // how long after its end a certificate may still be renewed
-	maxTokens  = 1000                // made by one call
+	renewSkew  = time.Hour           // maximum clock skew of a node that renews its certificate
+	renewGrace = 30 * 24 * time.Hour // how long after expiry a certificate can still be renewed
+	maxTokens  = 1000                // maximum number of tokens created by one call
 )
 
 func certifies(chain [][]byte, key ed25519.PublicKey) bool {
@@ -39,17 +39,17 @@ func voterEntries(s *state.State) (out []*choirv1.CoordinatorEntry) {
 	return out
 }
 
-// CreateToken makes tokens, each for one coordinator, one node, or as many nodes as it says. Only
-// the reply holds their secrets; the log keeps hashes.
+// CreateToken creates tokens. Each token admits one coordinator, or the requested number of nodes
+// (one by default). The secrets appear only in the reply; the log stores their hashes.
 func (c operatorsService) CreateToken(
 	ctx context.Context, req *choirv1.CreateTokenRequest,
 ) (*choirv1.CreateTokenReply, error) {
 	if limit := uint64(maxTokenLife / time.Millisecond); req.LifetimeMs < 1 || req.LifetimeMs > limit {
 		return nil, status.Errorf(codes.InvalidArgument,
-			"create token: lifetime_ms is %d, want 1 to %d (30 days)", req.LifetimeMs, limit)
+			"create token: lifetime_ms is %d; expected 1 to %d (30 days)", req.LifetimeMs, limit)
 	}
 	if req.Count > maxTokens {
-		return nil, status.Errorf(codes.InvalidArgument, "create token: count is %d, want at most %d",
+		return nil, status.Errorf(codes.InvalidArgument, "create token: count is %d; expected at most %d",
 			req.Count, maxTokens)
 	}
 	role := seal.Role(req.Role)
@@ -58,11 +58,12 @@ func (c operatorsService) CreateToken(
 	}
 	if role != seal.RoleNode && role != seal.RoleCoordinator {
 		return nil, status.Errorf(codes.InvalidArgument,
-			"create token: role is %q, want node or coordinator", req.Role)
+			"create token: role is %q; expected node or coordinator", req.Role)
 	}
 	if req.Uses > state.MaxUses || req.Uses > 1 && role != seal.RoleNode {
 		return nil, status.Errorf(codes.InvalidArgument,
-			"create token: uses is %d for a %s, want at most %d for a node and one for a coordinator",
+			"create token: uses is %d for a %s token; expected at most %d for a node token and 1 for a "+
+				"coordinator token",
 			req.Uses, role, state.MaxUses)
 	}
 	reply := &choirv1.CreateTokenReply{Uses: req.Uses}
@@ -81,7 +82,8 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 	req *choirv1.CreateTokenRequest) (string, error) {
 	s := c.replica.State()
 	if s.Cluster == "" {
-		return "", status.Error(codes.Unavailable, "create token: the federation is not founded yet")
+		return "", status.Error(codes.Unavailable, "create token: the federation has not been "+
+			"created yet")
 	}
 	var addresses []string
 	for _, v := range s.Coordinators {
@@ -97,7 +99,7 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 	token.Officers = s.OfficerKeys()
 	hash, uses := token.SecretHash(), req.Uses
 	if uses == 1 {
-		uses = 0 // the form that all coordinators know
+		uses = 0 // 0 also means single use, and older coordinators understand it
 	}
 	err = c.proposer.Commit(ctx,
 		&choirv1.Command{Body: &choirv1.Command_CreateToken{CreateToken: &choirv1.CreateToken{
@@ -111,7 +113,7 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 	return token.String(), nil
 }
 
-// ListTokens lists tokens, the first to expire first.
+// ListTokens lists tokens in order of expiry, earliest first.
 func (c operatorsService) ListTokens(
 	_ context.Context, req *choirv1.ListTokensRequest,
 ) (*choirv1.ListTokensReply, error) {
@@ -131,7 +133,7 @@ func (c operatorsService) ListTokens(
 	return reply, nil
 }
 
-// RevokeToken makes a token useless.
+// RevokeToken revokes a token, so that it can no longer be used.
 func (c operatorsService) RevokeToken(
 	ctx context.Context, req *choirv1.RevokeTokenRequest,
 ) (*choirv1.RevokeTokenReply, error) {
@@ -141,9 +143,10 @@ func (c operatorsService) RevokeToken(
 	case !ok:
 		return nil, status.Errorf(codes.NotFound, "token %q does not exist", req.Id)
 	case !token.Revoked && token.Node != "" && s.Joins[token.Node].Token != req.Id:
-		// the node that it admitted is a member already
+		// The token has already admitted its member, which must be revoked separately.
 		return nil, status.Errorf(codes.FailedPrecondition,
-			"token %s was used by %s %s; revoking it would change nothing", req.Id, token.Role, token.Node)
+			"token %s has already been used by %s %s, so revoking it would have no effect",
+			req.Id, token.Role, token.Node)
 	}
 	cmd := &choirv1.Command{Body: &choirv1.Command_RevokeToken{
 		RevokeToken: &choirv1.RevokeToken{Id: req.Id}}}
@@ -153,7 +156,7 @@ func (c operatorsService) RevokeToken(
 	return &choirv1.RevokeTokenReply{}, nil
 }
 
-// ListNodes lists enrolled nodes by name, including revoked ones.
+// ListNodes lists enrolled nodes in name order, including revoked nodes.
 func (c operatorsService) ListNodes(
 	ctx context.Context, req *choirv1.ListNodesRequest,
 ) (*choirv1.ListNodesReply, error) {
@@ -188,14 +191,15 @@ func (c operatorsService) RevokeNode(
 	return &choirv1.RevokeNodeReply{}, nil
 }
 
-// RevokePerson makes a person's certificate useless.
+// RevokePerson revokes the certificate of an operator, officer or auditor.
 func (c operatorsService) RevokePerson(
 	ctx context.Context, req *choirv1.RevokePersonRequest,
 ) (*choirv1.RevokePersonReply, error) {
 	fingerprint, err := hex.DecodeString(req.Fingerprint)
 	if err != nil || len(fingerprint) != sha256.Size {
 		return nil, status.Errorf(codes.InvalidArgument,
-			"revoke person: fingerprint %q, want the SHA-256 of a certificate in hex", req.Fingerprint)
+			"revoke person: the fingerprint is %q; expected a certificate's SHA-256 digest in hexadecimal",
+			req.Fingerprint)
 	}
 	revoke := &choirv1.RevokePerson{Fingerprint: fingerprint}
 	if protocol.Attribution.In(c.replica.State().Speaks()) {
@@ -208,7 +212,7 @@ func (c operatorsService) RevokePerson(
 	return &choirv1.RevokePersonReply{}, nil
 }
 
-// ListJoins lists the machines that ask to become coordinators.
+// ListJoins lists the pending requests to join as a coordinator.
 func (c operatorsService) ListJoins(
 	context.Context, *choirv1.ListJoinsRequest,
 ) (*choirv1.ListJoinsReply, error) {
@@ -223,15 +227,17 @@ func (c operatorsService) ListJoins(
 	return reply, nil
 }
 
-// ApproveCoordinator makes a machine that asked to join a voter. The root's signature on its
-// certificates is the permission; the operator only carries it.
+// ApproveCoordinator approves a join request and makes the new coordinator a voter. The
+// authorisation comes from the root key's signature on the new certificates; the operator merely
+// submits them.
 func (c operatorsService) ApproveCoordinator(
 	ctx context.Context, req *choirv1.ApproveCoordinatorRequest,
 ) (*choirv1.ApproveCoordinatorReply, error) {
 	s := c.replica.State()
 	_, asks := s.Joins[req.Name]
 	if _, member := s.Coordinator(req.Name); !asks && !member {
-		return nil, status.Errorf(codes.NotFound, "approve: coordinator %q did not ask to join", req.Name)
+		return nil, status.Errorf(codes.NotFound, "approve: there is no join request from coordinator %q",
+			req.Name)
 	}
 	cmd := &choirv1.Command{Body: &choirv1.Command_ApproveCoordinator{
 		ApproveCoordinator: &choirv1.ApproveCoordinator{
@@ -243,8 +249,8 @@ func (c operatorsService) ApproveCoordinator(
 	return &choirv1.ApproveCoordinatorReply{}, nil
 }
 
-// RemoveCoordinator ends a voter's membership, once every live blob is on a majority of those that
-// stay.
+// RemoveCoordinator removes a voter from the cluster. It first ensures that every live blob is
+// stored on a majority of the remaining voters.
 func (c operatorsService) RemoveCoordinator(
 	ctx context.Context, req *choirv1.RemoveCoordinatorRequest,
 ) (*choirv1.RemoveCoordinatorReply, error) {
@@ -254,9 +260,9 @@ func (c operatorsService) RemoveCoordinator(
 	}
 	if len(s.Coordinators) == 1 {
 		return nil, status.Errorf(codes.FailedPrecondition,
-			"remove coordinator %s: it is the last one, which stays", req.Name)
+			"remove coordinator %s: the last coordinator cannot be removed", req.Name)
 	}
-	if err := s.CheckRemoval(req.Name); err != nil { // before it signs its resignation
+	if err := s.CheckRemoval(req.Name); err != nil { // check before requesting its consent
 		return nil, rpcError("remove coordinator "+req.Name, err)
 	}
 	if err := c.checkRemainingQuorum(ctx, s, req.Name); err != nil {

@@ -16,19 +16,19 @@ import (
 )
 
 const (
-	// how long a replica may be behind what a node learnt from another
+	// how long a replica waits to catch up with something that a node has seen on another replica
 	replicaLagTimeout = 2 * time.Second
 )
 
-// nodesService is what edge nodes call.
+// nodesService implements the RPCs that nodes call.
 type nodesService struct {
 	choirv1.UnimplementedNodesServer
 	*Coordinator
 	heads choirv1.HeadsServer
 }
 
-// awaitAttempt waits a moment until this replica has heard that the attempt takes updates. The node
-// may have learnt of it from another.
+// awaitAttempt waits briefly until this replica has applied the opening of an attempt. The node may
+// have received its task from a replica that is further ahead.
 func (c nodesService) awaitAttempt(ctx context.Context, key attempt.ID) (*state.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, replicaLagTimeout)
 	defer cancel()
@@ -39,13 +39,14 @@ func (c nodesService) awaitAttempt(ctx context.Context, key attempt.ID) (*state.
 			(j.Find(key.Round, key.Number) != nil || j.Current().Number > key.Round)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("round %d attempt %d of job %q is not known", key.Round, key.Number,
+		return nil, fmt.Errorf("this coordinator has no record of round %d, attempt %d of job %q",
+			key.Round, key.Number,
 			key.Job)
 	}
 	return s, nil
 }
 
-// GetOutcome answers for an update sent earlier, from the applied log.
+// GetOutcome returns the outcome of a previously uploaded update, according to the applied log.
 func (c nodesService) GetOutcome(
 	ctx context.Context, req *choirv1.OutcomeRequest,
 ) (*choirv1.Outcome, error) {
@@ -63,13 +64,14 @@ func (c nodesService) GetOutcome(
 	return c.outcome(s, key, caller(ctx).Name, state.Digest(req.Update)), nil
 }
 
-// GetBlob streams what nodes may read: models, statistics and the published variants of releases.
+// GetBlob streams a blob that nodes may read, such as a model, statistics or a published variant of
+// a release.
 func (c nodesService) GetBlob(req *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
 	return c.streamPublic(req, stream)
 }
 
-// GetRelease describes a release and proves that it was committed. If a majority does not sign in
-// time, it sends the description without the proof.
+// GetRelease returns a release and the proof that it was committed. If a majority does not sign in
+// time, it returns the release without the proof.
 func (c nodesService) GetRelease(
 	ctx context.Context, req *choirv1.ReleaseRequest,
 ) (*choirv1.Release, error) {
@@ -80,7 +82,7 @@ func (c nodesService) GetRelease(
 	rel.Proof = c.proof(ctx, rel.Model, rel.Version)
 	if p, err := audit.DecodeProof(rel.Proof); err == nil && req.Head != nil && c.heads != nil {
 		req.Head.Sizes = append(req.Head.Sizes, p.Head.Size)
-		rel.Head, _ = c.heads.Prove(ctx, req.Head) // without it the node calls Prove itself
+		rel.Head, _ = c.heads.Prove(ctx, req.Head) // on failure, the node calls Prove itself
 	}
 	return rel, nil
 }

@@ -15,13 +15,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// officersService is what privacy officers call.
+// officersService implements the RPCs for privacy officers.
 type officersService struct {
 	choirv1.UnimplementedOfficersServer
 	*Coordinator
 }
 
-// GetPolicy tells the policy in force.
+// GetPolicy returns the current privacy policy.
 func (c officersService) GetPolicy(
 	context.Context, *choirv1.PolicyRequest,
 ) (*choirv1.Policy, error) {
@@ -40,7 +40,7 @@ func (c officersService) Decide(
 	d, ok := record.(*audit.Decision)
 	if err != nil || !ok || d.Officer != caller(ctx).Name || !bytes.Equal(d.Key, caller(ctx).Key) {
 		return nil, status.Error(codes.InvalidArgument,
-			"decide: want a decision with the caller's name and key")
+			"decide: expected a decision that contains the caller's name and key")
 	}
 	before := c.replica.State()
 	if d.Job != "" && before.Jobs[d.Job] == nil {
@@ -62,7 +62,8 @@ func (c officersService) Decide(
 	return &choirv1.DecideReply{}, nil
 }
 
-// requireOfficer brings Config.OfficerRequired into the agreed state.
+// requireOfficer commits Config.OfficerRequired to the replicated state, unless the state already
+// requires approval.
 func (c *Coordinator) requireOfficer(ctx context.Context) error {
 	if !c.cfg.OfficerRequired || c.replica.State().Policy.Required {
 		return nil
@@ -71,7 +72,8 @@ func (c *Coordinator) requireOfficer(ctx context.Context) error {
 		RequireOfficer: &choirv1.RequireOfficer{Coordinator: c.cfg.Name}}}, nil)
 }
 
-// announceOfficer calls requireOfficer once the protocol allows it, until it succeeds.
+// announceOfficer waits until the protocol supports officers, and then retries requireOfficer until
+// it succeeds.
 func (c *Coordinator) announceOfficer(ctx context.Context) {
 	for c.cfg.OfficerRequired && ctx.Err() == nil {
 		_, err := c.replica.Wait(ctx,

@@ -23,19 +23,19 @@ const (
 	maxTokenLife        = 30 * 24 * time.Hour
 )
 
-// operatorsService is what people and their tools call.
+// operatorsService implements the RPCs that users call through the CLI and other tools.
 type operatorsService struct {
 	choirv1.UnimplementedOperatorsServer
 	*Coordinator
 }
 
-// upkeepService is what operators call for backups and deletions.
+// upkeepService implements the operators' RPCs for backups and deletions.
 type upkeepService struct {
 	choirv1.UnimplementedUpkeepServer
 	*Coordinator
 }
 
-// GetRelease describes a release. For a canary it adds what the nodes report.
+// GetRelease returns a release. For a canary, it includes the results that nodes have reported.
 func (c operatorsService) GetRelease(
 	ctx context.Context, req *choirv1.ReleaseRequest,
 ) (*choirv1.Release, error) {
@@ -56,7 +56,8 @@ func (c operatorsService) GetRelease(
 	return rel, err
 }
 
-// release describes a release; the evaluations of its variants come without histograms.
+// release returns the description of a release. The evaluations of its variants omit the
+// histograms.
 func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, error) {
 	rel, ok := c.replica.State().Release(req.Model, req.Version)
 	if !ok && req.Version == 0 {
@@ -90,15 +91,15 @@ func variantStatuses(rel state.Release) (out []*choirv1.Variant) {
 	return out
 }
 
-// GetBlob streams what nodes may read, too.
+// GetBlob streams a public blob. Operators may read the same blobs as nodes.
 func (c operatorsService) GetBlob(
 	req *choirv1.BlobRequest, stream choirv1.Operators_GetBlobServer,
 ) error {
 	return c.streamPublic(req, stream)
 }
 
-// GetStatus describes the cluster as this coordinator sees it. If no leader confirms that, it
-// answers only if the request allows it, and names no leader.
+// GetStatus returns this coordinator's view of the cluster. If no leader confirms that the view is
+// up to date, the call fails unless req.Unconfirmed is set, and the reply then names no leader.
 func (c operatorsService) GetStatus(
 	ctx context.Context, req *choirv1.StatusRequest,
 ) (*choirv1.StatusReply, error) {
@@ -120,7 +121,8 @@ func (c operatorsService) GetStatus(
 		out.Unconfirmed, out.Unread = staleErr.Error(), c.replica.Unapplied()
 	}
 	if s.Cluster == "" {
-		// a coordinator that started alone has only its own certificates and raft's list
+		// A coordinator that started without a majority knows only its own certificates and the
+		// Raft configuration.
 		root := c.certificates.Load().root
 		out.Cluster, out.Root = root.Subject.CommonName, root.Raw
 		s = &state.State{Index: s.Index, Coordinators: c.replica.ConfiguredCoordinators()}
@@ -132,7 +134,7 @@ func (c operatorsService) GetStatus(
 	return out, nil
 }
 
-// replicaStatuses asks all voters how they are.
+// replicaStatuses queries the status of every voter.
 func (c *Coordinator) replicaStatuses(
 	ctx context.Context, s *state.State,
 ) (out []*choirv1.ReplicaStatus) {
@@ -153,7 +155,7 @@ func (c *Coordinator) replicaStatuses(
 				protocol.Of(a.Protocol), a.Version, a.DiskBytes
 			r.Trouble = reasonpb.Trouble(a).String()
 			if !c.replica.HasVote(v.Name) {
-				r.State = "joining" // it has no vote yet: it is still getting the log
+				r.State = "joining" // it has no vote yet, because it is still replicating the log
 			}
 		}
 		out = append(out, r)
@@ -161,7 +163,7 @@ func (c *Coordinator) replicaStatuses(
 	return out
 }
 
-// countEnrolled counts the nodes that were not revoked.
+// countEnrolled returns the number of nodes that are not revoked.
 func countEnrolled(s *state.State) (n uint32) {
 	for _, x := range s.Nodes {
 		if !x.Revoked {
@@ -171,14 +173,15 @@ func countEnrolled(s *state.State) (n uint32) {
 	return n
 }
 
-// GetBundle exports the audit log under a head that a majority of the voters has signed.
+// GetBundle streams an audit bundle: the whole audit log, with a log head that a majority of the
+// voters has signed.
 func (c operatorsService) GetBundle(
 	_ *choirv1.BundleRequest, stream choirv1.Operators_GetBundleServer,
 ) error {
 	s := c.replica.State()
 	h, err := c.attester.signedHead(stream.Context(), s, len(s.Coordinators))
 	if err != nil {
-		return status.Errorf(codes.Unavailable, "bundle: %v", err)
+		return status.Errorf(codes.Unavailable, "export audit bundle: %v", err)
 	}
 	bundle := audit.Bundle{Root: s.FoundingRoot(), Head: h}
 	for _, sig := range h.Signatures {

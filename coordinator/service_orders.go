@@ -18,18 +18,20 @@ import (
 )
 
 const (
-	maxSecretBytes    = 4 << 10 // bytes
-	maxOrdersPerReply = 16      // in one reply to a node
-	maxUnanswered     = 256     // orders in a node's news, and confirmations in its request
+	maxSecretBytes    = 4 << 10 // maximum size of an order's secret
+	maxOrdersPerReply = 16      // maximum number of orders in one reply to a node
+	maxUnanswered     = 256     // limit on a node's listed orders, and on confirmations per request
 )
 
-// ordersService carries orders from people to nodes, and confirmations back.
+// ordersService delivers erasure and recall orders from users to nodes, and collects the nodes'
+// confirmations.
 type ordersService struct {
 	choirv1.UnimplementedOrdersServer
 	*Coordinator
 }
 
-// Give commits the caller's signed order. Its secret goes to a majority first, as a blob.
+// Give commits the caller's signed erasure or recall order. If the order has a secret (a customer
+// ID), Give first stores the secret as a blob on a majority of the coordinators.
 func (c ordersService) Give(
 	ctx context.Context, req *choirv1.GiveOrderRequest,
 ) (*choirv1.GiveOrderReply, error) {
@@ -38,7 +40,7 @@ func (c ordersService) Give(
 	if err != nil || !ok || len(o.Chain) == 0 ||
 		!bytes.Equal(o.Chain[0], caller(ctx).Certificate.Raw) {
 		return nil, status.Error(codes.InvalidArgument,
-			"give order: want an order with the caller's certificate")
+			"submit order: expected an order that contains the caller's certificate")
 	}
 	if err := c.keepSecret(ctx, o, req.Secret); err != nil {
 		return nil, err
@@ -59,8 +61,9 @@ func (c ordersService) Give(
 	return &choirv1.GiveOrderReply{}, nil
 }
 
-// unrecordedWeights returns those weights of a release that the log still lacks, as just after an
-// upgrade. Its recall deletes the files.
+// unrecordedWeights returns the weight digests of a release that the log does not contain yet, as
+// is the case just after an upgrade. They must be computed now, because the recall deletes the
+// release's files.
 func (c ordersService) unrecordedWeights(
 	ctx context.Context, recall *audit.Order,
 ) *choirv1.Weights {
@@ -80,15 +83,16 @@ func (c ordersService) keepSecret(ctx context.Context, o *audit.Order, secret []
 	}
 	if len(secret) == 0 || len(secret) > maxSecretBytes || blob.ID(secret) != o.Secret {
 		return status.Errorf(codes.InvalidArgument,
-			"give order: want the secret that the order names, of at most %d bytes", maxSecretBytes)
+			"submit order: expected a secret of at most %d bytes that matches the digest in the order",
+			maxSecretBytes)
 	}
 	if _, err := c.rounds.StoreBlob(ctx, secret); err != nil {
-		return status.Errorf(codes.Unavailable, "give order: %v", err)
+		return status.Errorf(codes.Unavailable, "submit order: %v", err)
 	}
 	return nil
 }
 
-// List returns the orders and the nodes that have not done them.
+// List returns the orders, each with the nodes that have not yet carried it out.
 func (c ordersService) List(
 	_ context.Context, req *choirv1.ListOrdersRequest,
 ) (*choirv1.ListOrdersReply, error) {
@@ -110,8 +114,9 @@ func (c ordersService) List(
 	return reply, nil
 }
 
-// Sync takes a node's confirmations and returns the orders that it lacks, with their proofs. A
-// caller without a client certificate may be revoked: it learns only of recalls.
+// Sync accepts a node's confirmations and returns the orders that the node does not have yet, with
+// their proofs. A caller without a client certificate might be a revoked node, so it receives only
+// recall orders.
 func (c ordersService) Sync(
 	ctx context.Context, req *choirv1.SyncOrdersRequest,
 ) (*choirv1.SyncOrdersReply, error) {
@@ -120,7 +125,8 @@ func (c ordersService) Sync(
 		var err error
 		who, err = requester(cmp.Or(req.Member, &choirv1.MembershipRequest{}), c.roots(), c.deps.Now())
 		if err != nil || who.Role != seal.RoleNode || !bytes.Equal(s.NodeKey(who.Name), who.Key) {
-			return nil, status.Error(codes.InvalidArgument, "sync orders: want a node that has enrolled")
+			return nil, status.Error(codes.InvalidArgument,
+				"sync orders: the caller is not an enrolled node")
 		}
 	}
 	if err := c.confirmations.add(s, who.Name, req.Confirmations); err != nil {
@@ -152,17 +158,19 @@ func (c ordersService) proveOrder(
 	out := &choirv1.ProvenOrder{Proof: c.attester.prove(ctx,
 		func(held *attestedHead) (uint64, bool) { return o.Leaf, o.Leaf < held.Size })}
 	if out.Proof == nil {
-		return nil, status.Errorf(codes.Unavailable, "no majority has signed order %d", o.Order.Number)
+		return nil, status.Errorf(codes.Unavailable,
+			"a majority of the coordinators has not yet signed order %d", o.Order.Number)
 	}
 	if id := o.Order.Secret; id != [32]byte{} && slices.Contains(s.OrderSecrets(), id) {
 		if out.Secret, err = c.blobs.Get(ctx, id); err != nil {
-			return nil, status.Errorf(codes.Unavailable, "secret of order %d: %v", o.Order.Number, err)
+			return nil, status.Errorf(codes.Unavailable, "read the secret of order %d: %v",
+				o.Order.Number, err)
 		}
 	}
 	return out, nil
 }
 
-// orderSummary sums up the orders for a node. It is nil if there are none.
+// orderSummary summarises the orders that apply to a node. It returns nil if there are none.
 func orderSummary(all audit.Orders, node string, speaks uint32) (summary *choirv1.OrderNews) {
 	for _, o := range all {
 		if !o.Order.IsFor(node) {

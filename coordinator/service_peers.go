@@ -18,14 +18,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// peersService is what coordinators call on each other.
+// peersService implements the RPCs that coordinators call on each other.
 type peersService struct {
 	choirv1.UnimplementedPeersServer
 	*Coordinator
 }
 
-// Propose puts a peer's command into the log, if this coordinator leads and the peer may propose
-// it.
+// Propose appends a peer's command to the log, if this coordinator is the leader and the peer is
+// allowed to propose that command.
 func (c peersService) Propose(
 	ctx context.Context, req *choirv1.ProposeRequest,
 ) (*choirv1.ProposeReply, error) {
@@ -49,8 +49,9 @@ func (c peersService) Propose(
 	return nil, status.Errorf(codes.Unavailable, "propose: %v", err)
 }
 
-// checkProposal refuses a command in which a coordinator speaks for another: an epoch key that it
-// has not signed, or a batch that it did not add up. Apply refuses commands that cannot be decoded.
+// checkProposal rejects a command in which one coordinator impersonates another: an epoch key that
+// the proposer has not signed, or a batch that the proposer did not sum. It ignores commands that
+// cannot be decoded, because state.Apply rejects those.
 func checkProposal(who seal.Identity, cluster string, command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil {
@@ -61,18 +62,21 @@ func checkProposal(who seal.Identity, cluster string, command []byte) error {
 		k := b.AnnounceEpoch.GetKey()
 		if k.GetCoordinator() != who.Name || !seal.VerifyEpochKey(who.Key, cluster, who.Name,
 			k.GetEpoch(), k.GetRecipient(), k.GetSignature()) {
-			return fmt.Errorf("coordinator %s announces an epoch key of %q that it has not signed", who.Name,
+			return fmt.Errorf("coordinator %s announced an epoch key for %q without a valid signature "+
+				"of its own", who.Name,
 				k.GetCoordinator())
 		}
 	case *choirv1.Command_AcceptBatch:
 		if b.AcceptBatch.Coordinator != who.Name {
-			return fmt.Errorf("coordinator %s proposes a batch of %q", who.Name, b.AcceptBatch.Coordinator)
+			return fmt.Errorf("coordinator %s proposed a batch that belongs to %q",
+				who.Name, b.AcceptBatch.Coordinator)
 		}
 	}
 	return nil
 }
 
-// Presence lists the nodes heard lately.
+// Presence returns this coordinator's status and the nodes that have recently contacted it. Fields
+// of the request select other reports.
 func (c peersService) Presence(
 	_ context.Context, req *choirv1.PresenceRequest,
 ) (*choirv1.PresenceReply, error) {
@@ -90,7 +94,7 @@ func (c peersService) Presence(
 		reply.Conditions = c.presence.LocalConditions(req.Conditions)
 		return reply, nil
 	}
-	if req.Declined == nil && req.Job == "" { // rounds ask often, and do not need it
+	if req.Declined == nil && req.Job == "" { // skipped for the frequent calls made by rounds
 		reply.Trouble, reply.TroubleCause = reasonpb.Encode(c.healthProblem())
 		reply.DiskBytes = c.diskUsage.get(c.deps.Now()).bytes
 	}
@@ -102,7 +106,8 @@ func (c peersService) Presence(
 		reply.Serving = c.canaries.Of(req.Canary, c.deps.Now())
 	}
 	if s.Cluster != "" && c.usesAgreedCertificates(s) {
-		// nodes that get the list call its signers, which must show their new certificates by then
+		// Sign only after installing the agreed certificates, because nodes that receive the roster
+		// expect its signers to present them.
 		r := s.PresentRoster()
 		reply.Roster, reply.RosterSignature = r.Version,
 			r.Sign(c.cfg.Name, c.certificates.Load().key()).Signature
@@ -111,7 +116,7 @@ func (c peersService) Presence(
 	return reply, nil
 }
 
-// PutBlob stores a peer's blob, durably, before it answers.
+// PutBlob stores a blob from a peer. It responds only after the blob is durable.
 func (c peersService) PutBlob(stream choirv1.Peers_PutBlobServer) error {
 	return c.blobs.ServePut(stream)
 }
@@ -123,18 +128,19 @@ func (c peersService) FetchBlob(
 	return c.blobs.ServeFetch(req, stream)
 }
 
-// SignHead signs the head of the log here at a given size, if its root is the caller's.
+// SignHead signs the head of the local audit log at the requested size, provided that its Merkle
+// root matches the caller's.
 func (c peersService) SignHead(
 	ctx context.Context, req *choirv1.SignHeadRequest,
 ) (*choirv1.SignHeadReply, error) {
 	s, err := c.replica.Wait(ctx, func(s *state.State) bool { return s.Log.Size() >= req.Size })
 	if err != nil {
-		return nil, status.Errorf(codes.Unavailable, "sign head of size %d: %v", req.Size, err)
+		return nil, status.Errorf(codes.Unavailable, "sign log head of size %d: %v", req.Size, err)
 	}
 	root, err := s.Log.RootAt(req.Size)
 	if err != nil || !bytes.Equal(root[:], req.Root) {
 		return nil, status.Errorf(codes.DataLoss,
-			"sign head of size %d: this replica's root is %x, not %x", req.Size, root, req.Root)
+			"sign log head of size %d: this replica's Merkle root is %x, not %x", req.Size, root, req.Root)
 	}
 	sig := c.attester.signHead(audit.Head{Cluster: s.Cluster, Size: req.Size, Root: root})
 	return &choirv1.SignHeadReply{
@@ -142,19 +148,20 @@ func (c peersService) SignHead(
 	}, nil
 }
 
-// Committed answers when a majority has confirmed that this coordinator leads.
+// Committed returns the commit index, after a majority has confirmed that this coordinator is still
+// the leader.
 func (c peersService) Committed(
 	ctx context.Context, _ *choirv1.CommittedRequest,
 ) (*choirv1.CommittedReply, error) {
 	c.handover.calls.arrived(caller(ctx).Name)
 	index, err := c.replica.ReadIndex(ctx)
 	if err != nil {
-		return nil, status.Errorf(codes.Unavailable, "committed: %v", err)
+		return nil, status.Errorf(codes.Unavailable, "read commit index: %v", err)
 	}
 	return &choirv1.CommittedReply{Index: index}, nil
 }
 
-// selfStatus is what this coordinator tells peers about itself.
+// selfStatus returns the status that this coordinator reports to its peers.
 func (c *Coordinator) selfStatus(s *state.State) *choirv1.PresenceReply {
 	return &choirv1.PresenceReply{Applied: s.Index, Issuer: c.certificates.Load().issuer.Certificate,
 		Protocol: protocol.Current, Version: c.deps.Version}

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// queriesService takes questions about the nodes' rows, and tells their answers.
+// queriesService accepts aggregate queries over the nodes' rows and returns their results.
 type queriesService struct {
 	choirv1.UnimplementedQueriesServer
 	*Coordinator
@@ -26,12 +26,13 @@ func (c queriesService) Ask(
 ) (*choirv1.AskReply, error) {
 	switch s := c.replica.State(); {
 	case !jobspec.IsQuery(req.Spec):
-		return nil, status.Error(codes.InvalidArgument, "ask: the job has no question")
+		return nil, status.Error(codes.InvalidArgument,
+			"submit query: the specification contains no query")
 	case !protocol.Queries.In(s.Speaks()):
-		return nil, status.Errorf(codes.FailedPrecondition, "ask: queries need protocol %d, and the "+
-			"coordinators have agreed on %d; upgrade all of them",
+		return nil, status.Errorf(codes.FailedPrecondition, "submit query: queries require protocol "+
+			"%d, but the coordinators use protocol %d; upgrade all coordinators",
 			protocol.Queries.Version(), s.Speaks())
-	case c.isSubmitted(req.Spec): // the reply was lost
+	case c.isSubmitted(req.Spec): // a retry after a lost reply
 		return &choirv1.AskReply{}, nil
 	}
 	_, err := c.submit(ctx, &choirv1.SubmitJobRequest{Spec: req.Spec}, func() error { return nil })
@@ -41,18 +42,19 @@ func (c queriesService) Ask(
 	return &choirv1.AskReply{}, nil
 }
 
-// isSubmitted reports whether the log has this very query, perhaps with its schema in a blob.
+// isSubmitted reports whether the state already contains exactly this query, possibly with its
+// schema stored in a blob.
 func (c queriesService) isSubmitted(spec *choirv1.JobSpec) bool {
 	s, outline := c.replica.State(), proto.CloneOf(spec)
 	return isSubmitted(s, spec) ||
 		s.Jobs[spec.Name].IsQuery() && jobspec.Outline(outline) == nil && isSubmitted(s, outline)
 }
 
-// resultChunkBytes is the size of an answer's pieces, in bytes.
+// resultChunkBytes is the size of the chunks in which a query result is streamed.
 const resultChunkBytes = 256 << 10
 
-// GetAnswer sends a query and its answer. An open round always finishes, so an officer's halt or
-// new policy holds the answer back here.
+// GetAnswer streams a query's specification and result. An open round always runs to completion, so
+// an officer's halt or a new policy is enforced here, by withholding the result.
 func (c queriesService) GetAnswer(
 	req *choirv1.GetAnswerRequest, stream choirv1.Queries_GetAnswerServer,
 ) error {
@@ -60,11 +62,11 @@ func (c queriesService) GetAnswer(
 	j := s.Jobs[req.Name]
 	switch {
 	case !j.IsQuery():
-		return status.Errorf(codes.NotFound, "there is no query %q, or its answer is no longer kept",
+		return status.Errorf(codes.NotFound, "query %q does not exist, or its result is no longer stored",
 			req.Name)
 	case j.Halted != "" || s.ForbidsQuery(j) != "" || j.Statistics.IsZero():
-		return status.Errorf(codes.FailedPrecondition, "query %s has no answer: %s", j.Name,
-			cmp.Or(j.Halted, s.ForbidsQuery(j), j.Why().String(), "it is "+j.Shown()))
+		return status.Errorf(codes.FailedPrecondition, "query %s has no result: %s", j.Name,
+			cmp.Or(j.Halted, s.ForbidsQuery(j), j.Why().String(), "its state is "+j.Shown()))
 	}
 	answer, err := c.blobs.Get(stream.Context(), j.Statistics)
 	spec := j.MustSpec()
@@ -74,7 +76,7 @@ func (c queriesService) GetAnswer(
 		jobspec.Fill(spec, schema)
 	}
 	if err != nil {
-		return status.Errorf(codes.Unavailable, "read the answer of query %s: %v", j.Name, err)
+		return status.Errorf(codes.Unavailable, "read the result of query %s: %v", j.Name, err)
 	}
 	for piece := range slices.Chunk(answer, resultChunkBytes) {
 		if err := stream.Send(&choirv1.GetAnswerReply{Answer: piece, Spec: spec}); err != nil {

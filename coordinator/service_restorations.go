@@ -10,30 +10,31 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// restorationsService answers nodes that kept running while the federation was restored from a
+// restorationsService serves nodes that kept running while the federation was restored from a
 // backup.
 type restorationsService struct {
 	choirv1.UnimplementedRestorationsServer
 	*Coordinator
 }
 
-// Restoration returns the record of the last restore. Nodes that know only lost coordinators refuse
-// the new one until they see it. The root has signed the record.
+// Restoration returns the root-signed record of the last restore. A node that knows only the lost
+// coordinators rejects the new coordinator until it has seen this record.
 func (c restorationsService) Restoration(
 	_ context.Context, req *choirv1.RestorationRequest,
 ) (*choirv1.RestorationReply, error) {
 	restored := c.replica.State().Restored
 	if n := len(restored.Numbers); n > 0 && req.Later >= restored.Numbers[n-1] &&
 		req.Later < audit.MaxRestores && c.laterRestore.CompareAndSwap(false, true) {
-		c.deps.Log.Warn("a node says that the federation was restored before, and does not follow "+
-			"this restore", "restore", restored.Numbers[n-1],
+		c.deps.Log.Warn("a node rejects this restore, because it has already seen another restore with "+
+			"the same or a higher number", "restore", restored.Numbers[n-1],
 			"before", req.Later, "cure",
-			fmt.Sprintf("restore again, into an empty directory, with --number %d", req.Later+1))
+			fmt.Sprintf("restore again into an empty directory, with --number %d", req.Later+1))
 	}
 	return &choirv1.RestorationReply{Record: restored.Record}, nil
 }
 
-// lostByRestore returns the number of the restore that lost an attempt, or 0.
+// lostByRestore returns the number of the restore in which an attempt was lost, or 0 if the attempt
+// was not lost.
 func lostByRestore(s *state.State, key attempt.ID) uint64 {
 	j := s.Jobs[key.Job]
 	if s.Deleted[key.Job] || j.HasDropped(key.Round) || j.Find(key.Round, key.Number) != nil {
@@ -42,8 +43,8 @@ func lostByRestore(s *state.State, key attempt.ID) uint64 {
 	return s.LostIn(key.Number)
 }
 
-// lostOutcome refuses an update for an attempt that a restore lost. It returns nil for other
-// attempts.
+// lostOutcome returns a signed refusal if the update belongs to an attempt that was lost in a
+// restore. Otherwise it returns nil.
 func (c nodesService) lostOutcome(
 	key attempt.ID, node string, update state.Digest,
 ) *choirv1.Outcome {

@@ -15,13 +15,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// rolloutsService is what operators call to decide which release nodes serve.
+// rolloutsService implements the RPCs with which operators control which release nodes serve.
 type rolloutsService struct {
 	choirv1.UnimplementedRolloutsServer
 	*Coordinator
 }
 
-// RollBack releases the model of an earlier release again, under a new version.
+// RollBack republishes the model of an earlier release under a new version number.
 func (c rolloutsService) RollBack(
 	ctx context.Context, req *choirv1.RollBackRequest,
 ) (*choirv1.Release, error) {
@@ -30,7 +30,7 @@ func (c rolloutsService) RollBack(
 		return nil, status.Errorf(codes.NotFound, "model %q has no release %d", req.Model, req.Version)
 	}
 	before, _ := s.Release(req.Model, 0)
-	// made returns the release that this call made, 0 if there is none yet
+	// made returns the version that this call has created, or 0 if it does not exist yet.
 	made := func(s *state.State) (version uint64) {
 		for _, r := range s.Releases[req.Model] {
 			if r.Version > before.Version && r.From == req.Version {
@@ -49,8 +49,8 @@ func (c rolloutsService) RollBack(
 	return c.release(&choirv1.ReleaseRequest{Model: req.Model, Version: made(c.replica.State())})
 }
 
-// Promote gives a canary to all nodes. Unless forced, it refuses a canary that does worse than the
-// release before, or about which too little is known.
+// Promote rolls a canary release out to all nodes. Unless req.Force is set, it rejects a canary
+// that performs worse than the previous release or has too little data for a comparison.
 func (c rolloutsService) Promote(
 	ctx context.Context, req *choirv1.PromoteRequest,
 ) (*choirv1.Release, error) {
@@ -81,7 +81,7 @@ func (c rolloutsService) Promote(
 	return rel, nil
 }
 
-// Push submits a job that starts from a model that the operator sends.
+// Push submits a job that starts from a model file uploaded by the operator.
 func (c rolloutsService) Push(stream choirv1.Rollouts_PushServer) error {
 	first, err := stream.Recv()
 	if err != nil {
@@ -89,15 +89,16 @@ func (c rolloutsService) Push(stream choirv1.Rollouts_PushServer) error {
 	}
 	req := first.GetJob()
 	if req == nil {
-		return status.Error(codes.InvalidArgument, "push: the first message has no job")
+		return status.Error(codes.InvalidArgument, "push: the first message contains no job")
 	}
 	var tooLarge error
 	file, _, err := blobs.Receive(func() (*choirv1.BlobChunk, error) {
 		m, err := rpc.NextOfModel(stream, req)
 		if err == nil && m.GetModel() == nil {
-			err = status.Error(codes.InvalidArgument, "push: a message without a part of the model")
+			err = status.Error(codes.InvalidArgument, "push: a message contains no model data")
 		}
-		if total := m.GetModel().GetTotal(); err == nil && total > 0 { // the first part
+		// only the first chunk has the total size
+		if total := m.GetModel().GetTotal(); err == nil && total > 0 {
 			_, tooLarge = c.checkMemory(req.Spec, total)
 			err = tooLarge
 		}
@@ -117,8 +118,8 @@ func (c rolloutsService) Push(stream choirv1.Rollouts_PushServer) error {
 	return stream.SendAndClose(reply)
 }
 
-// evaluateCanary asks all coordinators what nodes reported about a canary, and adds it to its
-// description.
+// evaluateCanary collects the nodes' reports about a canary from all coordinators, adds their
+// totals to rel, and compares the canary with the previous release.
 func (c *Coordinator) evaluateCanary(ctx context.Context, rel *choirv1.Release) canary.Verdict {
 	s := c.replica.State()
 	ref := &choirv1.ReleaseRef{Model: rel.Model, Version: rel.Version}
@@ -129,15 +130,16 @@ func (c *Coordinator) evaluateCanary(ctx context.Context, rel *choirv1.Release) 
 	rel.Canary.Own = canary.Sum(reports, rel.Version)
 	rel.Canary.Before = canary.Sum(reports, rel.Canary.After)
 	r, _ := s.Release(rel.Model, rel.Version)
-	if !r.IsCanary() { // it has been promoted meanwhile
+	if !r.IsCanary() { // it was promoted in the meantime
 		return canary.Verdict{}
 	}
 	nodes := c.nodeFacts(ctx, s)
 	if why := monitor.WhyNoCanaryCounts(s, r, nodes); why != "" {
-		// Counts that are older than the reason, or come from older nodes, are not shown.
+		// Hide the counts. Any that exist were reported before this restriction applied, or by
+		// older nodes.
 		rel.Canary.Own = &choirv1.ServingSum{Nodes: rel.Canary.Own.Nodes}
 		rel.Canary.Before = &choirv1.ServingSum{Nodes: rel.Canary.Before.Nodes}
-		rel.Canary.Objection = why + "; only --force promotes it"
+		rel.Canary.Objection = why + "; use --force to promote it anyway"
 		return canary.Verdict{NoData: why}
 	}
 	v := canary.Compare(rel.Canary.Own, rel.Canary.Before)
@@ -148,7 +150,8 @@ func (c *Coordinator) evaluateCanary(ctx context.Context, rel *choirv1.Release) 
 	return v
 }
 
-// promotionError returns why a release is not promoted, nil if nothing speaks against it.
+// promotionError returns an error that explains why a canary should not be promoted. It returns nil
+// if the verdict allows promotion.
 func promotionError(rel *choirv1.Release, v canary.Verdict) error {
 	reason := rpc.CanaryWorse
 	why := fmt.Sprintf("is worse than release %d: %s", rel.Canary.After, v.Worse)
@@ -156,7 +159,7 @@ func promotionError(rel *choirv1.Release, v canary.Verdict) error {
 	case v.NoData != "":
 		reason, why = rpc.CanaryNoData, "cannot be evaluated: "+v.NoData
 	case v.Unknown != "":
-		reason, why = rpc.CanaryUnknown, "cannot be judged yet: "+v.Unknown
+		reason, why = rpc.CanaryUnknown, "cannot be evaluated yet: "+v.Unknown
 	case v.Worse == "":
 		return nil
 	}

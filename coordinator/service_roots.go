@@ -15,16 +15,16 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ListCertificates lists the roots, the coordinators' certificates, the officers' keys and what was
-// revoked. No record has a founder's issuing certificate until it is replaced, so the founder is
-// asked.
+// ListCertificates lists the root certificates, the coordinators' certificates, the officers' keys
+// and the revoked certificates. The state does not contain an initial coordinator's issuing
+// certificate until that certificate is replaced, so it is requested from the coordinator itself.
 func (c operatorsService) ListCertificates(
 	ctx context.Context, _ *choirv1.ListCertificatesRequest,
 ) (*choirv1.ListCertificatesReply, error) {
 	s := c.replica.State()
 	if s.Cluster == "" {
 		return nil, status.Error(codes.Unavailable,
-			"list certificates: the federation is not founded yet")
+			"list certificates: the federation has not been created yet")
 	}
 	reply := &choirv1.ListCertificatesReply{}
 	for _, r := range s.Roots {
@@ -55,7 +55,8 @@ func (c operatorsService) ListCertificates(
 	return reply, nil
 }
 
-// voterReplies are what all voters, including this one, tell about themselves.
+// voterReplies returns the status that each voter, including this coordinator, reports about
+// itself.
 func (c *Coordinator) voterReplies(
 	ctx context.Context, s *state.State,
 ) map[string]*choirv1.PresenceReply {
@@ -64,7 +65,8 @@ func (c *Coordinator) voterReplies(
 	return answers
 }
 
-// leafOf is a coordinator's own certificate; nil if only raft knows the coordinator.
+// leafOf returns a coordinator's identity certificate. It returns nil for a coordinator that is
+// known only from the Raft configuration.
 func leafOf(v state.Coordinator) []byte {
 	if len(v.Chain) == 0 {
 		return nil
@@ -72,7 +74,8 @@ func leafOf(v state.Coordinator) []byte {
 	return v.Chain[0]
 }
 
-// issuerOf is a coordinator's issuing certificate, as the state or its own answer says.
+// issuerOf returns a coordinator's issuing certificate from the state, or else from the
+// coordinator's own reply.
 func issuerOf(v state.Coordinator, answers map[string]*choirv1.PresenceReply) []byte {
 	if len(v.Issuer) > 0 {
 		return v.Issuer
@@ -80,8 +83,8 @@ func issuerOf(v state.Coordinator, answers map[string]*choirv1.PresenceReply) []
 	return answers[v.Name].GetIssuer()
 }
 
-// expiresMS is when the first of a coordinator's certificates ends, in Unix milliseconds. It is 0
-// if none can be read.
+// expiresMS returns the earliest expiry time of the certificates, in Unix milliseconds. It returns
+// 0 if none of them can be parsed.
 func expiresMS(certificates ...[]byte) (first int64) {
 	for _, der := range certificates {
 		if cert, err := x509.ParseCertificate(der); err == nil &&
@@ -92,8 +95,8 @@ func expiresMS(certificates ...[]byte) (first int64) {
 	return first
 }
 
-// RotateRoot replaces the present root. The signatures of the roots are the permission; the
-// operator only carries them.
+// RotateRoot replaces the current root certificate. The authorisation comes from the signatures of
+// the root keys; the operator merely submits them.
 func (c operatorsService) RotateRoot(
 	ctx context.Context, req *choirv1.RotateRootRequest,
 ) (*choirv1.RotateRootReply, error) {
@@ -108,7 +111,8 @@ func (c operatorsService) RotateRoot(
 	return &choirv1.RotateRootReply{}, nil
 }
 
-// RenewCoordinator gives a coordinator new certificates, which the root has signed.
+// RenewCoordinator replaces a coordinator's certificates with new ones that the root key has
+// signed.
 func (c operatorsService) RenewCoordinator(
 	ctx context.Context, req *choirv1.RenewCoordinatorRequest,
 ) (*choirv1.RenewCoordinatorReply, error) {
@@ -130,7 +134,7 @@ func (c operatorsService) RenewCoordinator(
 	return &choirv1.RenewCoordinatorReply{}, nil
 }
 
-// AdmitOfficer makes an officer's key count, by a statement that the root has signed.
+// AdmitOfficer registers an officer's key. The request must be signed by the root key.
 func (c operatorsService) AdmitOfficer(
 	ctx context.Context, req *choirv1.AdmitOfficerRequest,
 ) (*choirv1.AdmitOfficerReply, error) {

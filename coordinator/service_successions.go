@@ -15,29 +15,32 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// successionsService is what a node calls after it has restored rows.
+// successionsService implements the RPC that a node calls after restoring rows from a backup, so
+// that the rows' privacy spending carries over.
 type successionsService struct {
 	choirv1.UnimplementedSuccessionsServer
 	*Coordinator
 }
 
-// Succeed records that the caller takes over another node's account, and says what the log shows
-// for those rows.
+// Succeed records that the caller takes over another node's privacy budget account. It returns the
+// spending that the audit log shows for the restored rows.
 func (c successionsService) Succeed(
 	ctx context.Context, req *choirv1.SucceedRequest,
 ) (*choirv1.SucceedReply, error) {
 	record, _ := audit.Decode(req.Record)
 	r, ok := record.(*audit.Succeeded)
 	if !ok || r.Node != caller(ctx).Name {
-		return nil, status.Error(codes.InvalidArgument, "succeed: not a succession of the caller")
+		return nil, status.Error(codes.InvalidArgument,
+			"take over privacy budget: expected a succession record that names the caller")
 	}
 	s := c.replica.State()
 	switch {
 	case r.From == "" && r.Basis == audit.BasisUnspent:
 		return &choirv1.SucceedReply{}, checkNoOtherSpender(s, r.Node)
 	case s.Nodes[r.From].Key == nil || len(req.Key) > 0 && !bytes.Equal(req.Key, s.Nodes[r.From].Key):
-		return nil, status.Errorf(codes.NotFound, "node %.64q was never in this federation", r.From)
-	case r.From != r.Node: // a node that has lost its own ledger only asks
+		return nil, status.Errorf(codes.NotFound, "node %.64q was never a member of this federation",
+			r.From)
+	case r.From != r.Node: // a node that lost its own ledger only reads its spending
 		if err := c.commitSuccession(ctx, r); err != nil {
 			return nil, err
 		}
@@ -53,7 +56,7 @@ func (c successionsService) Succeed(
 	return &choirv1.SucceedReply{Spent: spent, Entered: entered, Jobs: jobs}, err
 }
 
-// paidByJob returns for each job the most that any of some nodes has paid.
+// paidByJob returns, for each job, the maximum privacy spending among the given nodes.
 func paidByJob(l audit.Ledger, nodes []string) map[string]protect.Spent {
 	jobs := map[string]protect.Spent{}
 	for job, a := range l.Accounts {
@@ -70,8 +73,9 @@ func paidByJob(l audit.Ledger, nodes []string) map[string]protect.Spent {
 
 func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succeeded) error {
 	s := c.replica.State()
-	known, err := s.CheckSuccession(r) // a refusal costs no entry in the raft log
-	// rows that have spent nothing need not wait for an upgrade
+	known, err := s.CheckSuccession(r) // check first, so that a rejection uses no Raft entry
+	// If the rows have spent no budget, skip the commit on older protocols instead of requiring an
+	// upgrade.
 	if err == nil && !known &&
 		(r.Basis != audit.BasisUnspent || protocol.Successions.In(s.Speaks())) {
 		err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SucceedNode{
@@ -79,17 +83,18 @@ func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succe
 		}}, nil)
 	}
 	if err != nil {
-		return rpcError("succeed", err)
+		return rpcError("take over privacy budget", err)
 	}
 	return nil
 }
 
-// checkNoOtherSpender answers for a backup that does not name its node.
+// checkNoOtherSpender handles a backup that does not name the node it came from. It returns an
+// error if any node other than the caller has spent privacy budget.
 func checkNoOtherSpender(s *state.State, caller string) error {
 	for node := range s.Nodes {
 		if node != caller && s.Ledger.HasPaid(node) {
 			return status.Error(codes.FailedPrecondition,
-				"the log shows that other nodes have paid for private jobs")
+				"the audit log shows that other nodes have spent privacy budget on private jobs")
 		}
 	}
 	return nil

@@ -15,7 +15,8 @@ type withdrawalsService struct {
 	*Coordinator
 }
 
-// Withdraw commits a node's withdrawal, unless the log has one already, and proves it.
+// Withdraw commits a node's withdrawal from the federation, unless it is already in the log, and
+// returns the proof that it was committed.
 func (c withdrawalsService) Withdraw(
 	ctx context.Context, req *choirv1.WithdrawRequest,
 ) (*choirv1.WithdrawReply, error) {
@@ -30,11 +31,12 @@ func (c withdrawalsService) Withdraw(
 		if err := c.proposer.Commit(ctx, cmd, nil); err != nil {
 			return nil, rpcError("withdraw", err)
 		}
-		c.deps.Log.Info("a node has withdrawn", "node", r.Node)
+		c.deps.Log.Info("a node has withdrawn from the federation", "node", r.Node)
 	}
 	proof, err := c.proveWithdrawal(ctx, c.replica.State(), r.Node)
 	if err != nil {
-		return nil, status.Errorf(codes.Unavailable, "withdraw: it is recorded, but not proved: %v", err)
+		return nil, status.Errorf(codes.Unavailable,
+			"withdraw: the withdrawal was recorded, but its proof is not available yet: %v", err)
 	}
 	return &choirv1.WithdrawReply{Proof: proof}, nil
 }

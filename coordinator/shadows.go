@@ -12,17 +12,19 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// streamChain sends the differences from a node's shadow to a later one as one blob. It is empty if
-// no job has such a chain.
+// streamChain sends the chain of differences from a node's shadow model to a later one,
+// concatenated into one blob. The blob is empty if no job has such a chain.
 func (c *Coordinator) streamChain(
 	ctx context.Context, req *choirv1.BlobRequest, send func(*choirv1.BlobChunk) error,
 ) error {
 	if len(req.Base) != 32 {
-		return status.Errorf(codes.InvalidArgument, "base of %d bytes, want 32", len(req.Base))
+		return status.Errorf(codes.InvalidArgument, "the base model's digest has %d bytes; expected 32",
+			len(req.Base))
 	}
 	chain, total := chainBetween(c.replica.State(), state.Digest(req.Base), state.Digest(req.Id))
 	if total > 0 && req.Offset > total {
-		return status.Errorf(codes.OutOfRange, "the chain has only %d bytes", total)
+		return status.Errorf(codes.OutOfRange, "the offset is out of range: the model differences have "+
+			"only %d bytes", total)
 	}
 	skip := min(req.Offset, total)
 	m := &choirv1.BlobChunk{Id: req.Id, Total: total, Offset: skip}
@@ -39,8 +41,8 @@ func (c *Coordinator) streamChain(
 			next.Data, m = part.Data, &choirv1.BlobChunk{}
 			return send(next)
 		})
-		if err != nil && ctx.Err() == nil { // the node then fetches the shadow whole
-			return status.Errorf(codes.DataLoss, "difference %v: %v", d.Blob, err)
+		if err != nil && ctx.Err() == nil { // the node then fetches the whole shadow model
+			return status.Errorf(codes.DataLoss, "read model difference %v: %v", d.Blob, err)
 		} else if err != nil {
 			return status.FromContextError(ctx.Err()).Err()
 		}
@@ -49,7 +51,8 @@ func (c *Coordinator) streamChain(
 	return nil
 }
 
-// chainBetween returns the differences from one shadow to another, and their size.
+// chainBetween returns the differences that lead from one shadow model to another, and their total
+// size.
 func chainBetween(s *state.State, from, to state.Digest) (chain []state.Difference, bytes uint64) {
 	for _, j := range s.Jobs {
 		if chain = j.Shadow.Between(from, to); chain != nil {
@@ -62,7 +65,8 @@ func chainBetween(s *state.State, from, to state.Digest) (chain []state.Differen
 	return chain, bytes
 }
 
-// droppedShadows returns the shadow and the differences that a job no longer has.
+// droppedShadows returns the blobs of the shadow model and its differences that the job referenced
+// before but no longer does.
 func droppedShadows(was, now *state.Job) []state.Digest {
 	if was.Shadow.Blob == now.Shadow.Blob {
 		return nil
@@ -72,8 +76,8 @@ func droppedShadows(was, now *state.Job) []state.Digest {
 		func(id state.Digest) bool { return slices.Contains(stay, id) })
 }
 
-// releasableJobs returns those of some jobs whose models a node need not keep. They have ended, and
-// have no canary whose release the node may still get.
+// releasableJobs returns the subset of jobs whose models a node may delete. These jobs have ended,
+// and have no canary release that the node might still receive.
 func releasableJobs(s *state.State, jobs []string) (done []string) {
 	for _, name := range jobs[:min(len(jobs), maxOutcomeQueries)] {
 		if s.Jobs[name].Ended() && !slices.ContainsFunc(canary.Running(s),

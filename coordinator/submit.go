@@ -19,7 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// checkMemory refuses a new job that is too large for this coordinator, and returns what it needs.
+// checkMemory returns the memory in bytes that a new job needs, or an error if the job is too large
+// for this coordinator.
 func (c *Coordinator) checkMemory(spec *choirv1.JobSpec, file uint64) (int64, error) {
 	bytes, err := c.rounds.Memory.Check(spec, int64(min(file, blobs.MaxBytes)))
 	if err != nil {
@@ -28,12 +29,13 @@ func (c *Coordinator) checkMemory(spec *choirv1.JobSpec, file uint64) (int64, er
 	return bytes, nil
 }
 
-// SubmitJob commits a job, which then starts by itself, or an update of one.
+// SubmitJob commits a new job, which then starts automatically, or an update to an existing job.
 func (c operatorsService) SubmitJob(
 	ctx context.Context, req *choirv1.SubmitJobRequest,
 ) (*choirv1.SubmitJobReply, error) {
 	if jobspec.IsQuery(req.Spec) || jobspec.IsQuery(req.Update) {
-		return nil, status.Error(codes.InvalidArgument, "submit job: it is a query; use Queries.Ask")
+		return nil, status.Error(codes.InvalidArgument,
+			"submit job: the specification is a query; use Queries.Ask")
 	}
 	if req.Update != nil {
 		return c.update(ctx, req)
@@ -41,7 +43,8 @@ func (c operatorsService) SubmitJob(
 	return c.submit(ctx, req, func() error { return c.rounds.StartFromRelease(ctx, req.Spec) })
 }
 
-// submit commits a job. start gives it the model that it starts from, if there is one.
+// submit validates and commits a job. The callback start sets the job's initial model, if it has
+// one.
 func (c *Coordinator) submit(
 	ctx context.Context, req *choirv1.SubmitJobRequest, start func() error,
 ) (*choirv1.SubmitJobReply, error) {
@@ -73,15 +76,15 @@ func (c *Coordinator) submit(
 		return nil, rpcError("submit job", err)
 	}
 	if s, err := jobspec.Settings(req.Spec); err == nil {
-		c.deps.Log.Info("job has "+mechanism.Of(s.Privacy).Guarantee(s.Privacy), "job", req.Spec.Name,
-			"memory", memory.FormatSize(needs))
+		c.deps.Log.Info("submitted a job with "+mechanism.Of(s.Privacy).Guarantee(s.Privacy),
+			"job", req.Spec.Name, "memory", memory.FormatSize(needs))
 	}
 	s := c.replica.State()
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name,
 		Warnings: rounds.PrivacyWarnings(s, s.Jobs[req.Spec.Name])}, nil
 }
 
-// checkJob refuses a job that cannot run, stores its public sets, and returns the memory it needs.
+// checkJob validates a job, stores its public datasets and returns the memory that the job needs.
 func (c *Coordinator) checkJob(
 	ctx context.Context, doing string, req *choirv1.SubmitJobRequest, start func() error,
 ) (needs int64, err error) {
@@ -112,8 +115,8 @@ func (c *Coordinator) checkJob(
 	return needs, nil
 }
 
-// completeSubmission adds to a command what Apply needs for the job's terms, and fits it into the
-// log.
+// completeSubmission adds the fields that state.Apply needs to derive the job terms, and shrinks
+// the command to fit in a log entry if necessary.
 func (c *Coordinator) completeSubmission(
 	ctx context.Context, doing string, cmd *choirv1.SubmitJob,
 ) (err error) {
@@ -131,8 +134,9 @@ func (c *Coordinator) completeSubmission(
 	return c.offloadSchema(ctx, cmd)
 }
 
-// renewsByDefault reports whether the terms of a new job say that it renews its statistics. Only
-// those of a masked job need to, and a private job renews none by itself.
+// renewsByDefault reports whether a new job's terms should allow it to recompute its statistics.
+// Only recurring masked jobs need this permission in their terms; a private job never recomputes
+// statistics automatically.
 func renewsByDefault(spec *choirv1.JobSpec) bool {
 	return spec.EveryMs > 0 && len(spec.Schema) > 0 && jobspec.Declare(spec).NeedsSets()
 }

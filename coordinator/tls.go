@@ -12,15 +12,16 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// rootCache is a lineage of roots, with the state that it was read from.
+// rootCache caches the lineage of root certificates, together with the inputs from which it was
+// built.
 type rootCache struct {
-	present []byte // certificate in the state
+	present []byte // the state's current root certificate
 	own     *x509.Certificate
 	roots   seal.Lineage
 }
 
-// roots are the roots by which this coordinator judges certificates. They come from the state.
-// Until the state knows the root that certified this coordinator, that root alone counts.
+// roots returns the root certificates that this coordinator trusts, which come from the state.
+// Until the state contains the root that certified this coordinator, only that root is trusted.
 func (c *Coordinator) roots() seal.Lineage {
 	s, own := c.replica.State(), c.certificates.Load().root
 	if t := c.trustedRoots.Load(); t != nil && bytes.Equal(t.present, s.Root) && t.own == own {
@@ -36,20 +37,21 @@ func (c *Coordinator) roots() seal.Lineage {
 	return t.roots
 }
 
-// lineageOf returns the roots of a state. They were verified when they were applied, at the times
-// in their commands.
+// lineageOf returns the lineage of root certificates in s. It does not verify them again: each was
+// verified when it was applied, at the time given in its command.
 func lineageOf(s *state.State) (seal.Lineage, error) {
 	var certificates [][]byte
 	for _, r := range s.Roots {
 		certificates = append(certificates, r.Root, r.Cross)
 	}
 	if s.Cluster == "" {
-		return seal.Lineage{}, fmt.Errorf("the federation is not founded yet")
+		return seal.Lineage{}, fmt.Errorf("the federation has not been created yet")
 	}
 	return seal.Recall(append(certificates, s.Root)...)
 }
 
-// serverTLS is built for each handshake, because certificates and roots may change.
+// serverTLS returns the server's TLS configuration. The settings are rebuilt for each handshake,
+// because certificates and roots may change.
 func (c *Coordinator) serverTLS() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: cluster.Protocols(),
@@ -61,7 +63,7 @@ func (c *Coordinator) serverTLS() *tls.Config {
 	}
 }
 
-// clientTLS is for calls to other coordinators.
+// clientTLS returns the TLS configuration for connections to other coordinators.
 func (c *Coordinator) clientTLS(proto string, want func(seal.Identity) error) *tls.Config {
 	config := seal.ClientTLS(nil, c.certificates.Load().root, c.deps.Now, proto, nil)
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
@@ -72,7 +74,7 @@ func (c *Coordinator) clientTLS(proto string, want func(seal.Identity) error) *t
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
 		id, err := c.identify(cs)
 		if err == nil && cs.NegotiatedProtocol != proto {
-			err = fmt.Errorf("the server does not speak %s", proto)
+			err = fmt.Errorf("the server does not support protocol %s", proto)
 		}
 		if err == nil && id.Role != seal.RoleCoordinator {
 			err = fmt.Errorf("the server is %s: %w", cluster.CallerName(id), seal.ErrRole)
@@ -88,13 +90,14 @@ func (c *Coordinator) clientTLS(proto string, want func(seal.Identity) error) *t
 	return config
 }
 
-// identify returns who is at the other end of a connection.
+// identify verifies and returns the identity of a connection's remote end.
 func (c *Coordinator) identify(cs tls.ConnectionState) (seal.Identity, error) {
 	return c.callers.PeerIdentity(cs, c.roots(), c.deps.Now())
 }
 
-// identifyAndNote is identify for the wire. It counts a follower's new gRPC connection as a call:
-// the followers of a slow leader reconnect, and may give up before they get to send one.
+// identifyAndNote is like identify, but also records a follower's new gRPC connection as a call for
+// the handover check. The followers of a slow leader reconnect, and may time out before they can
+// send a real call.
 func (c *Coordinator) identifyAndNote(conn tls.ConnectionState) (seal.Identity, error) {
 	id, err := c.identify(conn)
 	if err == nil && id.Role == seal.RoleCoordinator && conn.NegotiatedProtocol == cluster.ProtoGRPC {

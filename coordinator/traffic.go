@@ -16,10 +16,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A job's traffic is the encoded messages of the calls that nodes make for its rounds. They are
-// counted around all handlers, so it does not matter in which message a model travels.
+// A job's traffic is the encoded size of the messages that nodes exchange with coordinators for its
+// rounds. It is counted in the interceptors, so a model is counted whichever message carries it.
 
-// countCall counts a node's call that is not a stream. The reply of a failed one is nil.
+// countCall adds a node's unary call to its job's traffic. reply is nil if the call failed.
 func (c *Coordinator) countCall(ctx context.Context, req, reply any) {
 	if who := caller(ctx); who.Role == seal.RoleNode {
 		if job := cmp.Or(c.jobOf(reply, who.Name), c.jobOf(req, who.Name)); job != "" {
@@ -28,7 +28,8 @@ func (c *Coordinator) countCall(ctx context.Context, req, reply any) {
 	}
 }
 
-// countStream returns a stream that counts its messages if a node has opened it.
+// countStream wraps a stream that a node has opened, so that its messages are counted. It returns
+// other streams unchanged.
 func (c *Coordinator) countStream(s grpc.ServerStream) grpc.ServerStream {
 	if caller(s.Context()).Role != seal.RoleNode {
 		return s
@@ -36,12 +37,13 @@ func (c *Coordinator) countStream(s grpc.ServerStream) grpc.ServerStream {
 	return &countedStream{ServerStream: s, coordinator: c}
 }
 
-// countedStream counts for the job that its first request is about.
+// countedStream adds a stream's messages to the traffic of the job to which the first request
+// refers.
 type countedStream struct {
 	grpc.ServerStream
 	coordinator *Coordinator
-	begun       bool                          // only RecvMsg uses it
-	counter     atomic.Pointer[meter.Counter] // SendMsg may run beside RecvMsg
+	begun       bool                          // accessed only by RecvMsg
+	counter     atomic.Pointer[meter.Counter] // SendMsg and RecvMsg may run concurrently
 }
 
 func (s *countedStream) RecvMsg(m any) error {
@@ -71,7 +73,8 @@ func encodedSize(message any) int {
 	return proto.Size(m)
 }
 
-// jobOf returns the job that a message from or to a node is about, empty if there is none.
+// jobOf returns the name of the job to which a message from or to a node belongs, or "" if there is
+// none.
 func (c *Coordinator) jobOf(message any, node string) string {
 	switch m := message.(type) {
 	case *choirv1.PollRequest:
@@ -90,8 +93,9 @@ func (c *Coordinator) jobOf(message any, node string) string {
 	return ""
 }
 
-// jobOfBlob returns the job whose latest round has invited a node and needs a blob. If there are
-// several, one that still lacks the node's update comes first, and then the first by name.
+// jobOfBlob returns the job whose latest round has invited the node and references the blob. If
+// several jobs match, it prefers a job that is still waiting for the node's update, and then the
+// first in name order.
 func jobOfBlob(s *state.State, id state.Digest, node string) (job string) {
 	lacks := false
 	for name, j := range s.Jobs {
@@ -112,8 +116,9 @@ func jobOfBlob(s *state.State, id state.Digest, node string) (job string) {
 	return job
 }
 
-// meteredPeers asks the other coordinators about nodes, and hears their readings on the way. The
-// leader asks before each round, so the readings cost no call.
+// meteredPeers queries the other coordinators about nodes, and records the traffic counters in
+// their replies. The leader makes this query before each round anyway, so the counters need no
+// extra call.
 type meteredPeers struct{ *Coordinator }
 
 func (p meteredPeers) AskResponsive(

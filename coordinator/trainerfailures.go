@@ -10,8 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// trainerFailures returns the last lines that nodes have shared of a job's trainers. They may hold
-// rows, so only operators get them, and nobody once an officer forbids figures.
+// trainerFailures returns the last output lines of a job's failed trainers, as shared by the nodes.
+// The lines may contain row data, so only operators receive them. Nobody receives them if an
+// officer's policy forbids sharing metrics.
 func (c operatorsService) trainerFailures(
 	ctx context.Context, s *state.State, j *state.Job,
 ) []*choirv1.TrainerFailure {

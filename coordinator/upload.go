@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Upload takes one update, and answers once the log knows its outcome.
+// Upload receives one update, and responds once the log has determined the update's outcome.
 func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 	node := caller(stream.Context()).Name
 	defer c.presence.BeginCall(node)()
@@ -27,7 +27,7 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 	h := first.GetHeader()
 	if h == nil || len(h.Update) != 32 {
 		return status.Error(codes.InvalidArgument,
-			"upload: the first message is not a header with a digest")
+			"upload: the first message must be a header with a digest")
 	}
 	key, digest := attempt.Of(h.Key), state.Digest(h.Update)
 	if out := c.lostOutcome(key, node, digest); out != nil {
@@ -41,12 +41,14 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 	switch {
 	case out.GetPending() && !c.canDecrypt(s, key):
 		return status.Errorf(codes.Unavailable,
-			"upload: coordinator %s came after the round began and cannot open its updates; send to another",
+			"upload: coordinator %s joined after the round started and cannot decrypt its updates; send "+
+				"the update to another coordinator",
 			c.cfg.Name)
 	case out.GetPending():
 		if j := s.Jobs[key.Job]; j != nil {
 			if err := c.rounds.Memory.Fits(j); err != nil {
-				return status.Errorf(codes.Unavailable, "upload: send to another coordinator: %v", err)
+				return status.Errorf(codes.Unavailable, "upload: send the update to another coordinator: %v",
+					err)
 			}
 		}
 		defer c.trackUpload()()
@@ -69,14 +71,14 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 	return stream.Send(&choirv1.UploadReply{Body: &choirv1.UploadReply_Outcome{Outcome: out}})
 }
 
-// canDecrypt reports whether updates of the round are sealed to this coordinator.
+// canDecrypt reports whether the round's updates are encrypted to one of this coordinator's keys.
 func (c nodesService) canDecrypt(s *state.State, key attempt.ID) bool {
 	r := key.In(s)
 	return r == nil || c.rounds.CanDecrypt(s, r)
 }
 
-// conflicts reports whether a different update of the node is counted in the attempt, and no
-// incident says so yet.
+// conflicts reports whether the attempt has already counted a different update from the node, and
+// no incident has been recorded for that yet.
 func conflicts(s *state.State, key attempt.ID, node string, digest state.Digest) bool {
 	r := key.In(s)
 	if r == nil || r.Incidents[node] == audit.ReasonEquivocation {
@@ -86,7 +88,7 @@ func conflicts(s *state.State, key attempt.ID, node string, digest state.Digest)
 	return counted && a.Update != digest
 }
 
-// awaitOutcome waits for the outcome of an update that is in a batch here.
+// awaitOutcome waits for the outcome of an update that this coordinator has added to a batch.
 func (c nodesService) awaitOutcome(
 	ctx context.Context, key attempt.ID, node string, update state.Digest, dropped <-chan struct{},
 ) (*choirv1.Outcome, error) {
@@ -97,13 +99,15 @@ func (c nodesService) awaitOutcome(
 		}
 		freshnessChanged, staleErr := c.freshness.status()
 		if staleErr != nil {
-			return nil, status.Errorf(codes.Unavailable, "upload: %v; send to another", staleErr)
+			return nil, status.Errorf(codes.Unavailable,
+				"upload: %v; send the update to another coordinator", staleErr)
 		}
 		select {
 		case <-changed:
 		case <-freshnessChanged:
 		case <-dropped:
-			return nil, status.Error(codes.Unavailable, "the batch was not committed; send again")
+			return nil, status.Error(codes.Unavailable,
+				"the batch was not committed; send the update again")
 		case <-c.stopping:
 			return nil, status.Error(codes.Unavailable, "this coordinator is stopping")
 		case <-ctx.Done():

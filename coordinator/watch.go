@@ -8,8 +8,9 @@ import (
 	"choir.example/internal/rpc"
 )
 
-// watch follows the applied state. It tells the observer what changed, in the order of the log as
-// far as one state shows it, and drops what finished rounds no longer need.
+// watch follows the applied state. It reports changes to the Observer, and frees resources that
+// finished rounds no longer need. Events are reported in log order as far as that can be
+// reconstructed by comparing two states.
 func (c *Coordinator) watch(ctx context.Context) {
 	seen := c.replica.State()
 	for {
@@ -28,7 +29,7 @@ func (c *Coordinator) watch(ctx context.Context) {
 	}
 }
 
-// report compares two states of the same log.
+// report compares two states of the same log and reports the changes to jobs and releases.
 func (c *Coordinator) report(old, now *state.State) {
 	for name, j := range now.Jobs {
 		if was := old.Jobs[name]; was != j {
@@ -60,8 +61,8 @@ func (c *Coordinator) reportJob(was, now *state.Job) {
 	}
 }
 
-// retainedRounds returns a job's earlier rounds without those that it has dropped since. was may be
-// nil.
+// retainedRounds returns the rounds of was, without those that now has dropped from its history.
+// was may be nil.
 func retainedRounds(was, now *state.Job) []*state.Round {
 	if was == nil {
 		return nil
@@ -102,7 +103,7 @@ func (c *Coordinator) reportRound(job string, old, now *state.Round) {
 	}
 }
 
-// roundEnded counts a round. The leader also logs it.
+// roundEnded updates the metrics for a round that has ended. On the leader, it also logs the round.
 func (c *Coordinator) roundEnded(job string, r *state.Round) {
 	c.metrics.rounds.WithLabelValues(rpc.KindName(r.Kind), r.Phase).Inc()
 	if m := r.Masks; m != nil && m.Void {
@@ -115,19 +116,19 @@ func (c *Coordinator) roundEnded(job string, r *state.Round) {
 	}
 	defer c.rounds.Openings.Forget(job)
 	if r.Phase == state.PhaseClosed && r.Opened > c.freshness.firstFreshState().Index {
-		// otherwise the round opened before this coordinator looked
+		// The opening time is known only for rounds that opened after this coordinator caught up.
 		took := c.deps.Now().Sub(c.rounds.Openings.Of(r.Key(job)).At)
 		c.metrics.roundSeconds.WithLabelValues(rpc.KindName(r.Kind)).Set(took.Seconds())
 	}
 	if leader, _ := c.replica.Leader(); leader == c.cfg.Name {
-		c.deps.Log.Info("round is "+r.Phase, "job", job, "round", r.Number, "attempt", r.Attempt, "kind",
+		c.deps.Log.Info("round "+r.Phase, "job", job, "round", r.Number, "attempt", r.Attempt, "kind",
 			rpc.KindName(r.Kind),
 			"updates", r.Count, "invited", r.Invited, "reason", r.Reason)
 	}
 }
 
-// endedSinceStart reports whether a round ended after this coordinator was first up to date.
-// Earlier ends are read again from the log at each start.
+// endedSinceStart reports whether a round ended after this coordinator first caught up. Rounds that
+// ended earlier are replayed from the log at every start.
 func (c *Coordinator) endedSinceStart(r *state.Round) bool {
 	start := c.freshness.firstFreshState()
 	return start != nil && r.Ended > start.Index

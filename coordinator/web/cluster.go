@@ -8,8 +8,8 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// clusterBody is the state of the coordinators, and the number of nodes, jobs, releases and
-// records.
+// clusterBody is the data for the cluster page: the coordinators' status and the numbers of nodes,
+// jobs, releases and audit records.
 type clusterBody struct {
 	Leader        string
 	Term          uint64
@@ -18,7 +18,7 @@ type clusterBody struct {
 	Alive         int
 	Replicas      []replicaRow
 	Nodes         int
-	Revoked       int // revoked nodes
+	Revoked       int // number of revoked nodes
 	Running, Jobs int
 	Releases      int
 	Records       uint64
@@ -35,7 +35,7 @@ type replicaRow struct {
 	Epoch                uint64
 }
 
-// joinRow is a coordinator that asked to join and waits for certificates from the root.
+// joinRow describes a coordinator that has requested to join and is waiting for its certificates.
 type joinRow struct{ Name, Address string }
 
 func (c *console) cluster(r *http.Request, s *state.State) (view, error) {
@@ -46,7 +46,7 @@ func (c *console) cluster(r *http.Request, s *state.State) (view, error) {
 	return view{"cluster", "cluster", "Cluster", clusterOf(s, c.self, seen)}, nil
 }
 
-// clusterOf combines the agreed state with what this coordinator knows about the others.
+// clusterOf combines the replicated state with this coordinator's view of its peers.
 func clusterOf(s *state.State, self string, seen Cluster) clusterBody {
 	b := clusterBody{
 		Leader: seen.Leader, Term: seen.Term, Index: s.Index, Majority: s.Majority(),

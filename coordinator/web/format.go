@@ -64,7 +64,7 @@ func formatNumber(v any) string {
 	return format.Thousands(whole, "\u202f") + rest
 }
 
-// formatMinute formats Unix milliseconds in UTC; 0 is unknown.
+// formatMinute formats Unix milliseconds as a UTC time to the minute. It returns "unknown" for 0.
 func formatMinute(ms int64) string {
 	if ms == 0 {
 		return "unknown"
@@ -72,7 +72,7 @@ func formatMinute(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04")
 }
 
-// formatMinuteOrNever is formatMinute for a time at which 0 means never.
+// formatMinuteOrNever is like formatMinute, but returns "never" for 0.
 func formatMinuteOrNever(ms int64) string {
 	if ms == 0 {
 		return "never"
@@ -80,12 +80,12 @@ func formatMinuteOrNever(ms int64) string {
 	return formatMinute(ms)
 }
 
-// formatDay formats a day that counts from 1970.
+// formatDay formats a number of days since the Unix epoch as a date.
 func formatDay(n uint32) string {
 	return time.UnixMilli(int64(n) * dayMS).UTC().Format(time.DateOnly)
 }
 
-// formatMetric formats a figure as choir status does.
+// formatMetric formats a metric's title and value in the same way as choir status.
 func formatMetric(f *choirv1.Figure) string {
 	if f == nil {
 		return "–"
@@ -93,7 +93,7 @@ func formatMetric(f *choirv1.Figure) string {
 	return f.Title + " " + format.Metric(float64(f.Millionths)/1e6)
 }
 
-// plural formats a number with its noun.
+// plural formats a number followed by the singular or plural form of a noun.
 func plural(n any, one, many string) string {
 	return format.Plural(formatNumber(n), one, many)
 }
@@ -119,15 +119,15 @@ func formatKind(k choirv1.RoundKind) string {
 	return "unknown"
 }
 
-// formatEpoch formats the number of an epoch, which is the Unix time when its key was made.
+// formatEpoch formats an epoch number, which is the Unix time at which the epoch key was created.
 func formatEpoch(n uint64) string {
-	if n < 1e9 || n > 1e11 { // not a time
+	if n < 1e9 || n > 1e11 { // not a plausible Unix time
 		return formatNumber(n)
 	}
 	return time.Unix(int64(n), 0).UTC().Format("2006-01-02 15:04 MST")
 }
 
-// fingerprint returns a certificate's fingerprint, empty if there is no certificate.
+// fingerprint returns a certificate's fingerprint, or "" if der is empty.
 func fingerprint(der []byte) string {
 	if len(der) == 0 {
 		return ""
@@ -150,7 +150,7 @@ func formatDuration(ms uint64) string {
 	}
 }
 
-// capitalize begins a text with a capital letter.
+// capitalize converts the first letter of text to upper case.
 func capitalize(text string) string {
 	first, size := utf8.DecodeRuneInString(text)
 	if size == 0 {

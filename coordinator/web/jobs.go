@@ -18,14 +18,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// jobRow is one line of the list of jobs.
+// jobRow is one row in the list of jobs.
 type jobRow struct {
 	Name, State, Reason string
 	Model               string
 	Trained, Of         uint64
-	Doing               string // the open round
+	Doing               string // progress of the open round
 	Release             uint64
-	Figure              metricValue // of the release; without one, of the last evaluated model
+	Figure              metricValue // metric of the release, or else of the last evaluated model
 }
 
 func jobs(_ *http.Request, s *state.State) (view, error) {
@@ -50,7 +50,7 @@ func rowOf(s *state.State, j *state.Job) (jobRow, *choirv1.JobSpec, error) {
 	}
 	row.Release, row.Reason = s.Result(j)
 	if r := j.Active(); r != nil {
-		row.Doing = fmt.Sprintf("%s round %d, %d of %d counted", formatKind(r.Kind), r.Number,
+		row.Doing = fmt.Sprintf("%s round %d, %d of %d updates accepted", formatKind(r.Kind), r.Number,
 			r.Count, r.Goal)
 		if r.Attempt > 1 {
 			row.Doing += fmt.Sprintf(", attempt %d", r.Attempt)
@@ -60,14 +60,14 @@ func rowOf(s *state.State, j *state.Job) (jobRow, *choirv1.JobSpec, error) {
 		}
 	}
 	if j.Stopping {
-		row.Doing = orNone(row.Doing, "a round") + "; stops after it"
+		row.Doing = orNone(row.Doing, "in a round") + "; stops after this round"
 	}
 	row.Figure = jobMetric(s, j, jobspec.Task(spec))
 	return row, spec, nil
 }
 
-// jobMetric returns the figure that stands beside a job's release. Its title says which model was
-// measured, because a round measures the model that it starts from.
+// jobMetric returns the metric that is shown next to a job's release. Its title names the evaluated
+// model, because a round evaluates the model that it starts from, not the one that it produces.
 func jobMetric(s *state.State, j *state.Job, labelTask task.Task) metricValue {
 	if r, ok := s.Made(j); ok && r.Withheld() == "" && !r.MadeUp {
 		if f := primaryMetric(r.Task(), r.Variants[0].Evaluation); f.Value != "" {
@@ -94,28 +94,28 @@ func startEvaluation(r *state.Round) (state.Evaluation, bool) {
 	return r.Evaluation[0], true
 }
 
-// jobBody is the page of one job.
+// jobBody is the data for a job's page.
 type jobBody struct {
 	jobRow
 	Charts    []template.HTML
 	Facts     []fact
 	Terms     []oversight.Line
-	Approved  string // officer whose approval the job has
+	Approved  string // the officer who approved the job
 	Pager     pager
-	Columns   []metricValue // what was measured before each attempt; only the titles are shown
+	Columns   []metricValue // metric columns of the attempts table; only the titles are used
 	Attempts  []attemptRow
 	Incidents []incidentRow
-	Forgotten uint32 // incidents of old rounds, of which the state keeps only the number
-	Waits     string // what the job waits for
+	Forgotten uint32 // number of incidents in old rounds, whose details are no longer in the state
+	Waits     string // what the job is waiting for
 	LeftOut   []excludedNode
-	Notes     []string // how its training ended
+	Notes     []string // notes such as how training ended
 	Groups    *groupsBody
 }
 
-// excludedNode is a present node that the job does not invite.
+// excludedNode describes an online node that the job does not invite.
 type excludedNode struct{ Node, Reason string }
 
-// fact is a name and a value.
+// fact is a labelled value in a list of settings.
 type fact struct{ Name, Value string }
 
 type attemptRow struct {
@@ -161,7 +161,7 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 		Columns: metricValues(labelTask, latestEvaluation(j.Rounds)), Notes: j.Notes(), Groups: latestGroups(j)}
 	b.Notes = append(b.Notes, j.DroppedNotes()...)
 	b.Notes = append(b.Notes, timesOf(j)...)
-	b.Facts = append(b.Facts, fact{"Coordinators get", j.Stated().Masks.String()})
+	b.Facts = append(b.Facts, fact{"Coordinators receive", j.Stated().Masks.String()})
 	if terms := oversight.TermsOf(s.TermRecords(j.Name), j.Name); terms != nil {
 		b.Terms, b.Approved = terms.Lines(), j.Approved
 	}
@@ -182,7 +182,7 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	return b, nil
 }
 
-// timesOf describes a job's times and bytes as of their last measurement.
+// timesOf describes a job's time and network usage as of the last measurement.
 func timesOf(j *state.Job) []string {
 	s := &choirv1.JobStatus{}
 	s.Usage, s.TotalUsage = j.Tally.Messages(j.Tally.At, !j.Ended())
@@ -196,33 +196,33 @@ func timesOf(j *state.Job) []string {
 	return timing.Lines(s)
 }
 
-// timedAttempts is how many of the latest attempts timesOf adds up, as choir job show does.
+// timedAttempts is the number of recent attempts that timesOf sums. It matches choir job show.
 const timedAttempts = 100
 
-// factsOf returns the settings of a job that interest people.
+// factsOf returns the job settings that the job page shows.
 func factsOf(spec *choirv1.JobSpec) []fact {
 	fs := append([]fact{{"Model", spec.Model}}, trainingOf(spec)...)
 	fs = append(fs, []fact{
-		{"Updates wanted", formatGoal(spec.Goal)},
-		{"Smallest cohort", plural(spec.MinimumCohort, "node", "nodes")},
-		{"An attempt lasts", "at most " + formatDuration(spec.DurationMs)},
-		{"Attempts a round", fmt.Sprintf("at most %d", spec.MaxAttempts)},
+		{"Goal", formatGoal(spec.Goal)},
+		{"Minimum cohort", plural(spec.MinimumCohort, "node", "nodes")},
+		{"Attempt duration", "at most " + formatDuration(spec.DurationMs)},
+		{"Attempts per round", fmt.Sprintf("at most %d", spec.MaxAttempts)},
 		{"Weight cap", formatNumber(spec.WeightCap)},
-		{"Rounds a node may take part in", formatLimit(spec.BudgetRounds)},
+		{"Maximum rounds per node", formatLimit(spec.BudgetRounds)},
 	}...)
 	if spec.OverSelectionPercent > 0 {
-		fs = append(fs, fact{"Invited beyond the goal", fmt.Sprintf("%d %%", spec.OverSelectionPercent)})
+		fs = append(fs, fact{"Over-selection", fmt.Sprintf("%d %%", spec.OverSelectionPercent)})
 	}
 	if spec.MinimumExamples > 0 {
-		fs = append(fs, fact{"Examples a node needs", formatNumber(spec.MinimumExamples)})
+		fs = append(fs, fact{"Minimum examples per node", formatNumber(spec.MinimumExamples)})
 	}
 	for _, m := range spec.Where {
-		fs = append(fs, fact{"Nodes whose " + m.Label + " is", strings.Join(m.Values, " or ")})
+		fs = append(fs, fact{"Nodes whose label " + m.Label + " is", strings.Join(m.Values, " or ")})
 	}
 	return fs
 }
 
-// trainingOf returns a job's settings for training.
+// trainingOf returns a job's training settings.
 func trainingOf(spec *choirv1.JobSpec) []fact {
 	if jobspec.IsQuery(spec) {
 		return []fact{{"Training", "none: the job is a query"}}
@@ -239,17 +239,18 @@ func trainingOf(spec *choirv1.JobSpec) []fact {
 	if len(spec.Algorithm) > 0 {
 		local, compression = local.WithDefaults(), compression.WithDefaults()
 	}
-	grid := fact{"Range of a change", fmt.Sprintf("±%g", compression.Range)}
+	grid := fact{"Update value range", fmt.Sprintf("±%g", compression.Range)}
 	if compression.Codec != "" {
 		grid = fact{"Codec", compression.Codec}
 	}
 	return []fact{
 		{"Architecture", architecture},
 		{"Local training",
-			fmt.Sprintf("%s of batch %d, rate %g", plural(uint32(local.Epochs), "epoch", "epochs"),
+			fmt.Sprintf("%s, batch size %d, learning rate %g",
+				plural(uint32(local.Epochs), "epoch", "epochs"),
 				local.Batch, local.LearningRate)},
 		{"Strategy", cmp.Or(s.Strategy.Name, "fedavg")},
-		{"Robust rule", cmp.Or(s.Robust.Rule, "mean")},
+		{"Aggregation rule", cmp.Or(s.Robust.Rule, "mean")},
 		grid,
 		{"Clip norm", orZero(s.Privacy.Clip, "none")},
 	}
@@ -271,9 +272,9 @@ func orZero(v float64, zero string) string {
 
 func formatGoal(goal uint32) string {
 	if goal == 0 {
-		return "one of every enrolled node"
+		return "one update from every enrolled node"
 	}
-	return formatNumber(goal) + " a round"
+	return plural(goal, "update", "updates") + " per round"
 }
 
 func formatLimit(n uint32) string {

@@ -12,10 +12,11 @@ import (
 
 const dayMS = 24 * 60 * 60 * 1000
 
-// dayAt returns a time's place on a chart's axis, where a day's number stands for its noon.
+// dayAt converts Unix milliseconds to a position on a chart's day axis, where each integer is noon
+// of that day.
 func dayAt(ms int64) float64 { return float64(ms)/dayMS - .5 }
 
-// fleetLine returns a model's live metric on all nodes.
+// fleetLine returns a chart line of a model's live metric across all nodes.
 func fleetLine(name string, m *choirv1.ModelOverview) plot.Line {
 	l := plot.Line{Name: name}
 	for _, p := range m.GetCurve() {
@@ -24,7 +25,7 @@ func fleetLine(name string, m *choirv1.ModelOverview) plot.Line {
 	return l
 }
 
-// metricOf returns the metric of a model's curve; nil if it is unknown.
+// metricOf returns the metric that a model's curve plots, or nil if it is unknown.
 func metricOf(m *choirv1.ModelOverview) *choirv1.Figure {
 	metric := cmp.Or(m.GetLive(), m.GetPromised())
 	for _, r := range m.GetReleases() {
@@ -33,8 +34,8 @@ func metricOf(m *choirv1.ModelOverview) *choirv1.Figure {
 	return metric
 }
 
-// liveChart draws a live metric up to now, with the model's releases and what they promised. It is
-// empty if the line has no points. m may be nil.
+// liveChart draws a live metric up to the present, together with the model's releases and their
+// validation metrics. It returns "" if the line has no points. m may be nil.
 func liveChart(
 	metric string, live plot.Line, m *choirv1.ModelOverview, nowMS int64, others ...plot.Line,
 ) template.HTML {
@@ -45,7 +46,7 @@ func liveChart(
 	from, to := live.X[0]-.5, max(live.X[len(live.X)-1], dayAt(nowMS))
 	c := plot.Chart{Title: capitalize(metric) + " on new rows", Days: true,
 		Lines: []plot.Line{live, validationSteps(m, from, to)},
-		Ticks: plot.Ticks{Name: "release, with its number"}, MinSpan: math.Abs(live.Y[0]) / 10}
+		Ticks: plot.Ticks{Name: "release number"}, MinSpan: math.Abs(live.Y[0]) / 10}
 	for _, l := range others {
 		if l = trimBefore(l, from); len(l.X) > 0 {
 			c.Lines = append(c.Lines, l)
@@ -57,11 +58,11 @@ func liveChart(
 			c.Ticks.Labels = append(c.Ticks.Labels, strconv.FormatUint(r.Version, 10))
 		}
 	}
-	return template.HTML(c.SVG()) // our own markup, with its texts escaped
+	return template.HTML(c.SVG()) // safe: SVG escapes all text
 }
 
-// validationSteps returns a line of steps: each release's figure, from its time to the next
-// release.
+// validationSteps returns a step line that shows each release's validation metric, from the time of
+// that release until the next one.
 func validationSteps(m *choirv1.ModelOverview, from, to float64) plot.Line {
 	all, l := m.GetReleases(), plot.Line{Dashed: true}
 	for i, r := range all {
@@ -71,14 +72,14 @@ func validationSteps(m *choirv1.ModelOverview, from, to float64) plot.Line {
 		}
 		if r.Promised != nil && r.Promised.Key == metricOf(m).Key && begin <= end {
 			value := float64(r.Promised.Millionths) / 1e6
-			l.Name = "promised by the release"
+			l.Name = "validation metric at release"
 			l.X, l.Y = append(l.X, begin, end), append(l.Y, value, value)
 		}
 	}
 	return l
 }
 
-// trimBefore returns a line without its points before an x.
+// trimBefore returns l without the points to the left of x.
 func trimBefore(l plot.Line, x float64) plot.Line {
 	for len(l.X) > 0 && l.X[0] < x {
 		l.X, l.Y = l.X[1:], l.Y[1:]

@@ -12,7 +12,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// maskingOf describes the groups of an attempt. It is nil for a plain one.
+// maskingOf describes the secure aggregation groups of an attempt. It returns nil for an unmasked
+// attempt.
 func maskingOf(r *state.Round) *groups.Attempt {
 	if r.Masks == nil {
 		return nil
@@ -29,12 +30,12 @@ func maskingOf(r *state.Round) *groups.Attempt {
 	return a
 }
 
-// groupsBody has the groups of a job's latest attempt that got so far.
+// groupsBody holds the secure aggregation groups of a job's latest attempt that formed groups.
 type groupsBody struct {
 	Round uint64
 	Open  bool
 	Rows  []groupRow
-	More  int // groups that are not shown
+	More  int // number of groups that are not shown
 }
 
 type groupRow struct {
@@ -43,10 +44,11 @@ type groupRow struct {
 	Missing string // members without an accepted update
 }
 
-// shownGroups is the most rows in the table of groups.
+// shownGroups is the maximum number of rows in the table of groups.
 const shownGroups = 20
 
-// latestGroups returns nil if the job never had groups. Those that lack most members come first.
+// latestGroups returns the groups of the latest attempt that formed groups, or nil if there is
+// none. Groups with the most missing members come first.
 func latestGroups(j *state.Job) *groupsBody {
 	for _, r := range slices.Backward(j.Rounds) {
 		a := maskingOf(r)
@@ -66,7 +68,7 @@ func latestGroups(j *state.Job) *groupsBody {
 	return nil
 }
 
-// policyOf returns what officers have decided, nothing if they never did.
+// policyOf describes the officers' policy. It returns "" if no policy has been set.
 func policyOf(p state.Policy) string {
 	if p == (state.Policy{}) {
 		return ""
@@ -75,8 +77,8 @@ func policyOf(p state.Policy) string {
 	return d.Policy()
 }
 
-// summarizeMaskedRecord summarizes a record that only masked rounds have, and is empty for any
-// other.
+// summarizeMaskedRecord summarises an audit record that is specific to masked rounds. It returns ""
+// for other records.
 func summarizeMaskedRecord(rec audit.Record) string {
 	switch r := rec.(type) {
 	case *audit.GroupsFixed:
@@ -98,8 +100,8 @@ func sizeOf(sets []uint64) (n int) {
 	return n
 }
 
-// namesByGroup names the nodes that a record gives by their places. It has no fields for a record
-// without places.
+// namesByGroup resolves the nodes that a record identifies by their position in a group, and
+// returns a table of their names. It returns nil for other records.
 func namesByGroup(s *state.State, index uint64, rec audit.Record) []field {
 	var job, what string
 	var sets []uint64
@@ -126,15 +128,16 @@ func namesByGroup(s *state.State, index uint64, rec audit.Record) []field {
 	return []field{f}
 }
 
-// membersAt returns the groups of the attempt that a job had open at a record.
+// membersAt returns the members of each group in the attempt that the job had open at the given
+// audit log index.
 func membersAt(s *state.State, index uint64, job string) [][]string {
 	fixed := &audit.GroupsFixed{}
 	for i := index + 1; i > 0; i-- {
 		raw := s.Log.Record(i - 1)
-		if !bytes.Contains(raw, []byte(job)) { // saves decoding
+		if !bytes.Contains(raw, []byte(job)) { // cheap filter before decoding
 			continue
 		}
-		rec, _ := audit.Decode(raw) // Apply has encoded it
+		rec, _ := audit.Decode(raw) // cannot fail: state.Apply encoded it
 		if r, ok := rec.(*audit.GroupsFixed); ok && r.Job == job {
 			fixed = r
 		}

@@ -12,13 +12,14 @@ import (
 	"choir.example/model/task"
 )
 
-// metricValue is how good a model is in one respect.
+// metricValue is one formatted model metric.
 type metricValue struct {
-	Title string // such as AUC
-	Value string // empty if it is not known
+	Title string // for example, "AUC"
+	Value string // empty if the value is unknown
 }
 
-// metricValues returns the figures of an evaluation, which may be empty.
+// metricValues returns the formatted metrics of an evaluation. If e is empty, only the titles are
+// set.
 func metricValues(labelTask task.Task, e state.Evaluation) (all []metricValue) {
 	values := shownValues(labelTask, e)
 	for i, f := range labelTask.Figures() {
@@ -29,12 +30,12 @@ func metricValues(labelTask task.Task, e state.Evaluation) (all []metricValue) {
 		all = append(all, row)
 	}
 	if onlyLoss(labelTask, e) {
-		all[len(all)-1].Title = "Loss" // of the trainer's choice
+		all[len(all)-1].Title = "Loss" // the trainer chooses the loss function
 	}
 	return all
 }
 
-// meanRatio returns the calibration of a private model.
+// meanRatio returns the calibration metric of a differentially private model.
 func meanRatio(e state.Evaluation) metricValue {
 	f := metricValue{Title: strings.ToUpper(eval.MeanRatioTitle[:1]) + eval.MeanRatioTitle[1:]}
 	if e.MeanRatio > 0 {
@@ -43,8 +44,9 @@ func meanRatio(e state.Evaluation) metricValue {
 	return f
 }
 
-// onlyLoss reports whether an evaluation has just an accuracy and a loss, and no correct answers.
-// That is what a trainer with its own data gives if it counts none.
+// onlyLoss reports whether an evaluation has only an accuracy and a loss, with zero correct
+// predictions. A trainer that uses its own data produces such an evaluation if it does not count
+// correct predictions.
 func onlyLoss(labelTask task.Task, e state.Evaluation) bool {
 	var known []string
 	for i, value := range e.Figures(labelTask) {
@@ -55,7 +57,8 @@ func onlyLoss(labelTask task.Task, e state.Evaluation) bool {
 	return e.Correct == 0 && len(known) == 2 && known[0] == "accuracy"
 }
 
-// shownValues returns an evaluation's figures without an accuracy that nobody has counted.
+// shownValues returns an evaluation's metric values. The accuracy is unknown if the trainer did not
+// measure it.
 func shownValues(labelTask task.Task, e state.Evaluation) []int64 {
 	values := e.Figures(labelTask)
 	if onlyLoss(labelTask, e) {
@@ -64,7 +67,7 @@ func shownValues(labelTask task.Task, e state.Evaluation) []int64 {
 	return values
 }
 
-// primaryMetric returns the figure that stands for an evaluation.
+// primaryMetric returns the main metric of an evaluation.
 func primaryMetric(labelTask task.Task, e state.Evaluation) metricValue {
 	all := metricValues(labelTask, e)
 	if onlyLoss(labelTask, e) {
@@ -73,7 +76,7 @@ func primaryMetric(labelTask task.Task, e state.Evaluation) metricValue {
 	return all[0]
 }
 
-// latestEvaluation returns the newest evaluation of some rounds. It is empty if there is none.
+// latestEvaluation returns the newest evaluation in rounds, or the zero value if there is none.
 func latestEvaluation(rounds []*state.Round) state.Evaluation {
 	for _, r := range slices.Backward(rounds) {
 		if e, ok := startEvaluation(r); ok {
@@ -83,8 +86,8 @@ func latestEvaluation(rounds []*state.Round) state.Evaluation {
 	return state.Evaluation{}
 }
 
-// learningCurves draws two figures of the model from round to round: the first one that is known,
-// and the last one.
+// learningCurves plots up to two of the task's metrics by round: the first metric that has values,
+// and the last metric.
 func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []template.HTML) {
 	all := labelTask.Figures()
 	lines := make([]plot.Line, len(all))
@@ -103,9 +106,9 @@ func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []templa
 	titles, last := metricValues(labelTask, latestEvaluation(rounds)), len(all)-1
 	for i := range lines {
 		if len(lines[i].X) > 0 && (len(charts) == 0 || i == last) {
-			c := plot.Chart{Title: titles[i].Title + " on the nodes' validation parts", XLabel: "round",
+			c := plot.Chart{Title: titles[i].Title + " on the nodes' validation splits", XLabel: "round",
 				Lines: lines[i : i+1]}
-			charts = append(charts, template.HTML(c.SVG())) // our own markup, with its texts escaped
+			charts = append(charts, template.HTML(c.SVG())) // safe: SVG escapes all text
 		}
 	}
 	return charts

@@ -14,28 +14,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// conditionSource is an optional interface of a Source. It returns what a node has last told of
-// itself, nil if nothing, the concerns that include the node, and the overview that they are part
-// of.
+// conditionSource is an optional interface of a Source. Condition returns a node's last condition
+// report (nil if there is none), the alerts that involve the node, and the overview to which those
+// alerts belong.
 type conditionSource interface {
 	Condition(ctx context.Context, s *state.State, node string) (
 		*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview)
 }
 
-// nodeBody is the page of one node.
+// nodeBody is the data for a node's page.
 type nodeBody struct {
 	nodeRow
-	Condition *choirv1.Condition // nil if it has told none
+	Condition *choirv1.Condition // nil if the node has not reported its condition
 	Concerns  []*choirv1.Concern
 	Models    []nodeModel
 	Tables    []tableRow
 	Note      string
 }
 
-// nodeModel says how a model does on one node.
+// nodeModel describes a model's live metrics on one node.
 type nodeModel struct {
 	*choirv1.ModelCondition
-	Newest *latestMetric // nil without any
+	Newest *latestMetric // nil if there are no live metrics
 	Chart  template.HTML
 }
 
@@ -67,7 +67,7 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 	}
 	now := c.now(s)
 	for _, t := range b.Condition.GetTables() {
-		// A node that is off cannot tell of its imports.
+		// An offline node cannot report imports, so check as of its last contact.
 		b.Tables = append(b.Tables, tableRow{t,
 			livequality.IsOverdue(t, time.UnixMilli(b.LastContactMs))})
 	}
@@ -75,7 +75,7 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 	return view{"node", "nodes", "Node " + name, b}, nil
 }
 
-// nodeModels sets a node's figures beside the fleet's. o may be nil.
+// nodeModels pairs a node's live metrics with those of all nodes. o may be nil.
 func nodeModels(
 	reported []*choirv1.ModelCondition, o *choirv1.Overview, now time.Time,
 ) (rows []nodeModel) {
@@ -88,7 +88,7 @@ func nodeModels(
 		if metric := metricOf(all); metric.GetKey() == own.Metric {
 			title = metric.GetTitle()
 		} else {
-			all = nil // the node measures another metric, of an older release
+			all = nil // the node reports a different metric, from an older release
 		}
 		row, line := nodeModel{ModelCondition: own}, nodeLine(own, now.UnixMilli())
 		if last := len(line.X) - 1; last >= 0 {
@@ -101,7 +101,8 @@ func nodeModels(
 	return rows
 }
 
-// nodeLine returns a model's live metric on one node, without the days of a clock that is ahead.
+// nodeLine returns a chart line of a model's live metric on one node. It omits future days, which a
+// node reports if its clock is ahead.
 func nodeLine(m *choirv1.ModelCondition, nowMS int64) plot.Line {
 	l := plot.Line{Name: "this node"}
 	for i, day := range m.Days {

@@ -10,9 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// nodesBody is the list of nodes, sorted by name.
+// nodesBody is the data for the list of nodes, which is sorted by name.
 type nodesBody struct {
-	Present int // number of present nodes, without revoked ones
+	Present int // number of online nodes that are not revoked
 	Resting int
 	Revoked int
 	Lacking int // number of nodes with a problem
@@ -48,7 +48,7 @@ func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
 	return view{"nodes", "nodes", "Nodes", b}, nil
 }
 
-// statuses describes all nodes, as far as the source knows them.
+// statuses returns the status of all nodes, in as much detail as the source provides.
 func (c *console) statuses(ctx context.Context, s *state.State) (all []*choirv1.NodeStatus) {
 	if source, ok := c.source.(fleetSource); ok {
 		return source.Nodes(ctx, s)
@@ -62,7 +62,8 @@ func (c *console) statuses(ctx context.Context, s *state.State) (all []*choirv1.
 	return all
 }
 
-// verifiedNote explains the mark of verified releases, if a node has one.
+// verifiedNote returns the footnote for releases that a node has only verified. It returns "" if no
+// node has such a release.
 func verifiedNote(nodes []*choirv1.NodeStatus) string {
 	for _, n := range nodes {
 		if slices.ContainsFunc(n.Uptake, (*choirv1.Uptake).GetVerifiedOnly) {

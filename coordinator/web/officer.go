@@ -12,21 +12,22 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// The officer's page has four lists, each with pages of its own, so its size does not grow with
-// the fleet or the years.
+// The officer page has four lists. Each is paginated separately, so the page size does not grow
+// with the number of nodes or over time.
 const (
-	awaitingRows  = 10 // finding a job's terms takes a pass over the log
+	awaitingRows  = 10 // small, because finding a job's terms scans the audit log
 	approvedRows  = 25
 	orderRows     = 25
-	maxNamedNodes = 20 // outstanding nodes that an order's row names
-	periodLines   = 6  // in a node's row; the node's own page has all
+	maxNamedNodes = 20 // maximum number of outstanding nodes named in an order's row
+	periodLines   = 6  // maximum periods in a node's row; the node's own page lists all
 )
 
-// clockSource is an optional interface of a Source. Without it, approvals end by the log's last
-// date.
+// clockSource is an optional interface of a Source that provides the current time. Without it, the
+// last date in the log determines whether approvals have expired.
 type clockSource interface{ Now() time.Time }
 
-// officerBody is what a privacy officer has to decide or to chase, and what nodes have spent.
+// officerBody is the data for the privacy officer's page: pending approvals, approved jobs, open
+// orders and each node's privacy spending.
 type officerBody struct {
 	Policy state.Policy
 	Delta  float64
@@ -35,7 +36,7 @@ type officerBody struct {
 	Awaiting []awaitingRow
 	Approved []approvedRow
 	Orders   []orderRow
-	Advice   []string // about the orders
+	Advice   []string // advice on completing the open orders
 	Nodes    []spendingRow
 
 	AwaitingPager, ApprovedPager, OrderPager, NodePager pager
@@ -85,7 +86,7 @@ func (c *console) now(s *state.State) time.Time {
 	return time.Unix(s.Day*24*3600, 0)
 }
 
-// awaiting returns a page of the jobs that cannot go on without an approval.
+// awaiting returns one page of the jobs that are waiting for an officer's approval.
 func awaiting(r *http.Request, s *state.State, now time.Time) ([]awaitingRow, pager) {
 	var all []awaitingRow
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
@@ -93,7 +94,8 @@ func awaiting(r *http.Request, s *state.State, now time.Time) ([]awaitingRow, pa
 			if why := s.WhyUnapproved(j, now); why != "" {
 				all = append(all, awaitingRow{Job: name, Why: why})
 			} else if s.UpdateAwaitsApproval(j) {
-				all = append(all, awaitingRow{Job: name, Why: "has an update beyond its approved terms"})
+				all = append(all,
+					awaitingRow{Job: name, Why: "has an update that exceeds its approved terms"})
 			}
 		}
 	}
@@ -107,8 +109,8 @@ func awaiting(r *http.Request, s *state.State, now time.Time) ([]awaitingRow, pa
 	return rows, p
 }
 
-// approved returns a page of the jobs whose approval holds. Those that have ended come last, and
-// stay when their approval ends.
+// approved returns one page of the jobs with a valid approval. Jobs that have ended come last, and
+// remain listed after their approval expires.
 func approved(r *http.Request, s *state.State, now time.Time) (rows []approvedRow, p pager) {
 	var all, ended []*state.Job
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
@@ -128,8 +130,8 @@ func approved(r *http.Request, s *state.State, now time.Time) (rows []approvedRo
 	return rows, p
 }
 
-// openOrders returns a page of the orders with outstanding nodes. The newest come first, because
-// one that a node has refused stays open for ever.
+// openOrders returns one page of the orders that some nodes have not carried out. The newest come
+// first, because an order that a node has rejected stays open permanently.
 func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	var open audit.Orders
 	for _, o := range slices.Backward(s.Orders) {
@@ -145,8 +147,8 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	return rows, p
 }
 
-// orderAdvice says how to close the shown orders, and counts the erasures that were answered under
-// the older rules, which are not open.
+// orderAdvice returns advice on how to complete the shown orders. It also reports the number of
+// erasures that nodes confirmed under the rules of older versions, which do not count as open.
 func orderAdvice(s *state.State, shown []orderRow) []string {
 	var orders []oversight.Order
 	for _, row := range shown {
@@ -165,7 +167,7 @@ func orderAdvice(s *state.State, shown []orderRow) []string {
 	return lines
 }
 
-// periodsBody has the periods of one node, newest first.
+// periodsBody is the data for the page of one node's privacy spending by period, newest first.
 type periodsBody struct {
 	spendingRow
 	Delta float64
@@ -184,5 +186,5 @@ func periods(r *http.Request, s *state.State) (view, error) {
 	slices.Reverse(all)
 	b.Pager = pageOf(r, uint64(len(all)))
 	b.Lines = pageSlice(b.Pager, all)
-	return view{"periods", "officer", "Epsilon of " + name, b}, nil
+	return view{"periods", "officer", "Epsilon spent by " + name, b}, nil
 }

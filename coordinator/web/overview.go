@@ -12,15 +12,16 @@ import (
 // modelRows is the number of models on one page of the overview.
 const modelRows = 20
 
-// overviewSource is an optional interface of a Source. It returns what choir status shows.
+// overviewSource is an optional interface of a Source. Overview returns the data that choir status
+// shows.
 type overviewSource interface {
 	Overview(ctx context.Context, s *state.State) *choirv1.Overview
 }
 
-// overviewBody is the first page: how the models do, and what needs a person.
+// overviewBody is the data for the home page: model metrics and alerts.
 type overviewBody struct {
 	*choirv1.Overview
-	Critical    int // number of critical concerns
+	Critical    int // number of critical alerts
 	ModelRows   []modelRow
 	ConcernRows []*choirv1.Concern
 
@@ -32,7 +33,7 @@ type modelRow struct {
 	Chart template.HTML
 }
 
-// home is the overview, or the cluster's page if the source has none.
+// home returns the overview page, or the cluster page if the source provides no overview.
 func (c *console) home(r *http.Request, s *state.State) (view, error) {
 	source, ok := c.source.(overviewSource)
 	if !ok {

@@ -11,15 +11,16 @@ const pageRows = 100
 
 // pager is the position of one page in a long list, with links to the pages before and after it.
 type pager struct {
-	From, To, Of uint64 // rows From+1 to To of Of
-	Back, On     string // links; empty at the ends
+	From, To, Of uint64 // the page shows rows From+1 through To, out of Of rows in total
+	Back, On     string // links to the previous and next page; empty if there is none
 }
 
-// pageOf returns the page of a list of n rows that the request asks for. Its "from" parameter is
-// the number of rows to skip; anything but a valid number means 0.
+// pageOf returns the requested page of a list of n rows. The "from" query parameter is the number
+// of rows to skip; an invalid value means 0.
 func pageOf(r *http.Request, n uint64) pager { return pageBy(r, "from", pageRows, int(n)) }
 
-// pageBy is pageOf for one of several lists on a page, with its own parameter and number of rows.
+// pageBy is like pageOf, but takes the query parameter and page size, so that one web page can hold
+// several lists.
 func pageBy(r *http.Request, parameter string, rows uint64, length int) pager {
 	n := uint64(length)
 	from, err := strconv.ParseUint(r.URL.Query().Get(parameter), 10, 64)

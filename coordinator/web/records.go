@@ -19,7 +19,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// recordsBody is the audit log, newest record first.
+// recordsBody is the data for the audit log page, which lists the newest record first.
 type recordsBody struct {
 	Pager   pager
 	Root    string // root of the Merkle tree over all records
@@ -51,14 +51,15 @@ func records(r *http.Request, s *state.State) (view, error) {
 	return view{"records", "records", "Records", b}, nil
 }
 
-// actAt says who did what and when, if a record is an act with its person and time.
+// actAt describes who performed the action in a record, and when. It returns "" unless the record
+// is a user's action with a known user and time.
 func actAt(s *state.State, index uint64) string {
 	var around []audit.Record
 	first := max(index, 1) - 1
 	for i := first; i < min(index+2, s.Log.Size()); i++ {
 		r, err := audit.Decode(s.Log.Record(i))
 		if err != nil {
-			return "" // its own row reports that
+			return "" // the error is reported for that record's own row
 		}
 		around = append(around, r)
 	}
@@ -70,7 +71,7 @@ func actAt(s *state.State, index uint64) string {
 	return ""
 }
 
-// recordBody is the page of one record.
+// recordBody is the data for an audit record's page.
 type recordBody struct {
 	Index, Last uint64
 	Kind        string
@@ -78,11 +79,11 @@ type recordBody struct {
 	Fields      []field
 }
 
-// field is one field of a record. It has a text or a table.
+// field is one field of an audit record, shown as text or as a table.
 type field struct {
 	Name  string
 	Text  string
-	Code  bool // the text is a digest, a key or the like
+	Code  bool // show the text in monospace, as for a digest or key
 	Head  []string
 	Table [][]cell
 }
@@ -116,7 +117,7 @@ func fieldsIn(v reflect.Value) (out []field) {
 		name, value := v.Type().Field(i).Name, v.Field(i)
 		f := field{Name: title(name)}
 		switch {
-		case value.Kind() == reflect.Struct: // its fields are listed with the others
+		case value.Kind() == reflect.Struct: // flatten nested structs
 			out = append(out, fieldsIn(value)...)
 			continue
 		case value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Struct:
@@ -130,7 +131,7 @@ func fieldsIn(v reflect.Value) (out []field) {
 	return out
 }
 
-// tableOf formats a slice of structs as a table with one row for each.
+// tableOf formats a slice of structs as a table with one row per element.
 func tableOf(v reflect.Value) (head []string, rows [][]cell) {
 	t := v.Type().Elem()
 	for i := range t.NumField() {
@@ -178,11 +179,11 @@ func textOf(name string, v reflect.Value) (text string, code bool) {
 		return orNone(strings.Join(all, ", "), "none"), len(all) > 0
 	case []string:
 		return orNone(strings.Join(x, ", "), "none"), false
-	case []int64: // a price of the privacy ledger
+	case []int64: // a privacy cost, with one value per Rényi order
 		return fmt.Sprintf("%d Rényi orders", len(x)), false
-	case []uint32: // numbers of groups
+	case []uint32: // group numbers
 		return orNone(strings.ReplaceAll(strings.Trim(fmt.Sprint(x), "[]"), " ", ", "), "none"), false
-	case []uint64: // sets of the groups' members
+	case []uint64: // one bit set of members per group
 		return plural(sizeOf(x), "node", "nodes"), false
 	case [][]uint64: // the fixed sets within each group
 		return plural(len(slices.Concat(x...)), "set", "sets"), false
@@ -229,7 +230,7 @@ func title(name string) string {
 	return b.String()
 }
 
-// summarizeRecord summarizes a record in half a line.
+// summarizeRecord returns a short summary of an audit record.
 func summarizeRecord(rec audit.Record) string {
 	v := reflect.Indirect(reflect.ValueOf(rec))
 	text := func(name string) string {
@@ -261,13 +262,13 @@ func summarizeRecord(rec audit.Record) string {
 		summary := fmt.Sprintf("to %.16s…, for %s",
 			seal.Fingerprint(rec.Root), plural(len(rec.Coordinators), "coordinator", "coordinators"))
 		if rec.Retired {
-			summary += "; the one before is retired"
+			summary += "; the previous root is retired"
 		}
 		return summary
 	case *audit.JobUpdated:
 		return rec.Terms.Job + ", by " + rec.Terms.By
 	case *audit.OrdersConfirmed:
-		return "answers of nodes to orders"
+		return "nodes' confirmations of orders"
 	case *audit.Weights:
 		return "digests of " + plural(len(rec.Files), "model file", "model files")
 	case *audit.Acted:

@@ -14,7 +14,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// releasesBody lists the releases by model, newest first.
+// releasesBody is the data for the list of releases, which is sorted by model, newest first.
 type releasesBody struct {
 	Pager    pager
 	Releases []state.Release
@@ -31,13 +31,13 @@ func releases(r *http.Request, s *state.State) (view, error) {
 	return view{"releases", "releases", "Releases", releasesBody{p, pageSlice(p, all)}}, nil
 }
 
-// releaseBody is the page of one release.
+// releaseBody is the data for a release's page.
 type releaseBody struct {
 	state.Release
-	Columns []metricValue // what was measured, without values
+	Columns []metricValue // metric columns; only the titles are used
 	Rows    []variantRow
-	Basis   string            // what the figures were measured on
-	Trial   *canaryComparison // nil: all nodes get it
+	Basis   string            // describes the evaluation data
+	Trial   *canaryComparison // nil unless the release is a canary
 	Fleet   []*choirv1.UptakeGroup
 	Note    string
 }
@@ -47,7 +47,7 @@ type variantRow struct {
 	Figures []metricValue
 }
 
-// canaryComparison says how a canary does, beside the release before.
+// canaryComparison compares a canary release with the previous release.
 type canaryComparison struct {
 	*choirv1.Canary
 	Rows []servingRow
@@ -56,13 +56,13 @@ type canaryComparison struct {
 type servingRow struct {
 	Version uint64
 	*choirv1.ServingSum
-	Within time.Duration // 95 % of the answers came within this time
-	Right  string        // share of the known outcomes that were predicted, empty if there are none
+	Within time.Duration // 95th percentile of the prediction latency
+	Right  string        // accuracy on known outcomes; empty if there are none
 }
 
 func newCanaryComparison(version uint64, c *choirv1.Canary) *canaryComparison {
 	t := &canaryComparison{Canary: c}
-	if c.Own == nil { // a newer release has replaced it
+	if c.Own == nil { // a newer release has replaced the canary
 		return t
 	}
 	for _, row := range []servingRow{{Version: version, ServingSum: c.Own},
@@ -81,7 +81,7 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 	version, err := strconv.ParseUint(r.PathValue("version"), 10, 64)
 	rel, ok := s.Release(model, version)
 	if err != nil || version == 0 || !ok {
-		// version 0, the newest, would be a second address of a page
+		// Version 0 selects the newest release, but that page already has its own URL.
 		return view{}, errNotFound
 	}
 	body := releaseBody{Release: rel, Columns: metricValues(rel.Task(), state.Evaluation{})}
@@ -105,7 +105,7 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 		if err != nil {
 			return view{}, err
 		}
-		if c != nil { // it may have been promoted since
+		if c != nil { // nil if the canary was promoted in the meantime
 			body.Trial = newCanaryComparison(version, c)
 		}
 	}

@@ -1,12 +1,13 @@
-// Package web is the console: read-only pages that show people what a federation does. It renders
-// the agreed state, and what one coordinator sees of the others. It knows neither raft nor gRPC.
-// The coordinator has checked who may see the pages before it calls the handler.
+// Package web implements the console: read-only web pages that show the status of a federation. It
+// renders the replicated state and one coordinator's view of its peers, and does not use Raft or
+// gRPC itself. The coordinator serves the handler that New returns, and authorises each request
+// before calling it.
 //
 //	handler := web.New("c1", source, log)
 //
-// The pages are plain HTML with one style sheet. They have no script and load nothing from other
-// sites, and the Content-Security-Policy forbids both. They show no secrets, weights or rows,
-// because the state has none.
+// The pages are plain HTML with one style sheet. They contain no scripts and load nothing from
+// other sites, and the Content-Security-Policy forbids both. They show no secrets, model weights or
+// data rows, because the state contains none.
 package web
 
 import (
@@ -27,63 +28,64 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Source provides the data of the pages. Requests call it concurrently.
+// Source provides the data for the pages. It must be safe for concurrent use.
 type Source interface {
-	// State returns the agreed state. It may wait a moment for a leader to confirm that the state is
-	// up to date. If none does, doubt says why.
+	// State returns the replicated state. It may wait briefly for the leader to confirm that the
+	// state is up to date. If there is no confirmation, staleErr gives the reason.
 	State(ctx context.Context) (s *state.State, staleErr error)
-	// Cluster returns what this coordinator knows about all coordinators.
+	// Cluster returns this coordinator's view of all coordinators.
 	Cluster(ctx context.Context) (Cluster, error)
-	// Present returns the nodes that any coordinator heard from lately. It may take about a second to
-	// ask the other coordinators.
+	// Present returns the nodes that have recently contacted any coordinator. It may take about a
+	// second, because it queries the other coordinators.
 	Present(ctx context.Context) map[string]bool
 }
 
-// Waiting is an optional interface of a Source. It says what a job waits for, empty if for nothing,
-// and why the job leaves out nodes that are present, by node name.
+// Waiting is an optional interface of a Source. Its method returns what a job is waiting for ("" if
+// the job is not waiting), and the reason why each excluded online node is excluded, keyed by node
+// name.
 type Waiting interface {
 	Waiting(ctx context.Context, job string) (reason string, leftOut map[string]string)
 }
 
-// schemaFitSource is an optional interface of a Source. It says how the nodes' rows do not fit a
-// job.
+// schemaFitSource is an optional interface of a Source. Fit returns notes on how the nodes' data
+// deviates from a job's schema and statistics.
 type schemaFitSource interface {
 	Fit(ctx context.Context, s *state.State, j *state.Job) []string
 }
 
-// Canaries is an optional interface of a Source. It says how a release does that only some nodes
-// have, beside the one before.
+// Canaries is an optional interface of a Source. Its method returns the results of a canary
+// release, which only some nodes have, and those of the previous release.
 type Canaries interface {
 	Canary(ctx context.Context, model string, version uint64) (*choirv1.Canary, error)
 }
 
-// fleetSource is an optional interface of a Source. It describes all nodes of a state, sorted by
-// name.
+// fleetSource is an optional interface of a Source. Nodes returns the status of all nodes in a
+// state, sorted by name.
 type fleetSource interface {
 	Nodes(ctx context.Context, s *state.State) []*choirv1.NodeStatus
 }
 
-// Cluster is what one coordinator knows about all coordinators.
+// Cluster is one coordinator's view of all coordinators.
 type Cluster struct {
-	Leader   string // empty if there is none
+	Leader   string // name of the leader; empty if there is none
 	Term     uint64
-	Replicas map[string]Replica // by name
+	Replicas map[string]Replica // keyed by coordinator name
 }
 
-// Replica is what one coordinator knows about another.
+// Replica is the status of one coordinator, as seen by the coordinator that serves the page.
 type Replica struct {
-	State   string  // alive or unreachable
+	State   string  // "alive", "joining" or "unreachable"
 	Load    float64 // number of updates in progress
-	Applied uint64  // raft index of the last applied command; 0 if unknown
+	Applied uint64  // Raft index of the last applied command; 0 if unknown
 }
 
 //go:embed files
 var files embed.FS
 
-// contentSecurityPolicy allows only our style sheet and our icon.
+// contentSecurityPolicy allows only the console's own style sheet and icon.
 const contentSecurityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// errNotFound leads to the page for addresses where nothing exists.
+// errNotFound makes the handler render the "Not found" page.
 var errNotFound = errors.New("not found")
 
 // view is a page's content: the name of its template, its tab in the menu, its title, and the data
@@ -98,9 +100,9 @@ type layoutData struct {
 	Cluster, Self string
 	Tab, Title    string
 	Doubt         string // why the page may be out of date
-	Overview      bool   // the source has one
+	Overview      bool   // the source provides an overview
 	Follow        bool
-	FollowLink    string // the same page with the opposite of Follow
+	FollowLink    string // URL of the same page with auto-refresh toggled
 	Body          any
 }
 
@@ -114,7 +116,7 @@ type console struct {
 	icon   []byte
 }
 
-// New returns the handler for the coordinator named self.
+// New returns the console's HTTP handler. self is the name of the coordinator that serves it.
 func New(self string, source Source, log *slog.Logger) http.Handler {
 	c := &console{self: self, source: source, log: log, pages: map[string]*template.Template{},
 		icon: file("icon.svg")}
@@ -145,8 +147,8 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	return securityHeaders(mux)
 }
 
-// securityHeaders sets the security headers of every answer. The patterns in New allow only GET and
-// HEAD.
+// securityHeaders sets the security headers on every response. The patterns in New allow only GET
+// and HEAD.
 func securityHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -164,7 +166,7 @@ func securityHeaders(next http.Handler) http.Handler {
 func file(name string) []byte {
 	b, err := files.ReadFile("files/" + name)
 	if err != nil {
-		panic(err) // it is compiled in
+		panic(err) // the file is embedded, so this cannot happen
 	}
 	return b
 }
@@ -172,16 +174,16 @@ func file(name string) []byte {
 func (c *console) static(kind string, body []byte) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", kind)
-		_, _ = w.Write(body) // the reader is gone
+		_, _ = w.Write(body) // fails only if the client has disconnected
 	}
 }
 
-// Unconfirmed is the header of a page whose state no leader confirms. The client can then ask
-// another coordinator.
+// Unconfirmed is the HTTP response header that marks a page as possibly out of date, because no
+// leader confirmed its state. The client can then try another coordinator.
 const Unconfirmed = "Choir-Unconfirmed"
 
-// page renders the view that make returns. If the request has "follow", the page reloads itself
-// every few seconds.
+// page returns a handler that renders the view returned by make. If the request has the "follow"
+// parameter, the page reloads itself every few seconds.
 func (c *console) page(make func(r *http.Request, s *state.State) (view, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s, staleErr := c.source.State(r.Context())
@@ -209,15 +211,16 @@ func (c *console) page(make func(r *http.Request, s *state.State) (view, error))
 		}
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(code)
-		_, _ = w.Write(names.ShowHTML(format.ShowBidi(b.Bytes()))) // the reader is gone
+		// fails only if the client has disconnected
+		_, _ = w.Write(names.ShowHTML(format.ShowBidi(b.Bytes())))
 	}
 }
 
-// refreshSeconds is how often a followed page reloads itself.
+// refreshSeconds is the reload interval of a page with auto-refresh.
 const refreshSeconds = 5
 
-// setRefresh sets the header that reloads the page, if the request asks for that, and the link that
-// turns reloading on or off.
+// setRefresh sets the Refresh header if the request enables auto-refresh, and builds the link that
+// toggles auto-refresh.
 func (f *layoutData) setRefresh(r *http.Request, h http.Header) {
 	q := r.URL.Query()
 	f.Follow = q.Has("follow")
@@ -230,11 +233,11 @@ func (f *layoutData) setRefresh(r *http.Request, h http.Header) {
 	f.FollowLink = strings.TrimSuffix(r.URL.EscapedPath()+"?"+q.Encode(), "?")
 }
 
-// fail logs why a page could not be rendered and answers with an error page.
+// fail logs why a page could not be rendered and responds with an error page.
 func (c *console) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if r.Context().Err() == nil {
-		c.log.Error("console page failed", "path", r.URL.Path, "error", err)
+		c.log.Error("cannot render console page", "path", r.URL.Path, "error", err)
 	}
-	http.Error(w, "this page could not be made; the coordinator's log says why",
+	http.Error(w, "this page could not be rendered; see the coordinator's log for details",
 		http.StatusInternalServerError)
 }
