@@ -7,13 +7,13 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// A binding ties a key of a description to a field of a specification.
+// A binding links a key of a Description to a field of a JobSpec.
 type binding struct {
-	write func() error // sets the field from the key, or refuses the key's value
+	write func() error // sets the field from the key, or rejects the key's value
 	read  func() error // sets the key from the field
 }
 
-// converted binds a key whose field has another type or unit.
+// converted binds a key to a field that has a different type or unit.
 func converted[K, F any](value *K, field *F, write func(K) (F, error), read func(F) K) binding {
 	return binding{
 		write: func() (err error) {
@@ -27,14 +27,14 @@ func converted[K, F any](value *K, field *F, write func(K) (F, error), read func
 	}
 }
 
-// same binds a key whose field holds the same value.
+// same binds a key to a field that holds the same value without conversion.
 func same[T comparable](value, field *T) binding {
 	var zero T
 	return unlessDefault(value, field, zero)
 }
 
-// unlessDefault binds a key whose field stays empty for the default. Coordinators that do not know
-// the field then still accept the job.
+// unlessDefault binds a key to a field that is left empty when the key has its default value. Older
+// coordinators, which do not have the field, then still accept the job.
 func unlessDefault[T comparable](value, field *T, fallback T) binding {
 	return converted(value, field,
 		func(v T) (T, error) { return omitDefault(v, fallback), nil },
@@ -48,7 +48,7 @@ func omitDefault[T comparable](value, fallback T) (kept T) {
 	return kept
 }
 
-// name binds the name of a job or a model.
+// name binds the name of a job or a model, and validates it.
 func name(key string, value, field *string) binding {
 	return converted(value, field, func(v string) (string, error) {
 		if err := setting.CheckName(v); err != nil {
@@ -62,7 +62,8 @@ func percent(value *setting.Percent, field *uint32) binding {
 	return same((*uint32)(value), field)
 }
 
-// milliseconds binds a duration from 0 to hi. The field stays empty for fallback.
+// milliseconds binds a duration between 0 and hi to a field in milliseconds. The field is left
+// empty when the duration equals fallback.
 func milliseconds(
 	key string, value *time.Duration, field *uint64, fallback, hi time.Duration,
 ) binding {
@@ -75,7 +76,7 @@ func milliseconds(
 
 func toMilliseconds(key string, d, lo, hi time.Duration) (uint64, error) {
 	if d < lo || d > hi {
-		return 0, setting.Errorf(key, " is %v, want %v to %v", d, lo, hi)
+		return 0, setting.Errorf(key, " is %v; expected %v to %v", d, lo, hi)
 	}
 	return uint64(d / time.Millisecond), nil
 }

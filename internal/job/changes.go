@@ -14,8 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Changes lists the keys in which two specifications differ, in the order of a job's file. Neither
-// may be an outline.
+// Changes lists the keys that differ between two specifications, in the order of a job file. Both
+// must contain their full schemas (see jobspec.IsOutline).
 func Changes(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 	was, err := jobspec.Schema(from)
 	if err != nil {
@@ -45,7 +45,8 @@ func Changes(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 	return all, err
 }
 
-// formatDuration says how long a job's rounds last. One whose file names no duration has a range.
+// formatDuration describes the time limit of a job's rounds. For a job that does not set duration,
+// it shows the upper limit.
 func formatDuration(spec *choirv1.JobSpec) string {
 	if spec.LongestMs > 0 {
 		return "up to " + fromMilliseconds(spec.LongestMs).String()
@@ -53,7 +54,8 @@ func formatDuration(spec *choirv1.JobSpec) string {
 	return fromMilliseconds(spec.DurationMs).String()
 }
 
-// SettingsChanges is Changes without the files that a job names.
+// SettingsChanges is like Changes but ignores the files that a job refers to (schema, validation
+// and public).
 func SettingsChanges(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 	was, err := FromSpec(from)
 	if err != nil {
@@ -73,7 +75,8 @@ func (c *changeList) add(key, how string) {
 	*c = append(*c, &choirv1.JobChange{Key: key, How: how})
 }
 
-// compare adds the keys of a section that differ. prefix is empty, or ends with a dot.
+// compare adds the keys that differ between two versions of a section. prefix is empty or ends with
+// a dot.
 func (c *changeList) compare(prefix string, was, now reflect.Value) {
 	for i := range was.NumField() {
 		field, a, b := was.Type().Field(i), was.Field(i), now.Field(i)
@@ -94,21 +97,21 @@ func formatChange(was, now any) string {
 	return "from " + formatValue(was) + " to " + formatValue(now)
 }
 
-// maxValueLength is the room for one value of a key, in characters.
+// maxValueLength is the maximum length, in characters, at which a value is shown.
 const maxValueLength = 120
 
 func formatValue(value any) string {
 	v := reflect.ValueOf(value)
 	switch v.Kind() {
 	case reflect.String, reflect.Slice, reflect.Map, reflect.Pointer,
-		reflect.Int: // a count of 0, as of epochs, is one that the job does not set
+		reflect.Int: // a count of 0, such as epochs: 0, means that the key is not set
 		if v.IsZero() {
 			return "none"
 		}
 	}
 	text := fmt.Sprint(value)
 	if _, isStringer := value.(fmt.Stringer); !isStringer && v.Kind() != reflect.String {
-		b, _ := json.Marshal(value) // it was read from JSON
+		b, _ := json.Marshal(value) // cannot fail: the value was decoded from JSON
 		text = string(b)
 	}
 	if letters := []rune(text); len(letters) > maxValueLength {
@@ -122,16 +125,16 @@ func fileChange(was, now []byte) string {
 	case len(was) == 0:
 		return "new"
 	case len(now) == 0:
-		return "left out"
+		return "removed"
 	}
-	return "other rows"
+	return "different rows"
 }
 
-// schemaChanges words how two schemas differ. Either may be nil.
+// schemaChanges describes the differences between two schemas. Either may be nil.
 func schemaChanges(was, now *schemas.Schema) (all changeList) {
 	if was == nil || now == nil {
 		if was != now {
-			all.add("schema", "only one of the two has one")
+			all.add("schema", "only one of the two jobs has a schema")
 		}
 		return all
 	}
@@ -150,11 +153,11 @@ func schemaChanges(was, now *schemas.Schema) (all changeList) {
 	}
 	for _, c := range was.Columns {
 		if _, removed := before[c.Name]; removed {
-			all.add("schema", "column "+c.Name+" is left out")
+			all.add("schema", "column "+c.Name+" is removed")
 		}
 	}
 	if len(all) == 0 && !bytes.Equal(was.Encode(), now.Encode()) {
-		all.add("schema", "another order of the columns, or others that are ignored")
+		all.add("schema", "the column order or the list of ignored columns differs")
 	}
 	return all
 }
@@ -168,7 +171,7 @@ func columnChanges(was, now schemas.Column) string {
 		how = append(how, "drops "+dropped)
 	}
 	if how == nil && !slices.Equal(was.Categories, now.Categories) {
-		how = append(how, "its values have another order")
+		how = append(how, "its values are reordered")
 	}
 	was.Categories, now.Categories = nil, nil
 	var rest changeList
@@ -179,10 +182,10 @@ func columnChanges(was, now schemas.Column) string {
 	return strings.Join(how, "; ")
 }
 
-// maxListedValues is how many values of a list are named.
+// maxListedValues is the maximum number of values that missingIn lists.
 const maxListedValues = 8
 
-// missingIn names the values that a list lacks.
+// missingIn returns the values that are not in list, separated by commas.
 func missingIn(list, values []string) string {
 	has := make(map[string]bool, len(list))
 	for _, v := range list {

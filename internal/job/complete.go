@@ -14,33 +14,38 @@ import (
 	"choir.example/model"
 )
 
-// Basis is what a job's defaults depend on besides its keys.
+// Basis holds everything that a job's defaults depend on, apart from the job's own keys.
 type Basis struct {
-	Schema *schemas.Schema // nil if examples are not rows
-	// settings of the release that the job starts from; nil if there is none, or it is not known yet
+	Schema *schemas.Schema // nil if the examples are not table rows
+	// Start holds the settings of the release that the job starts from. It is nil if there is no
+	// such release, or if the release has not been looked up yet.
 	Start *fedavg.Settings
-	// line of each key that the job's file names, so that a key that it sets to 0 stays 0; may be nil
+	// Lines maps each key in the job file to its line, so that an explicit 0 is not replaced by a
+	// default. It may be nil.
 	Lines map[string]int
-	// choose the defaults of protocol 2, which older nodes can train
+	// LegacyDefaults selects the defaults of protocol 2, which older nodes support.
 	LegacyDefaults bool
-	// leave personal models and gate_answers off unless the job asks for them, as before protocol 4
+	// SharedOnly disables personal models and gate_answers unless the job enables them. This was
+	// the behaviour before protocol 4.
 	SharedOnly bool
-	// give a job that names no compression the adaptive codec, if that suits it; experiments do not
+	// Codec selects the adaptive codec, where suitable, for a job that does not configure
+	// compression. Experiments leave it false.
 	Codec bool
-	// the job is an update of one that has the codec
+	// HadCodec is true if the job updates an existing job that uses the adaptive codec.
 	HadCodec bool
-	// give trees with the codec coarse histograms, unless they name others; experiments do not
+	// Coarse makes coarse histograms the default for trees that use the adaptive codec. Experiments
+	// leave it false.
 	Coarse bool
 }
 
 func (b Basis) hasKey(key string) bool { return b.Lines[key] > 0 }
 
-// Complete fills in the keys whose defaults depend on the basis or on other keys. They are ordinary
-// keys, which the job then records, so a change of these rules changes no stored job.
-// docs/reference/defaults.md gives the reasons and the figures.
+// Complete fills in the keys whose defaults depend on the basis or on other keys. The job stores
+// them like any other key, so changing these rules does not affect stored jobs.
+// docs/reference/defaults.md gives the reasons and the measurements.
 func (d Description) Complete(b Basis) Description {
 	if d.Start != "" && b.Start == nil && isUnspecified(d.Architecture) {
-		d.Architecture.Frozen = nil // until the release's layers are known
+		d.Architecture.Frozen = nil // cannot be applied until the release's layers are known
 	}
 	if d.Personalise == nil && d.personalisesByDefault(b) {
 		d.Personalise = new(true)
@@ -71,19 +76,19 @@ func (d Description) Complete(b Basis) Description {
 // FamilyPart returns what the job's model family needs and offers.
 func (d *Description) FamilyPart() capability.Part { return family.Part(d.Family(d.Architecture)) }
 
-// HasDefaultSettings reports whether the job names none of architecture, local and strategy.
+// HasDefaultSettings reports whether the job leaves architecture, local and strategy unset.
 func (d *Description) HasDefaultSettings() bool {
 	return isUnspecified(d.Architecture) &&
 		reflect.ValueOf(d.Local).IsZero() && reflect.ValueOf(d.Strategy).IsZero()
 }
 
-// isUnspecified reports whether an architecture says nothing, or only which layers are frozen.
+// isUnspecified reports whether an architecture is empty, apart from its list of frozen layers.
 func isUnspecified(a model.Architecture) bool {
 	a.Frozen = nil
 	return reflect.DeepEqual(a, model.Architecture{})
 }
 
-// completeSettings fills in the sections of the algorithm, and returns the length that suits them.
+// completeSettings fills in the algorithm settings and returns a suitable training length for them.
 func (d *Description) completeSettings(b Basis) trainingLength {
 	l := trainingLength{rounds: DefaultRounds(d.Privacy)}
 	current := b.Schema != nil && !b.LegacyDefaults
@@ -111,8 +116,8 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 	return l
 }
 
-// inherit takes all that shapes the model from the release that the job starts from, unless the job
-// names it. start may be nil.
+// inherit copies the settings that define the model's structure from the release that the job
+// starts from, unless the job sets them. start may be nil.
 func (d *Description) inherit(start *fedavg.Settings) {
 	if start == nil {
 		return
@@ -130,8 +135,9 @@ func (d *Description) inherit(start *fedavg.Settings) {
 	}
 }
 
-// withFrozen returns an architecture in which patterns say what is frozen, unless they are nil.
-// Scale layers stay frozen, because those of an imported model hold the units of inputs and label.
+// withFrozen returns a copy of the architecture in which the patterns select the frozen layers. If
+// patterns is nil, it changes nothing. Frozen scale layers stay frozen, because in an imported
+// model they hold the units of the inputs and the label.
 func withFrozen(a model.Architecture, patterns []string) model.Architecture {
 	if patterns == nil {
 		return a
@@ -145,19 +151,20 @@ func withFrozen(a model.Architecture, patterns []string) model.Architecture {
 
 func isFrozenScale(l model.LayerSpec) bool { return l.Frozen && l.Kind == "scale" }
 
-// maskedLeafRows is the default of leaf_rows for masked trees, and LightGBM's for all.
+// maskedLeafRows is the default of leaf_rows for masked trees. LightGBM uses the same default.
 const maskedLeafRows = 20
 
-// limitLeafSize keeps masked trees from growing leaves whose sums are those of a few rows.
+// limitLeafSize sets a default minimum leaf size for masked trees, so that no leaf's sum comes from
+// only a few rows.
 func (d *Description) limitLeafSize() {
 	if a := &d.Architecture; a.Name == model.TreesName && mechanism.MasksOf(d.Privacy).On {
 		a.LeafRows = cmp.Or(a.LeafRows, maskedLeafRows)
 	}
 }
 
-// completeCohort gives a masked job the cohort that its groups need, unless the job names the keys.
-// A goal that is hardly more than a group gets a quarter more invitations, because every node that
-// declines would cost an attempt.
+// completeCohort sets the minimum cohort and the over-selection of a masked job to suit its groups,
+// unless the job sets these keys. If the goal is barely larger than one group, the job invites 25%
+// more nodes than the minimum. Otherwise a single node that declines would make the attempt fail.
 func (d *Description) completeCohort(b Basis) {
 	m := mechanism.MasksOf(d.Privacy)
 	if !m.On {

@@ -12,10 +12,11 @@ import (
 	"choir.example/model"
 )
 
-// settingsFor completes the settings of a job that names none of architecture, local and strategy.
-// It keeps all that the job does name, such as privacy, quantiles or a robust rule, and chooses
-// what goes with it. The result may need the newest protocol version. An architecture in s is that
-// of the release that the job starts from; it only decides the optimiser.
+// settingsFor completes the settings of a job that leaves architecture, local and strategy unset.
+// It keeps everything that the job does set, such as privacy, quantiles or a robust rule, and
+// chooses compatible values for the rest. The result may require the newest protocol version. If s
+// has an architecture, it comes from the release that the job starts from and only affects the
+// choice of optimiser.
 func settingsFor(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	chosen, private := architectureFor(schema, s.Privacy), s.Privacy.Protects()
 	switch {
@@ -27,19 +28,20 @@ func settingsFor(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 		chosen.CheckColumns(schema) == nil && (private || schema.LabelColumn().Kind == schemas.ID):
 		s.Architecture = chosen
 		s = WithOptimiser(s)
-	case private: // DP-SGD derives the rate from its noise
+	case private: // DP-SGD derives the learning rate from its noise level
 		s.Architecture = model.Architecture{Name: model.WideDeepName}
 	default:
 		s = settingsForTable(schema, s)
 	}
 	if private && schema.LabelColumn().Kind == schemas.Boolean && schema.Image == nil {
-		s.Init = cmp.Or(s.Init, model.InitBaseRate) // by the noised statistics
+		s.Init = cmp.Or(s.Init, model.InitBaseRate) // the base rate comes from the noised statistics
 	}
 	return s
 }
 
-// architectureFor returns the schema's default architecture under a protection. Group norm has no
-// gradients of single examples for its own parameters, so DP-SGD leaves them frozen.
+// architectureFor returns the schema's default architecture for the given privacy settings. Group
+// norm layers do not compute per-example gradients for their parameters, so they are frozen under
+// DP-SGD.
 func architectureFor(schema *schemas.Schema, p fedavg.Privacy) model.Architecture {
 	a := model.DefaultArchitecture(schema)
 	if mechanism.Of(p).Part.Needs&capability.ExampleGradients != 0 &&
@@ -51,54 +53,61 @@ func architectureFor(schema *schemas.Schema, p fedavg.Privacy) model.Architectur
 
 func isImage(c schemas.Column) bool { return c.Kind == schemas.Image }
 
-// WithOptimiser fills in the architecture's default optimiser. If the protection lets nodes take no
-// steps, it chooses the server's.
+// WithOptimiser fills in the architecture's default optimiser. If the protection does not allow
+// local training steps, it chooses a server optimiser instead.
 func WithOptimiser(s fedavg.Settings) fedavg.Settings {
 	switch {
 	case mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps):
 		s.Local = s.Local.WithDefaultsFor(s.Architecture, s.Strategy.Name)
-	case reflect.DeepEqual(s.Architecture, model.Architecture{}), // not chosen yet
+	// no architecture has been chosen yet
+	case reflect.DeepEqual(s.Architecture, model.Architecture{}),
 		!reflect.ValueOf(s.Strategy).IsZero(), s.Local.LearningRate != 0:
 	case needsAdam(s.Architecture):
 		s.Strategy.Name = "fedadam"
 	default:
-		// Adagrad divides by the size of all past gradients, noise included. So noise alone moves a
-		// parameter by about server_rate, whatever epsilon, rows and rounds are, and steps that
-		// overshoot shrink. Tau bounds the rate at 8 where gradients and noise are small.
+		// Adagrad divides by the magnitude of all past gradients, including their noise. Noise
+		// alone therefore moves a parameter by about server_rate, regardless of epsilon, rows and
+		// rounds, and steps that overshoot shrink. Tau limits the effective learning rate to 8
+		// where gradients and noise are small.
 		s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: .2, Tau: .025}
 	}
 	return s
 }
 
-// needsAdam reports whether an architecture has a bag of embeddings that SGD would hardly move.
+// needsAdam reports whether an architecture has an embedding bag that plain SGD would train too
+// slowly.
 func needsAdam(a model.Architecture) bool {
 	kind, _ := a.UsualOptimiser()
 	return kind != "" || slices.ContainsFunc(a.Layers,
 		func(l model.LayerSpec) bool { return l.Kind == "embedding-bag" && l.Gain == 0 })
 }
 
-// settingsForTable chooses for rows of any columns, in a job without differential privacy.
+// settingsForTable chooses the default settings for general tabular data in a job without
+// differential privacy.
 func settingsForTable(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	s.Architecture = model.Architecture{Name: model.WideDeepName}
 	s.Init = cmp.Or(s.Init, model.InitBaseRate)
-	if _, err := schema.WithInputs(schemas.InputsPiecewise); err == nil { // or else they are too many
+	// fails if there would be too many inputs
+	if _, err := schema.WithInputs(schemas.InputsPiecewise); err == nil {
 		s.Inputs = cmp.Or(s.Inputs, schemas.InputsPiecewise)
 	}
-	// The clip bounds every step, whatever the number of columns or the tail of the label. Momentum
-	// makes up for the few steps that small nodes take in a round.
+	// Gradient clipping bounds every step, even with many columns or a heavy-tailed label. Server
+	// momentum compensates for the few steps that small nodes take per round.
 	s.Local = fedavg.LocalSettings{Epochs: 1, Batch: 32, LearningRate: .1, Clip: 1}
 	s.Strategy = fedavg.StrategySettings{Name: "fedavgm", Momentum: .7}
 	if len(schema.Tables()) == 0 {
 		return s
 	}
 	if mechanism.MasksOf(s.Privacy).Part().Has(capability.OwnLengths) && !HasCodec(&s) {
-		s.Compression.Sparse = true // a node changes only the embeddings of its own ids and words
+		s.Compression.Sparse = true // a node updates only the embeddings of its own ids and words
 	}
 	if _, plain := schema.IDColumn(); plain < 0 && len(schema.Tables()) == 1 {
-		s.Architecture.Hidden = []int{} // a single text or id has nothing to interact with
+		// a single text or id column needs no hidden layers for interactions
+		s.Architecture.Hidden = []int{}
 	}
 	if schema.Classes() > 2 && slices.ContainsFunc(schema.Columns, isBag) {
-		// Each class has few rows on a node, and the gain of a text makes gradients longer.
+		// A node has few rows per class, and the gain factor of a text embedding increases the
+		// gradient norm.
 		s.Local.Epochs, s.Local.Batch, s.Local.Clip = 2, 16, 10
 	}
 	return s

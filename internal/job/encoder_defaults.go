@@ -10,17 +10,19 @@ import (
 	"choir.example/model"
 )
 
-// An encoder's vector has hundreds of small numbers, and one layer reads it as well as a deeper
-// network. docs/reference/defaults.md gives the reasons for the settings here.
+// A pretrained encoder produces a vector of several hundred small numbers, on which a single layer
+// does as well as a deeper network. docs/reference/defaults.md explains the settings in this file.
 
 const (
-	// privateEncoderRounds is the length of a private job with an encoder.
+	// privateEncoderRounds is the default number of rounds of a private job with an encoder.
 	privateEncoderRounds = 40
-	// manyClasses is the number of classes above which each has few rows, and accuracy counts most.
+	// manyClasses is the number of classes above which each class is assumed to have few rows, and
+	// the defaults are tuned for accuracy.
 	manyClasses = 10
 )
 
-// readsVectors reports whether a schema's model gets the defaults of this file.
+// readsVectors reports whether a schema's model reads encoder vectors and so uses the defaults in
+// this file.
 func readsVectors(s *schemas.Schema) bool {
 	return s.Image == nil && s.LabelColumn().Kind != schemas.ID &&
 		slices.ContainsFunc(s.Columns, isEncoded)
@@ -28,14 +30,15 @@ func readsVectors(s *schemas.Schema) bool {
 
 func isEncoded(c schemas.Column) bool { return c.Encoder != "" }
 
-// readsOnlyVectors reports whether the model reads no other column.
+// readsOnlyVectors reports whether all feature columns of the schema have an encoder.
 func readsOnlyVectors(s *schemas.Schema) bool {
 	return !slices.ContainsFunc(s.Columns, func(c schemas.Column) bool {
 		return c.Name != s.Label && c.Feature() && !isEncoded(c)
 	})
 }
 
-// settingsForVectors chooses for rows with an encoded column, without differential privacy.
+// settingsForVectors chooses the default settings for a schema with an encoded column, in a job
+// without differential privacy.
 func settingsForVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	s = settingsForTable(schema, s)
 	alone := readsOnlyVectors(schema)
@@ -43,7 +46,8 @@ func settingsForVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settin
 		s.Architecture.Hidden = []int{}
 	}
 	switch {
-	case schema.LabelColumn().Kind == schemas.Numeric: // the squared error curves too much for more
+	// the curvature of the squared error rules out larger steps
+	case schema.LabelColumn().Kind == schemas.Numeric:
 	case alone:
 		s.Local.LearningRate, s.Strategy.Momentum = .5, .9
 	case schema.Classes() > 2:
@@ -52,9 +56,10 @@ func settingsForVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settin
 	return s
 }
 
-// settingsForPrivateVectors chooses for the same rows under differential privacy. Nodes send one
-// noised gradient a round, and the server steps. Local steps would drift apart where nodes have
-// different classes. Adagrad bounds how far noise moves a weight, whatever epsilon and rows are.
+// settingsForPrivateVectors chooses the default settings for a schema with an encoded column, in a
+// job with differential privacy. Each node sends one noised gradient per round, and the server
+// applies the step. Local steps would diverge between nodes that have different classes. Adagrad
+// bounds how far noise moves a weight, regardless of epsilon and the number of rows.
 func settingsForPrivateVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	s.Architecture = model.Architecture{Name: model.WideDeepName, Hidden: []int{}}
 	s.Init = cmp.Or(s.Init, model.InitBaseRate)
@@ -65,7 +70,7 @@ func settingsForPrivateVectors(schema *schemas.Schema, s fedavg.Settings) fedavg
 	} else if schema.Classes() > manyClasses {
 		s.Strategy.ServerRate, p.Clipping = .3, cmp.Or(p.Clipping, mechanism.PlainClipping)
 	}
-	if !mechanism.SharesNoise(*p) { // which has such steps anyway
+	if !mechanism.SharesNoise(*p) { // shared noise already implies one gradient per round
 		p.Steps, p.SampleRate = cmp.Or(p.Steps, 1), cmp.Or(p.SampleRate, .5)
 		s.Local.LearningRate = 1 / cmp.Or(p.Clip, 1)
 	}

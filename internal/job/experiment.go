@@ -2,26 +2,30 @@ package job
 
 import "reflect"
 
-// simulate.Experiment is public, and programs fill in its fields by name, so it cannot embed a
-// Description. Instead the two share every key that has the same name in their files. The functions
-// here take a *simulate.Experiment as any, because package simulate imports this one.
+// simulate.Experiment is public and programs set its fields by name, so it cannot embed a
+// Description. Instead, values are copied between the fields of the two types that have the same
+// YAML key. The functions in this file take a *simulate.Experiment as any, because package simulate
+// imports this package.
 
-// FromExperiment returns the job with the keys that an experiment shares with jobs. Keys that the
-// experiment leaves out get a job's defaults. The caller has checked that its counts are in range.
+// FromExperiment returns a job description with the keys that an experiment has in common with
+// jobs. Keys that the experiment omits get the job defaults. The caller must have checked that the
+// experiment's integer values are in range.
 func FromExperiment(experiment any) Description {
 	d, x := Defaults(), reflect.ValueOf(experiment).Elem()
 	copyKeys(reflect.ValueOf(&d).Elem(), x, reflect.Zero(x.Type()))
 	return d
 }
 
-// ToExperiment sets the keys that an experiment shares with jobs. It skips those that have a job's
-// default: runs are identified by their keys, so a new key must not appear in old experiments.
+// ToExperiment copies the keys that jobs and experiments have in common to the experiment. It skips
+// keys that have the job default: experiment runs are identified by their keys, so a new key must
+// not appear in old experiments.
 func (d Description) ToExperiment(experiment any) {
 	copyKeys(reflect.ValueOf(experiment).Elem(), reflect.ValueOf(d), reflect.ValueOf(Defaults()))
 }
 
-// copyKeys copies the keys that two structs share, unless their value is that in unset. A key's two
-// fields may be different kinds of integers, or different structs, which are copied key by key.
+// copyKeys copies the keys that two structs have in common, skipping values that equal those in
+// unset. The two fields of a key may have different integer types, or different struct types, which
+// are copied key by key.
 func copyKeys(to, from, unset reflect.Value) {
 	targets := fieldsByKey(to.Type())
 	for key, index := range fieldsByKey(from.Type()) {
@@ -38,7 +42,8 @@ func copyKeys(to, from, unset reflect.Value) {
 	}
 }
 
-// fieldsByKey returns the index of each field that has a key in files, also in embedded structs.
+// fieldsByKey maps each YAML key of a struct type to the index of its field. It includes the fields
+// of embedded structs.
 func fieldsByKey(t reflect.Type) map[string][]int {
 	fields := map[string][]int{}
 	for _, f := range reflect.VisibleFields(t) {

@@ -12,35 +12,38 @@ import (
 	"choir.example/model"
 )
 
-// An imported network is already trained, and has lost its batch norms, which kept large steps from
-// doing harm. So it trains on with Adam, whose steps do not grow with the gradients, at the rates
-// that are usual for fine-tuning.
+// An imported network is already trained, and no longer has the batch norm layers that made large
+// steps safe. It is therefore fine-tuned with Adam, whose step size does not grow with the
+// gradients, at typical fine-tuning learning rates.
 const (
 	tabularLearningRate = 1e-3
-	// for images, and for noised gradients, which Adam follows as fast as true ones
+	// smallLearningRate is for images and for noised gradients, because Adam follows noise as
+	// quickly as it follows true gradients.
 	smallLearningRate = 1e-4
 )
 
-// isImported reports whether the settings are those of a network that came from another program.
-// It reads raw values, or begins with the frozen scale that turns shares into pixels.
+// isImported reports whether the settings describe a network that was imported from another
+// framework. Such a network reads raw inputs, or begins with a frozen scale layer that converts
+// fractions from 0 to 1 to pixel values.
 func isImported(s *fedavg.Settings) bool {
 	layers := s.Architecture.Layers
 	return len(layers) > 0 && (s.Inputs == schemas.InputsRaw || isFrozenScale(layers[0]))
 }
 
-// fineTuningSettings chooses the steps of a job that starts from an imported network, unless it
-// names a learning rate.
+// fineTuningSettings chooses the optimiser and learning rate for a job that starts from an imported
+// network. It changes nothing if the job sets a learning rate.
 func fineTuningSettings(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	if s.Local.LearningRate != 0 {
 		return s
 	}
-	rate := tabularLearningRate // of Adam
+	rate := tabularLearningRate // learning rate for Adam
 	if schema.Image != nil || !mechanism.Of(s.Privacy).Part.Has(capability.ExactMetrics) {
 		rate = smallLearningRate
 	}
 	l := &s.Local
 	switch kind := l.Optimiser.Kind; {
-	case !mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps): // the server takes them, one a round
+	// the server takes one step per round instead
+	case !mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps):
 		if reflect.ValueOf(s.Strategy).IsZero() {
 			s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: 10 * rate, Tau: .025}
 		}
@@ -49,7 +52,7 @@ func fineTuningSettings(schema *schemas.Schema, s fedavg.Settings) fedavg.Settin
 	case l.Optimiser == model.Optimiser{} && !slices.Contains(sgdOnlyStrategies, s.Strategy.Name):
 		l.Optimiser.Kind, l.LearningRate = "adam", rate
 	default:
-		l.LearningRate, l.Clip = 30*rate, cmp.Or(l.Clip, 1) // plain steps need a bound
+		l.LearningRate, l.Clip = 30*rate, cmp.Or(l.Clip, 1) // plain SGD needs gradient clipping
 	}
 	return s
 }

@@ -11,11 +11,13 @@ import (
 	"choir.example/model"
 )
 
-// Personalises reports whether nodes adapt the releases of a complete job to their own rows.
+// Personalises reports whether nodes adapt the job's releases to their own rows. Call it after
+// Complete.
 func (d *Description) Personalises() bool { return d.Personalise != nil && *d.Personalise }
 
-// personalisesByDefault is for a job without its defaults. Whoever shapes a model by hand, or
-// brings one, expects that model's answers.
+// personalisesByDefault returns the default of personalise. It must be called before the other
+// defaults are filled in. The default is false for a custom or imported model, because its user
+// expects the predictions of exactly that model.
 func (d *Description) personalisesByDefault(b Basis) bool {
 	unnamed := *d
 	if reflect.DeepEqual(d.Architecture, model.Architecture{Name: model.TreesName}) {
@@ -27,25 +29,26 @@ func (d *Description) personalisesByDefault(b Basis) bool {
 		!b.LegacyDefaults && !b.SharedOnly && !d.Privacy.Protects() && d.Publish != jobspec.PublishNone
 }
 
-// checkPersonalise refuses personal models that no node would make.
+// checkPersonalise rejects personalise: true if nodes would not create personal models for the job.
 func (d *Description) checkPersonalise(schema *schemas.Schema) error {
 	switch {
 	case !d.Personalises():
 		return nil
 	case d.Privacy.Protects():
-		return setting.Errorf("personalise", " is true, but a personal model holds its node's rows "+
-			"without noise; leave it out, and let each owner decide with personalise: true in node.yaml")
+		return setting.Errorf("personalise", " is true in a private job, but personal models are "+
+			"trained on a node's rows without noise; remove it, and let each node owner opt in with "+
+			"personalise: true in node.yaml")
 	}
 	return d.CheckPersonalisable(schema)
 }
 
-// CheckPersonalisable returns an error if the job wants personal models of a kind that does not
-// exist.
+// CheckPersonalisable returns an error if the job enables personal models for a kind of model or
+// schema that does not support them.
 func (d *Description) CheckPersonalisable(schema *schemas.Schema) error {
 	if d.Personalises() &&
 		(!personal.SupportsSchema(schema) || !d.FamilyPart().Has(capability.Native)) {
-		return setting.Errorf("personalise", " is true, but only networks and trees for tables with a "+
-			"boolean, category or numeric label can be adapted; leave it out")
+		return setting.Errorf("personalise", " is true, but personal models are supported only for "+
+			"networks and trees on tables with a boolean, category or numeric label; remove it")
 	}
 	return nil
 }

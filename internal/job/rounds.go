@@ -10,47 +10,51 @@ import (
 	"choir.example/internal/job/mechanism"
 )
 
-// FixedRounds is the length of a training that neither names its rounds nor stops by itself.
+// FixedRounds is the number of rounds of a job that neither sets rounds nor uses early stopping.
 const FixedRounds = 20
 
-// UsualRounds is FixedRounds, unless the protection has a length of its own.
+// DefaultRounds returns the default number of rounds of the protection, if it has one, and
+// otherwise FixedRounds.
 func DefaultRounds(p fedavg.Privacy) uint64 {
 	return cmp.Or(mechanism.Of(p).Part.UsualRounds, FixedRounds)
 }
 
-// runsPerBudget is how many runs of a recurring private job together have the rounds of a job that
-// runs once. Each starts from the last release, and many read the same row, so short ones need less
-// noise.
+// runsPerBudget is the factor by which each run of a recurring private job is shorter than a job
+// that runs once. Each run continues from the last release, and many runs read the same row, so
+// shorter runs need less noise.
 const runsPerBudget = 10
 
-// trainingLength is how long a job trains if it names no rounds.
+// trainingLength is the default training length of a job that does not set rounds.
 type trainingLength struct {
-	rounds      uint64 // the most training rounds
-	patience    uint32 // rounds without a better model that end the training; 0: it trains them all
-	releaseLast bool   // whether the last round's model is released, and not the best one's
+	rounds      uint64 // maximum number of training rounds
+	patience    uint32 // stop after this many rounds without improvement; 0 disables early stopping
+	releaseLast bool   // release the last round's model rather than the best round's
 }
 
-// lengthFor returns the length of a job whose settings follow from its schema.
+// lengthFor returns the training length of a job whose settings are derived from its schema.
 func lengthFor(schema *schemas.Schema, p fedavg.Privacy) trainingLength {
 	switch {
 	case p.Protects() && readsVectors(schema):
 		return trainingLength{rounds: privateEncoderRounds}
-	case p.Protects(): // its nodes measure nothing
+	case p.Protects(): // no early stopping, because nodes do not evaluate the model
 		return trainingLength{rounds: DefaultRounds(p)}
 	case readsVectors(schema) && readsOnlyVectors(schema) && schema.Classes() > manyClasses:
-		// Accuracy hardly falls again, and a few validation rows would pick an early round by chance.
+		// Accuracy rarely drops with more rounds, and a small validation set could pick an early
+		// round at random, so release the last round.
 		return trainingLength{rounds: 200, patience: 30, releaseLast: true}
-	case schema.Image != nil || len(schema.Tables()) > 0: // large models, whose rounds cost more
+	// large models, whose rounds are more expensive
+	case schema.Image != nil || len(schema.Tables()) > 0:
 		return trainingLength{rounds: 100, patience: 5}
 	}
 	return trainingLength{rounds: 200, patience: 10}
 }
 
-// completeLength sets the rounds of a job that names none, and when it stops early. A family's own
-// length comes before l.
+// completeLength sets rounds and the early stopping rule for a job that does not set rounds. The
+// model family's default length takes precedence over l.
 func (d *Description) completeLength(b Basis, l trainingLength) {
 	f, protection := d.FamilyPart(), mechanism.Of(d.Privacy).Part
-	// Stopping early needs evaluations. Without them a refusal would name a key that nobody set.
+	// Early stopping needs evaluations. Enabling it without them would cause an error about a key
+	// that the user did not set.
 	if f.UsualRounds > 0 && protection.Has(capability.Evaluations) {
 		l = trainingLength{rounds: f.UsualRounds, patience: f.Patience}
 	}
@@ -60,7 +64,8 @@ func (d *Description) completeLength(b Basis, l trainingLength) {
 	case recurs && !protection.Has(capability.Rereading):
 		l.rounds /= runsPerBudget
 	case recurs && f.Has(capability.Gradients) && !f.Has(capability.Deltas):
-		// it counts anew after a fixed number of rounds, so runs must be equally long
+		// The model recomputes its counts at a fixed interval of rounds, so all runs must have the
+		// same length.
 		l = trainingLength{rounds: FixedRounds}
 	}
 	d.Rounds = l.rounds
@@ -74,7 +79,8 @@ func (d *Description) completeLength(b Basis, l trainingLength) {
 	if !b.hasKey("stop_early.min_gain") && stop.Patience > 0 {
 		stop.MinGain = cmp.Or(stop.MinGain, defaultMinGain)
 	}
-	// No rule protects evaluations, so a Byzantine node could make the first round look best.
+	// Robust rules do not protect evaluations, so a Byzantine node could make the first round look
+	// best.
 	if cmp.Or(d.Robust.Rule, "mean") == "mean" && d.Publish != jobspec.PublishNone && !l.releaseLast {
 		d.Release = cmp.Or(d.Release, ReleaseBest)
 	}

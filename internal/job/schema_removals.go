@@ -7,11 +7,11 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// maxListedRemovals is how many losses of a schema are named.
+// maxListedRemovals is the maximum number of removals that SchemaRemovals lists.
 const maxListedRemovals = 3
 
-// SchemaRemovals words the columns, values and ranges that a schema has and its successor lacks. It
-// is empty if there are none. Either may be nil.
+// SchemaRemovals describes the columns, values and ranges that the old schema has and the new
+// schema lacks. It returns "" if there are none. Either schema may be nil.
 func SchemaRemovals(was, now *schemas.Schema) string {
 	if was == nil || now == nil {
 		return ""
@@ -26,11 +26,11 @@ func SchemaRemovals(was, now *schemas.Schema) string {
 		switch values := missingIn(c.Categories, old.Categories); {
 		case !ok:
 			lost = append(lost, "column "+old.Name)
-		case c.Kind != old.Kind: // it is read in another way, which no older file does by mistake
+		case c.Kind != old.Kind: // a changed kind is deliberate, not the sign of an outdated file
 		case values != "":
 			lost = append(lost, fmt.Sprintf("values of %s (%s)", old.Name, values))
 		case c.Min > old.Min || c.Max < old.Max:
-			lost = append(lost, fmt.Sprintf("a part of the range of %s (%v to %v)", old.Name, old.Min,
+			lost = append(lost, fmt.Sprintf("part of the range of %s (%v to %v)", old.Name, old.Min,
 				old.Max))
 		}
 	}

@@ -17,8 +17,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// bindings ties each key of a description to its field of a specification, in both directions. Spec
-// reports the first error in this order.
+// bindings links each key of the description to its field in the specification s, in both
+// directions. Spec applies the bindings in this order and reports the first error.
 func (d *Description) bindings(s *choirv1.JobSpec) []binding {
 	const day = 24 * time.Hour
 	defaults := Defaults()
@@ -71,18 +71,20 @@ func (d *Description) bindings(s *choirv1.JobSpec) []binding {
 	}
 }
 
-// Spec returns the specification that coordinators get for a complete description. schema is nil if
-// the job's trainers have their own data. The files of validation and public travel beside the
-// specification.
+// Spec converts a description, after Complete, to the specification that is sent to the
+// coordinators. schema is nil if the job's trainers have their own data. The validation and public
+// files are sent separately.
 //
-// Spec refuses values that the specification cannot hold. Coordinators check the rest, because
-// other clients send specifications, too: see state.CheckSpec.
+// Spec rejects only values that the specification cannot represent. The coordinators validate the
+// rest, because other clients also send specifications; see state.CheckSpec.
 func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
-	if err := mechanism.CheckMasks(d.Privacy); err != nil { // before a cohort that follows from them
+	// check these first, because the cohort is derived from them
+	if err := mechanism.CheckMasks(d.Privacy); err != nil {
 		return nil, err
 	}
 	if d.Publish == jobspec.PublishNone && d.Validation != "" {
-		return nil, setting.Errorf("publish", " is %s, but validation is only for releases",
+		return nil, setting.Errorf("publish", " is %s, but validation applies only to jobs that "+
+			"publish a release",
 			jobspec.PublishNone)
 	}
 	if err := d.checkPersonalise(schema); err != nil {
@@ -95,7 +97,7 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 		}
 	}
 	if s.PrunePercent == 0 {
-		s.GatePrunedPpm = 0 // coordinators of protocol 1 do not know the field
+		s.GatePrunedPpm = 0 // protocol 1 coordinators do not have this field
 	}
 	if schema == nil {
 		s.Examples = TrainerDataSchema()
@@ -103,13 +105,13 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 	}
 	s.Schema = schema.Encode()
 	if !jobspec.IsPlain(schema) && s.StudentRate == jobspec.DefaultStudentRate {
-		s.StudentRate = 0 // the student takes the job's own rate
+		s.StudentRate = 0 // 0 makes the student use the job's learning rate
 	}
 	return s, nil
 }
 
-// FromSpec is the reverse of Spec: it returns the complete description of a job. The keys that name
-// files stay empty.
+// FromSpec is the inverse of Spec: it returns the complete description of a job. Keys that refer to
+// files are left empty.
 func FromSpec(s *choirv1.JobSpec) (Description, error) {
 	d := Defaults()
 	for _, b := range d.bindings(s) {
@@ -123,14 +125,15 @@ func FromSpec(s *choirv1.JobSpec) (Description, error) {
 	return d, nil
 }
 
-// TrainerDataSchema describes the examples of trainers that have their own. choir sees none of
-// them, and takes their sums for those of classes.
+// TrainerDataSchema returns a placeholder example shape for jobs whose trainers have their own
+// data. choir never sees those examples, and treats their summed evaluations as those of a
+// classification task.
 func TrainerDataSchema() *choirv1.Examples {
 	return &choirv1.Examples{Input: []uint32{1}, Outputs: 2}
 }
 
-// algorithm binds the sections of the algorithm, and the window, which travels among the privacy
-// settings.
+// algorithm binds the algorithm sections and the window key, which the specification stores in the
+// privacy settings.
 func (d *Description) algorithm(s *choirv1.JobSpec) binding {
 	return binding{
 		write: func() (err error) {
@@ -155,8 +158,8 @@ func (d *Description) algorithm(s *choirv1.JobSpec) binding {
 	}
 }
 
-// recurrence binds the key every. Coordinators add each run to the specification's rounds, so the
-// rounds of one run have a field of their own.
+// recurrence binds the every key. The coordinators increase the specification's Rounds with each
+// run, so the number of rounds per run is stored separately, in EveryRounds.
 func (d *Description) recurrence(s *choirv1.JobSpec) binding {
 	return binding{
 		write: func() error {
@@ -172,7 +175,8 @@ func (d *Description) recurrence(s *choirv1.JobSpec) binding {
 	}
 }
 
-// defaultDuration is how long a job without a duration waits for nodes that show no progress.
+// defaultDuration is how long a job that does not set duration waits for nodes that make no
+// progress.
 const defaultDuration = 30 * time.Second
 
 func writeDuration(d *time.Duration) (uint64, error) {
@@ -180,7 +184,8 @@ func writeDuration(d *time.Duration) (uint64, error) {
 		7*24*time.Hour)
 }
 
-// readOptionalBool returns nil for false, as for all keys that a specification leaves empty.
+// readOptionalBool returns nil for false, because a field that is empty in the specification
+// corresponds to an unset key.
 func readOptionalBool(on bool) *bool {
 	if !on {
 		return nil
@@ -190,17 +195,18 @@ func readOptionalBool(on bool) *bool {
 
 func readDuration(ms uint64) *time.Duration { return new(fromMilliseconds(ms)) }
 
-// gate binds how much a variant may lose, which travels in millionths.
+// gate binds the tolerance of a quality gate, which the specification stores in millionths.
 func gate(key string, value *float64, field *int64) binding {
 	return converted(value, field, func(share float64) (int64, error) {
 		if share < 0 || share > 1 {
-			return 0, setting.Errorf(key, " is %v, want how much a variant may lose, 0 to 1", share)
+			return 0, setting.Errorf(key, " is %v; expected a maximum quality loss from 0 to 1", share)
 		}
 		return int64(share*1e6 + 0.5), nil
 	}, fromMillionths)
 }
 
-// student binds an architecture, which travels as JSON unless it is the default.
+// student binds the student's architecture. The specification stores it as JSON, or omits it if it
+// is the default.
 func student(value *model.Architecture, field *[]byte) binding {
 	return binding{
 		write: func() (err error) {
@@ -236,7 +242,8 @@ func formatStart(ref *choirv1.ReleaseRef) string {
 	return fmt.Sprintf("%s@%d", ref.Model, ref.Version)
 }
 
-// ParseRelease reads the name of a release, such as purchase@3. Without a version it is the newest.
+// ParseRelease parses a release name such as purchase@3. A name without a version refers to the
+// newest release.
 func ParseRelease(text string) (*choirv1.ReleaseRef, error) {
 	name, version, named := strings.Cut(text, "@")
 	if err := setting.CheckName(name); err != nil {
@@ -244,7 +251,7 @@ func ParseRelease(text string) (*choirv1.ReleaseRef, error) {
 	}
 	number, err := strconv.ParseUint(version, 10, 64)
 	if named && (err != nil || number == 0) {
-		return nil, fmt.Errorf("is %.80q, want a model and a version, such as %s@3", text, name)
+		return nil, fmt.Errorf("is %.80q; expected a model and a version, such as %s@3", text, name)
 	}
 	return &choirv1.ReleaseRef{Model: name, Version: number}, nil
 }

@@ -5,24 +5,24 @@ import (
 	"choir.example/internal/eval/stopping"
 )
 
-// StopEarly ends the training when it no longer improves.
+// StopEarly configures early stopping, which ends training when the model no longer improves.
 type StopEarly struct {
 	// training ends after this many rounds without improvement; 0 means never
 	Patience uint32 `json:"patience,omitempty" yaml:"patience"`
-	// smallest improvement that counts, as a share of the metric, such as 0.001. With it, rounds are
-	// compared with an allowance for noise; with 0, patience counts rounds since the best one
+	// smallest improvement that counts, as a fraction of the metric, such as 0.001. If set, rounds
+	// are compared with a tolerance for noise; if 0, patience counts the rounds since the best one
 	MinGain float64 `json:"min_gain,omitempty" yaml:"min_gain"`
 }
 
-// defaultMinGain is the gain of a job that trains until it stops improving.
+// defaultMinGain is the default of min_gain for a job that trains until it stops improving.
 const defaultMinGain = 0.001
 
-// StopEarlyOf returns the keys that give a rule.
+// StopEarlyOf converts a stopping rule to its configuration keys.
 func StopEarlyOf(r stopping.Rule) StopEarly {
 	return StopEarly{Patience: r.Patience, MinGain: fromMillionths(r.MinGain)}
 }
 
-// Rule returns the rule that the keys describe.
+// Rule validates the keys and converts them to a stopping rule.
 func (s StopEarly) Rule() (stopping.Rule, error) {
 	gain, err := gainInMillionths(s.MinGain)
 	if err == nil && gain > 0 && s.Patience == 0 {
@@ -33,7 +33,8 @@ func (s StopEarly) Rule() (stopping.Rule, error) {
 
 func gainInMillionths(share float64) (uint32, error) {
 	if share != 0 && !(share >= 1e-6 && share <= 1) {
-		return 0, setting.Errorf("stop_early.min_gain", " is %v, want a share from 1e-06 to 1, or 0",
+		return 0, setting.Errorf("stop_early.min_gain",
+			" is %v; expected a fraction from 1e-06 to 1, or 0",
 			share)
 	}
 	return uint32(share*1e6 + .5), nil

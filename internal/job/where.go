@@ -13,7 +13,7 @@ import (
 var whereClause = regexp.MustCompile(
 	`^([A-Za-z0-9._-]+)\s*(?:in\s*\[([^\[\]]*)\]|=\s*([^\s\[\],]+))$`)
 
-// parseWhere reads the key where, such as "region in [1, 2] and tier = gold".
+// parseWhere parses the value of the where key, such as "region in [1, 2] and tier = gold".
 func parseWhere(text string) ([]*choirv1.LabelMatch, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil
@@ -23,7 +23,8 @@ func parseWhere(text string) ([]*choirv1.LabelMatch, error) {
 		m := whereClause.FindStringSubmatch(strings.TrimSpace(clause))
 		if m == nil {
 			return nil, setting.Errorf("where",
-				": %q, want LABEL in [VALUE, VALUE] or LABEL = VALUE, joined by and",
+				": cannot parse %q; expected LABEL in [VALUE, VALUE] or LABEL = VALUE, with conditions "+
+					"joined by \"and\"",
 				strings.TrimSpace(clause))
 		}
 		match := &choirv1.LabelMatch{Label: m[1]}
@@ -38,7 +39,7 @@ func parseWhere(text string) ([]*choirv1.LabelMatch, error) {
 	return out, nil
 }
 
-// formatWhere is the reverse of parseWhere.
+// formatWhere is the inverse of parseWhere.
 func formatWhere(where []*choirv1.LabelMatch) string {
 	var clauses []string
 	for _, m := range where {

@@ -14,7 +14,7 @@ import (
 	"choir.example/model"
 )
 
-// windowDays returns the key window in days, 0 if there is none.
+// windowDays returns the value of the window key in days, or 0 if it is not set.
 func (d *Description) windowDays() (int, error) {
 	if d.Window == "" {
 		return 0, nil
@@ -22,14 +22,15 @@ func (d *Description) windowDays() (int, error) {
 	number, inDays := strings.CutSuffix(d.Window, "d")
 	days, err := strconv.Atoi(number)
 	if !inDays || err != nil || days < 1 || days > mechanism.MaxWindow {
-		return 0, setting.Errorf("window", " is %.40q, want whole days from 1d to %dd", d.Window,
+		return 0, setting.Errorf("window", " is %.40q; expected a number of days from 1d to %dd",
+			d.Window,
 			mechanism.MaxWindow)
 	}
 	return days, nil
 }
 
-// planPrivacy finds the noise with which a row keeps epsilon over all the runs that can read it,
-// and the learning rate that goes with them.
+// planPrivacy chooses the noise level that keeps each row within epsilon over all runs that can
+// read it, and a matching learning rate.
 func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	p := d.Privacy
 	if p.Window, err = d.windowDays(); err != nil {
@@ -37,12 +38,13 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	}
 	runs := 1
 	if d.Every != 0 {
-		runs = mechanism.MaxRunsPerRow(p.Window, max(d.Every, time.Minute)) // a shorter one is refused later
+		// a shorter interval is rejected later
+		runs = mechanism.MaxRunsPerRow(p.Window, max(d.Every, time.Minute))
 	}
 	rounds := min(d.Rounds, 1e6) * uint64(runs)
 	if runs > 1 && rounds > 1e6 {
-		return setting.Errorf("every", " is %v, so %d rounds would read each row; want at most "+
-			"1000000: train less often, or with a shorter window", d.Every, rounds)
+		return setting.Errorf("every", " is %v, so %d rounds would read each row, but the limit is "+
+			"1000000; train less often, or use a shorter window", d.Every, rounds)
 	}
 	if s.Privacy, err = protect.Plan(p, int(rounds)); err != nil {
 		return err
@@ -51,15 +53,18 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	return nil
 }
 
-// fullRateRounds is the most rounds that read one row of a recurring job at the default rate.
+// fullRateRounds is the largest number of rounds per row for which a recurring job still uses the
+// default learning rate.
 const fullRateRounds = 15
 
-// recurringRate returns the learning rate of a job in which so many runs and rounds in all read one
-// row, or else the rate that the settings have. Their privacy must be planned.
+// recurringRate returns the learning rate of a recurring private job in which the given total
+// numbers of runs and rounds read each row. For other jobs it returns the rate in the settings.
+// s.Privacy must come from protect.Plan.
 //
-// DP-SGD's default rate suits a training that ends soon. A job that goes on has time to converge,
-// and gains more from smaller steps, which average out the noise. With much noise the default rate
-// falls with the root of the rounds, too, so the steps of a window add up to about the same length.
+// DP-SGD's default rate suits a short training. A recurring job has time to converge, and benefits
+// from smaller steps, which average out the noise. With much noise, the default rate also falls
+// with the square root of the number of rounds, so the steps within one window add up to about the
+// same total length.
 func recurringRate(s fedavg.Settings, runs, rounds int) float64 {
 	p, l, part := s.Privacy, s.Local, mechanism.Of(s.Privacy).Part
 	if runs < 2 || rounds <= fullRateRounds || part.Has(capability.Rereading) ||

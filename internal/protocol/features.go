@@ -3,18 +3,18 @@ package protocol
 // Features of version 2.
 const (
 	// Jobs
-	NodeRequirements Feature = V2 // jobs set their nodes' oldest version, and how many to wait for
-	OpaqueSpecs      Feature = V2 // the receiver checks a job's schema and layers, not Apply
-	ContinueFailed   Feature = V2 // failed jobs can continue, and keep their planned rounds
-	EarlyStopping    Feature = V2 // patience, and releasing the best round
-	RecurringJobs    Feature = V2 // jobs train again after each release
+	NodeRequirements Feature = V2 // jobs set a minimum node version and a number of nodes to wait for
+	OpaqueSpecs      Feature = V2 // the receiving coordinator, not Apply, validates schema and layers
+	ContinueFailed   Feature = V2 // failed jobs can resume and keep their planned rounds
+	EarlyStopping    Feature = V2 // early stopping, and releasing the best round's model
+	RecurringJobs    Feature = V2 // jobs retrain periodically
 	WarmStart        Feature = V2 // jobs start from a release or a pushed model
 
 	// Models and training
 	AllLabelKinds   Feature = V2 // metrics and releases for classes, numbers and ids
-	RichInputs      Feature = V2 // images; ids, texts, sequences and parts of times as columns
+	RichInputs      Feature = V2 // images, and id, text, sequence and time-part columns
 	Recommenders    Feature = V2 // models that rank ids, and negative sampling
-	ExternalModels  Feature = V2 // models that a trainer program trains
+	ExternalModels  Feature = V2 // models that an external trainer trains
 	TrainingOptions Feature = V2 // logit adjustment, sparse updates and quantile regression
 	OverflowCounts  Feature = V2 // updates count the coordinates outside the grid's range
 
@@ -37,24 +37,24 @@ const (
 // Features of version 3.
 const (
 	// Jobs
-	LargeJobs        Feature = V3 // schemas in blobs, and longer algorithm settings
-	TunedDefaults    Feature = V3 // default models and settings that need this version
+	LargeJobs        Feature = V3 // schemas stored as blobs, and longer algorithm settings
+	TunedDefaults    Feature = V3 // tuned default models and settings
 	MinGain          Feature = V3 // early stopping ignores gains below a threshold
-	ServedBaselines  Feature = V3 // recurring jobs must beat the served release, whoever made it
-	ExtendedAttempts Feature = V3 // attempts go on while nodes make progress
+	ServedBaselines  Feature = V3 // recurring jobs must beat the release in use, from any job
+	ExtendedAttempts Feature = V3 // attempts continue while nodes make progress
 
 	// Models and training
 	ExtendedColumns Feature = V3 // open categories, image columns and keys
 	ExtendedLayers  Feature = V3 // frozen, scaled and multiplied layers, and more activations
 	ModelOptions    Feature = V3 // the settings repeats, running, inputs and init
 	Trees           Feature = V3 // boosted trees and imported forests
-	ImportedModels  Feature = V3 // external models run in choir's layers, and so have variants
-	TrainerExchange Feature = V3 // trainers get their own settings, and report their own metrics
+	ImportedModels  Feature = V3 // external models can run natively, and so have variants
+	TrainerExchange Feature = V3 // trainers receive custom settings and report custom metrics
 
 	// Transport
 	UpdateCodec      Feature = V3 // the adaptive codec, and updates with fewer bits
 	DeltaDownloads   Feature = V3 // nodes download differences between shadow models
-	ResumableUploads Feature = V3 // an interrupted upload goes on where it stopped
+	ResumableUploads Feature = V3 // an interrupted upload resumes where it stopped
 
 	// Privacy
 	SecureAggregation Feature = V3 // masked updates and distributed noise
@@ -62,15 +62,15 @@ const (
 	ScopedApprovals   Feature = V3 // jobs declare what they read; approvals have limits
 	ReleasePermits    Feature = V3 // a halted or unapproved job's model cannot be released
 	Orders            Feature = V3 // signed orders to erase rows or recall a release
-	Successions       Feature = V3 // a node withdraws, or takes over another's rows and budget
+	Successions       Feature = V3 // a node can withdraw, or take over another's rows and budget
 
 	// Audit log and cluster
 	ProtocolRecords   Feature = V3 // the audit log records each adopted version
-	Attribution       Feature = V3 // commands name the person who caused them
-	ConsistencyProofs Feature = V3 // coordinators prove that the audit log has only grown
+	Attribution       Feature = V3 // commands record the person who issued them
+	ConsistencyProofs Feature = V3 // coordinators prove that the audit log is append-only
 	RosterChain       Feature = V3 // nodes follow a signed chain of coordinator lists
-	RestoredRollbacks Feature = V3 // rollbacks supersede releases that a restore has lost
-	NodeReports       Feature = V3 // polls report a node's program and the releases it serves
+	RestoredRollbacks Feature = V3 // rollbacks supersede releases that were lost in a restore
+	NodeReports       Feature = V3 // polls report a node's choir version and served releases
 )
 
 // Features of version 4.
@@ -78,48 +78,48 @@ const (
 	// Jobs
 	Queries     Feature = V4 // federated analytics
 	JobUpdates  Feature = V4 // a recurring job's specification can be replaced
-	RunPlans    Feature = V4 // each run of a recurring job chooses its rows and its first model
-	RunOutcomes Feature = V4 // the state keeps how runs end, and which nodes evaluated a release
-	EndlessJobs Feature = V4 // limits on rounds hold for each run, and old attempts are dropped
+	RunPlans    Feature = V4 // each run of a recurring job chooses its rows and initial model
+	RunOutcomes Feature = V4 // the state records run outcomes and which nodes evaluated a release
+	EndlessJobs Feature = V4 // round limits apply per run, and old attempts are dropped
 
 	// Models and training
-	TimeZones        Feature = V4 // time columns have a zone
-	TextEncoders     Feature = V4 // pretrained encoders, and kept texts
-	InlineHistories  Feature = V4 // recommenders whose rows hold their histories
-	ImputationValues Feature = V4 // statistics hold a model's own values for missing inputs
+	TimeZones        Feature = V4 // time columns have a time zone
+	TextEncoders     Feature = V4 // pretrained text encoders, and stored raw texts
+	InlineHistories  Feature = V4 // recommenders whose rows contain the item history
+	ImputationValues Feature = V4 // statistics hold a model's fill values for missing inputs
 	FormulaLayers    Feature = V4 // reductions, masks and elementwise functions
 	CoarseHistograms Feature = V4 // trees send smaller histograms
-	TreeEdits        Feature = V4 // nodes download edits of a model of trees
+	TreeEdits        Feature = V4 // nodes download tree models as incremental edits
 	PersonalModels   Feature = V4 // nodes adapt a release to their own rows
-	WeightDigests    Feature = V4 // a model is identified by its weights, whatever its file
+	WeightDigests    Feature = V4 // a model is identified by its weights rather than its file
 
 	// Evaluation
-	Reviews           Feature = V4 // nodes compare candidates row by row, and check their columns
-	PredictionGates   Feature = V4 // gates compare predictions, and a job may refuse a student
-	MeanRatios        Feature = V4 // private jobs record mean prediction over mean label
-	FineSquaredErrors Feature = V4 // evaluations carry the remainders of squared errors
+	Reviews           Feature = V4 // nodes compare candidates row by row, and validate their columns
+	PredictionGates   Feature = V4 // quality gates compare predictions; a job can disable the student
+	MeanRatios        Feature = V4 // private jobs record the ratio of mean prediction to mean label
+	FineSquaredErrors Feature = V4 // evaluations send squared errors with extra precision
 
 	// Privacy
 	FixedSets          Feature = V4 // masked jobs sum evaluations and statistics over fixed sets
-	WeightShares       Feature = V4 // masked weights are coarse; groups record the largest share
+	WeightShares       Feature = V4 // masked weights are rounded; groups record the largest share
 	CalibratedClipping Feature = V4 // the setting privacy.clipping
-	PrivateCodec       Feature = V4 // the codec rounds private updates finely
-	NamedWriteOffs     Feature = V4 // a write-off names every node that may have paid
-	ConfirmationGaps   Feature = V4 // confirmations of erasures say which rows may be out of reach
+	PrivateCodec       Feature = V4 // the adaptive codec quantises private updates more finely
+	NamedWriteOffs     Feature = V4 // a write-off lists every node that may have spent budget
+	ConfirmationGaps   Feature = V4 // erasure confirmations list rows that may not have been erased
 
 	// Cluster
-	Measurements     Feature = V4 // commands carry the times and bytes of rounds
-	NodeConditions   Feature = V4 // nodes report their condition, and only when it changes
-	CoordinatorMoves Feature = V4 // a coordinator changes its address
+	Measurements     Feature = V4 // commands include the time and traffic of rounds
+	NodeConditions   Feature = V4 // nodes report their condition whenever it changes
+	CoordinatorMoves Feature = V4 // a coordinator can change its address
 )
 
 // Features of version 5.
 const (
 	// Privacy
-	TableHistory    Feature = V5 // the state keeps each table's plain reporters and fixed sets
-	PrivateLineage  Feature = V5 // new private jobs keep apart from releases that are not private
-	SwitchToMasking Feature = V5 // an update, or a pause, moves a plain job to more protection
+	TableHistory    Feature = V5 // the state records each table's unmasked reporters and fixed sets
+	PrivateLineage  Feature = V5 // new private jobs do not build on non-private releases
+	SwitchToMasking Feature = V5 // a job update or a pause can add protection to an unmasked job
 
 	// Cluster
-	ReasonCodes Feature = V5 // the log and the state keep a code beside the reason of a job
+	ReasonCodes Feature = V5 // the log and the state store a code with each job's reason
 )

@@ -1,7 +1,8 @@
 package reasons
 
-// Why a node declines a task. Coordinators read these, so they reveal nothing about a protected
-// row, and about the number of rows only that it is below what the job needs.
+// Reasons why a node declines a task. Coordinators see these reasons, so they must reveal nothing
+// about a protected row. About the number of rows, they reveal only that it is below the job's
+// minimum.
 const (
 	TaskFailed          Code = "TASK_FAILED"
 	Stopped             Code = "STOPPED"
@@ -16,7 +17,7 @@ const (
 	MaskingRefused      Code = "MASKING_REFUSED"
 )
 
-// The node's data do not suit a job.
+// Reasons why the node's data is unsuitable for a job.
 const (
 	NoData           Code = "NO_DATA"
 	NoTable          Code = "NO_TABLE"
@@ -33,7 +34,7 @@ const (
 	UnsuitableColumn Code = "UNSUITABLE_COLUMN"
 )
 
-// The owner's settings or the privacy budget forbid a job.
+// Reasons why the node owner's settings or the privacy budget do not allow a job.
 const (
 	Policy               Code = "POLICY"
 	PolicyCohort         Code = "POLICY_COHORT"
@@ -51,7 +52,7 @@ const (
 	SpendingUnknown      Code = "SPENDING_UNKNOWN"
 )
 
-// The node prepares for an encoder, or cannot use it.
+// Reasons why the node is not ready to use a pretrained encoder, or cannot use it.
 const (
 	FetchesEncoder        Code = "FETCHES_ENCODER"
 	EncodesTexts          Code = "ENCODES_TEXTS"
@@ -63,7 +64,7 @@ const (
 	EncoderUnreadable     Code = "ENCODER_UNREADABLE"
 )
 
-// The node has lost files, or does not trust the coordinators.
+// Reasons that mean the node has lost files or does not trust the coordinators.
 const (
 	DataDamaged     Code = "DATA_DAMAGED"
 	LostLedger      Code = "LOST_LEDGER"
@@ -77,7 +78,7 @@ const (
 	SawFork         Code = "SAW_FORK"
 )
 
-// Why a node does not install a release.
+// Reasons why a node does not install a release.
 const (
 	InstallFailed      Code = "INSTALL_FAILED"
 	DownloadFailed     Code = "DOWNLOAD_FAILED"
@@ -93,7 +94,7 @@ const (
 	DoesWorse          Code = "DOES_WORSE"
 )
 
-// What a job waits for.
+// Reasons why a job is waiting.
 const (
 	AwaitsNodes    Code = "AWAITS_NODES"
 	AwaitsGoal     Code = "AWAITS_GOAL"
@@ -104,7 +105,8 @@ const (
 	AwaitsPeriod   Code = "AWAITS_PERIOD"
 )
 
-// Why a recurring job starts no run. OnHold has one of the others as its argument.
+// Reasons why a recurring job does not start a run. OnHold takes one of the other codes in this
+// group as its argument.
 const (
 	OnHold                    Code = "ON_HOLD"
 	BaselineRecalled          Code = "BASELINE_RECALLED"
@@ -118,7 +120,7 @@ const (
 	NeedsStatistics           Code = "NEEDS_STATISTICS"
 )
 
-// How to end a hold.
+// Suggested fixes for a job that is on hold.
 const (
 	FixRollBackOr Code = "FIX_ROLL_BACK_OR"
 	FixSubmit     Code = "FIX_SUBMIT"
@@ -126,7 +128,8 @@ const (
 	FixRetrain    Code = "FIX_RETRAIN"
 )
 
-// Why a run releases nothing. NotReleased has one of the others as its argument.
+// Reasons why a run publishes no release. NotReleased takes one of the other codes in this group as
+// its argument.
 const (
 	NotReleased    Code = "NOT_RELEASED"
 	NoMetric       Code = "NO_METRIC"
@@ -139,7 +142,7 @@ const (
 	MetricDegraded Code = "METRIC_DEGRADED"
 )
 
-// Why a round, a run or a job has failed.
+// Reasons why a round, a run or a job failed.
 const (
 	RunFailed      Code = "RUN_FAILED"
 	RunsFailed     Code = "RUNS_FAILED"
@@ -163,13 +166,14 @@ const (
 	AwaitsEnrolment Code = "AWAITS_ENROLMENT"
 )
 
-// UnknownField says that a node does not know a field of a schema. Its text is the parser's.
+// UnknownField means that a node does not recognise a field of a schema. Its text comes from the
+// schema parser.
 const UnknownField Code = "UNKNOWN_FIELD"
 
-// Warning identifies a validation warning, whose text a table stores beside it.
+// Warning identifies a validation warning. A table stores it together with the warning's text.
 type Warning struct {
-	Code   Code   `json:"code,omitempty"`   // empty if nothing depends on the kind of warning
-	Column string `json:"column,omitempty"` // empty if it concerns whole rows
+	Code   Code   `json:"code,omitempty"`   // empty if no behaviour depends on the kind of warning
+	Column string `json:"column,omitempty"` // empty if the warning is about whole rows
 }
 
 // Codes of validation warnings.

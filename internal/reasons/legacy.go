@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// NOTHING IN THIS FILE MAY BE REWORDED. It has the sentences that older versions parse, and those
-// that replaying the log must reproduce. Only this file examines the text of a message. To change
-// what people read, edit texts.go.
+// NO STRING IN THIS FILE MAY BE REWORDED. It holds the sentences that older versions parse, and
+// those that replaying the log must reproduce exactly. This is the only file that inspects the text
+// of a message. To change the text that users see, edit texts.go.
 
-// frozen has the sentences that are stored and sent, with %s for each argument.
+// frozen holds the sentences that are stored and transmitted, with %s for each argument.
 var frozen = map[Code]string{
 	TrainingDiverged: "its training diverged",
 
@@ -82,16 +82,16 @@ var frozen = map[Code]string{
 	AwaitsEnrolment: "it waits for a coordinator to enrol it: %s",
 }
 
-// Sentences in a job's status that commands of every version compare with.
+// Sentences in a job's status that the CLI of every version compares literally.
 const (
 	RunIsDue  = "it is due"
 	TrialLost = "after the lost trial, the job goes on with the rows that its release learnt from"
 )
 
-// legacy is the code of a sentence that came without one.
+// legacy is the code given to a sentence that was received or stored without a code.
 const legacy Code = "LEGACY"
 
-// Older versions recognise a reason by how its sentence begins, or by a phrase anywhere in it.
+// Older versions recognise a reason by the prefix of its sentence, or by a phrase anywhere in it.
 var (
 	prefixes = map[Code]string{
 		OnHold:        "on hold",
@@ -118,8 +118,8 @@ var (
 	roundAbandoned = regexp.MustCompile(`(?s)^round (\d+) abandoned after (\d+) attempts: (.*)`)
 )
 
-// Decode returns the reason of a sentence that was stored or sent without a code. It returns nil
-// for an empty one.
+// Decode converts a sentence that was stored or sent without a code to a Reason. It returns nil for
+// an empty sentence.
 func Decode(sentence string) *Reason {
 	if sentence == "" {
 		return nil
@@ -141,8 +141,8 @@ func legacyMatches(sentence string, code Code) bool {
 		phrases[code] != "" && strings.Contains(sentence, phrases[code])
 }
 
-// withLegacyPhrase adds the phrase that older versions look for, if a sentence lacks it. That
-// happens if the phrase came from the text of an error, and that was reworded.
+// withLegacyPhrase appends the phrase that older versions search for, if the sentence lacks it.
+// This happens when the phrase used to come from an error text that has since been reworded.
 func withLegacyPhrase(sentence string, code Code) string {
 	if strings.Contains(sentence, phrases[code]) {
 		return sentence
@@ -150,7 +150,8 @@ func withLegacyPhrase(sentence string, code Code) string {
 	return sentence + " (" + phrases[code] + ")"
 }
 
-// DecodeReply returns the code of a node's HTTP error that came without one, or an empty code.
+// DecodeReply infers the code of a node's HTTP error that has no code. It returns "" if it does not
+// recognise the sentence.
 func DecodeReply(sentence string) Code {
 	switch {
 	case legacyMatches(sentence, UnknownPath):
@@ -163,8 +164,9 @@ func DecodeReply(sentence string) Code {
 	return ""
 }
 
-// DecodeWarning identifies a validation warning that was stored without a code. It finds only
-// those about the given columns, because a column's name may contain any separator.
+// DecodeWarning identifies a validation warning that was stored without a code. It recognises only
+// the given column names, because a name may contain any separator and so cannot be parsed out of
+// the text.
 func DecodeWarning(text string, columns iter.Seq[string]) (w Warning) {
 	for column := range columns {
 		if len(column) > len(w.Column) && strings.Contains(text, ": column "+column+": ") {

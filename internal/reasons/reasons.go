@@ -1,14 +1,14 @@
 // Package reasons identifies choir's own messages by code, so that no behaviour depends on their
-// wording. It covers why a node declines, why a job is in its state, stored validation warnings,
-// and remote errors.
+// wording. It covers the reasons why a node declines a task and why a job is in its state, as well
+// as stored validation warnings and remote errors.
 //
 //	why := reasons.New(reasons.NoTable, "orders")
-//	why.Is(reasons.NoTable) // for programs
-//	why.String()            // for people: "it has no table orders"
-//	why.Sentence()          // for files, the log and other machines, beside the code
+//	why.Is(reasons.NoTable) // for program logic
+//	why.String()            // for display: "the node has no table orders"
+//	why.Sentence()          // stored and transmitted together with the code
 //
-// Older versions know only sentences. legacy.go has those that they store or parse, and decodes
-// them. Package reasonpb puts reasons on the wire.
+// Older versions use only sentences, without codes. legacy.go holds the sentences that they store
+// or parse, and decodes them. Package reasonpb converts reasons to protobuf.
 package reasons
 
 import (
@@ -21,26 +21,27 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Code identifies a reason. Codes are stored and sent, so a released one never changes.
+// Code identifies a reason. Codes are stored and transmitted, so a released code must never change.
 type Code string
 
-// Error makes a code a target for errors.Is.
+// Error implements the error interface, so that a code can be the target of errors.Is.
 func (c Code) Error() string { return string(c) }
 
-// list is the code of several reasons that are shown one after the other.
+// list is the code of a Reason that joins several reasons; see Join.
 const list Code = "LIST"
 
-// Reason is a message as a code with arguments. It is immutable. nil means that there is no reason,
-// and every method accepts it.
+// Reason is a message represented as a code with arguments. It is immutable. A nil *Reason means
+// that there is no reason, and all methods accept a nil receiver.
 type Reason struct {
 	Code Code      `json:",omitempty"` // empty for plain text
 	Args []*Reason `json:",omitempty"` // plain texts, or the reasons that caused this one
-	// Text is the plain text, or the sentence with which the reason was received or stored. That is
-	// shown if this program does not know the code.
+	// Text is the plain text, or the sentence with which the reason was received or stored. It is
+	// shown if this version of choir does not recognise the code.
 	Text string `json:",omitempty"`
 }
 
-// New returns a reason. An argument is a *Reason, or a value that fmt.Sprint turns into plain text.
+// New returns a reason with a code. Each argument is either a *Reason or a value that is converted
+// to plain text with fmt.Sprint.
 func New(code Code, args ...any) *Reason {
 	r := &Reason{Code: code}
 	for _, arg := range args {
@@ -53,8 +54,8 @@ func New(code Code, args ...any) *Reason {
 	return r
 }
 
-// Plain returns a reason without a code, such as a system's error or an operator's note. It returns
-// nil for an empty text.
+// Plain returns a reason without a code, such as an operating system error or an operator's note.
+// It returns nil if text is empty.
 func Plain(text string) *Reason {
 	if text == "" {
 		return nil
@@ -71,7 +72,7 @@ func Join(parts ...*Reason) *Reason {
 	return &Reason{Code: list, Args: parts}
 }
 
-// Is reports whether the reason itself has the code.
+// Is reports whether the reason has the code. Unlike Has, it ignores nested reasons.
 func (r *Reason) Is(code Code) bool {
 	return r != nil && (r.Code == code || r.Code == legacy && legacyMatches(r.Text, code))
 }
@@ -82,7 +83,7 @@ func (r *Reason) Has(code Code) bool {
 		(r.Is(code) || slices.ContainsFunc(r.Args, func(arg *Reason) bool { return arg.Has(code) }))
 }
 
-// String renders the reason for people, in this program's wording.
+// String returns the reason for display, in the current wording.
 func (r *Reason) String() string {
 	switch {
 	case r == nil:
@@ -93,8 +94,8 @@ func (r *Reason) String() string {
 	return r.render(cmp.Or(texts[r.Code], frozen[r.Code]), (*Reason).String)
 }
 
-// Sentence returns the text to store or send beside the code. Older versions can parse it, however
-// String words the reason.
+// Sentence returns the text to store or transmit together with the code. Older versions can parse
+// it, regardless of the wording that String uses.
 func (r *Reason) Sentence() string {
 	switch {
 	case r == nil:
@@ -106,11 +107,12 @@ func (r *Reason) Sentence() string {
 	return withLegacyPhrase(sentence, r.Code)
 }
 
-// Err returns an error whose text is the sentence, and that matches the code in errors.Is.
+// Err returns an error whose text is the reason's Sentence, and for which errors.Is matches the
+// reason's code.
 func (r *Reason) Err() error { return usererr.WithKind(errors.New(r.Sentence()), r.Code) }
 
-// Shorten returns a reason whose sentence has at most limit bytes. If it must cut the sentence, it
-// drops the arguments, which would reveal the rest.
+// Shorten returns a reason whose sentence has at most limit bytes. If it has to truncate the
+// sentence, it also drops the arguments, because they would reveal the truncated text.
 func (r *Reason) Shorten(limit int) *Reason {
 	text := r.Sentence()
 	if len(text) <= limit {
@@ -119,7 +121,8 @@ func (r *Reason) Shorten(limit int) *Reason {
 	return &Reason{Code: r.Code, Text: strings.ToValidUTF8(text[:limit-len("…")], "") + "…"}
 }
 
-// renderable reports whether this program knows the code, and can show each argument.
+// renderable reports whether this version of choir recognises the code and can render all
+// arguments.
 func (r *Reason) renderable() bool {
 	format := cmp.Or(texts[r.Code], frozen[r.Code])
 	known := r.Code == list && len(r.Args) > 0 ||

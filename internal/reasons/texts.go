@@ -1,89 +1,145 @@
 package reasons
 
-// texts has the present wording of the codes, with %s for each argument. It may change at any time.
-// A code that is not here is shown by its frozen sentence; to reword that, add an entry with the
-// same number of arguments. A node's reason should not exceed 200 bytes.
+// texts holds the current wording of the codes, with %s for each argument. It may change at any
+// time. A code that is not listed here is shown with its frozen sentence from legacy.go. To reword
+// such a code, add an entry here with the same number of arguments. A node's reason should not
+// exceed 200 bytes.
 var texts = map[Code]string{
-	TaskFailed:     "it could not do its part; choir node status on its machine says why",
-	Stopped:        "it was stopped",
-	Resting:        "it rests",
-	DiskFull:       "its disk is full",
-	JobTooLarge:    "the job does not fit into its memory%s",
-	NoTrainer:      "it has no trainer",
-	TrainerFailed:  "its trainer failed; its log and choir node status on its machine say why",
-	TablesOnly:     "its trainer reads only the node's tables",
+	TaskFailed: "the node could not complete its task; run choir node status on the node " +
+		"for details",
+	Stopped:     "the node was stopped",
+	Resting:     "the node is currently not available for training",
+	DiskFull:    "the node's disk is full",
+	JobTooLarge: "the job does not fit in the node's memory%s",
+	NoTrainer:   "the node has no trainer configured",
+	TrainerFailed: "the node's trainer failed; see the node's log, or run choir node status on " +
+		"the node",
+	TablesOnly:     "the node's trainer may read only the node's tables",
 	MaskingRefused: "%s",
-	// The reason outlasts the lines, and a coordinator may not keep them, so it promises none.
-	TrainerFailedShared: "its trainer failed; its log says why, and choir job show gives " +
-		"operators its last lines if a coordinator has them",
+	// The reason is kept longer than the trainer's output, and a coordinator may not have the
+	// output at all, so the text does not guarantee that it is available.
+	TrainerFailedShared: "the node's trainer failed; see the node's log; operators can see its last " +
+		"lines with choir job show, if a coordinator has them",
 
-	NoData:          "it has no data",
-	NoTensors:       "it has no tensors",
-	OtherSchema:     "its data are of another schema: %s",
-	NoExamples:      "it has no training examples",
-	TooFewExamples:  "it has fewer than %s training examples",
-	RoundRowsTooLow: "it trains on fewer than %s examples",
-	TooFewOwners:    "it has fewer than %s owners or rows, which a job with an encoder needs",
-	UnstableSplit:   "one of its imports cannot be used in a private job",
-	NoKey:           "its table has no key, which a job with a window needs",
-	HashedRows: "rows with only hashes of their texts do not count, " +
-		"so import their files again",
+	NoData:          "the node has no data",
+	NoTensors:       "the node has no tensor data",
+	OtherSchema:     "the node's data has a different schema: %s",
+	NoExamples:      "the node has no training examples",
+	TooFewExamples:  "the node has fewer than %s training examples",
+	RoundRowsTooLow: "the node trains on fewer than %s examples per round",
+	TooFewOwners: "the node has fewer than %s customers or rows, the minimum for a job with " +
+		"an encoder",
+	UnstableSplit: "one of the node's imports cannot be used in a private job",
+	NoKey:         "the node's table has no key, which a job with a window requires",
+	HashedRows:    "rows that store only hashes of their texts do not count; import their files again",
 
-	Policy:          "its owner's policy %s",
-	OfficerForbids:  "an officer has set a cap or requires masks, which exact answers would undo",
-	QueryNotExact:   "the query asks for masks or noise, and this node answers only exactly",
-	Retired:         "it has retired from private jobs",
-	SpendingUnknown: "its rows were restored, and what they have spent is not known",
-	BadPeersFile: "its owner's file of peers cannot be used; choir node status on its machine " +
-		"says why",
+	Policy: "the node's policy %s",
+	OfficerForbids: "an officer has capped epsilon or requires secure aggregation, and exact query " +
+		"results would bypass that protection",
+	QueryNotExact: "the query requests secure aggregation or noise, but this node supports only " +
+		"exact queries",
+	Retired: "the node has handed over its privacy ledger and no longer participates in " +
+		"private jobs",
+	SpendingUnknown: "the node's rows were restored, and the privacy budget that they have spent " +
+		"is unknown",
+	BadPeersFile: "the node's peers file cannot be used; run choir node status on the node " +
+		"for details",
 
-	TooFewCounted:    "%s; a job counts rows once, so more rows help only a new job",
-	EnteredElsewhere: "its rows entered this job on a lost machine; a new job needs a new name",
-	RoundOverBudget:  "it has paid for %s rounds, and another would pass the job's epsilon; %s",
+	TooFewCounted: "%s; a job counts rows only once, so after adding rows, submit a new job",
+	EnteredElsewhere: "the node's rows were already used in this job on a machine that was lost; " +
+		"submit a new job under a new name",
+	RoundOverBudget: "the node has spent budget on %s rounds, and another would exceed the job's " +
+		"epsilon; %s",
 
-	StatisticsOverBudget: "new statistics would pass the job's epsilon; %s",
+	StatisticsOverBudget: "new statistics would exceed the job's epsilon; %s",
 
-	FetchesReleaseEncoder: "it fetches the release's encoder",
-	EncoderDiskFull:       "its disk has no room for the encoder",
-	EncoderTooLarge:       "the encoder does not fit into its memory: %s",
-	EncoderUnmappable:     "it cannot map the encoder into memory",
-	EncoderUnreadable:     "its program cannot read the encoder",
-	EncoderUnwanted: "it fetches no encoder for a model that it does " +
-		"not list and has no table for",
+	FetchesReleaseEncoder: "the node is downloading the release's encoder",
+	EncoderDiskFull:       "the node has too little disk space for the encoder",
+	EncoderTooLarge:       "the encoder does not fit in the node's memory: %s",
+	EncoderUnmappable:     "the node cannot map the encoder into memory",
+	EncoderUnreadable:     "the node's version of choir cannot read the encoder",
+	EncoderUnwanted: "the node does not download the encoder, because it neither lists the model " +
+		"nor has a table for it",
 
-	DataDamaged:     "its data are damaged",
-	LostLedger:      "it has lost its privacy ledger",
-	LostMaskRecord:  "it has lost the record of a masked job",
-	LostOrders:      "it has lost recalls or erasures, and does not have them again yet",
-	LostHeads:       "it has lost its heads of the audit log",
-	LostRoster:      "it has lost its list of trusted coordinators, and needs a new token",
-	RosterUnusable:  "it cannot take the roster; see its log",
-	RosterUntrusted: "it refuses the roster and needs a new token",
-	RosterExpired:   "by its clock the roster's certificates are not valid",
+	DataDamaged:     "the node's data is damaged",
+	LostLedger:      "the node has lost its privacy ledger",
+	LostMaskRecord:  "the node has lost its record of a masked job",
+	LostOrders:      "the node has lost recall or erasure orders and has not received them again yet",
+	LostHeads:       "the node has lost its stored audit log heads",
+	LostRoster:      "the node has lost its list of trusted coordinators and needs a new token",
+	RosterUnusable:  "the node cannot use the roster; see the node's log",
+	RosterUntrusted: "the node does not trust the roster and needs a new token",
+	RosterExpired:   "the roster's certificates are not valid according to the node's clock",
 
-	InstallFailed:      "it cannot install the release; its log says why",
-	DownloadFailed:     "it cannot download the release",
-	ReleaseUnproven:    "no coordinator proves the release to it",
+	InstallFailed:      "the node cannot install the release; see the node's log",
+	DownloadFailed:     "the node cannot download the release",
+	ReleaseUnproven:    "no coordinator has sent the node a valid proof of the release",
 	ReleaseRecalled:    "release %s of %s was recalled",
-	ReleaseUnreadable:  "its program cannot read the release",
-	ReleaseTooLarge:    "it does not fit into the node's memory: %s",
+	ReleaseUnreadable:  "the node's version of choir cannot read the release",
+	ReleaseTooLarge:    "the release does not fit in the node's memory: %s",
 	ReleaseLacksSchema: "the release has no schema",
-	NoVariant:          "the release has no variant for it",
-	TrainerRejects:     "its trainer does not run the release",
-	SelfTestFailed:     "it fails the node's self-test",
-	OtherLabel:         "it predicts another label than the release in use",
+	NoVariant:          "the release has no variant that the node can use",
+	TrainerRejects:     "the node's trainer cannot run the release",
+	SelfTestFailed:     "the release failed the node's self-test",
+	OtherLabel:         "the release predicts a different label than the release in use",
 
 	AwaitsNodes:  "waits for nodes: %s",
-	AwaitsGoal:   "waits for nodes, at most %s: %s, the goal is %s",
-	AwaitsWindow: "waits for spent days to leave its window: %s",
-	AwaitsBudget: "waits for budget: %s, with budget left: %s, reserved by rounds of %s: %s; " +
-		"the minimum cohort is %s",
+	AwaitsGoal:   "waits up to %s for more nodes: %s; the goal is %s",
+	AwaitsWindow: "waits for days whose budget is spent to leave its window: %s",
+	AwaitsBudget: "waits for privacy budget: %s; nodes with budget left: %s; nodes with budget " +
+		"reserved by rounds of %s: %s; the minimum cohort is %s",
 
-	TooFewUpdates: "%s, the minimum cohort is %s",
+	TooFewUpdates: "%s, but the minimum cohort is %s",
 	Declined:      "%s declined: %s",
 	NodeLeftOut:   "%s: %s",
 	StepDiverged:  "%s",
 
 	NotReady: "not ready: %s",
 	NoLeader: "not ready: %s",
+
+	// The remaining codes also have a frozen sentence, which is the one that is stored and sent.
+	TrainingDiverged: "the node's training diverged",
+	NoTable:          "the node has no table %s",
+	NoColumn:         "the node's table %s has no column %s",
+	UnsuitableColumn: "the node's column %s %s",
+
+	PolicyCohort: "the node's policy requires a minimum_cohort of %s, but the job has %s",
+	QueriesOff:   "the node's owner has not set queries: exact in node.yaml",
+	ReportsOff:   "the node's owner has set report: false, which also disables queries",
+	RowsProtected: "the node protects its rows with secure aggregation or noise, " +
+		"and exact query results would bypass that protection",
+
+	FetchesEncoder: "the node is downloading the encoder",
+	EncodesTexts:   "the node is still encoding its texts",
+	SawFork:        "the node has seen a fork of the audit log",
+	DoesWorse:      "the release is worse than the release in use on the node's validation rows",
+
+	AwaitsPeriod: "a job update ended the run, and a private job runs only once per period",
+	AwaitsEncoder: "waits for nodes to download the encoder and encode their texts: " +
+		"%s ready, %s in progress",
+
+	BaselineIsNewer: "release %s of %s was published after this run started, and stays in use",
+	BaselineHalted: "release %s of %s comes from job %s, which an officer halted; " +
+		"replace the release or have the job approved",
+	NeedsStatistics: "the job must train from scratch, but its terms allow no new statistics; " +
+		"request them with choir job update %s FILE --renew-statistics",
+	FixRetrain: "to train from scratch, change a setting with choir job update %s FILE",
+
+	NotReleased: "the previous release stays in use: %s",
+	NoMetric:    "the new model's %s could not be computed from the validation rows",
+	NotBetter:   "%s is %s for the release in use and %s for the new model",
+	TooFewReviews: "the new model must be clearly better, " +
+		"but too few nodes have compared the models row by row",
+	LossNotLower:   "%s; on the newest %s validation rows, the new model's loss is %s",
+	MetricDegraded: "%s; the new model is clearly worse on this metric, although its loss is not",
+	TooFewBackers: "only %s of the %s nodes behind the release have evaluated the new model, " +
+		"and at least half must; %s",
+	WorseForRows: "the new model is clearly worse for %s of %s nodes, " +
+		"which have most of the %s evaluated rows; %s",
+
+	RunFailed:     "the run failed: %s",
+	RunsFailed:    "%s consecutive runs failed; the last one: %s",
+	RoundsVoid:    "%s consecutive rounds were void; the last one was round %s: %s",
+	NoRoundClosed: "no training round completed; the last one, round %s, is void: %s",
+	QueryCohort:   "%s, but the query needs %s",
 }

@@ -1,7 +1,7 @@
 package usererr
 
-// WithKind returns an error with err's text, in which errors.Is finds both err and kind.
-// Unlike %w in fmt.Errorf, it leaves the text of kind out of the message.
+// WithKind returns an error that has the text of err, and for which errors.Is matches both err and
+// kind. Unlike %w in fmt.Errorf, it does not add the text of kind to the message.
 func WithKind(err, kind error) error { return &kindError{err, kind} }
 
 type kindError struct{ err, kind error }

@@ -1,5 +1,5 @@
-// Package usererr has errors that tell the user what to do. A command prints the hint of an error
-// on a line of its own, so code below the commands can give advice without printing anything.
+// Package usererr provides errors that carry a hint about what the user can do. The CLI prints the
+// hint on a separate line, so library code can give advice without printing anything itself.
 //
 //	return usererr.WithHint(err, "add --force to overwrite the file")
 package usererr
@@ -13,7 +13,8 @@ import (
 	"choir.example/internal/config/nearest"
 )
 
-// UsageError is wrong usage that the command line parser cannot notice. It ends with exit code 2.
+// UsageError is a usage error that the command-line parser cannot detect. The CLI exits with code 2
+// for it.
 type UsageError struct {
 	Text string
 	Hint string
@@ -21,10 +22,10 @@ type UsageError struct {
 
 func (e *UsageError) Error() string { return e.Text }
 
-// Usage makes a UsageError. The hint may be empty.
+// Usage returns a UsageError. The hint may be empty.
 func Usage(text, hint string) *UsageError { return &UsageError{Text: text, Hint: hint} }
 
-// Hinted is an error with a hint: what the user can do about it.
+// Hinted is an error with a hint about how the user can fix it.
 type Hinted struct {
 	err  error
 	Hint string
@@ -36,23 +37,25 @@ func (e *Hinted) Unwrap() error { return e.err }
 // WithHint adds a hint to an error.
 func WithHint(err error, hint string) *Hinted { return &Hinted{err: err, Hint: hint} }
 
-// FileError adds a hint to the error of a file that cannot be opened.
+// FileError adds context and a hint to err if it means that a file is missing or access was denied.
+// It returns other errors unchanged.
 func FileError(what string, err error) error {
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 		return WithHint(fmt.Errorf("read %s: %w", what, err),
-			"check the path, and whether you may read the file")
+			"check the path and the file's permissions")
 	}
 	return err
 }
 
-// Suggest is the hint for an unknown word: the most similar known word, or all known words.
+// Suggest returns the hint for an unknown word. The hint names the closest known word, or lists all
+// known words if none is close.
 func Suggest(word string, known []string) string {
 	best := nearest.Word(word, known)
 	if best != "" {
 		return DidYouMean(best)
 	}
-	return "known here: " + strings.Join(known, ", ")
+	return "expected one of: " + strings.Join(known, ", ")
 }
 
-// DidYouMean is the hint that names a similar word.
+// DidYouMean returns a hint that suggests a word.
 func DidYouMean(word string) string { return fmt.Sprintf("did you mean %q?", word) }

@@ -1,5 +1,5 @@
-// Package nearest guesses which word a user meant who wrote an unknown one, such as a mistyped name
-// of a setting, so that the error message can suggest it.
+// Package nearest finds the known word that is closest to an unknown one, such as a mistyped
+// setting name, so that an error message can suggest it.
 package nearest
 
 import (
@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// Word returns the known word that was probably meant, or "" if none is similar. If the given word
-// has at least three letters and exactly one known word begins with it, that is the one. Otherwise
-// it is the first with the least edit distance, if that is at most about a third of the given
-// word's letters. Upper and lower case count as the same.
+// Word returns the known word that the user probably meant, or "" if none is similar. If word has
+// at least three letters and is a prefix of exactly one known word, Word returns that word.
+// Otherwise it returns the first known word with the smallest edit distance, provided that the
+// distance is at most about a third of the length of word. The comparison ignores case.
 func Word(word string, known []string) string {
 	if whole := completePrefix(word, known); whole != "" {
 		return whole
@@ -24,8 +24,8 @@ func Word(word string, known []string) string {
 	return best
 }
 
-// completePrefix returns the only known word that begins with word, which must have at least three
-// letters. It returns "" if there is none, or more than one.
+// completePrefix returns the only known word that has word as a prefix. It returns "" if word has
+// fewer than three letters, or if no word or several words match.
 func completePrefix(word string, known []string) (whole string) {
 	if len(word) < 3 {
 		return ""
@@ -42,10 +42,10 @@ func completePrefix(word string, known []string) (whole string) {
 	return whole
 }
 
-// OneOf returns the end of a message about an unknown word: a suggestion, if there is one, and a
-// list of all known words.
+// OneOf returns the last part of an error message about an unknown word. The text suggests the
+// closest known word, if there is one, and lists all known words.
 func OneOf(word string, known []string) string {
-	all := "want one of " + strings.Join(known, ", ")
+	all := "expected one of " + strings.Join(known, ", ")
 	if best := Word(word, known); best != "" {
 		return "did you mean " + best + "? " + all
 	}
@@ -59,11 +59,11 @@ type Unknown struct {
 }
 
 func (u *Unknown) Error() string {
-	return fmt.Sprintf("%.40q, want one of %s", u.Word, strings.Join(u.Known, ", "))
+	return fmt.Sprintf("%.40q; expected one of %s", u.Word, strings.Join(u.Known, ", "))
 }
 
-// editDistance returns the Levenshtein distance: how many letters have to be added, removed or
-// replaced to make one word the other.
+// editDistance returns the Levenshtein distance: the number of insertions, deletions and
+// substitutions that turn a into b.
 func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

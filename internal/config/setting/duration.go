@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// ParseDuration reads a duration as time.ParseDuration does, with days allowed in front, such as
-// 30d or 1d12h.
+// ParseDuration is like time.ParseDuration but also accepts a leading number of days, as in 30d or
+// 1d12h.
 func ParseDuration(text string) (time.Duration, error) {
 	days, rest, found := strings.Cut(text, "d")
 	switch {

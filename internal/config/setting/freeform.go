@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Limits of settings that choir only passes on.
+// Limits on free-form settings, which choir passes to another program without interpreting them.
 const (
 	maxFreeformKeys  = 64
 	maxFreeformBytes = 4096
@@ -15,17 +15,18 @@ const (
 
 var freeformKeyPattern = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,64}$`)
 
-// CheckFreeform checks settings that another program reads: a few texts, numbers and booleans by
-// name.
+// CheckFreeform validates settings that are passed to another program. They must be a small map of
+// strings, numbers and booleans.
 func CheckFreeform(key string, values map[string]any) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !freeformKeyPattern.MatchString(name) {
-			return Errorf(key, " has the name %.70q, want 1 to 64 letters, digits, '.', '_' and '-'", name)
+			return Errorf(key, " contains the name %.70q; expected 1 to 64 letters, digits, '.', "+
+				"'_' and '-'", name)
 		}
 		switch values[name].(type) {
 		case string, bool, float64, int:
 		default:
-			return Errorf(key+"."+name, ": want a text, a number, true or false")
+			return Errorf(key+"."+name, ": expected a string, a number, true or false")
 		}
 	}
 	b, err := json.Marshal(values)
@@ -33,8 +34,9 @@ func CheckFreeform(key string, values map[string]any) error {
 		return Errorf(key, ": %w", err)
 	}
 	if len(values) > maxFreeformKeys || len(b) > maxFreeformBytes {
-		return Errorf(key, " has %d values in %d bytes, want at most %d in %d; keep more in a file of "+
-			"the trainer", len(values), len(b), maxFreeformKeys, maxFreeformBytes)
+		return Errorf(key, " has %d values in %d bytes; expected at most %d values in %d bytes; put "+
+			"larger settings in a file that the trainer reads",
+			len(values), len(b), maxFreeformKeys, maxFreeformBytes)
 	}
 	return nil
 }

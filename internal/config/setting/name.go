@@ -9,11 +9,11 @@ import (
 // names and URLs.
 var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 
-// CheckName refuses a name that is not safe in file names and URLs.
+// CheckName returns an error if the name is not safe to use in file names and URLs.
 func CheckName(name string) error {
 	if !namePattern.MatchString(name) {
-		return fmt.Errorf("%q: want 1 to 63 of a-z, 0-9, '.', '_' and '-', "+
-			"starting with a letter or digit", name)
+		return fmt.Errorf("%q: expected 1 to 63 characters from a-z, 0-9, '.', '_' and '-', starting "+
+			"with a letter or digit", name)
 	}
 	return nil
 }

@@ -1,8 +1,9 @@
-// Package setting has errors that name the wrong setting in a field. So a caller that knows where
-// the settings came from, a file or flags, can point at the line or the flag without parsing the
-// error's text.
+// Package setting provides parsers and checks for configuration values, and an error type that
+// records which setting is invalid. A caller that knows where the settings came from (a file or
+// flags) can then report the line or the flag without parsing the error text.
 //
-//	return setting.Errorf("fleet.least", " is %d, want at most %d", least, most) // fleet: least is 9, want at most 5
+//	return setting.Errorf("fleet.least", " is %d; expected at most %d", n, limit)
+//	// fleet: least is 9; expected at most 5
 package setting
 
 import (
@@ -13,34 +14,34 @@ import (
 	"strings"
 )
 
-// Error says what is wrong with a setting.
+// Error describes an invalid setting.
 type Error struct {
-	// the setting's keys from the top of the file, joined by dots; an item of a list has its number,
-	// from 0, as its key
+	// Path is the setting's keys from the top of the file, joined by dots. The key of a list item
+	// is its zero-based index.
 	Path string
-	Name string // the beginning of the text, which names the setting; may be empty
-	Err  error  // the rest of the text
+	Name string // start of the error text, which names the setting; may be empty
+	Err  error  // rest of the error text
 }
 
 func (e *Error) Error() string { return e.Name + e.Err.Error() }
 func (e *Error) Unwrap() error { return e.Err }
 
-// Errorf returns an error whose text is the setting's keys followed by the formatted text, which
-// therefore should begin with a space or a colon.
+// Errorf returns an error whose text is the setting's keys followed by the formatted text. The
+// format should therefore begin with a space or a colon.
 func Errorf(path, format string, args ...any) error {
 	return &Error{path, strings.ReplaceAll(path, ".", ": "), fmt.Errorf(format, args...)}
 }
 
-// CheckRange is an error if a value is not between low and high.
+// CheckRange returns an error if value is not between low and high, inclusive.
 func CheckRange(path string, value, low, high float64) error {
 	if value >= low && value <= high {
 		return nil
 	}
-	return Errorf(path, " is %s, want %s to %s", formatNumber(value), formatNumber(low),
+	return Errorf(path, " is %s; expected %s to %s", formatNumber(value), formatNumber(low),
 		formatNumber(high))
 }
 
-// formatNumber writes whole numbers out, and others as short as they are exact.
+// formatNumber formats integers without an exponent, and other numbers in the shortest exact form.
 func formatNumber(x float64) string {
 	if x == math.Trunc(x) && math.Abs(x) < 1<<53 {
 		return strconv.FormatInt(int64(x), 10)
@@ -48,8 +49,8 @@ func formatNumber(x float64) string {
 	return strconv.FormatFloat(x, 'g', -1, 64)
 }
 
-// In adds the section in front of both the path and the text of an error about a setting in that
-// section. If err is nil, it returns nil.
+// In prefixes both the path and the text of a setting error with the section that contains the
+// setting. It returns nil if err is nil.
 func In(section string, err error) error {
 	if err == nil {
 		return nil
@@ -58,7 +59,7 @@ func In(section string, err error) error {
 		fmt.Errorf(": %w", err)}
 }
 
-// At is like In, but leaves the text as it is.
+// At is like In but prefixes only the path, not the error text.
 func At(section string, err error) error {
 	if err == nil {
 		return nil
@@ -66,8 +67,8 @@ func At(section string, err error) error {
 	return &Error{section + subPath(err), "", err}
 }
 
-// subPath returns the path of the setting within its section, with a dot in front, or "" if the
-// error is about the whole section.
+// subPath returns the path of the setting within its section, with a leading dot. It returns "" if
+// the error is about the whole section.
 func subPath(err error) string {
 	if e := (*Error)(nil); errors.As(err, &e) {
 		return "." + e.Path

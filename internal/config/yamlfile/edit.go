@@ -9,8 +9,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// SetKeys gives top-level keys new string values, and keeps all other lines as they are. An empty
-// value removes its key, and a new key goes to the end.
+// SetKeys sets top-level keys of a YAML document to new string values and preserves all other
+// lines. An empty value removes the key. New keys are appended at the end.
 func SetKeys(text []byte, values map[string]string) (_ []byte, err error) {
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		var line []byte
@@ -24,7 +24,8 @@ func SetKeys(text []byte, values map[string]string) (_ []byte, err error) {
 	return text, nil
 }
 
-// replaceEntry replaces the lines from a top-level key to the start of its value.
+// replaceEntry replaces a top-level entry with line. It removes the lines from the key to the first
+// line of the value.
 func replaceEntry(text []byte, key string, line []byte) ([]byte, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
@@ -39,13 +40,13 @@ func replaceEntry(text []byte, key string, line []byte) ([]byte, error) {
 	}
 	lines := slices.Collect(bytes.Lines(text))
 	if k.Column != 1 || v.Line > len(lines) || !bytes.Contains(lines[k.Line-1], []byte(key)) {
-		return nil, fmt.Errorf("cannot change %s, because it does not begin a line", key)
+		return nil, fmt.Errorf("cannot change %s, because the key is not at the start of a line", key)
 	}
 	return bytes.Join(slices.Replace(lines, k.Line-1, v.Line, line), nil), nil
 }
 
-// SetInItem sets a key in a file's text, in that item of a top-level list which has this name.
-// Comments stay.
+// SetInItem sets a key in one item of a top-level list of a YAML document. It selects the item by
+// its name key. Comments are preserved.
 func SetInItem(text []byte, list, name, key, value string) ([]byte, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
@@ -64,10 +65,10 @@ func SetInItem(text []byte, list, name, key, value string) ([]byte, error) {
 			return yaml.Dump(&doc, yaml.WithV3Defaults(), yaml.WithIndent(2), yaml.WithLineWidth(-1))
 		}
 	}
-	return nil, fmt.Errorf("%s has no item with name: %s", list, name)
+	return nil, fmt.Errorf("%s has no item named %s", list, name)
 }
 
-// mappingValue returns the value of a key in a mapping, or a new empty node.
+// mappingValue returns the value of a key in a mapping, or a new empty node if the key is absent.
 func mappingValue(mapping *yaml.Node, key string) *yaml.Node {
 	for i := 0; mapping.Kind == yaml.MappingNode && i+1 < len(mapping.Content); i += 2 {
 		if mapping.Content[i].Value == key {

@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// Field is a struct's field that has a key in files.
+// Field is a struct field that corresponds to a key in a configuration file.
 type Field struct {
 	Key         string
-	ZeroDefault string // the value that 0 stands for in a file; empty if 0 means 0
+	ZeroDefault string // the default that the zero value selects; empty if 0 is taken literally
 	Value       reflect.Value
 }
 
-// Fields lists the fields of a struct that have keys in files. The key is the yaml tag, or the name
-// in the json tag if there is none. The fields of an embedded struct count as the struct's own.
+// Fields lists the fields of a struct that correspond to configuration keys. The key comes from the
+// yaml tag, or from the json tag if there is no yaml tag. Fields of embedded structs are included.
 func Fields(v reflect.Value) (fields []Field) {
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
@@ -31,7 +31,7 @@ func Fields(v reflect.Value) (fields []Field) {
 	return fields
 }
 
-// find returns the field with a key, or nil.
+// find returns the field with the given key, or nil if there is none.
 func find(fields []Field, key string) (found *Field) {
 	for i, f := range fields {
 		if f.Key == key {
@@ -41,7 +41,7 @@ func find(fields []Field, key string) (found *Field) {
 	return found
 }
 
-// Keys lists the keys that a file of this type may have.
+// Keys lists the configuration keys of a struct type.
 func Keys(t reflect.Type) (keys []string) {
 	for _, f := range Fields(reflect.Zero(t)) {
 		keys = append(keys, f.Key)

@@ -11,7 +11,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Locate adds the file and the line of a setting to an error about it.
+// Locate prefixes err with the file path and, if err is a setting.Error, with the line of the
+// setting.
 func Locate(path string, err error) error {
 	var settingErr *setting.Error
 	if !errors.As(err, &settingErr) {
@@ -20,8 +21,8 @@ func Locate(path string, err error) error {
 	return fmt.Errorf("%s: %w", Position(path, settingErr.Path), err)
 }
 
-// Position returns PATH:LINE of the setting with these keys. If the file does not have it, the line
-// is that of the section where it belongs.
+// Position returns PATH:LINE for the setting with the given dotted keys. If the file does not
+// contain the setting, the line is that of the enclosing section.
 func Position(path, keys string) string {
 	if path == "" {
 		return "configuration"
@@ -32,8 +33,8 @@ func Position(path, keys string) string {
 	return path
 }
 
-// keyLine returns the line of the last key that the file has, or 0. keys are joined by dots, as in
-// setting.Error.
+// keyLine returns the line of the most deeply nested of the keys that the file contains, or 0 if it
+// contains none. The keys are joined by dots, as in setting.Error.
 func keyLine(path, keys string) (line int) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -54,8 +55,8 @@ func keyLine(path, keys string) (line int) {
 	return line
 }
 
-// childNode returns the value under a mapping's key or a list's index, and the node that has its
-// line.
+// childNode looks up a key in a mapping, or an index in a list. It returns the node whose line
+// should be reported, and the value.
 func childNode(n *yaml.Node, key string) (at, value *yaml.Node) {
 	switch n.Kind {
 	case yaml.SequenceNode:

@@ -19,12 +19,13 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Decode reads a text into a pointer to a struct. path names the file in errors.
+// Decode decodes the YAML document b into a pointer to a struct. path is used only in error
+// messages.
 func Decode(path string, b []byte, into any) error {
 	return decoder{path, map[string]int{}}.decode(b, into)
 }
 
-// decoder fills values from the nodes of one file.
+// decoder decodes the YAML nodes of one file into Go values.
 type decoder struct {
 	path  string
 	lines map[string]int // line of each value, by its dotted key
@@ -35,7 +36,7 @@ func (w decoder) decode(b []byte, into any) error {
 	var doc, more yaml.Node
 	switch err := d.Decode(&doc); {
 	case errors.Is(err, io.EOF):
-		return nil // only comments, so all values are defaults
+		return nil // the file has only comments, so all values keep their defaults
 	case err != nil:
 		return syntaxError(w.path, err)
 	}
@@ -49,8 +50,8 @@ func (w decoder) decode(b []byte, into any) error {
 	return w.value("", doc.Content[0], reflect.ValueOf(into).Elem())
 }
 
-// checkUTF8 refuses other encodings. UTF-16 with a byte order mark passes, because the parser reads
-// it.
+// checkUTF8 rejects text that is not UTF-8. It also accepts UTF-16 with a byte order mark, which
+// the parser supports.
 func checkUTF8(path string, b []byte) error {
 	if utf8.Valid(b) || bytes.HasPrefix(b, []byte{0xff, 0xfe}) ||
 		bytes.HasPrefix(b, []byte{0xfe, 0xff}) {
@@ -64,13 +65,14 @@ func checkUTF8(path string, b []byte) error {
 		}
 		at += n
 	}
-	err := fmt.Errorf("%s:%d: the text is not UTF-8", path, 1+bytes.Count(b[:at], []byte{'\n'}))
+	err := fmt.Errorf("%s:%d: the file is not encoded as UTF-8",
+		path, 1+bytes.Count(b[:at], []byte{'\n'}))
 	return usererr.WithHint(err,
-		"save the file as UTF-8, with Save as in an editor or with iconv -f windows-1252 -t utf-8")
+		"convert the file to UTF-8 with \"Save as\" in an editor, or with iconv -f windows-1252 -t utf-8")
 }
 
-// syntaxError gives an error of the YAML parser the form of the other errors. path is empty for a
-// value from the command line.
+// syntaxError formats a YAML parser error like the other errors of this package. path is empty for
+// a value from the command line.
 func syntaxError(path string, err error) error {
 	at := (*yaml.LoadError)(nil)
 	switch {
@@ -82,7 +84,8 @@ func syntaxError(path string, err error) error {
 	return fmt.Errorf("%s:%d: %s", path, at.Mark.Line, at.Message)
 }
 
-// fail is an error about a node, with file and line unless the value is from the command line.
+// fail returns an error about a YAML node. The error includes the file and line, unless the value
+// came from the command line.
 func (w decoder) fail(n *yaml.Node, key, format string, args ...any) error {
 	if key != "" {
 		format = key + ": " + format
@@ -96,11 +99,11 @@ func (w decoder) fail(n *yaml.Node, key, format string, args ...any) error {
 // DurationType is the type of fields that hold durations.
 var DurationType = reflect.TypeFor[time.Duration]()
 
-// value fills one value; key is its dotted name.
+// value decodes node n into v. key is the dotted name of the value.
 func (w decoder) value(key string, n *yaml.Node, v reflect.Value) error {
 	w.lines[key] = n.Line
 	if n.Kind == yaml.AliasNode || n.Anchor != "" {
-		return w.fail(n, key, "anchors and aliases are not supported; write the value out")
+		return w.fail(n, key, "anchors and aliases are not supported; write the value in full")
 	}
 	if v.Kind() == reflect.Pointer {
 		v.Set(reflect.New(v.Type().Elem()))
@@ -119,18 +122,20 @@ func (w decoder) value(key string, n *yaml.Node, v reflect.Value) error {
 	return w.scalar(key, n, v)
 }
 
-// anyScalar fills an interface with a string, a float64 or a bool, as JSON would.
+// anyScalar decodes a scalar into an interface as a string, a float64 or a bool, as encoding/json
+// would.
 func (w decoder) anyScalar(key string, n *yaml.Node, v reflect.Value) error {
 	zero, ok := map[string]any{"!!str": "", "!!int": 0.0, "!!float": 0.0, "!!bool": false}[n.Tag]
 	if !ok || n.Kind != yaml.ScalarNode {
-		return w.fail(n, key, "want a text, a number, true or false, not %s", describeNode(n))
+		return w.fail(n, key, "expected a string, a number, true or false, not %s", describeNode(n))
 	}
 	value := reflect.New(reflect.TypeOf(zero)).Elem()
 	if err := w.scalar(key, n, value); err != nil {
 		return err
 	}
 	if n.Tag == "!!int" && math.Abs(value.Float()) >= 1<<53 {
-		return w.fail(n, key, "%s would lose digits; put it in quotes", n.Value)
+		return w.fail(n, key, "%s is too large to be stored exactly as a number; put it in quotes",
+			n.Value)
 	}
 	v.Set(value)
 	return nil
@@ -138,14 +143,14 @@ func (w decoder) anyScalar(key string, n *yaml.Node, v reflect.Value) error {
 
 func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 	if n.Kind != yaml.MappingNode {
-		return w.fail(n, key, "want keys with values, not %s", describeNode(n))
+		return w.fail(n, key, "expected key-value pairs, not %s", describeNode(n))
 	}
 	fields := Fields(v)
 	seen := map[string]int{}
 	for i := 0; i < len(n.Content); i += 2 {
 		k, value := n.Content[i], n.Content[i+1]
 		if line, duplicate := seen[k.Value]; duplicate {
-			return w.fail(k, joinKeys(key, k.Value), "given twice, first in line %d", line)
+			return w.fail(k, joinKeys(key, k.Value), "duplicate key, first defined on line %d", line)
 		}
 		seen[k.Value] = k.Line
 		f := find(fields, k.Value)
@@ -163,9 +168,9 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 	return nil
 }
 
-// checkZero refuses an explicit 0 if 0 means the default: somebody who writes momentum: 0 does not
-// want 0.9. The same goes for a section of zeros. zeroDefault is the default, or empty if 0 means
-// 0.
+// checkZero rejects an explicit 0 for a key whose zero value selects a default: a user who writes
+// momentum: 0 does not expect 0.9. It likewise rejects a section whose values are all zero.
+// zeroDefault is the default, or empty if 0 is taken literally.
 func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, zeroDefault string) error {
 	if zeroDefault == "" || !v.IsZero() || n.Kind == yaml.MappingNode && len(n.Content) == 0 {
 		return nil
@@ -173,22 +178,22 @@ func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, zeroDefaul
 	return w.fail(n, key, "%s", zeroError(zeroDefault))
 }
 
-// zeroError is the reason why 0 is refused.
+// zeroError returns the message that explains why an explicit 0 is rejected.
 func zeroError(zeroDefault string) string {
-	return fmt.Sprintf("0 would mean the default, %s: leave it out for the default, or use "+
-		"more than 0", zeroDefault)
+	return fmt.Sprintf("0 would select the default, %s; omit the key to use the default, or use a "+
+		"value greater than 0", zeroDefault)
 }
 
 func (w decoder) stringMap(key string, n *yaml.Node, v reflect.Value) error {
 	if n.Kind != yaml.MappingNode {
-		return w.fail(n, key, "want names with values, not %s", describeNode(n))
+		return w.fail(n, key, "expected key-value pairs, not %s", describeNode(n))
 	}
 	out := reflect.MakeMap(v.Type())
 	for i := 0; i < len(n.Content); i += 2 {
 		k := n.Content[i]
 		value := reflect.New(v.Type().Elem()).Elem()
 		if out.MapIndex(reflect.ValueOf(k.Value)).IsValid() {
-			return w.fail(k, joinKeys(key, k.Value), "given twice")
+			return w.fail(k, joinKeys(key, k.Value), "duplicate key")
 		}
 		if err := w.value(joinKeys(key, k.Value), n.Content[i+1], value); err != nil {
 			return err
@@ -201,9 +206,9 @@ func (w decoder) stringMap(key string, n *yaml.Node, v reflect.Value) error {
 
 func (w decoder) list(key string, n *yaml.Node, v reflect.Value) error {
 	if n.Kind != yaml.SequenceNode {
-		err := w.fail(n, key, "want a list such as [a, b], not %s", describeNode(n))
-		if n.Tag == "!!null" { // as after its last item was removed
-			return usererr.WithHint(err, "if the list is to be empty, remove the key")
+		err := w.fail(n, key, "expected a list such as [a, b], not %s", describeNode(n))
+		if n.Tag == "!!null" { // for example, the user removed the list's last item
+			return usererr.WithHint(err, "for an empty list, remove the key")
 		}
 		return err
 	}
@@ -219,13 +224,13 @@ func (w decoder) list(key string, n *yaml.Node, v reflect.Value) error {
 	return nil
 }
 
-// scalar fills a text, a number, a boolean or a duration.
+// scalar decodes a string, a number, a boolean or a duration.
 func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 	want := typeName(v)
 	if n.Kind != yaml.ScalarNode || n.Tag == "!!null" {
-		return w.fail(n, key, "want %s, not %s", want, describeNode(n))
+		return w.fail(n, key, "expected %s, not %s", want, describeNode(n))
 	}
-	bad := w.fail(n, key, "want %s, not %s", want, describeNode(n))
+	bad := w.fail(n, key, "expected %s, not %s", want, describeNode(n))
 	if unmarshaler, ok := v.Addr().Interface().(encoding.TextUnmarshaler); ok {
 		if v.CanInt() && n.Tag != "!!int" {
 			return bad
@@ -243,12 +248,12 @@ func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 		}
 		v.SetInt(int64(d))
 	case v.Kind() == reflect.String:
-		if n.Tag != "!!str" { // 1e3, true or 2026-01-01 may be meant as a text or be a mistake
-			return usererr.WithHint(bad, fmt.Sprintf("if you mean a text, put it in quotes: %q", n.Value))
+		if n.Tag != "!!str" { // 1e3, true or 2026-01-01 could be an intended string or a mistake
+			return usererr.WithHint(bad, fmt.Sprintf("if you mean a string, put it in quotes: %q", n.Value))
 		}
 		v.SetString(n.Value)
 	case v.Kind() == reflect.Bool:
-		word := strings.ToLower(n.Value) // YAML also has True and TRUE
+		word := strings.ToLower(n.Value) // YAML also allows True and TRUE
 		if n.Tag != "!!bool" || word != "true" && word != "false" {
 			return bad
 		}
@@ -272,33 +277,33 @@ func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 		}
 		v.SetFloat(x)
 	default:
-		panic("no rule for " + v.Type().String())
+		panic("unsupported type " + v.Type().String())
 	}
 	return nil
 }
 
-// typeName describes the type of a value.
+// typeName describes the type of v for error messages.
 func typeName(v reflect.Value) string {
 	switch {
 	case v.Type() == DurationType:
 		return "a duration such as 500ms, 30s, 2h or 90d"
 	case v.Kind() == reflect.String:
-		return "a text"
+		return "a string"
 	case v.Kind() == reflect.Bool:
 		return "true or false"
 	case v.CanInt():
-		return "a whole number"
+		return "an integer"
 	case v.CanUint():
-		return fmt.Sprintf("a whole number from 0 to %d", uint64(math.MaxUint64)>>(64-v.Type().Bits()))
+		return fmt.Sprintf("an integer from 0 to %d", uint64(math.MaxUint64)>>(64-v.Type().Bits()))
 	}
 	return "a number"
 }
 
-// describeNode describes the value in the file.
+// describeNode describes a YAML value for error messages.
 func describeNode(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
-		return "keys with values"
+		return "key-value pairs"
 	case yaml.SequenceNode:
 		return "a list"
 	}
@@ -308,7 +313,7 @@ func describeNode(n *yaml.Node) string {
 	return fmt.Sprintf("%.40q", n.Value)
 }
 
-// UnknownKey is an error about a key that a section does not have. The section is empty for a
+// UnknownKey is the error for a key that is not valid in its section. Section is empty for a
 // top-level key.
 type UnknownKey struct{ Key, Section string }
 

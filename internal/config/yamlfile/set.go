@@ -11,14 +11,14 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Set applies an assignment PATH=VALUE to a struct. PATH is the key's dotted name, with numbers
-// from 0 for items of a list. VALUE is YAML, and null resets the value. from names the assignment's
-// flag in errors.
+// Set applies an assignment PATH=VALUE to a struct. PATH is the dotted name of a key, with
+// zero-based indexes for list items. VALUE is YAML, and null resets the field to its zero value.
+// from is the flag that supplied the assignment, for use in error messages.
 func Set(from, assignment string, into any) error {
 	path, text, ok := strings.Cut(assignment, "=")
 	if path = strings.TrimSpace(path); !ok || path == "" {
-		return usererr.Usage(fmt.Sprintf("%s %.60q, want path=value", from, assignment),
-			"such as local.learning_rate=0.05")
+		return usererr.Usage(fmt.Sprintf("%s %.60q: expected path=value", from, assignment),
+			"for example, local.learning_rate=0.05")
 	}
 	v, zeroDefault, err := valueAt(reflect.ValueOf(into).Elem(), path)
 	if err != nil {
@@ -29,7 +29,7 @@ func Set(from, assignment string, into any) error {
 		return nil
 	}
 	var doc yaml.Node
-	if v.Kind() == reflect.String { // taken as it is, because shells remove quotes
+	if v.Kind() == reflect.String { // use the text verbatim, because shells remove quotes
 		doc.Content = []*yaml.Node{{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}}
 	} else if strings.ContainsAny(text, "\n\r") {
 		return usererr.Usage(fmt.Sprintf("%s %s: the value has more than one line", from, path), "")
@@ -37,7 +37,8 @@ func Set(from, assignment string, into any) error {
 		return usererr.Usage(fmt.Sprintf("%s %s: %v", from, path, syntaxError("", err)), "")
 	}
 	if len(doc.Content) != 1 {
-		return usererr.Usage(fmt.Sprintf("%s %s: no value", from, path), "such as "+path+"=VALUE")
+		return usererr.Usage(fmt.Sprintf("%s %s: the value is missing",
+			from, path), "write "+path+"=VALUE")
 	}
 	w := decoder{lines: map[string]int{}}
 	if err := cmp.Or(w.value(path, doc.Content[0], v),
@@ -47,8 +48,9 @@ func Set(from, assignment string, into any) error {
 	return nil
 }
 
-// CheckZeros refuses an assignment if it leaves a section of zeros where zeros mean the default.
-// Call it after all assignments, because a later one may set another value of the section.
+// CheckZeros rejects an assignment that leaves all values of a section at zero, if an all-zero
+// section selects a default. Call it after all assignments, because a later assignment may set
+// another value in the section.
 func CheckZeros(from, assignment string, of any) error {
 	path, _, _ := strings.Cut(assignment, "=")
 	v, at := reflect.ValueOf(of).Elem(), ""
@@ -66,7 +68,8 @@ func CheckZeros(from, assignment string, of any) error {
 	return nil
 }
 
-// valueAt returns the value with a dotted name, and the default that 0 means there.
+// valueAt returns the value with the given dotted name, and the default that its zero value
+// selects.
 func valueAt(
 	v reflect.Value, path string,
 ) (_ reflect.Value, zeroDefault string, _ *usererr.UsageError) {
@@ -83,13 +86,14 @@ func valueAt(
 		case reflect.Slice:
 			i, err := strconv.Atoi(key)
 			if err != nil || i < 0 || i >= v.Len() {
-				return v, "", usererr.Usage(fmt.Sprintf("%s: %s has %d items, want the number of an item, "+
-					"counted from 0",
+				return v, "", usererr.Usage(fmt.Sprintf("%s: %s has %d items; expected the index of an item, "+
+					"starting at 0",
 					path, at, v.Len()), "")
 			}
 			v, zeroDefault = v.Index(i), ""
 		default:
-			return v, "", usererr.Usage(fmt.Sprintf("%s: %s is a value and has no key %q", path, at, key),
+			return v, "", usererr.Usage(fmt.Sprintf("%s: %s is not a section, so it has no key %q",
+				path, at, key),
 				"")
 		}
 		at = joinKeys(at, key)

@@ -9,8 +9,9 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// suggestKey is the hint for a key that is not among the fields: the sections that have it, or a
-// similar key. If the fields have its plural, as seeds for seed, it names that and no section.
+// suggestKey returns the hint for an unknown key. The hint names the sections that contain the key,
+// or else a similar key. If the plural of the key is one of the fields (seeds for seed), the hint
+// suggests the plural instead of a section.
 func suggestKey(key string, fields []Field) string {
 	var known, sections []string
 	for _, f := range fields {
@@ -26,5 +27,5 @@ func suggestKey(key string, fields []Field) string {
 	if len(sections) == 0 || slices.Contains(known, key+"s") {
 		return usererr.Suggest(key, known)
 	}
-	return fmt.Sprintf("%s is a key of the section %s", key, strings.Join(sections, " or "))
+	return fmt.Sprintf("%s belongs in the section %s", key, strings.Join(sections, " or "))
 }

@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Encode writes a struct in the form that Read reads. It leaves out zero values, which are the
+// Encode returns a struct as YAML that Read accepts. It omits zero values, which select the
 // defaults.
 func Encode(of any) ([]byte, error) {
 	n := nodeOf(reflect.ValueOf(of))
@@ -29,7 +29,7 @@ func Encode(of any) ([]byte, error) {
 	return b, nil
 }
 
-// Inline writes a value in one line, as an item of a list.
+// Inline returns a value as single-line YAML, for use as a list item.
 func Inline(value any) (string, error) {
 	n := itemNode(reflect.ValueOf(value))
 	n.Style |= yaml.FlowStyle
@@ -40,7 +40,7 @@ func Inline(value any) (string, error) {
 	return strings.TrimSpace(string(b)), err
 }
 
-// nodeOf returns the node of a value, or nil for a zero value.
+// nodeOf returns the YAML node for a value, or nil for a zero value.
 func nodeOf(v reflect.Value) *yaml.Node {
 	if v.IsZero() {
 		return nil
@@ -75,15 +75,16 @@ func nodeOf(v reflect.Value) *yaml.Node {
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: strconv.FormatUint(v.Uint(), 10)}
 	case v.CanFloat():
 		form := byte('g')
-		if x := v.Float(); x == math.Trunc(x) && math.Abs(x) < 1e15 { // 1000000, not 1e+06
+		if x := v.Float(); x == math.Trunc(x) && math.Abs(x) < 1e15 { // write 1000000, not 1e+06
 			form = 'f'
 		}
 		return &yaml.Node{Kind: yaml.ScalarNode, Value: strconv.FormatFloat(v.Float(), form, -1, 64)}
 	}
-	panic("no rule for " + v.Type().String())
+	panic("unsupported type " + v.Type().String())
 }
 
-// itemNode is nodeOf for an item of a list, which must be there even if it is zero.
+// itemNode is like nodeOf but also returns a node for a zero value, because list items cannot be
+// omitted.
 func itemNode(v reflect.Value) *yaml.Node {
 	if n := nodeOf(v); n != nil {
 		return n

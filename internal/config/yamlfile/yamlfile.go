@@ -1,8 +1,8 @@
-// Package yamlfile reads and writes configuration files, and changes single values of them.
+// Package yamlfile reads and writes YAML configuration files, and edits individual values in them.
 //
-// A file is decoded strictly into a struct whose yaml tags name the keys. An unknown key, a key
-// given twice, a value of another type, an anchor or a second document is an error that names file,
-// line and key. An absent key leaves its field as it was, so set defaults before you read.
+// Read decodes a file strictly into a struct whose yaml tags name the keys. An unknown key, a
+// duplicate key, a value of the wrong type, an anchor or a second document is an error that names
+// the file, line and key. An absent key leaves its field unchanged, so set defaults before reading.
 package yamlfile
 
 import (
@@ -12,7 +12,8 @@ import (
 	"path/filepath"
 )
 
-// maxSize is the largest configuration file in bytes. A schema may list a catalogue.
+// maxSize is the maximum size of a configuration file in bytes. It is large because a schema may
+// list a whole catalogue of ids.
 const maxSize = 8 << 20
 
 // Read reads a configuration file into a pointer to a struct.
@@ -21,8 +22,8 @@ func Read(path string, into any) error {
 	return err
 }
 
-// ReadLines also returns the line of each value by its dotted key, for checks that need the whole
-// file.
+// ReadLines is like Read but also returns the line of each value, indexed by dotted key. Checks
+// that run after the whole file has been read use the lines in their errors.
 func ReadLines(path string, into any) (lines map[string]int, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -34,7 +35,8 @@ func ReadLines(path string, into any) (lines map[string]int, err error) {
 		return nil, err
 	}
 	if len(b) > maxSize {
-		return nil, fmt.Errorf("%s: more than %d bytes: this is not a configuration file", path, maxSize)
+		return nil, fmt.Errorf("%s: the file is larger than %d bytes, the limit for a configuration file",
+			path, maxSize)
 	}
 	if err := checkUTF8(path, b); err != nil {
 		return nil, err
@@ -43,7 +45,8 @@ func ReadLines(path string, into any) (lines map[string]int, err error) {
 	return w.lines, w.decode(b, into)
 }
 
-// Beside resolves a path that a file names, relative to the file.
+// Beside resolves name relative to the directory that contains file. An absolute name is returned
+// unchanged.
 func Beside(file, name string) string {
 	if filepath.IsAbs(name) {
 		return name
@@ -51,7 +54,8 @@ func Beside(file, name string) string {
 	return filepath.Join(filepath.Dir(file), name)
 }
 
-// ResolvePaths makes the paths that a file names relative to the file. Empty ones stay empty.
+// ResolvePaths resolves each path in place, relative to the directory that contains file. Empty
+// paths stay empty.
 func ResolvePaths(file string, paths ...*string) {
 	for _, p := range paths {
 		if *p != "" {

@@ -1,13 +1,14 @@
-// Package capability decides what goes together in a job. A job has one model family, one
-// protection, one strategy and one encoding, which offer traits. These four, and the job's other
-// settings, need traits. Check compares the two, and words every refusal:
+// Package capability checks that the parts of a job are compatible. A job has one model family, one
+// protection, one strategy and one encoding, each of which offers a set of traits. These four parts
+// and the job's other settings can also need traits. Check compares needs with offers and describes
+// any conflict:
 //
 //	err := capability.Check(
 //		capability.Part{Role: capability.Family, Name: "an external model", Offers: capability.Gradients},
 //		capability.Part{Key: "prune", Needs: capability.Native})
-//	// prune needs a model that choir runs by itself, which an external model does not offer; …
+//	// prune needs a model that choir runs and trains natively, which an external model …
 //
-// docs/reference/combinations.md is generated from its answers.
+// docs/reference/combinations.md is generated from the results of Check.
 package capability
 
 import (
@@ -17,10 +18,11 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Role is a place in a job that exactly one part takes.
+// Role is one of the four kinds of part that make up a job. A job has exactly one part for each
+// role.
 type Role int
 
-// The roles. A plain setting has none.
+// The roles. An ordinary setting has the zero Role.
 const (
 	Family Role = iota + 1
 	Protection
@@ -28,10 +30,11 @@ const (
 	Encoding
 )
 
-// Traits is a set of things that parts need and offer.
+// Traits is a set of capabilities that parts need or offer.
 type Traits uint32
 
-// The traits. The table traits says what each one means, and which role offers it.
+// The individual traits. The traits table below describes each one and names the role that offers
+// it.
 const (
 	Gradients Traits = 1 << iota
 	Deltas
@@ -62,58 +65,64 @@ var traits = []struct {
 	role    Role
 	meaning string
 }{
-	{Gradients, Family, "parameters that learn by gradients"},
-	{Deltas, Family, "updates that are changes of parameters in every round"},
-	{Native, Family, "a model that choir runs and trains by itself"},
-	{LocalSteps, Family, "a network's steps of training on a node"},
+	{Gradients, Family, "parameters trained by gradient descent"},
+	{Deltas, Family, "parameter deltas as the updates of every round"},
+	{Native, Family, "a model that choir runs and trains natively"},
+	{LocalSteps, Family, "local training steps of a neural network"},
 	{Compression, Family, "weights that choir can quantise, prune and distil"},
-	{ExampleGradients, Family, "the gradient of each single example"},
-	{Trainer, Family, "a trainer with examples and tensors of its own"},
-	{Evaluations, Protection, "evaluations by nodes"},
-	{ExactMetrics, Protection, "a node's exact loss or counts of labels"},
-	{Histograms, Protection, "exact histograms of a node's numbers"},
+	{ExampleGradients, Family, "per-example gradients"},
+	{Trainer, Family, "an external trainer with its own examples and tensors"},
+	{Evaluations, Protection, "evaluation on the nodes"},
+	{ExactMetrics, Protection, "a node's exact loss or label counts"},
+	{Histograms, Protection, "exact histograms of a node's numeric columns"},
 	{Epochs, Protection, "training in epochs and batches"},
 	{Rounds, Strategy, "synchronous rounds"},
-	{NoMemory, Strategy, "updates that depend on no memory of a node"},
-	{Clipping, Strategy, "updates that keep their meaning when clipped"},
-	{SingleUpdates, Encoding, "each node's update by itself"},
-	{SingleReports, Encoding, "each node's report on its own rows"},
+	{NoMemory, Strategy, "updates that do not depend on state kept by a node"},
+	{Clipping, Strategy, "updates that can be clipped"},
+	{SingleUpdates, Encoding, "access to each node's individual update"},
+	{SingleReports, Encoding, "access to each node's individual report on its rows"},
 	{OwnLengths, Encoding, "updates whose length depends on a node's rows"},
-	{OwnSteps, Protection, "steps that a node takes and rounds by itself"},
+	{OwnSteps, Protection, "local training steps and rounding on each node"},
 	{OneGradient, Strategy, "updates that are plain gradients, weighted by examples"},
-	{Rereading, Protection, "rows that can be read again without end"},
-	{Learning, Family, "a model that rounds of training can change"},
+	{Rereading, Protection, "rows that can be reused indefinitely"},
+	{Learning, Family, "a trainable model"},
 }
 
-// Part is a family, protection, strategy or encoding, or a setting of a job.
+// Part describes a job's model family, protection, strategy or encoding, or one of its other
+// settings.
 type Part struct {
 	Role   Role
-	Key    string // in a job's file, such as robust.rule
-	Name   string // in refusals, such as "robust rule median"; empty: the key
+	Key    string // key in the job file, such as robust.rule
+	Name   string // name in errors, such as "robust rule median"; defaults to Key
 	Needs  Traits
 	Offers Traits
-	// what would do in its place, such as "use recommend: neural"; empty: to leave the key out
+	// Instead is the alternative that errors suggest, such as "use recommend: neural". If it is
+	// empty, they suggest removing the key.
 	Instead  string
-	Protocol uint32 // the oldest version that has the part; 0 for all
-	Rounds   uint64 // the most training rounds that are of use; 0 for any number
-	// A family may bound the rounds of a job that names none, and end it after Patience rounds
-	// without improvement.
+	Protocol uint32 // oldest protocol version that supports the part; 0 means all versions
+	Rounds   uint64 // maximum number of useful training rounds; 0 means no limit
+	// A family may set a default round limit, UsualRounds, for jobs that do not set rounds. Such a
+	// job stops early after Patience rounds without improvement.
 	UsualRounds uint64
 	Patience    uint32
-	// of a family that reads only one kind of inputs: those of a job that names none
+	// Inputs is set for a family that supports only one input encoding. It is the default for jobs
+	// that do not set inputs.
 	Inputs string
-	Sparse bool // of a family whose vectors are mostly zeros, and travel without them unless masked
-	// of a family whose sums hardly change between rounds, so that the difference of two would show
-	// an absent node: masked groups then keep their members
+	Sparse bool // the family's vectors are mostly zeros, and are sent sparsely unless masked
+	// FixedGroups is true for a family whose sums barely change between rounds. The difference
+	// between two sums would reveal an absent node's update, so masked groups must keep the same
+	// members.
 	FixedGroups bool
-	// of a family that learns by gradients, except in the rounds that family.Recounts names
+	// Recounts is true for a family that trains by gradient descent, except in the counting rounds
+	// that family.Recounts identifies.
 	Recounts bool
 }
 
-// Has reports whether the part offers the traits.
+// Has reports whether the part offers all the traits in t.
 func (p Part) Has(t Traits) bool { return p.Offers&t == t }
 
-// Setting returns the part for a key of a job's file. It needs nothing unless the key is set.
+// Setting returns the part for a key of a job file. The part has the given needs only if set is
+// true.
 func Setting(key string, set bool, needs Traits) Part {
 	if !set {
 		needs = 0
@@ -121,16 +130,16 @@ func Setting(key string, set bool, needs Traits) Part {
 	return Part{Key: key, Needs: needs}
 }
 
-// Or returns the part with what would do in its place.
+// Or returns a copy of the part with instead as its suggested alternative.
 func (p Part) Or(instead string) Part {
 	p.Instead = instead
 	return p
 }
 
-// ConflictError says that a part needs what another does not offer.
+// ConflictError reports that Part needs a trait that Other does not offer.
 type ConflictError struct {
 	Part, Other Part
-	Missing     string // what the trait means
+	Missing     string // description of the missing trait
 }
 
 func (r *ConflictError) Error() string {
@@ -138,9 +147,9 @@ func (r *ConflictError) Error() string {
 		cmp.Or(r.Part.Name, r.Part.Key), r.Missing, r.Other.Name, r.Part.alternative(), r.Other.alternative())
 }
 
-// Check refuses the first part that needs what another does not offer. The error is a
-// Refusal within a setting.Error for that part's key. A need is not judged if the role that
-// offers it is absent.
+// Check returns an error for the first part that needs a trait that another part does not offer.
+// The error is a ConflictError wrapped in a setting.Error for the first part's key. A need is not
+// checked if no given part has the role that offers the trait.
 func Check(all ...Part) error {
 	for _, p := range all {
 		for _, t := range traits {
@@ -154,4 +163,4 @@ func Check(all ...Part) error {
 	return nil
 }
 
-func (p Part) alternative() string { return cmp.Or(p.Instead, "leave "+p.Key+" out") }
+func (p Part) alternative() string { return cmp.Or(p.Instead, "remove "+p.Key) }

@@ -1,10 +1,10 @@
-// Package family is the interface between models and rounds. A model family turns a node's examples
-// into integer vectors, turns their sum into the next model, and predicts. It knows nothing of
-// bytes, keys or a round's phases.
+// Package family defines the interface between models and training rounds. A model family turns a
+// node's examples into integer vectors, turns the sum of those vectors into the next model, and
+// makes predictions. It is independent of the wire format, encryption and the phases of a round.
 //
-// In each round a family either has a Tally, or learns by gradients. Package fedavg does the
-// latter for all families, with its strategies, robust rules and DP-SGD. The families themselves
-// are in model/internal/families.
+// In each round, a family either provides a Tally or trains by gradient descent. Package fedavg
+// implements gradient descent for all families, including strategies, robust rules and DP-SGD. The
+// families themselves are in model/internal/families.
 package family
 
 import (
@@ -13,27 +13,29 @@ import (
 	"choir.example/internal/job/capability"
 )
 
-// Family is a compiled architecture. It is immutable, and safe for concurrent use. A model's
-// parameters are one flat slice, in which those that learn by gradients come first.
+// Family is a compiled architecture. It is immutable and safe for concurrent use. A model's
+// parameters are one flat slice, in which the parameters trained by gradient descent come first.
 type Family interface {
-	// Init writes the first parameters, the same bits for a seed on every processor.
+	// Init writes the initial parameters. A given seed produces identical bits on every processor.
 	Init(params []float32, seed uint64)
-	// Tally returns how a training round learns, or nil if it learns by gradients. Rounds count
-	// from 1. A recurring job trains period rounds each time; period is 0 for other jobs.
+	// Tally returns the Tally of a training round, or nil if the round uses gradient descent.
+	// Rounds are numbered from 1. period is the number of rounds in each run of a recurring job,
+	// and 0 for other jobs.
 	Tally(round, period uint64) Tally
-	// Predictor returns a predictor that keeps params and only reads them.
+	// Predictor returns a predictor that retains params and does not modify them.
 	Predictor(params []float32) Predictor
 }
 
-// Growing is a family whose models and vectors are mostly room that is not sent.
+// Growing is implemented by families whose models and vectors consist mostly of unused capacity,
+// which is not transmitted.
 type Growing interface {
-	// TypicalBytes estimates the size of a model's file during training, and of an update.
+	// TypicalBytes estimates the sizes of a model file during training and of an update.
 	TypicalBytes() (model, update int64)
 }
 
-// Coarsening is a family that can learn the same kind of model from smaller vectors.
+// Coarsening is implemented by families that can train the same kind of model from smaller vectors.
 type Coarsening interface {
-	// Coarse returns the family that does.
+	// Coarse returns the version of the family that uses the smaller vectors.
 	Coarse() Family
 }
 
@@ -43,23 +45,25 @@ const (
 	CoarseHistograms = "coarse"
 )
 
-// Tally is a round that learns from the plain sum of the nodes' vectors.
+// Tally describes a training round that computes the next model from the unweighted sum of the
+// nodes' vectors, such as the histograms of trees.
 type Tally interface {
-	// Len is the length of the vectors.
+	// Len returns the length of the vectors.
 	Len() int
-	// Contribute turns examples x with targets y into a new vector of values within ±2^23. cache
-	// belongs to these examples, or is nil. It saves time, and never changes the vector.
+	// Contribute computes a new vector, with values within ±2^23, from examples x and targets y.
+	// cache must belong to these examples or be nil. The cache only saves time and never changes
+	// the result.
 	Contribute(params, x, y []float32, cache *Cache) ([]int32, error)
-	// ContributeFrom returns the same vector as Contribute, for the examples of a source. cache may
-	// have served other examples, or be nil. It stays within the source's CacheBytes.
+	// ContributeFrom is like Contribute but reads the examples from a source. cache may be nil or
+	// may have been used for other examples. The cache does not grow beyond CacheBytes(from).
 	ContributeFrom(params []float32, from Source, cache *Cache) ([]int32, error)
-	// Advance changes params into the next model's, with the same bits on every processor. It
-	// must bear any sum, because nodes may lie.
+	// Advance updates params in place to those of the next model, with identical bits on every
+	// processor. It must tolerate any sum, because nodes may be Byzantine.
 	Advance(params []float32, sum []int64)
 }
 
-// RoundInRun returns a training round's place, from 1, in a run whose rounds follow the number
-// began.
+// RoundInRun returns the 1-based position of a training round within its run. began is the number
+// of the last round before the run.
 func RoundInRun(round, began uint64) uint64 {
 	if round > began {
 		return round - began
@@ -67,44 +71,47 @@ func RoundInRun(round, began uint64) uint64 {
 	return round
 }
 
-// Recounts reports whether a training round is the first of its period.
+// Recounts reports whether a training round is the first round of a run. period is the number of
+// rounds per run, or 0 for a job that does not recur.
 func Recounts(round, period uint64) bool {
 	return round == 1 || period > 0 && round > 0 && (round-1)%period == 0
 }
 
-// Bounded is a Tally that knows tighter bounds than ±2^23. Masked vectors are dense, and as wide as
-// their bounds.
+// Bounded is implemented by a Tally whose values have tighter bounds than ±2^23. Masked vectors are
+// dense and their bit width depends on the bounds, so tighter bounds make them smaller.
 type Bounded interface {
-	// Bounds describes every coordinate of the vector of up to so many examples, at most 2^40. Only
-	// Min and Max depend on their number.
+	// Bounds returns the range of every coordinate of a vector computed from at most the given
+	// number of examples, which may be up to 2^40. Only Min and Max depend on that number.
 	Bounds(examples int64) []Span
-	// Examples returns the number of examples behind a node's vector, or 0 if it does not tell.
+	// Examples returns the number of examples that a node's vector was computed from, or 0 if the
+	// vector does not contain that information.
 	Examples(vector []int32) int64
 }
 
-// Span is Len numbers from Min to Max in a vector, at At, At+Stride, and so on. Min is at most
-// 0. If High is not 0, each number has two digits: a signed one of 16 bits at its place, and the
-// rest High places later.
+// Span describes Len numbers between Min and Max, stored in a vector at the indexes At, At+Stride,
+// and so on. Min is at most 0. If High is not 0, each number is split in two: a signed 16-bit low
+// part at its index, and the remaining high part High positions later.
 type Span struct {
 	At, Len, Stride, High int
 	Min, Max              int64
 }
 
-// Source hands out examples a few at a time, so that they need not all be in memory. Every pass has
-// the same examples. It is not for concurrent use.
+// Source streams examples in small chunks, so that they need not all be in memory. Every pass
+// yields the same examples. A Source is not safe for concurrent use.
 type Source interface {
-	// Len is the number of examples.
+	// Len returns the number of examples.
 	Len() int
-	// Begin starts a pass. If rng is nil, the examples come in their own order. Otherwise they come
-	// in a random one, which follows from rng and the calls of Begin since the last with nil.
+	// Begin starts a pass. If rng is nil, the examples are read in their stored order. Otherwise
+	// they are shuffled, and the order depends on rng and on the calls to Begin since the last
+	// Begin(nil).
 	Begin(rng *rand.Rand)
-	// Read writes the next examples to x, one after the other, and their targets to y. The length
-	// of x says how many. A pass must have that many left.
+	// Read writes the next examples consecutively to x, and their targets to y. The length of x
+	// determines the number of examples. At least that many must remain in the pass.
 	Read(x, y []float32) error
 }
 
-// CacheBytes returns how many bytes a cache may keep about the examples of a source. A source says
-// so by a method of this name.
+// CacheBytes returns the maximum size of a cache for the examples of a source. A source sets this
+// limit by implementing a Room method. Without one there is effectively no limit.
 func CacheBytes(s Source) int64 {
 	if s, ok := s.(interface{ Room() int64 }); ok {
 		return s.Room()
@@ -112,8 +119,8 @@ func CacheBytes(s Source) int64 {
 	return 1 << 62
 }
 
-// EachChunk reads a source in its own order, and calls do with at most rows examples at a time. An
-// example has width values and one target. do must not keep x and y.
+// EachChunk reads a source in its stored order and calls do with at most rows examples at a time.
+// An example has width values and one target. do must not retain x or y.
 func EachChunk(s Source, width, rows int, do func(x, y []float32) error) error {
 	rows = min(rows, s.Len())
 	x, y := make([]float32, rows*width), make([]float32, rows)
@@ -130,24 +137,25 @@ func EachChunk(s Source, width, rows int, do func(x, y []float32) error) error {
 	return nil
 }
 
-// ChunkRows is how many examples of so many values make a chunk of at most a megabyte.
+// ChunkRows returns how many examples fit in a chunk of at most one megabyte, given the number of
+// values per example.
 func ChunkRows(values int) int {
 	rows := min(max(1<<18/max(values, 1), 1), 4096)
-	if rows > 64 { // predictors work on 64 at a time
+	if rows > 64 { // predictors process 64 rows at a time
 		rows -= rows % 64
 	}
 	return rows
 }
 
-// Cache is what a tally keeps about a node's examples from round to round. Whoever holds examples
-// holds a cache beside them, and drops it when they change. The zero value is empty. It is not for
-// concurrent use.
+// Cache holds data that a Tally derives from a node's examples and reuses between rounds. The owner
+// of the examples keeps a Cache with them and discards it when they change. The zero value is an
+// empty cache. A Cache is not safe for concurrent use.
 type Cache struct{ value any }
 
 // StoreCache replaces the content of a cache.
 func StoreCache(c *Cache, content any) { c.value = content }
 
-// LoadCache returns the content of a cache, which another family may have left there.
+// LoadCache returns the content of a cache. A different family may have stored it.
 func LoadCache(c *Cache) any { return c.value }
 
 // Predictor writes the outputs of each example of x to out. It is safe for concurrent use.
@@ -155,22 +163,24 @@ type Predictor interface {
 	Predict(x, out []float32)
 }
 
-// Handle takes a family through the public package model, without making the interface public.
+// Handle is an opaque reference to a Family. It lets the public package model pass a family around
+// without exporting the interface.
 type Handle struct {
 	part   capability.Part
-	family Family // nil for an architecture that is not compiled
+	family Family // nil if the architecture has not been compiled
 }
 
-// Wrap returns a handle.
+// Wrap returns a handle for the family f with the capabilities in part.
 func Wrap(part capability.Part, f Family) Handle { return Handle{part, f} }
 
-// String names the family for people.
+// String returns the human-readable name of the family.
 func (h Handle) String() string { return h.part.Name }
 
 // Of returns the family of a compiled architecture.
 func Of(h Handle) Family { return h.family }
 
-// ForTraining is Of for a job that may ask for coarse histograms.
+// ForTraining is like Of but returns the version of the family that uses coarse histograms, if
+// coarse is true and the family has one.
 func ForTraining(h Handle, coarse bool) Family {
 	if f, ok := h.family.(Coarsening); ok && coarse {
 		return f.Coarse()

@@ -1,9 +1,10 @@
-// Package footprint estimates the memory that a job's model takes at its peak, on a node and on a
-// coordinator. Both decline a job by these figures before they allocate. Each estimate lists the
-// copies that exist together in each phase, and returns the largest phase, in bytes.
+// Package footprint estimates the peak memory that a job's model needs on a node and on a
+// coordinator. Both use the estimates to decline a job before allocating memory for it. Each
+// estimate adds up the copies that exist at the same time in each phase, and returns the total for
+// the largest phase, in bytes.
 //
-// It leaves out the program itself, a node's rows, and a trainer's process. The agreed state never
-// reads it.
+// The estimates exclude choir itself, a node's rows and an external trainer's process. The
+// replicated state machine never uses them.
 package footprint
 
 import (
@@ -13,12 +14,12 @@ import (
 	"choir.example/internal/job/mechanism"
 )
 
-// sizes are the bytes of one copy, at four bytes a value.
+// sizes holds the size in bytes of one copy of each object, at four bytes per value.
 type sizes struct {
 	model   int64
-	trained int64 // the part of the model that learns by gradients
+	trained int64 // the parameters that are trained by gradient descent
 	update  int64 // the vectors of an update
-	state   int64 // what the server keeps from round to round
+	state   int64 // the server state that is kept between rounds
 }
 
 func sizesOf(a *fedavg.Algorithm, round uint64) sizes {
@@ -40,36 +41,39 @@ func hasTrait(a *fedavg.Algorithm, t capability.Traits) bool {
 	return family.Part(a.Network.Family()).Has(t)
 }
 
-// Node is what a node needs for a training round, counted from 1.
+// Node returns the bytes that a node needs for a training round. Rounds are numbered from 1.
 func Node(a *fedavg.Algorithm, round uint64) int64 {
 	s := sizesOf(a, round)
-	sending := 2 * s.update  // integers and payload; then payload and envelope
-	if s.trained < s.model { // only a delta takes the place of its model
+	sending := 2 * s.update  // first the integers and the payload, then the payload and the envelope
+	if s.trained < s.model { // the model stays in memory, unless a full delta overwrites it
 		sending += s.model
 	}
-	if mechanism.MasksOf(a.Privacy).On { // the held update, and a payload in a wider ring
+	// the retained update, and a masked payload with wider integers
+	if mechanism.MasksOf(a.Privacy).On {
 		sending += 3 * s.update
 	}
-	return max(2*s.model, trainingBytes(a, s), sending) // first the file and its parameters
+	return max(2*s.model, trainingBytes(a, s), sending) // 2*s.model: the file and its parameters
 }
 
-// trainingBytes is what a client holds.
+// trainingBytes returns the bytes that a client holds during local training.
 func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 	needs, native := a.Strategy.Needs(), hasTrait(a, capability.Native)
-	// A further vector has its integers. Memory is read, changed, encoded and sealed.
+	// Each additional vector also has an integer copy. State that the strategy keeps on the node is
+	// copied as it is read, modified, encoded and encrypted.
 	copies := 2*needs.Vectors + 5*needs.Memory
 	bytes, frozen := s.model, 4*int64(a.Network.Frozen())
 	switch {
 	case native && s.trained > 0: // the trained parameters and their gradient
 		copies += 2 + optimiserState(a)
 		bytes += activationBytes(a)
-		if frozen > 0 { // the trainer's copies are those of the whole network, beside two vectors
+		if frozen > 0 { // the trainer copies the whole network, and keeps two extra vectors
 			bytes += int64(2+optimiserState(a))*frozen + 2*s.trained
 		}
-	case copies+needs.Scalars > 0: // a trainer's parameters, and the correction of its gradients
+	case copies+needs.Scalars > 0: // an external trainer's parameters and its gradient correction
 		copies += 2
 	}
-	if a.Privacy.Protect != "" { // one unit's gradient, the sum in float64, noise in int64, integers
+	// a per-unit gradient, float64 sum, int64 noise and the integer result
+	if a.Privacy.Protect != "" {
 		copies, bytes = copies+6, bytes+3*frozen
 	}
 	if needs.Shared > 0 { // the server's state and its file
@@ -80,7 +84,7 @@ func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 
 // optimiserState is the number of values that an optimiser keeps for each parameter.
 func optimiserState(a *fedavg.Algorithm) int {
-	if _, gd := a.Strategy.(fedavg.FedSGD); gd { // it sums the gradients of batches
+	if _, gd := a.Strategy.(fedavg.FedSGD); gd { // FedSGD accumulates the gradients of all batches
 		return 1
 	}
 	switch a.Local.Optimiser.Kind {
@@ -92,8 +96,8 @@ func optimiserState(a *fedavg.Algorithm) int {
 	return 1
 }
 
-// activationBytes are the outputs of all layers for a batch, and their gradients. The batch itself
-// counts if it has images, which are large.
+// activationBytes returns the size of the outputs of all layers for one batch, plus their
+// gradients. The input batch is included only for images, which are large.
 func activationBytes(a *fedavg.Algorithm) (bytes int64) {
 	if len(a.Network.Spec().Input) == 3 {
 		bytes = 4 * int64(a.Batch) * int64(a.Network.Inputs())
@@ -108,54 +112,58 @@ func activationBytes(a *fedavg.Algorithm) (bytes int64) {
 	return bytes
 }
 
-// Evaluation is what a node needs to measure a model: its file and its parameters.
+// Evaluation returns the bytes that a node needs to evaluate a model: the model file and its
+// parameters.
 func Evaluation(a *fedavg.Algorithm) int64 { return 2 * sizesOf(a, 1).model }
 
-// Plan is what a coordinator's memory depends on beside the algorithm.
+// Plan holds the factors other than the algorithm that determine a coordinator's memory use.
 type Plan struct {
-	Updates  int   // in a round, at most
-	File     int64 // bytes of a model's file, if they are known; it may have frozen tensors
-	Variants bool  // whether the job ends with compressed variants
+	Updates  int   // maximum number of updates in a round
+	File     int64 // size of the model file in bytes, if known; may include frozen tensors
+	Variants bool  // whether the job produces compressed variants at the end
 }
 
-// Coordinator is what a coordinator needs to lead a job.
+// Coordinator returns the bytes that the leader needs to run a job.
 func Coordinator(a *fedavg.Algorithm, p Plan) int64 {
-	// A model that counts in its first round may learn by gradients in its second.
+	// A model may use counts in its first round and gradients in its second, so consider both
+	// rounds.
 	s, later := sizesOf(a, 1), sizesOf(a, 2)
 	s.update = max(s.update, later.update)
 	sum, frozen := 2*s.update, max(p.File-s.model, 0)
-	adding := 2 * sum // that of the last batch, and the next one
+	adding := 2 * sum // the sums of the previous batch and the next batch
 	if mechanism.MasksOf(a.Privacy).On {
-		adding = 4*sum + s.update // a group's sum with and without masks, as integers, and the total
+		adding = 4*sum + s.update // a group's masked, unmasked and integer sums, and the total
 	}
-	// Beside the sum are a file and its model, then two models, then a model and its file. The
-	// shadow and the state go the same way.
+	// In addition to the sum, memory holds a file and its model, then two models, then a model and
+	// its file. The shadow model and the server state are copied in the same way.
 	step := sum + 2*s.model + 2*s.state + 3*frozen + robustRuleBytes(a, s, p.Updates)
 	var variants int64
-	if p.Variants { // the model, a copy to prune, sorted magnitudes, a transposed tensor, int8
+	// the model, a copy to prune, sorted magnitudes, a transposed tensor and int8 weights
+	if p.Variants {
 		variants = s.model * 9 / 2
 	}
 	return max(adding, step, variants)
 }
 
-// robustRuleBytes is what the step takes more if it is not a plain mean.
+// robustRuleBytes returns the additional bytes that the server step needs if it uses individual
+// updates rather than their mean.
 func robustRuleBytes(a *fedavg.Algorithm, s sizes, updates int) (bytes int64) {
 	needs := a.Strategy.Needs()
 	if !a.Each() {
 		return 0
 	}
-	bytes = int64(updates+1)*s.update + 2*s.update // each update, one payload, the float64 result
-	bytes += 2 << 20                               // blocks of all updates, side by side
+	bytes = int64(updates+1)*s.update + 2*s.update // every update, one payload and the float64 result
+	bytes += 2 << 20                               // a buffer with one block of every update
 	if needs.Each {
 		bytes += int64(updates) * s.trained
 	}
-	if needs.Public || a.Trusts() { // the coordinator trains, too
+	if needs.Public || a.Trusts() { // the coordinator also trains
 		bytes += trainingBytes(a, s) + s.update
 	}
 	if b, ok := a.Rule.(fedavg.Bucketing); ok { // the mean of each bucket
 		bytes += int64(updates/max(b.Size, 1)+1) * s.update
 	}
-	if a.Rule != nil && a.Rule.Needs().Memory { // the last result in float64
+	if a.Rule != nil && a.Rule.Needs().Memory { // the previous result in float64
 		bytes += 2 * s.update
 	}
 	return bytes

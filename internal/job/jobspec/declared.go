@@ -12,42 +12,44 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Declared is what a job's family and protection declare. It follows from a specification of any
-// version without compiling a model, so the rules of the agreed state may use it.
-// Methods that take a specification want the one that it was read from.
+// Declared holds the properties that a job's model family and protection declare. It can be derived
+// from a specification of any version without compiling a model, so the replicated state machine
+// may use it. Methods that take a specification must be given the one that it was derived from.
 //
-// The public method state.Job.Declared returns it, so its exported names are permanent.
+// The public method state.Job.Declared returns this type, so its exported names must not change.
 type Declared struct {
 	Family     capability.Part
 	Protection protection
 	Privacy    fedavg.Privacy // only Protect and Window are set
-	Terms      string         // the privacy settings as the job's terms state them
-	// number of nodes with examples from which the sum of their evaluations is published
+	Terms      string         // the privacy settings as they appear in the job terms
+	// LeastEvaluated is the minimum number of nodes with examples that is required to publish the
+	// sum of their evaluations.
 	LeastEvaluated int64
-	// whether the gates compare variants on the nodes' rows, or on synthetic ones; neither if the
-	// job has public validation rows
+	// NodesEvaluate is true if the quality gates compare variants on the nodes' rows, and Synthetic
+	// is true if they use synthetic rows. Both are false if the job has public validation rows.
 	NodesEvaluate, Synthetic bool
 	Masks                    mechanism.Masks
-	// whether each set of nodes whose masked sum was unmasked must stay together for the whole job
+	// FixedGroups is true if a set of nodes whose sum has been unmasked must stay together for the
+	// rest of the job.
 	FixedGroups bool
-	// whether each attempt spends privacy budget, even if it fails
+	// PaysAttempts is true if every attempt spends privacy budget, even one that fails.
 	PaysAttempts bool
-	Settings     string // for trainers, as JSON; empty if there are none
-	Query        bool   // the job asks a question, and trains nothing
+	Settings     string // settings for external trainers, as JSON; empty if there are none
+	Query        bool   // the job is a query and trains no model
 
-	deterministic bool   // a node's gradients follow from the model and its rows alone
-	period        uint64 // training rounds of each run of a recurring job
+	deterministic bool   // a node's gradients depend only on the model and its rows
+	period        uint64 // number of training rounds in each run of a recurring job
 	began         uint64 // see Since
 }
 
-// Since returns the declaration for a run whose rounds count from a number.
+// Since returns a copy of the declaration for a run that starts after round number began.
 func (d Declared) Since(began uint64) Declared {
 	d.began = began
 	return d
 }
 
-// protection is the plain data of a mechanism.Kind. The agreed state holds no functions, so that
-// states can be compared.
+// protection holds the data fields of a mechanism.Kind. The replicated state must not contain
+// functions, so that states can be compared.
 type protection struct {
 	Part         capability.Part
 	Noise, Start string
@@ -58,8 +60,9 @@ func protectionOf(p fedavg.Privacy) protection {
 	return protection{k.Part, k.Noise, k.Start}
 }
 
-// Declare reads a specification. What it cannot read counts as a network without protection.
-// It parses JSON, so use state.Job.Declared or Job.Declared where you have one of them.
+// Declare derives the declaration from a specification. Settings that it cannot parse are treated
+// as a network without protection. It parses JSON, so prefer the cached state.Job.Declared or
+// Job.Declared where available.
 func Declare(spec *choirv1.JobSpec) Declared {
 	var sections struct {
 		Architecture, Privacy, Settings json.RawMessage
@@ -69,7 +72,7 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	}
 	var a model.Architecture
 	var privacy mechanism.Privacy
-	_ = json.Unmarshal(spec.GetAlgorithm(), &sections) // Parse refuses what is malformed
+	_ = json.Unmarshal(spec.GetAlgorithm(), &sections) // Parse rejects malformed settings
 	if json.Unmarshal(sections.Architecture, &a) != nil {
 		a = model.Architecture{}
 	}
@@ -91,7 +94,8 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	return d
 }
 
-// familyOf returns what a family offers in a job. An imported model has weights that choir knows.
+// familyOf returns the capabilities of a family in a job. An imported model also supports
+// compression, because choir has access to its weights.
 func familyOf(spec *choirv1.JobSpec, f model.Family) capability.Part {
 	p := family.Part(f)
 	if spec.GetImported() {
@@ -100,43 +104,49 @@ func familyOf(spec *choirv1.JobSpec, f model.Family) capability.Part {
 	return p
 }
 
-// Repeats reports whether nodes would send the same numbers if a round were done again
-// under another number. Two masked sums of such a round reveal a node that is missing from one.
+// Repeats reports whether nodes would send the same values if a round were repeated under a
+// different round number. Two masked sums of such a round would reveal the update of a node that is
+// missing from one of them.
 func (d Declared) Repeats(kind choirv1.RoundKind, round uint64) bool {
 	return d.deterministic || d.sendsNoGradients(kind, round)
 }
 
-// sendsNoGradients reports whether nodes send statistics, counts or evaluations, and no gradients.
+// sendsNoGradients reports whether nodes send statistics, counts or evaluations in the round,
+// rather than gradients.
 func (d Declared) sendsNoGradients(kind choirv1.RoundKind, round uint64) bool {
 	return kind != choirv1.RoundKind_ROUND_KIND_TRAIN || !d.Family.Has(capability.Gradients) ||
 		d.Family.Recounts && family.Recounts(family.RoundInRun(round, d.began), d.period)
 }
 
-// Guarded reports whether the job is masked or private.
+// Guarded reports whether the job uses secure aggregation or differential privacy.
 func (d Declared) Guarded() bool { return d.Masks.On || d.Privacy.Protects() }
 
-// NeedsSets reports whether the job's figures may only be summed over fixed sets of nodes. A
-// private job has no evaluations, and pays for each of its statistics.
+// NeedsSets reports whether the job's evaluations and statistics may only be summed over fixed sets
+// of nodes. This does not apply to a private job, which has no evaluations and spends privacy
+// budget on each of its statistics.
 func (d Declared) NeedsSets() bool { return d.Masks.On && !d.Privacy.Protects() }
 
-// WholeGroups reports whether each group of a round is one of the job's fixed sets, if it has
-// any. Otherwise the sets lie within the groups, and only the evaluations are summed over them.
+// WholeGroups reports whether each masking group of a round is exactly one of the job's fixed sets,
+// if the job has any. Otherwise the sets are subsets of the groups, and only the evaluations are
+// summed per set.
 func (d Declared) WholeGroups(kind choirv1.RoundKind, round uint64) bool {
 	return d.FixedGroups || d.sendsNoGradients(kind, round)
 }
 
-// Check refuses the first setting that needs what the family or the protection does not offer.
+// Check returns an error for the first setting that needs a trait that the family or the protection
+// does not offer.
 func (d Declared) Check(settings ...capability.Part) error {
-	d.Protection.Part.Needs = 0 // only a compiled model can meet them
+	// the protection's own needs can only be checked against a compiled model
+	d.Protection.Part.Needs = 0
 	return capability.Check(append(settings, d.Family, d.Protection.Part)...)
 }
 
-// WithoutSchema is a model that is released although no schema describes its inputs.
+// WithoutSchema is the capability requirement for releasing a model whose inputs have no schema.
 var WithoutSchema = capability.Part{Key: "schema", Name: "a release without a schema",
-	Needs: capability.Trainer, Instead: "name a schema"}
+	Needs: capability.Trainer, Instead: "set schema to a schema file"}
 
-// Evaluated returns the settings that depend on evaluations. Apply refuses by them, so their needs
-// must never change.
+// Evaluated returns the settings that depend on evaluations. state.Apply rejects jobs based on
+// these settings, so their needs must never change.
 func (d Declared) Evaluated(spec *choirv1.JobSpec) []capability.Part {
 	best := capability.Setting("release", ReleasesBest(spec), capability.Evaluations)
 	best.Name = "release: best"

@@ -15,8 +15,9 @@ type Encoder struct {
 	Blob   [32]byte
 }
 
-// Encoders returns the encoders that a job names by digest, also if it is an outline. A query runs
-// none. The log's rules use the result, so it follows from three keys of the schema alone.
+// Encoders returns the encoders that a job refers to by digest. It also works on an outline, and
+// returns nil for a query. The state machine uses the result, so it depends on only three schema
+// keys: name, encoder and digest.
 func Encoders(spec *choirv1.JobSpec) (all []Encoder) {
 	if !bytes.Contains(spec.GetSchema(), []byte(`"digest"`)) || IsQuery(spec) {
 		return nil
@@ -25,7 +26,7 @@ func Encoders(spec *choirv1.JobSpec) (all []Encoder) {
 		Columns []struct{ Name, Encoder, Digest string }
 	}
 	if json.Unmarshal(spec.Schema, &s) != nil {
-		return nil // a malformed schema is refused elsewhere
+		return nil // a malformed schema is rejected elsewhere
 	}
 	for _, c := range s.Columns {
 		if id, err := hex.DecodeString(c.Digest); err == nil && len(id) == 32 {

@@ -7,16 +7,17 @@ import (
 	"choir.example/internal/encoding/seeds"
 )
 
-// Sets are the fixed sets of a masked job, for drawing its cohorts.
+// Sets holds the fixed sets of a masked job, which are used to sample its cohorts.
 type Sets struct {
-	Fixed   [][]string // the members of each, sorted
-	Former  [][]string // before a regrouping; they form again if they can
-	MinSize int        // size of a new one
+	Fixed   [][]string // the sorted members of each set
+	Former  [][]string // the sets before a regrouping, which are restored if possible
+	MinSize int        // size of a new set
 }
 
-// Sample draws want of the sorted free nodes, or a few more, but not more than maxN. It parts no
-// set whose members are all free, and newcomers come in lots that can form one. Each node has about
-// the same chance. Coordinators replay it from their logs, so its result must never change.
+// Sample selects want nodes from the sorted list of free nodes. It may select a few more, but at
+// most maxN. It never splits a set whose members are all free, and it selects new nodes in groups
+// large enough to form a set. Each node has about the same probability of being selected.
+// Coordinators call Sample when they replay their logs, so its result must never change.
 func (s Sets) Sample(seed uint64, free []string, want, maxN int) (cohort []string) {
 	order := make(map[string]uint64, len(free))
 	for _, node := range free {
@@ -34,8 +35,8 @@ func (s Sets) Sample(seed uint64, free []string, want, maxN int) (cohort []strin
 	return cohort
 }
 
-// samplingUnits divides the free nodes into those that are drawn together. order has a random
-// number for each.
+// samplingUnits partitions the free nodes into groups that are selected as a whole. order maps each
+// free node to a random number.
 func (s Sets) samplingUnits(free []string, order map[string]uint64) (lots [][]string) {
 	placed := map[string]bool{}
 	unable := func(node string) bool { _, ok := order[node]; return !ok || placed[node] }
@@ -55,7 +56,7 @@ func (s Sets) samplingUnits(free []string, order map[string]uint64) (lots [][]st
 		}
 	}
 	newcomers := slices.DeleteFunc(slices.Clone(free), unable)
-	slices.SortStableFunc(newcomers, // by the low bits, as the high ones order the lots
+	slices.SortStableFunc(newcomers, // sort by the low bits, because the high bits order the groups
 		func(a, b string) int { return cmp.Compare(uint32(order[a]), uint32(order[b])) })
 	return slices.AppendSeq(lots, slices.Chunk(newcomers, s.MinSize))
 }

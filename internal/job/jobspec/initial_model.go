@@ -7,9 +7,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// InitialModel returns the model that a job starts from, with the federated statistics if its
-// examples are rows. Nodes of protocol V1 read a model of several classes only without its schema.
-// It has the parameters of given, or new ones from the job's seed if that is nil.
+// InitialModel returns the model that a job starts from. If the examples are table rows, the model
+// includes the schema and the federated statistics t. A multiclass model for protocol V1 is the
+// exception, because V1 nodes can read it only without a schema. The parameters come from given, or
+// are initialised from the job's seed if given is nil.
 func (j Job) InitialModel(
 	spec *choirv1.JobSpec, t *schemas.Statistics, given *model.Model,
 ) *model.Model {

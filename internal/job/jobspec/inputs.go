@@ -15,13 +15,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// View returns the schema with the inputs that the settings name, or that their family reads.
-// Architectures follow from the view. It is nil if the schema is nil.
+// View returns the schema with the input encoding that the settings select, or that the model
+// family requires. Architectures are derived from this view. It returns nil if schema is nil.
 func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 	if schema == nil {
 		if cmp.Or(s.Inputs, schemas.InputsStandard) != schemas.InputsStandard {
 			return nil, setting.Errorf("inputs",
-				" is for rows with a schema, and these examples have none; leave inputs out")
+				" applies only to rows with a schema, and these examples have no schema; remove inputs")
 		}
 		return nil, nil
 	}
@@ -46,17 +46,18 @@ func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 	case f.Inputs != "":
 		return nil, setting.At("inputs", &capability.ConflictError{Part: needs.Or(""),
 			Other:   f,
-			Missing: "a model that reads other inputs than " + f.Inputs})
+			Missing: "a model that accepts inputs other than " + f.Inputs})
 	case inputs == schemas.InputsBins || inputs == schemas.InputsRawNaN || inputs == textvalue.Inputs:
 		return nil, setting.Errorf("inputs",
-			" is %s, which %s cannot read; want standard, piecewise or raw", inputs, f.Name)
-	case inputs == schemas.InputsStandard || inputs == schemas.InputsRaw: // they need no histograms
+			" is %s, which %s cannot read; expected standard, piecewise or raw", inputs, f.Name)
+	case inputs == schemas.InputsStandard || inputs == schemas.InputsRaw: // these need no histograms
 		return view, nil
 	}
 	return view, Declared{Family: f, Protection: protectionOf(s.Privacy)}.Check(needs)
 }
 
-// withTexts returns the view in which a trainer gets the kept texts, or nil if there are none.
+// withTexts returns the view that passes stored raw texts to an external trainer. It returns nil if
+// the schema stores no raw texts.
 func withTexts(schema *schemas.Schema, inputs string) (*schemas.Schema, error) {
 	view, err := schema.WithInputs(textvalue.Inputs)
 	switch {
@@ -64,13 +65,15 @@ func withTexts(schema *schemas.Schema, inputs string) (*schemas.Schema, error) {
 		return nil, err
 	case inputs != "" && inputs != schemas.InputsStandard && inputs != textvalue.Inputs:
 		return nil, setting.Errorf("inputs",
-			" is %.40q, but a trainer gets kept texts only beside standard inputs; leave it out", inputs)
+			" is %.40q, but a trainer can receive raw texts only with standard inputs; remove inputs",
+			inputs)
 	}
 	return view, nil
 }
 
-// UnusedColumnsNote returns a note that names the columns without bins if the inputs of a view are
-// bins, and otherwise "". The view may be nil.
+// UnusedColumnsNote returns a note that lists the columns that a tree model ignores because they
+// cannot be binned. It returns "" if there are none, if the view does not use bins, or if view is
+// nil.
 func UnusedColumnsNote(view *schemas.Schema) string {
 	if view == nil || view.Bins() == nil {
 		return ""
@@ -85,15 +88,16 @@ func UnusedColumnsNote(view *schemas.Schema) string {
 	if names == nil {
 		return ""
 	}
-	return fmt.Sprintf("trees read no texts, ids or sequences, and leave out %s; a network reads them",
+	return fmt.Sprintf("trees cannot use text, id or sequence columns, so they ignore %s; train a "+
+		"network to use such columns",
 		strings.Join(slices.Compact(names), ", "))
 }
 
-// viewOf is View for a job's specification and its settings.
+// viewOf is like View but also takes the job's specification into account.
 func viewOf(
 	spec *choirv1.JobSpec, s fedavg.Settings, schema *schemas.Schema,
 ) (*schemas.Schema, error) {
-	if spec.Start != nil { // the release has the statistics, so no node sends histograms
+	if spec.Start != nil { // the starting release has the statistics, so no node sends histograms
 		s.Privacy = fedavg.Privacy{}
 	}
 	view, err := View(&s, schema)

@@ -19,29 +19,30 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Job is a job with all its parts, which go together. Nodes train by it and coordinators
-// combine updates by it.
+// Job is a parsed job whose parts have been checked for compatibility. Nodes use it to train, and
+// coordinators use it to aggregate updates.
 type Job struct {
 	*fedavg.Algorithm
-	// schema of the rows, with the job's inputs; nil if examples are tensors
+	// Schema describes the rows, with the job's input encoding. It is nil if the examples are
+	// tensors.
 	Schema     *schemas.Schema
-	Task       task.Task // what the model is asked
+	Task       task.Task // what the model predicts
 	Protection protect.Protection
 	Declared   Declared
 	Review     review.Layout // see WithReview
-	// Query is nil unless the job is a query. That has no algorithm, task or protection.
+	// Query is nil unless the job is a query. A query has no algorithm, task or protection.
 	Query *query.Plan
 
 	steps    []int32 // see WithSteps
-	compared int     // variants of a release, if the gates compare their answers; otherwise 0
+	compared int     // number of variants per release if gate_answers is on; otherwise 0
 }
 
-// Builder makes an algorithm from a specification. It is Algorithm, or a function of an experiment
-// whose algorithm has parts that no specification can name.
+// Builder creates an algorithm from a specification. Algorithm is the usual Builder. An experiment
+// supplies its own if its algorithm has parts that a specification cannot describe.
 type Builder func(spec *choirv1.JobSpec) (*fedavg.Algorithm, error)
 
-// Parse assembles a job. If build is nil, Parse uses Algorithm. It reads the schema and compiles
-// the model, so callers keep the result for as long as they work on the job.
+// Parse builds a Job from a specification. If build is nil, Parse uses Algorithm. It parses the
+// schema and compiles the model, so callers should cache the result while they work on the job.
 func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	if j.Schema, err = Schema(spec); err != nil {
 		return j, err
@@ -77,15 +78,16 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	return j, nil
 }
 
-// IsQuery reports whether a job asks a question, and trains nothing.
+// IsQuery reports whether a job is a query, which trains no model.
 func IsQuery(spec *choirv1.JobSpec) bool { return len(spec.GetQuery()) > 0 }
 
-// checkParts compares the job's settings with the parts of its algorithm.
+// checkParts checks that the job's settings are compatible with the parts of its algorithm.
 func (j Job) checkParts(spec *choirv1.JobSpec) error {
 	return capability.Check(append(j.Declared.Evaluated(spec),
 		familyOf(spec, j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
 		capability.Setting("imported", spec.Imported, capability.Trainer),
-		capability.Setting("rounds", spec.Rounds > 0, capability.Learning).Or("serve the release as it is"),
+		capability.Setting("rounds", spec.Rounds > 0, capability.Learning).Or(
+			"serve the release without training it"),
 		capability.Setting("canary", spec.CanaryPercent > 0, capability.SingleReports),
 		capability.Setting("prune", spec.PrunePercent > 0, capability.Compression),
 		capability.Setting("student", SpecifiesStudent(spec) && !studentOnly(j.Declared.Family),
@@ -94,7 +96,8 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 		capability.Setting("public", len(spec.Public) > 0 && !spec.Imported, capability.Native))...)
 }
 
-// WithSteps returns the job for a round with the given steps of the adaptive codec.
+// WithSteps returns a copy of the job for a round in which the adaptive codec uses the given
+// quantisation steps.
 func (j Job) WithSteps(steps []int32) Job {
 	if j.Query == nil {
 		j.Algorithm, j.steps = j.Algorithm.At(steps), steps
@@ -102,14 +105,15 @@ func (j Job) WithSteps(steps []int32) Job {
 	return j
 }
 
-// WithReview returns the job for an evaluation round that reviews so many models, of which the last
-// may be the served one.
+// WithReview returns a copy of the job for an evaluation round that compares the given number of
+// models row by row. If served is true, the last of them is the release currently in use.
 func (j Job) WithReview(models int, served bool) Job {
 	j.Review = review.Layout{Schema: j.Schema, Models: models, Served: served}
 	return j
 }
 
-// Distances describes how a round with a review compares the answers of so many candidates.
+// Distances returns the layout of the prediction distances between variants, for an evaluation
+// round that has a review and the given number of candidates.
 func (j Job) Distances(candidates int) gate.Layout {
 	if j.compared < 2 {
 		return gate.Layout{}
@@ -118,7 +122,8 @@ func (j Job) Distances(candidates int) gate.Layout {
 		Outputs: j.Network.Outputs()}
 }
 
-// reviewScalars are those of an evaluation round: the review, and then the distances.
+// reviewScalars describes the scalars of an evaluation round: first the review, then the prediction
+// distances.
 type reviewScalars struct {
 	review    review.Layout
 	distances gate.Layout
@@ -129,12 +134,12 @@ func (r reviewScalars) Check(scalars []int64, updates int64) error {
 	return cmp.Or(r.review.Check(scalars[:n], updates), r.distances.Check(scalars[n:], updates))
 }
 
-// ForTask returns the job for the round of a task.
+// ForTask returns a copy of the job that is configured for the round of task t.
 func (j Job) ForTask(t *choirv1.Task) Job {
 	return j.WithSteps(t.Steps).WithReview(len(t.Reviewed), t.AgainstServed)
 }
 
-// Since returns the job for a run whose rounds count from a number.
+// Since returns a copy of the job for a run that starts after round number began.
 func (j Job) Since(began uint64) Job {
 	if j.Query != nil {
 		return j
@@ -145,31 +150,34 @@ func (j Job) Since(began uint64) Job {
 	return j
 }
 
-// Masks returns the job's settings of secure aggregation.
+// Masks returns the job's secure aggregation settings.
 func (j Job) Masks() mechanism.Masks { return mechanism.MasksOf(j.Privacy) }
 
-// ReportsTrainerMetrics says whether updates may have a trainer's own metrics. Masks would not hide
-// a metric that one node alone reports, and noise does not cover any.
+// ReportsTrainerMetrics reports whether updates may include an external trainer's custom metrics.
+// Masked and private jobs do not allow them: masking would not hide a metric that only one node
+// reports, and no noise is added to them.
 func (j Job) ReportsTrainerMetrics() bool {
 	return family.Part(j.Network.Family()).Has(capability.Trainer) && !j.Masks().On &&
 		mechanism.Of(j.Privacy).Part.Has(capability.ExactMetrics)
 }
 
-// CheckCohort refuses a minimum cohort or a goal with which masks cannot hide a node.
+// CheckCohort rejects a minimum cohort or a goal that is too small for secure aggregation to hide a
+// node's update.
 func (d Declared) CheckCohort(spec *choirv1.JobSpec) error {
 	m := d.Masks
 	switch group := max(m.LeastSum(), mechanism.MinGroup); {
 	case int64(spec.MinimumCohort) < int64(m.LeastSum()):
-		return setting.Errorf("minimum_cohort", " is %d, but a masked sum has hide_among + colluders "+
-			"nodes; want at least %d, or leave it out", spec.MinimumCohort, m.LeastSum())
+		return setting.Errorf("minimum_cohort", " is %d, but secure aggregation needs hide_among + "+
+			"colluders nodes; set it to at least %d, or remove it", spec.MinimumCohort, m.LeastSum())
 	case m.On && spec.Goal > 0 && int64(spec.Goal) < int64(group):
-		return setting.Errorf("goal", " is %d, but a masked group has at least %d nodes; "+
-			"raise it, or leave it out", spec.Goal, group)
+		return setting.Errorf("goal", " is %d, but a secure aggregation group needs at least %d nodes; "+
+			"raise it or remove it", spec.Goal, group)
 	}
 	return nil
 }
 
-// ShapeOf describes the updates of a round. An evaluation round measures a number of candidates.
+// ShapeOf returns the shape of the updates in a round. candidates is the number of models that an
+// evaluation round evaluates.
 func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedavg.Shape {
 	if j.Query != nil {
 		return j.Query.Shape()
@@ -194,14 +202,15 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	return shape
 }
 
-// Round is ShapeOf with all that masks need to know beside it.
+// Round is like ShapeOf but adds the information that secure aggregation needs.
 func (j Job) Round(kind choirv1.RoundKind, number uint64, candidates int) updatecodec.Round {
 	r := updatecodec.Round{Masks: j.Masks(), Outputs: j.Network.Outputs()}
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		r = updatecodec.Training(j.Algorithm, number)
 		r.Steps = j.steps
-	case choirv1.RoundKind_ROUND_KIND_STATISTICS: // other inputs only add counts
+	// other input encodings only add counts to the standard statistics
+	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		if standard, err := j.Schema.WithInputs(schemas.InputsStandard); err == nil {
 			r.Counts = j.Schema.StatLen() - standard.StatLen()
 		}
@@ -210,8 +219,8 @@ func (j Job) Round(kind choirv1.RoundKind, number uint64, candidates int) update
 	return r
 }
 
-// Task returns what a job's model is asked, for judging its sums. Unlike Parse it also reads
-// schemas of other versions.
+// Task returns the prediction task of a job's model, which is needed to interpret summed
+// evaluations. Unlike Parse, it also accepts schemas written by other versions of choir.
 func Task(spec *choirv1.JobSpec) task.Task {
 	if spec.Examples != nil {
 		return task.ForClasses(int(min(spec.Examples.Outputs, 2)))

@@ -1,5 +1,5 @@
-// Package jobspec reads from a job's specification how the job trains. Coordinators and nodes both
-// use it, so they build exactly the same algorithm.
+// Package jobspec parses a job's specification into the algorithm that trains it. Coordinators and
+// nodes both use this package, so they build exactly the same algorithm.
 //
 //	a, err := jobspec.Algorithm(spec)
 //	client, err := fedavg.NewClient(a)              // on a node
@@ -24,8 +24,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Encode returns the only valid encoding of an algorithm's settings. It leaves out codec: none and
-// histograms: exact, which older programs would refuse.
+// Encode returns the canonical encoding of an algorithm's settings. It omits codec: none and
+// histograms: exact, which older versions would reject.
 func Encode(s *fedavg.Settings) ([]byte, error) {
 	plain := *s
 	plain.Compression.Codec = s.Compression.WithDefaults().Codec
@@ -39,7 +39,7 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 	return b, nil
 }
 
-// Needs returns the oldest protocol version that has all keys of an algorithm's settings.
+// Needs returns the oldest protocol version that supports all of an algorithm's settings.
 func Needs(s *fedavg.Settings) uint32 {
 	layers := s.Architecture.Layers
 	repeats := s.Repeats || len(layers) > 0 && layers[len(layers)-1].Repeats
@@ -62,10 +62,11 @@ func Needs(s *fedavg.Settings) uint32 {
 	)
 }
 
-// Settings returns a job's algorithm settings. It refuses any encoding but Encode's.
+// Settings returns a job's algorithm settings. It rejects settings that are not in the canonical
+// encoding of Encode.
 func Settings(spec *choirv1.JobSpec) (*fedavg.Settings, error) {
 	if spec == nil {
-		return nil, errors.New("there is no job")
+		return nil, errors.New("the job specification is missing")
 	}
 	if IsQuery(spec) {
 		return &fedavg.Settings{}, nil
@@ -85,14 +86,14 @@ func Settings(spec *choirv1.JobSpec) (*fedavg.Settings, error) {
 	return s, nil
 }
 
-// Algorithm returns the algorithm by which a job's nodes train and its coordinators combine
-// updates.
+// Algorithm returns the algorithm that a job's nodes use to train and its coordinators use to
+// aggregate updates.
 func Algorithm(spec *choirv1.JobSpec) (*fedavg.Algorithm, error) {
 	j, err := Parse(spec, nil)
 	return j.Algorithm, err
 }
 
-// algorithmFor is Algorithm with the job's parsed settings, which it changes, and schema.
+// algorithmFor is like Algorithm but takes the already parsed settings and schema. It modifies s.
 func algorithmFor(
 	spec *choirv1.JobSpec, s *fedavg.Settings, schema *schemas.Schema,
 ) (*fedavg.Algorithm, error) {
@@ -124,13 +125,14 @@ func algorithmFor(
 	return a, nil
 }
 
-// Schema returns the schema of a job's rows, with standard inputs; nil if its examples are tensors.
+// Schema returns the schema of a job's rows, with the standard input encoding. It returns nil if
+// the examples are tensors.
 func Schema(spec *choirv1.JobSpec) (*schemas.Schema, error) {
 	if len(spec.Schema) == 0 {
 		return nil, nil
 	}
 	if IsOutline(spec) {
-		return nil, fmt.Errorf("job %s names a schema_blob; want the schema itself", spec.Name)
+		return nil, fmt.Errorf("job %s refers to a schema_blob; expected the schema itself", spec.Name)
 	}
 	s, err := schemas.ParseSchema(spec.Schema)
 	if err != nil {
@@ -146,11 +148,13 @@ func shape(
 ) (input []int, outputs int, ids []int, err error) {
 	switch {
 	case schema != nil && spec.Examples != nil:
-		return nil, 0, nil, fmt.Errorf("job %s: both a schema and examples, want one", spec.Name)
+		return nil, 0, nil, fmt.Errorf("job %s: has both a schema and examples; expected exactly "+
+			"one of them", spec.Name)
 	case schema != nil:
 		return schema.Input(), schema.Classes(), schema.Tables(), nil
 	case spec.Examples == nil || len(spec.Examples.Input) == 0:
-		return nil, 0, nil, fmt.Errorf("job %s: neither a schema nor examples, want one", spec.Name)
+		return nil, 0, nil, fmt.Errorf("job %s: has neither a schema nor examples; expected exactly "+
+			"one of them", spec.Name)
 	}
 	for _, n := range spec.Examples.Input {
 		input = append(input, int(min(n, 1<<30)))
@@ -161,14 +165,14 @@ func shape(
 	return input, int(min(spec.Examples.Outputs, 1<<30)), ids, nil
 }
 
-// Publishes reports whether the job makes a release after its last round.
+// Publishes reports whether the job publishes a release after its last round.
 func Publishes(spec *choirv1.JobSpec) bool { return spec.Publish != PublishNone }
 
-// ReleasesBest reports whether the job releases the model of its best training round instead of the
-// last one's.
+// ReleasesBest reports whether the job releases the model of its best training round rather than
+// that of its last round.
 func ReleasesBest(spec *choirv1.JobSpec) bool { return spec.Release == ReleaseBest }
 
-// StopRule returns the rule by which the job compares its rounds and ends early.
+// StopRule returns the job's early stopping rule.
 func StopRule(spec *choirv1.JobSpec) stopping.Rule {
 	return stopping.Rule{Patience: spec.Patience, MinGain: spec.MinGainPpm}
 }

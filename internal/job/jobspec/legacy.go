@@ -12,14 +12,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A job in the old form has no algorithm settings. Its own fields describe a perceptron that is
-// trained with federated averaging. Logs contain such jobs, and a client written for 9dce6c9 or
-// earlier may still send one. This program never writes them.
+// A legacy job has no algorithm settings. Instead, its top-level fields describe a multilayer
+// perceptron that is trained with federated averaging. Old logs contain such jobs, and a client
+// written for commit 9dce6c9 or earlier may still send one. This version of choir never writes
+// them.
 
-// IsLegacy reports whether a job is in the old form.
+// IsLegacy reports whether a job uses the legacy format, which has no algorithm settings.
 func IsLegacy(spec *choirv1.JobSpec) bool { return len(spec.Algorithm) == 0 }
 
-// legacySettings returns the algorithm settings that match a job in the old form.
+// legacySettings returns the algorithm settings that are equivalent to a legacy job.
 func legacySettings(spec *choirv1.JobSpec) *fedavg.Settings {
 	return &fedavg.Settings{
 		Architecture: model.Architecture{Name: "mlp", Hidden: hiddenSizes(spec)},
@@ -31,14 +32,14 @@ func legacySettings(spec *choirv1.JobSpec) *fedavg.Settings {
 	}
 }
 
-// copyUnchanged copies numbers of a job in the old form to its algorithm unchanged. In algorithm
-// settings 0 stands for a default; in the old form it means 0.
+// copyUnchanged copies the numeric fields of a legacy job to its algorithm without applying
+// defaults. In algorithm settings 0 selects a default, but in a legacy job it means 0.
 func copyUnchanged(a *fedavg.Algorithm, spec *choirv1.JobSpec) error {
 	switch {
 	case spec.Range == 0:
-		return errors.New("range is 0, want 1e-06 to 1e+06")
+		return errors.New("range is 0; expected 1e-06 to 1e+06")
 	case len(spec.Hidden) == 0:
-		return errors.New("hidden is empty, want 1 to 8 layers")
+		return errors.New("hidden is empty; expected 1 to 8 layers")
 	}
 	a.Local.Epochs, a.Local.Rate, a.Batch = int(spec.LocalEpochs), spec.LearningRate, int(spec.Batch)
 	return nil
@@ -51,8 +52,9 @@ func hiddenSizes(spec *choirv1.JobSpec) (widths []int) {
 	return widths
 }
 
-// CheckLegacy refuses fields out of range in a job in the old form. It reads the schema only if
-// inside is true. Its rules must never change: old logs hold its decisions.
+// CheckLegacy rejects a legacy job whose fields are out of range. It checks the schema only if
+// inside is true. Its rules must never change, because replaying old logs must give the same
+// decisions.
 func CheckLegacy(s *choirv1.JobSpec, inside bool) error {
 	if inside {
 		schema, err := schemas.ParseSchema(s.Schema)
@@ -82,8 +84,8 @@ func CheckLegacy(s *choirv1.JobSpec, inside bool) error {
 	return nil
 }
 
-// CheckLegacyNetwork refuses a network, batch or clip norm that a job in the old form cannot have.
-// Its rules must never change, either.
+// CheckLegacyNetwork rejects a legacy job whose network, batch size or clip norm is invalid. As
+// with CheckLegacy, its rules must never change.
 func CheckLegacyNetwork(s *choirv1.JobSpec) error {
 	schema, err := schemas.ParseSchema(s.Schema)
 	if err != nil {
@@ -95,10 +97,11 @@ func CheckLegacyNetwork(s *choirv1.JobSpec) error {
 	if err := model.CheckMLPBatch(schema.Features(), hiddenSizes(s), int(s.Batch)); err != nil {
 		return fmt.Errorf("job %s: batch: %w", s.Name, err)
 	}
-	// A clip norm below one step of the grid would turn every update into zeros. Ignoring it would
-	// switch off clipping, the opposite of what the job asks for.
+	// A clip norm below one step of the quantisation grid would round every update to zero.
+	// Ignoring such a norm would disable clipping, which is the opposite of what the job requests.
 	if step := (codec.Grid{Range: s.Range}).Step(); s.Clip > 0 && s.Clip < step {
-		return fmt.Errorf("job %s: clip is %v, want at least one step of the grid, range / 2^23 = %v, or 0 for none", s.Name, s.Clip, step)
+		return fmt.Errorf("job %s: clip is %v; expected at least one step of the quantisation grid "+
+			"(range / 2^23 = %v), or 0 to disable clipping", s.Name, s.Clip, step)
 	}
 	return nil
 }

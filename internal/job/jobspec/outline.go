@@ -7,12 +7,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// MaxSchema is the largest schema of a job, in bytes of JSON. It holds 65,536 ids of 44 bytes, and
-// is submitted in one message.
+// MaxSchema is the maximum size of a job's schema, in bytes of JSON. That is enough for 65,536 ids
+// of 44 bytes each, and small enough to be submitted in one message.
 const MaxSchema = 3 << 20
 
-// Outline changes a specification for the log and for tasks, to name its schema as a blob. It
-// keeps what the log's rules need: the kind of the label, and the encoders.
+// Outline turns a specification into an outline, the compact form used in the log and in tasks,
+// which refers to its schema by blob ID. The outline keeps only the parts of the schema that the
+// state machine needs: the kind of the label, and the encoders.
 func Outline(spec *choirv1.JobSpec) error {
 	s, err := schemas.ParseSchema(spec.Schema)
 	if err != nil {
@@ -32,8 +33,9 @@ func Outline(spec *choirv1.JobSpec) error {
 	return nil
 }
 
-// IsOutline reports whether a specification needs Fill before it can be parsed.
+// IsOutline reports whether a specification refers to its schema by blob ID. Such a specification
+// must be passed to Fill before it can be parsed.
 func IsOutline(spec *choirv1.JobSpec) bool { return len(spec.GetSchemaBlob()) > 0 }
 
-// Fill gives an outline the schema that it names.
+// Fill replaces an outline's blob reference with the full schema.
 func Fill(spec *choirv1.JobSpec, schema []byte) { spec.Schema, spec.SchemaBlob = schema, nil }

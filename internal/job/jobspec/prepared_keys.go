@@ -7,8 +7,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PreparedKeysDigest stands in for WorkDigest when nodes sign their keys for an attempt that is not
-// open yet. It takes the federation, job and kind from a task, and names no model.
+// PreparedKeysDigest replaces WorkDigest when nodes sign their keys for an attempt that has not
+// opened yet. It covers the federation, job and round kind of task t, and the given attempt, but no
+// model.
 func PreparedKeysDigest(t *choirv1.Task, attempt *choirv1.RoundKey) [32]byte {
 	var w canon.Writer
 	w.String("choir/ahead/v1")

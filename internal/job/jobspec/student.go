@@ -6,13 +6,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// DefaultStudentRate is for plain SGD. A student that reads ids, texts or images trains with the
-// job's own optimiser, and usually with its rate.
+// DefaultStudentRate is the default learning rate of a student that is trained with plain SGD. A
+// student that reads ids, texts or images uses the job's optimiser instead, and by default the
+// job's learning rate.
 const DefaultStudentRate = 0.3
 
-// Imported reports whether a job's model is taken to come from another program: it reads raw
-// inputs, a trainer trains it, it is a given network for images, or it cannot be halved. Its usual
-// student is SmallStudent, since half of it would break its groups, or still be large.
+// Imported reports whether a job's model is treated as imported from another framework. That is the
+// case if the model reads raw inputs, is trained by an external trainer, is a pretrained image
+// network, or cannot be built at half its width. The default student of such a model is
+// SmallStudent, because a half-width copy would break its channel groups or still be large.
 func (j Job) Imported(spec *choirv1.JobSpec) bool {
 	switch {
 	case j.Schema == nil:
@@ -32,7 +34,8 @@ func (j Job) Imported(spec *choirv1.JobSpec) bool {
 	return err != nil
 }
 
-// halfWidthNetwork returns the job's network at half its width, or nil for a model that has none.
+// halfWidthNetwork returns the job's network at half its width, or nil if the model has no
+// trainable network.
 func (j Job) halfWidthNetwork() *model.Spec {
 	if j.Network.Trained() == nil {
 		return nil
@@ -44,7 +47,7 @@ func isRaw(s *schemas.Schema) bool {
 	return s.Inputs() == schemas.InputsRaw || s.Inputs() == schemas.InputsRawNaN
 }
 
-// studentView returns the schema as a student reads it: with standard inputs in place of raw ones.
+// studentView returns the schema that a student uses, in which standard inputs replace raw inputs.
 func studentView(s *schemas.Schema) (*schemas.Schema, error) {
 	if isRaw(s) {
 		return s.WithInputs(schemas.InputsStandard)
@@ -52,7 +55,7 @@ func studentView(s *schemas.Schema) (*schemas.Schema, error) {
 	return s, nil
 }
 
-// SmallStudent returns a student that follows from the schema alone.
+// SmallStudent returns a small student architecture that depends only on the schema.
 func SmallStudent(s *schemas.Schema) model.Architecture {
 	switch defaultArch := model.DefaultArchitecture(s); {
 	case s.Image != nil:
@@ -65,8 +68,9 @@ func SmallStudent(s *schemas.Schema) model.Architecture {
 	return model.Architecture{Name: model.WideDeepName, Hidden: []int{32}}
 }
 
-// smallerStudent is SmallStudent, but narrows a perceptron that has more than half of the model's
-// parameters, down to 8 units. That of a forest stays wide, because steps are hard to learn.
+// smallerStudent is like SmallStudent but narrows a perceptron that has more than half as many
+// parameters as the model, down to a minimum of 8 units. The student of a forest is not narrowed,
+// because step functions are hard to approximate.
 func (j Job) smallerStudent(s *schemas.Schema) model.Architecture {
 	a := SmallStudent(s)
 	for a.Name == "mlp" && a.Hidden[0] > 8 && j.Schema.Inputs() != schemas.InputsRawNaN &&
@@ -76,9 +80,9 @@ func (j Job) smallerStudent(s *schemas.Schema) model.Architecture {
 	return a
 }
 
-// smallCNN halves an image until its longer side has at most 4 positions: a large one by strides,
-// which cost less, and then by pooling. For 28 × 28 pixels and 10 classes it has 24,000
-// parameters.
+// smallCNN returns a convolutional network that halves the image until its longer side is at most
+// 4. It halves large images with strides, which are cheaper, and smaller ones with pooling. For 28
+// × 28 pixels and 10 classes the network has 24,000 parameters.
 func smallCNN(s *schemas.Schema) model.Architecture {
 	var layers []model.LayerSpec
 	height, width := s.Input()[0], s.Input()[1]

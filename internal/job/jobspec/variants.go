@@ -33,41 +33,44 @@ func (d Declared) Variants(spec *choirv1.JobSpec) []string {
 	return names
 }
 
-// Variants is Declared.Variants for a specification that has not been read.
+// Variants is like Declared.Variants but derives the declaration from the specification.
 func Variants(spec *choirv1.JobSpec) []string { return Declare(spec).Variants(spec) }
 
-// NoStudent is the name of a student's architecture that leaves the student out.
+// NoStudent is the architecture name that disables the student.
 const NoStudent = "none"
 
-// DisablesStudent reports whether a job asks for releases without a student.
+// DisablesStudent reports whether a job's releases have no student because the job disables it.
 func DisablesStudent(spec *choirv1.JobSpec) bool {
 	return string(spec.GetStudent()) == `{"name":"`+NoStudent+`"}`
 }
 
-// SpecifiesStudent reports whether a job names the architecture of a student.
+// SpecifiesStudent reports whether a job sets the student's architecture.
 func SpecifiesStudent(spec *choirv1.JobSpec) bool {
 	return len(spec.GetStudent()) > 0 && !DisablesStudent(spec)
 }
 
-// studentOnly reports whether a family has a student, though no weights to round: imported forests.
+// studentOnly reports whether a family supports a student but has no weights to quantise. This
+// applies to imported forests.
 func studentOnly(family capability.Part) bool { return family.Inputs == schemas.InputsRawNaN }
 
-// DistilsOnPublic reports whether a job's student learns from its public rows. Beside synthetic
-// rows it does so only in a job of no rounds, where they serve nothing else.
+// DistilsOnPublic reports whether a job's student is trained on the job's public rows. If synthetic
+// rows are available, public rows are used only in a job with 0 rounds, where they have no other
+// purpose.
 func DistilsOnPublic(spec *choirv1.JobSpec) bool {
 	return len(spec.Public) > 0 && Publishes(spec) && !DisablesStudent(spec) &&
 		(spec.Rounds == 0 || !SynthesisesRows(spec))
 }
 
-// SynthesisesRows reports whether coordinators can generate synthetic rows for a student. They
-// generate numbers, categories and ids, but no texts and images.
+// SynthesisesRows reports whether the coordinators can generate synthetic rows for a student. They
+// can generate numbers, categories and ids, but not texts or images.
 func SynthesisesRows(spec *choirv1.JobSpec) bool {
 	schema, err := Schema(spec)
 	return err != nil || schema == nil || compress.Synthesises(schema)
 }
 
-// SamplesFeatures reports whether coordinators can draw inputs on which gates compare a model with
-// its rounded variants. Random vectors do for that, though they teach no student.
+// SamplesFeatures reports whether the coordinators can generate random inputs on which the quality
+// gates compare a model with its quantised variants. Random encoder vectors are good enough for
+// this comparison, but not for training a student.
 func SamplesFeatures(spec *choirv1.JobSpec) bool {
 	schema, err := Schema(spec)
 	return err != nil || schema == nil || schema.Image == nil &&
@@ -76,10 +79,10 @@ func SamplesFeatures(spec *choirv1.JobSpec) bool {
 		})
 }
 
-// Student returns the architecture of a job's student, or nil for the usual one, a perceptron with
-// one hidden layer. A model that reads ids, texts or images usually has a student like itself, half
-// as wide; for others see Imported. A student offers repeats if its model does, so that a gate
-// compares the same examples.
+// Student returns the architecture of a job's student, or nil for the default, a perceptron with
+// one hidden layer. For a model that reads ids, texts or images, the default is the same network at
+// half the width; see Imported for the exceptions. A student recommends repeat purchases if its
+// model does, so that the quality gate compares both on the same examples.
 func (j Job) Student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	s, err := j.student(spec)
 	if s != nil && err == nil && len(s.Layers) > 0 {
@@ -107,17 +110,18 @@ func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 		return half, nil
 	}
 	s, err := model.DefaultArchitecture(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(),
-		j.Schema.Tables()...) // for counts alone
+		j.Schema.Tables()...) // for a model that consists only of counts
 	return &s, studentError(err)
 }
 
-// IsPlain reports whether rows of a schema are only numbers and categories.
+// IsPlain reports whether the rows of a schema contain only numbers and categories.
 func IsPlain(s *schemas.Schema) bool {
 	ids, _ := s.IDColumn()
 	return ids < 0 && s.Image == nil
 }
 
-// studentFor builds the architecture that choose gives for the student's view of the schema.
+// studentFor calls choose with the student's view of the schema, and builds the architecture that
+// it returns.
 func (j Job) studentFor(
 	spec *choirv1.JobSpec, choose func(*schemas.Schema) model.Architecture,
 ) (_ *model.Spec, err error) {
@@ -130,7 +134,7 @@ func (j Job) studentFor(
 
 func (j Job) buildStudent(spec *choirv1.JobSpec, a model.Architecture) (s model.Spec, err error) {
 	if a.Layers != nil && a.Loss == "" || j.Network.HasWindow() {
-		a.Loss = j.Network.Spec().Loss // that of the model, whatever the student's is
+		a.Loss = j.Network.Spec().Loss // use the model's loss, even if the student sets its own
 	}
 	if err := a.CheckColumns(j.Schema); err != nil {
 		return s, err
@@ -150,11 +154,12 @@ func (j Job) buildStudent(spec *choirv1.JobSpec, a model.Architecture) (s model.
 	return s, setting.In("architecture", err)
 }
 
-// StudentNeeds returns the oldest protocol version whose nodes can run a job's named student.
+// StudentNeeds returns the oldest protocol version whose nodes can run the student that the job
+// specifies.
 func StudentNeeds(spec *choirv1.JobSpec) uint32 {
 	var a model.Architecture
 	if SpecifiesStudent(spec) {
-		a, _ = decodeStudent(spec.Student) // a malformed one is refused elsewhere
+		a, _ = decodeStudent(spec.Student) // a malformed student is rejected elsewhere
 	}
 	return a.Protocol()
 }
@@ -171,7 +176,7 @@ func decodeStudent(b []byte) (a model.Architecture, err error) {
 	return a, nil
 }
 
-// studentError makes an error about an architecture one about the key student.
+// studentError rewrites an error about the architecture key so that it refers to the student key.
 func studentError(err error) error {
 	e := (*setting.Error)(nil)
 	if !errors.As(err, &e) {

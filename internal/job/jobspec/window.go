@@ -9,7 +9,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Runs returns the most runs of a job that read one row, and the training rounds of each.
+// Runs returns the maximum number of a job's runs that can read the same row, and the number of
+// training rounds per run.
 func (d Declared) Runs(spec *choirv1.JobSpec) (runs, rounds int) {
 	if spec.EveryMs == 0 {
 		return 1, int(min(spec.Rounds, 1<<30))
@@ -19,35 +20,37 @@ func (d Declared) Runs(spec *choirv1.JobSpec) (runs, rounds int) {
 		int(min(spec.EveryRounds, 1<<30))
 }
 
-// RoundsOfRow returns the most training rounds of a private job that read one row.
+// RoundsOfRow returns the maximum number of a private job's training rounds that can read the same
+// row.
 func (d Declared) RoundsOfRow(spec *choirv1.JobSpec) int64 {
 	runs, rounds := d.Runs(spec)
 	return int64(runs) * int64(rounds)
 }
 
-// CheckWindow refuses a window that a job cannot have. Apply refuses by it, so its rules must never
-// change.
+// CheckWindow returns an error if the job has a window that is incompatible with its other
+// settings. state.Apply rejects jobs with this check, so its rules must never change.
 func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
 	switch {
 	case d.Privacy.Window == 0:
 	case d.Protection.Part.Has(capability.Rereading):
-		return setting.Errorf("window", " divides a privacy budget, and the job has none; set "+
-			"privacy.protect, or let old rows expire with keep in the nodes' configuration")
+		return setting.Errorf("window", " divides a privacy budget among days, but the job has no "+
+			"budget; set privacy.protect, or use keep in the nodes' configuration to expire old rows")
 	case len(spec.Schema) == 0:
-		return setting.Errorf("window", " chooses rows of a table; name a schema")
+		return setting.Errorf("window", " selects rows of a table, but the job has no schema; set schema")
 	case spec.MinimumExamples > 0:
-		return setting.Errorf("minimum_examples", " would let the rows of a window decide whether a "+
-			"node takes part; leave it out")
+		return setting.Errorf("minimum_examples", " cannot be combined with window, because the rows "+
+			"in the window would decide whether a node participates; remove minimum_examples")
 	}
 	return nil
 }
 
-// CheckJudged refuses a recurring private job that has nothing to compare its releases on.
-// validated says whether the job has public validation rows.
+// CheckJudged rejects a recurring private job that has no data on which to compare its releases.
+// validated is true if the job has public validation rows.
 func (d Declared) CheckJudged(spec *choirv1.JobSpec, validated bool) error {
 	if spec.EveryMs > 0 && !validated && !d.Protection.Part.Has(capability.Evaluations) {
-		return setting.Errorf("every", " compares each new model with the served one, and nodes of a "+
-			"private job measure nothing; name a file of public rows as validation, or remove every")
+		return setting.Errorf("every", " requires comparing each new model with the release in use, "+
+			"but the nodes of a private job do not evaluate models; set validation to a file of public "+
+			"rows, or remove every")
 	}
 	return nil
 }

@@ -10,9 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// WorkDigest hashes everything in a task that a node's update follows from. Nodes of a masked round
-// sign their keys over it, so a node that got other work than its peers finds their signatures
-// false. It is the same before and after Fill, and ignores what differs from node to node.
+// WorkDigest hashes everything in a task that determines a node's update. In a masked round, nodes
+// sign their keys together with this digest, so a node that received a different task than its
+// peers cannot verify their signatures. The digest is the same before and after Fill, and excludes
+// fields that differ between nodes.
 func WorkDigest(t *choirv1.Task) [32]byte {
 	var w canon.Writer
 	w.String("choir/work/v1")
@@ -65,7 +66,7 @@ func workOf(spec *choirv1.JobSpec) []byte {
 		spec.SchemaBlob = id[:]
 	}
 	spec.Schema, spec.KeepModels = nil, 0 // an operator may change keep_models during a round
-	// Only a string that is not UTF-8 fails, which no decoded message has.
+	// Marshal fails only on a string that is not UTF-8, which a decoded message cannot contain.
 	b, _ := proto.MarshalOptions{Deterministic: true}.Marshal(spec)
 	return b
 }

@@ -18,36 +18,37 @@ const (
 	OwnNoise, SharedNoise = "own", "shared"
 )
 
-// The sizes of a group whose updates are masked together.
+// The minimum and maximum number of nodes in a secure aggregation group.
 const (
 	MinGroup = 3
 	MaxGroup = 64
 )
 
-// Colluders is a number of nodes that may be left out. So 0 stands for the default, and NoColluders
-// for the 0 of files and JSON.
+// Colluders is an optional number of colluding nodes. The zero value selects the default of 1.
+// NoColluders represents an explicit 0 in YAML or JSON.
 type Colluders int
 
-// NoColluders says that no node helps lying coordinators.
+// NoColluders means that no node is assumed to collude with malicious coordinators.
 const NoColluders Colluders = -1
 
-// MarshalJSON writes the number of nodes.
+// MarshalJSON encodes c as the number of nodes.
 func (c Colluders) MarshalJSON() ([]byte, error) { return []byte(c.String()), nil }
 
-// UnmarshalJSON reads the number of nodes.
+// UnmarshalJSON decodes a number of nodes.
 func (c *Colluders) UnmarshalJSON(text []byte) error { return c.UnmarshalText(text) }
 
-// UnmarshalText reads the number of nodes.
+// UnmarshalText decodes a number of nodes. It stores 0 as NoColluders.
 func (c *Colluders) UnmarshalText(text []byte) error {
 	n, err := strconv.ParseInt(string(text), 10, 16)
-	if err != nil || Colluders(n) == NoColluders { // CheckMasks refuses the other negative ones
-		return fmt.Errorf("%.40q is no number of nodes, want one such as 0 or 1", text)
+	if err != nil || Colluders(n) == NoColluders { // CheckMasks rejects other negative values
+		return fmt.Errorf("%.40q is not a valid number of nodes; expected an integer such as 0 or 1",
+			text)
 	}
 	*c = cmp.Or(Colluders(n), NoColluders)
 	return nil
 }
 
-// String is the number of nodes.
+// String returns the number of nodes in decimal.
 func (c Colluders) String() string { return strconv.Itoa(c.count()) }
 
 func (c Colluders) count() int {
@@ -57,7 +58,7 @@ func (c Colluders) count() int {
 	return int(cmp.Or(c, 1))
 }
 
-// Masks are the settings of secure aggregation, with defaults filled in.
+// Masks holds the secure aggregation settings, with defaults filled in.
 type Masks struct {
 	On        bool // whether updates are masked; if not, the other fields are zero
 	HideAmong int
@@ -65,7 +66,7 @@ type Masks struct {
 	Cipher    string
 }
 
-// MasksOf returns the masks that the settings name.
+// MasksOf returns the secure aggregation settings in p.
 func MasksOf(p Privacy) Masks {
 	if p.Updates != Masked {
 		return Masks{}
@@ -74,48 +75,49 @@ func MasksOf(p Privacy) Masks {
 		Colluders: p.Colluders.count(), Cipher: cmp.Or(p.Cipher, AES)}
 }
 
-// LeastSum is the fewest updates in a sum that is unmasked.
+// LeastSum returns the minimum number of updates that a sum must contain before it may be unmasked.
 func (m Masks) LeastSum() int { return m.HideAmong + m.Colluders }
 
-// Part declares what the updates' encoding needs and offers.
+// Part returns the capabilities that the update encoding (masked or unmasked) needs and offers.
 func (m Masks) Part() capability.Part {
 	if !m.On {
-		return capability.Part{Role: capability.Encoding, Key: "compression", Name: "the plain encoding",
+		return capability.Part{Role: capability.Encoding, Key: "compression", Name: "the unmasked " +
+			"encoding",
 			Offers: capability.SingleUpdates | capability.SingleReports | capability.OwnLengths}
 	}
 	return capability.Part{Role: capability.Encoding, Key: "privacy.updates", Name: "secure aggregation",
 		Needs: capability.Rounds, Protocol: protocol.SecureAggregation.Version()}
 }
 
-// OnlyMasks returns the keys of secure aggregation alone.
+// OnlyMasks returns a copy of p that contains only the secure aggregation settings.
 func OnlyMasks(p Privacy) Privacy {
 	return Privacy{Updates: p.Updates, HideAmong: p.HideAmong, Colluders: p.Colluders,
 		Cipher: p.Cipher}
 }
 
-// CheckMasks returns an error unless the keys of secure aggregation are within their bounds.
+// CheckMasks returns an error if the secure aggregation settings are invalid.
 func CheckMasks(p Privacy) error {
 	m := MasksOf(p)
 	switch {
 	case !m.On && cmp.Or(p.Updates, Plain) != Plain:
-		return setting.Errorf("privacy.updates", " is %.40q, want masked or plain", p.Updates)
+		return setting.Errorf("privacy.updates", " is %.40q; expected masked or plain", p.Updates)
 	case cmp.Or(p.Noise, OwnNoise) != OwnNoise && p.Noise != SharedNoise:
-		return setting.Errorf("privacy.noise", " is %.40q, want own or shared", p.Noise)
+		return setting.Errorf("privacy.noise", " is %.40q; expected own or shared", p.Noise)
 	case !m.On && OnlyMasks(p) != Privacy{Updates: p.Updates}:
 		return setting.Errorf("privacy",
-			": hide_among, colluders and cipher hide nothing without updates: masked")
+			": hide_among, colluders and cipher have no effect without updates: masked")
 	case !m.On:
 		return nil
 	case m.Cipher != AES && m.Cipher != ChaCha20:
-		return setting.Errorf("privacy.cipher", " is %.40q, want aes or chacha20", p.Cipher)
+		return setting.Errorf("privacy.cipher", " is %.40q; expected aes or chacha20", p.Cipher)
 	}
 	if err := cmp.Or(setting.CheckRange("privacy.hide_among", float64(m.HideAmong), 2, MaxGroup),
 		setting.CheckRange("privacy.colluders", float64(m.Colluders), 0, MaxGroup-2)); err != nil {
 		return err
 	}
 	if m.LeastSum() > MaxGroup {
-		return setting.Errorf("privacy.hide_among", " and colluders are %d together, want at most %d, "+
-			"the largest group", m.LeastSum(), MaxGroup)
+		return setting.Errorf("privacy.hide_among", " and colluders add up to %d; expected at most %d, "+
+			"the maximum group size", m.LeastSum(), MaxGroup)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
-// Package mechanism has the settings of a job's protection, and what each protection needs and
-// offers. Training, accounting and the audit log all read them, and none of these may import
-// another.
+// Package mechanism defines a job's privacy settings (differential privacy and secure aggregation),
+// validates them, and declares the capabilities that each protection needs and offers. It is a
+// separate package because training, privacy accounting and the audit log all use these settings
+// and must not import each other.
 package mechanism
 
 import (
@@ -11,46 +12,51 @@ import (
 	"choir.example/internal/job/capability"
 )
 
-// Privacy says what protects a node's update. docs/explanation/differential-privacy.md explains the
-// promise.
+// Privacy holds the settings that protect a node's updates.
+// docs/explanation/differential-privacy.md explains the guarantee.
 type Privacy struct {
-	// only none is accepted; protect switches differential privacy on
+	// only none is accepted; use protect to enable differential privacy
 	Mechanism string `json:"mechanism,omitempty" yaml:"mechanism"`
-	// largest L2 norm of an update, 0 for no clipping. With protect it bounds one row's or user's
-	// gradient, and is 1 unless set
+	// maximum L2 norm of an update; 0 disables clipping. With protect, it bounds the gradient of
+	// one row or user instead, and is 1 unless set
 	Clip float64 `json:"clip,omitempty" yaml:"clip"`
 
-	// example trains by DP-SGD, which the keys below configure; or none; usually none
+	// example enables DP-SGD, which the keys below configure; none disables it; default: none
 	Protect string `json:"protect,omitempty" yaml:"protect"`
-	// column of the users whose rows are protected together; default: each row by itself
+	// column that identifies users, so that all rows of a user are protected together; default:
+	// each row is protected individually
 	User    string  `json:"user,omitempty" yaml:"user"`
 	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon"` // privacy budget of the whole job
-	// delta at which that epsilon holds
+	// delta of the (epsilon, delta) guarantee
 	Delta float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
-	// Poisson sampling rate: the probability that a step has a row or user. It replaces local.batch
+	// Poisson sampling rate: the probability that a given row or user is included in a step. It
+	// replaces local.batch
 	SampleRate float64 `json:"sample_rate,omitempty" yaml:"sample_rate" usual:"0.05; with shared noise 20/rounds"`
-	// steps in a round, in place of local.epochs
+	// number of DP-SGD steps per round. It replaces local.epochs
 	Steps           int     `json:"steps,omitempty" yaml:"steps" usual:"20; with shared noise 1"`
 	NoiseMultiplier float64 `json:"noise_multiplier,omitempty" yaml:"noise_multiplier" usual:"what epsilon needs"` // standard deviation of the noise on gradients, as a multiple of their sensitivity
 	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"what epsilon needs"` // standard deviation of the noise on statistics, as a multiple of their sensitivity
-	// calibrated: clipping does not bias probabilities and means; plain: each gradient is just cut to
-	// the clip, which underrates rare classes and large numbers
+	// calibrated avoids the bias that clipping adds to probabilities and means; plain simply scales
+	// each gradient down to clip, which underestimates rare classes and large values
 	Clipping string `json:"clipping,omitempty" yaml:"clipping" usual:"calibrated; with clip plain"`
-	// own: each node adds all the noise; shared: the nodes of a sum add it together; usually own
+	// own: each node adds the full noise; shared: each node in a masked sum adds a share of it;
+	// default: own
 	Noise string `json:"noise,omitempty" yaml:"noise"`
-	// Window is a job's key window, in days; 0 if the job reads all rows. CountNoise is then the
-	// deviation of the noise on the number of units that each round counts.
+	// Window is the job's window setting in days, or 0 if the job reads all rows. With a window,
+	// CountNoise is the standard deviation of the noise on each round's count of rows or users.
 	Window     int     `json:"window,omitempty" yaml:"-"`
 	CountNoise float64 `json:"count_noise,omitempty" yaml:"-"`
 
-	// masked is secure aggregation: coordinators see only sums
-	// (docs/explanation/secure-aggregation.md); or plain; usually plain
+	// masked enables secure aggregation, so that coordinators see only sums
+	// (docs/explanation/secure-aggregation.md); plain disables it; default: plain
 	Updates string `json:"updates,omitempty" yaml:"updates"`
-	// with masks: the fewest honest nodes in a sum, at least 2
+	// for secure aggregation: minimum number of honest nodes in a sum, at least 2
 	HideAmong int `json:"hide_among,omitempty" yaml:"hide_among" usual:"2"`
-	// with masks: the number of nodes in a group that may help lying coordinators; may be 0
+	// for secure aggregation: number of nodes in a group that may collude with malicious
+	// coordinators; may be 0
 	Colluders Colluders `json:"colluders,omitempty" yaml:"colluders" usual:"1"`
-	// what generates masks: aes, or chacha20 for processors without AES instructions; usually aes
+	// cipher that generates the masks: aes, or chacha20 for processors without AES instructions;
+	// default: aes
 	Cipher string `json:"cipher,omitempty" yaml:"cipher"`
 }
 
@@ -63,37 +69,43 @@ const (
 // Protects reports whether nodes train with differential privacy.
 func (p Privacy) Protects() bool { return p.Protect == Example }
 
-// Values of Privacy.Clipping. Planned settings leave out PlainClipping, and always have a clip.
+// Values of Privacy.Clipping. Settings returned by protect.Plan omit PlainClipping and always have
+// Clip set.
 const (
 	CalibratedClipping = "calibrated"
 	PlainClipping      = "plain"
 )
 
-// Calibrates reports whether a job has calibrated clipping. Its settings need not be planned.
+// Calibrates reports whether a job uses calibrated clipping. It works both before and after
+// protect.Plan has filled in the defaults.
 func Calibrates(p Privacy) bool {
 	return p.Protects() && (p.Clipping == CalibratedClipping || p.Clipping == "" && p.Clip == 0)
 }
 
 func checkClipping(p Privacy) error {
 	if p.Clipping != "" && p.Clipping != CalibratedClipping {
-		return setting.Errorf("privacy.clipping", " is %.40q, want calibrated or plain", p.Clipping)
+		return setting.Errorf("privacy.clipping", " is %.40q; expected calibrated or plain", p.Clipping)
 	}
 	return nil
 }
 
 const (
-	// CountNoise is the deviation of the noise on a node's number of units, whose sensitivity is 1.
+	// CountNoise is the standard deviation of the noise on a node's count of privacy units (rows or
+	// users). The count has sensitivity 1.
 	CountNoise = 20
-	// StatisticsGrid is what one unit counts in the noised statistics.
+	// StatisticsGrid is the fixed-point scale of the noised statistics: one row or user counts as
+	// this integer.
 	StatisticsGrid = 1 << 16
-	// Bounds of the noise multipliers. Less hides nothing, and with more nothing is learnt.
+	// MinNoise and MaxNoise bound the noise multipliers. Less noise gives no privacy, and more
+	// noise prevents learning.
 	MinNoise, MaxNoise = .1, 100
-	// MaxDelta is the largest delta of a job or a cap. At a large delta any mechanism has an epsilon
-	// near 0.
+	// MaxDelta is the largest delta that a job or a privacy cap may have. With a large delta, any
+	// mechanism has an epsilon close to 0.
 	MaxDelta = 1e-2
 )
 
-// Check returns an error unless the settings are those of DP-SGD, planned and within their bounds.
+// Check returns an error unless p holds valid DP-SGD settings whose defaults have been filled in by
+// protect.Plan.
 func Check(p Privacy) error {
 	return cmp.Or(setting.CheckRange("privacy.epsilon", p.Epsilon, .001, 1000),
 		setting.CheckRange("privacy.delta", p.Delta, 1e-12, MaxDelta),
@@ -105,34 +117,36 @@ func Check(p Privacy) error {
 		checkClipping(p), checkShared(p), checkWindow(p))
 }
 
-// Kind is what a protection declares.
+// Kind describes one kind of protection: none, DP-SGD, or DP-SGD with shared noise.
 type Kind struct {
 	Part  capability.Part
-	Noise string // its name in the log's charges and in a node's journal
-	// what people must know of a job that starts from a given model; may be empty
+	Noise string // name of the noise mechanism in the log's charges and a node's journal
+	// Start is the caveat to show for a job that starts from an existing model. It may be empty.
 	Start string
-	// Guarantee words the guarantee.
+	// Guarantee describes the privacy guarantee in words.
 	Guarantee func(Privacy) string
 }
 
-// WarmStartCaveat is what people must know about a private job that starts from a given model.
+// WarmStartCaveat is the caveat to show for a private job that starts from an existing model.
 const WarmStartCaveat = "starts from a given model, which its epsilon does not cover"
 
 var (
 	noPrivacyKind = Kind{Noise: "none", Guarantee: func(Privacy) string {
 		return "no differential privacy"
 	},
-		Part: capability.Part{Role: capability.Protection, Key: "privacy", Name: "a job without protection",
+		Part: capability.Part{Role: capability.Protection, Key: "privacy", Name: "a job without " +
+			"differential privacy",
 			Offers: capability.Evaluations | capability.ExactMetrics | capability.Histograms | capability.Epochs |
 				capability.OwnSteps | capability.Rereading}}
-	// Nodes send no evaluations: noise that hides one row would be far larger than the gates.
+	// Nodes send no evaluations, because noise large enough to hide one row would far exceed the
+	// tolerances of the quality gates.
 	dpSGDKind = Kind{Noise: "gaussian", Start: WarmStartCaveat, Guarantee: guarantee,
 		Part: capability.Part{Role: capability.Protection, Key: "privacy", Name: "differential privacy",
 			Needs: capability.ExampleGradients | capability.Rounds, Offers: capability.OwnSteps,
-			Instead: "leave privacy.protect out"}}
+			Instead: "remove privacy.protect"}}
 )
 
-// Of returns the protection that the settings name.
+// Of returns the kind of protection that the settings select.
 func Of(p Privacy) Kind {
 	switch {
 	case SharesNoise(p):
@@ -147,7 +161,7 @@ func guarantee(p Privacy) string {
 	return fmt.Sprintf("epsilon %v at delta %v for %s", p.Epsilon, p.Delta, Unit(p))
 }
 
-// Unit says what a private job hides.
+// Unit describes the privacy unit of a private job: the data whose presence the guarantee hides.
 func Unit(p Privacy) string {
 	switch {
 	case p.User != "" && p.Window > 0:
@@ -158,8 +172,8 @@ func Unit(p Privacy) string {
 	return "one row"
 }
 
-// DefaultLearningRate returns the learning rate of DP-SGD with plain steps. More noise needs
-// smaller steps.
+// DefaultLearningRate returns the default learning rate for DP-SGD with a plain SGD optimiser. The
+// rate decreases as the noise increases.
 func DefaultLearningRate(p Privacy) float64 {
 	if SharesNoise(p) { // the server's optimiser adapts to the noise
 		return 1 / p.Clip

@@ -8,28 +8,31 @@ import (
 	"choir.example/internal/job/capability"
 )
 
-// With shared noise each node adds the variance σ²/hide_among to its sum of clipped gradients, and
-// masks the result. Every sum that is unmasked holds hide_among honest nodes, and so the whole σ²
-// (Kairouz, Liu and Steinke 2021, "The Distributed Discrete Gaussian Mechanism for Federated
-// Learning with Secure Aggregation"). Unlike there, a node rounds its whole sum once and to the
-// nearest step, and the ring is wide enough that nothing wraps.
+// With shared noise, each node adds noise of variance σ²/hide_among to its sum of clipped
+// gradients, and masks the result. Every unmasked sum includes at least hide_among honest nodes,
+// and therefore the full variance σ² (Kairouz, Liu and Steinke 2021, "The Distributed Discrete
+// Gaussian Mechanism for Federated Learning with Secure Aggregation"). Unlike in the paper, a node
+// rounds its whole sum once, to the nearest grid step, and the ring is wide enough that sums never
+// wrap around.
 //
-// A round has one step, so no other node's gradients depend on a unit. Its node draws the sample in
-// secret, and Poisson sampling amplifies as it does with a node's own noise.
+// A round has a single step, so a privacy unit affects only its own node's gradients. That node
+// samples its batch in secret, so Poisson sampling amplifies privacy just as it does when each node
+// adds the full noise.
 
-// SharedRounds is the length of a job with shared noise that names none.
+// SharedRounds is the default number of rounds of a job with shared noise.
 const SharedRounds = 100
 
 var sharedNoiseKind = Kind{Noise: "gaussian", Start: WarmStartCaveat, Guarantee: sharedGuarantee,
 	Part: capability.Part{Role: capability.Protection, Key: "privacy.noise", Name: "shared noise",
 		Needs:   capability.ExampleGradients | capability.Rounds | capability.OneGradient,
-		Instead: "leave privacy.noise out", UsualRounds: SharedRounds}}
+		Instead: "remove privacy.noise", UsualRounds: SharedRounds}}
 
 // SharesNoise reports whether each node adds only a share of the noise.
 func SharesNoise(p Privacy) bool { return p.Protect == Example && p.Noise == SharedNoise }
 
-// WithoutPeers returns the settings whose epsilon holds if every peer is dishonest: only the node's
-// own share of the noise is left. Without shared noise they are p.
+// WithoutPeers returns the settings that determine epsilon if every other node is dishonest, so
+// that only the node's own share of the noise protects it. Without shared noise it returns p
+// unchanged.
 func WithoutPeers(p Privacy) Privacy {
 	if SharesNoise(p) {
 		p.Noise, p.NoiseMultiplier = "", p.NoiseMultiplier/math.Sqrt(float64(MasksOf(p).HideAmong))
@@ -41,50 +44,55 @@ func sharedGuarantee(p Privacy) string {
 	return fmt.Sprintf("%s if each sum has %d honest nodes", guarantee(p), MasksOf(p).HideAmong)
 }
 
-// checkShared refuses settings under which shares of the noise do not give the epsilon.
+// checkShared rejects settings under which shared noise would not achieve the stated epsilon.
 func checkShared(p Privacy) error {
 	switch {
 	case !SharesNoise(p):
 	case !MasksOf(p).On:
 		return setting.Errorf("privacy.noise",
-			" is shared, which needs updates: masked; without masks each share is seen alone")
+			" is shared, which requires updates: masked; without secure aggregation, each update is "+
+				"visible with only its own share of the noise")
 	case p.Steps != 1:
-		return setting.Errorf("privacy.steps", " is %d, and shared noise allows 1: with more, the "+
-			"later gradients of other nodes can cancel their earlier noise; raise rounds instead", p.Steps)
+		return setting.Errorf("privacy.steps", " is %d, but shared noise allows only 1: with more "+
+			"steps, other nodes' later gradients can cancel their earlier noise; raise rounds instead",
+			p.Steps)
 	default:
 		return CheckMasks(p)
 	}
 	return nil
 }
 
-// A Grid holds a node's noised sum of gradients as integers. Its fields count steps.
+// A Grid is the quantisation grid on which a node's noised sum of gradients is stored as integers.
+// All fields are measured in grid steps.
 type Grid struct {
 	Clip      int64 // the clip norm
-	Deviation int64 // of one node's noise
-	// Limits of a coordinate of the sum, and of the noise. Each is limited by itself, before they
-	// are added. Together they fill MaxCoordinate, so no wrap, refusal or check word depends on the
-	// rows.
+	Deviation int64 // the standard deviation of one node's noise
+	// Sum and Noise bound each coordinate of the gradient sum and of the noise. The two are clamped
+	// separately before they are added. The bounds add up to MaxCoordinate, so the rows cannot
+	// cause an overflow or a rejection, or affect a check word.
 	Sum, Noise int64
 }
 
 const (
 	// MaxCoordinate is the largest magnitude of a coordinate in an update.
 	MaxCoordinate = 1 << 23
-	// MaxSampled bounds the units that a node's step has on average. A larger node scales its sum
-	// down, as under a weight cap. The grid then holds coordinates of four times the size that a
-	// sum has on average if all its gradients point the same way.
+	// MaxSampled is the maximum expected number of rows or users in one node's step. A larger node
+	// scales its sum down, as it does under a weight cap. The grid then has space for four times
+	// the average coordinate of a sum whose gradients all point in the same direction.
 	MaxSampled = 1 << 15
-	// tailDeviations is where the noise is cut, in deviations. A draw is beyond with a chance of
-	// 1e-57.
+	// tailDeviations is the number of standard deviations at which the noise is truncated. A sample
+	// exceeds it with probability 1e-57.
 	tailDeviations = 16
-	// minClip keeps a deviation above 25 steps. A sum of h discrete Gaussians then differs from
-	// one discrete Gaussian by less than 10·h·exp(−π²·25²), by the paper's bound: by nothing.
+	// minClip keeps the standard deviation above 25 grid steps. By the paper's bound, a sum of h
+	// discrete Gaussians then differs from a single discrete Gaussian by less than
+	// 10·h·exp(−π²·25²), which is negligible.
 	minClip = 1 << 11
 )
 
-// SharedGrid returns the grid for a model of so many parameters. Rounding moves two sums apart by
-// up to √parameters steps, which comes off the clip. So the grid is as coarse as a loss of 1/32
-// allows, and coarser if the noise needs the room.
+// SharedGrid returns the grid for a model with the given number of parameters. Rounding can
+// increase the distance between two sums by up to √parameters steps, and that amount is subtracted
+// from the clip norm. SharedGrid picks the coarsest grid that loses at most 1/32 of the clip norm,
+// or a coarser one if the noise would not fit otherwise.
 func SharedGrid(p Privacy, parameters int) (Grid, error) {
 	if err := Check(p); err != nil {
 		return Grid{}, err
@@ -97,7 +105,8 @@ func SharedGrid(p Privacy, parameters int) (Grid, error) {
 	}
 	if float64(g.Clip) < 4*root {
 		return g, setting.Errorf("privacy.noise", " is shared, but %d parameters with a noise "+
-			"multiplier of %v do not fit its grid; use a smaller model, a larger epsilon or noise: own",
+			"multiplier of %v do not fit the quantisation grid; use a smaller model, a larger epsilon or "+
+			"noise: own",
 			parameters, p.NoiseMultiplier)
 	}
 	g.Deviation = deviation(g.Clip)

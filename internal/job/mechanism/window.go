@@ -7,21 +7,22 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// A round of a job with a window reads only the rows whose keys first reached their node on the
-// round's UTC day, or on the days just before. Each row has one such day, so only the rounds whose
-// windows hold that day cost it anything (parallel composition).
+// In a job with a window, a round reads only the rows whose keys first reached their node on the
+// round's UTC day or on the preceding days of the window. Each row has exactly one arrival day, so
+// only rounds whose window contains that day spend the row's privacy budget (parallel composition).
 
 const (
 	// MaxWindow is the longest window, in days.
 	MaxWindow = 366
-	// MaxCountNoise bounds Privacy.CountNoise.
+	// MaxCountNoise is the maximum value of Privacy.CountNoise.
 	MaxCountNoise = 1e5
 
 	day = 24 * time.Hour
 )
 
-// MaxRunsPerRow returns the most runs that can read one row, in a job that rests for every between
-// two runs; 0 means that it runs once. However long runs take, k of them span k-1 rests.
+// MaxRunsPerRow returns the maximum number of runs that can read the same row, for a window in
+// days. every is the idle time between two runs, or 0 for a job that runs once. However long the
+// runs take, k runs span at least k-1 idle periods.
 func MaxRunsPerRow(window int, every time.Duration) int {
 	if window <= 0 || every <= 0 {
 		return 1

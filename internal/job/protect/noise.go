@@ -17,25 +17,26 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// RandSource gives one node a source for each purpose and round. The zero value draws from
-// crypto/rand. Whoever knows the batches or the noise knows much more than epsilon allows, so
-// neither may follow from a job's seed.
+// RandSource provides one node with a random source for each purpose and round. The zero value uses
+// crypto/rand. Anyone who knows the sampled batches or the noise learns much more than epsilon
+// allows, so neither may be derived from the job's seed.
 type RandSource = Chance
 
-// Chance is RandSource. The struct keeps this name because a public field of node.Deps has it.
-//
-// The public field node.Deps.Chance has this type, so its name is permanent.
+// Chance is the type behind the alias RandSource. The public field node.Deps.Chance has this type,
+// so its name must not change.
 type Chance struct {
 	node   string // empty unless seeded
 	seed   uint64
 	stream io.Reader // nil except in tests
 }
 
-// Seeded returns a node's source in an experiment or a test. It protects nothing.
+// Seeded returns a deterministic source for a node in an experiment or a test. It provides no
+// privacy.
 func Seeded(seed uint64, node string) RandSource { return RandSource{node: node, seed: seed} }
 
-// FromStream returns a test's source. Like the zero value and unlike Seeded, it draws new noise when
-// a round is repeated. The stream must not fail. It protects nothing.
+// FromStream returns a source for tests that draws its seeds from stream. Like the zero value and
+// unlike Seeded, it produces new noise when a round is repeated. Reading the stream must not fail.
+// The source provides no privacy.
 func FromStream(stream io.Reader) RandSource { return RandSource{stream: stream} }
 
 func (c RandSource) source(purpose string, round uint64) *dp.Source {
@@ -53,18 +54,22 @@ func (c RandSource) source(purpose string, round uint64) *dp.Source {
 }
 
 const (
-	// momentShare is the part of the statistics' budget for means and deviations. The rest is for
-	// shares, which only synthetic rows need. Gaussians compose by adding their inverse variances.
+	// momentShare is the fraction of the statistics' privacy budget that is spent on means and
+	// standard deviations. The rest is spent on category frequencies, which are needed only for
+	// synthetic rows. Gaussian mechanisms compose by adding their inverse variances.
 	momentShare = .8
 )
 
-// NoisedStats is what a node says of its rows once in a job. All of it is noised.
+// NoisedStats holds the statistics about its rows that a node reports once per job. Every value is
+// noised.
 type NoisedStats struct {
-	Units      int64   `json:"units"`                // may be below 0
+	// number of rows or users; noise can make it negative
+	Units      int64   `json:"units"`
 	Statistics []int64 `json:"statistics,omitempty"` // see schemas.Bounded
 }
 
-// NoiseStats noises a node's number of units, and its statistics if there are any.
+// NoiseStats adds noise to a node's number of privacy units and, if sums is not nil, to its
+// statistics.
 func NoiseStats(p fedavg.Privacy, units int, sums *schemas.Bounded, random RandSource) NoisedStats {
 	source, count := random.source("entry", 0), []int64{int64(units)}
 	source.AddGaussian(count, mechanism.CountNoise)
@@ -86,7 +91,7 @@ func NoiseStats(p fedavg.Privacy, units int, sums *schemas.Bounded, random RandS
 	return e
 }
 
-// NoiseRowStats is NoiseStats for rows of a schema.
+// NoiseRowStats is like NoiseStats but computes the statistics from rows of a schema.
 func NoiseRowStats(
 	p fedavg.Privacy, s *schemas.Schema, rows []schemas.Row, random RandSource,
 ) NoisedStats {
@@ -95,7 +100,8 @@ func NoiseRowStats(
 	return sums.Noised(random)
 }
 
-// Sums adds up what NoiseRowStats noises, for rows that come a part at a time.
+// Sums accumulates the statistics of NoiseRowStats incrementally, for rows that are read in
+// batches.
 type Sums struct {
 	privacy fedavg.Privacy
 	schema  *schemas.Schema
@@ -103,14 +109,15 @@ type Sums struct {
 	bounded *schemas.Bounded
 }
 
-// NewSums returns the sums of no rows.
+// NewSums returns an empty Sums.
 func NewSums(p fedavg.Privacy, s *schemas.Schema) *Sums {
-	// Never histograms: the noise is not made for them. Standard inputs suit every schema.
+	// Never collect histograms, because the noise is not calibrated for them. Standard inputs are
+	// valid for every schema.
 	s, _ = s.WithInputs(schemas.InputsStandard)
 	return &Sums{privacy: p, schema: s, bounded: schemas.CollectBounded(s, nil, nil)}
 }
 
-// Add adds whole units: all rows of a user must come in one call.
+// Add adds rows to the sums. All rows of one user must be passed in the same call.
 func (s *Sums) Add(rows []schemas.Row) {
 	users := s.schema.Users(rows, s.privacy.User)
 	s.units += cmp.Or(len(users), len(rows))
@@ -119,15 +126,16 @@ func (s *Sums) Add(rows []schemas.Row) {
 	}
 }
 
-// Noised noises the sums.
+// Noised returns the sums with noise added.
 func (s *Sums) Noised(random RandSource) NoisedStats {
 	return NoiseStats(s.privacy, s.units, s.bounded, random)
 }
 
-// SampleUsers is Poisson sampling of users who are too many to be numbered. Each call of the result
-// begins a step, and returns who is in it. A user is in it if AES of the user's id, under a secret
-// key of that step, is below the rate. So the draws are as independent as those of ConfigureDPSGD,
-// which come from a cipher, too.
+// SampleUsers implements Poisson sampling for users who are too numerous to index. Each call of the
+// returned function starts a step, and returns a predicate that reports whether a user is sampled
+// in that step. A user is sampled if the AES encryption of the user's id, under a secret key for
+// the step, is below the sampling rate. The draws are therefore as independent as those of
+// ConfigureDPSGD, which also come from a cipher.
 func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(user uint64) bool {
 	source, threshold := random.source("users", round), uint64(min(p.SampleRate, 1)*0x1p63)
 	return func() func(uint64) bool {
@@ -135,7 +143,7 @@ func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(
 		for _, bit := range source.Poisson(8*len(key), .5, nil) {
 			key[bit/8] |= 1 << (bit % 8)
 		}
-		cipher, _ := aes.NewCipher(key) // the length is valid
+		cipher, _ := aes.NewCipher(key) // cannot fail: the key length is valid
 		return func(user uint64) bool {
 			clear(block)
 			binary.LittleEndian.PutUint64(block, user)
@@ -145,17 +153,18 @@ func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(
 	}
 }
 
-// CheckEnough returns an error if a step would have less than one unit on average, or the node
-// fewer than minimum. It reads only the noised count, so its text may leave the node.
+// CheckEnough returns an error if a step would sample less than one privacy unit on average, or if
+// the node has fewer than minimum units. It uses only the noised count, so the error text is safe
+// to send to the coordinators.
 func (e NoisedStats) CheckEnough(p fedavg.Privacy, minimum int64) error {
 	if want := max(minimum, minUnits(p)); e.Units < want {
-		return fmt.Errorf("by its noised count it has fewer than the %d rows or users that the job "+
-			"needs at sample_rate %v", want, p.SampleRate)
+		return fmt.Errorf("the node's noised count is below the %d rows or users that the job needs at "+
+			"sample_rate %v", want, p.SampleRate)
 	}
 	return nil
 }
 
-// Update returns the update of a statistics round. The entry must have enough units.
+// Update returns the node's update for a statistics round. CheckEnough must have succeeded.
 func (e NoisedStats) Update(weightCap int64) *fedavg.Update {
 	u := &fedavg.Update{Weight: min(e.Units, weightCap)}
 	bound, scale := u.Weight*fedavg.MaxQ, float64(u.Weight)/float64(e.Units)
@@ -166,16 +175,19 @@ func (e NoisedStats) Update(weightCap int64) *fedavg.Update {
 }
 
 const (
-	// clipSteps is the clip norm in steps of the grid on which gradients are noised.
+	// clipSteps is the clip norm, measured in steps of the integer grid on which noise is added to
+	// gradients.
 	clipSteps = 1 << 21
-	// floatMargin is the share of the clip norm that is left for the rounding of float32 sums.
+	// floatMargin is the fraction of the clip norm that is reserved for rounding errors in float32
+	// sums.
 	floatMargin = .01
 )
 
-// ConfigureDPSGD makes the work that of DP-SGD (Abadi et al. 2016, "Deep Learning with Differential
-// Privacy", Algorithm 1). Unlike there the noise is a discrete Gaussian, which floating-point
-// numbers cannot betray (Canonne, Kamath and Steinke 2020), and the divisor is noised, too. users
-// is nil if each row is a unit. The algorithm must have been checked.
+// ConfigureDPSGD configures w to train with DP-SGD (Abadi et al. 2016, "Deep Learning with
+// Differential Privacy", Algorithm 1). It differs from the paper in two ways: the noise is a
+// discrete Gaussian, which is not vulnerable to floating-point attacks (Canonne, Kamath and Steinke
+// 2020), and the divisor is noised too. users is nil if each row is a privacy unit. The algorithm
+// must have passed its Check method.
 func (e NoisedStats) ConfigureDPSGD(
 	w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, random RandSource,
 ) {
@@ -184,7 +196,7 @@ func (e NoisedStats) ConfigureDPSGD(
 		noiseOf = distributedNoise
 	}
 	noise, steps := noiseOf(p, a.Size(), random.source("noise", w.Round))
-	// rounding moves two sums apart by up to one step in each coordinate
+	// Rounding can increase the difference between two sums by up to one grid step per coordinate.
 	rounding := math.Sqrt(float64(a.Size())) / steps
 	batches := random.source("batches", w.Round)
 	var drawn []int32
@@ -200,18 +212,21 @@ func (e NoisedStats) ConfigureDPSGD(
 }
 
 const (
-	// maxNoiseDrift is how far noise should move a parameter in a node's round, as a deviation.
+	// maxNoiseDrift is the target limit on how far noise moves a parameter during one node's round,
+	// as a standard deviation.
 	maxNoiseDrift = .05
-	// maxDamping bounds how much shorter a node's steps get for that, so that it keeps its say.
+	// maxDamping is the largest factor by which a node's steps are shortened to meet maxNoiseDrift,
+	// so that the node still influences the model.
 	maxDamping = 4
 )
 
-// expectedBatchSize returns the number of units that a step samples on average, by the noised
-// count.
+// expectedBatchSize returns the average number of privacy units that a step samples, based on the
+// noised count.
 //
-// With calibrated clipping a small node divides by more. Noise spreads the logits of its own model,
-// which raises the mean probability of a rare class, so it lowers them all. The average of the
-// nodes' models keeps that drop and loses the spread, so its answers would be too low.
+// With calibrated clipping it returns a larger divisor for a small node. Noise spreads out the
+// logits of the node's local model, which raises the mean probability of a rare class, and training
+// compensates by lowering all logits. Averaging the nodes' models removes the spread but keeps the
+// drop, so the federated model's predictions would be too low.
 func (e NoisedStats) expectedBatchSize(p fedavg.Privacy, rate float64) float64 {
 	sampled := p.SampleRate * float64(e.Units)
 	if !mechanism.Calibrates(p) {
@@ -221,8 +236,8 @@ func (e NoisedStats) expectedBatchSize(p fedavg.Privacy, rate float64) float64 {
 	return min(max(sampled, walk/maxNoiseDrift), maxDamping*sampled)
 }
 
-// localNoise returns the noise of a node that relies on nobody, and the clip norm in steps of its
-// grid.
+// localNoise returns a function that adds the full noise, for a node that does not rely on other
+// nodes. It also returns the clip norm in grid steps.
 func localNoise(p fedavg.Privacy, parameters int, source *dp.Source) (func([]float32), float64) {
 	step, deviation := p.Clip/clipSteps, int64(math.Ceil(p.NoiseMultiplier*clipSteps))
 	grid := make([]int64, parameters)

@@ -1,13 +1,13 @@
-// Package protect joins training to differential privacy, for nodes and experiments alike. It knows
-// all that leaves a node in a private job, and its price:
+// Package protect applies differential privacy to training, both on nodes and in experiments. It
+// covers everything that leaves a node in a private job, and the privacy cost of each part:
 //
-//	p, err := protect.Plan(p, rounds)           // the noise that keeps epsilon
+//	p, err := protect.Plan(p, rounds)           // choose the noise that meets epsilon
 //	entry, round := dp.Prices(p)
-//	e := protect.NoiseStats(p, n, sums, random) // once a job: noised count and statistics
+//	e := protect.NoiseStats(p, n, sums, random) // once per job: noised count and statistics
 //	e.ConfigureDPSGD(&work, a, users, random)   // each round: DP-SGD
 //
-// Two sets of rows are neighbours if one has a unit more: a row, or all rows of a user. Whoever
-// calls this package keeps the ledger.
+// Two data sets are neighbours if they differ by one privacy unit, which is either one row or all
+// rows of one user. The caller is responsible for recording the budget that is spent.
 package protect
 
 import (
@@ -22,11 +22,12 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Plan fills in usual values, and the least noise with which so many rounds keep epsilon. With
-// a window they are the most rounds that read one row.
+// Plan fills in the default privacy settings, and the smallest noise multiplier with which the
+// given number of rounds stays within epsilon. For a job with a window, rounds is the maximum
+// number of rounds that read the same row.
 func Plan(p fedavg.Privacy, rounds int) (fedavg.Privacy, error) {
 	if p.Updates == mechanism.Plain {
-		p.Updates = "" // older programs do not know the key
+		p.Updates = "" // omit the default, because older versions reject the key
 	}
 	if p.Noise == mechanism.OwnNoise {
 		p.Noise = ""
@@ -39,7 +40,7 @@ func (s dpSGD) plan(rounds int) (fedavg.Privacy, error) {
 	if mechanism.Calibrates(p) {
 		p.Clipping = mechanism.CalibratedClipping
 	} else if p.Clipping == mechanism.PlainClipping {
-		p.Clipping = "" // older programs do not know the key
+		p.Clipping = "" // omit the value, because older versions reject the key
 	}
 	p.Delta, p.Clip = cmp.Or(p.Delta, 1e-5), cmp.Or(p.Clip, 1)
 	rate, steps := .05, 20
@@ -57,7 +58,7 @@ func (s dpSGD) plan(rounds int) (fedavg.Privacy, error) {
 			return withinBudget(withMaxNoise(q, rounds), rounds)
 		})
 		return p, setting.Errorf("privacy.epsilon",
-			" is %v, which %d rounds of %d steps cannot keep; the nearest that they can is %v",
+			" is %v, which is too small for %d rounds of %d steps; the smallest achievable epsilon is %v",
 			p.Epsilon, rounds, p.Steps, nearest)
 	}
 	planned := withMaxNoise(p, rounds)
@@ -72,8 +73,8 @@ func (s dpSGD) plan(rounds int) (fedavg.Privacy, error) {
 	return planned, nil
 }
 
-// withMaxNoise returns the settings with the most noise that they allow. Statistics get a tenth of
-// the budget at an epsilon of 1, and a thirtieth at 8.
+// withMaxNoise fills in the unset noise levels of p, using the largest allowed gradient noise.
+// Statistics get a tenth of the budget at epsilon 1, and a thirtieth at epsilon 8.
 func withMaxNoise(p fedavg.Privacy, rounds int) fedavg.Privacy {
 	p.NoiseMultiplier = cmp.Or(p.NoiseMultiplier, mechanism.MaxNoise)
 	p.StatisticsNoise = cmp.Or(p.StatisticsNoise,
@@ -84,38 +85,42 @@ func withMaxNoise(p fedavg.Privacy, rounds int) fedavg.Privacy {
 	return p
 }
 
-// searchMin returns the least multiple of .001 from low to high that is enough, or else high.
+// searchMin returns the smallest multiple of 0.001 between low and high for which enough returns
+// true. It returns high if there is none.
 func searchMin(low, high float64, enough func(float64) bool) float64 {
 	from, to := int(low*1000), int(high*1000)
 	return float64(from+sort.Search(to-from,
 		func(i int) bool { return enough(float64(from+i) / 1000) })) / 1000
 }
 
-// withinBudget leaves a margin for processors that round prices in another way.
+// withinBudget reports whether the given number of rounds stays within epsilon. It leaves a small
+// margin for processors that round privacy costs differently.
 func withinBudget(p fedavg.Privacy, rounds int) bool {
 	entry, round := dp.Prices(p)
 	return entry.Add(round.Times(int64(rounds))).Within(dp.Budget(p.Epsilon*(1-1e-6), p.Delta))
 }
 
-// CheckSchema returns an error unless each unit's rows are known, and say nothing of another unit.
-// schema is nil for examples that are not rows.
+// CheckSchema returns an error unless every row can be assigned to a privacy unit and contains no
+// data from another unit. schema is nil if the examples are not table rows.
 func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	known := p.User == ""
 	for _, c := range cmp.Or(schema, &schemas.Schema{}).Columns {
 		known = known || c.Name == p.User && c.Owner && c.Required
 		if c.By != "" && c.By != p.User {
-			return setting.Errorf("privacy", ": column %s repeats a row in later ones; want user: %s",
+			return setting.Errorf("privacy", ": column %s copies data from one row into later rows, so "+
+				"rows must be protected together; set user: %s",
 				c.Name, c.By)
 		}
 	}
 	if !known {
 		return setting.Errorf("privacy.user",
-			" is %.60q, want a column of the schema with owner: true and required: true", p.User)
+			" is %.60q; expected a schema column with owner: true and required: true", p.User)
 	}
 	return nil
 }
 
-// Events lists the same for an accountant, with so many training rounds.
+// Events lists the noised releases of a job with the given number of training rounds, as input for
+// a privacy accountant.
 func Events(p fedavg.Privacy, rounds int) []dp.Event {
 	events := []dp.Event{{Multiplier: mechanism.CountNoise, Rate: 1, Steps: 1},
 		{Multiplier: p.StatisticsNoise, Rate: 1, Steps: 1},

@@ -13,22 +13,24 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Protection is what a job's protection does on coordinators and at submission. Its half on a node
-// is the guard of package node.
+// Protection is the behaviour of a job's privacy protection on the coordinators and at submission.
+// Its counterpart on a node is the guard in package node.
 type Protection interface {
-	// Check returns an error unless the settings are planned, and suit the schema, which may be nil.
+	// Check returns an error unless the settings have been completed by Plan and are compatible
+	// with the schema. schema may be nil.
 	Check(schema *schemas.Schema) error
-	// Costs returns what a node pays once, for each round, and at most; nil if nothing.
+	// Costs returns the privacy budget that a node spends once per job, per round, and at most in
+	// total. All are nil for a job without differential privacy.
 	Costs() (entry, round, budget []int64)
-	// Statistics makes the federated statistics from the sum of a statistics round.
+	// Statistics computes the federated statistics from the sum of a statistics round.
 	Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Statistics, error)
-	// Caveat returns a note or a warning for whoever submits a job; empty if there is none.
+	// Caveat returns a note or warning for the person who submits the job, or "" if there is none.
 	Caveat(job string) string
 
 	plan(rounds int) (fedavg.Privacy, error)
 }
 
-// Of returns the protection that the settings name.
+// Of returns the protection that the settings select.
 func Of(p fedavg.Privacy) Protection {
 	if p.Protects() {
 		return dpSGD{p}
@@ -36,7 +38,7 @@ func Of(p fedavg.Privacy) Protection {
 	return noPrivacy{p}
 }
 
-// noPrivacy is a job without differential privacy.
+// noPrivacy is the Protection of a job without differential privacy.
 type noPrivacy struct{ fedavg.Privacy }
 
 func (noPrivacy) Check(*schemas.Schema) error           { return nil }
@@ -47,18 +49,18 @@ func (noPrivacy) Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.S
 }
 
 func (noPrivacy) Caveat(job string) string {
-	return fmt.Sprintf("note: job %s has no differential privacy, so updates and models "+
-		"may reveal rows; privacy.protect turns it on", job)
+	return fmt.Sprintf("note: job %s has no differential privacy, so updates and models may reveal "+
+		"rows; set privacy.protect to enable it", job)
 }
 
 func (p noPrivacy) plan(int) (fedavg.Privacy, error) {
 	if p.Protect == fedavg.ProtectNone {
-		p.Protect = "" // older programs do not know the key
+		p.Protect = "" // omit the default, because older versions reject the key
 	}
 	return p.Privacy, nil
 }
 
-// dpSGD is a job with DP-SGD.
+// dpSGD is the Protection of a job that trains with DP-SGD.
 type dpSGD struct{ fedavg.Privacy }
 
 func (p dpSGD) Check(schema *schemas.Schema) error {
@@ -80,9 +82,10 @@ func (p dpSGD) Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Sta
 	return schemas.NoisedStatistics(schema, sums, sum.Weight)
 }
 
-// plausiblePositives returns the noised count of a boolean label's yes, which is the last sum, with
-// at least one deviation of the noise for each answer. Noise can make a rare answer vanish. The
-// first model would then rule it out, and its few rows are too weak to undo that.
+// plausiblePositives returns the noised count of positive labels, which is the last scalar of the
+// sum. It clamps the count so that each class has at least one standard deviation of the noise.
+// Otherwise noise could make a rare class vanish. The initial model would then rule that class out,
+// and its few rows would be too weak to correct this.
 func (p dpSGD) plausiblePositives(schema *schemas.Schema, sum *fedavg.Sum) int64 {
 	norm := schemas.CollectBounded(schema, nil, nil).Shares.Norm
 	all := sum.Weight * mechanism.StatisticsGrid

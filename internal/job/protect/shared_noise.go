@@ -9,18 +9,20 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// sharedEpochs is how often a job with shared noise samples each unit on average, unless it names
-// its sample_rate. A job with own noise does the same in its 20 rounds of 20 steps at .05.
+// sharedEpochs is the average number of times that a job with shared noise samples each privacy
+// unit, unless the job sets sample_rate. It matches the defaults for unshared noise: 20 rounds of
+// 20 steps at a rate of 0.05.
 const sharedEpochs = 20
 
-// distributedNoise returns the noise of a job with shared noise, and the clip norm in steps of its
-// grid. The noise leaves whole steps in the sum. Limiting a coordinate moves no two sums apart.
+// distributedNoise returns a function that adds a node's share of the noise, and the clip norm in
+// grid steps. The function leaves the sum as integer multiples of the grid step. Clamping a
+// coordinate never increases the distance between two sums, so it does not raise the sensitivity.
 func distributedNoise(
 	p fedavg.Privacy, parameters int, source *dp.Source,
 ) (func([]float32), float64) {
 	g, err := mechanism.SharedGrid(p, parameters)
 	if err != nil {
-		panic(err) // Algorithm.Check has refused such settings
+		panic(err) // unreachable: Algorithm.Check rejects such settings
 	}
 	step, maxN := p.Clip/float64(g.Clip), float64(g.Sum)
 	return func(sum []float32) {
@@ -33,10 +35,11 @@ func distributedNoise(
 	}, float64(g.Clip)
 }
 
-// sharedCaveat gives both epsilons of a job with shared noise.
+// sharedCaveat returns a note with both epsilons of a job with shared noise: with and without
+// enough honest peers.
 func sharedCaveat(job string, p fedavg.Privacy) string {
 	_, _, budget := dp.Charges(p)
-	return fmt.Sprintf("note: job %s has %s, and epsilon %.2f otherwise. The officer's cap counts "+
-		"the higher one, and so does each node without policy.noise: shared", job,
+	return fmt.Sprintf("note: job %s has %s, and epsilon %.2f otherwise. The higher epsilon is "+
+		"charged against the officer's cap, and by each node that does not set policy.noise: shared", job,
 		mechanism.Of(p).Guarantee(p), math.Ceil(budget.Epsilon(p.Delta)*100)/100)
 }

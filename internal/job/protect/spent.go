@@ -2,16 +2,17 @@ package protect
 
 import "choir.example/privacy/dp"
 
-// Spent is what the audit log shows that some rows have paid in one job. Coordinators tell it to
-// the node that has restored those rows.
+// Spent is the privacy budget that a set of rows has spent in one job, according to the audit log.
+// The coordinators send it to a node that has restored those rows.
 type Spent struct {
-	Rounds int64 `json:"rounds,omitempty"` // trainings, of a job without a window
-	// of a job with a window, by day: its trainings, and 1 if it has paid for statistics
+	Rounds int64 `json:"rounds,omitempty"` // number of training rounds, for a job without a window
+	// Days and Entry are for a job with a window, and are indexed by day. Days counts the training
+	// rounds. Entry is 1 if the day has been charged for statistics.
 	Days  dp.Counts `json:"days,omitzero"`
 	Entry dp.Counts `json:"entry,omitzero"`
 }
 
-// Max returns the larger of both in each count.
+// Max returns the element-wise maximum of p and o.
 func (p Spent) Max(o Spent) Spent {
 	return Spent{max(p.Rounds, o.Rounds), p.Days.Max(o.Days), p.Entry.Max(o.Entry)}
 }

@@ -13,34 +13,35 @@ import (
 	"choir.example/model"
 )
 
-// Training is what decides whether a private job can learn, apart from its rows.
+// Training holds the factors, other than the rows, that determine whether a private job can learn.
 type Training struct {
-	Privacy fedavg.Privacy  // planned
-	Schema  *schemas.Schema // nil if examples are not rows
+	Privacy fedavg.Privacy  // as returned by Plan
+	Schema  *schemas.Schema // nil if the examples are not table rows
 	Network *model.Network
-	Rounds  int // that read one row
-	Nodes   int // in a round
+	Rounds  int // number of rounds that read the same row
+	Nodes   int // number of nodes in a round
 
-	needsTexts bool // whether the model must learn from its hashed texts, whatever else it reads
+	needsTexts bool // whether the hashed text columns are essential even if there are others
 }
 
 const (
-	// rowsPerNoise is fitted to BANKING77: with so many rows for each unit of noise, a head on an
-	// encoder gets a third of the answers right.
+	// rowsPerNoise is the number of rows needed per unit of noise. It is fitted to BANKING77, where
+	// this many rows let a head on a pretrained encoder reach an accuracy of one third.
 	rowsPerNoise = .4
-	// DefaultUnits stands in where nobody knows how many rows or users the nodes have.
+	// DefaultUnits is the number of rows or users to assume when the true number is unknown.
 	DefaultUnits = 10_000
-	// minReportedUnits are too few to mention, except for texts, of which small federations have
-	// fewer.
+	// minReportedUnits is the smallest required number of rows or users that causes a warning. Jobs
+	// with texts always get the warning, because small federations often have fewer texts.
 	minReportedUnits = 1000
 )
 
-// UnitsNeeded estimates how many rows or users all nodes need together for the model to learn more
-// than noise. It is 0 for jobs that it cannot judge: images, recommenders, and those without a
-// schema or privacy.
+// UnitsNeeded estimates the total number of rows or users that the nodes need for the signal to
+// exceed the noise. It returns 0 if it has no estimate: for images, recommenders, and jobs without
+// a schema or without differential privacy.
 //
-// A class has 1/K of the rows, and 1/K of the P parameters. Its summed gradients must outgrow the
-// noise on those, whose norm is σ·√(P/K) for each node that adds all of it.
+// Each of K classes has 1/K of the rows and 1/K of the P parameters. The summed gradients of a
+// class must exceed the noise on its parameters, which has norm σ·√(P/K) for each node that adds
+// the full noise.
 func (t Training) UnitsNeeded() float64 {
 	p, s := t.Privacy, t.Schema
 	if !p.Protects() || s == nil || s.Image != nil || s.LabelColumn().Kind == schemas.ID ||
@@ -51,15 +52,15 @@ func (t Training) UnitsNeeded() float64 {
 	if mechanism.SharesNoise(p) {
 		draws /= float64(mechanism.MasksOf(p).HideAmong)
 	}
-	// as if one step read all rows
+	// Compute the equivalent noise of a single step over all rows.
 	noise := p.NoiseMultiplier / p.SampleRate / math.Sqrt(float64(t.Rounds)*float64(p.Steps))
 	return rowsPerNoise * noise * math.Sqrt(max(draws,
 		1)*t.essentialParams()*float64(max(s.Classes(), 1)))
 }
 
-// essentialParams is the number of parameters that the model cannot learn without. Beside plain
-// columns, it can do without embeddings. Alone they count four times, as a row reads only a few of
-// them.
+// essentialParams returns the number of parameters that the model must learn to be useful.
+// Embeddings are not essential if the schema also has numeric or categorical columns. Otherwise
+// they count four times, because each row trains only a few of them.
 func (t Training) essentialParams() (n float64) {
 	_, plain := t.Schema.IDColumn()
 	for _, l := range t.Network.Layers() {
@@ -74,8 +75,8 @@ func (t Training) essentialParams() (n float64) {
 	return n
 }
 
-// NoiseWarning says that noise drowns what so many rows or users can teach, with a cure. It is
-// empty if they may be enough.
+// NoiseWarning returns a warning, with a suggested fix, if the given number of rows or users is too
+// small to learn from under the noise. It returns "" if the number may be enough.
 func (t Training) NoiseWarning(units int) string {
 	needed, unit := t.UnitsNeeded(), "rows"
 	if needed <= float64(units) {
@@ -85,15 +86,15 @@ func (t Training) NoiseWarning(units int) string {
 		unit = "users"
 	}
 	digit := math.Pow(10, math.Floor(math.Log10(max(needed, 1))))
-	return fmt.Sprintf("at epsilon %v on %s, noise drowns a model of %s parameters unless the "+
-		"nodes have about %s %s or more together; %s",
+	return fmt.Sprintf("at epsilon %v on %s, noise prevents a model with %s parameters from "+
+		"learning unless the nodes have about %s %s or more in total; %s",
 		t.Privacy.Epsilon, format.Count(t.Nodes, "node"),
 		format.Thousands(fmt.Sprint(t.Network.Size()-t.Network.Frozen()), ","),
 		format.Thousands(fmt.Sprint(int64(math.Ceil(needed/digit)*digit)), ","), unit, t.hint())
 }
 
-// UnitsWarning is NoiseWarning for a reader who knows the number of rows. It is empty if the job
-// has no texts and needs few rows.
+// UnitsWarning is like NoiseWarning but leaves it to the user to compare the estimate with the
+// actual number of rows. It returns "" if the job has no texts and needs few rows.
 func (t Training) UnitsWarning() string {
 	isText := func(c schemas.Column) bool { return c.Kind == schemas.Text }
 	if t.Schema == nil || !slices.ContainsFunc(t.Schema.Columns, isText) {
@@ -109,9 +110,9 @@ func (t Training) hint() string {
 	hashed := slices.IndexFunc(t.Schema.Columns, isHashedText)
 	switch {
 	case hashed >= 0:
-		return fmt.Sprintf("give column %s a pretrained encoder in the schemas of job and nodes, such "+
-			"as encoder: sentence-transformers/all-MiniLM-L6-v2, import the nodes' files again, and "+
-			"then submit a job with the default settings",
+		return fmt.Sprintf("give column %s a pretrained encoder, such as encoder: "+
+			"sentence-transformers/all-MiniLM-L6-v2, in the schemas of the job and the nodes, import the "+
+			"nodes' files again, and then submit a job with the default settings",
 			t.Schema.Columns[hashed].Name)
 	case mechanism.SharesNoise(t.Privacy):
 		return "raise epsilon or hide_among, or use fewer classes or a smaller architecture"

@@ -10,7 +10,8 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Window returns the days whose rows a round on a day reads; all for a job without a window.
+// Window returns the range of days whose rows are read by a round on the given day. For a job
+// without a window, the range covers all days.
 func Window(p fedavg.Privacy, day dp.Day) dp.Window {
 	if p.Window == 0 {
 		return dp.Window{}
@@ -18,10 +19,11 @@ func Window(p fedavg.Privacy, day dp.Day) dp.Window {
 	return dp.Window{From: day + 1 - dp.Day(p.Window), To: day + 1}
 }
 
-// DayIndex returns the place of a time's day in a window, from 0, or -1 outside it.
+// DayIndex returns the zero-based index of a time's day within a window, or -1 if the day is
+// outside the window.
 type DayIndex func(time.Time) int
 
-// DayIndexOf returns the places in a window, or nil if it has all days.
+// DayIndexOf returns the DayIndex of a window, or nil if the window covers all days.
 func DayIndexOf(w dp.Window) DayIndex {
 	if w.All() {
 		return nil
@@ -34,37 +36,38 @@ func DayIndexOf(w dp.Window) DayIndex {
 	}
 }
 
-// NoisedCount noises the number of units in the window of a round.
+// NoisedCount adds noise to the number of privacy units in a round's window.
 func NoisedCount(p fedavg.Privacy, units int, round uint64, random RandSource) NoisedStats {
 	count := []int64{int64(units)}
 	random.source("count", round).AddGaussian(count, int64(math.Ceil(p.CountNoise)))
 	return NoisedStats{Units: max(count[0], minUnits(p))}
 }
 
-// minUnits is the number of units of which a step samples one. In a job with a window it stands
-// for all lower counts, so that a node takes part on days without rows, too.
+// minUnits returns the number of privacy units at which a step samples one unit on average. A job
+// with a window raises lower counts to this value, so that a node also participates on days without
+// rows.
 func minUnits(p fedavg.Privacy) int64 { return int64(math.Ceil(1 / p.SampleRate)) }
 
-// countNoise is the noise with which the counts of so many rounds together cost less than half of
-// what the statistics cost.
+// countNoise returns the noise level at which the counts of all the given rounds together spend
+// less than half as much budget as the statistics.
 func countNoise(p fedavg.Privacy, rounds int) float64 {
 	noise := math.Ceil(1.5 * p.StatisticsNoise * math.Sqrt(float64(rounds)))
 	return min(max(noise, mechanism.CountNoise), mechanism.MaxCountNoise)
 }
 
-// ExplainRecurrence explains how a job with a window spreads its epsilon over runs of so many
-// rounds.
+// ExplainRecurrence describes how a job with a window divides its epsilon among its runs. rounds is
+// the number of rounds per run.
 func ExplainRecurrence(p fedavg.Privacy, runs, rounds int) string {
 	text := fmt.Sprintf("each round reads the rows that first reached their node in the last %d "+
 		"days (UTC)", p.Window)
 	if runs > 1 {
 		_, round := dp.Prices(p)
-		text += fmt.Sprintf(". A row is in at most %d runs of %d rounds with noise multiplier %v: "+
-			"one run alone costs it epsilon %.2f, and all together at most %v", runs, rounds,
+		text += fmt.Sprintf(". A row is used in at most %d runs of %d rounds with noise multiplier %v: "+
+			"a single run spends epsilon %.2f, and all runs together spend at most %v", runs, rounds,
 			p.NoiseMultiplier, round.Times(int64(rounds)).Epsilon(p.Delta), p.Epsilon)
 	}
 	if p.User != "" {
-		text += fmt.Sprintf(". A %s who returns on another day spends that day's epsilon, too", p.User)
+		text += fmt.Sprintf(". A %s who returns on another day also spends that day's epsilon", p.User)
 	}
 	return text
 }

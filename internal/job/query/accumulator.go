@@ -9,35 +9,35 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// MinOwners is the fewest owners behind a figure that leaves a node. In a table without an owner
-// column it is the fewest rows.
+// MinOwners is the minimum number of distinct row owners that an aggregate must cover before it may
+// leave a node. In a table without an owner column, it is the minimum number of rows.
 const MinOwners = 10
 
-// Accumulator fills a question's vector from the rows of one table.
+// Accumulator computes a query's vector from the rows of one table.
 type Accumulator struct {
 	plan    *Plan
 	scalars []int64
 	filters []grouper
 	parts   []partLayout
-	days    *dayReader // nil if the question has no days
+	days    *dayReader // nil if the query does not use the time column
 
-	owners []int      // places of the owner columns in a row
-	seen   []ownerSet // by figure and owner column
+	owners []int      // indexes of the owner columns in a row
+	seen   []ownerSet // indexed by aggregate, then by owner column
 }
 
 type partLayout struct {
 	axes   []grouper
-	places []int // of the measures' values in a row
+	places []int // index of each measure's value in a row
 }
 
-// grouper finds a row's group on an axis.
+// grouper maps a row to its group on one axis.
 type grouper struct {
 	axis
-	place  int   // of the value in a row
-	groups []int // by that value; nil for days
+	place  int   // index of the column's value in a row
+	groups []int // the group for each value; nil when grouping by day
 }
 
-// ownerSet has the first different owners of a figure's rows.
+// ownerSet counts the distinct owners of an aggregate's rows, up to MinOwners.
 type ownerSet struct {
 	ids [MinOwners - 1]float64
 	n   uint8
@@ -53,30 +53,31 @@ func (s *ownerSet) add(id float64) {
 	s.n++
 }
 
-// Check refuses a question that a table cannot or must not answer. The table's own schema says what
-// its columns are, whatever the question's schema claims. The error tells nothing about rows.
+// Check returns an error if the query cannot or must not run on a table. It trusts only the table's
+// own schema for the properties of the columns, not the schema that came with the query. The error
+// reveals nothing about the rows.
 func (p *Plan) Check(table *schemas.Schema) error {
 	for _, name := range p.Columns() {
-		want, _ := column(p.Schema, name) // the plan has read it
+		want, _ := column(p.Schema, name) // cannot fail: Plan has found the column
 		own, err := column(table, name)
 		if err != nil {
 			return err
 		}
-		if err := allow(own, "the question takes it for one of kind "+string(want.Kind),
+		if err := allow(own, "the query expects kind "+string(want.Kind),
 			want.Kind); err != nil {
 			return err
 		}
 		if own.Part != want.Part {
-			return &ColumnError{name, "has another meaning in the question"}
+			return &ColumnError{name, "has a different meaning in the query's schema"}
 		}
 	}
 	return nil
 }
 
-// Memory returns the bytes that a tally and its payload take, at most.
+// Memory returns the maximum number of bytes that an Accumulator and its payload use.
 func (p *Plan) Memory() int64 { return 16*int64(p.length) + 80*int64(p.aggregates) }
 
-// NewAccumulator begins to count the rows of a table.
+// NewAccumulator returns an empty accumulator for the rows of a table.
 func (p *Plan) NewAccumulator(table *schemas.Schema) (*Accumulator, error) {
 	if err := p.Check(table); err != nil {
 		return nil, err
@@ -118,7 +119,8 @@ func (p *Plan) NewAccumulator(table *schemas.Schema) (*Accumulator, error) {
 	return t, nil
 }
 
-// grouperOf matches a table's categories with those of an axis by name, as jobs do.
+// grouperOf returns the grouper for an axis. It matches the table's categories to those of the axis
+// by name, as training jobs do.
 func grouperOf(a axis, table *schemas.Schema) grouper {
 	s := grouper{axis: a}
 	s.place, _ = table.Place(a.column.Name)
@@ -126,7 +128,7 @@ func grouperOf(a axis, table *schemas.Schema) grouper {
 	case schemas.Boolean:
 		s.groups = []int{0, 1}
 	case schemas.Category:
-		own, _ := column(table, a.column.Name) // Check has found it
+		own, _ := column(table, a.column.Name) // cannot fail: Check has found the column
 		alone := func(c *schemas.Column, grow bool) *schemas.Schema {
 			return &schemas.Schema{Label: table.Label, Grow: grow,
 				Columns: []schemas.Column{{Name: c.Name, Kind: c.Kind, Categories: c.Categories}}}
@@ -143,14 +145,14 @@ func grouperOf(a axis, table *schemas.Schema) grouper {
 	return s
 }
 
-// dayReader finds a row's day in the table's own zone. If the question could name the zone, two
-// questions could cut a day into minutes.
+// dayReader determines a row's day in the table's own time zone. A query cannot choose the zone,
+// because two queries in different zones could then isolate a few minutes of a day.
 type dayReader struct {
 	place int
 	zone  *time.Location
 }
 
-// noDay is the day of a row without a time.
+// noDay is the day number of a row whose time is missing.
 const noDay = math.MinInt32
 
 func (d *dayReader) of(row schemas.Row) int {
@@ -164,13 +166,14 @@ func (d *dayReader) of(row schemas.Row) int {
 	}
 	year, month, day := t.Date()
 	switch float64(year*10_000 + int(month)*100 + day) {
-	case math.Floor(x), math.Floor(x / 1e4), math.Floor(x / 1e6): // such as 20260331: a local date
+	// a number such as 20260331 is already a local date
+	case math.Floor(x), math.Floor(x / 1e4), math.Floor(x / 1e6):
 		return DayOf(t)
 	}
 	return DayOf(t.In(d.zone))
 }
 
-// group returns the group of a row of some day.
+// group returns the group of a row on the axis of s. day is the row's day.
 func (t *Accumulator) group(s *grouper, row schemas.Row, day int) int {
 	if s.groups != nil {
 		if x := row[s.place]; !math.IsNaN(x) {
@@ -188,7 +191,7 @@ func (t *Accumulator) group(s *grouper, row schemas.Row, day int) int {
 	}
 }
 
-// Add counts a row of the table.
+// Add adds one row of the table to the aggregates.
 func (t *Accumulator) Add(row schemas.Row) {
 	p, day := t.plan, t.days.of(row)
 	if p.Within != nil && (day < p.Within.First || day > p.Within.Last) {
@@ -235,8 +238,9 @@ func (t *Accumulator) count(own []int64, aggregate int, row schemas.Row) {
 	}
 }
 
-// Scalars ends the tally, and returns its vector without the figures that too few owners are
-// behind. Rows that lack an owner may all be one person's, so they do not help a figure to stay.
+// Scalars finishes the accumulation and returns the vector. Aggregates that cover too few row
+// owners are zeroed. Rows without an owner could all belong to one person, so they do not count
+// towards the minimum.
 func (t *Accumulator) Scalars() []int64 {
 	for _, p := range t.plan.parts {
 		for cell := range p.cells {
@@ -260,7 +264,8 @@ func (t *Accumulator) Scalars() []int64 {
 	return t.scalars
 }
 
-// suppressSmall counts the node for a figure that may leave it, and clears the count of any other.
+// suppressSmall reports whether an aggregate may leave the node. If so, it sets the aggregate's
+// node count to 1. Otherwise it clears the aggregate's row count.
 func (t *Accumulator) suppressSmall(own []int64, aggregate int) (stays bool) {
 	few := func(s ownerSet) bool { return s.n < MinOwners }
 	if own[offsetCount] < MinOwners ||

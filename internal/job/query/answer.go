@@ -8,34 +8,35 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Names of the groups for values that the question's schema does not list or days outside its
-// range, and for missing values.
+// Names of the two special groups. Other collects values that the query's schema does not list and
+// days outside the query's range. Missing collects missing values.
 const (
 	Other   = "(other)"
 	Missing = "(missing)"
 )
 
-// Answer is what the coordinators keep of a query. It holds no sketches.
+// Answer is the result of a query, as stored by the coordinators. It does not include the sketches.
 type Answer struct {
 	Question string          `json:"question"`
-	Nodes    int             `json:"nodes"` // that answered
+	Nodes    int             `json:"nodes"` // number of nodes that responded
 	Silent   []NonResponders `json:"not_answered"`
-	Tables   []Table         `json:"tables"` // one for each part
+	Tables   []Table         `json:"tables"` // one table for each part of the query
 }
 
-// NonResponders are nodes that did not answer for one reason.
+// NonResponders lists the nodes that did not respond for the same reason.
 type NonResponders struct {
 	Nodes  []string `json:"nodes"`
 	Reason string   `json:"reason"`
 }
 
-// Table has the cells of a part that some node told of, in the schema's order.
+// Table holds the result of one part of a query. It contains the cells that at least one node
+// reported, in the schema's order.
 type Table struct {
 	By    []string `json:"by"`
 	Cells []Cell   `json:"cells"`
 }
 
-// Cell has the figures of a group of rows.
+// Cell holds the aggregates of one group of rows.
 type Cell struct {
 	Group    []string        `json:"group"` // a value for each column of By
 	Rows     int64           `json:"rows"`
@@ -43,27 +44,31 @@ type Cell struct {
 	Measures []MeasureResult `json:"measures,omitempty"`
 }
 
-// MeasureResult has the figures of a measure in a cell. Without values it has no further ones.
+// MeasureResult holds the aggregates of one measure in one cell. If Values is 0, only Column is
+// set.
 type MeasureResult struct {
 	Column string      `json:"column"`
-	Values int64       `json:"values"` // that are not missing
+	Values int64       `json:"values"` // number of values that are not missing
 	Nodes  int64       `json:"nodes"`
-	Sum    json.Number `json:"sum,omitempty"` // with all its digits
+	Sum    json.Number `json:"sum,omitempty"` // exact, with all digits
 	Mean   *float64    `json:"mean,omitempty"`
-	// there is neither sum nor mean, because a value is 10^30 or more
+	// TooLarge is true if Sum and Mean are omitted because a value is 10^30 or more.
 	TooLarge  bool       `json:"too_large,omitempty"`
 	Quantiles []Quantile `json:"quantiles,omitempty"`
-	// percents that have no quantile, because it would be among the cell's most extreme values
+	// Withheld lists the requested percentiles that are omitted because they would fall among the
+	// cell's most extreme values.
 	Withheld []float64 `json:"withheld_percents,omitempty"`
-	// percents whose quantiles DropCoarse has removed
+	// Coarse lists the requested percentiles that DropCoarse removed as too imprecise.
 	Coarse []float64 `json:"coarse_percents,omitempty"`
 }
 
-// minTailCount is how many values a quantile must lie from both ends of its cell. Otherwise p99 of
-// a small cell would be its largest row. Every cell has enough values for a median.
+// minTailCount is the minimum number of values between a quantile and either end of its cell.
+// Without this limit, the p99 of a small cell would reveal its largest value. Every cell has enough
+// values for a median.
 const minTailCount = MinOwners / 2
 
-// Answer reads the sum of the nodes' vectors. The caller adds which nodes these were.
+// Answer computes the query's result from the sum of the nodes' vectors. The caller fills in the
+// fields Nodes and Silent.
 func (p *Plan) Answer(sum []int64) *Answer {
 	a := &Answer{Question: p.String(), Silent: []NonResponders{}}
 	for i, part := range p.parts {
@@ -128,14 +133,15 @@ func (p *Plan) measureResult(m measure, own, sum []int64, sketch int) MeasureRes
 	return out
 }
 
-// MaxRefinements is how often a question may be asked again with finer bins.
+// MaxRefinements is the maximum number of times that a query is repeated with finer bins.
 const MaxRefinements = 8
 
-// Refined returns the question with the zooms that the answer calls for. It returns nil if all
-// quantiles are within Tolerance, or the zooms would not fit into the log.
+// Refined returns a copy of the query with the zooms needed to improve the quantiles in a. It
+// returns nil if all quantiles are within Tolerance, or if the query with its zooms would exceed
+// MaxBytes.
 //
-// Among few values, half a value is more than Tolerance. Such a quantile is refined once, which
-// finds the very value if it is an ordinary decimal.
+// In a cell with few values, a rank error of half a value already exceeds Tolerance. Such a
+// quantile is refined only once, which finds the exact value if it is a short decimal.
 func (q *Question) Refined(a *Answer) *Question {
 	next, needed := *q, false
 	next.Zooms = nil
@@ -160,14 +166,14 @@ func (q *Question) Refined(a *Answer) *Question {
 	return &next
 }
 
-// ExceedsTolerance reports whether a quantile may be off by more than Tolerance, and by more than
-// half a value.
+// ExceedsTolerance reports whether a quantile's rank error is larger than both Tolerance and half a
+// rank.
 func (m MeasureResult) ExceedsTolerance(q Quantile) bool {
 	return q.RankError > Tolerance && q.RankError > .5/float64(m.Values)
 }
 
-// DropCoarse removes the quantiles that miss their rank, since their values can be far from any
-// row's. Refined needs them, so call it first.
+// DropCoarse removes the quantiles whose rank error exceeds the tolerance, because their values can
+// be far from any real value. Refined needs these quantiles, so call Refined first.
 func (a *Answer) DropCoarse() {
 	for _, t := range a.Tables {
 		for _, c := range t.Cells {

@@ -7,16 +7,16 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// UnknownError says that a schema lacks a column, or a column lacks a value.
+// UnknownError reports a column that is not in the schema, or a value that a column does not list.
 type UnknownError struct {
 	Text  string
-	Word  string   // that is unknown
-	Known []string // in its place
+	Word  string   // the unknown name or value
+	Known []string // the valid alternatives
 }
 
 func (e *UnknownError) Error() string { return e.Text }
 
-// ColumnError says that a question cannot use a column.
+// ColumnError reports that a query cannot use a column.
 type ColumnError struct{ Column, Problem string }
 
 func (e *ColumnError) Error() string { return "column " + e.Column + " " + e.Problem }
@@ -32,7 +32,7 @@ func column(s *schemas.Schema, name string) (*schemas.Column, error) {
 	return nil, &UnknownError{fmt.Sprintf("table %s has no column %.60q", s.Name, name), name, names}
 }
 
-// TimeColumn returns the name of a schema's time column, empty if it has none.
+// TimeColumn returns the name of a schema's time column, or "" if it has none.
 func TimeColumn(s *schemas.Schema) string {
 	i := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	if i < 0 {
@@ -41,41 +41,42 @@ func TimeColumn(s *schemas.Schema) string {
 	return s.Columns[i].Name
 }
 
-// A columnCheck says why a column cannot serve some purpose in a question. The rules name what is
-// allowed, so a new kind of column is refused.
+// A columnCheck returns an error if a query cannot use a column for a particular purpose. The
+// checks use allowlists, so a new kind of column is rejected by default.
 type columnCheck func(c *schemas.Column) error
 
 func checkFilterable(c *schemas.Column) error {
-	return allow(c, "filters take only listed categories and booleans", schemas.Category,
+	return allow(c, "filters support only listed categories and booleans", schemas.Category,
 		schemas.Boolean)
 }
 
 func checkGroupable(c *schemas.Column) error {
-	return allow(c, "groups take only listed categories, booleans and whole days",
+	return allow(c, "grouping supports only listed categories, booleans and whole days",
 		schemas.Category, schemas.Boolean, schemas.Time)
 }
 
 func checkMeasurable(c *schemas.Column) error {
-	return allow(c, "sums, means and quantiles take only numbers and booleans",
+	return allow(c, "sums, means and quantiles support only numbers and booleans",
 		schemas.Numeric, schemas.Boolean)
 }
 
 func allow(c *schemas.Column, rule string, kinds ...schemas.Kind) error {
 	switch {
 	case c.Owner:
-		return &ColumnError{c.Name, "names the owners of rows, and no query reads those"}
+		return &ColumnError{c.Name, "identifies customers, so queries may not read it"}
 	case c.Key:
-		return &ColumnError{c.Name, "belongs to the key of rows, and no query reads that"}
+		return &ColumnError{c.Name, "is part of the row key, so queries may not read it"}
 	case !slices.Contains([]string{"", schemas.PartWeekday, schemas.PartMonth}, c.Part):
 		return &ColumnError{c.Name,
-			fmt.Sprintf("is the %s of a time, and queries take only whole days", c.Part)}
+			fmt.Sprintf("is the %s of a time, but queries support only whole days", c.Part)}
 	case !slices.Contains(kinds, c.Kind):
-		return &ColumnError{c.Name, fmt.Sprintf("is of kind %s, and %s", c.Kind, rule)}
+		return &ColumnError{c.Name, fmt.Sprintf("is of kind %s, but %s", c.Kind, rule)}
 	}
 	return nil
 }
 
-// columnValues returns the values of a column of categories or booleans, by their number in a row.
+// columnValues returns the values of a category or boolean column, indexed by the number that
+// represents them in a row.
 func columnValues(c *schemas.Column) []string {
 	if c.Kind == schemas.Boolean {
 		return []string{"false", "true"}

@@ -10,20 +10,23 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Limits of a question. A node with the least memory has room for all sketches and zooms.
+// Limits on the size of a query. They ensure that all sketches and zooms fit on a node with the
+// minimum memory setting.
 const (
 	maxBy         = 2
-	maxAggregates = 1 << 15 // cells and their measures
-	maxQuantiles  = 1000    // in all cells
-	maxBins       = 1 << 18 // of all sketches; their zooms have as many again
+	maxAggregates = 1 << 15 // number of cells plus their measures
+	maxQuantiles  = 1000    // total over all cells
+	maxBins       = 1 << 18 // total over all sketches; zooms may use the same number again
 )
 
-// ErrTooLarge says that a question has too many cells or quantiles.
-var ErrTooLarge = errors.New("the question is too large")
+// ErrTooLarge is returned for a query with too many cells or quantiles.
+var ErrTooLarge = errors.New("the query is too large")
 
-// Plan is a checked question with the layout of its vector. The vector has, part by part and cell
-// by cell: the numbers of nodes and rows, and for each measure the numbers of nodes and values and
-// perhaps a sum. Then come the sketches, and then their zooms. It is safe for concurrent use.
+// Plan is a validated query together with the layout of its vector. It is safe for concurrent use.
+//
+// The vector starts with the cells of each part in turn. A cell holds a node count and a row count,
+// followed for each measure by a node count, a value count and optionally a sum. The sketches
+// follow the cells, and the zooms come last.
 type Plan struct {
 	Question
 	Schema *schemas.Schema
@@ -31,18 +34,18 @@ type Plan struct {
 	columns    map[string]bool
 	filters    []filter
 	parts      []part
-	aggregates int // cells and their measures
+	aggregates int // number of cells plus their measures
 	sketches   []sketch
 	length     int
 }
 
 type filter struct {
 	column *schemas.Column
-	passes []bool // by group of an axis
+	passes []bool // whether each group of the column's axis passes the filter
 }
 
-// axis sorts rows into groups by one column: one for each listed value or day, then one for other
-// values, and one for missing ones.
+// axis groups rows by one column. It has one group for each listed value or day, then one for all
+// other values, and one for missing values.
 type axis struct {
 	column *schemas.Column
 	listed int
@@ -54,28 +57,28 @@ type part struct {
 	axes           []axis
 	measures       []measure
 	cells          int
-	at             int // place of its first cell in the vector
-	width          int // of a cell
-	firstAggregate int // number of its first cell among the plan's figures
-	sketch         int // number of its first sketch
-	sketches       int // in a cell
+	at             int // offset of the part's first cell in the vector
+	width          int // length of one cell
+	firstAggregate int // index of the part's first cell among the plan's aggregates
+	sketch         int // index of the part's first sketch
+	sketches       int // number of sketches per cell
 }
 
 type measure struct {
 	Measure
 	column *schemas.Column
-	at     int // place in its cell
-	sketch int // number among its cell's sketches
+	at     int // offset within the cell
+	sketch int // index among the cell's sketches
 }
 
-// Places in a cell, and in each of its measures.
+// Offsets within a cell, and within each of its measures.
 const (
 	offsetNodes = iota
 	offsetCount
 	offsetRest
 )
 
-// Parse checks an encoded question against the schema that it comes with.
+// Parse decodes a query and validates it against the schema that accompanies it.
 func Parse(question []byte, schema *schemas.Schema) (*Plan, error) {
 	q, err := Decode(question)
 	if err != nil {
@@ -84,10 +87,10 @@ func Parse(question []byte, schema *schemas.Schema) (*Plan, error) {
 	return q.Plan(schema)
 }
 
-// Plan checks the question against a schema, and lays out its vector.
+// Plan validates the query against a schema and computes the layout of its vector.
 func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 	if schema == nil || len(q.Parts) == 0 {
-		return nil, errors.New("a question needs a schema, and something to count")
+		return nil, errors.New("a query requires a schema and at least one aggregate")
 	}
 	p := &Plan{Question: *q, Schema: schema, columns: map[string]bool{}}
 	if err := cmp.Or(q.Within.check(), q.Days.check(), p.addFilters()); err != nil {
@@ -96,7 +99,8 @@ func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 	sketches, quantiles := 0, 0
 	for i, requested := range q.Parts {
 		if q.Describes && len(requested.By) != min(i, 1) {
-			return nil, errors.New("a description has a part for all rows, then parts by one column")
+			return nil, errors.New("a describe query must have one ungrouped part, followed by parts that " +
+				"each group by one column")
 		}
 		part, err := p.partOf(requested)
 		if err != nil {
@@ -104,7 +108,7 @@ func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 		}
 		part.at, part.firstAggregate, part.sketch = p.length, p.aggregates, sketches
 		if part.cells > (maxAggregates-p.aggregates)/(1+len(part.measures)) {
-			return nil, fmt.Errorf("%w: it has more than %d cells and measures in them",
+			return nil, fmt.Errorf("%w: it has more than %d cells and measures in total",
 				ErrTooLarge, maxAggregates)
 		}
 		for _, m := range part.measures {
@@ -115,7 +119,7 @@ func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 		p.parts = append(p.parts, part)
 	}
 	if quantiles > maxQuantiles {
-		return nil, fmt.Errorf("%w: its cells have %d quantiles, want at most %d", ErrTooLarge,
+		return nil, fmt.Errorf("%w: it has %d quantiles over all cells; expected at most %d", ErrTooLarge,
 			quantiles, maxQuantiles)
 	}
 	p.addSketches(sketches)
@@ -125,7 +129,7 @@ func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 // Len returns the length of the vector.
 func (p *Plan) Len() int { return p.length }
 
-// read returns a column that the question uses.
+// read looks up a column, records that the query uses it, and validates it with the given check.
 func (p *Plan) read(name string, as columnCheck) (*schemas.Column, error) {
 	c, err := column(p.Schema, name)
 	if err != nil {
@@ -159,7 +163,7 @@ func (p *Plan) addFilters() error {
 		return nil
 	}
 	if TimeColumn(p.Schema) == "" {
-		return fmt.Errorf("table %s has no column of kind time, so its rows have no days",
+		return fmt.Errorf("table %s has no column of kind time, so its rows cannot be filtered by day",
 			p.Schema.Name)
 	}
 	_, err := p.read(TimeColumn(p.Schema), checkGroupable)
@@ -169,7 +173,7 @@ func (p *Plan) addFilters() error {
 func (p *Plan) partOf(requested Part) (part, error) {
 	out := part{cells: 1, width: offsetRest}
 	if len(requested.By) > maxBy || len(requested.By) == maxBy && requested.By[0] == requested.By[1] {
-		return out, fmt.Errorf("a question groups by at most %d columns, which must differ", maxBy)
+		return out, fmt.Errorf("a query can group by at most %d columns, which must be different", maxBy)
 	}
 	for _, name := range requested.By {
 		c, err := p.read(name, checkGroupable)
@@ -179,9 +183,10 @@ func (p *Plan) partOf(requested Part) (part, error) {
 		a := axis{c, len(columnValues(c))}
 		if c.Kind == schemas.Time {
 			if p.Days == nil {
-				return out, errors.New("a question by day needs a range of days")
+				return out, errors.New("a query that groups by day requires a range of days")
 			}
-			a.listed = min(p.Days.Last-p.Days.First+1, maxAggregates) // more are too many anyway
+			// a longer range exceeds the size limit anyway
+			a.listed = min(p.Days.Last-p.Days.First+1, maxAggregates)
 		}
 		out.axes, out.cells = append(out.axes, a), out.cells*a.groups()
 	}
@@ -191,7 +196,8 @@ func (p *Plan) partOf(requested Part) (part, error) {
 			return out, err
 		}
 		if slices.ContainsFunc(m.Percents, func(x float64) bool { return !(x >= 1 && x <= 99) }) {
-			return out, errors.New("quantiles lie between 1 and 99 percent; the extremes are single rows")
+			return out, errors.New("quantiles must be between 1 and 99 percent, because the extremes " +
+				"would reveal single rows")
 		}
 		out.measures = append(out.measures, measure{m, c, out.width, out.sketches})
 		out.width += offsetRest
@@ -205,7 +211,8 @@ func (p *Plan) partOf(requested Part) (part, error) {
 	return out, nil
 }
 
-// addSketches shares the bins among n sketches. Those of one measure have the same edges.
+// addSketches divides the available bins among n sketches. All sketches of one measure have the
+// same bin edges.
 func (p *Plan) addSketches(n int) {
 	p.sketches = make([]sketch, n)
 	for _, part := range p.parts {
@@ -225,12 +232,12 @@ func (p *part) sketchOf(cell int, m measure) int { return p.sketch + cell*p.sket
 
 func (p *Plan) addZooms(maxN int) error {
 	if len(p.Zooms) > maxN {
-		return errors.New("the question has more zooms than quantiles")
+		return errors.New("the query has more zooms than quantiles")
 	}
 	for _, z := range p.Zooms {
 		i, from, to := z[0], z[1], z[2]
 		if i != math.Trunc(i) || i < 0 || i >= float64(len(p.sketches)) || !(from < to) {
-			return errors.New("a zoom names no sketch, or no range")
+			return errors.New("a zoom has an invalid sketch index or an empty range")
 		}
 		edges := edgesBetween(from, to, min(maxBins/len(p.Zooms), maxZoomBins))
 		p.sketches[int(i)] = append(p.sketches[int(i)], p.addHistogram(edges))
@@ -245,7 +252,8 @@ func (p *Plan) addHistogram(edges []float64) histogram {
 	return h
 }
 
-// FitDays sets Days to as many days up to last as the limits allow, and to at most ten years.
+// FitDays sets q.Days to the longest range ending on day last that the size limits allow, up to ten
+// years.
 func (q *Question) FitDays(schema *schemas.Schema, last int) {
 	for n := 3660; ; n -= 1 + n/8 {
 		q.Days = &Days{max(last-n+1, AllDays().First), last}

@@ -8,21 +8,22 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A sketch holds the values of one column in one cell: a histogram for the whole column, and one
-// for each zoom. Each of them counts all values.
+// A sketch summarises the values of one column in one cell. It has one histogram for the column's
+// whole range, and one for each zoom. Every histogram counts all values.
 type sketch []histogram
 
-// histogram has two kinds of bins in turn: one for the values between two edges, and one for those
-// that equal an edge. The outer bins have no bounds, so nothing is clamped. Edges are short
-// decimals, because prices and counts are, and so ties fall on them.
+// histogram alternates between two kinds of bins: one for values strictly between two edges, and
+// one for values equal to an edge. The outermost bins are unbounded, so no value is clamped. Edges
+// are short decimals, like most prices and counts, so frequently repeated values fall exactly on an
+// edge.
 type histogram struct {
-	edges []float64 // ascending
-	at    int       // place of the first bin in the vector
+	edges []float64 // in ascending order
+	at    int       // offset of the first bin in the vector
 }
 
 func (h histogram) bins() int { return 2*len(h.edges) + 1 }
 
-// bin returns the place of a value's bin in the vector.
+// bin returns the offset in the vector of the bin that contains x.
 func (h histogram) bin(x float64) int {
 	i, equal := slices.BinarySearch(h.edges, x)
 	if equal {
@@ -31,11 +32,12 @@ func (h histogram) bin(x float64) int {
 	return h.at + 2*i
 }
 
-// maxZoomBins gives a zoom four or five further digits.
+// maxZoomBins is the maximum number of bins in a zoom. It adds four or five digits of precision.
 const maxZoomBins = 1 << 16
 
-// edgesFor returns the edges of at most so many bins for a column. They have as many significant
-// digits as fit, up to four, and reach at least ten times as far as the column's range.
+// edgesFor returns histogram edges for a column, using at most the given number of bins. The edges
+// have as many significant digits as fit, up to four, and extend at least ten times as far as the
+// column's range.
 func edgesFor(c *schemas.Column, bins int) []float64 {
 	if c.Kind == schemas.Boolean {
 		return []float64{0, 1}
@@ -70,14 +72,15 @@ func edgesFor(c *schemas.Column, bins int) []float64 {
 	return slices.Compact(edges)
 }
 
-// digitsOf returns the exponent of the last and of the first digit of a finite number.
+// digitsOf returns the decimal exponents of the last and the first significant digit of a finite
+// number.
 func digitsOf(x float64) (last, first int) {
 	var buf [32]byte
 	digits, last := parseDecimal(strconv.AppendFloat(buf[:0], math.Abs(x), 'e', -1, 64))
 	return last, last + len(strconv.AppendInt(buf[:0], digits, 10)) - 1
 }
 
-// scaled returns the float nearest to n × 10^exponent. All processors give the same.
+// scaled returns the float nearest to n × 10^exponent. The result is the same on every processor.
 func scaled(n int64, exponent int) float64 {
 	switch exact := max(n, -n) < 1<<53; {
 	case exact && exponent >= 0 && exponent <= 22:
@@ -89,8 +92,8 @@ func scaled(n int64, exponent int) float64 {
 	return max(min(x, math.MaxFloat64), -math.MaxFloat64)
 }
 
-// edgesBetween returns the edges of at most so many bins for a zoom. They are evenly spaced, or
-// grow with the values if the range spans many powers of ten.
+// edgesBetween returns histogram edges for a zoom, using at most the given number of bins. The
+// edges are evenly spaced, or roughly logarithmically spaced if the range spans many powers of ten.
 func edgesBetween(from, to float64, bins int) []float64 {
 	maxN := int64((bins-1)/2 - 4)
 	edges := []float64{from, to}
@@ -117,7 +120,7 @@ func edgesBetween(from, to float64, bins int) []float64 {
 	return slices.Compact(edges)
 }
 
-// floatToOrdinal numbers all floats in ascending order, and ordered is its inverse.
+// floatToOrdinal maps floats to integers in an order-preserving way. ordinalToFloat is its inverse.
 func floatToOrdinal(x float64) uint64 {
 	if math.Signbit(x) {
 		return ^math.Float64bits(x)
@@ -132,30 +135,33 @@ func ordinalToFloat(n uint64) float64 {
 	return math.Float64frombits(n &^ (1 << 63))
 }
 
-// roundSignificant returns a number with so many significant digits.
+// roundSignificant rounds x to the given number of significant digits.
 func roundSignificant(x float64, digits int) float64 {
 	x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'e', digits-1, 64), 64)
 	return max(min(x, math.MaxFloat64), -math.MaxFloat64)
 }
 
-// Tolerance is the error of rank that a quantile may have.
+// Tolerance is the maximum rank error of a quantile, as a fraction of all values.
 const Tolerance = 0.01
 
-// Quantile is a value that some percent of a cell's values do not exceed.
+// Quantile is an estimated quantile of a cell: Percent percent of the cell's values are at most
+// Value.
 type Quantile struct {
 	Percent float64 `json:"percent"`
 	Value   float64 `json:"value"`
-	// The value's rank is certain to be this near to Percent, as a share of all values.
+	// RankError is a guaranteed bound on the difference between the rank of Value and Percent, as a
+	// fraction of all values.
 	RankError float64 `json:"rank_error"`
-	// the zoom for the next question, which brings this quantile nearer or keeps it as it is; nil if
-	// it needs none
+	// Zoom is the zoom that the next query needs in order to improve this quantile or preserve its
+	// precision. It is nil if no zoom is needed.
 	Zoom *Zoom `json:"zoom,omitempty"`
 }
 
-// quantile returns the best that the sketch with a number knows of a quantile of count values.
+// quantile returns the best estimate of a quantile from the histograms of s. number is the index of
+// the sketch, and count is the number of values in it.
 func (s sketch) quantile(number int, sum []int64, count int64, percent float64) (best Quantile) {
 	best.RankError = math.Inf(1)
-	from, to := -math.MaxFloat64, math.MaxFloat64 // the true value lies between them
+	from, to := -math.MaxFloat64, math.MaxFloat64 // bounds on the true value
 	var used histogram
 	for _, h := range s {
 		value, missed, low, high := h.find(sum, percent*float64(count)/100)
@@ -167,7 +173,8 @@ func (s sketch) quantile(number int, sum []int64, count int64, percent float64) 
 	switch {
 	case best.RankError > Tolerance && from < to:
 		best.Zoom = &Zoom{float64(number), from, to}
-	case used.at != s[0].at: // its answer must be an edge again
+	// the estimate came from a zoom, so it must remain an edge in the next query
+	case used.at != s[0].at:
 		best.Zoom = &Zoom{float64(number), used.edges[0], used.edges[len(used.edges)-1]}
 		if from < to {
 			best.Zoom[1], best.Zoom[2] = from, to
@@ -178,8 +185,8 @@ func (s sketch) quantile(number int, sum []int64, count int64, percent float64) 
 	return best
 }
 
-// find returns the edge that is nearest to a rank, and by how many values it misses that rank. The
-// value of that rank lies between from and to.
+// find returns the edge that is closest to the given rank, and the difference between its rank and
+// the given one. The value with the given rank is between from and to.
 func (h histogram) find(sum []int64, rank float64) (edge, missed, from, to float64) {
 	bins, below, i := sum[h.at:h.at+h.bins()], 0.0, 0
 	for ; i < len(bins)-1 && below+float64(bins[i]) < rank; i++ {

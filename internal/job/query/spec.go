@@ -7,16 +7,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Weight is that of every answer. A node's number of rows would stand in the audit log.
+// Weight is the weight of every node's response. It is constant because weights appear in the audit
+// log, which must not show a node's number of rows.
 const Weight = fedavg.MaxWeight
 
-// Shape describes the answers of nodes.
+// Shape returns the shape of a node's response.
 func (p *Plan) Shape() fedavg.Shape {
 	return fedavg.Shape{WeightCap: Weight, Scalars: p.length, Sparse: true}
 }
 
-// Spec returns the job that asks a question: a statistics round with all nodes that are there, and
-// nothing after it.
+// Spec returns the job that runs the query. The job consists of a single statistics round with all
+// available nodes.
 func (q *Question) Spec(
 	name string, schema *schemas.Schema, minimumCohort uint32,
 ) *choirv1.JobSpec {

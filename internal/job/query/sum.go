@@ -7,12 +7,13 @@ import (
 	"strings"
 )
 
-// A sum is a decimal number with a fixed point, in limbs of nine digits, the lowest first. Each
-// value counts as the shortest decimal that reads as it, so 0.1 + 0.2 is 0.3. Digits below 10^-27
-// are dropped. After the limbs comes the number of values of maxSummand or more, which the
-// limbs lack.
+// A sum is a fixed-point decimal number, stored in limbs of nine digits with the least significant
+// limb first. Each value is added as the shortest decimal that parses to the same float, so 0.1 +
+// 0.2 is 0.3. Digits below 10^-27 are dropped. Values of maxSummand or more are not added; they are
+// counted in one extra element after the limbs.
 //
-// No limb overflows on fewer than 2^33 rows. After carry each is within a round's bound of 2^43.
+// No limb overflows with fewer than 2^33 rows. After carry, every limb is within the bound of 2^43
+// that a round allows.
 const (
 	limbDigits    = 9
 	limbBase      = 1e9
@@ -24,7 +25,8 @@ const (
 
 // addTo adds a finite value to a sum.
 func addTo(sum []int64, x float64) {
-	// Two decimals of 15 digits never read as the same float, so this finds the shortest.
+	// Two different decimals of at most 15 digits never parse to the same float, so this fast path
+	// finds the shortest decimal.
 	if n := math.Round(x * 1e6); math.Abs(n) < 1e15 && n/1e6 == x {
 		sum[fractionLimbs] += int64(n) / 1e6
 		sum[fractionLimbs-1] += int64(n) % 1e6 * 1e3
@@ -49,7 +51,7 @@ func addTo(sum []int64, x float64) {
 	}
 }
 
-// parseDecimal reads a text such as 1.25e+02 as digits × 10^exponent.
+// parseDecimal parses text such as 1.25e+02 into digits × 10^exponent.
 func parseDecimal(text []byte) (digits int64, exponent int) {
 	i, count := 0, 0
 	for ; text[i] != 'e'; i++ {
@@ -66,7 +68,8 @@ func parseDecimal(text []byte) (digits int64, exponent int) {
 	return digits, exponent - count + 1
 }
 
-// carry brings all limbs but the highest below their base.
+// carry propagates carries so that every limb except the highest is smaller than limbBase in
+// magnitude.
 func carry(sum []int64) {
 	for i := range limbs - 1 {
 		sum[i+1] += sum[i] / limbBase
@@ -74,7 +77,7 @@ func carry(sum []int64) {
 	}
 }
 
-// total returns the value of a sum, or nil if it lacks values that are too large.
+// total returns the value of a sum, or nil if some values were too large to add.
 func total(sum []int64) *big.Rat {
 	if sum[limbs] != 0 {
 		return nil
@@ -86,7 +89,7 @@ func total(sum []int64) *big.Rat {
 	return new(big.Rat).SetFrac(n, base.Exp(base, big.NewInt(fractionLimbs), nil))
 }
 
-// formatExact writes a total with all its digits.
+// formatExact formats a total with all its digits.
 func formatExact(total *big.Rat) string {
 	text := total.FloatString(limbDigits * fractionLimbs)
 	return strings.TrimSuffix(strings.TrimRight(text, "0"), ".")

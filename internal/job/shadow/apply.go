@@ -12,23 +12,24 @@ import (
 )
 
 const (
-	version   = 1       // first byte of a rounded difference
-	blockSize = 1 << 16 // integers that are coded together
+	version   = 1       // first byte of a quantised difference
+	blockSize = 1 << 16 // number of integers that are entropy-coded together
 )
 
-var errTruncated = errors.New("it is cut short, or longer than the model")
+var errTruncated = errors.New("the difference is truncated or longer than the model")
 
-// Apply adds a chain of differences, one behind the other, to the shadow in file, and returns the
-// result. Unless the chain has edits, that is file itself. After an error file is spoilt. A chain
-// for another shadow need not be an error: check the digest of the result.
+// Apply applies a chain of concatenated differences to the shadow model in file, and returns the
+// result. It modifies and returns file itself, unless the chain contains edits. After an error, the
+// content of file is undefined. A chain that was made for a different shadow does not always cause
+// an error, so check the digest of the result.
 func Apply(file, chain []byte) (_ []byte, err error) {
 	a := applier{rest: chain}
 	for i := 1; len(a.rest) > 0; i++ {
 		switch from := bodyStart(file); {
 		case i > MaxChain:
-			return nil, fmt.Errorf("apply differences: there are more than %d", MaxChain)
+			return nil, fmt.Errorf("apply differences: the chain has more than %d differences", MaxChain)
 		case from == 0:
-			err = errors.New("the shadow is not a model file")
+			err = errors.New("the shadow model is not a valid model file")
 		case a.rest[0] == versionEdits:
 			file, err = a.edit(file)
 		default:
@@ -41,20 +42,20 @@ func Apply(file, chain []byte) (_ []byte, err error) {
 	return file, nil
 }
 
-// applier reads a chain.
+// applier reads and applies a chain of differences.
 type applier struct {
 	rest  []byte
-	steps []int32 // of one block
+	steps []int32 // buffer for one block
 }
 
 // apply applies the next difference to a file's tensors.
 func (a *applier) apply(body []byte) error {
 	if len(a.rest) < 5 || a.rest[0] != version {
-		return errors.New("it is cut short, or of an unknown version")
+		return errors.New("the difference is truncated or has an unknown version")
 	}
 	step := math.Float32frombits(binary.LittleEndian.Uint32(a.rest[1:]))
 	if !(step >= stepOf(minLevel) && step <= stepOf(maxLevel)) {
-		return fmt.Errorf("its step is %v", step)
+		return fmt.Errorf("the quantisation step %v is out of range", step)
 	}
 	for a.rest = a.rest[5:]; ; {
 		rounded, err := a.readSpan(&body)
@@ -75,7 +76,8 @@ func (a *applier) apply(body []byte) error {
 	}
 }
 
-// readSpan reads a count, and cuts that many numbers off the front of body.
+// readSpan reads a count from the chain, and removes and returns that many float32 values from the
+// front of body.
 func (a *applier) readSpan(body *[]byte) ([]byte, error) {
 	if span, ok := a.readItems(body, 4); ok {
 		return span, nil
@@ -83,8 +85,8 @@ func (a *applier) readSpan(body *[]byte) ([]byte, error) {
 	return nil, errTruncated
 }
 
-// readItems reads a count, and cuts that many items of a width off the front of some bytes. These
-// may be the rest of the chain.
+// readItems reads a count from the chain, and removes and returns that many items of the given
+// width from the front of *from. from may point to the rest of the chain itself.
 func (a *applier) readItems(from *[]byte, width uint64) (front []byte, ok bool) {
 	n, size := binary.Uvarint(a.rest)
 	if size <= 0 {
@@ -98,7 +100,8 @@ func (a *applier) readItems(from *[]byte, width uint64) (front []byte, ok bool) 
 	return front, true
 }
 
-// add moves each number of a span by the steps that the chain has for it.
+// add reads an integer from the chain for each value in span, and adds that multiple of step to the
+// value.
 func (a *applier) add(span []byte, step float32) (err error) {
 	for len(span) > 0 {
 		n := min(blockSize, len(span)/4)
@@ -109,7 +112,8 @@ func (a *applier) add(span []byte, step float32) (err error) {
 		}
 		x := raw.Floats(span[:4*len(steps)])
 		for i, q := range steps {
-			// The conversion forbids a fused multiply-add. Subtracting keeps a negative zero.
+			// The explicit conversion prevents a fused multiply-add. Subtracting rather than adding
+			// preserves negative zero.
 			x[i] -= float32(float32(-q) * step)
 		}
 		span = span[copy(span, raw.Bytes(x)):] // x is a copy only if the file is not aligned

@@ -12,16 +12,17 @@ import (
 // versionEdits is the first byte of a difference that is a list of edits.
 const versionEdits = 2
 
-// IsAppendOnly reports whether rounds only add to a job's model, as they do to trees. Such a model
-// is its own shadow, and its differences come from Edits.
+// IsAppendOnly reports whether rounds only append to a job's model, as is the case for trees. Such
+// a model needs no separate shadow, and its differences are computed by Edits.
 func IsAppendOnly(a *fedavg.Algorithm) bool {
 	_, ok := family.Of(a.Network.Family()).(family.Growing)
 	return ok
 }
 
-// Edits returns the difference that turns one model file into another without loss. It is small if
-// tensors have grown at their ends, and have changed in few places. ok is false unless the files
-// have equally many tensors. Only nodes of protocol 4 can apply it.
+// Edits returns a lossless difference that turns one model file into another. The difference is
+// small if the tensors have mostly grown at their ends and changed in few places. ok is false
+// unless both files have the same number of tensors. Only nodes of protocol 4 can apply such a
+// difference.
 func Edits(from, to []byte) (difference []byte, ok bool) {
 	old, next := splitFile(from), splitFile(to)
 	if len(old) == 0 || len(old) != len(next) {
@@ -34,7 +35,8 @@ func Edits(from, to []byte) (difference []byte, ok bool) {
 	return append(e.out, 0, 0, 0), true
 }
 
-// splitFile cuts a file into its header and its tensors. It returns nil for any other file.
+// splitFile splits a safetensors file into its header and its tensors. It returns nil if the file
+// is not valid.
 func splitFile(file []byte) (parts [][]byte) {
 	f, err := safetensors.Read(file)
 	if err != nil {
@@ -47,16 +49,17 @@ func splitFile(file []byte) (parts [][]byte) {
 	return parts
 }
 
-// editor writes edits.
+// editor encodes a list of edits.
 type editor struct {
 	out       []byte
-	unchanged int // bytes since the last edit
+	unchanged int // number of bytes since the last edit
 }
 
-// minCopyRun is the shortest run of equal bytes that is worth the head of another edit.
+// minCopyRun is the shortest run of unchanged bytes that justifies the overhead of starting a new
+// edit.
 const minCopyRun = 4
 
-// compare writes the edits of one part, whose bytes do not move.
+// compare writes the edits for one part of the file. It compares bytes at equal offsets only.
 func (e *editor) compare(old, next []byte) {
 	n := min(len(old), len(next))
 	for at := 0; at < n; {
@@ -83,8 +86,8 @@ func (e *editor) replace(dropped int, with []byte) {
 	e.out, e.unchanged = append(e.out, with...), 0
 }
 
-// edit applies the next difference, a list of edits, and returns a new file. That is at most as
-// long as the old one and the difference together.
+// edit applies the next difference, which is a list of edits, and returns a new file. The new file
+// is at most as long as the old file plus the difference.
 func (a *applier) edit(file []byte) ([]byte, error) {
 	next := make([]byte, 0, len(file)+len(a.rest))
 	for a.rest = a.rest[1:]; ; {

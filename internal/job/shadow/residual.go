@@ -10,29 +10,32 @@ import (
 	"choir.example/model"
 )
 
-// A level names a step. Eight levels make an octave, and level 0 is the step 1.
+// A level identifies a quantisation step. The step doubles every eight levels, and level 0 is a
+// step of 1.
 const (
-	minLevel     = -100 * 8
-	maxLevel     = 102 * 8
-	maxMagnitude = 1 << 100 // number of a model; the coarsest step rounds every gap to zero
-	// rmsPerStep is the root mean square of a gap over the finest step that it gets. A finer one would
-	// cost bytes and change nothing.
+	minLevel = -100 * 8
+	maxLevel = 102 * 8
+	// largest allowed parameter; the coarsest step rounds every residual to zero
+	maxMagnitude = 1 << 100
+	// rmsPerStep is the ratio of a residual's root mean square to the finest step that is used for
+	// it. A finer step would cost bytes without any benefit.
 	rmsPerStep = 32
 )
 
-// stepOf returns the step of a level. It has four significant bits.
+// stepOf returns the quantisation step of a level. The step has four significant bits.
 func stepOf(level int) float32 { return float32(math.Ldexp(float64(8+level&7), level>>3-3)) }
 
-// residual is what a shadow lacks of the exact model. Its arithmetic is the same on every
+// residual is the exact model minus its shadow. Its methods give the same results on every
 // processor.
 type residual struct {
 	shadow, exact []float32
 	spans         []span
-	rounded       int     // numbers in all spans
-	steps         []int32 // of one block
+	rounded       int     // total number of quantised values in all spans
+	steps         []int32 // buffer for one block
 }
 
-// span has numbers that are rounded, from from to to, and then some that are copied, up to end.
+// span is a range of parameters. Those in [from, to) are quantised, and those in [to, end) are
+// copied exactly.
 type span struct{ from, to, end int }
 
 func newResidual(shadow, exact []byte, copied []model.Range) *residual {
@@ -48,7 +51,8 @@ func newResidual(shadow, exact []byte, copied []model.Range) *residual {
 	return g
 }
 
-// difference rounds the gap to about the finest step that stays within the budget.
+// difference quantises and encodes the residual, using approximately the finest step that fits the
+// size budget.
 func (g *residual) difference() (_ []byte, ok bool) {
 	rms, ok := g.rms()
 	if !ok {
@@ -65,7 +69,7 @@ func (g *residual) difference() (_ []byte, ok bool) {
 		}
 		level = min(level+1, maxLevel)
 	}
-	level += sort.Search(maxLevel-level, func(i int) bool { // the sample was misleading
+	level += sort.Search(maxLevel-level, func(i int) bool { // the sampled estimate was too low
 		_, size := g.encode(stepOf(level+i), budget)
 		return size <= budget
 	})
@@ -73,7 +77,7 @@ func (g *residual) difference() (_ []byte, ok bool) {
 	return b, true
 }
 
-// rms returns the root mean square of the gap. ok is false if a number is too large.
+// rms returns the root mean square of the residual. ok is false if a parameter is too large.
 func (g *residual) rms() (_ float64, ok bool) {
 	sum := 0.0
 	for _, s := range g.spans {
@@ -88,16 +92,19 @@ func (g *residual) rms() (_ float64, ok bool) {
 	return math.Sqrt(sum / float64(max(g.rounded, 1))), true
 }
 
-// round writes the nearest number of steps for each number from at on.
+// round fills steps with the residual, starting at index at, rounded to the nearest multiple of
+// step.
 func (g *residual) round(steps []int32, at int, step float32) {
 	exact, shadow, inverse := g.exact[at:][:len(steps)], g.shadow[at:][:len(steps)], 1/float64(step)
 	for i := range steps {
-		// at most fineness times the root of the count, so it fits
+		// The quotient is at most rmsPerStep times the square root of the count, so it fits in an
+		// int32.
 		steps[i] = int32(math.RoundToEven(float64((float64(exact[i]) - float64(shadow[i])) * inverse)))
 	}
 }
 
-// estimate returns the bytes that a step costs, judged by evenly spread runs of numbers.
+// estimate returns the approximate encoded size in bytes for a step, based on evenly spaced samples
+// of the residual.
 func (g *residual) estimate(step float32) int64 {
 	const run = 128
 	stride := max(run, g.rounded/(blockSize/run)+1)
@@ -114,7 +121,7 @@ func (g *residual) estimate(step float32) int64 {
 	return int64(len(entropy.Append(nil, sample))) * int64(g.rounded) / int64(max(len(sample), 1))
 }
 
-// encode returns the difference for a step, and how many of its bytes are not copied numbers.
+// encode returns the difference for a step, and the size in bytes of its quantised part.
 func (g *residual) encode(step float32, budget int) (b []byte, size int) {
 	b = append(make([]byte, 0, budget+budget/8), version)
 	b = binary.LittleEndian.AppendUint32(b, math.Float32bits(step))

@@ -1,15 +1,16 @@
-// Package shadow sends a model down to nodes as differences. The server keeps the exact model, and
-// a shadow of it that nodes train from. After a round it rounds the gap between the two to a grid,
-// and both sides add that difference to the shadow. What the rounding misses stays in the gap, so
-// later rounds make up for it.
+// Package shadow compresses model downloads by sending nodes quantised differences. The server
+// keeps the exact model and an approximation of it, the shadow, which nodes train from. After each
+// round the server quantises the residual between the two, and both sides add this difference to
+// the shadow. The quantisation error stays in the residual, so later rounds correct it (error
+// feedback).
 //
-//	difference, ok := shadow.Advance(file, exact, network) // the server
-//	file, err := shadow.Apply(file, difference)            // a node; its file is now the server's
+//	difference, ok := shadow.Advance(file, exact, network) // on the server
+//	file, err := shadow.Apply(file, difference)            // on a node, with the same result
 //
-// A shadow is an ordinary model file. Both functions change its numbers in place, with the same
-// bits on every processor. docs/internals/wire.md has the format of a difference.
+// A shadow is an ordinary model file. Both functions update its parameters in place, with identical
+// bits on every processor. docs/internals/wire.md describes the format of a difference.
 //
-// Trees are not rounded. Their differences are Edits, which lead from one exact file to the next.
+// Trees are not quantised. Their differences come from Edits and turn one exact file into the next.
 package shadow
 
 import (
@@ -25,22 +26,23 @@ import (
 // MaxChain is the largest number of differences that a node applies to catch up.
 const MaxChain = 128
 
-// Budget returns the most bytes that the rounded part of a difference takes. That is 1.75 bits a
-// parameter, which leaves room for envelopes within a fifteenth of float32. A small model gets up
-// to 8 bits, within 4 KiB.
+// Budget returns the maximum size in bytes of the quantised part of a difference. It allows 1.75
+// bits per parameter, so that a download including its envelopes stays within 1/15 of the float32
+// size. A small model gets up to 8 bits per parameter, up to 4 KiB in total.
 func Budget(parameters int) int {
 	return max(int(int64(parameters)*7/32), min(parameters, 4<<10), 64)
 }
 
-// HasDiff reports whether a training round, from 1, ends with a rounded difference. After a round
-// of trees or counts nodes get the exact model.
+// HasDiff reports whether a training round, numbered from 1, produces a quantised difference. After
+// a round that trains trees or counts, nodes receive the exact model instead.
 func HasDiff(a *fedavg.Algorithm, round uint64) bool {
 	return a.Adaptive && !a.Counts(round)
 }
 
-// Advance moves the shadow in file toward the file of the exact model, and returns the difference.
-// Running statistics are copied, since rounding could make a variance negative. ok is false if
-// the files differ in more than their parameters, or hold huge numbers. file is then unchanged.
+// Advance moves the shadow in file towards the exact model, and returns the difference that it
+// applied. Running statistics are copied exactly, because quantisation could make a variance
+// negative. ok is false, and file is unchanged, if the files differ in more than their trained
+// parameters or contain huge values.
 func Advance(file, exact []byte, network *model.Network) (difference []byte, ok bool) {
 	from, to := bodyStart(exact), len(exact)-FrozenBytes(exact, network)
 	if from == 0 || len(file) != len(exact) || !bytes.Equal(file[:from], exact[:from]) ||
@@ -59,13 +61,14 @@ func Advance(file, exact []byte, network *model.Network) (difference []byte, ok 
 		return nil, false
 	}
 	if _, err := Apply(file, difference); err != nil {
-		panic(err) // a bug: this package has just written it
+		panic(err) // unreachable: this package has just encoded the difference
 	}
 	return difference, true
 }
 
-// FrozenBytes returns the number of bytes behind the trained ones in a model's file. They are
-// frozen layers, or a trainer's frozen and personal tensors, the same in all models of a job.
+// FrozenBytes returns the number of bytes that follow the trained parameters in a model file. They
+// hold frozen layers, or an external trainer's frozen and personal tensors, and are the same in all
+// models of a job.
 func FrozenBytes(file []byte, network *model.Network) int {
 	body := len(file) - bodyStart(file)
 	return body - 4*min(network.Size()-network.Frozen(), body/4)

@@ -2,23 +2,24 @@ package tally
 
 import choirv1 "choir.example/proto/choir/v1"
 
-// Round is where the time of an attempt went, in milliseconds; see choirv1.RoundTime. States share
-// it, so it never changes.
+// Round is the timing breakdown of one attempt at a round, in milliseconds; see choirv1.RoundTime.
+// Copies of the state share Round values, so they must not be modified.
 type Round struct {
-	Opened    int64
-	Ended     int64     `json:",omitempty"` // 0 while it is open, and if its end was not measured
+	Opened int64
+	// 0 while the attempt is open, or if its end was not measured
+	Ended     int64     `json:",omitempty"`
 	Before    uint64    `json:",omitempty"`
 	Steps     []Step    `json:",omitempty"`
 	Straggler Straggler `json:",omitzero"`
 }
 
-// Step has the fields of choirv1.StepTime.
+// Step is the duration of one step of a round. It mirrors choirv1.StepTime.
 type Step struct {
 	Step choirv1.Step `json:",omitempty"`
 	Ms   uint64
 }
 
-// Straggler has the fields of choirv1.Straggler.
+// Straggler describes the slowest node of a round. It mirrors choirv1.Straggler.
 type Straggler struct {
 	Node   string
 	Others uint32 `json:",omitempty"`
@@ -26,11 +27,11 @@ type Straggler struct {
 	Missed bool `json:",omitempty"`
 }
 
-// maxSteps bounds what a measurement adds to the state.
+// maxSteps limits the number of steps that one measurement can add to the state.
 const maxSteps = 8
 
-// End returns the times of an attempt that has ended. r is nil if its opening was not measured, and
-// so is the result.
+// End returns the timing of an attempt that has ended. It returns nil if r is nil, which means that
+// the start of the attempt was not measured.
 func (r *Round) End(m *choirv1.Measurement, isNode func(string) bool) *Round {
 	if r == nil {
 		return nil
@@ -45,8 +46,8 @@ func (r *Round) End(m *choirv1.Measurement, isNode func(string) bool) *Round {
 	return out
 }
 
-// Message describes an attempt at a time in Unix milliseconds. It returns nil unless the attempt's
-// duration is known. r may be nil.
+// Message converts r to its protobuf form as of now, in Unix milliseconds. It returns nil if the
+// attempt's duration is unknown. r may be nil.
 func (r *Round) Message(now int64, over bool) *choirv1.RoundTime {
 	if r == nil || over && r.Ended == 0 {
 		return nil

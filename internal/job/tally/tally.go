@@ -1,6 +1,7 @@
-// Package tally adds up the times and bytes of a job, from the measurements that the log's commands
-// carry. It is part of the agreed state, so it is pure. The figures are for people: no decision
-// depends on them, and so no measurement is ever refused.
+// Package tally accumulates the time and network traffic of a job from the measurements in the
+// log's commands. It is part of the replicated state machine, so its functions are deterministic
+// and have no side effects. The totals are informational: no decision depends on them, so a
+// measurement is never rejected.
 package tally
 
 import (
@@ -9,46 +10,47 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Job is the tally of a job. It grows only with the number of coordinators. The zero value has
-// measured nothing.
+// Job holds the time and traffic totals of a job. Its size grows only with the number of
+// coordinators. The zero value has no measurements.
 type Job struct {
-	Run   Usage `json:",omitzero"` // the present or last one
+	Run   Usage `json:",omitzero"` // the current or most recent run
 	Total Usage `json:",omitzero"`
 
 	At      int64 `json:",omitempty"` // time of the last measurement, in Unix milliseconds
-	Working bool  `json:",omitempty"` // the job had work then
-	Due     bool  `json:",omitempty"` // the next round begins a new run
+	Working bool  `json:",omitempty"` // the job was active at time At
+	Due     bool  `json:",omitempty"` // the next round starts a new run
 
-	Counted map[string]Reading `json:",omitempty"` // by coordinator
+	Counted map[string]Reading `json:",omitempty"` // the last reading of each coordinator
 }
 
-// Usage has the fields of choirv1.Usage.
+// Usage is the time and traffic of one or more runs. It mirrors choirv1.Usage.
 type Usage struct {
 	Started                int64  `json:",omitempty"`
 	Runs, Ms, Up, Down     uint64 `json:",omitempty"`
 	LacksBytes, LacksStart bool   `json:",omitempty"`
 }
 
-// Reading is how far the counters of a coordinator's process are in the tally. Counters only rise,
-// so a reading that is lost is made up for by the next, and one that is repeated adds nothing.
+// Reading holds the traffic counters of a coordinator process, as far as they have been added to
+// the totals. Counters only increase, so the next reading makes up for a lost one, and a repeated
+// reading adds nothing.
 type Reading struct {
 	Process  uint64
-	Since    uint64 // index of the entry that first named the process
+	Since    uint64 // index of the first log entry that mentioned the process
 	Up, Down uint64 `json:",omitempty"`
 }
 
-// Change is what a command with a measurement did to its job.
+// Change describes how a command with a measurement affected its job.
 type Change struct {
-	Index         uint64 // of its entry
-	Worked, Works bool   // the job had work before it, and has work after it
-	InRound       bool   // a round was open before it, or is after it
-	HadRounds     bool   // the job had opened a round before it
-	Woke          bool   // it ended the job's rest, for a new run
+	Index         uint64 // index of the command's log entry
+	Worked, Works bool   // whether the job was active before, and after, the command
+	InRound       bool   // a round was open before or after the command
+	HadRounds     bool   // the job had opened a round before the command
+	Woke          bool   // the command woke the idle job for a new run
 	IsVoter       func(coordinator string) bool
 }
 
-// After returns the tally after a command, and for how many milliseconds the job has worked since
-// the last measurement. It does not change j.
+// After returns the totals after a command, and the number of milliseconds that the job has been
+// active since the last measurement. It does not modify j.
 func (j Job) After(m *choirv1.Measurement, c Change) (_ Job, worked uint64) {
 	add := j.newBytes(m.Traffic, c)
 	measuring := j.Run.Runs > 0 && !j.Due && j.Working && c.Worked
@@ -67,7 +69,8 @@ func (j Job) After(m *choirv1.Measurement, c Change) (_ Job, worked uint64) {
 	return j, add.Ms
 }
 
-// newBytes returns the bytes that are new in some readings.
+// newBytes returns the traffic in the readings that has not been counted yet, and marks it as
+// counted.
 func (j *Job) newBytes(readings []*choirv1.TrafficReading, c Change) (add Usage) {
 	counted := map[string]Reading{}
 	maps.Copy(counted, j.Counted)
@@ -76,7 +79,8 @@ func (j *Job) newBytes(readings []*choirv1.TrafficReading, c Change) (add Usage)
 	for _, r := range readings {
 		last, known := counted[r.Coordinator]
 		restarted := known && r.Process != last.Process
-		if !c.IsVoter(r.Coordinator) || restarted && r.Applied < last.Since { // it may be the older one
+		// the reading may be from the older process
+		if !c.IsVoter(r.Coordinator) || restarted && r.Applied < last.Since {
 			continue
 		}
 		if restarted || !known {
@@ -88,7 +92,7 @@ func (j *Job) newBytes(readings []*choirv1.TrafficReading, c Change) (add Usage)
 	}
 	j.Counted = counted
 	if len(counted) == 0 {
-		j.Counted = nil // as a snapshot restores it
+		j.Counted = nil // match the value that a restored snapshot has
 	}
 	return add
 }
@@ -107,15 +111,17 @@ func (u *Usage) add(more Usage) {
 	u.LacksBytes = u.LacksBytes || more.LacksBytes
 }
 
-// elapsedMs returns the milliseconds between two times. They may be of clocks that disagree.
+// elapsedMs returns the milliseconds between two times, or 0 if the difference is negative. The
+// times may come from different clocks.
 func elapsedMs(from, to int64) uint64 { return uint64(max(to-from, 0)) }
 
-// Messages describes the present or last run and all runs, at a time in Unix milliseconds. run is
-// nil if nothing was measured, and total unless there are several runs.
+// Messages returns the usage of the current or most recent run, and of all runs, as of now in Unix
+// milliseconds. run is nil if nothing has been measured. total is nil unless there have been
+// several runs.
 func (j Job) Messages(now int64, works bool) (run, total *choirv1.Usage) {
 	var since Usage
 	if j.Working && !j.Due {
-		// a recall or a halt ends the work without a measurement
+		// A recall or a halt stops the job without a final measurement.
 		since.LacksBytes = !works
 		if works {
 			since.Ms = elapsedMs(j.At, now)

@@ -1,4 +1,4 @@
-// Package traffic estimates the bytes of a job's rounds before it runs.
+// Package traffic estimates the network traffic of a job's rounds before the job runs.
 package traffic
 
 import (
@@ -7,22 +7,24 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Cost estimates the bytes of one node in a training round.
+// Cost is the estimated traffic of one node in a training round, in bytes.
 type Cost struct {
-	First, Down int64 // the download of a node's first round, and of the later ones
+	First, Down int64 // download size in a node's first round, and in later rounds
 	Up          int64
-	UpperBound  bool // updates leave out their zeros, so Up may be far too high
+	UpperBound  bool // updates are sparse, so Up may be a large overestimate
 }
 
-// envelopeBytes is about what tasks, signatures, keys and receipts add in each direction.
+// envelopeBytes is the approximate overhead of tasks, signatures, keys and receipts in each
+// direction.
 const envelopeBytes = 2000
 
-// Of estimates the bytes of a job's second round, or of its only one.
+// Of estimates the traffic of a job's second round, or of its first round if it has only one.
 func Of(j jobspec.Job) Cost {
 	c := Cost{First: j.ModelBytes(), Down: j.ModelBytes(), Up: j.UpdateBytes(), UpperBound: j.Sparse}
 	if shadow.HasDiff(j.Algorithm, 2) {
 		c.Down += int64(shadow.Budget(j.Size())) - 4*int64(j.Network.Size())
-	} else if shadow.IsAppendOnly(j.Algorithm) { // of a hundred trees, one is new, and one's splits change
+	} else if shadow.IsAppendOnly(j.Algorithm) {
+		// assume 100 trees, of which one is new and one has new splits
 		c.Down /= 50
 	} else {
 		c.Down -= 4 * int64(j.Network.Frozen())
@@ -34,10 +36,11 @@ func Of(j jobspec.Job) Cost {
 	return c
 }
 
-// costlyRoundBytes is the number of bytes from which a round takes seconds on a shop's line.
+// costlyRoundBytes is the traffic above which a round takes several seconds on a slow connection.
 const costlyRoundBytes = 256 << 10
 
-// BenefitsFromCodec reports whether the job lacks the adaptive codec, and would gain much from it.
+// BenefitsFromCodec reports whether a job that does not use the adaptive codec would save
+// significant traffic with it.
 func BenefitsFromCodec(j jobspec.Job) bool {
 	c, coded := Of(j), *j.Algorithm
 	coded.Adaptive = true

@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/job/trainermetrics"
 )
 
-// metricsOf returns the metrics of a reply, if the session reports any.
+// metricsOf returns the custom metrics in a reply, or nil if the session does not report them.
 func (s *Session) metricsOf(r *reply, prefix string, examples int) []trainermetrics.Metric {
 	numbers, _ := r.Metrics.(map[string]any)
 	if !s.Reports {
@@ -25,20 +25,23 @@ func (s *Session) metricsOf(r *reply, prefix string, examples int) []trainermetr
 	return list
 }
 
-// Metrics names the metrics that the program has reported since it was made.
+// Metrics lists the names of all metrics that the trainer has reported since the Program was
+// created.
 func (p *Program) Metrics() string { return p.accepted.String() }
 
-// Dropped says which of its metrics were beyond the limits; empty if none were.
+// Dropped returns a warning that lists the metrics that were dropped because they exceeded the
+// limits. It returns "" if none were dropped.
 func (p *Program) Dropped() string {
 	names := p.dropped.String()
 	if names == "" {
 		return ""
 	}
-	return fmt.Sprintf("the trainer's metrics %s were dropped; want at most %d numbers below 1e12, "+
-		"named by 1 to 40 letters, digits, spaces and _./@:+-", names, trainermetrics.MaxInReply)
+	return fmt.Sprintf("the trainer's metrics %s were dropped; expected at most %d numbers below "+
+		"1e12, with names of 1 to 40 letters, digits, spaces and _./@:+-",
+		names, trainermetrics.MaxInReply)
 }
 
-// nameSet is a bounded set. It is safe for concurrent use.
+// nameSet is a set of names with a size limit. It is safe for concurrent use.
 type nameSet struct {
 	mu     sync.Mutex
 	sorted []string

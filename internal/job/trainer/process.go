@@ -18,12 +18,12 @@ import (
 type process struct {
 	conn   net.Conn
 	in     *bufio.Reader
-	cmd    *exec.Cmd // nil behind a socket
-	log    string    // named pipe for the output of a trainer behind a socket
+	cmd    *exec.Cmd // nil if the trainer is reached through a socket
+	log    string    // named pipe for the output of a trainer that is reached through a socket
 	output *outputTail
 
-	handshake    chan error // gets the result of the greeting; nil once that was read
-	acceptsTexts bool       // as it said in the greeting
+	handshake    chan error // receives the result of the handshake; nil once it has been read
+	acceptsTexts bool       // as declared by the trainer in the handshake
 }
 
 // start starts the command, or connects to the socket.
@@ -34,7 +34,7 @@ func (p *Program) start(ctx context.Context) (_ *process, err error) {
 		c.cmd = exec.Command(p.cfg.Command[0], p.cfg.Command[1:]...)
 		c.cmd.Dir, c.cmd.Env = p.cfg.Dir, append(os.Environ(), p.cfg.Env...)
 		if c.conn, pipe, err = spawn(c.cmd); err != nil {
-			return nil, fmt.Errorf("start it: %w", err)
+			return nil, fmt.Errorf("start the command: %w", err)
 		}
 	} else {
 		if c.conn, err = (&net.Dialer{}).DialContext(ctx, "unix", p.cfg.Socket); err != nil {
@@ -51,33 +51,35 @@ func (p *Program) start(ctx context.Context) (_ *process, err error) {
 	return c, nil
 }
 
-// exitGracePeriod is how long a process may take to end by itself, and its last output to arrive.
+// exitGracePeriod is how long to wait for a process to exit by itself and for its final output to
+// arrive.
 const exitGracePeriod = 200 * time.Millisecond
 
-// stop ends the process, and says how a command ended.
+// stop terminates the process. It returns the exit status if the trainer was started as a command,
+// and "" otherwise.
 func (c *process) stop() (end string) {
-	_ = c.conn.Close() // which tells it to end
+	_ = c.conn.Close() // closing the connection signals the trainer to exit
 	if c.handshake != nil {
 		<-c.handshake
 	}
 	c.output.finish()
 	if c.cmd == nil {
-		_ = os.Remove(c.log) // or with the directory
+		_ = os.Remove(c.log) // on failure, it is removed later with the directory
 		return ""
 	}
 	kill(c.cmd)
-	_ = c.cmd.Wait() // the state says it
+	_ = c.cmd.Wait() // the exit status is in ProcessState
 	return c.cmd.ProcessState.String()
 }
 
-// outputTail keeps the end of what a trainer writes, however much that is.
+// outputTail keeps the last tailBytes bytes of a trainer's output.
 type outputTail struct {
 	pipe *os.File
 	done chan struct{}
-	last []byte // belongs to the reading goroutine until done is closed
+	last []byte // owned by the reading goroutine until done is closed
 }
 
-// How much of a trainer's output an error has.
+// Limits on the trainer output that is included in an error.
 const (
 	tailBytes = 4096
 	tailLines = 10
@@ -88,7 +90,7 @@ func tailOutput(pipe *os.File) *outputTail {
 	o := &outputTail{pipe: pipe, done: make(chan struct{})}
 	go func() {
 		defer close(o.done)
-		_, _ = io.Copy(o, pipe) // until finish
+		_, _ = io.Copy(o, pipe) // runs until EOF, or until finish closes the pipe
 	}()
 	return o
 }
@@ -99,18 +101,20 @@ func (o *outputTail) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// finish reads what is left.
+// finish waits briefly for the remaining output and closes the pipe.
 func (o *outputTail) finish() {
 	select {
 	case <-o.done:
 	case <-time.After(exitGracePeriod):
-		_, _ = o.pipe.WriteString("\n") // wakes the reader of a named pipe where closing does not
+		// unblocks the reader of a named pipe on systems where Close does not
+		_, _ = o.pipe.WriteString("\n")
 	}
 	_ = o.pipe.Close()
 	<-o.done
 }
 
-// lines returns the last lines after finish, without characters that would control a terminal.
+// lines returns the last lines of output, without terminal control characters. Call it after
+// finish.
 func (o *outputTail) lines() []string {
 	all := strings.FieldsFunc(string(o.last), func(r rune) bool { return r == '\n' || r == '\r' })
 	all = all[max(0, len(all)-tailLines):]

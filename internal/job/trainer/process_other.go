@@ -9,7 +9,7 @@ import (
 	"os/exec"
 )
 
-var errUnsupportedOS = errors.New("trainers need Linux or another Unix")
+var errUnsupportedOS = errors.New("external trainers require Linux or another Unix system")
 
 func spawn(*exec.Cmd) (net.Conn, *os.File, error) { return nil, nil, errUnsupportedOS }
 func namedPipe(string) (*os.File, error)          { return nil, errUnsupportedOS }

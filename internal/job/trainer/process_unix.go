@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// spawn starts a command with a socket as its file 3. It returns the other end, and the command's
-// output.
+// spawn starts a command with a socket as its file descriptor 3. It returns the other end of the
+// socket, and a pipe with the command's output.
 func spawn(cmd *exec.Cmd) (conn net.Conn, output *os.File, err error) {
 	ours, theirs, err := socketPair()
 	if err != nil {
@@ -38,7 +38,7 @@ func spawn(cmd *exec.Cmd) (conn net.Conn, output *os.File, err error) {
 }
 
 func socketPair() (a, b *os.File, err error) {
-	syscall.ForkLock.RLock() // no other command may inherit them
+	syscall.ForkLock.RLock() // prevent other child processes from inheriting the descriptors
 	defer syscall.ForkLock.RUnlock()
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
@@ -49,10 +49,10 @@ func socketPair() (a, b *os.File, err error) {
 	return os.NewFile(uintptr(fds[0]), "node"), os.NewFile(uintptr(fds[1]), "trainer"), nil
 }
 
-// kill ends a command and the processes that it started, if they still run.
+// kill kills a command and its child processes, if they are still running.
 func kill(cmd *exec.Cmd) { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 
-// namedPipe makes a pipe to which any user may write.
+// namedPipe creates a named pipe that any user may write to.
 func namedPipe(path string) (*os.File, error) {
 	if err := cmp.Or(syscall.Mkfifo(path, 0o600), os.Chmod(path, 0o622)); err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func namedPipe(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR, 0)
 }
 
-// isDead reports whether an idle process has closed its connection, or speaks without being asked.
+// isDead reports whether an idle process has closed its connection or has sent unsolicited data.
 func (c *process) isDead() bool {
 	raw, err := c.conn.(syscall.Conn).SyscallConn()
 	var peeked error

@@ -1,15 +1,15 @@
-// Package trainer lets another program on this machine train and run a model, by the protocol in
-// docs/how-to/trainer.md. Nodes and experiments use it alike.
+// Package trainer delegates the training and inference of a model to an external program on the
+// same machine, using the protocol in docs/how-to/trainer.md. Both nodes and experiments use it.
 //
 //	p := trainer.New(cfg)                    // starts nothing yet
 //	defer p.Close()
-//	s, err := p.Open(m, trainer.Caller{…})   // puts the model into a file that both can reach
+//	s, err := p.Open(m, trainer.Caller{…})   // writes the model to a shared file
 //	defer s.Close()
 //	err = s.Predict(ctx, x, out)
 //	update, err := client.Update(ctx, fedavg.Work{Trainer: s, …})
 //
-// Whatever the program does wrong is an error with the last lines that it wrote. The next request
-// starts it anew.
+// Any failure of the program is returned as an Error that includes its last lines of output. The
+// next request restarts the program.
 package trainer
 
 import (
@@ -31,38 +31,40 @@ import (
 	"choir.example/internal/job/trainermetrics"
 )
 
-// Config says where a trainer is. It has a command or a socket.
+// Config configures an external trainer. It specifies either a command or a socket.
 type Config struct {
 	Command []string `json:"command,omitempty" yaml:"command"` // program and arguments
-	// Unix socket on which a trainer listens, with a process for each connection
+	// Unix socket on which a trainer listens; the trainer must start one process per connection
 	Socket string `json:"socket,omitempty" yaml:"socket"`
-	// working directory of the command; default: that of the configuration file
+	// working directory of the command; default: the directory of the configuration file
 	Dir string `json:"dir,omitempty" yaml:"dir"`
-	// directory for the model files that both sides read and write; default: a temporary one, or the
-	// node's
-	Files string   `json:"files,omitempty" yaml:"files"`
-	Env   []string `json:"env,omitempty" yaml:"env"` // further variables of the command, as NAME=VALUE
-	// texts, numbers and booleans by name, which the trainer gets as node_settings; they stay on this
-	// machine
+	// directory for the model files that choir and the trainer exchange; default: a temporary
+	// directory, or the node's directory
+	Files string `json:"files,omitempty" yaml:"files"`
+	// additional environment variables for the command, as NAME=VALUE
+	Env []string `json:"env,omitempty" yaml:"env"`
+	// map of strings, numbers and booleans that the trainer receives as node_settings; they never
+	// leave this machine
 	Settings map[string]any `json:"settings,omitempty" yaml:"settings"`
-	// on a node: decline jobs without a schema, in which trainers read data of their own. Without
-	// it every erasure is partial
+	// on a node: decline jobs without a schema, in which trainers read their own data. Unless this
+	// is set, every erasure is reported as partial
 	TablesOnly bool `json:"tables_only,omitempty" yaml:"tables_only"`
-	// on a node: when a trainer fails in a plain job, operators see its last lines for up to an
-	// hour. They may hold rows. A node that sends no live figures sends none
+	// on a node: when a trainer fails in a job without secure aggregation or differential privacy,
+	// show operators its last lines of output for up to an hour. The lines may contain rows. A node
+	// that sends no live metrics does not send them
 	ShareErrors bool `json:"share_errors,omitempty" yaml:"share_errors"`
-	// on a node: trainers for single models, by the model's name
+	// on a node: separate trainers for specific models, by model name
 	Models map[string]Config `json:"models,omitempty" yaml:"models"`
 }
 
-// IsSet reports whether there is a trainer.
+// IsSet reports whether a trainer is configured.
 func (c Config) IsSet() bool { return len(c.Command) > 0 || c.Socket != "" }
 
-// Check returns an error for keys that do not go together.
+// Check returns an error if the keys are inconsistent.
 func (c Config) Check() error {
 	if len(c.Command) > 0 && c.Socket != "" || !c.IsSet() && (c.Dir+c.Files != "" ||
 		c.Settings != nil || c.ShareErrors) {
-		return setting.Errorf("trainer", ": want either a command or a socket")
+		return setting.Errorf("trainer", ": set exactly one of command and socket")
 	}
 	for name, own := range c.Models {
 		if err := setting.CheckFreeform("trainer.models."+name+".settings", own.Settings); err != nil {
@@ -71,39 +73,40 @@ func (c Config) Check() error {
 		if !c.IsSet() || !own.IsSet() || own.Check() != nil || own.Models != nil || own.Files != "" ||
 			own.TablesOnly || own.ShareErrors {
 			return setting.Errorf("trainer.models."+name,
-				": want a command or a socket both here and in trainer, and files, tables_only, "+
-					"share_errors and models only there")
+				": set a command or a socket both here and in trainer, and set files, tables_only, "+
+					"share_errors and models only in trainer")
 		}
 	}
 	return setting.CheckFreeform("trainer.settings", c.Settings)
 }
 
-// Program is one process of a trainer. It is safe for concurrent use; requests take turns.
+// Program manages one trainer process. It is safe for concurrent use; requests are serialised.
 type Program struct {
-	// An experiment sets these before the first request: its nodes in order, and a function that gets
-	// the metrics of each training.
+	// An experiment sets Nodes and Trained before the first request. Nodes lists its nodes in
+	// order. Trained is a callback that receives the metrics of each training request.
 	Nodes   []string
 	Trained func(Caller, []trainermetrics.Metric)
-	// If set, a training that leaves personal tensors or other state fails with this error.
+	// If RejectState is set, a training request that returns personal tensors or other state fails
+	// with this error.
 	RejectState error
 
 	cfg  Config
-	dir  string       // for its files; made with the first one
-	user atomic.Int64 // as which it said that it runs; -1 before
+	dir  string       // directory for exchanged files; created on first use
+	user atomic.Int64 // user id that the trainer reported; -1 until then
 
-	accepted, dropped nameSet // of metrics
+	accepted, dropped nameSet // names of the metrics that were accepted and dropped
 
-	busy    chan struct{} // holds a value during a request, which owns process
-	process *process      // nil while none runs
+	busy    chan struct{} // lock that is held during a request; guards process
+	process *process      // nil while no process is running
 
 	closing chan struct{} // closed by StopStarting
 	end     sync.Once
 }
 
-// dirPrefix begins the name of each program's directory.
+// dirPrefix is the prefix of the name of each Program's directory.
 const dirPrefix = "choir-trainer-"
 
-// New returns a program that starts with its first request.
+// New returns a Program. The trainer is not started until the first request.
 func New(cfg Config) *Program {
 	p := &Program{cfg: cfg, busy: make(chan struct{}, 1), closing: make(chan struct{})}
 	p.dir = filepath.Join(cmp.Or(cfg.Files, os.TempDir()), dirPrefix+rand.Text())
@@ -111,8 +114,8 @@ func New(cfg Config) *Program {
 	return p
 }
 
-// nodeSettings returns what the trainer gets for a node. In an experiment that includes which part
-// of the data is the node's, under Flower's names.
+// nodeSettings returns the node_settings that the trainer receives for a node. In an experiment
+// they also identify the node's data partition, using the same keys as Flower.
 func (p *Program) nodeSettings(node string) map[string]any {
 	i := slices.Index(p.Nodes, node)
 	if i < 0 {
@@ -123,9 +126,9 @@ func (p *Program) nodeSettings(node string) map[string]any {
 	return all
 }
 
-// RemoveStale removes the files that programs left in a directory when their node was killed.
+// RemoveStale removes the trainer files that were left in a directory when a node was killed.
 func RemoveStale(files string) error {
-	entries, _ := os.ReadDir(files) // it may not exist yet
+	entries, _ := os.ReadDir(files) // the directory may not exist yet
 	var errs []error
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), dirPrefix) {
@@ -135,17 +138,17 @@ func RemoveStale(files string) error {
 	return errors.Join(errs...)
 }
 
-// newPath returns a name for a file. A trainer may run as any user, so what keeps other users out
-// is that they can neither list nor guess the name.
+// newPath returns a random path for a new file. A trainer may run as any user, so file permissions
+// cannot keep other users out. Instead, they can neither list the directory nor guess the name.
 func (p *Program) newPath(suffix string) (string, error) {
 	if err := cmp.Or(os.MkdirAll(p.dir, 0o711), os.Chmod(p.dir, 0o711)); err != nil {
-		return "", fmt.Errorf("make the trainer's directory: %w", err)
+		return "", fmt.Errorf("create the trainer's directory: %w", err)
 	}
 	return filepath.Abs(filepath.Join(p.dir, rand.Text()+suffix))
 }
 
-// User returns the id of the user as which the trainer runs. That of a socket is known once it has
-// answered.
+// User returns the id of the user that the trainer runs as. For a trainer on a socket, the id is
+// known only after the handshake.
 func (p *Program) User() (id int, known bool) {
 	if p.cfg.Socket == "" {
 		return os.Getuid(), true
@@ -154,10 +157,10 @@ func (p *Program) User() (id int, known bool) {
 	return id, id >= 0
 }
 
-// StopStarting fails all requests that wait for the process to start, now and later.
+// StopStarting makes all current and future requests that wait for the process to start fail.
 func (p *Program) StopStarting() { p.end.Do(func() { close(p.closing) }) }
 
-// Close ends the process and removes all files.
+// Close terminates the process and removes all of its files.
 func (p *Program) Close() error {
 	p.StopStarting()
 	p.busy <- struct{}{}
@@ -173,12 +176,12 @@ func (p *Program) Close() error {
 type Error struct {
 	Caller
 	Err   error
-	Lines []string // the last ones that it wrote
+	Lines []string // the trainer's last lines of output
 }
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// LastLines returns Lines and then the cause, without characters that would control a terminal.
+// LastLines returns Lines followed by the error text, without terminal control characters.
 func (e *Error) LastLines() []string {
 	return append(slices.Clone(e.Lines), printable(e.Err.Error()))
 }
@@ -193,18 +196,20 @@ func (e *Error) Error() string {
 	}
 	text += ": " + e.Err.Error()
 	if len(e.Lines) > 0 {
-		text += "; its last lines:\n  " + strings.Join(e.Lines, "\n  ")
+		text += "; last lines of output:\n  " + strings.Join(e.Lines, "\n  ")
 	}
 	return text
 }
 
-// do runs one exchange with the process, and ends the process if that fails.
+// do runs one exchange with the trainer, starting the process if necessary. If the exchange fails,
+// do terminates the process.
 func (p *Program) do(ctx context.Context, who Caller, exchange func(*process) error) (err error) {
 	select {
 	case p.busy <- struct{}{}:
 		defer func() { <-p.busy }()
 	case <-ctx.Done():
-		return &Error{Caller: who, Err: fmt.Errorf("it is busy: %w", ctx.Err())}
+		return &Error{Caller: who, Err: fmt.Errorf("the process is busy with another request: %w",
+			ctx.Err())}
 	}
 	if p.process != nil && p.process.handshake == nil && p.process.isDead() {
 		p.process.stop()
@@ -219,7 +224,7 @@ func (p *Program) do(ctx context.Context, who Caller, exchange func(*process) er
 		select {
 		case err = <-c.handshake:
 			c.handshake = nil
-		case <-ctx.Done(): // it goes on starting, for a later request
+		case <-ctx.Done(): // the process keeps starting, and a later request can use it
 			return &Error{Caller: who, Err: fmt.Errorf("%w: %w", ErrNotStarted, ctx.Err())}
 		case <-p.closing:
 			return &Error{Caller: who, Err: ErrNotStarted}
@@ -239,13 +244,13 @@ func (p *Program) do(ctx context.Context, who Caller, exchange func(*process) er
 	return &Error{who, err, failed.output.lines()}
 }
 
-// ErrNotStarted says that a request did not reach the trainer.
-var ErrNotStarted = errors.New("it has not started")
+// ErrNotStarted means that a request did not reach the trainer.
+var ErrNotStarted = errors.New("the process has not started")
 
-// startTimeout is how long a process may take to answer its greeting.
+// startTimeout is how long a process may take to complete the handshake.
 const startTimeout = 10 * time.Minute
 
-// begin starts a process. Its greeting may outlast the request.
+// begin starts a process. The handshake runs in the background and may outlast the request.
 func (p *Program) begin(ctx context.Context) error {
 	select {
 	case <-p.closing:
@@ -266,7 +271,8 @@ func (p *Program) begin(ctx context.Context) error {
 	return nil
 }
 
-// handshake tells a new process the protocol's version, and where its output goes.
+// handshake sends a new process the protocol version and the path of its log pipe, and checks the
+// reply.
 func (p *Program) handshake(ctx context.Context, c *process) error {
 	hello := &request{Do: "hello", Protocol: protocolVersion, Log: c.log}
 	r, err := c.roundTrip(ctx, hello, nil)
@@ -274,7 +280,8 @@ func (p *Program) handshake(ctx context.Context, c *process) error {
 		return err
 	}
 	if r.Protocol != protocolVersion {
-		return fmt.Errorf("it speaks protocol %d, want %d", r.Protocol, protocolVersion)
+		return fmt.Errorf("the process uses trainer protocol %d; expected %d",
+			r.Protocol, protocolVersion)
 	}
 	c.acceptsTexts = r.Texts
 	if r.User != nil {

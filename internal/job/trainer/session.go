@@ -19,26 +19,27 @@ import (
 	"choir.example/model"
 )
 
-// Session is one model in a file that a trainer can reach. It implements fedavg.Trainer. Only
-// Predict is safe for concurrent use.
+// Session gives a trainer access to one model through a shared file. It implements fedavg.Trainer.
+// Only Predict is safe for concurrent use.
 type Session struct {
-	X, Y     []float32    // rows to train on; nil if the trainer has data of its own
-	Source   model.Source // in place of X and Y; may be nil
-	Personal []byte       // the node's personal tensors, which Train replaces; nil before the first
+	X, Y     []float32    // rows to train on; nil if the trainer has its own data
+	Source   model.Source // if not nil, used instead of X and Y
+	Personal []byte       // the node's personal tensors, replaced by Train; initially nil
 
-	Settings json.RawMessage         // the job's own; may be nil
-	Reports  bool                    // whether the trainer's own metrics are wanted
-	Trained  []trainermetrics.Metric // those of the last Train
+	Settings json.RawMessage         // the job's trainer settings; may be nil
+	Reports  bool                    // whether to collect the trainer's custom metrics
+	Trained  []trainermetrics.Metric // metrics from the last call to Train
 
 	program *Program
 	caller  Caller
-	model   model.Model // without parameters
+	model   model.Model // the model without its parameters
 	file    *os.File
 	header  []byte
 	texts   []textColumn
 }
 
-// Open writes an external model into a file. The session does not keep the model's parameters.
+// Open writes an external model to a file and returns a session for it. The session does not retain
+// the model's parameters.
 func (p *Program) Open(m *model.Model, who Caller) (_ *Session, err error) {
 	s := &Session{program: p, caller: who, model: *m}
 	s.model.Params = nil
@@ -47,9 +48,10 @@ func (p *Program) Open(m *model.Model, who Caller) (_ *Session, err error) {
 	return s, err
 }
 
-// chunkBytes returns how much of a part one write takes. Linux caches a write in folios that are as
-// large as it allows. The trainer maps huge ones whole. Of any other, ext4 goes through all blocks
-// for each page that the trainer changes.
+// chunkBytes returns the write size for a part of the model file. Linux caches each write in the
+// largest folios that the write size allows. Huge folios are efficient, because the trainer maps
+// them as a whole. With any other large folio, ext4 scans all of its blocks for every page that the
+// trainer modifies, so smaller parts are written in small chunks.
 func chunkBytes(part int) int {
 	if part >= memory.LargeBytes {
 		return part
@@ -79,21 +81,22 @@ func (p *Program) write(m *model.Model) (f *os.File, header []byte, err error) {
 	}
 	if err != nil {
 		remove(f)
-		return nil, nil, fmt.Errorf("hand the model to the trainer: %w", err)
+		return nil, nil, fmt.Errorf("write the model file for the trainer: %w", err)
 	}
 	return f, parts[0], nil
 }
 
-// remove removes a file. One that stays goes with the program's directory.
+// remove closes and removes a file. If that fails, the file is removed later with the Program's
+// directory.
 func remove(f *os.File) { _, _ = f.Close(), os.Remove(f.Name()) }
 
 // Close removes the model's file.
 func (s *Session) Close() { remove(s.file) }
 
-// Job is the job under which the node keeps its personal tensors.
+// Job returns the name of the job under which the node stores its personal tensors.
 func (s *Session) Job() string { return s.caller.Job }
 
-// request returns a request about the model and so many rows.
+// request builds a request for the session's model with the given number of rows.
 func (s *Session) request(do string, rows int) *request {
 	q := &request{Do: do, Caller: s.caller, Model: s.file.Name(), body: s.Personal,
 		Settings: s.Settings, NodeSettings: s.program.nodeSettings(s.caller.Node)}
@@ -105,7 +108,7 @@ func (s *Session) request(do string, rows int) *request {
 	return q
 }
 
-// Predict writes the outputs of each row of x.
+// Predict writes the model's outputs for each row of x to out.
 func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 	if len(out) == 0 {
 		return nil
@@ -118,23 +121,25 @@ func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 			return err
 		}
 		if copy(raw.Bytes(out), r.body) != q.maxReplyBytes {
-			return fmt.Errorf("%d outputs for %d rows, want %d for each", len(r.body)/4, q.Rows, q.Outputs)
+			return fmt.Errorf("the process returned %d outputs for %d rows; expected %d per row",
+				len(r.body)/4, q.Rows, q.Outputs)
 		}
 		if !model.Finite(out) {
-			return fmt.Errorf("an output: %w", model.ErrNaN)
+			return fmt.Errorf("invalid output: %w", model.ErrNaN)
 		}
 		return nil
 	})
 }
 
-// Probe returns an error unless the trainer predicts synthetic rows. The model needs a schema.
+// Probe checks that the trainer can make predictions for synthetic rows. The model must have a
+// schema.
 func (s *Session) Probe(ctx context.Context) error {
 	const rows = 2
 	out := make([]float32, rows*s.model.Network.Outputs())
 	return s.Predict(ctx, s.model.Statistics.Synthetic(rows, 1), out)
 }
 
-// Evaluate lets a trainer measure the model on data of its own.
+// Evaluate has the trainer evaluate the model on the trainer's own data.
 func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) {
 	err = s.program.do(ctx, s.caller, func(c *process) error {
 		r, err := c.roundTrip(ctx, s.request("evaluate", 0), nil)
@@ -142,7 +147,8 @@ func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) 
 			return err
 		}
 		if r.Correct < 0 || r.Correct > r.Examples || r.Examples > fedavg.MaxExamples || r.Loss < 0 {
-			return fmt.Errorf("%d of %d examples are correct with a loss of %v, want at most %d and nothing below 0",
+			return fmt.Errorf("the process reported %d correct of %d examples and a loss of %v; expected "+
+				"at most %d examples, no more correct than examples, and no negative values",
 				r.Correct, r.Examples, r.Loss, fedavg.MaxExamples)
 		}
 		e = model.Reported(r.Examples, r.Correct, r.Loss)
@@ -152,7 +158,8 @@ func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) 
 	return e, err
 }
 
-// Loss implements fedavg.Trainer. A trainer with data of its own tells the loss that it evaluates.
+// Loss implements fedavg.Trainer. For a trainer with its own data, it returns the loss from
+// Evaluate.
 func (s *Session) Loss(ctx context.Context) (float64, error) {
 	if s.Source != nil {
 		return s.sourceLoss(ctx)
@@ -220,9 +227,10 @@ func (s *Session) Train(
 		steps = cmp.Or(r.Steps, q.Epochs*((examples-1)/q.Batch+1))
 		switch {
 		case examples < 1 || steps < 1:
-			return errors.New("it did not say on how many examples it trained")
+			return errors.New("the process did not report how many examples it trained on")
 		case (l.Mu > 0 || l.Shift != nil) && !r.Corrected:
-			return errors.New("it did not apply the strategy's correction of gradients; see docs/how-to/trainer.md")
+			return errors.New("the process did not apply the strategy's gradient correction; see " +
+				"docs/how-to/trainer.md")
 		case len(r.body) > 0 && s.program.RejectState != nil:
 			return s.program.RejectState
 		}
@@ -238,15 +246,16 @@ func (s *Session) Train(
 	return steps, examples, err
 }
 
-// readTrained reads the parameters in parts. It maps nothing, so a trainer that shortens the file
-// cannot end this process.
+// readTrained reads the trained parameters in chunks and passes them to take. It does not use mmap,
+// so a trainer that truncates the file cannot crash this process.
 func (s *Session) readTrained(take func(at int, params []float32)) error {
 	header := make([]byte, len(s.header))
 	ours, _ := s.file.Stat()
 	named, _ := os.Stat(s.file.Name())
 	if _, err := s.file.ReadAt(header, 0); err != nil || !bytes.Equal(header, s.header) ||
 		!os.SameFile(ours, named) {
-		return errors.New("it replaced the model's file or its header; want the same names and shapes, changed in place")
+		return errors.New("the process replaced the model file or changed its header; it must modify " +
+			"the tensors in place and keep their names and shapes")
 	}
 	size := s.model.Network.Size()
 	buffer := make([]float32, min(size, 1<<16))

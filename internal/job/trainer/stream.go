@@ -11,27 +11,29 @@ import (
 	"choir.example/model"
 )
 
-// stream gives a trainer rows as it asks for them. They never touch a disk.
+// stream sends rows to a trainer on request. The rows are never written to disk.
 type stream struct {
 	x, y []float32 // y is nil for predictions
 	rows int
 	seed uint64
 
-	source model.Source // in place of x and y
-	width  int          // of its examples
-	next   int          // its next row in the epoch; 0 before the first
+	source model.Source // if not nil, used instead of x and y
+	width  int          // number of values in each example of source
+	next   int          // next row of source in the current epoch; 0 before the first read
 	labels []float32
 
-	epoch  uint64 // of order, or of the source's pass
+	epoch  uint64 // the epoch that order, or the current pass over source, belongs to
 	order  []int
 	buffer []float32
 }
 
-// read answers a request for rows: with their features, and then their labels. It may write the
-// start of the answer itself. It returns the rest, which is valid until the next call.
+// read responds to a request for rows with their features followed by their labels. It may write
+// the start of the response directly to the writer. It returns the rest, which is valid until the
+// next call.
 func (s *stream) read(r rowRequest, to io.Writer) (net.Buffers, error) {
 	if s == nil || r.From < 0 || r.Count < 1 || r.From > s.rows-r.Count {
-		return nil, fmt.Errorf("it asked for %d rows from row %d on, which it was not offered", r.Count,
+		return nil, fmt.Errorf("the process requested %d rows starting at row %d, which is out of range",
+			r.Count,
 			r.From)
 	}
 	if s.source != nil {
@@ -54,11 +56,11 @@ func (s *stream) read(r rowRequest, to io.Writer) (net.Buffers, error) {
 	return net.Buffers{bodyHeader(int64(len(s.buffer))), raw.Bytes(s.buffer)}, nil
 }
 
-// bodyHeader returns the line before a body of so many numbers.
+// bodyHeader returns the JSON line that precedes a body with the given number of float32 values.
 func bodyHeader(values int64) []byte { return fmt.Appendf(nil, `{"bytes":%d}`+"\n", 4*values) }
 
-// readSource is read for a source. It holds one chunk of features at a time. A trainer that goes
-// back within an epoch costs a new pass.
+// readSource implements read for a source. It holds only one chunk of features in memory at a time.
+// If the trainer seeks backwards within an epoch, the source is read again from the start.
 func (s *stream) readSource(r rowRequest, to io.Writer) (net.Buffers, error) {
 	if s.next == 0 || r.Epoch != s.epoch || r.From < s.next {
 		s.source.Begin(nil)
@@ -88,8 +90,8 @@ func (s *stream) readSource(r rowRequest, to io.Writer) (net.Buffers, error) {
 	}
 }
 
-// readChunk reads some rows before end: their features into the buffer, their labels behind those
-// that are there.
+// readChunk reads one chunk of rows, stopping at row end. It replaces s.buffer with their features
+// and appends their labels to s.labels.
 func (s *stream) readChunk(end int) error {
 	n := min(end-s.next, family.ChunkRows(s.width))
 	s.buffer = append(s.buffer[:0], make([]float32, n*s.width)...)

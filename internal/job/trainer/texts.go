@@ -7,19 +7,19 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// textColumn says where a kept text is among a row's features; see textvalue.Features.
+// textColumn is the position of a raw text among a row's features; see textvalue.Features.
 type textColumn struct {
-	Name  string `json:"name"` // of its column
+	Name  string `json:"name"` // name of the column
 	From  int    `json:"from"`
 	Count int    `json:"count"`
 }
 
-// errNoTexts keeps a trainer from learning a text's bytes as if they were numbers.
-var errNoTexts = errors.New("the job's rows have texts, and it did not say that it takes them; " +
-	"upgrade its choir.py, or see docs/how-to/trainer.md")
+// errNoTexts prevents a trainer from treating the bytes of a text as numeric features.
+var errNoTexts = errors.New("the job's rows contain texts, but the process did not declare " +
+	"support for texts; upgrade the trainer's choir.py, or see docs/how-to/trainer.md")
 
-// SetSchema tells the session the view that its rows have. Open takes that of the model. The schema
-// may be nil.
+// SetSchema sets the schema view that describes the session's rows. Open initially uses the model's
+// schema. view may be nil.
 func (s *Session) SetSchema(view *schemas.Schema) {
 	s.texts = nil
 	if view == nil || view.Inputs() != textvalue.Inputs {

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// digests returns the digest of each tensor in the model's file that has several values; none if no
-// tensor is personal.
+// digests returns the digest of each float32 tensor in the model file that has more than one value.
+// It returns an empty map if the model has no personal tensors.
 func (s *Session) digests() (map[string]string, error) {
 	all := map[string]string{}
 	if len(s.model.External.Personal) == 0 {
@@ -36,8 +36,8 @@ func (s *Session) digests() (map[string]string, error) {
 	return all, nil
 }
 
-// checkUntied refuses a training that changed a shared tensor into a copy of a personal one. It
-// guards against trainers that do not declare their ties.
+// checkUntied returns an error if training turned a shared tensor into a copy of a personal one. It
+// guards against trainers that do not declare their tied weights.
 func (s *Session) checkUntied(before map[string]string) error {
 	after, err := s.digests()
 	personal, own := s.model.External.Personal, map[string]string{}
@@ -46,8 +46,8 @@ func (s *Session) checkUntied(before map[string]string) error {
 	}
 	for name, digest := range after {
 		if own[digest] != "" && digest != before[name] && !slices.Contains(personal, name) {
-			return fmt.Errorf("tensor %s is a copy of the personal tensor %s; "+
-				"name both in architecture.personal", name, own[digest])
+			return fmt.Errorf("tensor %s is a copy of the personal tensor %s; list both in "+
+				"architecture.personal", name, own[digest])
 		}
 	}
 	return err

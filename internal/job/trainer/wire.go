@@ -14,11 +14,11 @@ import (
 
 const (
 	protocolVersion = 1
-	maxLine         = 64 << 10  // bytes of a message's JSON
-	maxPersonal     = 256 << 20 // bytes of a node's personal tensors
+	maxLine         = 64 << 10  // maximum size of a message's JSON line, in bytes
+	maxPersonal     = 256 << 20 // maximum size of a node's personal tensors, in bytes
 )
 
-// Caller says for whom a trainer works. Fields that are not known are empty.
+// Caller identifies the node, job and round that a request belongs to. Unknown fields are empty.
 type Caller struct {
 	Node  string `json:"node,omitempty"`
 	Job   string `json:"job,omitempty"`
@@ -42,7 +42,7 @@ type request struct {
 	Settings     json.RawMessage `json:"settings,omitempty"`
 	NodeSettings map[string]any  `json:"node_settings,omitempty"`
 
-	Seed   uint32  `json:"seed,omitempty"` // 32 bits, which every library takes
+	Seed   uint32  `json:"seed,omitempty"` // 32 bits, a size that every library accepts
 	Epochs int     `json:"epochs,omitempty"`
 	Batch  int     `json:"batch,omitempty"`
 	Rate   float64 `json:"learning_rate,omitempty"`
@@ -51,12 +51,12 @@ type request struct {
 
 	Bytes         int `json:"bytes"`
 	body          []byte
-	maxReplyBytes int // bytes that the reply may have
+	maxReplyBytes int // maximum size of the reply's body
 }
 
 // reply is a message from a trainer.
 type reply struct {
-	Read *rowRequest `json:"read"` // it wants rows, and replies later
+	Read *rowRequest `json:"read"` // set if the trainer requests rows; the final reply comes later
 
 	Error     string  `json:"error"`
 	Protocol  int     `json:"protocol"`
@@ -67,24 +67,25 @@ type reply struct {
 	Corrected bool    `json:"corrected"`
 	Correct   int     `json:"correct"`
 	Loss      float64 `json:"loss"`
-	Metrics   any     `json:"metrics"` // what is not an object of numbers is dropped, and fails no round
+	// anything but an object of numbers is dropped without failing the round
+	Metrics any `json:"metrics"`
 
 	Bytes int `json:"bytes"`
 	body  []byte
 }
 
 type rowRequest struct {
-	Epoch uint64 `json:"epoch"` // 0: in their own order
+	Epoch uint64 `json:"epoch"` // 0 requests the rows in their stored order
 	From  int    `json:"from"`
 	Count int    `json:"count"`
 }
 
 var (
-	errExited  = errors.New("it ended")
-	errTimeout = errors.New("it did not answer before the deadline")
+	errExited  = errors.New("the process exited")
+	errTimeout = errors.New("the process did not respond before the deadline")
 )
 
-// roundTrip sends a request, serves rows until the reply comes, and returns that.
+// roundTrip sends a request, serves the trainer's requests for rows, and returns the final reply.
 func (c *process) roundTrip(ctx context.Context, q *request, rows *stream) (*reply, error) {
 	if q.Texts != nil && !c.acceptsTexts {
 		return nil, errNoTexts
@@ -133,10 +134,10 @@ func (c *process) receive(maxBytes int) (*reply, error) {
 	}
 	r := &reply{}
 	if err := cmp.Or(err, json.Unmarshal(line, r)); err != nil {
-		return nil, fmt.Errorf("it sent %.60q, want a line of JSON: %w", line, err)
+		return nil, fmt.Errorf("the process sent %.60q; expected a line of JSON: %w", line, err)
 	}
 	if r.Bytes < 0 || r.Bytes > maxBytes {
-		return nil, fmt.Errorf("it sent %d bytes, want at most %d", r.Bytes, maxBytes)
+		return nil, fmt.Errorf("the process sent %d bytes; expected at most %d", r.Bytes, maxBytes)
 	}
 	r.body = make([]byte, r.Bytes)
 	if _, err := io.ReadFull(c.in, r.body); err != nil {

@@ -1,11 +1,13 @@
-// Package trainermetrics has the metrics that trainers report under names of their own. They are
-// integers that add up exactly and in any order, to means that are weighted by examples:
+// Package trainermetrics aggregates the custom metrics that external trainers report. Metrics are
+// stored as integers, so they add up exactly in any order, and yield means that are weighted by the
+// number of examples:
 //
 //	list, dropped := trainermetrics.Of(numbers, "", examples) // on a node
 //	sum = trainermetrics.Accumulate(sum, list, 1)             // on coordinators
 //	mean := sum[0].Millionths()
 //
-// They are only shown. No gate, early stop or choice of a round reads them.
+// Custom metrics are for display only. Quality gates, early stopping and the choice of the best
+// round do not use them.
 package trainermetrics
 
 import (
@@ -20,39 +22,42 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// TrainingPrefix begins the names of the metrics of a training, unlike those of an evaluation.
+// TrainingPrefix is the prefix that distinguishes the names of training metrics from those of
+// evaluation metrics.
 const TrainingPrefix = "train."
 
-// Numbers of metrics.
+// Limits on the number of metrics.
 const (
 	MaxInReply  = 32
-	MaxInUpdate = 2 * MaxInReply // of a training and an evaluation; a round shows as many
+	MaxInUpdate = 2 * MaxInReply // training plus evaluation metrics; also the number shown per round
 	MaxInSum    = 4 * MaxInUpdate
 )
 
 const (
-	maxExamples  = 1 << 20 // that a node's metric counts for
-	maxMagnitude = 1e12    // magnitudes are below it, so their millionths are below 2^60
-	digitBase    = 1 << 20 // of the digits
+	maxExamples  = 1 << 20 // maximum weight of one node's metric, in examples
+	maxMagnitude = 1e12    // exclusive bound on values, which keeps their millionths below 2^60
+	digitBase    = 1 << 20 // base of Metric.Digits
 )
 
 var namePattern = regexp.MustCompile(`^(train\.)?[A-Za-z0-9_./@:+ -]{1,40}$`)
 
-// ValidName reports whether a metric may have the name.
+// ValidName reports whether s is a valid metric name.
 func ValidName(s string) bool { return namePattern.MatchString(s) }
 
-// Metric is the sum of one metric over nodes. Lists of them are sorted by name, and never changed
-// in place.
+// Metric is the sum of one metric over nodes. Lists of metrics are sorted by name and never
+// modified in place.
 type Metric struct {
 	Name            string
 	Nodes, Examples int64
-	// Σ examples · digit for the three digits of the value in millionths, lowest first. Digits have
-	// the value's sign. With up to 2^16 nodes each sum stays within 2^56.
+	// Digits holds the weighted sum. Each value is converted to millionths and split into three
+	// digits, lowest first, that carry the value's sign. Each element is the sum of examples ×
+	// digit. With up to 2^16 nodes, it stays within 2^56.
 	Digits [3]int64
 }
 
-// Of returns one node's metrics, with the prefix before their names: Training, or none. It leaves
-// out those beyond the limits, and returns their names.
+// Of converts the numbers that one node's trainer reported to metrics. prefix is added to their
+// names and is either TrainingPrefix or "". Numbers that exceed the limits are skipped, and their
+// names are returned in dropped.
 func Of(numbers map[string]any, prefix string, examples int) (list []Metric, dropped []string) {
 	if examples < 1 {
 		return nil, nil
@@ -73,7 +78,8 @@ func Of(numbers map[string]any, prefix string, examples int) (list []Metric, dro
 	return list, dropped
 }
 
-// Millionths returns the mean of a checked metric, rounded toward zero.
+// Millionths returns the weighted mean in millionths, rounded towards zero. The metric must have
+// passed Check.
 func (m Metric) Millionths() int64 {
 	sum := new(big.Int)
 	for _, d := range slices.Backward(m.Digits[:]) {
@@ -82,8 +88,8 @@ func (m Metric) Millionths() int64 {
 	return sum.Quo(sum, big.NewInt(m.Examples)).Int64()
 }
 
-// Accumulate returns sum plus sign times list. It keeps the first MaxInSum names, whose sums do not
-// depend on the order of additions.
+// Accumulate returns sum + sign × list. It keeps only the first MaxInSum names in sorted order, so
+// the result does not depend on the order of additions.
 func Accumulate(sum, list []Metric, sign int64) []Metric {
 	if len(list) == 0 {
 		return sum
@@ -107,14 +113,14 @@ func Accumulate(sum, list []Metric, sign int64) []Metric {
 	return sum[:min(len(sum), MaxInSum)]
 }
 
-// Check returns an error for a list that so many nodes cannot have reported.
+// Check returns an error if the given number of nodes could not have reported the list.
 func Check(list []Metric, nodes int64) error {
 	if maxN := min(nodes*MaxInUpdate, MaxInSum); int64(len(list)) > maxN {
-		return fmt.Errorf("%d metrics, want at most %d", len(list), maxN)
+		return fmt.Errorf("%d metrics; expected at most %d", len(list), maxN)
 	}
 	for i, m := range list {
 		if !ValidName(m.Name) || i > 0 && list[i-1].Name >= m.Name {
-			return fmt.Errorf("metric %.50q is badly named, or out of order", m.Name)
+			return fmt.Errorf("metric %.50q has an invalid name or is out of order", m.Name)
 		}
 		if bound := m.Examples * digitBase; m.Nodes < 1 || m.Nodes > nodes || m.Examples < m.Nodes ||
 			m.Examples > m.Nodes*maxExamples || slices.Min(m.Digits[:]) < -bound ||
@@ -125,7 +131,7 @@ func Check(list []Metric, nodes int64) error {
 	return nil
 }
 
-// Write encodes a list.
+// Write encodes a list of metrics.
 func Write(w *canon.Writer, list []Metric) {
 	w.Uint(uint64(len(list)))
 	for _, m := range list {
@@ -136,11 +142,11 @@ func Write(w *canon.Writer, list []Metric) {
 	}
 }
 
-// Read reads what Write wrote. The result is not checked.
+// Read decodes a list that Write encoded. It does not call Check.
 func Read(r *canon.Reader) (list []Metric) {
 	n := r.Len(1)
 	if n > MaxInSum {
-		r.Fail("%d metrics, want at most %d", n, MaxInSum)
+		r.Fail("%d metrics; expected at most %d", n, MaxInSum)
 	}
 	for len(list) < n && r.Err() == nil {
 		list = append(list, Metric{r.String(), r.Int(), r.Int(), [3]int64{r.Int(), r.Int(), r.Int()}})

@@ -7,34 +7,35 @@ import (
 	"choir.example/fedavg"
 )
 
-// Adder reads the payloads of one round on a coordinator, and adds them up. It reads them as
-// streams of a known size, and never holds their vectors. It is safe for concurrent use.
+// Adder reads and sums the payloads of one round on a coordinator. It reads each payload as a
+// stream of known size and never holds its vectors in memory. It is safe for concurrent use.
 type Adder interface {
-	// Limit is the most bytes that a payload has.
+	// Limit returns the maximum size of a payload in bytes.
 	Limit() int64
-	// Scan reads and checks somebody else's payload. The result has at least the header and the
-	// weight. It comes with an error if the payload can be read, but must not enter a sum.
+	// Scan reads and validates an untrusted payload. The result has at least the header and the
+	// weight. If the payload is readable but must not be added to a sum, Scan returns both the
+	// result and an error.
 	Scan(r io.Reader, size int64) (*fedavg.Payload, error)
 	// NewSum returns an empty sum.
 	NewSum() Sum
-	// SumBytes is the memory that a sum takes.
+	// SumBytes returns the memory that one sum uses, in bytes.
 	SumBytes() int
-	// Group returns a node's group, or -1. A sum holds updates of one group.
+	// Group returns a node's group, or -1 if it has none. A sum holds updates from only one group.
 	Group(node string) int
 }
 
-// Sum adds up payloads exactly, in any order. It is not for concurrent use. After an error it may
-// hold a part of what was being added, and must be cleared.
+// Sum adds up payloads exactly, in any order. It is not safe for concurrent use. After an error it
+// may contain part of a payload, and must be cleared.
 type Sum interface {
-	// AddFrom is Adder.Scan that also adds the payload.
+	// AddFrom is like Adder.Scan but also adds the payload to the sum.
 	AddFrom(r io.Reader, size int64) (*fedavg.Payload, error)
 	// Merge adds another sum of the same round and group.
 	Merge(o Sum) error
-	// MergeFrom adds what such a sum wrote.
+	// MergeFrom is like Merge but reads the other sum in the encoding of WriteTo.
 	MergeFrom(r io.Reader, size int64) error
-	// WriteTo writes the canonical encoding, which Digest identifies.
+	// WriteTo writes the canonical encoding, which Digest hashes.
 	WriteTo(w io.Writer) (int64, error)
-	// Clear empties the sum, and keeps its memory.
+	// Clear resets the sum to empty and keeps its allocated memory.
 	Clear()
 	Weight() int64
 	Count() int64
@@ -43,16 +44,16 @@ type Sum interface {
 // Digest returns the digest of a sum's encoding, and its size in bytes.
 func Digest(s Sum) (digest [32]byte, size int64) {
 	h := fedavg.SumHash()
-	size, _ = s.WriteTo(h) // a hash takes everything
+	size, _ = s.WriteTo(h) // writing to a hash cannot fail
 	return [32]byte(h.Sum(nil)), size
 }
 
-var errMixedSums = errors.New("plain and masked updates do not add up")
+var errMixedSums = errors.New("cannot add masked and unmasked updates")
 
-// Plain returns the adder of a round without masks. All nodes are in group 0.
+// Plain returns the Adder for a round without secure aggregation. All nodes are in group 0.
 func Plain(shape fedavg.Shape) Adder { return plainAdder{shape} }
 
-// IsPlain reports whether Plain made an adder.
+// IsPlain reports whether a was created by Plain.
 func IsPlain(a Adder) bool {
 	_, is := a.(plainAdder)
 	return is
@@ -64,8 +65,8 @@ func (a plainAdder) NewSum() Sum    { return &plainSum{fedavg.NewSum(a.shape), a
 func (a plainAdder) SumBytes() int  { return 8 * (a.shape.Scalars + int(coordinates(a.shape))) }
 func (plainAdder) Group(string) int { return 0 }
 
-// Limit has room for the header and for the histograms of evaluations. At worst a sparse vector has
-// a run for each coordinate, and half as many values.
+// Limit allows for the header and for the histograms of evaluations. In the worst case, a sparse
+// vector has one run per coordinate and half as many values.
 func (a plainAdder) Limit() int64 {
 	s, width := a.shape, int64(4)
 	if s.Sparse || s.Coded {
@@ -82,7 +83,7 @@ func (a plainAdder) Scan(r io.Reader, size int64) (*fedavg.Payload, error) {
 	return a.shape.Scan(r, size)
 }
 
-// PlainSum returns what a sum without masks holds, and nil for a masked one.
+// PlainSum returns the contents of an unmasked sum. It returns nil for a masked sum.
 func PlainSum(s Sum) *fedavg.Sum {
 	if p, ok := s.(*plainSum); ok {
 		return p.sum

@@ -5,13 +5,14 @@ import (
 	"choir.example/model"
 )
 
-// bandsPerLogit is how finely a round with coarse histograms tells scores apart. Within so narrow a
-// band probabilities differ by less than 1.6 points.
+// bandsPerLogit is the resolution of evaluation scores in a round with coarse histograms.
+// Probabilities within one band differ by less than 1.6 percentage points.
 const bandsPerLogit = 16
 
-// bandEdges returns the first bin of each band of an evaluation's histogram, and then its end. The
-// j-th bin from the middle begins at the logit j / (half - j). So bins are needlessly fine in the
-// middle. Those of rare labels, far out, stay apart.
+// bandEdges groups the bins of an evaluation histogram into bands. It returns the first bin of each
+// band, followed by the end of the last band. The j-th bin from the middle starts at the logit j /
+// (half - j), so bins near the middle are finer than necessary and are merged. The outer bins,
+// which matter for rare labels, stay separate.
 func bandEdges() (edges []int) {
 	const half = model.Bins / 2
 	band := func(j int) int { return bandsPerLogit * j / (half - j) }
@@ -24,7 +25,8 @@ func bandEdges() (edges []int) {
 	return edges
 }
 
-// banded is a histogram of evaluation i that travels in bands. A band's sum goes to its middle bin.
+// banded returns the field for a histogram of evaluation i that is transmitted in bands. When
+// decoded, each band's total is assigned to its middle bin.
 func banded(i int, of func(*model.Evaluation) []int64) field {
 	edges := bandEdges()
 	return field{name: "evaluation", length: len(edges) - 1, bounds: constantBounds(0,

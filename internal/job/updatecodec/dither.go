@@ -10,20 +10,21 @@ import (
 	"choir.example/fedavg"
 )
 
-// updatePass is one pass over an update.
+// updatePass holds the state of one pass over an update.
 type updatePass struct {
 	*fedavg.Update
 	rotated [][]float32 // see PendingUpdate
 	seed    uint64
-	random  *rand.ChaCha8 // nil until it is needed
+	random  *rand.ChaCha8 // created on first use
 }
 
-// dither returns the random numbers with which the update is rounded.
+// dither returns the random generator for the stochastic rounding of the update.
 //
-// They must be secret. A node far below the unit sends mostly zeros, and its dither says where it
-// can send anything else. So a coordinator that knew all dithers could find coordinates of the sum
-// that belong to one node. They must also repeat, so that equal updates give equal models. So they
-// follow from a hash of the update.
+// The random numbers must be secret. A node whose values are far smaller than the rounding unit
+// sends mostly zeros, and its random numbers determine where it can send nonzero values. A
+// coordinator that knew every node's numbers could therefore find coordinates of the sum that come
+// from a single node. The numbers must also be reproducible, so that equal updates give equal
+// models. They are therefore derived from a hash of the update.
 func (u *updatePass) dither() *rand.ChaCha8 {
 	if u.random != nil {
 		return u.random

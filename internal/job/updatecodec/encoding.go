@@ -1,15 +1,17 @@
-// Package updatecodec turns updates into bytes. It carries integer vectors from a node to the
-// coordinators, and adds them up there. Everything that leaves a node in a round passes it:
-// statistics, deltas, counts and evaluations. It knows no layers. Masks need a range for each
-// number of an evaluation, so it asks the job's task for those ranges; it never reads a label.
+// Package updatecodec encodes updates as bytes on a node, and adds them up on the coordinators.
+// Everything that leaves a node in a round passes through it: statistics, deltas, counts and
+// evaluations. It works on integer vectors and does not depend on layers or labels. Secure
+// aggregation needs a range for every number in an evaluation, and the package gets these ranges
+// from the job's task.
 //
-//	payload, err := updatecodec.Of(shape).Encode(header, u) // a node, without masks
-//	pending, err := round.NewPending(u, seed)               // with masks, before it has a group
+//	payload, err := updatecodec.Of(shape).Encode(header, u) // on a node, unmasked
+//	pending, err := round.NewPending(u, seed)               // masked, before the node has a group
 //	payload, err := pending.Encode(header, session, sharers)
 //
-// Coordinators add up either kind through an Adder: Plain, or Round.Masked, which also unmasks.
-// Both end in a fedavg.Sum. Round.Unmasked gives the bits of a masked sum without any masks.
-// With the adaptive codec, masked vectors are rotated and rounded; Round.NextSteps gives the steps.
+// Coordinators add up both kinds of payload with an Adder, which comes from Plain or from
+// Round.Masked. The latter also unmasks the sum. Both produce a fedavg.Sum. Round.Unmasked computes
+// a bit-identical sum without any masking. With the adaptive codec, masked vectors are rotated and
+// quantised, and Round.NextSteps chooses the quantisation steps.
 package updatecodec
 
 import (
@@ -17,18 +19,18 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// Encoding writes the updates of a round without masks, as its shape says: in whole bytes or in
-// the grid's bits, with or without the runs of zeros, or entropy-coded. It is safe for concurrent
+// Encoding encodes the updates of a round without secure aggregation. The round's shape selects the
+// format: whole bytes or bit-packed, dense or sparse, or entropy-coded. It is safe for concurrent
 // use.
 type Encoding struct {
 	shape fedavg.Shape
-	bits  int // that coordinates are packed at; 0 for whole bytes
+	bits  int // bits per packed coordinate; 0 means whole bytes
 }
 
 // Of returns the encoding of a round's updates.
 func Of(shape fedavg.Shape) Encoding { return Encoding{shape, shape.Bits} }
 
-// ForProtocol returns the encoding for coordinators that speak a version of the protocol.
+// ForProtocol returns the encoding that coordinators with the given protocol version can read.
 func (e Encoding) ForProtocol(version uint32) Encoding {
 	if !protocol.UpdateCodec.In(version) {
 		e.bits = 0
@@ -36,7 +38,8 @@ func (e Encoding) ForProtocol(version uint32) Encoding {
 	return e
 }
 
-// Encode returns the payload that a node signs. It refuses what coordinators would refuse.
+// Encode returns the payload that a node signs. It returns an error for an update that the
+// coordinators would reject.
 func (e Encoding) Encode(h fedavg.Header, u *fedavg.Update) ([]byte, error) {
 	p := &fedavg.Payload{Header: h, Update: *u}
 	p.Sparse, p.Bits, p.Coded = e.shape.Sparse, e.bits, e.shape.Coded

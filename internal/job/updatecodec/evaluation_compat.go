@@ -8,8 +8,8 @@ import (
 	"choir.example/model/task"
 )
 
-// EvaluationForProtocol returns an evaluation as coordinators of a protocol version read it. Before
-// V4 they refuse the remainders of squared errors.
+// EvaluationForProtocol converts an evaluation to the form that coordinators with the given
+// protocol version accept. Versions before V4 reject the remainders of squared errors.
 func EvaluationForProtocol(version uint32, judge task.Task, e model.Evaluation) model.Evaluation {
 	fine, ok := judge.(interface{ Coarsen(*model.Evaluation) })
 	if ok && !protocol.FineSquaredErrors.In(version) {

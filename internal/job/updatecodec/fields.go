@@ -12,23 +12,25 @@ import (
 	"choir.example/model/task"
 )
 
-// field is a run of an update's numbers that have the same bounds. It becomes a section of the
-// masked input. Its numbers add up without weights.
+// field is a sequence of an update's numbers that share the same bounds. Each field becomes one
+// section of the masked input. Its numbers are summed without weights.
 type field struct {
-	name   string // in errors
+	name   string // used in error messages
 	length int
-	// bounds returns the range of the numbers of a node that announced a weight. It includes 0.
+	// bounds returns the range of the field's numbers for a node that announced the given weight.
+	// The range includes 0.
 	bounds func(announced uint64) (minN, maxN int64)
-	// read writes an update's numbers from an offset on. Calls come in order.
+	// read copies an update's numbers, starting at offset, to dst. It must be called with
+	// increasing offsets.
 	read func(u *updatePass, offset int, dst []int64)
-	// write puts sums of such numbers into an empty sum that has room for them.
+	// write stores the summed numbers src, starting at offset, in a sum that was allocated empty.
 	write func(s *fedavg.Sum, offset int, src []int64)
 
-	ring int     // bits that only the sum must fit into; 0 if the bounds decide
-	step float64 // of a vector that is rounded, in the units of the sum
+	ring int     // bit width of the ring, which only the sum must fit; 0 derives it from bounds
+	step float64 // quantisation step of a rounded vector, in the units of the sum
 }
 
-// fields lists all numbers of an update. Without evaluates it leaves out the evaluations and their
+// fields lists all fields of an update. If evaluates is false, it omits the evaluations and their
 // review, whose sums are then zero.
 func (r Round) fields(unit uint64, evaluates bool) (all []field) {
 	for i := range r.Shape.Vectors {
@@ -71,9 +73,10 @@ func (r Round) vectorField(i int, unit uint64) (all []field) {
 	return all
 }
 
-// weightedField is a vector whose coordinates q count weight times. A sum of weight·q over few
-// nodes could be decoded, because weights are public. So the node multiplies first, and then rounds
-// at random to a multiple of the round's unit: it sends x = ⌊(weight·q + dither) / unit⌋.
+// weightedField returns the field for a vector whose coordinates q are multiplied by the node's
+// weight. Weights are public, so an exact sum of weight·q over a few nodes could be decoded into
+// the individual values. The node therefore multiplies first and then rounds stochastically to a
+// multiple of the round's unit: it sends x = ⌊(weight·q + dither) / unit⌋.
 func (r Round) weightedField(i int, unit uint64) field {
 	shift, limit := bits.TrailingZeros64(unit), r.Limit
 	if r.Shape.ClipSquared > 0 {
@@ -83,7 +86,7 @@ func (r Round) weightedField(i int, unit uint64) field {
 	if r.Shape.Summed {
 		shift, limit, factor = 0, fedavg.MaxQ, func(int64) int64 { return 1 }
 	}
-	largest := func(w int64) int64 { // the second bound is that of fedavg.Sum
+	largest := func(w int64) int64 { // the second bound is the one that fedavg.Sum enforces
 		return min((w*limit+1<<shift-1)>>shift, w*fedavg.MaxQ>>shift)
 	}
 	return field{name: "vector", length: r.Shape.Vectors[i], step: float64(unit),
@@ -105,10 +108,11 @@ func (r Round) weightedField(i int, unit uint64) field {
 		}}
 }
 
-// lowBits is the width of a low digit, see family.Span.
+// lowBits is the width of the low part of a number that is split in two; see family.Span.
 const lowBits = 16
 
-// tallyField is a span of a tally's vector. The two digits of a number travel as one.
+// tallyField returns the field for one span of a tally's vector. A number that the vector splits
+// into a low and a high part is sent as a single number.
 func tallyField(p family.Span, bounds func(uint64) (minN, maxN int64)) field {
 	return field{name: "tally", length: p.Len, bounds: bounds,
 		read: func(u *updatePass, offset int, dst []int64) {
@@ -146,7 +150,8 @@ func (r Round) scalars(unit uint64) []field {
 	return []field{run(0, sums, -fedavg.MaxQ, fedavg.MaxQ), run(sums, r.Counts, 0, 1)}
 }
 
-// review is the scalars of an evaluation round. Their bounds do not depend on a node's weight.
+// review returns the field for the scalars of an evaluation round. Their bounds do not depend on a
+// node's weight.
 func (r Round) review() field {
 	return field{name: "review", length: r.Shape.Scalars,
 		bounds: constantBounds(-review.MaxDigit, review.MaxDigit),
@@ -160,8 +165,9 @@ func (r Round) review() field {
 		write: func(s *fedavg.Sum, offset int, src []int64) { copy(s.Scalars[offset:], src) }}
 }
 
-// meanFields are the scalars of a training round. Each is a high and a low digit of 23 bits, both
-// times the weight. They travel as one number, which is rounded as in weightedField.
+// meanFields returns the field for the scalars of a training round. Each scalar consists of a high
+// and a low 23-bit digit, both multiplied by the weight. The two are sent as one number, which is
+// rounded as in weightedField.
 func meanFields(n int, unit uint64) field {
 	shift := bits.TrailingZeros64(unit)
 	digit := bits.TrailingZeros64(fedavg.MaxQ) - shift // bits of the low digit after rounding
@@ -183,7 +189,7 @@ func meanFields(n int, unit uint64) field {
 		}}
 }
 
-// scalarField is one number from 0 to maxN.
+// scalarField returns a field that holds a single number from 0 to maxN.
 func scalarField(
 	name string, maxN int64, of func(*fedavg.Update) int64, in func(*fedavg.Sum) *int64,
 ) field {
@@ -196,8 +202,8 @@ func constantBounds(minN, maxN int64) func(uint64) (int64, int64) {
 	return func(uint64) (int64, int64) { return minN, maxN }
 }
 
-// evaluation lists the numbers of an evaluation. How many examples it has is no public matter, so
-// the bounds are those of the largest.
+// evaluation returns the fields of evaluation i. The number of evaluated examples is private, so
+// the bounds assume the maximum number.
 func (r Round) evaluation(i int) []field {
 	const name, examples = "evaluation", fedavg.MaxExamples
 	count := func(maxN int64, of func(*model.Evaluation) *int64) field {
@@ -236,7 +242,7 @@ func (r Round) evaluation(i int) []field {
 	return all
 }
 
-// boundedTask is what all tasks of package task have.
+// boundedTask provides the bounds of an evaluation. Every task in package task implements it.
 type boundedTask interface {
 	Bounds(outputs int, examples int64) (bins int, sums []family.Span)
 }
@@ -248,12 +254,13 @@ func (r Round) labelTask() task.Task {
 	return task.ForClasses(r.Shape.Classes)
 }
 
-// evaluationBounds returns the bins of an evaluation's histograms, and its further sums.
+// evaluationBounds returns the number of bins in an evaluation's histograms, and the bounds of its
+// task-specific sums.
 func (r Round) evaluationBounds() (bins int, sums []family.Span) {
 	return r.labelTask().(boundedTask).Bounds(r.Outputs, fedavg.MaxExamples)
 }
 
-// extraSums is the number of further sums in an evaluation.
+// extraSums returns the number of task-specific sums in an evaluation.
 func (r Round) extraSums() (n int) {
 	_, sums := r.evaluationBounds()
 	for _, p := range sums {

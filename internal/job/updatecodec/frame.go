@@ -11,12 +11,12 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// frame is how the updates of one group become integers in rings, and how their total becomes a
-// sum. Who the sharers are never changes that sum.
+// frame maps the updates of one group to integers in the rings of secure aggregation, and maps
+// their total back to a fedavg.Sum. The resulting sum does not depend on which members are sharers.
 type frame struct {
 	round  Round
 	fields []field
-	layout secagg.Layout // a section for each field, just wide enough for all sharers
+	layout secagg.Layout // one section per field, just wide enough for the sum of all sharers
 }
 
 // chunkSize is how many numbers are converted at a time.
@@ -42,7 +42,7 @@ func (r Round) frame(unit uint64, weights []uint64, evaluates bool) (*frame, err
 	return f, nil
 }
 
-// total returns the range of the sums over nodes with these weights.
+// total returns the range of the field's sum over nodes with the given weights.
 func (f *field) total(weights []uint64) (minN, maxN int64) {
 	if f.ring > 0 {
 		return -1 << (f.ring - 1), 1<<(f.ring-1) - 1
@@ -67,8 +67,8 @@ func (f *field) check(offset int, numbers []int64, minN, maxN int64) error {
 	return nil
 }
 
-// sum turns the total of the survivors' numbers into a sum. It refuses what no checked updates with
-// these announced weights add up to.
+// sum converts the total of the survivors' inputs to a fedavg.Sum. It rejects a total that valid
+// updates with the announced weights could not have produced.
 func (f *frame) sum(weights []uint64, total secagg.Input) (*fedavg.Sum, error) {
 	r := f.round
 	s := fedavg.NewSum(r.Shape)
@@ -100,7 +100,8 @@ func (f *frame) sum(weights []uint64, total secagg.Input) (*fedavg.Sum, error) {
 	return s, nil
 }
 
-// checkEvaluations drops lists of zeros, as fedavg.Sum does, and lets the task judge the rest.
+// checkEvaluations replaces all-zero lists with nil, as fedavg.Sum does, and then has the task
+// validate each evaluation.
 func (f *frame) checkEvaluations(s *fedavg.Sum) error {
 	zeros := func(v []int64) bool {
 		return !slices.ContainsFunc(v, func(n int64) bool { return n != 0 })
@@ -123,8 +124,9 @@ func (f *frame) checkEvaluations(s *fedavg.Sum) error {
 	return nil
 }
 
-// checkClip refuses a vector that is longer than clipped updates add up to. Each node's rounding
-// moves each coordinate by less than a step. Rotating back moves it by less than 1.
+// checkClip rejects a summed vector whose norm is too large to be a sum of clipped updates. It
+// allows for rounding: each node changes each coordinate by less than one step, and the inverse
+// rotation changes it by less than 1.
 func (f *frame) checkClip(s *fedavg.Sum) error {
 	clipSquared := f.round.Shape.ClipSquared
 	for i := 0; clipSquared > 0 && i < len(s.Vectors); i++ {
@@ -141,8 +143,8 @@ func (f *frame) checkClip(s *fedavg.Sum) error {
 	return nil
 }
 
-// MaskedBytes returns the size of a masked update without its header, in a group whose nodes
-// announced these weights. It is 0 if they cannot have.
+// MaskedBytes returns the size of a masked update, excluding its header, in a group whose nodes
+// announced the given weights. It returns 0 if the weights or the unit are invalid.
 func (r Round) MaskedBytes(unit uint64, evaluates bool, weights ...uint64) int64 {
 	f, err := r.frame(unit, weights, evaluates)
 	if err != nil {
@@ -151,8 +153,8 @@ func (r Round) MaskedBytes(unit uint64, evaluates bool, weights ...uint64) int64
 	return int64(f.layout.Size())
 }
 
-// TypicalBytes estimates the size of a masked update before there is one. It assumes 16 nodes with
-// 4,096 examples each, and a round that is rotated if it can be.
+// TypicalBytes estimates the size of a masked update in advance. It assumes 16 nodes with 4,096
+// examples each, and that vectors are rotated where possible.
 func (r Round) TypicalBytes() int64 {
 	r.Steps = make([]int32, len(r.Shape.Vectors))
 	weight := uint64(min(4096, r.Shape.WeightCap))

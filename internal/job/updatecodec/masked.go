@@ -11,17 +11,20 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Masked is the Adder of a masked round whose sharers are fixed. It also unmasks the groups' sums.
+// Masked is the Adder for a masked round, once its sharers are fixed. It also unmasks the sum of
+// each group.
 type Masked struct {
 	round  Round
 	roster *secagg.Roster
 	groups []maskedGroup
 	limit  int64
-	// most bytes of a second input, and of the sums of a group's sets
+	// Maximum sizes in bytes of one second input (see sets.go), and of the sums of all sets in a
+	// group.
 	setInput, setSums int64
 }
 
-// maskedGroup is zero for a group that has too few sharers.
+// maskedGroup holds the state of one group. It is the zero value for a group that has too few
+// sharers.
 type maskedGroup struct {
 	sharers secagg.Set
 	view    *secagg.View
@@ -29,13 +32,13 @@ type maskedGroup struct {
 	sets    []maskedSet
 }
 
-// maxHeaderBytes is room for a payload's header.
+// maxHeaderBytes is the maximum size of a payload's header.
 const maxHeaderBytes = 2 << 10
 
-// Masked returns the adder of the round. sharers has a set for each group of the roster.
+// Masked returns the Adder for the round. sharers must have one set for each group of the roster.
 func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, error) {
 	if len(sharers) != len(roster.Groups) {
-		return nil, fmt.Errorf("sharers of %d groups, want %d", len(sharers), len(roster.Groups))
+		return nil, fmt.Errorf("got sharers for %d groups; expected %d", len(sharers), len(roster.Groups))
 	}
 	m := &Masked{round: r, roster: roster, groups: make([]maskedGroup, len(sharers))}
 	for i, g := range roster.Groups {
@@ -55,7 +58,8 @@ func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, err
 	return m, nil
 }
 
-// View returns what the sharers of a group agree on, or nil if they are too few.
+// View returns the view of a group that its sharers agree on, or nil if the group has too few
+// sharers.
 func (m *Masked) View(group int) *secagg.View { return m.groups[group].view }
 
 // Limit implements Adder.
@@ -69,12 +73,12 @@ func (m *Masked) Group(node string) int {
 	return -1
 }
 
-// Scan implements Adder. Masks hide the numbers, so only Unmask can judge those.
+// Scan implements Adder. The values are masked, so they cannot be validated until Unmask.
 func (m *Masked) Scan(r io.Reader, size int64) (*fedavg.Payload, error) {
 	return m.scan(r, size, nil)
 }
 
-// scan reads a payload, and adds its input to a sum unless that is nil.
+// scan reads a payload and, if into is not nil, adds its input to that sum.
 func (m *Masked) scan(from io.Reader, size int64, into *maskedSum) (*fedavg.Payload, error) {
 	r := canon.NewStream(from, size, maxHeaderBytes)
 	p, err := readMaskedHeader(r)
@@ -83,10 +87,10 @@ func (m *Masked) scan(from io.Reader, size int64, into *maskedSum) (*fedavg.Payl
 	}
 	group, member, ok := m.roster.Find(p.Node)
 	if !ok || m.View(group) == nil {
-		return p, fmt.Errorf("node %s is in no group that masks updates", p.Node)
+		return p, fmt.Errorf("node %s is not in an active masking group", p.Node)
 	}
 	if want := m.round.weight(m.roster.Groups[group].Members[member].Weight); p.Weight != want {
-		return p, fmt.Errorf("weight %d, but the node announced %d", p.Weight, want)
+		return p, fmt.Errorf("the update has weight %d, but the node announced %d", p.Weight, want)
 	}
 	var sum *secagg.Sum
 	if into != nil {
@@ -102,21 +106,21 @@ func (m *Masked) scan(from io.Reader, size int64, into *maskedSum) (*fedavg.Payl
 	return p, r.Close()
 }
 
-// NewSum implements Adder. The sum belongs to the group of the first update in it.
+// NewSum implements Adder. The first update that is added determines the sum's group.
 func (m *Masked) NewSum() Sum { return &maskedSum{adder: m} }
 
 // SumBytes implements Adder.
 func (m *Masked) SumBytes() int { return int(m.limit + m.setSums) }
 
-// Unmask returns the sum of a group's survivors, which are the nodes in s. For shares, answers, the
-// faults and the errors see secagg.View.Unmask. A sum that no checked updates have is an ErrBadSum,
-// too.
+// Unmask returns the unmasked sum of a group's survivors, which are the nodes in s. See
+// secagg.View.Unmask for shares, answers, the returned faults and the errors. Unmask also returns
+// secagg.ErrBadSum for a sum that valid updates could not have produced.
 func (m *Masked) Unmask(
 	ctx context.Context, group int, s Sum, shares, answers secagg.Messages,
 ) (*fedavg.Sum, []secagg.Fault, error) {
 	masked, ok := s.(*maskedSum)
 	if !ok || masked.Count() == 0 || masked.group != group || m.View(group) == nil {
-		return nil, nil, fmt.Errorf("unmask group %d: the sum is not of that group", group+1)
+		return nil, nil, fmt.Errorf("unmask group %d: the sum does not belong to this group", group+1)
 	}
 	total, invalid, err := m.View(group).Unmask(ctx, &masked.sum, shares, answers)
 	if err != nil {
@@ -140,13 +144,13 @@ func inputOf(total *secagg.Total) secagg.Input {
 // maskedSum is a sum of masked updates of one group.
 type maskedSum struct {
 	adder *Masked
-	group int // if the sum is not empty
+	group int // valid only if the sum is not empty
 	sum   secagg.Sum
-	sets  []*secagg.Sum // of the second inputs, by set; see setSum
+	sets  []*secagg.Sum // sums of the second inputs, indexed by set; see setSum
 }
 
 func (s *maskedSum) AddFrom(r io.Reader, size int64) (*fedavg.Payload, error) {
-	p, err := s.adder.scan(r, size, s) // it refuses another group's view
+	p, err := s.adder.scan(r, size, s) // scan rejects an update from a different group
 	if err == nil {
 		s.group = s.adder.Group(p.Node)
 	}
@@ -173,7 +177,7 @@ func (s *maskedSum) MergeFrom(from io.Reader, size int64) error {
 	version, group := r.Uint(), r.Uint()
 	if r.Err() != nil || version != versionMasked || group >= uint64(len(s.adder.groups)) ||
 		s.adder.groups[group].view == nil {
-		return errors.New("decode sum: it is not the masked sum of a group of this round")
+		return errors.New("decode sum: not a masked sum of any group in this round")
 	}
 	if err := s.adder.groups[group].view.ScanSum(r, &s.sum); err != nil {
 		return fmt.Errorf("decode sum: %w", err)

@@ -7,16 +7,18 @@ import (
 	"choir.example/internal/encoding/intcodec"
 )
 
-// Under masks, a round's steps say how large its sums are expected to be: each is the root mean
-// square of a vector's weighted sum, divided by the group's reach. They follow the sums alone. All
-// arithmetic here is the same on every processor.
+// With secure aggregation, a round's steps encode the expected size of its sums. Each step is the
+// root mean square of a vector's weighted sum, divided by the group's sumNormFactor. The steps
+// depend only on earlier sums. All arithmetic in this file gives the same results on every
+// processor.
 
-// maxStepDecrease is how far a step falls from one rotated round to the next. It is little, because
-// one quiet round must not make the next one wrap.
+// maxStepDecrease is the maximum decrease of a step from one rotated round to the next. It is small
+// so that one round with small updates does not make the next round's sum overflow.
 const maxStepDecrease = intcodec.StepsPerOctave / 2
 
-// sumNormFactor is how much longer a weighted sum is than its updates. That is Σw if they agree,
-// and √Σw² if they are independent. In a group, the geometric mean is within a factor of 3 of both.
+// sumNormFactor estimates the ratio of the norm of a weighted sum to the norm of one update. The
+// ratio is Σw if the updates are identical, and √Σw² if they are independent. The function returns
+// the geometric mean, which is within a factor of 3 of both for any group size.
 func sumNormFactor(weights []uint64) float64 {
 	var sum, squares uint64
 	for _, w := range weights {
@@ -25,9 +27,10 @@ func sumNormFactor(weights []uint64) float64 {
 	return math.Sqrt(float64(sum) * math.Sqrt(float64(squares)))
 }
 
-// NextSteps returns the next round's steps, given the sum of one more group and the weights of its
-// survivors. next is what it returned for the other groups, or nil; the largest sum decides. It
-// returns nil if the round's vectors are never rotated.
+// NextSteps returns the next round's steps. Call it once per group, with the group's sum and the
+// weights of its survivors. next is the result of the previous call, or nil for the first group.
+// The largest step over all groups is used. NextSteps returns nil if the round's vectors are never
+// rotated.
 func (r Round) NextSteps(next []int32, sum *fedavg.Sum, weights []uint64) (all []int32) {
 	if !r.Rotates() {
 		return nil

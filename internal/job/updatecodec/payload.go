@@ -8,11 +8,12 @@ import (
 	"choir.example/internal/encoding/intcodec"
 )
 
-// versionMasked begins a masked payload or sum. Those of package fedavg begin with other numbers.
+// versionMasked is the first number in a masked payload or sum. The unmasked encodings of package
+// fedavg start with other numbers.
 const versionMasked = 7
 
-// appendMaskedHeader appends what a masked payload has before its input. docs/internals/wire.md has
-// the format.
+// appendMaskedHeader appends the header that precedes the input in a masked payload.
+// docs/internals/wire.md describes the format.
 func appendMaskedHeader(dst []byte, h fedavg.Header, weight int64) []byte {
 	w := canon.Writer{Buf: dst}
 	w.Uint(versionMasked)
@@ -24,7 +25,7 @@ func appendMaskedHeader(dst []byte, h fedavg.Header, weight int64) []byte {
 func readMaskedHeader(r *canon.Reader) (*fedavg.Payload, error) {
 	p := &fedavg.Payload{}
 	if version := r.Uint(); version != versionMasked {
-		r.Fail("version %d is not that of a masked update", version)
+		r.Fail("version %d is not a masked update", version)
 	}
 	h, weight := intcodec.ReadHeader(r)
 	if r.Err() != nil {
@@ -34,7 +35,8 @@ func readMaskedHeader(r *canon.Reader) (*fedavg.Payload, error) {
 	return p, nil
 }
 
-// ReadHeader returns the header and the weight of any payload, without knowing its round.
+// ReadHeader returns the header and the weight of a masked or unmasked payload. It needs no
+// information about the round.
 func ReadHeader(payload []byte) (h fedavg.Header, weight int64, err error) {
 	if len(payload) > 0 && payload[0] == versionMasked {
 		p, err := readMaskedHeader(canon.NewReader(payload))

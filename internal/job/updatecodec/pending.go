@@ -9,17 +9,18 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// PendingUpdate is an update that waits on its node until the node knows its group.
+// PendingUpdate is an update that a node holds until it learns its group and can mask the update.
 type PendingUpdate struct {
-	round               Round
-	update              *fedavg.Update
-	rotated             [][]float32 // in place of the update's vectors; may be nil
-	seed                uint64
-	separateEvaluations *PendingUpdate // if they have examples; see Round.SeparateEvaluations
+	round   Round
+	update  *fedavg.Update
+	rotated [][]float32 // if not nil, replaces the update's vectors
+	seed    uint64
+	// set if the evaluations have examples; see Round.SeparateEvaluations
+	separateEvaluations *PendingUpdate
 }
 
-// NewPending checks and copies an update. seed is the node's in this round. It is the same in every
-// attempt, so that a retry gives the same model.
+// NewPending validates and copies an update. seed is the node's seed for this round. It is the same
+// in every attempt, so that a retry gives the same model.
 func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error) {
 	if err := u.Check(r.Shape); err != nil {
 		return nil, err
@@ -32,7 +33,7 @@ func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error)
 	for i := range h.update.Evaluations {
 		e := &h.update.Evaluations[i]
 		if n := r.extraSums(); len(e.Sums) > 0 && len(e.Sums) != n {
-			return nil, fmt.Errorf("evaluation %d: %d further sums, want %d", i, len(e.Sums), n)
+			return nil, fmt.Errorf("evaluation %d: %d task-specific sums; expected %d", i, len(e.Sums), n)
 		}
 		e.Positives, e.Negatives = slices.Clone(e.Positives), slices.Clone(e.Negatives)
 		e.Sums = slices.Clone(e.Sums)
@@ -48,7 +49,7 @@ func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error)
 	return h, nil
 }
 
-// Weight is what the node announces with its keys.
+// Weight returns the weight that the node announces with its keys.
 func (h *PendingUpdate) Weight() uint64 { return h.round.announcedWeight(h.update) }
 
 // Evaluated reports whether the update has evaluations, and all of them have examples.
@@ -57,15 +58,16 @@ func (h *PendingUpdate) Evaluated() bool {
 	return len(h.update.Evaluations) > 0 && !slices.ContainsFunc(h.update.Evaluations, empty)
 }
 
-// Encode masks the update, and returns the payload that the node signs. n must have opened the
-// boxes of the sharers. It masks only once.
+// Encode masks the update and returns the payload that the node signs. n must already have
+// decrypted the boxes from the sharers. n masks only one update.
 func (h *PendingUpdate) Encode(
 	head fedavg.Header, n *secagg.Node, sharers secagg.Set,
 ) ([]byte, error) {
 	return h.EncodeIn(head, n, sharers, 0)
 }
 
-// EncodeIn is Encode for a node whose fixed set lies within its group; 0 stands for none.
+// EncodeIn is like Encode for a node whose fixed set is a subset of its group. set is 0 if the node
+// has no fixed set.
 func (h *PendingUpdate) EncodeIn(
 	head fedavg.Header, n *secagg.Node, sharers, set secagg.Set,
 ) ([]byte, error) {
@@ -85,7 +87,8 @@ func (h *PendingUpdate) EncodeIn(
 	return append(payload, second...), nil
 }
 
-// input returns one pass over the update's numbers. It refuses a number that could wrap the sum.
+// input returns a secagg.Input that makes one pass over the update's numbers. It rejects any number
+// that could make the sum overflow.
 func (h *PendingUpdate) input(f *frame) secagg.Input {
 	u, weight := &updatePass{Update: h.update, rotated: h.rotated, seed: h.seed}, h.Weight()
 	return func(section, offset int, dst []int64) error {
@@ -96,9 +99,9 @@ func (h *PendingUpdate) input(f *frame) secagg.Input {
 	}
 }
 
-// Unmasked returns what the masked updates of one group add up to, bit for bit, without any masks.
-// unit and evaluates are those of the group; see also ForGroup. The error is secagg.ErrWrapped if
-// the sum does not fit its ring.
+// Unmasked computes the sum of one group's updates without masking them. The result is
+// bit-identical to that of secure aggregation. unit and evaluates are the group's values; see also
+// ForGroup. It returns secagg.ErrWrapped if the sum overflows its ring.
 func (r Round) Unmasked(unit uint64, evaluates bool, group ...*PendingUpdate) (*fedavg.Sum, error) {
 	var weights []uint64
 	for _, h := range group {

@@ -8,8 +8,8 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// ExactRows returns the number of rows that an update's exact weight would tell. It is 0 for a
-// tally that does not know it.
+// ExactRows returns the number of rows that an update's exact weight would reveal. It returns 0 for
+// a tally whose vector does not contain that number.
 func (r Round) ExactRows(u *fedavg.Update) int64 {
 	if r.Tally != nil {
 		return r.Tally.Examples(u.Vectors[0])
@@ -17,9 +17,9 @@ func (r Round) ExactRows(u *fedavg.Update) int64 {
 	return u.Weight
 }
 
-// SetPublicWeight gives an update a public weight of at least ExactRows, in place of its exact one.
-// It changes the update, and returns the round that holds it. capped says that a tally has counted
-// at most weight_cap rows; otherwise the cap cannot bound it.
+// SetPublicWeight replaces an update's exact weight with a public weight, which must be at least
+// ExactRows. It modifies u and returns the Round to use for encoding it. capped is true if a tally
+// has counted at most weight_cap rows; otherwise the cap is not a valid bound for the tally.
 func (r Round) SetPublicWeight(u *fedavg.Update, public int64, capped bool) Round {
 	if r.Tally != nil {
 		r.public = hiddenExamplesWeight
@@ -36,7 +36,8 @@ func (r Round) SetPublicWeight(u *fedavg.Update, public int64, capped bool) Roun
 	return r
 }
 
-// SetCoarseWeight is SetPublicWeight for a node whose rows have never changed, as in an experiment.
+// SetCoarseWeight is like SetPublicWeight but derives the public weight from the current number of
+// rows. Use it only for a node whose rows never change, as in an experiment.
 func (r Round) SetCoarseWeight(u *fedavg.Update) Round {
 	if rows := r.ExactRows(u); rows > 0 {
 		return r.SetPublicWeight(u, weight.Coarse(rows), false)
@@ -44,9 +45,9 @@ func (r Round) SetCoarseWeight(u *fedavg.Update) Round {
 	return r
 }
 
-// announcedWeight returns the weight that a node makes public with its keys. A tally's update
-// weighs 1. It announces a bound of its examples instead, because they bound its sums: that of
-// SetPublicWeight, or else a power of two.
+// announcedWeight returns the weight that a node publishes with its keys. A tally's update always
+// has weight 1, so the node instead announces an upper bound on its number of examples, which
+// bounds its sums. That bound is the one from SetPublicWeight, or else a power of two.
 func (r Round) announcedWeight(u *fedavg.Update) uint64 {
 	if r.Tally == nil {
 		return uint64(u.Weight)
@@ -61,8 +62,9 @@ func (r Round) announcedWeight(u *fedavg.Update) uint64 {
 	return 1 << bits.Len64(uint64(examples-1))
 }
 
-// SumOf returns the sum of a group's sharers as the one that announced a weight sees it. A tally
-// that announces more than the job's cap may have little more than that, so peers count up to it.
+// SumOf returns the weights in a group's sum from the point of view of the sharer that announced
+// the weight own. Peers' weights are limited to weightCap, because a tally that announces more than
+// the cap may have barely more examples than the cap.
 func SumOf(g *secagg.Group, sharers secagg.Set, own uint64, weightCap int64) weight.Sum {
 	s, found := weight.Sum{Own: own, Honest: g.Threshold() - 1 - g.Colluders}, false
 	for _, w := range g.Weights(sharers) {

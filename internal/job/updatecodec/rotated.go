@@ -12,26 +12,28 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Under masks the adaptive codec is that of Bonawitz et al. 2019, "Federated Learning with
-// Autotuned Communication-Efficient Secure Aggregation". All nodes rotate their vectors alike,
-// weight them, round them at random to one step, and send them modulo a small power of two. Only
-// the sum must fit into that ring. We differ in that a wrap is detected, and voids the round.
+// With secure aggregation, the adaptive codec follows Bonawitz et al. 2019, "Federated Learning
+// with Autotuned Communication-Efficient Secure Aggregation". All nodes apply the same rotation to
+// their vectors, weight them, round them stochastically to a common step, and send them modulo a
+// small power of two. Only the sum has to fit in that ring. Unlike in the paper, a sum that wraps
+// around is detected and voids the round.
 
 const (
-	// headroomDeviations is how many of its expected deviations a sum may lie from zero. The largest
-	// of a million normal numbers lies at 5, so the updates may grow about fivefold from one round to
-	// the next. The price is an error of a tenth of a deviation.
+	// headroomDeviations is the range of the ring, in expected standard deviations of the sum. The
+	// largest of a million normal samples is about 5 standard deviations, so updates may grow about
+	// fivefold from one round to the next. The cost is a quantisation error of a tenth of a
+	// standard deviation.
 	headroomDeviations = 32
-	// minRotatedLength is the length of the shortest vector that is rotated. Below it, the protocol's
-	// own messages outweigh the saving.
+	// minRotatedLength is the minimum length of a vector that is rotated. For shorter vectors, the
+	// messages of the secure aggregation protocol outweigh the saving.
 	minRotatedLength = 4096
-	// maxStepRatio is how many times the step may exceed the one that would suit the lightest
-	// survivors.
+	// maxStepRatio is the maximum ratio of the step to the ideal step for the case that only the
+	// members with the lowest weights survive.
 	maxStepRatio = 8
 )
 
-// Rotates reports whether the round's vectors are rotated, if it has steps. Nothing may round
-// after shared noise.
+// Rotates reports whether the round's vectors are rotated when the round has steps. Vectors with
+// shared noise are never rotated, because they must not be rounded after the noise is added.
 func (r Round) Rotates() bool {
 	return r.Adaptive && !r.Shape.Summed && len(r.Shape.Vectors) > 0 &&
 		r.Shape.Vectors[0] >= minRotatedLength
@@ -39,19 +41,20 @@ func (r Round) Rotates() bool {
 
 func (r Round) narrow() bool { return r.Rotates() && len(r.Steps) == len(r.Shape.Vectors) }
 
-// ForGroup returns the round as one group sees it. weights are those of all its members, and any
-// threshold of them may survive. Without it, the group is the nodes of the sum.
+// ForGroup returns a copy of the round for one group. weights are the weights of all its members,
+// and threshold is the minimum number of survivors. If ForGroup is not called, the group is assumed
+// to consist of exactly the nodes in the sum.
 func (r Round) ForGroup(weights []uint64, threshold int) Round {
 	r.members, r.threshold = weights, threshold
 	return r
 }
 
-// ForRosterGroup is ForGroup for a group of a roster.
+// ForRosterGroup calls ForGroup with the weights and threshold of g.
 func (r Round) ForRosterGroup(g *secagg.Group) Round {
 	return r.ForGroup(g.Weights(^secagg.Set(0)), g.Threshold())
 }
 
-// rotationSeed returns the public seed of the signs of a vector.
+// rotationSeed returns the public seed for the random signs in the rotation of vector i.
 func (r Round) rotationSeed(i int) uint64 {
 	return seeds.Derive("choir/rotation/v1", r.Number, "", uint64(i))
 }
@@ -69,9 +72,10 @@ func (r Round) rotate(u *fedavg.Update) (all [][]float32) {
 	return all
 }
 
-// ring returns the step of a rotated vector in the units of a fedavg.Sum, and the bits of its ring.
-// Rounding errors grow with the root of the group's size, so four times the nodes take a bit more.
-// It takes further bits if the heavy members could drop out and leave a sum of mostly errors.
+// ring returns the step of a rotated vector, in the units of a fedavg.Sum, and the bit width of its
+// ring. Rounding errors grow with the square root of the group size, so four times as many nodes
+// need one more bit. More bits are added if the members with high weights could drop out and leave
+// a sum that is dominated by rounding errors.
 func (r Round) ring(i int, unit uint64) (step float64, width int) {
 	half := headroomDeviations * intcodec.StepSize(r.Steps[i]) / r.Spacing
 	width = 8 + (bits.Len(uint(len(r.members)-1))+1)/2
@@ -80,11 +84,11 @@ func (r Round) ring(i int, unit uint64) (step float64, width int) {
 	for step = math.Ldexp(half*sumNormFactor(r.members), 1-width); step > maxN; step /= 2 {
 		width++
 	}
-	return max(step, float64(unit)), width // a finer step reveals weights; see weightedField
+	return max(step, float64(unit)), width // a finer step could be decoded; see weightedField
 }
 
-// rotatedField is a vector that is weighted and then rounded, as in weightedField, but to a coarser
-// step.
+// rotatedField returns the field for a rotated vector. The vector is weighted and then rounded as
+// in weightedField, but with a coarser step.
 func (r Round) rotatedField(i int, unit uint64) field {
 	step, width := r.ring(i, unit)
 	return field{name: "vector", length: r.Shape.Vectors[i], ring: width, step: step,
@@ -104,7 +108,8 @@ func (r Round) rotatedField(i int, unit uint64) field {
 		}}
 }
 
-// unrotate turns a sum of rotated steps into a sum on the grid, within ±maxN.
+// unrotate converts a rotated sum, measured in steps, back to a sum on the quantisation grid. It
+// works in place and clamps the result to ±maxN.
 func unrotate(sum []int64, seed uint64, step, maxN float64) {
 	v := make([]float32, len(sum))
 	for k, x := range sum {

@@ -10,43 +10,47 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Round describes the updates of a round closely enough to mask them. It follows from the task
-// alone, so all nodes and coordinators have the same.
+// Round holds everything about a round's updates that secure aggregation needs. It is derived only
+// from the task, so all nodes and coordinators have the same value.
 type Round struct {
 	Shape fedavg.Shape
 	Masks mechanism.Masks
-	// largest magnitude of a vector's coordinate
+	// Limit is the largest magnitude of a vector's coordinate.
 	Limit int64
-	// tighter bounds of a tally's vector; may be nil
+	// Tally provides tighter bounds for a tally's vector. It may be nil.
 	Tally family.Bounded
-	// most examples that a tally's announced weight may reveal
+	// WeightCap is the largest number of examples that a tally's announced weight may reveal.
 	WeightCap int64
-	// whether the scalars are pairs of digits times the update's weight, as in training rounds
+	// Means is true if the scalars are pairs of digits multiplied by the update's weight, as in
+	// training rounds.
 	Means bool
-	// number of scalars, the last ones, that count examples, so that they are at most the weight
+	// Counts is the number of trailing scalars that count examples and are therefore at most the
+	// weight.
 	Counts int
-	// of the evaluated model
+	// Outputs is the number of outputs of the evaluated model.
 	Outputs int
-	// whether the evaluations are a second input, which is summed over the node's fixed set
+	// SeparateEvaluations is true if the evaluations are masked as a second input, which is summed
+	// over the node's fixed set.
 	SeparateEvaluations bool
 
-	// whether the job has the adaptive codec, and this round may be void; see Rotates
+	// Adaptive is true if the job uses the adaptive codec and it is safe for this round to become
+	// void; see Rotates.
 	Adaptive bool
-	// of the round, one for each vector, checked by intcodec.CheckStep; without them the round is
-	// exact
+	// Steps holds the round's quantisation step for each vector, validated by intcodec.CheckStep.
+	// Without steps, vectors are not rotated or coarsely quantised.
 	Steps []int32
-	// distance between neighbours on the vectors' grid
+	// Spacing is the distance between adjacent points of the vectors' quantisation grid.
 	Spacing float64
-	// of the round; it chooses the rotation
+	// Number is the round number, which seeds the rotation.
 	Number uint64
 
-	banded    bool     // whether the histograms of evaluations travel in bands
+	banded    bool     // whether evaluation histograms are sent in bands; see bandEdges
 	members   []uint64 // see ForGroup
 	threshold int
-	public    uint64 // of a tally, see SetPublicWeight
+	public    uint64 // public weight of a tally; see SetPublicWeight
 }
 
-// Training describes a training round of an algorithm, without evaluations.
+// Training returns the Round for a training round of an algorithm, without evaluations.
 func Training(a *fedavg.Algorithm, number uint64) Round {
 	r := Round{Shape: a.ShapeIn(number), Masks: mechanism.MasksOf(a.Privacy), Means: true,
 		Limit: int64(a.Grid.Limit()), WeightCap: a.WeightCap, Outputs: a.Network.Outputs(),
@@ -59,19 +63,19 @@ func Training(a *fedavg.Algorithm, number uint64) Round {
 	return r
 }
 
-// isDeterministic reports whether updates may follow from the model and the rows alone. After a
-// void round they would enter a second sum, so they must not risk a wrap.
+// isDeterministic reports whether updates can depend on only the model and the rows. After a void
+// round the same updates would enter a second sum, so such rounds must not risk an overflow.
 func isDeterministic(a *fedavg.Algorithm) bool {
 	_, once := a.Strategy.(fedavg.FedSGD)
 	return once || a.Local.Optimiser.Kind == "gd"
 }
 
-// Terms returns what a job asks of its groups.
+// Terms returns a job's requirements on its secure aggregation groups.
 func Terms(m mechanism.Masks) secagg.Terms {
 	return secagg.Terms{HideAmong: m.HideAmong, Colluders: m.Colluders}
 }
 
-// Cipher returns what generates a job's masks.
+// Cipher returns the cipher that generates a job's masks.
 func Cipher(m mechanism.Masks) secagg.Cipher {
 	if m.Cipher == mechanism.ChaCha20 {
 		return secagg.ChaCha20
@@ -79,11 +83,11 @@ func Cipher(m mechanism.Masks) secagg.Cipher {
 	return secagg.AES
 }
 
-// hiddenExamplesWeight is the announced weight of a tally that does not tell its number of
+// hiddenExamplesWeight is the announced weight of a tally that does not reveal its number of
 // examples.
 const hiddenExamplesWeight = fedavg.MaxWeight
 
-// weight returns the weight of an update that was announced with a weight.
+// weight converts an announced weight to the weight of the update.
 func (r Round) weight(announced uint64) int64 {
 	if r.Tally != nil {
 		return 1
@@ -91,7 +95,7 @@ func (r Round) weight(announced uint64) int64 {
 	return int64(announced)
 }
 
-// CheckWeight refuses a weight that no node of the round announces with its keys.
+// CheckWeight returns an error if an announced weight is out of range for the round.
 func (r Round) CheckWeight(announced uint64) error {
 	maxN := min(r.Shape.WeightCap, fedavg.MaxWeight)
 	if r.Tally != nil {
@@ -103,11 +107,11 @@ func (r Round) CheckWeight(announced uint64) error {
 	return nil
 }
 
-// checkGroup refuses weights and a unit with which the encoding would not be exact, or would not
-// hide the weights' factors.
+// checkGroup rejects a unit and weights for which the encoding would not be exact, or would not
+// hide that each node's values are multiples of its weight.
 func (r Round) checkGroup(unit uint64, weights []uint64) error {
 	if bits.OnesCount64(unit) != 1 || unit > fedavg.MaxWeight {
-		return fmt.Errorf("unit %d is no power of two up to %d", unit, fedavg.MaxWeight)
+		return fmt.Errorf("unit %d is not a power of two up to %d", unit, fedavg.MaxWeight)
 	}
 	for _, w := range weights {
 		if err := r.CheckWeight(w); err != nil {

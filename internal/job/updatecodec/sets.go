@@ -12,11 +12,11 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// An update may enter the sum of whoever survives, but an evaluation only that of the node's fixed
-// set. So in a round with SeparateEvaluations, evaluations are a second input at the end of the
-// payload. A node that has none to give leaves it out.
+// An update may be summed with those of any survivors, but an evaluation may be summed only within
+// the node's fixed set. In a round with SeparateEvaluations, evaluations are therefore masked
+// separately, as a "second input" at the end of the payload. A node without evaluations omits it.
 
-// evaluations returns the frame of the second inputs of a set of n nodes.
+// evaluations returns the frame for the separately masked evaluations of a set of n nodes.
 func (r Round) evaluations(n int) (*frame, error) {
 	shape := fedavg.Shape{WeightCap: 1, Evaluations: r.Shape.Evaluations, Task: r.Shape.Task,
 		Classes: r.Shape.Classes}
@@ -25,10 +25,11 @@ func (r Round) evaluations(n int) (*frame, error) {
 
 func ones(n int) []uint64 { return slices.Repeat([]uint64{1}, n) }
 
-// HasSecondInput reports whether the update has a second input.
+// HasSecondInput reports whether the update has separately masked evaluations.
 func (h *PendingUpdate) HasSecondInput() bool { return h.separateEvaluations != nil }
 
-// maskInSet returns the second input, or nil if there is none.
+// maskInSet returns the evaluations masked within the node's fixed set, or nil if there are no
+// evaluations or no set.
 func (h *PendingUpdate) maskInSet(n *secagg.Node, set secagg.Set) ([]byte, error) {
 	if h.separateEvaluations == nil || set == 0 {
 		return nil, nil
@@ -40,7 +41,7 @@ func (h *PendingUpdate) maskInSet(n *secagg.Node, set secagg.Set) ([]byte, error
 	return n.MaskInSet(nil, set, f.layout, h.separateEvaluations.input(f))
 }
 
-// AddSet adds to a sum the evaluations of a whole set, without any masks.
+// AddSet adds the evaluations of a complete fixed set to a sum, without masking them.
 func (r Round) AddSet(to *fedavg.Sum, set ...*PendingUpdate) error {
 	var inputs []*PendingUpdate
 	for _, h := range set {
@@ -67,18 +68,18 @@ func addEvaluations(to, set *fedavg.Sum) {
 	}
 }
 
-// maskedSet is a set within a group.
+// maskedSet is a fixed set within a group.
 type maskedSet struct {
 	members secagg.Set
 	view    *secagg.View
 	frame   *frame
 }
 
-// WithSets tells the adder of a round with SeparateEvaluations the sets within each group. Call it
-// once, before any other method.
+// WithSets registers the fixed sets within each group, for a round with SeparateEvaluations. Call
+// it once, before any other method.
 func (m *Masked) WithSets(sets [][]secagg.Set) error {
 	if len(sets) != len(m.groups) {
-		return fmt.Errorf("sets of %d groups, want %d", len(sets), len(m.groups))
+		return fmt.Errorf("got sets for %d groups; expected %d", len(sets), len(m.groups))
 	}
 	for i, g := range m.roster.Groups {
 		var all int64
@@ -100,17 +101,19 @@ func (m *Masked) WithSets(sets [][]secagg.Set) error {
 	return nil
 }
 
-// scanSecond reads a member's second input, and adds it to a sum unless that is nil.
+// scanSecond reads a member's separately masked evaluations and, if into is not nil, adds them to
+// that sum.
 func (g *maskedGroup) scanSecond(member int, r io.Reader, into *maskedSum) error {
 	for i, set := range g.sets {
 		if set.members.Has(member) {
 			return set.view.ScanInput(member, r, into.setSum(i))
 		}
 	}
-	return errors.New("the update has a second input, and the node is in no set")
+	return errors.New("the update has separately masked evaluations, but the node is not in a " +
+		"fixed set")
 }
 
-// setSum returns the sum of the second inputs of a set; nil if s is.
+// setSum returns the sum of the masked evaluations of set i. It returns nil if s is nil.
 func (s *maskedSum) setSum(i int) *secagg.Sum {
 	if s == nil {
 		return nil
@@ -121,7 +124,7 @@ func (s *maskedSum) setSum(i int) *secagg.Sum {
 	return s.sets[i]
 }
 
-// writeSets writes the sums of sets that are not empty, each after its index.
+// writeSets writes the index and the sum of each set whose sum is not empty.
 func (s *maskedSum) writeSets(w io.Writer) (size int64, err error) {
 	var b []byte
 	for i, sum := range s.sets {
@@ -136,13 +139,13 @@ func (s *maskedSum) writeSets(w io.Writer) (size int64, err error) {
 	return int64(n), err
 }
 
-// mergeSets adds what writeSets wrote.
+// mergeSets reads the output of writeSets and adds it to s.
 func (s *maskedSum) mergeSets(r *canon.Reader) error {
 	sets := s.adder.groups[s.group].sets
 	for next := uint64(0); r.More(); next++ {
 		i := r.Uint()
 		if r.Err() != nil || i < next || i >= uint64(len(sets)) {
-			return errors.New("its sets are not the group's, in their order")
+			return errors.New("a set index is out of range or out of order")
 		}
 		if err := sets[i].view.ScanSum(r, s.setSum(int(i))); err != nil {
 			return err
@@ -152,14 +155,14 @@ func (s *maskedSum) mergeSets(r *canon.Reader) error {
 	return nil
 }
 
-// SetSum is the evaluations of a whole set.
+// SetSum is the sum of the evaluations of all members of a fixed set.
 type SetSum struct {
 	Members secagg.Set
 	*fedavg.Sum
 }
 
-// Evaluations returns the evaluations of the sets of which s holds all second inputs. It needs no
-// shares. A set whose masks were wrong is left out.
+// Evaluations returns the summed evaluations of every fixed set whose members' evaluations are all
+// in s. It needs no secret shares. Sets whose masks do not cancel are skipped.
 func (m *Masked) Evaluations(ctx context.Context, group int, s Sum) (whole []SetSum) {
 	masked, ok := s.(*maskedSum)
 	if !ok || masked.group != group {
@@ -178,7 +181,7 @@ func (m *Masked) Evaluations(ctx context.Context, group int, s Sum) (whole []Set
 	return whole
 }
 
-// Withheld returns the members of a group's sets of whom s holds no second input.
+// Withheld returns the members of a group's fixed sets whose evaluations are missing from s.
 func (m *Masked) Withheld(group int, s Sum) (members secagg.Set) {
 	masked, ok := s.(*maskedSum)
 	if !ok || masked.group != group {
@@ -190,8 +193,8 @@ func (m *Masked) Withheld(group int, s Sum) (members secagg.Set) {
 	return members
 }
 
-// ReplaceEvaluations gives a group's sum the evaluations of its whole sets. Those that it had are
-// of older nodes, and of no fixed set.
+// ReplaceEvaluations replaces the evaluations in a group's sum with those of its complete fixed
+// sets. The discarded evaluations came from older nodes and were not summed over a fixed set.
 func ReplaceEvaluations(group *fedavg.Sum, whole []SetSum) {
 	clear(group.Evaluations)
 	clear(group.Evaluated)

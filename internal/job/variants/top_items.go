@@ -9,22 +9,22 @@ import (
 	"choir.example/model/compress"
 )
 
-// TopItems is what a recommender answered to one row: some different items, and their
+// TopItems is a recommender's prediction for one row: a list of distinct items and their
 // probabilities, which add up to 1.
 type TopItems struct {
 	Items         []int32
 	Probabilities []float32
 }
 
-// A step of Adam passes over all tables, so a recommender's batches are large. They still leave
-// minSteps in an epoch, if they can.
+// Each Adam step updates all embedding tables, so a recommender uses large batches. The batch size
+// is reduced, where possible, so that an epoch has at least minSteps steps.
 const (
 	topItemsBatch, minSteps = 256, 50
 	topItemsRate            = .01
 )
 
-// distilTopItems trains a recommender on the cross entropy with its teacher's best items (Hinton,
-// Vinyals and Dean 2015, §2, at temperature 1). All other items have probability 0.
+// distilTopItems trains a recommender to minimise the cross entropy with its teacher's top items
+// (Hinton, Vinyals and Dean 2015, §2, at temperature 1). All other items have target probability 0.
 func (c *Builder) distilTopItems(
 	ctx context.Context, cfg compress.DistilConfig,
 ) (*model.Model, error) {
@@ -55,12 +55,12 @@ func (c *Builder) distilTopItems(
 	return &student, nil
 }
 
-// teacherSource is a model.Source that spells out the targets of one batch at a time. Those of all
-// rows would take a number for each row and item.
+// teacherSource is a model.Source that expands the teacher's top items to dense targets one batch
+// at a time. Dense targets for all rows would need one number per row and item.
 type teacherSource struct {
 	x             []float32
 	targets       []TopItems
-	remaining     []int // rows of this pass
+	remaining     []int // rows not yet read in this pass
 	epoch, epochs int
 	progress      compress.Progress // may be nil
 }

@@ -1,5 +1,5 @@
-// Package variants makes the variants of a release: int8, a pruned model and a student.
-// Coordinators and choir model compress both use it.
+// Package variants builds the compressed variants of a release: int8, pruned and distilled
+// (student) models. The coordinators and choir model compress both use it through Builder.
 package variants
 
 import (
@@ -16,29 +16,30 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Builder makes the variants of one model. jobspec.Variants says which a job has.
+// Builder builds the variants of one model. jobspec.Variants lists the variants that a job has.
 type Builder struct {
 	Job    jobspec.Job
 	Spec   *choirv1.JobSpec
 	Float  *model.Model
-	Public []float32 // features of the public rows that a student learns from; may be nil
-	// outputs of another teacher for the public rows, as compress.DistilAnswers takes them; may be
-	// nil. The usual student then has the architecture of Float
+	Public []float32 // features of the public rows for training a student; may be nil
+	// TeacherOutputs holds a different teacher's outputs for the public rows, in the format of
+	// compress.DistilAnswers. It may be nil. If it is set, the default student has the architecture
+	// of Float.
 	TeacherOutputs []float32
-	// in place of TeacherOutputs, the best items of another recommender for each public row; may be
-	// nil
+	// TeacherItems is an alternative to TeacherOutputs for recommenders. It holds the teacher's top
+	// items for each public row, and may be nil.
 	TeacherItems []TopItems
 	Progress     compress.Progress // may be nil
 
-	student *model.Model // nil until it is made
+	student *model.Model // nil until the student has been built
 }
 
-// Build makes a variant. Float32 comes first, and a student before its int8 form.
+// Build builds the named variant. Build float32 first, and the student before its int8 form.
 func (c *Builder) Build(ctx context.Context, name string) (m *model.Model, err error) {
 	if name == model.VariantFloat32 {
 		return c.Float, nil
 	}
-	if c.Float, err = c.Float.Native(); err != nil { // a trainer's model in choir's layers
+	if c.Float, err = c.Float.Native(); err != nil { // convert an external model to native layers
 		return nil, err
 	}
 	switch name {
@@ -52,10 +53,11 @@ func (c *Builder) Build(ctx context.Context, name string) (m *model.Model, err e
 	case model.VariantStudentInt8:
 		return compress.Int8(c.student)
 	}
-	return nil, fmt.Errorf("variant %s is unknown", name)
+	return nil, fmt.Errorf("unknown variant %s", name)
 }
 
-// biasCorrectionRows returns the rows that correct the biases of a pruned model. A few are enough.
+// biasCorrectionRows returns the public rows that are used to correct the biases of a pruned model.
+// A small sample is enough.
 func (c *Builder) biasCorrectionRows() []float32 {
 	return c.Public[:min(len(c.Public), 1000*c.Float.Network.Inputs())]
 }
@@ -82,7 +84,7 @@ func (c *Builder) distil(ctx context.Context) (*model.Model, error) {
 }
 
 // distillation returns the training settings of the student. A student that reads ids, texts or
-// images trains with the job's own optimiser: plain SGD hardly moves embeddings.
+// images uses the job's optimiser, because plain SGD trains embeddings too slowly.
 func (c *Builder) distillation() (cfg compress.DistilConfig, err error) {
 	job, spec := c.Job, c.Spec
 	cfg = compress.DistilConfig{
@@ -99,7 +101,8 @@ func (c *Builder) distillation() (cfg compress.DistilConfig, err error) {
 	if !jobspec.IsPlain(job.Schema) {
 		cfg.Optimiser = job.Local.Optimiser
 	}
-	if job.Schema.Inputs() != schemas.InputsStandard { // among so many inputs, unclipped SGD can diverge
+	// these encodings have many inputs, so unclipped SGD can diverge
+	if job.Schema.Inputs() != schemas.InputsStandard {
 		cfg.Clip = job.Local.Clip
 	}
 	recorded := c.TeacherOutputs != nil || c.TeacherItems != nil
@@ -115,8 +118,8 @@ func (c *Builder) distillation() (cfg compress.DistilConfig, err error) {
 	return cfg, err
 }
 
-// studentSeed ignores the name of a job without rounds, so that a push makes the student that choir
-// model compress has shown.
+// studentSeed returns the seed for distillation. It ignores the name of a job with 0 rounds, so
+// that choir model push produces the same student as choir model compress.
 func studentSeed(spec *choirv1.JobSpec) uint64 {
 	name := spec.Name
 	if spec.Rounds == 0 {
@@ -125,14 +128,14 @@ func studentSeed(spec *choirv1.JobSpec) uint64 {
 	return seeds.Derive("choir/student/v1", spec.Seed, name, spec.Rounds)
 }
 
-// The student of an imported model trains with Adam, whatever its job does: the job's settings are
-// for a network that has learnt already.
+// The student of an imported model always trains with Adam and these settings, because the job's
+// own settings are meant for fine-tuning an already trained network.
 const (
 	importedBatch = 32
 	importedRate  = .003
 )
 
-// explicitRate returns the student's rate, or 0 if it is the usual one for plain SGD.
+// explicitRate returns the student's learning rate, or 0 if it is the default for plain SGD.
 func explicitRate(spec *choirv1.JobSpec) float64 {
 	if spec.StudentRate == jobspec.DefaultStudentRate {
 		return 0

@@ -6,22 +6,27 @@ import (
 	"sort"
 )
 
-// DominantShare is the share above which status warns that masks hide little.
+// DominantShare is the share of a masked sum above which the status warns that secure aggregation
+// hides little of a node's update.
 const DominantShare = 0.75
 
-// UnknownPPM is the share, in millionths, of a node whose rows in a sum have no public bound.
+// UnknownPPM is the share, in millionths, that is assumed for a node whose number of rows in a sum
+// has no public bound.
 const UnknownPPM = 1_000_000
 
-// Sum is a masked sum as one of its nodes sees it, before it knows who drops out.
+// Sum holds the weights in a masked sum from one node's point of view, before it is known which
+// nodes drop out.
 type Sum struct {
 	Own   uint64   // the node's weight
-	Peers []uint64 // of the other nodes that may be in the sum
-	// the fewest peers that are in it and honest: the threshold, less the node and the colluders
+	Peers []uint64 // weights of the other nodes that may be in the sum
+	// Honest is the minimum number of honest peers in the sum: the threshold minus the node itself
+	// and the colluders.
 	Honest int
 }
 
-// MaxShare returns the largest part of the sum's weight that the node can be. At worst only the
-// lightest peers remain, and the colluders subtract their own updates.
+// MaxShare returns the largest fraction of the sum's weight that can belong to the node. In the
+// worst case, only the peers with the lowest weights remain, and the colluders subtract their own
+// updates.
 func (s Sum) MaxShare() float64 { return s.capped(math.MaxUint64) }
 
 func (s Sum) capped(limit uint64) float64 {
@@ -33,11 +38,12 @@ func (s Sum) capped(limit uint64) float64 {
 	return float64(own) / float64(all)
 }
 
-// CapFor returns the largest weight_cap that keeps the node's share within a bound. It is 0 if
-// even equal weights pass the bound.
+// CapFor returns the largest weight_cap that keeps the node's share within bound. It returns 0 if
+// the share exceeds the bound even with equal weights.
 func (s Sum) CapFor(bound float64) int {
 	return sort.Search(int(s.Own), func(i int) bool { return s.capped(uint64(i+1)) > bound })
 }
 
-// Percent rounds a share up to whole percent, so that it stays an upper bound.
+// Percent converts a share to an integer percentage. It rounds up, so that the result is still an
+// upper bound.
 func Percent(share float64) int { return int(math.Ceil(100*share - 1e-4)) }

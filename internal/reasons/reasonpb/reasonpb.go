@@ -1,6 +1,6 @@
-// Package reasonpb converts reasons to and from their protobuf form. A message carries a reason in
-// two fields: the sentence in reason, which is all that older versions know, and the code with its
-// arguments in cause.
+// Package reasonpb converts reasons to and from their protobuf form. A message stores a reason in
+// two fields: reason holds the sentence, which is all that older versions read, and cause holds the
+// code and its arguments.
 package reasonpb
 
 import (
@@ -8,17 +8,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Encode returns the values of both fields. They are empty if r is nil.
+// Encode returns the values of a message's reason and cause fields. Both are empty if r is nil.
 func Encode(r *reasons.Reason) (sentence string, cause *choirv1.Reason) {
 	if r == nil {
 		return "", nil
 	}
 	cause = toProto(r)
-	cause.Text = "" // the sentence has it
+	cause.Text = "" // already sent as the sentence
 	return r.Sentence(), cause
 }
 
-// Decode returns the reason in both fields, or nil if the sentence is empty.
+// Decode combines a message's reason and cause fields into a Reason. It returns nil if the sentence
+// is empty.
 func Decode(sentence string, cause *choirv1.Reason) *reasons.Reason {
 	if cause == nil || sentence == "" {
 		return reasons.Decode(sentence)
@@ -28,7 +29,7 @@ func Decode(sentence string, cause *choirv1.Reason) *reasons.Reason {
 	return r
 }
 
-// Message has the fields reason and cause.
+// Message is a protobuf message with the fields reason and cause.
 type Message interface {
 	GetReason() string
 	GetCause() *choirv1.Reason
