@@ -8,8 +8,9 @@ import (
 	"choir.example/node"
 )
 
-// AwaitUp waits while choir up starts in the folder around the working directory, so that a script
-// can ask for predictions right after it has put choir up into the background.
+// AwaitUp waits for choir up to finish starting in the directory that contains the working
+// directory. This lets a script request predictions right after it has run choir up in the
+// background.
 func (n Flag) AwaitUp(ctx context.Context, t *cli.Terminal) error {
 	folder := upfolder.Nearest()
 	if folder == "" || n.Context != "" || n.Config != "" && n.Node == "" {
@@ -23,7 +24,7 @@ func (n Flag) AwaitUp(ctx context.Context, t *cli.Terminal) error {
 		return err == nil && folder.Started()
 	})
 	if file, _ := n.ReadConfig(); !folder.Started() && cli.Exists(file.Dir) {
-		return nil // the folder's job is for the federation of this machine's node
+		return nil // choir up is not used here; this machine has its own node
 	}
 	return err
 }

@@ -11,13 +11,14 @@ import (
 	"choir.example/node"
 )
 
-// Budget is a node's privacy budget, running or not. The methods are those of node.Budget.
+// Budget gives access to the privacy budget of a running or stopped node. The methods match those
+// of node.Budget.
 type Budget interface {
 	Retire(ctx context.Context, successor string) ([]byte, error)
 	Succeed(ctx context.Context, c node.Claim) (*node.Spent, error)
 }
 
-// WithBudget calls f with the node's budget.
+// WithBudget calls f with the node's privacy budget.
 func (n Flag) WithBudget(
 	ctx context.Context, t *cli.Terminal, f func(Budget) error,
 ) (err error) {
@@ -33,31 +34,36 @@ func (n Flag) WithBudget(
 	return f(b)
 }
 
-// Retire asks for confirmation, ends the node's part in private jobs, and returns its final ledger.
+// Retire asks for confirmation, permanently withdraws the node from private jobs, and returns its
+// final privacy ledger.
 func Retire(
 	ctx context.Context, t *cli.Terminal, b Budget, successor string, yes bool,
 ) ([]byte, error) {
-	if err := cli.Confirm(t, yes, fmt.Sprintf("Pass this node's privacy ledger to a node named %s? "+
-		"This one then takes part in no private job, for ever.", successor)); err != nil {
+	if err := cli.Confirm(t, yes, fmt.Sprintf("Transfer this node's privacy ledger to a node named "+
+		"%s? This node will never be able to participate in a private job again.",
+		successor)); err != nil {
 		return nil, err
 	}
 	return b.Retire(ctx, successor)
 }
 
-// ClaimFlags say how a node learns what its restored rows have spent.
+// ClaimFlags holds the flags that determine how much privacy budget a node's restored rows have
+// already spent.
 type ClaimFlags struct {
 	FinalLedger string `help:"The old node's final ledger, from choir node retire." placeholder:"FILE" type:"path" xor:"claim"`
-	TrustLog    bool   `help:"The old machine is lost: charge what the audit log shows for it. That omits tasks of a lying coordinator. The old node must be revoked." xor:"claim"`
-	From        string `help:"With --trust-log, the node that made the backup. Needed only if an earlier version of choir wrote it." placeholder:"NAME" identifier:""`
+	TrustLog    bool   `help:"Use if the old machine is lost: charge the spending that the audit log records for it. This misses any tasks sent by a malicious coordinator. The old node must be revoked." xor:"claim"`
+	From        string `help:"With --trust-log: the node that made the backup. Needed only for backups from an older version of choir." placeholder:"NAME" identifier:""`
 }
 
 // Given reports whether any of the flags is set.
 func (c ClaimFlags) Given() bool { return c != ClaimFlags{} }
 
-// Claim checks the flags, and reads the final ledger if they name one.
+// Claim validates the flags and returns the claim that they describe. It reads the final ledger if
+// --final-ledger is set.
 func (c ClaimFlags) Claim() (claim node.Claim, err error) {
 	if c.From != "" && !c.TrustLog {
-		return claim, usererr.Usage("--from needs --trust-log", "a final ledger names its node itself")
+		return claim, usererr.Usage("--from requires --trust-log",
+			"omit --from with --final-ledger, because the ledger identifies its node")
 	}
 	claim = node.Claim{TrustLog: c.TrustLog, From: c.From}
 	if c.FinalLedger != "" {
@@ -67,7 +73,7 @@ func (c ClaimFlags) Claim() (claim node.Claim, err error) {
 	}
 	if err != nil {
 		return claim, usererr.WithHint(fmt.Errorf("read the final ledger: %w", err),
-			"choir node retire on the old machine writes one")
+			"create the final ledger with choir node retire on the old machine")
 	}
 	return claim, nil
 }

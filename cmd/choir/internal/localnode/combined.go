@@ -10,11 +10,12 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Combined returns shops.yaml if its shops share a combined file. It returns nil if --node, or
-// else the name of file, means a shop with a file of its own. file may be empty.
+// Combined returns the contents of shops.yaml if its shops share a combined file, and nil
+// otherwise. It also returns nil if the selected shop has its own file. The shop is selected by
+// --node, or else by the name of file, which may be empty.
 func (n *Flag) Combined(file string) *shopsfile.File {
 	n.selectableShops()
-	folder, shops, _ := n.shops() // ReadConfig reports the error
+	folder, shops, _ := n.shops() // ReadConfig reports the error later
 	if shops == nil {
 		return nil
 	}
@@ -32,8 +33,8 @@ func (n *Flag) Combined(file string) *shopsfile.File {
 	return &listed
 }
 
-// ChooseNodeBy is ChooseNode for inputs of the form KEY=VALUE. If one of them is the column that
-// divides the combined file, its value chooses the shop.
+// ChooseNodeBy is like ChooseNode, but first looks at inputs of the form KEY=VALUE. If an input
+// sets the column that assigns a combined file's rows to shops, its value selects the shop.
 func (n *Flag) ChooseNodeBy(t *cli.Terminal, inputs []string) error {
 	if n.selectFromInputs(t, inputs) {
 		return nil
@@ -41,8 +42,9 @@ func (n *Flag) ChooseNodeBy(t *cli.Terminal, inputs []string) error {
 	return n.ChooseNode(t)
 }
 
-// RequireNodeBy is ChooseNodeBy for inputs that are to be stored. Among the shops of a combined
-// file it takes no default, because nothing later would tell that the row is another shop's.
+// RequireNodeBy is like ChooseNodeBy, but for inputs that will be stored. If the shops share a
+// combined file, it returns an error instead of defaulting to the first shop, because a row stored
+// at the wrong shop could not be detected later.
 func (n *Flag) RequireNodeBy(t *cli.Terminal, inputs []string) error {
 	if n.selectFromInputs(t, inputs) {
 		return nil
@@ -51,11 +53,11 @@ func (n *Flag) RequireNodeBy(t *cli.Terminal, inputs []string) error {
 	if shops == nil || listed == nil {
 		return n.ChooseNode(t)
 	}
-	return usererr.Usage(fmt.Sprintf("no input gives a %s that %s lists, so the node is unknown",
+	return usererr.Usage(fmt.Sprintf("cannot choose a node: no input sets %s to a value that %s lists",
 		listed.Column(), shopsfile.Name), "add --node NAME; the shops are "+namesOf(shops))
 }
 
-// selectFromInputs takes the shop that the inputs name, and reports whether there is one.
+// selectFromInputs selects the shop that the inputs identify, and reports whether it found one.
 func (n *Flag) selectFromInputs(t *cli.Terminal, inputs []string) bool {
 	for _, s := range n.selectableShops() {
 		names := func(input string) bool {

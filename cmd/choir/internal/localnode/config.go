@@ -24,65 +24,73 @@ import (
 	"choir.example/node/store"
 )
 
-// File is a node's configuration.
+// File is the contents of a node's configuration file.
 type File struct {
-	// name in its certificate, which cannot change; CHOIR_NAME overrides it; default: the host name
+	// the node's name, which is in its certificate and cannot change. CHOIR_NAME overrides it.
+	// Default: the host name
 	Name string `yaml:"name"`
-	// directory for keys, data and unfinished work, for one process only; default: choir/node in
-	// XDG_DATA_HOME or ~/.local/share
+	// directory for keys, data and unfinished work; only one process may use it. Default:
+	// choir/node in XDG_DATA_HOME or ~/.local/share
 	Dir string `yaml:"dir"`
-	// host:port of the prediction server; "" for none. Beyond loopback it needs certificate and key,
-	// and callers need the token from http.token in dir
+	// host:port of the prediction server; "" disables it. A non-loopback address requires
+	// certificate and key, and clients must send the token from http.token in dir
 	HTTP string `yaml:"http"`
-	GRPC string `yaml:"grpc"` // host:port of the prediction server over gRPC
-	// require the token from http.token in dir on loopback, too. Without it, every program on this
-	// machine may ask for predictions, which can reveal a customer's purchases
+	GRPC string `yaml:"grpc"` // host:port of the gRPC prediction server
+	// require the token from http.token in dir on loopback, too. Otherwise any program on this
+	// machine can request predictions, which can reveal a customer's purchases
 	RequireToken bool `yaml:"require_token"`
-	// origins of web pages that may ask for predictions, such as https://shop.example
+	// origins of web pages that may request predictions (CORS), such as https://shop.example
 	Origins     []string `yaml:"origins"`
 	Certificate string   `yaml:"certificate"` // PEM file with the prediction server's TLS certificate
 	Key         string   `yaml:"key"`         // PEM file with that certificate's key, mode 0600
-	// variant to serve: float32, int8, pruned-int8, student or student-int8. If a release lacks it,
-	// the node serves int8, then float32
+	// model variant to serve: float32, int8, pruned-int8, student or student-int8. If a release
+	// lacks that variant, the node falls back to int8, then float32
 	Variant string `yaml:"variant"`
-	// the models whose releases the node fetches and serves; default: all. It trains for all jobs
-	// that fit a table
+	// models whose releases the node downloads and serves; default: all. The node still trains for
+	// every job that matches one of its tables
 	Models []string `yaml:"models"`
-	// serve a release even if it does clearly worse on this node's validation rows
+	// serve a new release even if it performs clearly worse on this node's validation rows
 	ServeWorse bool `yaml:"serve_worse"`
-	// adapt releases to this node's rows, and serve that; false always wins. Default: as each job
-	// says, but never for a private one; see docs/explanation/personal-models.md
+	// adapt each release to this node's rows and serve the resulting personal model; false
+	// overrides any job. Default: follow each job's setting, but never for a private job; see
+	// docs/explanation/personal-models.md
 	Personalise *bool `yaml:"personalise"`
-	// tell coordinators live quality, drifted columns, the times of imports and canary counts, as far
-	// as the rows' protection allows; true by default. See docs/explanation/live-quality.md
+	// report live metrics, drifted columns, import times and canary counts to the coordinators, as
+	// far as the rows' privacy protection allows; default: true. See
+	// docs/explanation/live-quality.md
 	Report *bool `yaml:"report"`
-	// exact: answer choir query with exact figures about groups of ten or more owners. Differences
-	// of answers can reveal rows, and quantiles show coordinators single values; see
-	// docs/how-to/query.md; default: none
+	// exact lets the node answer choir query with exact statistics for groups of ten or more
+	// customers. Differences between results can reveal rows, and quantiles reveal single values to
+	// the coordinators; see docs/how-to/query.md. Default: none
 	Queries string `yaml:"queries"`
-	// YAML file with your own reply text for each class; "" is for answers without a class
+	// YAML file with your own reply text for each class; the key "" is for predictions without a
+	// class
 	Replies string `yaml:"replies"`
-	Hours   string `yaml:"hours"` // hours of training: 22-6, or 22-6 Asia/Tokyo; default: all
-	// memory that the node stays within, such as 64MiB, at least 48MiB; default: half of the
-	// machine's or container's; see docs/explanation/memory.md
+	Hours   string `yaml:"hours"` // training hours, such as 22-6 or 22-6 Asia/Tokyo; default: any time
+	// memory limit, such as 64MiB, at least 48MiB; default: half of the machine's or container's
+	// memory; see docs/explanation/memory.md
 	Memory string `yaml:"memory"`
-	// most rows of a table that a round trains on, the newest; default: 1048576
+	// maximum number of a table's rows to train on in one round; the newest rows are used. Default:
+	// 1048576
 	RoundRows int `yaml:"round_rows"`
-	// limit on traffic with coordinators in each direction, at least 32kbit/s; default: no limit
+	// bandwidth limit for traffic to and from the coordinators, in each direction, at least
+	// 32kbit/s; default: no limit
 	Bandwidth   string `yaml:"bandwidth"`
 	OnlyOnPower bool   `yaml:"only_on_power"` // train only while the machine is not on battery
 	Health      string `yaml:"health"`        // loopback host:port for /healthz, /readyz and /metrics
-	// how long one poll waits for work at a coordinator, 100ms to 30s
-	Poll    time.Duration      `yaml:"poll"`
-	Metrics daemon.MetricsKeys `yaml:"metrics"` // a listener for a Prometheus on another machine
-	// how long rows are kept, such as 90d, at least 1h; 0s: for ever. See docs/how-to/retention.md
+	// how long each long-poll request waits for work at a coordinator, 100ms to 30s
+	Poll time.Duration `yaml:"poll"`
+	// metrics endpoint for a Prometheus server on another machine
+	Metrics daemon.MetricsKeys `yaml:"metrics"`
+	// retention period for rows, such as 90d, at least 1h; 0s keeps rows forever. See
+	// docs/how-to/retention.md
 	Keep time.Duration `yaml:"keep"`
-	// the same for single tables, by name, in place of keep
+	// retention periods for individual tables, by table name; overrides keep
 	KeepTables map[string]time.Duration `yaml:"keep_tables"`
-	// your protection against wrong erasure orders; see docs/how-to/retention.md
+	// safeguards against mistaken erasure orders; see docs/how-to/retention.md
 	Erasures node.ErasureConfig `yaml:"erasures"`
-	// which jobs the node takes part in; see docs/explanation/differential-privacy.md and
-	// docs/explanation/secure-aggregation.md
+	// requirements that a job must meet for the node to participate; see
+	// docs/explanation/differential-privacy.md and docs/explanation/secure-aggregation.md
 	Policy node.Policy `yaml:"policy"`
 	// your program that trains external models; see docs/how-to/trainer.md
 	Trainer node.TrainerConfig `yaml:"trainer"`
@@ -91,8 +99,8 @@ type File struct {
 	daemon.UnsealKeys
 }
 
-// ReadConfig reads a configuration. Paths in it are relative to the file. An empty path gives the
-// defaults.
+// ReadConfig reads and validates a node's configuration file. Relative paths in the file are
+// resolved against its directory. If path is empty, ReadConfig returns the defaults.
 func ReadConfig(path string) (File, error) {
 	d := node.DefaultConfig()
 	f := File{HTTP: "127.0.0.1:8080", Variant: d.Variant, Poll: d.Poll,
@@ -101,7 +109,7 @@ func ReadConfig(path string) (File, error) {
 		if err := yamlfile.Read(path, &f); err != nil {
 			return f, usererr.FileError("configuration", err)
 		}
-		if f.Trainer.IsSet() { // systemd names the directory that its trainers can reach
+		if f.Trainer.IsSet() { // the systemd unit sets a directory that trainers can access
 			f.Trainer.Dir = cmp.Or(f.Trainer.Dir, ".")
 			f.Trainer.Files = cmp.Or(f.Trainer.Files, os.Getenv("CHOIR_TRAINER_FILES"))
 			yamlfile.ResolvePaths(path, &f.Trainer.Dir, &f.Trainer.Socket, &f.Trainer.Files)
@@ -119,7 +127,7 @@ func ReadConfig(path string) (File, error) {
 	if f.Name == "" {
 		host, err := os.Hostname()
 		if err != nil {
-			return f, fmt.Errorf("the node has no name, and neither has this machine: %w", err)
+			return f, fmt.Errorf("no node name is configured, and the host name is unavailable: %w", err)
 		}
 		f.Name = strings.ToLower(host)
 	}
@@ -134,23 +142,23 @@ func ReadConfig(path string) (File, error) {
 	}
 	if f.Models != nil && strings.Join(f.Models, "") == "" {
 		return f, daemon.LocateError(path, f, setting.Errorf("Models",
-			` is empty; leave it out to serve all models, or write http: "" to serve none`))
+			` is empty; omit it to serve all models, or set http: "" to serve none`))
 	}
 	return f, daemon.LocateError(path, f,
 		cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), f.checkTrainer(), f.checkKeep(),
 			f.Config().Validate()))
 }
 
-// checkTrainer refuses a command under the systemd unit, which promises to keep trainers from the
-// node's keys.
+// checkTrainer validates the trainer settings. Under the packaged systemd unit it rejects trainer
+// commands, because the unit guarantees that trainers cannot read the node's keys.
 func (f File) checkTrainer() error {
 	command := len(f.Trainer.Command) > 0
 	for _, own := range f.Trainer.Models {
 		command = command || len(own.Command) > 0
 	}
 	if socket := os.Getenv("CHOIR_TRAINER_SOCKET"); socket != "" && command {
-		return setting.Errorf("trainer", " has a command, which could read the node's keys; "+
-			"name it in choir-trainer@.service, and write trainer: {socket: %s}", socket)
+		return setting.Errorf("trainer", " has a command, which could read the node's keys; move the "+
+			"command to choir-trainer@.service, and set trainer: {socket: %s}", socket)
 	}
 	return f.Trainer.Check()
 }
@@ -158,14 +166,14 @@ func (f File) checkTrainer() error {
 func (f File) checkKeep() error {
 	for _, table := range slices.Sorted(maps.Keys(f.KeepTables)) {
 		if keep := f.KeepTables[table]; keep != 0 && keep < store.MinKeep {
-			return setting.Errorf("keep_tables", " has %v for %s, want at least 1h, such as 90d", keep,
+			return setting.Errorf("keep_tables", " is %v for %s; expected at least 1h, such as 90d", keep,
 				table)
 		}
 	}
 	return nil
 }
 
-// Config returns the settings that package node takes.
+// Config converts the file's settings to a node.Config.
 func (f File) Config() node.Config {
 	c := node.DefaultConfig()
 	c.Name, c.Dir, c.HTTP, c.Certificate, c.Key, c.Variant = f.Name, f.Dir, f.HTTP, f.Certificate,
@@ -180,15 +188,15 @@ func (f File) Config() node.Config {
 	return c
 }
 
-// LimitMemory makes the garbage collector keep this process within the node's memory, or within
-// GOMEMLIMIT if that is less.
+// LimitMemory sets the Go runtime's soft memory limit from the node's memory setting, unless
+// GOMEMLIMIT is lower. The returned function restores the previous limit.
 func (f File) LimitMemory() (undo func()) {
 	before := debug.SetMemoryLimit(-1)
 	debug.SetMemoryLimit(min(before, f.Config().SoftLimit()))
 	return func() { debug.SetMemoryLimit(before) }
 }
 
-// Deps returns what a deployed node works with.
+// Deps returns the production dependencies of a node, such as its dialer, clock and keyring.
 func (f File) Deps(t *cli.Terminal, log *slog.Logger, version cli.Version) (node.Deps, error) {
 	deps := node.Deps{Trainer: f.Trainer, Log: log, Dial: daemon.DialViaProxy, Now: clock.Now,
 		Rand: rand.Reader, Keys: daemon.NewKeyring(t, f.UnsealKeys).Open, Version: string(version),

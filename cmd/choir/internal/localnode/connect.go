@@ -7,9 +7,9 @@ import (
 	"choir.example/node"
 )
 
-// connect connects to the node that runs in a directory. If there is none, it calls open, and
-// returns nil. A node that starts holds its directory before it listens, so one is looked for again
-// after open has waited in vain.
+// connect connects to the node that is running in dir. If no node is running, it calls open and
+// returns a nil controller. A starting node locks its directory before it listens, so connect tries
+// to connect once more if open fails.
 func connect(ctx context.Context, dir string, open func() error) (*node.Controller, error) {
 	control, err := node.Control(ctx, dir)
 	if !errors.Is(err, node.ErrNotRunning) {

@@ -20,10 +20,10 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Data is access to a node's data: over its control socket if it runs, otherwise in its store.
-// The methods are those of node.Controller.
+// Data gives access to a node's data, through the control socket if the node is running, and
+// directly in its store otherwise. The methods match those of node.Controller.
 type Data interface {
-	// WithTable returns access to a named table. Without a name it is the only one.
+	// WithTable selects a table by name. An empty name selects the node's only table.
 	WithTable(name string) Data
 	Tables(ctx context.Context) ([]store.Table, error)
 	Drop(ctx context.Context) (store.Table, error)
@@ -41,7 +41,8 @@ type Data interface {
 	DryRun(ctx context.Context, schema *schemas.Schema, file, labels io.Reader,
 		src node.Source) (node.Imported, error)
 	NoteRefusal(ctx context.Context, kind importlog.Kind) error
-	// Budget opens the privacy ledger. Backups and restores carry it only after this call.
+	// Budget opens the privacy ledger. Backups and restores include the ledger only after this
+	// call.
 	Budget() (Budget, error)
 	Backup(ctx context.Context, w io.Writer, lock seal.Lock) error
 	BackupSound(ctx context.Context, w io.Writer, lock seal.Lock) ([]store.Loss, error)
@@ -50,7 +51,7 @@ type Data interface {
 		size int64) ([]node.Import, error)
 }
 
-// OpenData opens the node's data. Call done at the end.
+// OpenData opens the node's data. The caller must call done when finished.
 func (n Flag) OpenData(
 	ctx context.Context, t *cli.Terminal,
 ) (h Data, done func() error, err error) {
@@ -72,8 +73,8 @@ func (n Flag) OpenData(
 func openStore(t *cli.Terminal, file File) (h Data, done func() error, err error) {
 	box, err := node.DataKey(file.Dir, func(keys string) (*seal.Box, error) {
 		if _, err := os.Stat(keys); err != nil {
-			return nil, usererr.WithHint(fmt.Errorf("no node's directory: %w", err),
-				"enrol the node first, or give its configuration with --config")
+			return nil, usererr.WithHint(fmt.Errorf("node directory not found: %w", err),
+				"enrol the node first, or pass its configuration with --config")
 		}
 		return daemon.NewKeyring(t, file.UnsealKeys).Open(keys)
 	})
@@ -102,17 +103,17 @@ func openStore(t *cli.Terminal, file File) (h Data, done func() error, err error
 	return stoppedStore{tables: tables, policy: file.Policy, openBudget: openBudget}, done, nil
 }
 
-// runningNode is the data of a node that runs.
+// runningNode implements Data for a running node.
 type runningNode struct{ *node.Controller }
 
 func (r runningNode) WithTable(name string) Data { return runningNode{r.Table(name)} }
 
 func (r runningNode) Budget() (Budget, error) { return r.Controller, nil }
 
-// stoppedStore is the data of a node that does not run.
+// stoppedStore implements Data for a stopped node.
 type stoppedStore struct {
 	tables *store.Tables
-	name   string // the chosen table; empty means the only one
+	name   string // the selected table; empty selects the node's only table
 	policy node.Policy
 
 	openBudget func() (Budget, error)

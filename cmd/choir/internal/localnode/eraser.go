@@ -9,8 +9,8 @@ import (
 	"choir.example/node/store"
 )
 
-// Eraser has the calls that find and destroy rows. Both node.Controller, for a running node, and
-// node.Node, for a stopped one, implement it.
+// Eraser is the set of methods that find and erase rows. It is implemented by node.Controller for a
+// running node, and by node.Node for a stopped one.
 type Eraser interface {
 	ShowOwner(ctx context.Context, id string) (*store.Owned, error)
 	EraseOwner(ctx context.Context, id string) (*store.Owned, error)
@@ -22,8 +22,8 @@ type Eraser interface {
 	Leave(ctx context.Context, how node.Leaving) error
 }
 
-// WithEraser calls f with the node, and returns the node's name. If f takes long, it prints
-// activity as a sign of progress.
+// WithEraser calls f with the node's Eraser, and returns the node's name. If f is slow, it prints
+// activity as a progress message.
 func (n Flag) WithEraser(
 	ctx context.Context, t *cli.Terminal, activity string, f func(Eraser) error,
 ) (name string, err error) {

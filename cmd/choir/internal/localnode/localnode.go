@@ -1,6 +1,6 @@
-// Package localnode gives commands the node on this machine. It finds and reads the node's
-// configuration. It reaches a running node through its control socket, and opens the directory of a
-// stopped one, so that a command works the same in both cases.
+// Package localnode gives commands access to the node on this machine. [Flag] finds and reads the
+// node's configuration. The package reaches a running node through its control socket, and opens a
+// stopped node's directory directly, so that commands work the same way in both cases.
 package localnode
 
 import (
@@ -16,13 +16,14 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// ContextFile is node.yaml in a context. It names the configuration of this machine's node.
+// ContextFile is the node.yaml file in a context directory. It holds the path of the configuration
+// of this machine's node.
 type ContextFile struct {
 	Config string `yaml:"config"`
 }
 
-// RememberConfig writes the path of a node's configuration into the context, unless the context
-// names one already.
+// RememberConfig saves the path of a node's configuration in the context, unless the context
+// already has one.
 func RememberConfig(c client.ContextFlag, config string) error {
 	dir, err := c.Dir()
 	if err != nil || config == "" {
@@ -36,17 +37,17 @@ func RememberConfig(c client.ContextFlag, config string) error {
 		return fmt.Errorf("write context: %w", err)
 	}
 	return seal.WriteFile(path,
-		fmt.Appendf(nil, "# Where this machine's node is configured. Written by choir node "+
+		fmt.Appendf(nil, "# Path of the configuration of this machine's node. Written by choir node "+
 			"--join-file.\nconfig: %q\n", config))
 }
 
-// Flag has the flags --config and --node, which find a node of this machine.
+// Flag holds the flags --config and --node, which select a node on this machine.
 type Flag struct {
 	client.ContextFlag
-	Config string `help:"The node's configuration. Default: the one that the context names." placeholder:"FILE" env:"CHOIR_NODE"`
-	Node   string `help:"In the folder of choir up: the shop whose node is meant. Default: the first." placeholder:"NAME"`
+	Config string `help:"The node's configuration file. Default: the one saved in the context." placeholder:"FILE" env:"CHOIR_NODE"`
+	Node   string `help:"In a choir up directory: the shop whose node to use. Default: the first shop." placeholder:"NAME"`
 
-	defaulted bool // ChooseNode has set Node to the first of several shops
+	defaulted bool // ChooseNode set Node to the first of several shops
 }
 
 // ReadConfig reads the node's configuration.
@@ -57,7 +58,7 @@ func (n Flag) ReadConfig() (File, error) {
 	case shop != "":
 		f, err := ReadConfig(shop)
 		if errors.Is(err, os.ErrNotExist) {
-			return f, usererr.WithHint(err, "choir up makes a node for each shop of shops.yaml")
+			return f, usererr.WithHint(err, "run choir up to create a node for each shop in shops.yaml")
 		}
 		return f, err
 	case n.Config != "":
@@ -74,7 +75,7 @@ func (n Flag) ReadConfig() (File, error) {
 	}
 	f, err := ReadConfig(known.Config)
 	if err != nil && known.Config != "" {
-		return f, usererr.WithHint(err, path+" names this file; use --config for another one")
+		return f, usererr.WithHint(err, path+" refers to this file; use --config to select another one")
 	}
 	return f, err
 }

@@ -17,8 +17,8 @@ import (
 	"choir.example/node"
 )
 
-// ChooseNode settles which shop a command in the folder of choir up is about. Where that is open,
-// it takes the first, and says so.
+// ChooseNode selects the shop for a command that runs in a choir up directory. If there are several
+// shops and no flag selects one, it selects the first and prints a note.
 func (n *Flag) ChooseNode(t *cli.Terminal) error {
 	if shops := n.selectableShops(); shops != nil {
 		n.selectShop(t, shops[0].Name)
@@ -30,24 +30,25 @@ func (n *Flag) ChooseNode(t *cli.Terminal) error {
 
 func (n Flag) warnIfLeft(t *cli.Terminal) {
 	file, err := n.ReadConfig()
-	if err != nil { // the command reports that, if it needs the node
+	if err != nil { // the command reports the error if it needs the node
 		return
 	}
 	if left, _ := node.HasLeft(file.Dir); left != nil && left.Finished {
-		fmt.Fprintf(t.Err, "choir: warning: node %s has left the federation; add --node NAME, or "+
-			"remove it from %s\n", n.Node, shopsfile.Name)
+		fmt.Fprintf(t.Err, "choir: warning: node %s has left the federation; select another with "+
+			"--node NAME, or remove the shop from %s\n", n.Node, shopsfile.Name)
 	}
 }
 
-// LocalShop is a node in the folder of choir up.
+// LocalShop is a node in a choir up directory.
 type LocalShop struct {
 	Flag
 	Name   string
-	Option string // the flag that selects it, with its value
+	Option string // the flag and value that select this node
 }
 
-// LocalShops returns the folder's nodes if no flag has chosen one, the default first. They include
-// nodes that shops.yaml no longer lists, because those keep their rows.
+// LocalShops returns all nodes of the choir up directory, with the default node first. It returns
+// nil if a flag has selected a node. The result includes nodes that shops.yaml no longer lists,
+// because they still hold rows.
 func (n Flag) LocalShops() (all []LocalShop, err error) {
 	if n.Node != "" && !n.defaulted {
 		return nil, nil
@@ -72,8 +73,9 @@ func (n Flag) LocalShops() (all []LocalShop, err error) {
 	return all, nil
 }
 
-// ChooseNodeFor is ChooseNode for a file that is to be stored. Its name must say whose it is,
-// because nothing later would tell rows in the wrong shop from that shop's own.
+// ChooseNodeFor is like ChooseNode, but for a file that will be imported. There is no default: the
+// file's name must identify the shop, because rows imported at the wrong shop could not be detected
+// later.
 func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
 	shops := n.selectableShops()
 	if shops == nil {
@@ -81,17 +83,19 @@ func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
 	}
 	shop := shopOf(file, shops)
 	if shop == "" {
-		return usererr.Usage(fmt.Sprintf("the name %q does not say whose rows these are",
+		return usererr.Usage(fmt.Sprintf("cannot tell from the file name %q which shop these rows "+
+			"belong to",
 			filepath.Base(file)), "add --node NAME; the shops are "+namesOf(shops))
 	}
 	n.selectShop(t, shop)
 	return nil
 }
 
-// selectableShops returns the shops if there are several, and no flag has chosen. It writes the
-// shop's name in place of another one that --node has.
+// selectableShops returns the shops if there are several and no flag has selected one. As a side
+// effect, if --node holds an alias, such as the name of a shop's file, it replaces the alias with
+// the node name.
 func (n *Flag) selectableShops() []shopsfile.Shop {
-	_, shops, _ := n.shops() // ReadConfig reports the error, if the command needs a node
+	_, shops, _ := n.shops() // ReadConfig reports the error if a node is needed
 	is := func(name string) bool { return strings.EqualFold(name, n.Node) }
 	if n.Node != "" && !slices.ContainsFunc(shops, func(s shopsfile.Shop) bool { return is(s.Name) }) {
 		if at := slices.IndexFunc(shops,
@@ -109,11 +113,11 @@ func (n *Flag) selectableShops() []shopsfile.Shop {
 
 func (n *Flag) selectShop(t *cli.Terminal, shop string) {
 	n.Node = shop
-	fmt.Fprintf(t.Err, "choir: node %s; --node NAME picks another\n", shop)
+	fmt.Fprintf(t.Err, "choir: using node %s; select another with --node NAME\n", shop)
 }
 
-// fileStem is the name of a shop's file without its extensions. It may have letters that the name
-// of a node cannot have. For a shop in a combined file it is the shop's first value.
+// fileStem returns the name of a shop's file without extensions. It may contain characters that are
+// not allowed in node names. For a shop in a combined file, it returns the shop's first value.
 func fileStem(s shopsfile.Shop) string {
 	if s.Rows != nil {
 		return s.Rows.Values[0]
@@ -130,8 +134,8 @@ func namesOf(shops []shopsfile.Shop) string {
 	return strings.Join(names, ", ")
 }
 
-// Shop returns the chosen shop. It reports false outside a folder of choir up, and after an error,
-// which ReadConfig returns.
+// Shop returns the selected shop. It returns false outside a choir up directory, or if there is an
+// error, which ReadConfig reports.
 func (n Flag) Shop() (shopsfile.Shop, bool) {
 	_, shops, _ := n.shops()
 	for _, s := range shops {
@@ -142,7 +146,8 @@ func (n Flag) Shop() (shopsfile.Shop, bool) {
 	return shopsfile.Shop{}, false
 }
 
-// shopConfig returns the configuration of the chosen shop, or "" outside a folder of choir up.
+// shopConfig returns the path of the selected shop's node configuration, or "" outside a choir up
+// directory.
 func (n Flag) shopConfig() (string, error) {
 	folder, shops, err := n.shops()
 	switch {
@@ -156,17 +161,21 @@ func (n Flag) shopConfig() (string, error) {
 			return folder.NodeConfig(s.Name), nil
 		}
 	}
-	return "", usererr.Usage(fmt.Sprintf("no node of %s is called %q", folder, n.Node),
-		"it has "+namesOf(shops)+"; for a node on another machine, run the command there")
+	return "", usererr.Usage(fmt.Sprintf("%s has no node named %q", folder, n.Node),
+		"the nodes "+
+			"here are "+namesOf(shops)+"; for a node on another machine, run the command on that machine")
 }
 
-// shops returns the shops among which --node chooses. It returns none if --config has chosen.
+// shops returns the choir up directory and the shops that --node can select. It returns no shops if
+// --config selects the node.
 func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 	switch {
 	case n.Node == "" && n.Config != "":
 		return "", nil, nil
-	case n.Config != "" && n.Config != os.Getenv("CHOIR_NODE"): // a flag beats the environment
-		return "", nil, usererr.Usage("--node and --config cannot be used together", "give one of them")
+	// --node overrides CHOIR_NODE, but not --config
+	case n.Config != "" && n.Config != os.Getenv("CHOIR_NODE"):
+		return "", nil, usererr.Usage("--node and --config cannot be used together",
+			"use only one of them")
 	}
 	context, err := n.Dir()
 	if err == nil {
@@ -181,13 +190,16 @@ func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 		shops, err := shopsfile.Read(string(folder))
 		return folder, shops, err
 	case n.Node != "":
-		return "", nil, usererr.Usage("--node picks a shop in the folder of choir up, and the context "+
-			context+" is in none", "change to that folder, or give the node's --config FILE")
+		return "", nil, usererr.Usage("--node selects a shop in a choir up directory, but the context "+
+			context+" is not in such a directory",
+			"change to the directory of choir up, or select the node with "+
+				"--config FILE")
 	}
 	return "", nil, nil
 }
 
-// shopOf returns the shop that a file is listed for, or else named after; "" if that is not clear.
+// shopOf returns the shop that shops.yaml lists the file for, or else the shop whose name appears
+// in the file's name. It returns "" unless exactly one shop matches.
 func shopOf(file string, shops []shopsfile.Shop) string {
 	if info, err := os.Stat(file); err == nil {
 		for _, s := range shops {
@@ -206,8 +218,8 @@ func shopOf(file string, shops []shopsfile.Shop) string {
 	return named[0]
 }
 
-// shopsInFileName returns the shops whose word a file's name has, other than as a part of
-// another's.
+// shopsInFileName returns the names of the shops s for which word(s) appears in the file's name. It
+// ignores a match that is part of another shop's longer match.
 func shopsInFileName(
 	file string, shops []shopsfile.Shop, word func(shopsfile.Shop) string,
 ) []string {
@@ -226,8 +238,8 @@ func shopsInFileName(
 	return names
 }
 
-// fileNameHasShop reports whether a file's name has a shop's name as a word: south2.csv has south,
-// but southwest.csv does not, and shop12.csv does not have shop1.
+// fileNameHasShop reports whether a file name contains a shop's name as a whole word. For example,
+// south2.csv matches south, but southwest.csv does not, and shop12.csv does not match shop1.
 func fileNameHasShop(file, shop string) bool {
 	after := `\pL`
 	if last := shop[len(shop)-1]; '0' <= last && last <= '9' {

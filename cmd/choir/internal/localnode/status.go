@@ -14,7 +14,8 @@ import (
 	"choir.example/node"
 )
 
-// Status asks the running node, or reads the directory of a stopped one.
+// Status returns the node's status. It queries a running node, or reads the directory of a stopped
+// one.
 func Status(ctx context.Context, t *cli.Terminal, file File) (*node.Status, error) {
 	var n *node.Node
 	control, err := connect(ctx, file.Dir, func() (err error) {
@@ -31,7 +32,7 @@ func Status(ctx context.Context, t *cli.Terminal, file File) (*node.Status, erro
 	return s, errors.Join(err, n.Close())
 }
 
-// openStopped opens the directory of a stopped node without any listener.
+// openStopped opens the directory of a stopped node without opening any ports.
 func openStopped(ctx context.Context, t *cli.Terminal, file File) (*node.Node, error) {
 	log, _, err := daemon.LogKeys{Log: "text", Level: "error"}.Start(io.Discard)
 	if err != nil {
@@ -57,11 +58,11 @@ func openStopped(ctx context.Context, t *cli.Terminal, file File) (*node.Node, e
 	return n, nil
 }
 
-const wrongNodeHint = "is this the right node? Give its configuration with --config, or enrol a new " +
-	"node with choir node --join-file"
+const wrongNodeHint = "check that this is the right node: pass its configuration with --config, " +
+	"or enrol a new node with choir node --join-file"
 
-// notEnrolledError explains err. A node that waits for its first coordinator has no control socket
-// yet, and answers only at its health address, if it has one.
+// notEnrolledError adds a hint to err. A node that is still waiting to reach a coordinator has no
+// control socket yet, so this function probes the node's health address, if there is one.
 func notEnrolledError(ctx context.Context, file File, err error) error {
 	silent := &cli.Terminal{Out: io.Discard}
 	probeErr := daemon.AliveFlag{}.Probe(ctx, silent, "node "+file.Name, file.Health)
@@ -69,6 +70,6 @@ func notEnrolledError(ctx context.Context, file File, err error) error {
 		return usererr.WithHint(probeErr, "start the coordinators, or check the addresses and the proxy; the "+
 			"node waits until its token expires")
 	}
-	return usererr.WithHint(err, "if it was started with a token, it still waits for a coordinator, and "+
-		"its log says why. Otherwise, "+wrongNodeHint)
+	return usererr.WithHint(err, "if the node was started with a token, it is still waiting for a "+
+		"coordinator; see its log for the reason. Otherwise, "+wrongNodeHint)
 }

@@ -13,16 +13,18 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// A combined file has the rows of several shops, and a column that says whose each row is.
+// A combined file holds the rows of several shops. One of its columns identifies the shop of each
+// row.
 
-// Group is a node of choir try --nodes-by, with its values of that column.
+// Group is one node created by choir try --nodes-by, with the column values that belong to it.
 type Group struct {
-	Name   string // as choir try shows it
+	Name   string // the name that choir try displays
 	Values []string
 }
 
-// Split returns a shop for each group in the combined file of all. A group gets a number if its
-// name gives the same node name as another group's.
+// Split returns one shop for each group. All shops share the file and read options of all, and
+// select their rows by column. If the names of several groups map to the same node name, those
+// shops get numbered names instead.
 func Split(all Shop, column string, groups []Group) []Shop {
 	shops, count := make([]Shop, len(groups)), map[string]int{}
 	for i, g := range groups {
@@ -39,7 +41,8 @@ func Split(all Shop, column string, groups []Group) []Shop {
 	return numberUnnamed(shops)
 }
 
-// Column returns the column that divides combined files, or "" if each shop has its own file.
+// Column returns the column that assigns the rows of combined files to shops, or "" if each shop
+// has its own file.
 func (f File) Column() string {
 	for _, s := range f.Shops {
 		if s.Rows != nil {
@@ -49,7 +52,7 @@ func (f File) Column() string {
 	return ""
 }
 
-// shopsByValue returns the shop that each value belongs to; "" for those in Ignore.
+// shopsByValue maps each column value to the name of its shop. Values in Ignore map to "".
 func (f File) shopsByValue() (map[string]string, error) {
 	shops := map[string]string{}
 	for _, value := range f.Ignore {
@@ -58,7 +61,7 @@ func (f File) shopsByValue() (map[string]string, error) {
 	for _, s := range f.Shops {
 		for _, value := range cmp.Or(s.Rows, &readers.Filter{}).Values {
 			if other, twice := shops[value]; twice {
-				return nil, fmt.Errorf("the value %q is listed for %s and for %s", value,
+				return nil, fmt.Errorf("the value %q is listed under both %s and %s", value,
 					cmp.Or(other, "ignore"), s.Name)
 			}
 			shops[value] = s.Name
@@ -67,26 +70,27 @@ func (f File) shopsByValue() (map[string]string, error) {
 	return shops, nil
 }
 
-// checkFilters makes sure that no row can go to two shops.
+// checkFilters checks that the shops' row filters are complete and cannot assign a row to two
+// shops.
 func (f File) checkFilters() error {
 	column := f.Column()
 	for _, s := range f.Shops {
 		switch {
 		case s.Rows == nil:
 		case s.Rows.Column == "" || len(s.Rows.Values) == 0:
-			return fmt.Errorf("rows of %s needs a column and values, as in rows: {column: shop, "+
+			return fmt.Errorf("shop %s: rows needs a column and values, as in rows: {column: shop, "+
 				"values: [%[1]s]}", s.Name)
 		case s.Rows.Column != column:
-			return fmt.Errorf("rows of %s has the column %q, and an earlier shop has %q; all must "+
-				"have the same", s.Name, s.Rows.Column, column)
+			return fmt.Errorf("shop %s: rows uses the column %q, but an earlier shop uses %q; all shops "+
+				"must use the same column", s.Name, s.Rows.Column, column)
 		}
 	}
 	_, err := f.shopsByValue()
 	return err
 }
 
-// CheckUnlisted returns an error if a combined file has values that are not listed. counts has the
-// number of the file's rows for each value.
+// CheckUnlisted returns an error if a combined file has column values that shops.yaml does not
+// list. counts maps each value to its number of rows in the file.
 func (f File) CheckUnlisted(file string, counts map[string]int) error {
 	const maxNamed = 5
 	known, err := f.shopsByValue()
@@ -111,7 +115,7 @@ func (f File) CheckUnlisted(file string, counts map[string]int) error {
 	}
 	err = fmt.Errorf("%s: %s %s not imported, because %s does not list %s %s: %s", file,
 		format.Count(rows, "row"), were, Name, their, f.Column(), strings.Join(unknown, ", "))
-	return usererr.WithHint(err, fmt.Sprintf("in %s, add a shop with the value, or add the value to a "+
-		"shop's values; then restart choir up and import the file again. To skip such rows, add the "+
-		"line ignore: [%s]", Name, unknown[0]))
+	return usererr.WithHint(err, fmt.Sprintf("in %s, add the value to a new or existing shop; then "+
+		"restart choir up and import the file again. To skip these rows instead, add the line "+
+		"ignore: [%s]", Name, unknown[0]))
 }

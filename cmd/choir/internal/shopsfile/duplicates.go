@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// checkDuplicates returns an error if two paths lead to the same file, or to the same bytes. Two
-// shops with the same rows would each be tested on what the other has trained on.
+// checkDuplicates returns an error if two paths refer to the same file, or to files with identical
+// contents. With duplicate shops, each would be tested on rows that the other was trained on.
 func checkDuplicates(files []string) error {
 	var seen []fs.FileInfo
 	sums := digestCache{}
@@ -24,10 +24,10 @@ func checkDuplicates(files []string) error {
 			switch {
 			case os.SameFile(info, other):
 				return usererr.Usage(fmt.Sprintf("%s and %s are the same file", files[i], file),
-					"each file is a shop, so name it once")
+					"each file is one shop, so pass it only once")
 			case sameSize(info, other) && sums.equal(files[i], file):
 				return usererr.Usage(fmt.Sprintf("%s is a copy of %s", file, files[i]),
-					"each file is a shop, so leave out one of them")
+					"each file is one shop, so omit one of the two")
 			}
 		}
 		seen = append(seen, info)
@@ -39,12 +39,13 @@ func sameSize(a, b fs.FileInfo) bool {
 	return a.Mode().IsRegular() && b.Mode().IsRegular() && a.Size() > 0 && a.Size() == b.Size()
 }
 
-// digestCache are those of files, by path.
+// digestCache caches the SHA-256 digests of files by path.
 type digestCache map[string]string
 
 func (d digestCache) equal(a, b string) bool { return d.of(a) != "" && d.of(a) == d.of(b) }
 
-// of is empty for a file that cannot be read. Whoever reads its rows reports why.
+// of returns a file's digest, or "" if the file cannot be read. The error is reported later, when
+// the rows are read.
 func (d digestCache) of(path string) string {
 	if sum, known := d[path]; known {
 		return sum

@@ -14,30 +14,33 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// The extensions of files that hold rows, and of those that do only if a folder has no others.
+// Extensions of data files. The fallback extensions count only in a directory that has no file with
+// a table extension.
 var (
 	tableExtensions    = []string{".csv", ".tsv", ".tab", ".jsonl", ".ndjson", ".parquet", ".xlsx"}
 	fallbackExtensions = []string{".txt", ".json"}
 )
 
 var (
-	// nonDataName matches hidden files, the lock files of spreadsheets, and notes.
+	// nonDataName matches hidden files, spreadsheet lock files, and README and licence files.
 	nonDataName = regexp.MustCompile(`(?i)^([._]|~\$|(readme|license|licence)(\.|$))`)
-	// partName matches what Spark, Arrow, DuckDB and Dask call the parts of one table.
+	// partName matches the names that Spark, Arrow, DuckDB and Dask give to the part files of a
+	// table.
 	partName = regexp.MustCompile(`(?i)^((part|data|chunk|batch)?[-_.]?\d+([-_.]|$)|[0-9a-f-]{32})`)
 )
 
-// datasetMarkers are what programs leave in a folder that they have written as one table.
+// datasetMarkers are the marker files that tools write into a directory that holds a single table.
 var datasetMarkers = []string{"_SUCCESS", "_metadata", "_delta_log"}
 
-// extension returns that of a file in lower case, also if .gz follows it.
+// extension returns a file's extension in lower case, ignoring a trailing .gz.
 func extension(path string) string {
 	return filepath.Ext(strings.TrimSuffix(strings.ToLower(path), ".gz"))
 }
 
-// Find returns a named shop for each file, and for each file of rows in a folder. A folder of
-// Parquet parts is one shop. With oneTable, so is every folder of Parquet files. Find also returns
-// the files that it has left out of folders, unless they are plainly no data.
+// Find returns one shop for each file in paths, and one for each data file in a directory in paths.
+// A directory of Parquet parts counts as one shop. If oneTable is true, so does any directory of
+// Parquet files. Find also returns the directory entries that it skipped, except those that are
+// clearly not data.
 func Find(paths []string, oneTable bool) (shops []Shop, skipped []string, err error) {
 	var files []string
 	for _, path := range paths {
@@ -58,7 +61,7 @@ func Find(paths []string, oneTable bool) (shops []Shop, skipped []string, err er
 	return nameShops(files), skipped, checkDuplicates(files)
 }
 
-// findInFolder returns the files of rows in a folder, or if it has none, in its subfolders.
+// findInFolder returns the data files in a directory or, if there are none, in its subdirectories.
 func findInFolder(dir string, oneTable bool) (files, skipped []string, err error) {
 	if isParquetDataset(dir, oneTable) {
 		return []string{dir}, nil, nil
@@ -88,13 +91,13 @@ func findInFolder(dir string, oneTable bool) (files, skipped []string, err error
 	case imagefile.AnyIn(os.DirFS(dir)):
 		return []string{dir}, nil, nil
 	}
-	return nil, nil, usererr.WithHint(fmt.Errorf("%s has no file of rows", dir),
-		"a folder counts its files that end in "+strings.Join(tableExtensions, ", ")+
-			"; name others one by one")
+	return nil, nil, usererr.WithHint(fmt.Errorf("%s contains no data files", dir),
+		"choir looks for files that end in "+strings.Join(tableExtensions, ", ")+
+			"; pass other files individually")
 }
 
-// listFolder returns the files and subfolders that may hold data. What choir has written holds
-// none.
+// listFolder returns the files and subdirectories of dir that may hold data. It skips choir's own
+// output.
 func listFolder(dir string) (files, folders []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -102,7 +105,7 @@ func listFolder(dir string) (files, folders []string, err error) {
 	}
 	for _, entry := range entries {
 		path := filepath.Join(dir, entry.Name())
-		info, err := os.Stat(path) // it follows links
+		info, err := os.Stat(path) // Stat follows symbolic links
 		switch {
 		case nonDataName.MatchString(entry.Name()):
 		case slices.Contains([]string{Name, Schema, Job, "report.html"}, entry.Name()):
@@ -115,7 +118,7 @@ func listFolder(dir string) (files, folders []string, err error) {
 	return files, folders, nil
 }
 
-// selectTables divides files into those that hold rows, and the others.
+// selectTables separates data files from other files by their extension.
 func selectTables(all []string) (files, skipped []string) {
 	for _, extensions := range [][]string{tableExtensions, fallbackExtensions} {
 		files, skipped = nil, nil
@@ -133,12 +136,13 @@ func selectTables(all []string) (files, skipped []string) {
 	return files, skipped
 }
 
-// isParquetDataset reports whether a folder is one table of Parquet parts: its writer has marked
-// it, its subfolders are partitions such as shop=a, or its files are numbered. With anyNames it is
-// enough that it has Parquet files and no other tables.
+// isParquetDataset reports whether a directory holds a single table as Parquet parts. That is the
+// case if it has a marker file, partition subdirectories such as shop=a, or numbered part files. If
+// anyNames is true, any Parquet files are enough. It is never the case if there are data files in
+// other formats.
 func isParquetDataset(dir string, anyNames bool) bool {
 	marked, numbered, parts, others := false, true, false, false
-	// whoever reads the folder reports its errors
+	// Errors are reported later, when the directory is read.
 	_ = fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || path == "." {
 			return nil

@@ -10,14 +10,15 @@ import (
 	"choir.example/internal/present/names"
 )
 
-// ModelName returns the name of the job, the model and the table that predict a label.
+// ModelName returns the name that choir try gives to the job, the model and the table for a label
+// column.
 func ModelName(label string) string {
 	return cmp.Or(names.ID(label), "model")
 }
 
-// nameShops returns a shop for each file, with a name that no other has. That is the file's name.
-// If files share it, their folders or else their extensions tell them apart. A file whose name is
-// still like another gets its number.
+// nameShops returns a uniquely named shop for each file. A shop is named after its file. If names
+// collide, the directory or else the extension is added. A shop whose name is still not unique gets
+// a numbered name.
 func nameShops(files []string) []Shop {
 	namers := []func(path string) string{
 		stem,
@@ -46,7 +47,7 @@ func nameShops(files []string) []Shop {
 	return numberUnnamed(shops)
 }
 
-// numberUnnamed names the shops that have no name yet by their positions.
+// numberUnnamed gives each unnamed shop a name of the form shop-N, based on its position.
 func numberUnnamed(shops []Shop) []Shop {
 	for i := range shops {
 		for n := i + 1; shops[i].Name == ""; n++ {

@@ -1,5 +1,5 @@
-// Package shopsfile reads and writes shops.yaml, which says which file holds the rows of which
-// shop, and how that file is written. choir try writes it, and choir up makes a node of each shop.
+// Package shopsfile reads and writes shops.yaml, which lists each shop's data file and that file's
+// format options. choir try writes shops.yaml, and choir up starts a node for each shop in it.
 package shopsfile
 
 import (
@@ -14,36 +14,37 @@ import (
 	"choir.example/internal/present/names"
 )
 
-// The files of a folder that choir try has written and choir up reads.
+// Names of the files that choir try writes and choir up reads.
 const (
 	Name   = "shops.yaml"
 	Schema = "schema.yaml"
 	Job    = "job.yaml"
 )
 
-// File is shops.yaml.
+// File is the contents of shops.yaml.
 type File struct {
 	Shops []Shop `yaml:"shops"`
-	// values in combined files whose rows no node of this folder imports
+	// column values in combined files whose rows are skipped instead of imported
 	Ignore []string `yaml:"ignore"`
 }
 
-// Shop is one shop with its rows.
+// Shop is one shop's entry in shops.yaml.
 type Shop struct {
-	Name string           `json:"name" yaml:"name"` // of its node: a-z, digits, ., _ and -
-	File string           `json:"file" yaml:"file"` // its rows; the path is relative to shops.yaml
-	Read dialects.Options `json:"read" yaml:"read"` // how the file is written
-	// its rows in a combined file, which several shops share; nil if the whole file is its own
+	Name string           `json:"name" yaml:"name"` // the node's name: a-z, digits, ., _ and -
+	File string           `json:"file" yaml:"file"` // the shop's data file, relative to shops.yaml
+	Read dialects.Options `json:"read" yaml:"read"` // the file's format options
+	// selects the shop's rows in a combined file that several shops share; omit it if the whole
+	// file belongs to this shop
 	Rows *readers.Filter `json:"rows,omitempty" yaml:"rows"`
 }
 
-// Read reads the shops of a folder. It resolves the paths of their files.
+// Read returns the shops in dir's shops.yaml, with their file paths resolved against dir.
 func Read(dir string) ([]Shop, error) {
 	f, err := ReadFile(dir)
 	return f.Shops, err
 }
 
-// ReadFile is Read for the whole file.
+// ReadFile is like Read but returns the whole file.
 func ReadFile(dir string) (File, error) {
 	var f File
 	path := filepath.Join(dir, Name)
@@ -51,7 +52,7 @@ func ReadFile(dir string) (File, error) {
 		return File{}, err
 	}
 	if len(f.Shops) == 0 {
-		return File{}, fmt.Errorf("%s lists no shop", path)
+		return File{}, fmt.Errorf("%s lists no shops", path)
 	}
 	seen := map[string]bool{}
 	for i := range f.Shops {
@@ -61,7 +62,7 @@ func ReadFile(dir string) (File, error) {
 			return File{}, fmt.Errorf("%s: shop %d: %w", path, i+1, err)
 		}
 		if seen[s.Name] {
-			return File{}, fmt.Errorf("%s: two shops are called %s", path, s.Name)
+			return File{}, fmt.Errorf("%s: two shops are named %s", path, s.Name)
 		}
 		seen[s.Name] = true
 		yamlfile.ResolvePaths(path, &s.File)
@@ -83,14 +84,14 @@ func (s Shop) check() error {
 	return err
 }
 
-// Encode returns the shops.yaml of a folder. The shops' paths are as seen from the working
-// directory.
+// Encode returns the text of a shops.yaml for the directory dir. Relative paths in shops must be
+// relative to the working directory.
 func Encode(dir string, shops []Shop) ([]byte, error) {
-	text := bytes.NewBufferString("# choir up runs a node for each shop, and imports its file. " +
-		"read says how the file is written.\n")
+	text := bytes.NewBufferString("# choir up runs a node for each shop and imports its file. The " +
+		"key read holds the file's format options.\n")
 	if (File{Shops: shops}).Column() != "" {
-		text.WriteString("# rows selects a shop's rows, also in later imports. " +
-			"To skip the rows of a value, add: ignore: [VALUE]\n")
+		text.WriteString("# The key rows selects a shop's rows, also in later imports. To skip the " +
+			"rows with a value, add: ignore: [VALUE]\n")
 	}
 	text.WriteString("shops:\n")
 	for _, s := range shops {
@@ -107,7 +108,7 @@ func Encode(dir string, shops []Shop) ([]byte, error) {
 	return text.Bytes(), nil
 }
 
-// relativePath returns the way from a directory to a file. An absolute path stays as it is.
+// relativePath returns the path of file relative to dir. An absolute path is returned unchanged.
 func relativePath(dir, file string) (string, error) {
 	if filepath.IsAbs(file) {
 		return file, nil
@@ -121,7 +122,7 @@ func relativePath(dir, file string) (string, error) {
 		return "", err
 	}
 	rel, err := filepath.Rel(from, to)
-	if err != nil { // on another drive
+	if err != nil { // the file is on another drive
 		return to, nil
 	}
 	return filepath.ToSlash(rel), nil

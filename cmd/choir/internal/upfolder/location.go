@@ -20,19 +20,21 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// A copy of a folder has the original's keys and addresses. Commands in it would reach the
-// original, and choir up would run a second federation with the same identities.
+// A copy of a choir up directory has the original's keys and addresses. Commands in the copy would
+// reach the original federation, and choir up would start a second federation with the same
+// identities. This file detects such copies.
 
-// location says where choir up last ran a folder. A copy has the same bytes as its original.
+// location records the path at which choir up last ran a directory. A copy of the directory has a
+// record identical to the original's.
 type location struct {
 	Path string `json:"path"`
-	ID   string `json:"id"` // random, because another folder may take the path of a moved one
+	ID   string `json:"id"` // random, since a new directory may reuse the path of a moved one
 }
 
 func (f Folder) locationFile() string { return filepath.Join(f.Context(), "folder.json") }
 
-// recordedLocation returns the folder's last location, or "" if there is none. Earlier releases
-// wrote none.
+// recordedLocation returns the directory's recorded location and the raw record. It returns "" if
+// there is no record, as in directories from older versions of choir.
 func (f Folder) recordedLocation() (at Folder, record []byte) {
 	record, _ = os.ReadFile(f.locationFile())
 	var l location
@@ -48,7 +50,8 @@ func (f Folder) sameAs(other Folder) bool {
 	return errA == nil && errB == nil && os.SameFile(a, b)
 }
 
-// RecordLocation makes the folder the original of all later copies.
+// RecordLocation records the directory's current path, so that CheckOriginal can detect later
+// copies.
 func (f Folder) RecordLocation() error {
 	if at, _ := f.recordedLocation(); f.sameAs(at) || !exists(f.Context()) {
 		return nil
@@ -60,12 +63,13 @@ func (f Folder) RecordLocation() error {
 	if err != nil {
 		return fmt.Errorf("record the location of %s: %w", f, err)
 	}
-	record, _ := json.Marshal(location{Path: path, ID: rand.Text()}) // strings always encode
+	record, _ := json.Marshal(location{Path: path, ID: rand.Text()}) // encoding strings cannot fail
 	return seal.WriteFile(f.locationFile(), append(record, '\n'))
 }
 
-// CheckOriginal returns an error if the folder is a copy: the original is still at the recorded
-// location, or the folder's coordinator runs from somewhere else. A moved folder passes.
+// CheckOriginal returns an error if the directory is a copy. It is a copy if the original still
+// exists at the recorded location, or if its coordinator is running from another directory. A
+// directory that was only moved passes the check.
 func (f Folder) CheckOriginal() error {
 	here, err := filepath.Abs(string(f))
 	if err != nil {
@@ -74,40 +78,43 @@ func (f Folder) CheckOriginal() error {
 	if at, record := f.recordedLocation(); at != "" && !f.sameAs(at) {
 		if _, theirs := at.recordedLocation(); bytes.Equal(record, theirs) {
 			return usererr.WithHint(fmt.Errorf("%s is a copy of %s, with the same keys", here, at),
-				"work in the original. To use the copy instead, stop choir up in the original, and "+
-					"delete or rename that folder. For a separate federation, copy only shops.yaml, "+
-					"schema.yaml and job.yaml into a new folder")
+				"work in the original directory. To use the copy instead, stop choir up in the original, and "+
+					"delete or rename the original. To create a separate federation, copy only shops.yaml, "+
+					"schema.yaml and job.yaml to a new directory")
 		}
 	}
 	if address := f.runsElsewhere(); address != "" {
-		return usererr.WithHint(fmt.Errorf("%s is a copy: its coordinator runs from another folder, at %s",
-			here, address), "work in that folder, or stop choir up there to use this one instead. To "+
+		return usererr.WithHint(fmt.Errorf("%s is a copy: its coordinator is running from another "+
+			"directory, at %s",
+			here, address), "work in that directory, or stop choir up there to use this copy instead. To "+
 			"send a command to that coordinator from here, add --context "+cli.ShellQuote(f.Context()))
 	}
 	return nil
 }
 
-// runsElsewhere returns the coordinator's address if the federation answers there, although no
-// process uses the coordinator's directory. Otherwise it returns "".
+// runsElsewhere returns the coordinator's address if this federation's coordinator is listening
+// there, although no process has locked the coordinator directory in f. Otherwise it returns "".
 func (f Folder) runsElsewhere() string {
 	config, err := coordinatorfile.Read(f.CoordinatorConfig())
-	if err != nil { // choir up reports it
+	if err != nil { // choir up reports the error later
 		return ""
 	}
 	runsHere := func() bool { return Folder(config.Dir).isLocked("lock") }
-	if runsHere() || !f.coordinatorListensAt(config.Address) || runsHere() { // it may have just started
+	// recheck, in case it just started
+	if runsHere() || !f.coordinatorListensAt(config.Address) || runsHere() {
 		return ""
 	}
 	return config.Address
 }
 
-// The address is one of this machine, so it answers or refuses quickly.
+// These timeouts are short because the coordinator's address is on this machine.
 const (
 	dialTimeout      = time.Second
 	handshakeTimeout = 3 * time.Second
 )
 
-// coordinatorListensAt reports whether a coordinator with the folder's root listens at an address.
+// coordinatorListensAt reports whether a coordinator with this federation's root certificate is
+// listening at address.
 func (f Folder) coordinatorListensAt(address string) bool {
 	text, _ := os.ReadFile(filepath.Join(f.Context(), "root.crt"))
 	root, _ := pem.Decode(text)

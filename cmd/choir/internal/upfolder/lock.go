@@ -17,22 +17,24 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// choir up holds two locks, which end with its process however that ends.
+// choir up holds two file locks, which the operating system releases when the process exits for any
+// reason.
 const (
-	startingLock = ".starting.lock" // until the nodes serve, or it is clear that they will not soon
+	startingLock = ".starting.lock" // held until the nodes serve or start-up stalls
 	runningLock  = ".running.lock"
 )
 
 const (
 	pollInterval = 50 * time.Millisecond
-	// how long Lock tries, because commands that look at a lock hold it for a moment
+	// lockTimeout is how long Lock retries. Other commands hold a lock briefly when they test it.
 	lockTimeout = time.Second
-	// how long a choir up that a script has just put into the background may need to take its locks
+	// startGrace is how long Await allows for a choir up that was just started in the background to
+	// acquire its locks.
 	startGrace = 3 * time.Second
 )
 
-// Lock keeps a second choir up out of the folder until unlock is called. Commands that Await the
-// start wait until started is called, which may be repeated.
+// Lock prevents a second choir up from running in the directory until unlock is called.
+// [Folder.Await] blocks until started is called. It is safe to call started more than once.
 func (f Folder) Lock(ctx context.Context) (started, unlock func(), err error) {
 	endStart, err := f.lock(ctx, startingLock)
 	if err != nil {
@@ -57,8 +59,8 @@ func (f Folder) lock(ctx context.Context, name string) (unlock func(), err error
 			return unlock, err
 		}
 		if left <= 0 || pause.For(ctx, pollInterval) != nil {
-			return nil, usererr.WithHint(fmt.Errorf("choir up runs in %s already", f),
-				"use it from a second terminal, or stop it with Ctrl-C and start it again")
+			return nil, usererr.WithHint(fmt.Errorf("choir up is already running in %s", f),
+				"use the running federation from a second terminal, or stop it with Ctrl-C and start it again")
 		}
 	}
 }
@@ -74,16 +76,17 @@ func (f Folder) isLocked(name string) bool {
 	return errors.Is(err, lockdir.ErrLocked)
 }
 
-// Await waits while choir up starts in the folder. It returns an error if nothing runs there.
-// runsSeparately reports whether the part that the caller needs runs without choir up.
+// Await waits until choir up has finished starting in the directory. It returns an error if the
+// federation is not running. runsSeparately must report whether the component that the caller needs
+// is running without choir up.
 func (f Folder) Await(ctx context.Context, stderr io.Writer, runsSeparately func() bool) error {
 	printed := false
 	for grace := startGrace; grace > 0; grace -= pollInterval {
-		running := f.isLocked(runningLock) // first, because it is taken second
+		running := f.isLocked(runningLock) // check this first, as Lock acquires it second
 		switch {
 		case f.isLocked(startingLock):
 			if !printed {
-				fmt.Fprintln(stderr, "choir: waiting for choir up, which is starting")
+				fmt.Fprintln(stderr, "choir: waiting for choir up to finish starting")
 			}
 			printed, grace = true, startGrace
 		case running || runsSeparately():
@@ -96,12 +99,12 @@ func (f Folder) Await(ctx context.Context, stderr io.Writer, runsSeparately func
 	if err := f.CheckOriginal(); err != nil {
 		return err
 	}
-	return usererr.WithHint(fmt.Errorf("the federation in %s does not run", f),
+	return usererr.WithHint(fmt.Errorf("the federation in %s is not running", f),
 		"start it in another terminal: choir up "+cli.ShellQuote(string(f)))
 }
 
-// Nearest returns the working directory, or the nearest one above it, that has a shops.yaml,
-// whether it is started or not. It returns "" if there is none.
+// Nearest returns the working directory or its nearest ancestor that contains a shops.yaml, whether
+// or not choir up has run there. It returns "" if there is none.
 func Nearest() Folder {
 	dir, err := os.Getwd()
 	for err == nil {

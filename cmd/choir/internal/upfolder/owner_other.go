@@ -2,5 +2,5 @@
 
 package upfolder
 
-// isOwnedByUser trusts every file where files have no numeric owner.
+// isOwnedByUser always returns true on systems where files have no numeric owner.
 func isOwnedByUser(string) bool { return true }

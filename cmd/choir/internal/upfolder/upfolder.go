@@ -1,5 +1,6 @@
-// Package upfolder knows the folder in which choir up keeps a federation: where its parts lie, and
-// how a command finds it. Inside that folder, commands need no flags.
+// Package upfolder defines the layout of the directory in which choir up keeps a federation. It
+// also locks that directory and finds it from the working directory ([Find]), so that commands
+// inside it need no flags.
 package upfolder
 
 import (
@@ -12,28 +13,28 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Folder is the path of such a folder.
+// Folder is the path of a choir up directory.
 type Folder string
 
-// Context is the directory with the operator's credential.
+// Context returns the path of the context directory, which holds the operator's credential.
 func (f Folder) Context() string { return f.Path("context") }
 
-// RootKey is the file of the root key.
+// RootKey returns the path of the root key file.
 func (f Folder) RootKey() string { return f.Path("root.key") }
 
-// CoordinatorConfig is the coordinator's configuration.
+// CoordinatorConfig returns the path of the coordinator's configuration file.
 func (f Folder) CoordinatorConfig() string { return f.Path("coordinator.yaml") }
 
-// NodeConfig is the configuration of a shop's node.
+// NodeConfig returns the path of the configuration file of a shop's node.
 func (f Folder) NodeConfig(shop string) string { return f.Path("nodes", shop+".yaml") }
 
-// Path returns a path inside the folder.
+// Path joins names to the directory's path.
 func (f Folder) Path(names ...string) string {
 	return filepath.Join(append([]string{string(f)}, names...)...)
 }
 
-// Started reports whether choir up has run in the folder. Until then it is only the output of choir
-// try, whose job may be meant for another federation.
+// Started reports whether choir up has ever run in the directory. Until then, the directory is only
+// the output of choir try, and its job may be intended for another federation.
 func (f Folder) Started() bool {
 	return exists(f.Path(shopsfile.Name)) && exists(f.CoordinatorConfig())
 }
@@ -43,13 +44,14 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// Find returns the started folder that is the working directory or holds it, or "" if there is
-// none. It refuses another user's folder, whose files could name any server or program, and a
-// copy, whose files name the original's servers.
+// Find returns the working directory or its nearest ancestor in which choir up has run, or "" if
+// there is none. It rejects a directory that belongs to another user, because its files could point
+// to any server or program. It also rejects a copy, because its files point to the original's
+// servers.
 func Find() (Folder, error) {
 	dir, err := os.Getwd()
 	if err != nil {
-		return "", nil // a working directory that is gone is in no folder
+		return "", nil // the working directory may have been deleted
 	}
 	for !Folder(dir).Started() {
 		above := filepath.Dir(dir)
@@ -61,7 +63,7 @@ func Find() (Folder, error) {
 	f := Folder(dir)
 	if !isOwnedByUser(f.CoordinatorConfig()) || !isOwnedByUser(f.Path(shopsfile.Name)) {
 		return "", usererr.WithHint(fmt.Errorf("the federation in %s belongs to another user", dir),
-			"if you trust it, give --context "+cli.ShellQuote(f.Context()))
+			"if you trust that user, add --context "+cli.ShellQuote(f.Context()))
 	}
 	if err := f.CheckOriginal(); err != nil {
 		return "", err

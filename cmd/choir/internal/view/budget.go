@@ -10,44 +10,49 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// PrintBudget prints the privacy spending after a restore or a claim. It prints nothing for a node
-// that has never been in a private job.
+// PrintBudget prints a node's spent privacy budget after a restore or choir node succeed. It prints
+// nothing for a node that has never participated in a private job.
 func PrintBudget(w io.Writer, s *node.Spent) {
 	if s == nil {
 		return
 	}
 	if s.Epsilon > 0 {
-		fmt.Fprintf(w, "privacy budget: the rows keep their spending, epsilon %.2f at delta %v\n",
+		fmt.Fprintf(w, "privacy budget: the rows keep their earlier spending of epsilon %.2f at "+
+			"delta %v\n",
 			s.Epsilon, s.Delta)
 	}
 	PrintLedgerState(w, s.Standing)
 }
 
-// PrintLedgerState says what restores and retirement mean for private jobs, and what to do about
-// it.
+// PrintLedgerState prints how restores and retirement restrict the node's participation in private
+// jobs, and how to lift each restriction.
 func PrintLedgerState(w io.Writer, s *node.Standing) {
 	if s == nil {
 		return
 	}
 	if s.Successor != "" {
-		fmt.Fprintf(w, "has passed its ledger to %s, and takes part in no private job\n", s.Successor)
+		fmt.Fprintf(w, "this node has transferred its privacy ledger to %s and no longer participates "+
+			"in private jobs\n", s.Successor)
 	}
 	if len(s.Succeeded) > 0 {
-		fmt.Fprintf(w, "has succeeded %s, whose spending it carries\n", strings.Join(s.Succeeded, ", "))
+		fmt.Fprintf(w, "this node is the successor of %s and has inherited the budget spent there\n",
+			strings.Join(s.Succeeded, ", "))
 	}
 	for _, h := range s.Holds {
 		if h.Claim == audit.BasisUnspent {
-			continue // a matter of seconds once the node runs
+			continue // this hold clears within seconds once the node runs
 		}
 		if h.Lost {
-			fmt.Fprintf(w, "all rows count as spent, because the ledger of %s was lost\n", h.From)
+			fmt.Fprintf(w, "the privacy budget of all rows is treated as exhausted, because the ledger of "+
+				"%s was lost\n", h.From)
 		} else {
-			fmt.Fprintf(w, "rows up to %s count as spent, because %s may have spent more than its "+
-				"backup shows; private jobs get only later rows, by a window\n", h.LastDay,
+			fmt.Fprintf(w, "the privacy budget of rows up to %s is treated as exhausted, because %s may "+
+				"have spent more than its backup shows; private jobs can use only later rows, by setting a "+
+				"window\n", h.LastDay,
 				cmp.Or(h.From, "the old node"))
 		}
 		if h.Refused != "" {
-			fmt.Fprintf(w, "  refused: %s\n", h.Refused)
+			fmt.Fprintf(w, "  rejected: %s\n", h.Refused)
 		}
 		fmt.Fprintf(w, "  %s\n", holdHint(h))
 	}
@@ -56,16 +61,19 @@ func PrintLedgerState(w io.Writer, s *node.Standing) {
 func holdHint(h node.Hold) string {
 	switch {
 	case h.Claim != "":
-		return "this ends when the coordinators agree; the node asks them each minute while it runs"
+		return "this restriction ends when the coordinators confirm the succession; the node retries " +
+			"every minute while it runs"
 	case h.From == "":
-		return "cure: choir node succeed --trust-log --from NAME, with the node that made the backup; " +
-			"or --final-ledger FILE, from choir node retire there"
+		return "fix: run choir node succeed --trust-log --from NAME, where NAME is the node that made " +
+			"the backup; or run choir node retire on that node, then choir node succeed --final-ledger " +
+			"FILE here"
 	case h.Own && h.Lost:
-		return "cure: choir node succeed --trust-log"
+		return "fix: run choir node succeed --trust-log"
 	case h.Own:
-		return "cure: this node's ledger is older than its backup; choir node succeed --trust-log"
+		return "fix: this node's ledger is older than its backup; run choir node succeed --trust-log"
 	}
-	return fmt.Sprintf("cure: choir node retire on %s, and here choir node succeed --final-ledger "+
-		"FILE; if that machine is lost, choir cluster revoke %[1]s and choir node succeed --trust-log",
+	return fmt.Sprintf("fix: run choir node retire on %s, then choir node succeed --final-ledger "+
+		"FILE here; if that machine is lost, run choir cluster revoke %[1]s and choir node succeed "+
+		"--trust-log",
 		h.From)
 }

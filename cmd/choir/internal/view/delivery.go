@@ -2,17 +2,17 @@ package view
 
 import choirv1 "choir.example/proto/choir/v1"
 
-// Delivery says which release of a model a node serves, and which one it should serve.
+// Delivery describes which release of a model a node serves, and which release it should serve.
 type Delivery struct {
 	Model        string  `json:"model"`
-	Version      *uint64 `json:"version"`       // 0: none; null: not reported
-	VerifiedOnly bool    `json:"verified_only"` // it may serve an older release
-	Due          uint64  `json:"due,omitempty"` // release that is meant for it
+	Version      *uint64 `json:"version"`       // 0 means none; null means not reported
+	VerifiedOnly bool    `json:"verified_only"` // if true, the node may serve an older release
+	Due          uint64  `json:"due,omitempty"` // the release that the node should serve
 	State        string  `json:"state"`
 	Reason       string  `json:"reason,omitempty"`
 }
 
-// NewDelivery converts what a coordinator reports about a node and a model.
+// NewDelivery converts a coordinator's report about one node and model to a Delivery.
 func NewDelivery(u *choirv1.Uptake) Delivery {
 	v := Delivery{u.Model, &u.Version, u.VerifiedOnly, u.Due, u.State, u.Reason}
 	if u.Unreported {

@@ -2,7 +2,8 @@ package view
 
 import choirv1 "choir.example/proto/choir/v1"
 
-// NodeState returns withdrawn, revoked, present, resting or away.
+// NodeState returns a node's state: "withdrawn", "revoked", "present", "resting" (outside its
+// training hours) or "away".
 func NodeState(n *choirv1.NodeStatus) string {
 	switch {
 	case n.Withdrawn:
@@ -17,5 +18,5 @@ func NodeState(n *choirv1.NodeStatus) string {
 	return "away"
 }
 
-// MaxNamedNodes is how many nodes a line of text names.
+// MaxNamedNodes is the maximum number of node names to list in one line of output.
 const MaxNamedNodes = 10

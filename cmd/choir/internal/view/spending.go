@@ -13,19 +13,19 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// WarnIfWeak prints a warning if epsilon and delta guarantee little.
+// WarnIfWeak prints a warning if epsilon and delta give only a weak privacy guarantee.
 func WarnIfWeak(w io.Writer, epsilon, delta float64) {
 	if why := protect.WeakGuaranteeWarning(epsilon, delta); why != "" {
 		fmt.Fprintln(w, "choir: warning:", why)
 	}
 }
 
-// Spending is what the rows of one node have spent in all private jobs, by the coordinators'
-// ledger. With periods, Epsilon is that of the day whose rows have spent most.
+// Spending is the privacy budget that one node's rows have spent in all private jobs, according to
+// the coordinators' ledger. If spending is tracked by period, Epsilon is the maximum over all days.
 type Spending struct {
 	Node    string             `json:"node"`
 	Epsilon float64            `json:"epsilon"`
-	NewRows float64            `json:"epsilon_of_new_rows"` // also of days outside the periods
+	NewRows float64            `json:"epsilon_of_new_rows"` // also applies to days outside Periods
 	Periods []node.SpentPeriod `json:"periods,omitempty"`
 }
 
@@ -56,8 +56,8 @@ func SpendingOfReport(r audit.Report) []Spending {
 	return all
 }
 
-// DescribeMaxSpending names the node that has spent most, and its periods. It is empty if none has
-// spent.
+// DescribeMaxSpending describes the node that has spent the most privacy budget, with its spending
+// by period. It returns "" if no node has spent any.
 func DescribeMaxSpending(all []Spending, delta float64) string {
 	var highest Spending
 	for _, v := range all {
@@ -68,12 +68,12 @@ func DescribeMaxSpending(all []Spending, delta float64) string {
 	if highest.Epsilon == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%s has spent most: epsilon %.2f at delta %v", highest.Node,
+	text := fmt.Sprintf("%s has spent the most privacy budget: epsilon %.2f at delta %v", highest.Node,
 		highest.Epsilon, delta)
 	return strings.Join(append([]string{text}, DescribePeriods(highest)...), "\n")
 }
 
-// DescribePeriods describes spending by period. Nodes with the same figures share a line.
+// DescribePeriods describes spending by period. Nodes with identical values share a line.
 func DescribePeriods(all ...Spending) (lines []string) {
 	var texts []string
 	nodes := map[string][]string{}
@@ -84,8 +84,9 @@ func DescribePeriods(all ...Spending) (lines []string) {
 		top := max(0, slices.IndexFunc(v.Periods,
 			func(p node.SpentPeriod) bool { return p.Epsilon == v.Epsilon }))
 		newest := v.Periods[len(v.Periods)-1]
-		text := fmt.Sprintf("the rows of %s have spent epsilon %.2f, those of %s %.2f, and later ones "+
-			"start at %.2f", v.Periods[top].First, v.Epsilon, newest.Last, newest.Epsilon, v.NewRows)
+		text := fmt.Sprintf("rows from %s have spent epsilon %.2f, rows from %s have spent %.2f, and "+
+			"later rows start at %.2f",
+			v.Periods[top].First, v.Epsilon, newest.Last, newest.Epsilon, v.NewRows)
 		if nodes[text] = append(nodes[text], v.Node); len(nodes[text]) == 1 {
 			texts = append(texts, text)
 		}
@@ -94,7 +95,7 @@ func DescribePeriods(all ...Spending) (lines []string) {
 		lines = append(lines, strings.Join(nodes[text], ", ")+": "+text)
 	}
 	if len(lines) > 0 {
-		lines = append(lines, "-o json lists all days of all nodes")
+		lines = append(lines, "use -o json to list every day for every node")
 	}
 	return lines
 }

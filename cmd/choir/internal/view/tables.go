@@ -10,17 +10,19 @@ import (
 	"choir.example/node/store"
 )
 
-// PrintHiddenRows says why expired rows are not destroyed, and what to do.
+// PrintHiddenRows prints why expired rows have been hidden but not yet destroyed, and what to do
+// about it.
 func PrintHiddenRows(w io.Writer, all []store.Expiry) {
 	for _, e := range all {
 		if e.Why != "" {
-			fmt.Fprintf(w, "table %s hides %s from before %s: %s\n", e.Table,
+			fmt.Fprintf(w, "table %s has hidden, but not destroyed, %s from before %s: %s\n", e.Table,
 				format.Count(e.Hidden, "expired row"), e.Before.Format(time.RFC3339), e.Why)
 		}
 	}
 }
 
-// PrintTableRows prints a line for each of several tables, and the doubts about their rows.
+// PrintTableRows prints the row counts of each table, if there are several, and the validation
+// warnings of each table.
 func PrintTableRows(w io.Writer, tables []store.Table) {
 	for _, table := range tables {
 		switch {
@@ -28,7 +30,7 @@ func PrintTableRows(w io.Writer, tables []store.Table) {
 		case len(table.Rows) == 0:
 			fmt.Fprintf(w, "table %s: cannot be opened\n", table.Name)
 		default:
-			fmt.Fprintf(w, "table %s: %s for training, %d for validation, %d held back\n", table.Name,
+			fmt.Fprintf(w, "table %s: %s for training, %d for validation, %d held out\n", table.Name,
 				format.Count(table.Rows[node.Train], "row"),
 				table.Rows[node.Validation], table.Rows[node.Held])
 		}
@@ -36,9 +38,9 @@ func PrintTableRows(w io.Writer, tables []store.Table) {
 			fmt.Fprintf(w, "warning: table %s, %s\n", table.Name, warning)
 		}
 		if len(table.Doubts) > 0 {
-			fmt.Fprintln(w, "hint: if those rows are right, send them again with --as-is or ?as_is; "+
-				"if not, send them corrected, with the same keys; without a key, choir data delete removes "+
-				"a whole import, and all rows by HTTP are one")
+			fmt.Fprintln(w, "hint: if those rows are correct, send them again with --as-is (over HTTP, "+
+				"?as_is). Otherwise send corrected rows with the same keys. If the table has no key, remove "+
+				"the whole import with choir data delete; all rows sent over HTTP count as one import")
 		}
 	}
 }
@@ -47,7 +49,7 @@ func PrintTableRows(w io.Writer, tables []store.Table) {
 func PrintZones(w io.Writer, tables []store.Table) {
 	for _, table := range tables {
 		if table.Zone != "" {
-			fmt.Fprintf(w, "table %s takes hours and days in zone %s\n", table.Name, table.Zone)
+			fmt.Fprintf(w, "table %s computes hours and days in time zone %s\n", table.Name, table.Zone)
 		}
 	}
 }

@@ -9,23 +9,24 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// AnyPublished reports whether a release has a variant that nodes serve.
+// AnyPublished reports whether at least one variant of a release is published.
 func AnyPublished(variants []Variant) bool {
 	return slices.ContainsFunc(variants, func(v Variant) bool { return v.Published })
 }
 
-// WithheldHint says how the job's next release can be published. Withheld variants lack examples to
-// measure an AUC.
+// WithheldHint returns advice on how to get the job's next release published. It is for releases
+// whose variants were all withheld because no AUC could be measured on the available examples.
 func WithheldHint(job string, variants []Variant) string {
 	retryHint := fmt.Sprintf("choir data import --part validation FILE, then choir job continue %s "+
 		"--rounds 1", job)
 	switch m := variants[0].Metrics; {
 	case variants[0].Synthetic:
-		return "the model gives all made-up rows one class; submit the job with a validation file"
+		return "the model predicts the same class for all synthetic rows; submit the job with a " +
+			"validation file"
 	case m.Examples == 0:
 		return "import validation rows on more nodes: " + retryHint +
 			"; a trainer without a schema needs an evaluator instead"
-	case m.Nodes == 0: // measured on the job's public set
+	case m.Nodes == 0: // measured on the job's public validation set
 		return "the job's validation file has only one class; submit the job under another name with " +
 			"a file that has both"
 	}
@@ -41,14 +42,15 @@ type Variant struct {
 	Published bool              `json:"published"`
 	Reason    string            `json:"reason,omitempty"`
 	Metrics   metricfmt.Quality `json:"metrics"`
-	Synthetic bool              `json:"made_up,omitempty"` // measured on synthetic rows
+	// the metrics were measured on synthetic rows
+	Synthetic bool `json:"made_up,omitempty"`
 }
 
-// SyntheticNote explains the figures of a private job without a public validation set.
-const SyntheticNote = "figures of made-up rows tell how close a variant is to float32, " +
-	"not how good the model is"
+// SyntheticNote explains the metrics of a private job that has no public validation set.
+const SyntheticNote = "metrics on synthetic rows show how close a variant is to float32, not how " +
+	"good the model is"
 
-// Variants converts the variants that a coordinator sends.
+// Variants converts the variants in a coordinator's response to their output form.
 func Variants(variants []*choirv1.Variant) (views []Variant) {
 	for _, x := range variants {
 		views = append(views, Variant{x.Name, hex.EncodeToString(x.Blob), x.Bytes, x.Published,

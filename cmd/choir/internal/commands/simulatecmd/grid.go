@@ -13,17 +13,17 @@ import (
 	"choir.example/internal/workflow/sweep"
 )
 
-// gridFlags name the experiments, values and seeds of a sweep.
+// gridFlags holds the flags that select the experiments, parameter values and seeds of a sweep.
 type gridFlags struct {
-	Experiments []string `arg:"" name:"experiment" help:"Names that choir simulate list shows, where * matches any letters, or YAML files." placeholder:"NAME|FILE"`
-	Set         []string `help:"Set a value in all cells, as in choir simulate run." placeholder:"PATH=VALUE" sep:"none"`
-	Grid        []string `help:"Try each of these values, combined with the values of every other --grid." placeholder:"PATH=V1,V2,…" sep:"none"`
-	List        []string `help:"Try these values together. Each --list is one combination, for the whole grid." placeholder:"PATH=V,PATH=V" sep:"none"`
+	Experiments []string `arg:"" name:"experiment" help:"Built-in experiments (see choir simulate list; * is a wildcard) or YAML files." placeholder:"NAME|FILE"`
+	Set         []string `help:"Override a setting in every run, as in choir simulate run." placeholder:"PATH=VALUE" sep:"none"`
+	Grid        []string `help:"Try each of these values, in combination with the values of every other --grid." placeholder:"PATH=V1,V2,…" sep:"none"`
+	List        []string `help:"Try one combination of settings. Repeat it for more; each is run with the whole --grid." placeholder:"PATH=V,PATH=V" sep:"none"`
 	Seeds       string   `help:"Seeds for each combination, such as 0-2 or 0,7,9. Default: the experiment's seeds." placeholder:"LIST"`
 }
 
-// setups expands the flags, on every machine in the same order. sources[i] explains errors about
-// setups[i].
+// setups expands the flags into the sweep's setups, in an order that is the same on every machine.
+// Use sources[i] to trace an error in setups[i] to a flag or a line of a file.
 func (f *gridFlags) setups() (setups []sweep.Setup, sources []*experimentfile.Source, _ error) {
 	experiments, err := experimentfile.MatchNames(f.Experiments)
 	if err != nil {
@@ -54,7 +54,7 @@ func (f *gridFlags) setups() (setups []sweep.Setup, sources []*experimentfile.So
 			setups = append(setups, sweep.Setup{Experiment: x, Label: c.label})
 			sources = append(sources, source)
 			if len(setups) > sweep.MaxCells {
-				return setups, sources, nil // enough for sweep.Run to refuse them
+				return setups, sources, nil // already over the limit; sweep.Run reports the error
 			}
 		}
 	}
@@ -66,8 +66,8 @@ func (f *gridFlags) triesStrategies() bool {
 		func(g string) bool { return strings.HasPrefix(g, "strategy.name=") })
 }
 
-// setStrategyDefaults sets the parameters that have no default, because a grid of strategies cannot
-// set them for one strategy alone. The report's labels show the values.
+// setStrategyDefaults fills in the required parameters of fedprox and q-fedavg, because a grid over
+// strategies cannot set a parameter for just one of them. The report's labels show the values used.
 func setStrategyDefaults(s *fedavg.StrategySettings) {
 	switch s.Name {
 	case "fedprox":
@@ -77,14 +77,14 @@ func setStrategyDefaults(s *fedavg.StrategySettings) {
 	}
 }
 
-// combination is a set of values that are tried together.
+// combination is a set of overrides that are applied to the same run.
 type combination struct {
 	overrides []experimentfile.Override
 	label     string
 }
 
-// combinations combines each --list with the whole grid. Without either there is one combination
-// without overrides.
+// combinations returns the Cartesian product of the --list flags and the --grid values. If neither
+// flag is given, it returns one combination with no overrides.
 func (f *gridFlags) combinations() ([]combination, error) {
 	all := []combination{{}}
 	if len(f.List) > 0 {
@@ -94,8 +94,9 @@ func (f *gridFlags) combinations() ([]combination, error) {
 		var c combination
 		for _, a := range splitValues(l) {
 			if !strings.Contains(a, "=") {
-				return nil, usererr.Usage(fmt.Sprintf("--list %.80q, want PATH=VALUE,PATH=VALUE", l),
-					"put a value with commas into [ ] or quotes")
+				return nil, usererr.Usage(fmt.Sprintf("invalid --list %.80q; expected PATH=VALUE,PATH=VALUE",
+					l),
+					"enclose a value that contains commas in [ ] or quotes")
 			}
 			c = c.with(experimentfile.Override{Flag: "--list", Text: a})
 		}
@@ -104,8 +105,8 @@ func (f *gridFlags) combinations() ([]combination, error) {
 	for _, g := range f.Grid {
 		key, values, ok := strings.Cut(g, "=")
 		if !ok || key == "" || values == "" {
-			return nil, usererr.Usage(fmt.Sprintf("--grid %.80q, want PATH=VALUE,VALUE", g),
-				"such as --grid local.learning_rate=0.1,0.05")
+			return nil, usererr.Usage(fmt.Sprintf("invalid --grid %.80q; expected PATH=VALUE,VALUE", g),
+				"for example, --grid local.learning_rate=0.1,0.05")
 		}
 		var more []combination
 		for _, c := range all {
@@ -128,21 +129,21 @@ func (f *gridFlags) combinations() ([]combination, error) {
 	return all, nil
 }
 
-// checkKeys refuses a combination that sets a key twice, because only the last value would count.
+// checkKeys rejects a combination that sets a key twice, because only the last value would apply.
 func (c combination) checkKeys() error {
-	flags := map[string]string{} // by key
+	flags := map[string]string{} // maps each key to the flag that set it
 	for _, o := range c.overrides {
 		key, _, _ := strings.Cut(o.Text, "=")
 		if key = strings.TrimSpace(key); flags[key] != "" {
 			return usererr.Usage(fmt.Sprintf("%s and %s both set %s", flags[key], o.Flag, key),
-				fmt.Sprintf("give all its values in one flag: --grid %s=V1,V2", key))
+				fmt.Sprintf("list all values of the setting in one flag: --grid %s=V1,V2", key))
 		}
 		flags[key] = o.Flag
 	}
 	return nil
 }
 
-// with returns the combination with one more override.
+// with returns a copy of the combination with one more override.
 func (c combination) with(more experimentfile.Override) combination {
 	key, value, _ := strings.Cut(more.Text, "=")
 	name := key[strings.LastIndexByte(key, '.')+1:]
@@ -150,7 +151,7 @@ func (c combination) with(more experimentfile.Override) combination {
 	return combination{append(slices.Clone(c.overrides), more), label}
 }
 
-// splitValues splits at commas outside brackets, braces and quotes.
+// splitValues splits text at the commas that are outside brackets, braces and quotes.
 func splitValues(text string) (out []string) {
 	depth, from := 0, 0
 	var quote rune
@@ -173,10 +174,10 @@ func splitValues(text string) (out []string) {
 	return append(out, text[from:])
 }
 
-// maxSeeds is the largest number of seeds in a sweep.
+// maxSeeds is the maximum number of seeds in a sweep.
 const maxSeeds = 10_000
 
-// parseSeeds reads numbers and ranges such as 0-2,7. It returns nil for an empty text.
+// parseSeeds parses a list of numbers and ranges such as 0-2,7. It returns nil if text is empty.
 func parseSeeds(text string) (seeds []uint64, err error) {
 	if text == "" {
 		return nil, nil
@@ -191,7 +192,9 @@ func parseSeeds(text string) (seeds []uint64, err error) {
 		}
 		if err1 != nil || err2 != nil || to < from || to-from >= maxSeeds ||
 			uint64(len(seeds))+to-from >= maxSeeds {
-			return nil, usererr.Usage(fmt.Sprintf("--seeds %.60q, want numbers and ranges, at most %d seeds in all", text, maxSeeds), "such as --seeds 0-2 or --seeds 0,7,9")
+			return nil, usererr.Usage(fmt.Sprintf("invalid --seeds %.60q; expected numbers and ranges, "+
+				"with at most %d seeds in total", text, maxSeeds),
+				"for example, --seeds 0-2 or --seeds 0,7,9")
 		}
 		for s := from; ; s++ {
 			seeds = append(seeds, s)

@@ -12,30 +12,33 @@ import (
 	"choir.example/simulate"
 )
 
-// listCommand is `choir simulate list`.
+// listCommand implements `choir simulate list`.
 type listCommand struct {
 	cli.OutputFlag
-	Names []string `arg:"" optional:"" name:"name" help:"List these experiments; * matches any letters. Default: a line for each group." placeholder:"NAME"`
+	Names []string `arg:"" optional:"" name:"name" help:"Experiments to list; * is a wildcard. Default: one line for each group of experiments." placeholder:"NAME"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (listCommand) Help() string {
-	return `Each experiment names its source, and the figures that the source or an independent program found.
-choir simulate run and reports show these figures beside choir's own.
+	return `Each experiment cites its source and has reference results, either published by that source or
+measured with an independent implementation. choir simulate run and the reports show the reference
+results next to choir's own.
 
-With -o json it prints a list of objects with the keys name, source and expected. expected is a
-list of objects with a text and the key metric, which is one of:
-  accuracy   value is a share, after the rounds in rounds: their mean if there
-             are several, the last round if there is no such key
-  rounds_to  value is the first round that reached an accuracy
-  claim      what the source says without a number for this task; no value
-Objects with a value also have from, who found it, and, if it was reported, spread, the standard
-deviation over seeds.
+With -o json, the command prints a list of objects with the keys name, source and expected. expected
+is a list of reference results. Each has a description in text, and one of these kinds in metric:
+
+  accuracy   value is the accuracy (0 to 1), averaged over the rounds listed
+             in rounds, or after the last round if that key is absent
+  rounds_to  value is the first round that reached a target accuracy
+  claim      a qualitative statement by the source; there is no value
+
+Results with a value also have the key from (who measured it) and, if it was reported, spread (the
+standard deviation over seeds).
 
 Example: choir simulate list 'robust-*-alie'`
 }
 
-// Run lists.
+// Run lists the built-in experiments.
 func (c *listCommand) Run(t *cli.Terminal) error {
 	type listed struct {
 		Name     string              `json:"name"`
@@ -76,25 +79,25 @@ func (c *listCommand) Run(t *cli.Terminal) error {
 	return err
 }
 
-// experimentGroups describes the groups of built-in experiments. The first word of an experiment's
-// name is its group.
+// experimentGroups describes the groups of built-in experiments. An experiment's group is the first
+// word of its name.
 var experimentGroups = []struct{ first, about string }{
-	{"quick", "a first example: web-shop sessions, takes a tenth of a second"},
-	{"shoppers", "the same sessions with a node for each region, as in choir demo"},
-	{"banking77", "questions to a bank, at twenty desks with different subjects"},
-	{"next", "what customers of a gift shop buy next"},
-	{"risk", "loans to small firms with a node for each state"},
-	{"delivery", "minutes of taxi trips with a node for each zone of a city"},
-	{"fmnist", "product images: numbers of nodes, epochs and rows in a batch (McMahan et al. 2017)"},
-	{"mnist", "the same with handwritten digits"},
-	{"niid", "nodes with different data (NIID-Bench, Li et al. 2022)"},
-	{"fedprox", "nodes that do not finish in time (Li et al. 2020)"},
-	{"reddi", "optimisers on the server (Reddi et al. 2021)"},
-	{"bytes", "smaller updates"},
-	{"robust", "malicious nodes, and rules against them"},
+	{"quick", "a first example on web-shop sessions; runs in 0.1 s"},
+	{"shoppers", "web-shop sessions with one node per region, as in choir demo"},
+	{"banking77", "customer questions to a bank, at 20 help desks with different topics"},
+	{"next", "next-purchase recommendation for a gift shop"},
+	{"risk", "small-business loans, with one node per state"},
+	{"delivery", "taxi trip durations, with one node per city zone"},
+	{"fmnist", "product images; varies nodes, epochs and batch size (McMahan et al. 2017)"},
+	{"mnist", "like fmnist, but with handwritten digits"},
+	{"niid", "non-IID data across nodes (NIID-Bench, Li et al. 2022)"},
+	{"fedprox", "stragglers: nodes that do not finish in time (Li et al. 2020)"},
+	{"reddi", "server-side optimisers (Reddi et al. 2021)"},
+	{"bytes", "update compression"},
+	{"robust", "Byzantine nodes and robust aggregation rules"},
 }
 
-// listGroups prints a line for each group.
+// listGroups prints one line for each group of experiments.
 func listGroups(w io.Writer) error {
 	names, datasets := map[string][]string{}, map[string][]string{}
 	for _, b := range simulate.Builtins() {
@@ -104,7 +107,7 @@ func listGroups(w io.Writer) error {
 			datasets[first] = append(datasets[first], name)
 		}
 	}
-	tab := cli.NewTable("EXPERIMENTS", "COUNT", "DATA", "ABOUT")
+	tab := cli.NewTable("EXPERIMENTS", "COUNT", "DATA", "DESCRIPTION")
 	for _, g := range experimentGroups {
 		all := names[g.first]
 		name := all[0]
@@ -117,14 +120,14 @@ func listGroups(w io.Writer) error {
 		return err
 	}
 	_, err := fmt.Fprintln(w,
-		"\nchoir simulate list 'niid-*' lists a group with the figures of its sources. "+
-			"The data sets shoppers,\n"+
-			"loans, trips and fedprox-synthetic are built in; docs/reference/fleets.md says where to "+
-			"get the files of the others.")
+		"\nTo list a group with its reference results, run choir simulate list 'niid-*'.\nThe data "+
+			"sets shoppers, loans, trips and fedprox-synthetic are built in. To download the others,\nsee "+
+			"docs/reference/fleets.md.")
 	return err
 }
 
-// selectedNames returns the names to list.
+// selectedNames returns the names of the experiments that match the arguments, or all names if
+// there are no arguments.
 func (c *listCommand) selectedNames() ([]string, error) {
 	all := experimentfile.BuiltinNames()
 	if len(c.Names) == 0 {

@@ -11,20 +11,21 @@ import (
 	"choir.example/simulate"
 )
 
-// tracker reports an experiment to MLflow. Without a server it does nothing.
+// tracker logs a simulation run to MLflow. It does nothing if no server is configured.
 type tracker struct {
 	server     *mlflow.Server
 	log        io.Writer
 	rounds     roundFormatter
 	experiment simulate.Experiment
 	fidelity   string
-	dir        string // of the run; may be empty
+	dir        string // output directory of the run; may be empty
 
-	run   *mlflow.Run // nil before the first round
-	round int         // the last that was reported
+	run   *mlflow.Run // nil until the first round is logged
+	round int         // the last round that was logged
 }
 
-// start starts the report. If the run has begun in its directory, --resume continues the report.
+// start opens the MLflow run if it is not open yet. If begun is true and the run has an output
+// directory, the ID comes from that directory, so that --resume continues the same MLflow run.
 func (t *tracker) start(begun bool) {
 	if t.run != nil {
 		return
@@ -35,12 +36,14 @@ func (t *tracker) start(begun bool) {
 	}
 	x := t.experiment
 	t.run = t.server.Start(x.Name, identity, t.log)
-	x.Trainer = simulate.TrainerSettings{} // its arguments and variables may be secrets
+	// the trainer's arguments and environment may contain secrets
+	x.Trainer = simulate.TrainerSettings{}
 	t.run.Settings(x)
 	t.run.Settings(map[string]any{"fidelity": t.fidelity})
 }
 
-// opened takes the experiment as its directory has it, and reports the restored rounds.
+// opened records the experiment that is stored in the run's directory, and logs the rounds that
+// were restored from it.
 func (t *tracker) opened(x simulate.Experiment, restored []simulate.Point) {
 	t.experiment = x
 	for _, p := range restored {
@@ -48,19 +51,19 @@ func (t *tracker) opened(x simulate.Experiment, restored []simulate.Point) {
 	}
 }
 
-// report reports a round.
+// report logs the metrics of a round, unless the round has been logged already.
 func (t *tracker) report(p simulate.Point) {
 	if t.server == nil || p.Round <= t.round {
 		return
 	}
 	t.start(true)
 	t.round = p.Round
-	for name, value := range t.rounds.metrics(p) { // one by one, as JSON has no NaN
+	for name, value := range t.rounds.metrics(p) { // one by one, as JSON cannot encode NaN
 		t.run.Metrics(name, int64(p.Round), time.Now(), value)
 	}
 }
 
-// end reports the result, which may be nil, and how the run ended.
+// end logs the result, which may be nil, and the final status of the run.
 func (t *tracker) end(ctx context.Context, r *sweep.RunResult, err error) {
 	if t.server == nil {
 		return
@@ -80,7 +83,7 @@ func (t *tracker) end(ctx context.Context, r *sweep.RunResult, err error) {
 }
 
 func (t *tracker) reportResult(r *simulate.Result) {
-	for _, m := range r.Series { // of a run that had finished before
+	for _, m := range r.Series { // needed if an earlier invocation finished the run
 		t.report(simulate.Point{Round: m.Round, Accuracy: m.Accuracy, Loss: m.Loss, AUC: m.AUC,
 			Counted: m.Counted})
 	}
@@ -95,7 +98,7 @@ func (t *tracker) reportResult(r *simulate.Result) {
 		final := t.rounds.metrics(simulate.Point{Accuracy: r.Final.Accuracy, Loss: r.Final.Loss,
 			AUC: r.Final.AUC})
 		delete(final, "updates")
-		// If several have the same name, the first counts.
+		// If several maps have a metric of the same name, the first one wins.
 		for _, metrics := range []map[string]float64{r.Figures, final, r.Metrics} {
 			for name, value := range metrics {
 				t.run.Metrics("final."+name, last, now, value)

@@ -20,43 +20,44 @@ import (
 	"choir.example/internal/workflow/replay"
 )
 
-// replayCommand is `choir simulate replay`.
+// replayCommand implements `choir simulate replay`.
 type replayCommand struct {
 	cli.OutputFlag
-	File     string `arg:"" help:"File of rows: CSV, JSON lines, Parquet or .xlsx, with or without gzip; or a folder of Parquet parts." type:"path"`
-	Label    string `help:"The column to predict. Default: the draft's guess." placeholder:"COLUMN"`
-	Time     string `help:"The column that orders the rows: dates, or plain numbers such as years. Default: the schema's time column." placeholder:"COLUMN"`
-	Every    string `help:"Length of a period, such as 1d, 7d, month or year; a number for a column of numbers. Default: 1d or 1, or longer for over 400 periods." placeholder:"LENGTH"`
-	From     string `help:"The first period that is scored, such as 2026-03-01 or 1996. Default: the one after a fifth of the rows." placeholder:"WHEN"`
-	Feedback bool   `help:"Scored rows arrive as feedback on their predictions, instead of as imports."`
+	File     string `arg:"" help:"Data file: CSV, JSON lines, Parquet or .xlsx, optionally gzipped; or a directory of Parquet files." type:"path"`
+	Label    string `help:"The column to predict. Default: inferred from the file." placeholder:"COLUMN"`
+	Time     string `help:"The column that orders the rows in time: dates, or numbers such as years. Default: the schema's time column." placeholder:"COLUMN"`
+	Every    string `help:"Length of a period, such as 1d, 7d, month or year, or a number if the time column is numeric. Default: 1d or 1, or longer if that gives over 400 periods." placeholder:"LENGTH"`
+	From     string `help:"The first period to evaluate, such as 2026-03-01 or 1996. Default: the period after the first fifth of the rows." placeholder:"WHEN"`
+	Feedback bool   `help:"Add evaluated rows to the nodes as feedback on their predictions, instead of importing them."`
 	Nodes    *int   `help:"Number of nodes. Default: 4, or one for each value of --nodes-by." placeholder:"N"`
-	NodesBy  string `help:"The column that says which node holds a row, such as the shop. Default: rows are dealt at random." placeholder:"COLUMN"`
-	Model    string `help:"The model, with default settings: network, trees, or for a recommender counts. Default: network." enum:"network,trees,counts," default:""`
-	Job      string `help:"Use this job's settings instead. It runs after each period, whatever its every says." placeholder:"FILE" type:"path"`
-	Schema   string `help:"Use this schema. Default: the one that --job names, or a draft from the whole file." placeholder:"FILE" type:"path"`
-	Seed     uint64 `help:"Random seed, for the nodes' rows and for the job." placeholder:"N"`
-	Out      string `help:"Write the files into DIR. Default: the file's name with -replay." placeholder:"DIR"`
-	Force    bool   `help:"Write over the files of an earlier replay."`
+	NodesBy  string `help:"The column that assigns each row to a node, such as the shop. Default: rows are assigned at random." placeholder:"COLUMN"`
+	Model    string `help:"Model to train with default settings: network, trees, or counts (for recommenders). Default: network." enum:"network,trees,counts," default:""`
+	Job      string `help:"Train with this job file instead of --model. The job runs after each period, regardless of its 'every' setting." placeholder:"FILE" type:"path"`
+	Schema   string `help:"Use this schema. Default: the schema of --job, or one inferred from the whole file." placeholder:"FILE" type:"path"`
+	Seed     uint64 `help:"Random seed for assigning rows to nodes and for training." placeholder:"N"`
+	Out      string `help:"Write the output files to DIR. Default: the data file's name followed by -replay." placeholder:"DIR"`
+	Force    bool   `help:"Overwrite the files of an earlier replay."`
 	Verbose  bool   `help:"Print the logs of nodes and coordinators."`
-	Format   string `help:"Format of the file: csv or jsonl. Default: detected, as Parquet and .xlsx always are." enum:"csv,jsonl," default:""`
+	Format   string `help:"File format: csv or jsonl. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl," default:""`
 	rowsfile.Flags
 
 	Coordinators int `help:"Number of coordinators, 1 to 7. One is the fastest." default:"1"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (replayCommand) Help() string {
-	return `Plays a dated file through real nodes, coordinators and a recurring job, in virtual time. Each
-period is scored from the answers that the nodes serve. Then its rows arrive, and the job runs.
+	return `Backtests a recurring job on historical data. The command splits a file of dated rows into periods
+and replays them through real nodes and coordinators, in simulated time. For each period, it
+evaluates the nodes' predictions, adds the period's rows to the nodes, and runs the job again.
 Nothing leaves this machine.
 
-It writes schema.yaml, job.yaml unless you give one, and report.html, a page with the curves.
-docs/how-to/replay.md explains the figures and the keys of -o json.
+It writes schema.yaml, job.yaml (unless you pass --job) and report.html, which plots the metrics
+over time. docs/how-to/replay.md explains the metrics and the keys of -o json.
 
 Example: choir simulate replay orders.csv --label returned --every 7d --model trees`
 }
 
-// The files that a replay writes beside the schema.
+// Names of the files that a replay writes in addition to the schema.
 const (
 	replayJob  = "job.yaml"
 	replayPage = "report.html"
@@ -66,12 +67,12 @@ const (
 func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {
 	case c.Job != "" && c.Model != "":
-		return usererr.Usage("both --job and --model say what to train", "leave out one of them")
+		return usererr.Usage("--job and --model cannot be combined", "use only one of them")
 	case c.Nodes != nil && (*c.Nodes < 2 || *c.Nodes > replay.MaxNodes):
 		return usererr.Usage(
-			fmt.Sprintf("--nodes is %d, want 2 to %d", *c.Nodes, replay.MaxNodes), "")
+			fmt.Sprintf("--nodes is %d; expected 2 to %d", *c.Nodes, replay.MaxNodes), "")
 	case c.Coordinators < 1 || c.Coordinators > 7:
-		return usererr.Usage(fmt.Sprintf("--coordinators is %d, want 1 to 7", c.Coordinators), "")
+		return usererr.Usage(fmt.Sprintf("--coordinators is %d; expected 1 to 7", c.Coordinators), "")
 	}
 	out := rowsfile.NewOutput(c.File, c.Out, "-replay", c.Force)
 	if err := cli.CheckOverwrite(out.Path(replayPage), c.Force); err != nil {
@@ -79,7 +80,7 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	undo := out.Rollback(rowsfile.SchemaFile, replayJob)
 	defer func() {
-		if err != nil { // the next attempt may draft another schema
+		if err != nil { // undo the writes, since a retry may infer a different schema
 			undo()
 		}
 	}()
@@ -115,11 +116,11 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err := printReplay(t.Out, r); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(t.Out, "page: %s\n", out.Path(replayPage))
+	_, err = fmt.Fprintf(t.Out, "report: %s\n", out.Path(replayPage))
 	return err
 }
 
-// read writes the schema, and reads the file with it.
+// read writes the schema to the output directory and uses it to read the data file.
 func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.File, err error) {
 	if c.Schema == "" && c.Job != "" {
 		if c.Schema, err = jobfile.SchemaOf(c.Job); err != nil {
@@ -150,16 +151,16 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 	if err != nil {
 		return nil, rowsfile.WithHint(err)
 	}
-	if c.Schema != "" { // otherwise the draft has said the same
+	if c.Schema != "" { // otherwise schema inference has already printed these warnings
 		rowsfile.PrintSkipped(t, file.Skipped)
 	}
 	if file.Undated > 0 {
-		fmt.Fprintf(t.Err, "warning: rows without a time are left out: %d\n", file.Undated)
+		fmt.Fprintf(t.Err, "warning: rows skipped because they have no time value: %d\n", file.Undated)
 	}
 	return file, nil
 }
 
-// job reads the user's job, or writes one.
+// job loads the job file given by --job. Without that flag, it writes and loads a default job file.
 func (c *replayCommand) job(
 	t *cli.Terminal, out rowsfile.Output,
 ) (*jobfile.Submission, error) {
@@ -185,13 +186,14 @@ func (c *replayCommand) job(
 		return nil, err
 	}
 	if s.Model != nil {
-		return nil, usererr.WithHint(errors.New("a replay cannot start from a model's file"),
-			"use a job with one of choir's own architectures")
+		return nil, usererr.WithHint(errors.New("a replay cannot start from a model file"),
+			"use a job with a built-in architecture")
 	}
 	return s, nil
 }
 
-// absolute keeps a path from being read beside the job's file.
+// absolute makes path absolute, so that it is not resolved relative to the job file. It returns
+// path unchanged if that fails.
 func absolute(path string) string {
 	whole, err := filepath.Abs(path)
 	if err != nil {
@@ -200,7 +202,7 @@ func absolute(path string) string {
 	return whole
 }
 
-// play runs the replay, and shows its progress.
+// play runs the replay and shows its progress.
 func (c *replayCommand) play(
 	ctx context.Context, t *cli.Terminal, file *replay.File, request *jobfile.Submission,
 ) (*replay.Result, error) {
@@ -221,15 +223,16 @@ func (c *replayCommand) play(
 		return nil, errors.New("interrupted")
 	case errors.Is(err, replay.ErrNoRelease):
 		return nil, usererr.WithHint(err,
-			"give it more rows with a later --from, or as many --nodes as the job needs")
+			"use a later --from so that the job starts with more rows, or set --nodes to the number that "+
+				"the job needs")
 	}
 	return r, err
 }
 
-// printReplay writes the metrics of all periods as a table.
+// printReplay prints a table of the metrics over all periods.
 func printReplay(w io.Writer, r *replay.Result) error {
 	fmt.Fprintf(w, "%s\n\n", r.Summary())
-	head := []string{"ANSWERS"}
+	head := []string{"PREDICTIONS"}
 	for _, title := range r.MetricTitles() {
 		head = append(head, strings.ToUpper(title))
 	}

@@ -12,24 +12,28 @@ import (
 	"choir.example/simulate/report"
 )
 
-// reportCommand is `choir simulate report`.
+// reportCommand implements `choir simulate report`.
 type reportCommand struct {
 	cli.OutputFlag
 	Dirs []string `arg:"" help:"Directories that contain runs and sweeps, at any depth." placeholder:"DIR" name:"dir" type:"path"`
 	Out  string   `help:"Directory to write to. Default: the first DIR." placeholder:"DIR" type:"path"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (reportCommand) Help() string {
-	return `Collects the finished runs below the directories, from this machine or others, and writes
-  report.html  one page: curves with the range over seeds, choir's figures
-               beside published ones, bytes, tables and settings
-  *.svg        each drawing, for papers
-  results.csv  a line for each run
-Unfinished runs are named and left out.
+	return `Collects the finished runs in the given directories, which may come from several machines, and
+writes these files:
 
-With -o json it prints one object with the keys report, csv, figures (paths), setups (a list of
-setup, seeds, accuracy, least and most), unfinished (paths) and warnings.
+  report.html  learning curves with the range over seeds, a comparison with
+               published results, bytes transferred, tables and settings
+  *.svg        each plot as a separate file, for use in papers
+  results.csv  one line per run
+
+Unfinished runs are listed and skipped.
+
+With -o json, the command prints one object with the keys report, csv, figures (paths of the plots),
+setups (a list of objects with setup, seeds, accuracy, least and most), unfinished (paths) and
+warnings.
 
 Example: choir simulate report sweep-a sweep-b --out all`
 }
@@ -41,11 +45,11 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 		return err
 	}
 	for _, dir := range unfinished {
-		fmt.Fprintf(t.Err, "left out: the run in %s is not finished\n", dir)
+		fmt.Fprintf(t.Err, "skipped the unfinished run in %s\n", dir)
 	}
 	if len(runs) == 0 {
-		return usererr.WithHint(fmt.Errorf("no finished run below %s", c.Dirs[0]),
-			"choir simulate run --out DIR and choir simulate sweep --out DIR make them")
+		return usererr.WithHint(fmt.Errorf("no finished run found in %s", c.Dirs[0]),
+			"create runs with choir simulate run --out DIR or choir simulate sweep --out DIR")
 	}
 	out := c.Out
 	if out == "" {
@@ -66,11 +70,12 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 	if err := printSetups(t.Out, r); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(t.Out, "page: %s\n", files.Page)
+	_, err = fmt.Fprintf(t.Out, "report: %s\n", files.Page)
 	return err
 }
 
-// setupSummary is a setup of a report in JSON.
+// setupSummary is the JSON summary of one setup, that is, of the runs that differ only in their
+// seed.
 type setupSummary struct {
 	Setup    string   `json:"setup"`
 	Seeds    []uint64 `json:"seeds"`
@@ -94,10 +99,11 @@ func summarizeSetups(r *report.Report) []setupSummary {
 	return out
 }
 
-// setupsTable has the accuracy of each setup, or the task's figures where that means nothing.
+// setupsTable returns a table with the accuracy of each setup. For tasks other than classification,
+// the table has the task's own metrics instead.
 func setupsTable(r *report.Report) *cli.Table {
 	if r.Classifies() {
-		tab := cli.NewTable("SETUP", "SEEDS", "ACCURACY", "LEAST", "MOST")
+		tab := cli.NewTable("SETUP", "SEEDS", "ACCURACY", "MIN", "MAX")
 		for _, s := range r.Setups {
 			a := s.Accuracy()
 			tab.Add(s.Label, len(s.Runs), formatMetric(a.Mean), formatMetric(a.Least),
@@ -105,7 +111,7 @@ func setupsTable(r *report.Report) *cli.Table {
 		}
 		return tab
 	}
-	tab := cli.NewTable("SETUP", "SEEDS", "FIGURE", "MEAN", "LEAST", "MOST")
+	tab := cli.NewTable("SETUP", "SEEDS", "METRIC", "MEAN", "MIN", "MAX")
 	for _, s := range r.Setups {
 		for _, name := range r.Others() {
 			f := s.Other(name)
@@ -116,18 +122,19 @@ func setupsTable(r *report.Report) *cli.Table {
 	return tab
 }
 
-// printSetups prints the figures of each setup, beside published ones.
+// printSetups prints the metrics of each setup, and compares them with published results.
 func printSetups(w io.Writer, r *report.Report) error {
-	if err := setupsTable(r).Print(w, "nothing was run"); err != nil {
+	if err := setupsTable(r).Print(w, "no runs"); err != nil {
 		return err
 	}
 	if n := r.Averages(); n != "" {
-		fmt.Fprintf(w, "Accuracy is the mean of the last %s rounds where evaluation.average says so.\n",
+		fmt.Fprintf(w, "For setups with evaluation.average, accuracy is the mean of the last %s "+
+			"rounds.\n",
 			n)
 	}
 	if published := r.Published(); len(published) > 0 {
 		fmt.Fprintln(w)
-		tab := cli.NewTable("SETUP", "WHAT", "ELSEWHERE", "HERE", "BY")
+		tab := cli.NewTable("SETUP", "METRIC", "REFERENCE", "CHOIR", "SOURCE")
 		for _, p := range published {
 			tab.Add(p.Label, p.What, p.Theirs, p.Ours, p.Source)
 		}
@@ -141,7 +148,7 @@ func printSetups(w io.Writer, r *report.Report) error {
 	return nil
 }
 
-// formatMetric formats a metric. It is empty for NaN.
+// formatMetric formats a metric. It returns an empty string for NaN.
 func formatMetric(v float64) string {
 	if v != v {
 		return ""

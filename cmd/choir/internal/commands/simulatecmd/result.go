@@ -17,10 +17,10 @@ import (
 	"choir.example/simulate/report"
 )
 
-// printRun prints the result of a run as text. dir is the run's directory, or empty.
+// printRun prints the result of a run as text. dir is the run's output directory and may be empty.
 func printRun(w io.Writer, run report.Run, dir string) error {
 	r := run.Result
-	fmt.Fprintf(w, "%s: %s in %.1f s, %.4f s a round; seed %d, fidelity %s\n\n", r.Name,
+	fmt.Fprintf(w, "%s: %s in %.1f s (%.4f s per round); seed %d, fidelity %s\n\n", r.Name,
 		format.Count(r.Rounds, "round"), r.Seconds, r.SecondsPerRound, r.Seed, r.Fidelity)
 	all := report.New([]report.Run{run})
 	table := roundsTable(r.Series)
@@ -30,7 +30,7 @@ func printRun(w io.Writer, run report.Run, dir string) error {
 			table.Add(m.Round, format.Metric(m.Loss))
 		}
 	} else if !all.Classifies() {
-		table = cli.NewTable("FIGURE", "MODEL")
+		table = cli.NewTable("METRIC", "VALUE")
 		for _, name := range slices.Sorted(maps.Keys(r.Figures)) {
 			table.Add(name, format.Metric(r.Figures[name]))
 		}
@@ -43,7 +43,7 @@ func printRun(w io.Writer, run report.Run, dir string) error {
 	}
 	if published := all.Published(); len(published) > 0 {
 		fmt.Fprintln(w)
-		tab := cli.NewTable("WHAT", "ELSEWHERE", "HERE", "BY")
+		tab := cli.NewTable("METRIC", "REFERENCE", "CHOIR", "SOURCE")
 		for _, p := range published {
 			tab.Add(p.What, p.Theirs, p.Ours, p.Source)
 		}
@@ -59,11 +59,11 @@ func printRun(w io.Writer, run report.Run, dir string) error {
 	if r.Report == "" {
 		return nil
 	}
-	_, err := fmt.Fprintf(w, "page: %s\n", r.Report)
+	_, err := fmt.Fprintf(w, "report: %s\n", r.Report)
 	return err
 }
 
-// roundsTable shows about ten of the measured rounds.
+// roundsTable returns a table with the metrics of up to ten evaluated rounds.
 func roundsTable(series []simulate.Measurement) *cli.Table {
 	head := []string{"ROUND"}
 	if len(series) > 0 {
@@ -88,10 +88,11 @@ func metricsRow(round any, m simulate.Measured) []any {
 	return row
 }
 
-// printNotes prints figures and warnings that only some runs have.
+// printNotes prints the metrics and warnings that apply only to some runs.
 func printNotes(w io.Writer, r *simulate.Result) {
 	if r.ReleasedRound > 0 && r.ReleasedRound != r.Rounds {
-		fmt.Fprintf(w, "\nthe result is the model of round %d, the best on the nodes' validation rows\n",
+		fmt.Fprintf(w, "\nthe result is the model from round %d, which scored best on the nodes' "+
+			"validation rows\n",
 			r.ReleasedRound)
 	}
 	if len(r.Metrics) > 0 {
@@ -99,24 +100,25 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		for _, name := range slices.Sorted(maps.Keys(r.Metrics)) {
 			each = append(each, fmt.Sprintf("%s %s", name, format.Metric(r.Metrics[name])))
 		}
-		fmt.Fprintln(w, "\ntrainers: "+strings.Join(each, ", "))
+		fmt.Fprintln(w, "\ntrainer metrics: "+strings.Join(each, ", "))
 	}
 	for _, note := range r.Notes {
 		fmt.Fprintln(w, "\n"+note)
 	}
 	if p := r.Personal; p != nil {
-		fmt.Fprintf(w, "\non the examples of %s: accuracy %s (deviation %s, worst %s) with the "+
-			"global model, %s (%s, %s) with their personal models\n",
+		fmt.Fprintf(w, "\naccuracy on the held-out examples of %s: %s (standard deviation %s, worst "+
+			"node %s) with the federated model, %s (%s, %s) with personal models\n",
 			format.Count(p.Nodes, "node"), format.Metric(p.Global.Mean),
 			format.Metric(p.Global.Deviation), format.Metric(p.Global.Worst), format.Metric(p.Own.Mean),
 			format.Metric(p.Own.Deviation), format.Metric(p.Own.Worst))
 	}
 	if served, ok := r.Figures["served_"+r.Decides]; ok {
-		fmt.Fprintf(w, "\nnodes serve personal models: %s %s, where the shared model has %s\n",
+		fmt.Fprintf(w, "\nnodes serve personal models: %s %s, compared with %s for the federated model\n",
 			r.Decides, format.Metric(served), format.Metric(r.Figures[r.Decides]))
 	}
 	if accuracy, ok := r.Figures["surest_80"]; ok {
-		fmt.Fprintf(w, "\naccuracy of the surest 80 %%: %s\n", format.Metric(accuracy))
+		fmt.Fprintf(w, "\naccuracy on the most confident 80 %% of predictions: %s\n",
+			format.Metric(accuracy))
 	}
 	if p := r.Privacy; p != nil {
 		printCalibration(w, r.Figures)
@@ -124,30 +126,32 @@ func printNotes(w io.Writer, r *simulate.Result) {
 			"multiplier %v\n",
 			p.Epsilon, p.EpsilonPLD, p.Delta, p.NoiseMultiplier)
 		if p.Alone > 0 {
-			fmt.Fprintf(w, "that needs honest peers; without them epsilon is %.3f\n", p.Alone)
+			fmt.Fprintf(w, "these values assume that the other nodes are honest; otherwise epsilon "+
+				"is %.3f\n", p.Alone)
 		}
 	}
 	if r.Figures["r2"] < 0 {
 		fmt.Fprintln(w, "\n"+metricfmt.WorseThanMean)
 	}
 	if _, recommends := r.Figures["hr@10"]; r.Chance && recommends {
-		fmt.Fprintln(w, "\nthe model is no better than offering the most popular items: "+
-			"try more rows or rounds, or another kind of recommender")
+		fmt.Fprintln(w, "\nthe model is no better than recommending the most popular items: try more "+
+			"rows, more rounds, or another kind of recommender")
 	} else if r.Chance && r.Privacy != nil {
-		fmt.Fprintln(w, "\nthe model is no better than guessing: if it learns without privacy, the "+
-			"noise is too much for its rows")
+		fmt.Fprintln(w, "\nthe model is no better than guessing: if it learns without differential "+
+			"privacy, the noise is too high for this number of rows")
 	} else if r.Chance {
 		fmt.Fprintln(w, "\nthe model is no better than guessing: try another local.learning_rate, an "+
 			"optimiser such as adam, or more rounds")
 	}
 	if r.Saturated > 0 {
-		fmt.Fprintf(w, "\ncompression.range is too small: %s of the updates were cut; set a "+
+		fmt.Fprintf(w, "\ncompression.range is too small: %s of the updates had to be clipped; set a "+
 			"larger range\n",
 			format.Count(r.Saturated, "coordinate"))
 	}
 }
 
-// printCalibration says how well the answers of a private model fit the labels, if that is known.
+// printCalibration prints the calibration metrics of a differentially private model, if they were
+// measured.
 func printCalibration(w io.Writer, metrics map[string]float64) {
 	var each []string
 	if ratio, ok := metrics[eval.MeanRatioKey]; ok {
@@ -164,7 +168,7 @@ func printCalibration(w io.Writer, metrics map[string]float64) {
 	}
 }
 
-// sampleRounds returns about ten of the measured rounds, including the last one.
+// sampleRounds returns up to ten evenly spaced rounds of the series, including the last one.
 func sampleRounds(series []simulate.Measurement) (out []simulate.Measurement) {
 	const maxRows = 10
 	n := len(series)

@@ -12,7 +12,7 @@ import (
 	"choir.example/simulate/report"
 )
 
-// roundFormatter picks the metrics of a round that mean something for an experiment's task.
+// roundFormatter selects and formats the per-round metrics that apply to an experiment's task.
 type roundFormatter struct {
 	experiment simulate.Experiment
 	loader     *dataset.Loader
@@ -21,12 +21,12 @@ type roundFormatter struct {
 // text formats the metrics of a round.
 func (f roundFormatter) text(p simulate.Point) string {
 	if !f.classifies() {
-		return "figures at the end"
+		return "metrics are shown at the end"
 	}
 	if math.IsNaN(p.Accuracy) {
 		return "not measured"
 	}
-	if p.Accuracy == 0 && p.AUC == nil { // a trainer may not count correct predictions
+	if p.Accuracy == 0 && p.AUC == nil { // external trainers need not report accuracy
 		return "loss " + format.Metric(p.Loss)
 	}
 	parts, values := report.OfRound(
@@ -37,7 +37,7 @@ func (f roundFormatter) text(p simulate.Point) string {
 	return strings.Join(parts, ", ")
 }
 
-// metrics returns the metrics of a round by name. Those that were not measured are NaN or absent.
+// metrics returns the metrics of a round by name. Metrics that were not measured are NaN or absent.
 func (f roundFormatter) metrics(p simulate.Point) map[string]float64 {
 	metrics := map[string]float64{"updates": float64(p.Counted)}
 	if !f.classifies() {
@@ -52,9 +52,10 @@ func (f roundFormatter) metrics(p simulate.Point) map[string]float64 {
 	return metrics
 }
 
-// classifies reports whether the label's task has an accuracy, which is what rounds measure.
+// classifies reports whether the experiment's task has an accuracy metric. Per-round metrics are
+// shown only for such tasks.
 func (f roundFormatter) classifies() bool {
-	// The loader has cached the rows for the run.
+	// This is cheap, because the loader has already cached the rows for the run.
 	set, err := f.loader.LoadRows(f.experiment.Data, f.experiment.Seeds[0])
 	if err != nil || set.Schema == nil {
 		return true

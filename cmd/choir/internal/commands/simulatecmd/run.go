@@ -18,50 +18,58 @@ import (
 	"choir.example/simulate"
 )
 
-// runCommand is `choir simulate run`.
+// runCommand implements `choir simulate run`.
 type runCommand struct {
 	experimentfile.Flags
 	cli.OutputFlag
 	mlflow.Flag
 	Seed     *uint64 `help:"Random seed. Default: the experiment's first seed, or 0." placeholder:"N"`
-	Fidelity string  `help:"math calls the algorithm directly, system runs real coordinators and nodes: ${enum}." enum:"math,system" default:"math"`
-	Out      string  `help:"Keep all files in DIR, which must be empty or not exist. Default: keep only the page." placeholder:"DIR" type:"path"`
-	Resume   bool    `help:"Continue the run in --out if it was stopped, or start it."`
+	Fidelity string  `help:"How to simulate (${enum}): math calls the algorithm directly; system runs real coordinators and nodes." enum:"math,system" default:"math"`
+	Out      string  `help:"Write all output files to DIR, which must be empty or not exist. Default: write only the HTML report, to a temporary file." placeholder:"DIR" type:"path"`
+	Resume   bool    `help:"Resume the interrupted run in --out, or start a new run if there is none."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (runCommand) Help() string {
-	return `Runs an experiment with one seed. The same seed gives the same model on the same kind of
-processor, with any number of cores, with or without an interruption. Fidelity math calls the code
-of nodes and coordinators directly. Fidelity system runs real coordinators and nodes in this
-process, and gives the same models.
+	return `Runs an experiment with one seed. On the same kind of processor, the same seed always gives the same
+model, regardless of the number of cores and of interruptions. --fidelity math calls the training
+and aggregation code directly. --fidelity system runs real coordinators and nodes in this process,
+and gives the same models.
 
-With --out, DIR gets these files: experiment.yaml, all settings of the run; rounds.jsonl and
-rounds.csv, a line for each round; report.html; result.json; and model.safetensors, the last
-or best model, which choir model export takes. --resume continues a run that was stopped: from its
-last snapshot, or, with fidelity system, with its coordinators and nodes, which stay in DIR until
-the run has finished. It refuses a run whose data, first model or trainer have changed.
+With --out, the command writes these files to DIR:
 
-If the numbers diverge, the run ends early and exits 1. It keeps the rounds before that one, and
---resume does not try again.
+  experiment.yaml           all settings of the run
+  rounds.jsonl, rounds.csv  one line per round
+  report.html, result.json  the results
+  model.safetensors         the last or best model, for choir model export
 
-With -o json it prints one object with the keys
+--resume continues an interrupted run from its last snapshot. With --fidelity system, it restarts
+the run's coordinators and nodes, whose state stays in DIR until the run finishes. A run cannot be
+resumed if its data, initial model or trainer have changed.
+
+If training diverges, the run stops early with exit code 1. The results of the earlier rounds are
+kept, and --resume does not retry the run.
+
+With -o json, the command prints one object with these keys:
+
   name, seed, fidelity, rounds, seconds, seconds_per_round
-  model_digest: SHA-256 of the last model's parameters; like rounds, without a
-    round that diverged
-  final: accuracy and loss (cross entropy in nats) on the test set after the last
-    round, and auc if the label has two classes; null if the run diverged
-  rounds_to: the first round that reached each accuracy of evaluation.rounds_to
-  series: a list of round, accuracy, loss and model_digest of measured rounds
-  report: the path of the page
+  model_digest: SHA-256 of the last model's parameters; neither this nor rounds
+    includes a round that diverged
+  final: accuracy and loss (cross entropy in nats) on the test set after the
+    last round, and auc for binary labels; null if the run diverged
+  rounds_to: the first round that reached each accuracy in evaluation.rounds_to
+  series: round, accuracy, loss and model_digest of each evaluated round
+  report: the path of the HTML report
   inputs, version: the SHA-256 of each input, and choir's version
   privacy: epsilon, epsilon_pld, delta and noise_multiplier of a private run
   chance: true if the last model is no better than guessing by class frequency
-  released_round, validated, validation, notes: with stop_early or release: best,
-    the round that model_digest and final belong to, its metrics on the nodes'
-    validation rows, those of all rounds, and advice
-  diverged: the round that diverged, and why; server_diverged is true if it was
-    the server's step
+  released_round: the round that model_digest and final refer to; this key and
+    the next three are set with stop_early or release: best
+  validated: that round's metrics on the nodes' validation rows
+  validation: the validation metrics of all rounds
+  notes: advice on the settings
+  diverged: the round that diverged, and why
+  server_diverged: true if the server's optimiser step diverged
 
 Example: choir simulate run quick --set local.learning_rate=0.05 --set rounds=30`
 }
@@ -69,7 +77,7 @@ Example: choir simulate run quick --set local.learning_rate=0.05 --set rounds=30
 // Run runs the experiment.
 func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if c.Resume && c.Out == "" {
-		return usererr.Usage("--resume needs --out, the directory of the run", "")
+		return usererr.Usage("--resume requires --out with the directory of the run", "")
 	}
 	server, err := c.Server()
 	if err != nil {
@@ -97,7 +105,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		Note: func(text string) { fmt.Fprintln(t.Err, text) },
 		Stage: func(name string) {
 			stages.Begin(name)
-			meter = cli.NewMeter(t.Err, x.Name) // measure the time of rounds alone
+			meter = cli.NewMeter(t.Err, x.Name) // time only the rounds, not the setup
 		},
 		Opened: track.opened,
 		Progress: func(first int, p simulate.Point) {
@@ -108,13 +116,13 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	})
 	stages.End()
 	meter.Finish()
-	defer track.end(ctx, r, err) // after the result is printed
+	defer track.end(ctx, r, err) // runs after the result is printed
 	if r == nil || err != nil && len(r.Result.Series) == 0 && !c.JSON() {
 		return c.addHint(ctx, &x, err)
 	}
 	if c.Out == "" {
-		if err := sweep.WriteTempPage(r.Run); err != nil { // a missing page is only a warning
-			fmt.Fprintf(t.Err, "cannot write the page: %v; use --out DIR to write it elsewhere\n",
+		if err := sweep.WriteTempPage(r.Run); err != nil { // only warn if the report is missing
+			fmt.Fprintf(t.Err, "cannot write the HTML report: %v; use --out DIR to write it elsewhere\n",
 				err)
 		}
 	}
@@ -150,24 +158,24 @@ func (c *runCommand) addHint(ctx context.Context, x *simulate.Experiment, err er
 		return usererr.WithHint(errors.New("interrupted"),
 			"run the same command with --resume to continue")
 	case err != nil && ctx.Err() != nil:
-		return errors.New("interrupted; with --out you could resume it")
+		return errors.New("interrupted; only runs started with --out can be resumed")
 	case errors.As(err, &file) && c.Out != "" && sweep.Unfinished(c.Out):
 		return usererr.WithHint(err,
-			"mend that, or name another directory; run the same command with --resume to continue with "+
-				"what there is")
+			"fix the problem or choose another directory; to continue from the saved state, run the same "+
+				"command with --resume")
 	case errors.As(err, new(*usererr.Hinted)):
 	case errors.Is(err, model.ErrDiverged):
 		return usererr.WithHint(err, "try a lower "+learningRateFlags(x, err))
 	case err != nil && c.Out != "" && simulate.Founded(filepath.Join(c.Out, sweep.FederationDir)):
 		return usererr.WithHint(err,
-			"run the same command with --resume to continue; should that come to the same, remove "+
-				filepath.Join(c.Out, sweep.FederationDir)+": the run then begins anew")
+			"run the same command with --resume to continue; if it fails again, remove "+
+				filepath.Join(c.Out, sweep.FederationDir)+" to restart the run from scratch")
 	}
 	return c.Explain(err)
 }
 
-// learningRateFlags names the flags that may lower the learning rate that diverged. If nodes
-// diverge and the server has a rate, too, either may be the cause.
+// learningRateFlags returns the flags to suggest for lowering the learning rate after training has
+// diverged. If the nodes diverged and a server learning rate is set, either rate may be the cause.
 func learningRateFlags(x *simulate.Experiment, err error) string {
 	const local, server = "--set local.learning_rate=…", "--set strategy.server_rate=…"
 	switch byServer := errors.Is(err, fedavg.ErrServerDiverged); {

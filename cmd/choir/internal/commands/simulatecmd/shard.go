@@ -9,17 +9,18 @@ import (
 	"choir.example/internal/workflow/sweep"
 )
 
-// shardChoice is a shard, and the flag or the variables that chose it.
+// shardChoice is a shard of a sweep, and the name of the flag or environment variables that
+// selected it.
 type shardChoice struct {
 	sweep.Shard
 	source string
 }
 
-// maxShards bounds how many shares there are.
+// maxShards is the maximum number of shards in a sweep.
 const maxShards = 1 << 20
 
-// parseShard reads I/N. I counts from 0 to N-1, as schedulers do, or from 1 to N; N is the same
-// share as 0.
+// parseShard parses I/N. I may count from 0 to N-1, as schedulers do, or from 1 to N; N/N is the
+// same shard as 0/N.
 func parseShard(text, source string) (shardChoice, error) {
 	i, n, ok := strings.Cut(text, "/")
 	index, err1 := strconv.Atoi(i)
@@ -27,15 +28,16 @@ func parseShard(text, source string) (shardChoice, error) {
 	if !ok || err1 != nil || err2 != nil || count < 1 || count > maxShards ||
 		index < 0 || index > count {
 		return shardChoice{}, usererr.Usage(
-			fmt.Sprintf("%s %.40q, want I/N with I from 0 to N-1, or from 1 to N", source, text),
-			"such as --shard 0/4 to 3/4 on four machines")
+			fmt.Sprintf("invalid %s %.40q; expected I/N with I from 0 to N-1, or from 1 to N", source, text),
+			"for example, on four machines use --shard 0/4 to 3/4")
 	}
 	return shardChoice{sweep.Shard{Index: index % count, Count: count}, source}, nil
 }
 
-// schedulerShard returns the share from a scheduler's variables: those of a Kubernetes Indexed Job,
-// whose file must also set JOB_COMPLETIONS, or of a Slurm array. Without them it is the whole
-// sweep. Schedulers count from 0, so an index of N is an error here: two tasks would run share 0.
+// schedulerShard returns the shard that the environment variables of a Slurm array or a Kubernetes
+// Indexed Job select. The Job's manifest must also set JOB_COMPLETIONS. If no such variables are
+// set, it returns the whole sweep. Schedulers count from 0, so an index of N is an error: two tasks
+// would run shard 0.
 func schedulerShard(getenv func(string) string) (shardChoice, error) {
 	switch {
 	case getenv("JOB_COMPLETION_INDEX") != "":
@@ -50,32 +52,34 @@ func kubernetesShard(getenv func(string) string) (shardChoice, error) {
 	index, count := getenv("JOB_COMPLETION_INDEX"), getenv("JOB_COMPLETIONS")
 	if count == "" {
 		return shardChoice{}, usererr.Usage(
-			"JOB_COMPLETION_INDEX is set, but JOB_COMPLETIONS, the number of shares, is not",
-			"set it to the job's completions, as deploy/kubernetes/sweep.yaml does, or use --shard I/N")
+			"JOB_COMPLETION_INDEX is set, but JOB_COMPLETIONS (the number of shards) is not",
+			"set JOB_COMPLETIONS to the Kubernetes Job's completions, as in deploy/kubernetes/sweep.yaml, "+
+				"or use --shard I/N")
 	}
 	if index == count {
 		return shardChoice{}, usererr.Usage(
 			fmt.Sprintf("JOB_COMPLETION_INDEX is %s and JOB_COMPLETIONS is %s, but the last "+
 				"index is %[1]s-1", index, count),
-			"set JOB_COMPLETIONS to the job's completions")
+			"set JOB_COMPLETIONS to the Kubernetes Job's completions")
 	}
 	return parseShard(index+"/"+count, "JOB_COMPLETION_INDEX/JOB_COMPLETIONS")
 }
 
-// slurmShard computes a task's index in its array. An array may start at any number and have a
-// constant step, but no other gaps, because a task does not know the numbers of the others.
+// slurmShard returns the shard for this task of a Slurm array. The array may start at any number
+// and have a constant step. It must have no other gaps, because a task cannot see the other tasks'
+// IDs.
 func slurmShard(getenv func(string) string) (shardChoice, error) {
 	const variable = "SLURM_ARRAY_TASK_"
 	n := map[string]int{}
 	for _, name := range []string{"ID", "COUNT", "MIN", "MAX", "STEP"} {
 		text := getenv(variable + name)
 		if text == "" {
-			continue // Slurm before version 17 sets only the task's own number
+			continue // Slurm before version 17 sets only the task ID
 		}
 		var err error
 		if n[name], err = strconv.Atoi(text); err != nil || n[name] < 0 {
 			return shardChoice{}, usererr.Usage(
-				fmt.Sprintf("%s%s is %q, want a number", variable, name, text), "use --shard I/N")
+				fmt.Sprintf("%s%s is %q; expected a number", variable, name, text), "use --shard I/N")
 		}
 	}
 	count, step, offset := n["COUNT"], max(n["STEP"], 1), n["ID"]-n["MIN"]
@@ -84,12 +88,12 @@ func slurmShard(getenv func(string) string) (shardChoice, error) {
 	switch {
 	case count == 0:
 		return shardChoice{}, usererr.Usage(
-			variable+"ID is set, but "+variable+"COUNT, the number of shares, is not",
+			variable+"ID is set, but "+variable+"COUNT (the number of shards) is not",
 			"use --shard I/N")
 	case getenv(variable+"MAX") != "" && (n["MAX"]-n["MIN"])/step+1 != count:
 		return shardChoice{}, usererr.Usage(
-			fmt.Sprintf("the array has gaps: %sMIN is %d, _MAX %d and _STEP %d, which would "+
-				"be %d tasks, and _COUNT is %d", variable, n["MIN"], n["MAX"], step,
+			fmt.Sprintf("the Slurm array has gaps: %sMIN is %d, _MAX is %d and _STEP is %d, which implies "+
+				"%d tasks, but _COUNT is %d", variable, n["MIN"], n["MAX"], step,
 				(n["MAX"]-n["MIN"])/step+1, count), hint)
 	case offset < 0 || offset%step != 0 || offset/step >= count:
 		return shardChoice{}, usererr.Usage(

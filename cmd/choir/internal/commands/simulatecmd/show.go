@@ -10,21 +10,22 @@ import (
 	"choir.example/simulate"
 )
 
-// showCommand is `choir simulate show`.
+// showCommand implements `choir simulate show`.
 type showCommand struct {
 	cli.OutputFlag
-	Name string `arg:"" help:"A name that choir simulate list shows."`
+	Name string `arg:"" help:"Name of a built-in experiment; see choir simulate list."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (showCommand) Help() string {
-	return `Prints a built-in experiment as a YAML file for choir simulate run. Keys that are left out have
-their default values, which docs/reference/experiments.md lists. With -o json it prints the same as one object.
+	return `Prints a built-in experiment as a YAML file that you can edit and pass to choir simulate run.
+Omitted keys have their default values; see docs/reference/experiments.md. With -o json, the command
+prints the same settings as one JSON object.
 
 Example: choir simulate show quick > mine.yaml`
 }
 
-// Run prints.
+// Run prints the experiment.
 func (c *showCommand) Run(t *cli.Terminal) error {
 	b, ok := simulate.BuiltinNamed(c.Name)
 	if !ok {

@@ -1,13 +1,13 @@
-// Package simulatecmd is `choir simulate`: it lists and runs experiments, sweeps over their
-// settings, reports the results, and replays dated files.
+// Package simulatecmd implements `choir simulate`, which lists and runs experiments, runs parameter
+// sweeps, reports their results, and replays historical data through a recurring job.
 package simulatecmd
 
-// Command is `choir simulate`.
+// Command groups the subcommands of `choir simulate`.
 type Command struct {
 	Run    runCommand    `cmd:"" help:"Run an experiment."`
 	List   listCommand   `cmd:"" help:"List the built-in experiments."`
-	Show   showCommand   `cmd:"" help:"Print a built-in experiment as a file."`
-	Sweep  sweepCommand  `cmd:"" help:"Run experiments with several values and seeds."`
+	Show   showCommand   `cmd:"" help:"Print a built-in experiment as YAML."`
+	Sweep  sweepCommand  `cmd:"" help:"Run experiments over a grid of settings and seeds."`
 	Report reportCommand `cmd:"" help:"Compare the results of runs."`
-	Replay replayCommand `cmd:"" help:"Play a dated file through a recurring job, period by period."`
+	Replay replayCommand `cmd:"" help:"Backtest a recurring job on historical data."`
 }

@@ -15,40 +15,43 @@ import (
 	"choir.example/simulate"
 )
 
-// sweepCommand is `choir simulate sweep`.
+// sweepCommand implements `choir simulate sweep`.
 type sweepCommand struct {
 	gridFlags
 	cli.OutputFlag
-	Fidelity string `help:"math calls the algorithm directly, system runs real coordinators and nodes: ${enum}." enum:"math,system" default:"math"`
-	Out      string `help:"Directory of the sweep. It gets a directory for each run, and the report." placeholder:"DIR" type:"path" required:""`
-	Shard    string `help:"Run share I of N. Default: the share from a Kubernetes Indexed Job or a Slurm array, or all cells." placeholder:"I/N"`
-	Parallel int    `help:"How many cells to run at the same time; they divide the cores. Default: one for each core." placeholder:"N"`
+	Fidelity string `help:"How to simulate (${enum}): math calls the algorithm directly; system runs real coordinators and nodes." enum:"math,system" default:"math"`
+	Out      string `help:"Output directory for the report and for one subdirectory per run." placeholder:"DIR" type:"path" required:""`
+	Shard    string `help:"Run only shard I of N. Default: the shard set by a Kubernetes Indexed Job or a Slurm array, otherwise all cells." placeholder:"I/N"`
+	Parallel int    `help:"Number of cells to run at the same time; they share the CPU cores. Default: one per core." placeholder:"N"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (sweepCommand) Help() string {
-	return `Runs every combination of values with every seed; each run is a cell. Run the same command again
-after an interruption: finished cells are skipped and stopped ones continue. If their data, first
-model or trainer have changed, the sweep names the files and runs nothing. Cells with invalid
-settings are reported before the first one starts. Neither they nor cells that diverge stop the
-others, but the exit code is 1. choir simulate report shows the results at any time.
+	return `Runs every combination of values with every seed. Each such run is called a cell.
 
-To use several machines, give each a share of the cells: --shard 0/4 to 3/4. Kubernetes Indexed
-Jobs (JOB_COMPLETION_INDEX with JOB_COMPLETIONS) and Slurm arrays (SLURM_ARRAY_TASK_ID) set the
-share by themselves; deploy/kubernetes/sweep.yaml and deploy/slurm/sweep.sbatch are ready to use.
-Shares may write to one directory or to several: choir simulate report takes any number.
+After an interruption, run the same command again: finished cells are skipped and interrupted cells
+resume. If their data, initial model or trainer have changed, the sweep lists the changed files and
+runs nothing. Cells with invalid settings are reported before the first cell starts. Invalid cells
+and cells that diverge do not stop the sweep, but the exit code is 1. choir simulate report shows
+the results at any time.
 
-With -o json it prints one object with the keys cells, share, done and skipped (counts), failed (a
-list of cell and reason), setups and warnings (as choir simulate report prints them) and report, the
-path of the page.
+To use several machines, give each one a shard of the cells, such as --shard 0/4 to 3/4. The shard
+is detected automatically in Kubernetes Indexed Jobs (JOB_COMPLETION_INDEX with JOB_COMPLETIONS) and
+Slurm arrays (SLURM_ARRAY_TASK_ID); deploy/kubernetes/sweep.yaml and deploy/slurm/sweep.sbatch are
+ready to use. Shards may write to the same directory or to different ones, because
+choir simulate report accepts any number of directories.
+
+With -o json, the command prints one object with the keys cells, share (the cells in this shard),
+done and skipped, which are counts; failed, a list of objects with cell and reason; setups and
+warnings, as in choir simulate report; and report, the path of the HTML report.
 
 Example: choir simulate sweep quick --grid local.learning_rate=0.03,0.1,0.3 --grid local.epochs=1,2 --seeds 0-2 --out rates`
 }
 
-// Run runs this machine's share.
+// Run runs this machine's shard of the sweep.
 func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if c.Parallel < 0 || c.Parallel > 1024 {
-		return usererr.Usage(fmt.Sprintf("--parallel is %d, want 1 to 1024", c.Parallel), "")
+		return usererr.Usage(fmt.Sprintf("--parallel is %d; expected 1 to 1024", c.Parallel), "")
 	}
 	setups, sources, err := c.setups()
 	if err != nil {
@@ -67,7 +70,7 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 		Loader: &experimentfile.NewLoader(ctx, t).Loader,
 		Planned: func(cells, total int) {
 			if shard.Count > 1 {
-				fmt.Fprintf(t.Err, "%s: %d of %d cells (%s)\n", shard, cells, total, shard.source)
+				fmt.Fprintf(t.Err, "shard %s: %d of %d cells (%s)\n", shard, cells, total, shard.source)
 			}
 			stages.Begin("checking cells")
 		},
@@ -96,7 +99,7 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 	return c.printResult(t, r, rejected, explainFailures(r.Failed, sources))
 }
 
-// shard returns this machine's share.
+// shard returns the shard that this machine runs, from --shard or from the scheduler's environment.
 func (c *sweepCommand) shard() (shardChoice, error) {
 	if c.Shard != "" {
 		return parseShard(c.Shard, "--shard")
@@ -104,8 +107,8 @@ func (c *sweepCommand) shard() (shardChoice, error) {
 	return schedulerShard(os.Getenv)
 }
 
-// printResult prints the metrics of the report, and then the failed cells. The rejected ones have
-// been printed before.
+// printResult prints the sweep's metrics, followed by the cells that failed. The cells with invalid
+// settings (rejected) were already printed before the sweep started.
 func (c *sweepCommand) printResult(
 	t *cli.Terminal, r *sweep.Result, rejected, failed []failedCell,
 ) (err error) {
@@ -116,14 +119,14 @@ func (c *sweepCommand) printResult(
 			"report": r.Page, "warnings": append([]string{}, r.Report.Doubts()...),
 		})
 	} else if err = printSetups(t.Out, r.Report); err == nil && r.Page != "" {
-		_, err = fmt.Fprintf(t.Out, "page: %s\n", r.Page)
+		_, err = fmt.Fprintf(t.Out, "report: %s\n", r.Page)
 	}
 	if err != nil {
 		return err
 	}
 	printFailed(t.Err, failed)
 	if n := len(rejected); n > 0 && n < r.Cells {
-		fmt.Fprintf(t.Err, "left out because of the errors above: %s\n", format.Count(n, "cell"))
+		fmt.Fprintf(t.Err, "skipped %s because of the errors above\n", format.Count(n, "cell"))
 	}
 	if len(rejected)+len(failed) > 0 {
 		return cli.ErrSilent
@@ -131,7 +134,7 @@ func (c *sweepCommand) printResult(
 	return nil
 }
 
-// printSkipped says how many cells were finished before.
+// printSkipped prints how many cells were skipped because an earlier sweep had finished them.
 func printSkipped(w io.Writer, r *sweep.Result) {
 	if r.Skipped == 0 {
 		return
@@ -143,14 +146,15 @@ func printSkipped(w io.Writer, r *sweep.Result) {
 	fmt.Fprintln(w)
 }
 
-// failedCell is a cell without a usable result, in JSON.
+// failedCell is the JSON form of a cell that has no usable result.
 type failedCell struct {
 	Cell   string `json:"cell"`
 	Reason string `json:"reason"`
 	Hint   string `json:"-"` // may be empty
 }
 
-// explainFailures adds to each failure the flag or the line that caused it. It never returns nil.
+// explainFailures annotates each failure with the flag or the line of the experiment file that
+// caused it. It never returns nil.
 func explainFailures(failures []sweep.Failure, sources []*experimentfile.Source) []failedCell {
 	cells := make([]failedCell, len(failures))
 	for i, f := range failures {
@@ -163,9 +167,9 @@ func explainFailures(failures []sweep.Failure, sources []*experimentfile.Source)
 	return cells
 }
 
-// printFailed prints why cells failed, each reason once.
+// printFailed prints why cells failed. Cells that failed for the same reason share one message.
 func printFailed(w io.Writer, failed []failedCell) {
-	cells := map[string][]string{} // cells by reason
+	cells := map[string][]string{} // maps each reason to the cells that failed for it
 	for _, f := range failed {
 		cells[f.Reason] = append(cells[f.Reason], f.Cell)
 	}

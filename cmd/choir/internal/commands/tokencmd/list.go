@@ -11,10 +11,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// listCommand is `choir token list`.
+// listCommand implements `choir token list`.
 type listCommand struct{ client.ListFlags }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (listCommand) Help() string { return "Example: choir token list" }
 
 // Run lists tokens.
@@ -29,7 +29,7 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// tokenRow is a token in JSON.
+// tokenRow is the JSON form of a token.
 type tokenRow struct {
 	ID       string            `json:"id"`
 	Role     string            `json:"role"`
@@ -38,7 +38,7 @@ type tokenRow struct {
 	State    string            `json:"state"`
 	UsedBy   string            `json:"used_by"`
 	Incident bool              `json:"incident"`
-	Uses     uint32            `json:"uses,omitempty"` // how many nodes it admits, if more than one
+	Uses     uint32            `json:"uses,omitempty"` // number of nodes that may join, if over 1
 	Admitted uint32            `json:"admitted,omitempty"`
 }
 

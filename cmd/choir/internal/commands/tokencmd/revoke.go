@@ -11,11 +11,11 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// tokenRevokeError adds a hint to the error of a token that cannot be revoked.
+// tokenRevokeError adds a hint to an error from the RevokeToken call.
 func tokenRevokeError(err error) error {
 	switch status.Code(err) {
 	case codes.NotFound:
-		return usererr.WithHint(client.Explain(err), "choir token list shows the tokens")
+		return usererr.WithHint(client.Explain(err), "list the tokens with choir token list")
 	case codes.FailedPrecondition:
 		return usererr.WithHint(client.Explain(err),
 			"to remove a member, use choir cluster revoke NODE or choir cluster remove COORDINATOR")
@@ -23,10 +23,10 @@ func tokenRevokeError(err error) error {
 	return client.Explain(err)
 }
 
-// revokeCommand is `choir token revoke`.
+// revokeCommand implements `choir token revoke`.
 type revokeCommand struct{ tokenFlags }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (revokeCommand) Help() string { return "Example: choir token revoke 4f1c09ab77d2e310" }
 
 // Run revokes a token.

@@ -12,17 +12,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// tokenFlags has the flags of commands about one token.
+// tokenFlags holds the flags of the commands that act on a single token.
 type tokenFlags struct {
 	client.ContextFlag
 	cli.OutputFlag
-	ID string `arg:"" help:"The token's id, from choir token list."`
+	ID string `arg:"" help:"The token's ID, as shown by choir token list."`
 }
 
-// showCommand is `choir token show`.
+// showCommand implements `choir token show`.
 type showCommand struct{ tokenFlags }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (showCommand) Help() string { return "Example: choir token show 4f1c09ab77d2e310" }
 
 // Run shows a token.
@@ -38,7 +38,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	i := slices.IndexFunc(tokens, func(k *choirv1.TokenStatus) bool { return k.Id == c.ID })
 	if i < 0 {
 		return usererr.WithHint(fmt.Errorf("token %q does not exist", c.ID),
-			"choir token list shows the tokens")
+			"list the tokens with choir token list")
 	}
 	nodes, err := f.Nodes(ctx)
 	if err != nil {
@@ -58,7 +58,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			Nodes []string `json:"nodes"`
 		}{r, names})
 	}
-	fmt.Fprintf(t.Out, "%s: %s, for a %s, until %s\n", r.ID, r.State, r.Role, r.Expires)
+	fmt.Fprintf(t.Out, "%s: %s, role %s, expiry %s\n", r.ID, r.State, r.Role, r.Expires)
 	if by := r.usedBy(); by != "" {
 		fmt.Fprintf(t.Out, "used by %s\n", by)
 	}

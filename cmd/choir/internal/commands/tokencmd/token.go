@@ -1,11 +1,11 @@
-// Package tokencmd is `choir token`: the secrets with which nodes and coordinators join a
-// federation.
+// Package tokencmd implements `choir token`, which manages the secret tokens that nodes and
+// coordinators use to join a federation.
 package tokencmd
 
-// Command is `choir token`.
+// Command groups the subcommands of `choir token`.
 type Command struct {
-	Create createCommand `cmd:"" help:"Make tokens for nodes or coordinators."`
+	Create createCommand `cmd:"" help:"Create join tokens for nodes or coordinators."`
 	List   listCommand   `cmd:"" help:"List tokens and who used them."`
 	Show   showCommand   `cmd:"" help:"Show a token and the nodes that joined with it."`
-	Revoke revokeCommand `cmd:"" help:"Revoke a token. Nodes that have joined with it stay."`
+	Revoke revokeCommand `cmd:"" help:"Revoke a token. Nodes that already joined with it remain members."`
 }

@@ -17,34 +17,34 @@ import (
 	"choir.example/model"
 )
 
-// checkData refuses flags that do not apply to the kind of data.
+// checkData rejects flags that do not apply to the kind of data set that --data selects.
 func (c *Command) checkData() error {
 	public := central.IsPublic(c.Data)
 	downloaded := public && c.Data != "shoppers"
 	switch {
 	case !public && c.Schema == "":
-		return usererr.Usage(fmt.Sprintf("--data %s needs --schema FILE", c.Data),
-			"it is not a public data set, so it must be a file of rows")
+		return usererr.Usage(fmt.Sprintf("--data %s requires --schema FILE", c.Data),
+			"this is not the name of a public data set, so choir reads it as a data file")
 	case !downloaded && c.From != "":
 		return usererr.Usage(
-			"--from is for mnist, fashion-mnist, banking77, tinyshakespeare and online-retail", "")
+			"--from applies only to mnist, fashion-mnist, banking77, tinyshakespeare and online-retail", "")
 	case c.Length > 0 &&
 		!slices.Contains([]string{"banking77", "tinyshakespeare", "online-retail"}, c.Data):
 		return usererr.Usage(fmt.Sprintf(
 			"--length cannot be used with %s, whose examples have a fixed length", c.Data), "")
 	case downloaded && c.inputs() != "":
 		return usererr.Usage(
-			"--inputs is for shoppers or a file of rows, and so is --model trees", "")
+			"--inputs and --model trees apply only to shoppers or a data file", "")
 	case public && c.Schema != "":
-		return usererr.Usage("--schema is for a file of rows", "")
+		return usererr.Usage("--schema applies only to a data file", "")
 	case public && c.Test != "":
 		return usererr.Usage(
-			fmt.Sprintf("--test is for a file of rows; %s has examples to test with", c.Data), "")
+			fmt.Sprintf("--test applies only to a data file; %s has its own test split", c.Data), "")
 	case public && (c.Format != "" || c.BadRows != "" || c.Flags != rowsfile.Flags{}):
-		return usererr.Usage("--format and the flags about rows are for a file of rows", "")
+		return usererr.Usage("--format, --bad-rows and the format options apply only to a data file", "")
 	case downloaded && c.From == "":
-		return usererr.Usage(fmt.Sprintf("--data %s needs --from DIR", c.Data),
-			"DIR holds the published files; choir does not download them")
+		return usererr.Usage(fmt.Sprintf("--data %s requires --from DIR", c.Data),
+			"download the data set's files into DIR; choir does not download them")
 	}
 	return nil
 }
@@ -56,7 +56,8 @@ func (c *Command) inputs() string {
 	return c.Inputs
 }
 
-// load returns the data set and the encoders of its schema. It prints which rows were skipped.
+// load returns the data set and the text encoders that its schema uses. It prints which rows were
+// skipped.
 func (c *Command) load(
 	ctx context.Context, t *cli.Terminal, a central.Architecture,
 ) (d *central.Dataset, _ encoderloader.Files, err error) {
@@ -70,7 +71,8 @@ func (c *Command) load(
 	if err == nil {
 		d, err = central.Load(source)
 	}
-	for _, skipped := range r.skipped { // also if loading failed because too few rows were left
+	// print these even if loading failed, since too few rows may be left
+	for _, skipped := range r.skipped {
 		rowsfile.PrintSkipped(t, skipped)
 	}
 	if err == nil && r.bad != nil && r.bad.Rows > 0 {
@@ -79,15 +81,15 @@ func (c *Command) load(
 	return d, r.encoders, err
 }
 
-// rowReader reads the files of --data and --test.
+// rowReader reads the files given by --data and --test.
 type rowReader struct {
 	flags    *Command
 	encoders encoderloader.Files
-	skipped  []validate.Skipped // by file
-	bad      *rowsfile.BadRows  // nil without --bad-rows
+	skipped  []validate.Skipped // one entry per file
+	bad      *rowsfile.BadRows  // nil unless --bad-rows is set
 }
 
-// read reads both files, and encodes their texts.
+// read reads the training and test files, and encodes their text columns.
 func (r *rowReader) read(ctx context.Context, t *cli.Terminal) (_ *central.Rows, err error) {
 	c, rows := r.flags, &central.Rows{}
 	if rows.Schema, r.encoders, err = modelfile.ResolveSchema(ctx, t, c.Schema); err != nil {
@@ -102,7 +104,7 @@ func (r *rowReader) read(ctx context.Context, t *cli.Terminal) (_ *central.Rows,
 	if err == nil && c.Test != "" {
 		rows.Test, err = r.readFile(c.Test, rows.Schema)
 		if err == nil && len(rows.Test) == 0 {
-			err = fmt.Errorf("%s: there are no rows to test with", c.Test)
+			err = fmt.Errorf("%s: the test file has no rows", c.Test)
 		}
 	}
 	if r.bad != nil {
@@ -127,7 +129,7 @@ func (r *rowReader) readFile(path string, schema *schemas.Schema) (rows []schema
 		return nil, err
 	}
 	defer f.Close()
-	how.SetsZone = true // as in a table's first import
+	how.SetsZone = true // the file sets the time zone, as in a table's first import
 	if r.bad != nil {
 		how.Bad = r.bad.Of(path)
 	}

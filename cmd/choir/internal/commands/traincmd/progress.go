@@ -12,13 +12,13 @@ import (
 	"choir.example/internal/workflow/central"
 )
 
-// progress shows a training that takes more than two seconds: its steps or trees, and the
-// validation metrics after an epoch.
+// progress reports the progress of training that takes more than two seconds. It shows the number
+// of steps or trees, and the validation metrics after each epoch.
 type progress struct {
 	w         io.Writer
 	epochs    int
 	start     time.Time
-	validated time.Time // when metrics were last printed; zero before
+	validated time.Time // when metrics were last printed; zero until then
 	meter     *cli.Meter
 }
 
@@ -40,20 +40,20 @@ func (p *progress) tree(grown, maxTrees int) {
 	p.meter.Count(int64(grown), int64(maxTrees), "trees")
 }
 
-// finish removes the meter.
+// finish removes the progress meter, if one is shown.
 func (p *progress) finish() {
 	if p.meter != nil {
 		p.meter.Finish()
 	}
 }
 
-// printValidation prints the validation metrics, at most every two seconds. Outputs that are not
-// finite are no error here, because the training reports them.
+// printValidation prints the validation metrics, at most once every two seconds. Non-finite model
+// outputs are not an error here, because the training loop reports them.
 func (p *progress) printValidation(s central.Step) {
 	if time.Since(cmp.Or(p.validated, p.start)) < cli.ProgressDelay {
 		return
 	}
-	texts := []string{"outputs that are not finite"}
+	texts := []string{"outputs are NaN or infinite"}
 	if metrics, err := s.Validate(); err == nil {
 		texts = nil
 		for _, m := range metrics {

@@ -7,39 +7,39 @@ import (
 	"choir.example/model"
 )
 
-// scheduleFlags say how the learning rate changes.
+// scheduleFlags holds the flags that set the learning rate schedule.
 type scheduleFlags struct {
-	Schedule   string  `help:"How the learning rate changes: ${enum}." enum:"constant,step,cosine" default:"constant"`
-	StepEpochs int     `help:"With --schedule step: epochs between two changes." placeholder:"N"`
-	StepFactor float64 `help:"With --schedule step: factor for each change, more than 0 and less than 1." placeholder:"FACTOR"`
-	Warmup     int     `help:"Steps in which the rate first rises evenly, with any schedule. Default: none." placeholder:"STEPS"`
+	Schedule   string  `help:"Learning rate schedule: ${enum}." enum:"constant,step,cosine" default:"constant"`
+	StepEpochs int     `help:"With --schedule step: number of epochs between reductions of the learning rate." placeholder:"N"`
+	StepFactor float64 `help:"With --schedule step: factor by which the rate is multiplied, more than 0 and less than 1." placeholder:"FACTOR"`
+	Warmup     int     `help:"Number of initial steps over which the learning rate rises linearly, with any schedule. Default: no warm-up." placeholder:"STEPS"`
 }
 
-// schedule returns the schedule in the flags.
+// schedule returns the learning rate schedule that the flags describe.
 func (f scheduleFlags) schedule() model.Schedule {
 	return model.Schedule{Kind: f.Schedule, Every: f.StepEpochs, Factor: f.StepFactor,
 		Warmup: f.Warmup}
 }
 
-// check refuses wrong usage.
+// check returns a usage error if the schedule flags are invalid or inconsistent.
 func (f scheduleFlags) check() error {
-	const hint, example = "add --schedule step, or leave the flag out",
-		"such as --step-epochs 5 --step-factor 0.5"
+	const hint, example = "add --schedule step, or remove the flag",
+		"for example, --step-epochs 5 --step-factor 0.5"
 	switch {
 	case f.Schedule != "step" && f.StepEpochs != 0:
 		return usererr.Usage(
-			fmt.Sprintf("--step-epochs needs --schedule step, not %s", f.Schedule), hint)
+			fmt.Sprintf("--step-epochs requires --schedule step, not %s", f.Schedule), hint)
 	case f.Schedule != "step" && f.StepFactor != 0:
 		return usererr.Usage(
-			fmt.Sprintf("--step-factor needs --schedule step, not %s", f.Schedule), hint)
+			fmt.Sprintf("--step-factor requires --schedule step, not %s", f.Schedule), hint)
 	case f.Schedule == "step" && (f.StepEpochs < 1 || f.StepEpochs > maxEpochs):
-		return usererr.Usage(fmt.Sprintf("--step-epochs is %d, want 1 to %d with --schedule step",
+		return usererr.Usage(fmt.Sprintf("--step-epochs is %d; expected 1 to %d with --schedule step",
 			f.StepEpochs, maxEpochs), example)
 	case f.Schedule == "step" && !(f.StepFactor > 0 && f.StepFactor < 1):
-		return usererr.Usage(fmt.Sprintf("--step-factor is %v, want more than 0 and less than 1 with "+
-			"--schedule step", f.StepFactor), example)
+		return usererr.Usage(fmt.Sprintf("--step-factor is %v; expected more than 0 and less than 1 "+
+			"with --schedule step", f.StepFactor), example)
 	case f.Warmup < 0:
-		return usererr.Usage(fmt.Sprintf("--warmup is %d steps, want at least 0", f.Warmup), "")
+		return usererr.Usage(fmt.Sprintf("--warmup is %d steps; expected at least 0", f.Warmup), "")
 	}
 	return nil
 }

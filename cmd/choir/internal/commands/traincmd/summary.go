@@ -11,11 +11,11 @@ import (
 	"choir.example/model"
 )
 
-// summary is what the command prints. Scripts rely on its JSON form.
+// summary is the output of the command. Scripts rely on its JSON form.
 type summary struct {
 	Data       string          `json:"data"`
 	Model      string          `json:"model"`
-	Examples   int             `json:"examples"` // in the training part
+	Examples   int             `json:"examples"` // size of the training split
 	Parameters int             `json:"parameters"`
 	Optimiser  string          `json:"optimiser"`
 	Rate       float64         `json:"rate"`

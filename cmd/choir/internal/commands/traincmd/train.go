@@ -1,4 +1,5 @@
-// Package traincmd is `choir train`: its flags and its output. Package central trains the model.
+// Package traincmd implements the flags and output of `choir train`, which trains a model on one
+// machine, without a federation. Package central does the training.
 package traincmd
 
 import (
@@ -23,70 +24,77 @@ import (
 
 const maxEpochs = 1_000_000
 
-// Command is `choir train`.
+// Command implements `choir train`.
 type Command struct {
 	cli.OutputFlag
-	Data   string `help:"What to learn from: shoppers, which is built in; mnist, fashion-mnist, banking77, tinyshakespeare or online-retail, with --from; or a file of rows or a folder of Parquet parts or of images, with --schema." placeholder:"NAME|FILE" required:""`
-	From   string `help:"Directory with the files of a public data set." placeholder:"DIR" type:"path"`
-	Test   string `help:"File of rows to test with. Default: a fifth of --data." placeholder:"FILE" type:"path"`
-	Schema string `help:"The schema of a file of rows: what the columns mean, in YAML or JSON." placeholder:"FILE" type:"path"`
-	Format string `help:"Format of a file of rows: csv, jsonl or text. Default: detected, as Parquet and .xlsx always are." enum:"csv,jsonl,text," default:""`
+	Data   string `help:"Training data: shoppers (built in); mnist, fashion-mnist, banking77, tinyshakespeare or online-retail (with --from); or a data file, or a directory of Parquet files or images (with --schema)." placeholder:"NAME|FILE" required:""`
+	From   string `help:"Directory that contains the downloaded files of a public data set." placeholder:"DIR" type:"path"`
+	Test   string `help:"Data file with the test rows. Default: hold out a fifth of --data." placeholder:"FILE" type:"path"`
+	Schema string `help:"Schema that describes the columns of the data file, in YAML or JSON." placeholder:"FILE" type:"path"`
+	Format string `help:"Format of the data file: csv, jsonl or text. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl,text," default:""`
 	rowsfile.Flags
 	rowsfile.BadRowsFlag
-	Model     string   `help:"Architecture: trees, or a network's name or YAML file; see choir model describe." placeholder:"NAME|FILE" required:""`
-	Inputs    string   `help:"What a network reads of a number in a row: standard, one standardised input, or piecewise, ramps between its quantiles. Default: standard." enum:"standard,piecewise," default:"" placeholder:"KIND"`
-	Epochs    int      `help:"Passes over the examples." default:"10"`
-	Batch     int      `help:"Examples in a step." default:"32"`
-	Rate      *float64 `help:"Learning rate. Default: 0.1; 0.01 for text, 0.12 for trees." placeholder:"N"`
-	Optimiser string   `help:"Optimiser: gd, sgd, momentum, nesterov, rmsprop, adam, adamw or adagrad. Default: sgd, and adam for text." enum:"gd,sgd,momentum,nesterov,rmsprop,adam,adamw,adagrad," default:"" placeholder:"NAME"`
+	Model     string   `help:"Model architecture: trees, the name of a built-in network, or a YAML file; see choir model describe." placeholder:"NAME|FILE" required:""`
+	Inputs    string   `help:"How a network encodes numeric columns: standard (one standardised input) or piecewise (piecewise-linear between quantiles). Default: standard." enum:"standard,piecewise," default:"" placeholder:"KIND"`
+	Epochs    int      `help:"Number of passes over the training examples." default:"10"`
+	Batch     int      `help:"Batch size: number of examples per step." default:"32"`
+	Rate      *float64 `help:"Learning rate. Default: 0.01 for text, 0.12 for trees, otherwise 0.1." placeholder:"N"`
+	Optimiser string   `help:"Optimiser: gd, sgd, momentum, nesterov, rmsprop, adam, adamw or adagrad. Default: adam for text, otherwise sgd." enum:"gd,sgd,momentum,nesterov,rmsprop,adam,adamw,adagrad," default:"" placeholder:"NAME"`
 	scheduleFlags
 	treesFlags
 	Decay  float64 `help:"Weight decay." default:"0"`
-	Clip   float64 `help:"Largest norm of a step's gradient; larger ones are scaled down. 0: no limit." default:"0"`
-	Seed   uint64  `help:"Random seed, for the division and order of the examples and the initial parameters." default:"1"`
-	Length int     `help:"Length of an example: characters of tinyshakespeare (default 64), n-grams of banking77 (192), or past products of online-retail (20)." placeholder:"N"`
+	Clip   float64 `help:"Clip each step's gradient to this norm. 0 disables clipping." default:"0"`
+	Seed   uint64  `help:"Random seed for splitting and shuffling the examples and for initialising the parameters." default:"1"`
+	Length int     `help:"Sequence length: characters for tinyshakespeare (default 64), n-grams for banking77 (192), or past products for online-retail (20)." placeholder:"N"`
 	Out    string  `help:"Write the model to this safetensors file." placeholder:"FILE" type:"path"`
 	Force  bool    `help:"Overwrite an existing file."`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (Command) Help() string {
-	return `Trains a model in one place, without a federation: the baseline to compare a federation with. It
-uses one core. The same seed gives the same model on the same kind of processor. After two seconds
-it prints the validation figures of each epoch. The test part is measured once, at the end.
+	return `Trains a model on one machine, without a federation, as a baseline for federated training. It uses
+one core. On the same kind of processor, the same seed always gives the same model. If training
+takes more than two seconds, it prints the validation metrics as epochs finish. The test split is
+evaluated once, at the end.
 
-The examples are divided into parts to learn from, to validate with and to test with:
-  public data sets  a tenth of the published training part validates;
-                    the published test part tests
-  tinyshakespeare   the last tenth validates
-  online-retail     each customer's last product tests, the one before validates
-  a file of rows    70 %, 10 % and 20 %; with --test 90 % and 10 %
+The examples are divided into training, validation and test splits:
 
-These architectures learn from ids:
+  public data sets  validation is a tenth of the published training split;
+                    test is the published test split
+  tinyshakespeare   validation is the last tenth
+  online-retail     test is each customer's last product;
+                    validation is the product before it
+  a data file       70 %, 10 % and 20 %; with --test, 90 % and 10 %
+
+These architectures take IDs as input, and each goes with one data set:
+
   text                  banking77
-  rnn, lstm             tinyshakespeare; log_loss is in nats a character
-  recommend-mlp         online-retail: tells a customer's products from drawn ones
+  rnn, lstm             tinyshakespeare; log_loss is in nats per character
+  recommend-mlp         online-retail: classifies purchases vs negative samples
   recommend-lstm        online-retail: predicts the next product
-  matrix-factorisation  online-retail: ranks a customer's products above drawn ones
-Products are drawn anew for each epoch. hr@10 and ndcg@10 rank all products that the customer does
-not have. For online-retail a file of layers works, too: input [2] with loss logistic, [steps, 2]
-with softmax, [1 + products] with bpr or sampled-softmax, or [steps] for products without
-customers.
+  matrix-factorisation  online-retail: ranks purchases above negative samples
 
-For a file of rows whose text column names an encoder, text is a linear layer on its vectors.
+Negative samples are random products, drawn again for each epoch. hr@10 and ndcg@10 rank all
+products that the customer has not bought. For online-retail you can also define the layers in a
+YAML file. Use input [2] with loss logistic, [steps, 2] with softmax, [1 + products] with bpr or
+sampled-softmax, or [steps] for product sequences without customer IDs.
 
-The file of a model of rows includes the schema, the statistics and the encoders of its texts. Any
-other file has the architecture and the parameters alone. choir model export turns both into ONNX,
-or rounds the weights to int8. If the numbers stop being finite, the training fails and writes nothing.
+If the schema of a data file sets an encoder for a text column, --model text trains a linear layer
+on that encoder's embeddings.
 
-Schedules: step multiplies the rate by --step-factor after every --step-epochs epochs. cosine
-lowers it along half a wave to nearly 0. With any schedule, --warmup first raises the rate evenly
-over that many steps.
+For a model trained on tabular data, the output file includes the schema, the column statistics and
+any text encoders. For other models, it contains only the architecture and the parameters.
+choir model export converts either kind to ONNX, or quantises the weights to int8. If training
+diverges, the command fails and writes nothing.
+
+Learning rate schedules: step multiplies the rate by --step-factor every --step-epochs epochs, and
+cosine lowers it to nearly 0 along half a cosine period. With any schedule, --warmup first raises
+the rate linearly over the given number of steps.
 
 Example: choir train --data shoppers --model mlp --epochs 20 --schedule cosine --out shoppers.safetensors`
 }
 
-// Run trains.
+// Run trains the model, writes it to --out if that is set, and prints a summary.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cmp.Or(c.check(), c.checkData()); err != nil {
 		return err
@@ -128,7 +136,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.print(t.Out, c.summarise(cfg, r))
 }
 
-// withHint words the error of an interrupted or diverged training for the command line.
+// withHint rewrites the error of interrupted or diverged training for command-line users.
 func withHint(err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):
@@ -139,7 +147,8 @@ func withHint(err error) error {
 	return err
 }
 
-// architecture returns what --model names. A file is read once, when it is first needed.
+// architecture returns the architecture that --model selects. An architecture file is read lazily,
+// and only once.
 func (c *Command) architecture(t *cli.Terminal) central.Architecture {
 	a := central.Architecture{Name: c.Model}
 	if c.Model != model.TreesName && !modelfile.IsArchitecture(c.Model) {
@@ -150,7 +159,8 @@ func (c *Command) architecture(t *cli.Terminal) central.Architecture {
 	return a
 }
 
-// training returns the settings in the flags, with the default optimiser and rate of the model.
+// training returns the training settings from the flags. An unset optimiser or learning rate gets
+// the model's default.
 func (c *Command) training() central.Training {
 	local := fedavg.LocalSettings{Optimiser: model.Optimiser{Kind: c.Optimiser}}
 	if c.Rate != nil {
@@ -164,22 +174,24 @@ func (c *Command) training() central.Training {
 	}
 }
 
-// check refuses wrong usage before anything is read, and an output file that cannot be written
-// before hours of training.
+// check validates the flags before any data is read. It also checks the output path, so that the
+// command does not fail after hours of training.
 func (c *Command) check() error {
 	switch {
 	case c.Epochs < 1 || c.Epochs > maxEpochs:
-		return usererr.Usage(fmt.Sprintf("--epochs is %d, want 1 to %d", c.Epochs, maxEpochs), "")
+		return usererr.Usage(fmt.Sprintf("--epochs is %d; expected 1 to %d", c.Epochs, maxEpochs), "")
 	case c.Batch < 1 || c.Batch > 1<<16:
-		return usererr.Usage(fmt.Sprintf("--batch is %d, want 1 to 65536", c.Batch), "")
+		return usererr.Usage(fmt.Sprintf("--batch is %d; expected 1 to 65536", c.Batch), "")
 	case c.Rate != nil && !(*c.Rate > 0 && *c.Rate <= 1000):
-		return usererr.Usage(fmt.Sprintf("--rate is %v, want more than 0 and at most 1000", *c.Rate), "")
+		return usererr.Usage(fmt.Sprintf("--rate is %v; expected more than 0 and at most 1000",
+			*c.Rate), "")
 	case !(c.Decay >= 0 && c.Decay < 1):
-		return usererr.Usage(fmt.Sprintf("--decay is %v, want at least 0 and below 1", c.Decay), "")
+		return usererr.Usage(fmt.Sprintf("--decay is %v; expected at least 0 and less than 1",
+			c.Decay), "")
 	case !(c.Clip >= 0 && c.Clip <= 1e9):
-		return usererr.Usage(fmt.Sprintf("--clip is %v, want 0 to 1e9", c.Clip), "")
+		return usererr.Usage(fmt.Sprintf("--clip is %v; expected 0 to 1e9", c.Clip), "")
 	case c.Length < 0 || c.Length > 4096:
-		return usererr.Usage(fmt.Sprintf("--length is %d, want 1 to 4096", c.Length), "")
+		return usererr.Usage(fmt.Sprintf("--length is %d; expected 1 to 4096", c.Length), "")
 	}
 	if err := cmp.Or(c.scheduleFlags.check(), c.checkTrees()); err != nil || c.Out == "" {
 		return err
@@ -189,7 +201,7 @@ func (c *Command) check() error {
 	}
 	if info, err := os.Stat(filepath.Dir(c.Out)); err != nil || !info.IsDir() {
 		return usererr.WithHint(fmt.Errorf("--out: %s is not a directory", filepath.Dir(c.Out)),
-			"choose a file in a directory that you may write to")
+			"choose a file in an existing, writable directory")
 	}
 	return nil
 }

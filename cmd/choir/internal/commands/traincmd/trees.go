@@ -6,22 +6,22 @@ import (
 	"choir.example/model"
 )
 
-// treesFlags are the keys of the architecture trees, beside --rate.
+// treesFlags holds the flags that configure --model trees, apart from --rate.
 type treesFlags struct {
-	Trees int `help:"For trees: their number. Default: as many as improve the validation part, at most 400." placeholder:"N"`
-	Depth int `help:"For trees: levels of a tree, 1 to 8. Default: 6." placeholder:"N"`
-	Bins  int `help:"For trees: thresholds of a number that a round compares, 2 to 255. Default: 32." placeholder:"N"`
+	Trees int `help:"With --model trees: number of trees. Default: stop early when the validation split no longer improves, at most 400." placeholder:"N"`
+	Depth int `help:"With --model trees: depth of each tree, 1 to 8. Default: 6." placeholder:"N"`
+	Bins  int `help:"With --model trees: candidate split thresholds per numeric column in each round, 2 to 255. Default: 32." placeholder:"N"`
 }
 
-// checkTrees refuses the flags of networks for trees, and those of trees for networks.
+// checkTrees rejects network flags with --model trees, and tree flags with any other model.
 func (c *Command) checkTrees() error {
 	switch trees := c.Model == model.TreesName; {
 	case !trees && c.treesFlags != treesFlags{}:
-		return usererr.Usage("--trees, --depth and --bins are for --model trees", "")
+		return usererr.Usage("--trees, --depth and --bins apply only to --model trees", "")
 	case trees && (c.Epochs != 10 || c.Batch != 32 || c.Optimiser+c.Inputs != "" || c.Decay != 0 ||
 		c.Clip != 0 || c.scheduleFlags != scheduleFlags{Schedule: "constant"}):
-		return usererr.Usage("--model trees takes none of the flags for a network's training",
-			"trees have --trees, --depth, --bins and --rate")
+		return usererr.Usage("--model trees cannot be combined with the flags for training a network",
+			"configure trees with --trees, --depth, --bins and --rate")
 	}
 	return nil
 }

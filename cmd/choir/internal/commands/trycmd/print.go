@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/workflow/tryout"
 )
 
-// print shows the result, and the command that comes next.
+// print prints the result and the command to run next.
 func (c *Command) print(
 	t *cli.Terminal, out rowsfile.Output, r *tryout.Result, shops []shopsfile.Shop,
 ) error {
@@ -20,7 +20,7 @@ func (c *Command) print(
 		return cli.PrintJSON(t.Out, struct {
 			*tryout.Result
 			Verdict string           `json:"verdict"`
-			Read    dialects.Options `json:"read"` // of the first file
+			Read    dialects.Options `json:"read"` // format options of the first file
 			Schema  string           `json:"schema"`
 			Job     string           `json:"job"`
 			Report  string           `json:"report"`
@@ -32,20 +32,21 @@ func (c *Command) print(
 		return err
 	}
 	_, err := fmt.Fprintf(t.Out,
-		"\npage: %s\nread the comments in %s; then train and serve the model %s:\n  choir up %s\n",
+		"\nreport: %s\nReview the comments in %s. Then, to train and serve the model %s, run:\n  "+
+			"choir up %s\n",
 		report, schema, shopsfile.ModelName(r.Label), cli.ShellQuote(out.Path("")))
 	return err
 }
 
-// printResult writes the comparison as a table, followed by its verdict.
+// printResult prints the comparison as a table, followed by the verdict.
 func printResult(w io.Writer, r *tryout.Result) error {
 	fmt.Fprintln(w, r.Summary())
 	for _, sentence := range r.SplitNotes() {
 		fmt.Fprintln(w, sentence)
 	}
 	fmt.Fprintf(w, "\n%s:\n", r.Title())
-	table := cli.NewTable("MODEL", "FEDERATED", "EVERY NODE ALONE", "ALL ROWS POOLED",
-		"NODES THAT GAIN", "ROUNDS")
+	table := cli.NewTable("MODEL", "FEDERATED", "LOCAL", "POOLED",
+		"NODES IMPROVED", "ROUNDS")
 	for _, m := range r.Models {
 		table.Add(m.Name, m.Federated, m.Local, m.Pooled, m.ImprovedNodes(), m.Rounds)
 	}
@@ -56,10 +57,10 @@ func printResult(w io.Writer, r *tryout.Result) error {
 		return err
 	}
 	if len(r.Models) > 1 {
-		fmt.Fprintf(w, "the validation rows choose: %s\n", r.Best)
+		fmt.Fprintf(w, "best model on the validation rows: %s\n", r.Best)
 	}
-	fmt.Fprintf(w, "the best that nodes reach alone: %v\n", r.BestLocal)
-	fmt.Fprintf(w, "trivial answer (%s): %v\n", r.BaselineDescription(), r.Baseline)
+	fmt.Fprintf(w, "best result with local training only: %v\n", r.BestLocal)
+	fmt.Fprintf(w, "baseline (%s): %v\n", r.BaselineDescription(), r.Baseline)
 	if note := r.SharedNote(); note != "" {
 		fmt.Fprintln(w, note)
 	}

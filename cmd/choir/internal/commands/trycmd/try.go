@@ -1,5 +1,6 @@
-// Package trycmd is `choir try`: its flags, and the files that it writes. Package tryout trains and
-// compares the models.
+// Package trycmd implements the flags and output files of `choir try`, which compares federated
+// training with local training on the user's own data. Package tryout trains and compares the
+// models.
 package trycmd
 
 import (
@@ -25,45 +26,59 @@ import (
 	"choir.example/internal/workflow/tryout"
 )
 
-// Command is `choir try`.
+// Command implements `choir try`.
 type Command struct {
 	cli.OutputFlag
-	Files   []string `arg:"" name:"file" help:"A file of rows for each shop, or a folder of them: CSV, JSON lines, Parquet or .xlsx, with or without gzip. A folder of Parquet parts counts as one file." type:"path"`
-	Label   string   `help:"The column to predict. Default: the draft's guess." placeholder:"COLUMN"`
-	NodesBy string   `help:"For a single file: the column that says which node holds a row, such as the shop. choir up then starts these nodes, unless the column names people. Default: 10 nodes at random." placeholder:"COLUMN"`
-	Owner   string   `help:"The column with the customer's id, by which choir data erase finds rows, or none. No model reads it. Default: a column that the draft recognises." placeholder:"COLUMN"`
-	Out     string   `help:"Write the files into DIR. Default: the name of the file or folder with -try, or shops-try." placeholder:"DIR"`
-	Force   bool     `help:"Write over the files of an earlier try."`
-	Schema  string   `help:"Use this schema instead of drafting one, such as a corrected draft." placeholder:"FILE" type:"path"`
-	Encoder string   `help:"A pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2, or its folder. Default: hashed n-grams." placeholder:"NAME"`
-	Seed    uint64   `help:"Random seed, which also divides the rows." placeholder:"N"`
-	Format  string   `help:"Format of the files: csv, jsonl or text. Default: detected, as Parquet and .xlsx always are." enum:"csv,jsonl,text," default:""`
+	Files   []string `arg:"" name:"file" help:"One data file per shop, or a directory of such files: CSV, JSON lines, Parquet or .xlsx, optionally gzipped. A directory of Parquet parts counts as one file." type:"path"`
+	Label   string   `help:"The column to predict. Default: inferred from the files." placeholder:"COLUMN"`
+	NodesBy string   `help:"With a single file: the column that assigns each row to a node, such as the shop. choir up then starts the same nodes, unless the column identifies people. Default: assign rows to 10 nodes at random." placeholder:"COLUMN"`
+	Owner   string   `help:"The column with the customer ID, or none. choir data erase uses it to find a customer's rows; it is never a model input. Default: inferred from the files." placeholder:"COLUMN"`
+	Out     string   `help:"Write the output files to DIR. Default: the input's name followed by -try, or shops-try for several inputs." placeholder:"DIR"`
+	Force   bool     `help:"Overwrite the files of an earlier run."`
+	Schema  string   `help:"Use this schema, such as a corrected draft, instead of inferring one." placeholder:"FILE" type:"path"`
+	Encoder string   `help:"Name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME"`
+	Seed    uint64   `help:"Random seed for splitting the rows and for training." placeholder:"N"`
+	Format  string   `help:"Format of the files: csv, jsonl or text. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl,text," default:""`
 	rowsfile.Flags
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (Command) Help() string {
-	return `Drafts one schema for all files, and simulates a federation with each model that suits it. Each
-file is a shop; the rows of a single file are dealt to nodes. Each model is shown beside every node
-alone, all rows pooled, and the trivial answer. Nothing leaves this machine. Flags about rows hold
-for all files; what they leave open is found for each file.
+	return `Shows whether federated training improves on local training for your data. Each file is treated as
+the data of one shop; a single file is divided among several nodes. The command infers one schema
+for all files and simulates a federation with each suitable model. Nothing leaves this machine.
 
-It writes a folder that choir up runs: schema.yaml, whose comments you should read; job.yaml, which
-trains the best model every day; shops.yaml, with each shop's file and spelling; and report.html,
-a page with curves. docs/tutorials/try.md explains the figures and the keys of -o json.
+Each federated model is compared with:
 
-With --encoder, a pretrained model reads the texts. It is fetched once, and the result also shows
-what it gains over hashed n-grams; see docs/how-to/encoder.md.
+  local     a separate model for each node, trained only on that node's rows
+  pooled    one model trained on all rows in one place
+  baseline  a prediction that needs no model, such as the most common class
 
-For one file of all shops: choir try orders.csv --label returned --nodes-by shop
+The command writes a directory that you can run with choir up:
+
+  schema.yaml  describes the columns; review its comments
+  job.yaml     a job that trains the best model every day
+  shops.yaml   each shop's file and format options
+  report.html  the results, with charts
+
+docs/tutorials/try.md explains the metrics and the keys of -o json.
+
+Format options, such as --separator, apply to all files. Options that you do not set are detected
+for each file.
+
+With --encoder, a pretrained model encodes the text columns. It is downloaded once, and the results
+also compare it with hashed n-grams; see docs/how-to/encoder.md.
+
+If one file contains all shops: choir try orders.csv --label returned --nodes-by shop
 
 Example: choir try north.csv south.csv west.xlsx --label returned --out chain`
 }
 
-// reportFile is the file that choir try writes beside those of package shopsfile.
+// reportFile is the name of the HTML report. Package shopsfile names the other output files.
 const reportFile = "report.html"
 
-// Run tries the files. It writes nothing until all has gone well.
+// Run compares the models on the given files. It writes no output files unless the comparison
+// succeeds.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	shops, err := c.findShops(t)
 	if err != nil {
@@ -87,9 +102,10 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if chain.PersonalNodes {
-		fmt.Fprintf(t.Err, "note: column %s seems to name people, so choir up starts one node for the "+
-			"whole file: %s would list the values, and the audit log keeps node names permanently. If "+
-			"they are shops, see docs/how-to/combined-file.md\n", c.NodesBy, shopsfile.Name)
+		fmt.Fprintf(t.Err, "note: column %s seems to identify people, so choir up will start one node "+
+			"for the whole file. Otherwise %s would list the column's values, and the audit log would "+
+			"keep them permanently as node names. If the values are shops, see "+
+			"docs/how-to/combined-file.md\n", c.NodesBy, shopsfile.Name)
 	} else if r.Groups != nil {
 		var groups []shopsfile.Group
 		for _, g := range r.Groups {
@@ -104,19 +120,19 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.print(t, out, r, chain.Shops)
 }
 
-// findShops returns the shops of the arguments, and says what they are called.
+// findShops returns the shops that the file arguments define, and prints their names.
 func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 	shops, skipped, err := shopsfile.Find(c.Files, c.NodesBy != "")
 	if err != nil {
 		return nil, err
 	}
 	if len(shops) > 1 && c.NodesBy != "" {
-		return nil, usererr.Usage(fmt.Sprintf("--nodes-by divides one file, but there are %d",
+		return nil, usererr.Usage(fmt.Sprintf("--nodes-by requires a single file, but there are %d",
 			len(shops)),
-			"leave it out, and each file is a node; or join the files into one")
+			"omit --nodes-by to make each file a node, or concatenate the files into one")
 	}
 	for _, path := range skipped {
-		fmt.Fprintf(t.Err, "note: %s is left out; if it is a shop, name it too\n",
+		fmt.Fprintf(t.Err, "note: skipped %s; if it is a shop's file, pass it as an argument\n",
 			relativeToWorkDir(path))
 	}
 	for i := range shops {
@@ -128,10 +144,12 @@ func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 	return shops, nil
 }
 
-// printShopNames says what the shops of a combined file are called, where that is not their value.
+// printShopNames prints the name of each shop in a combined file, unless the name equals the shop's
+// value in the --nodes-by column.
 func printShopNames(t *cli.Terminal, shops []shopsfile.Shop) {
 	if len(shops[0].Rows.Values) > 1 {
-		fmt.Fprintf(t.Err, "note: values of %s share %d nodes; %s lists them\n", shops[0].Rows.Column,
+		fmt.Fprintf(t.Err, "note: the values of column %s are grouped into %d nodes; see %s\n",
+			shops[0].Rows.Column,
 			len(shops), shopsfile.Name)
 		return
 	}
@@ -142,8 +160,8 @@ func printShopNames(t *cli.Terminal, shops []shopsfile.Shop) {
 	}
 }
 
-// relativeToWorkDir returns a path from the working directory if it lies below that, so that files
-// and output can be moved together.
+// relativeToWorkDir makes path relative to the working directory if it is inside that directory, so
+// that the input files and the output can be moved together.
 func relativeToWorkDir(path string) string {
 	workDir, err := os.Getwd()
 	if err != nil {
@@ -155,7 +173,8 @@ func relativeToWorkDir(path string) string {
 	return path
 }
 
-// outputFolder returns the folder to write, or an error if files there must not be written over.
+// outputFolder returns the output directory. It returns an error if the directory contains files
+// that must not be overwritten.
 func (c *Command) outputFolder() (rowsfile.Output, error) {
 	name := "shops"
 	if len(c.Files) == 1 {
@@ -163,12 +182,14 @@ func (c *Command) outputFolder() (rowsfile.Output, error) {
 	}
 	out := rowsfile.NewOutput(name, c.Out, "-try", c.Force)
 	if cli.Exists(upfolder.Folder(out.Path("")).CoordinatorConfig()) {
-		return out, usererr.WithHint(fmt.Errorf("%s holds a federation, whose tables and job rest on its "+
-			"files", out.Path("")), "name another folder with --out; to change this federation, "+
-			"edit its files and use choir data schema FILE and choir job update")
+		return out, usererr.WithHint(fmt.Errorf("%s already contains a federation, whose tables and "+
+			"job depend on the files there",
+			out.Path("")), "choose another directory with --out; to change the existing "+
+			"federation, edit its files and run choir data schema FILE and choir job update")
 	}
 	if info, err := os.Stat(out.Path("")); err == nil && !info.IsDir() {
-		return out, usererr.WithHint(fmt.Errorf("%s is a file", out.Path("")), "name a folder with --out")
+		return out, usererr.WithHint(fmt.Errorf("%s is a file, not a directory", out.Path("")),
+			"choose a directory with --out")
 	}
 	for _, file := range []string{shopsfile.Job, reportFile, shopsfile.Name} {
 		if err := cli.CheckOverwrite(out.Path(file), c.Force); err != nil {
@@ -178,7 +199,7 @@ func (c *Command) outputFolder() (rowsfile.Output, error) {
 	return out, nil
 }
 
-// writeFiles writes all files, or leaves no new one.
+// writeFiles writes the output files. If a write fails, it removes the files that it created.
 func writeFiles(out rowsfile.Output, chain *rowsfile.SharedDraft, r *tryout.Result) error {
 	shops, err := shopsfile.Encode(out.Path(""), chain.Shops)
 	if err != nil {
@@ -200,7 +221,7 @@ func writeFiles(out rowsfile.Output, chain *rowsfile.SharedDraft, r *tryout.Resu
 	return nil
 }
 
-// compare trains the models, and shows the progress.
+// compare trains and compares the models, and shows the progress.
 func (c *Command) compare(
 	ctx context.Context, t *cli.Terminal, chain *rowsfile.SharedDraft, out rowsfile.Output,
 ) (*tryout.Result, error) {
@@ -217,7 +238,7 @@ func (c *Command) compare(
 		encoderloader.WarnTruncated(t, truncated)
 		return err
 	}
-	if c.Schema != "" { // otherwise the draft has said the same
+	if c.Schema != "" { // otherwise schema inference has already printed these warnings
 		cfg.Skipped = func(s validate.Skipped) { rowsfile.PrintSkipped(t, s) }
 	}
 	meter, last := cli.NewMeter(t.Err, ""), ""
@@ -227,7 +248,7 @@ func (c *Command) compare(
 			meter, last = cli.NewMeter(t.Err, model), model
 		}
 		meter.Count(int64(done), int64(runs),
-			"trainings; the federation has done "+format.Count(round, "round"))
+			"training runs; federated training has finished "+format.Count(round, "round"))
 	}
 	r, err := tryout.Run(ctx, cfg)
 	meter.Finish()

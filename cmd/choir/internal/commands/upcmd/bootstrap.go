@@ -18,14 +18,14 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// passphraseFile has the root key's passphrase. It is random, so that choir up need not ask for
-// one, and needs little stretching.
+// passphraseFile contains the root key's passphrase. The passphrase is random, so choir up does not
+// have to prompt for one, and a low key-derivation work factor is enough.
 const (
 	passphraseFile       = "root.passphrase"
 	passphraseWorkFactor = 10
 )
 
-const coordinatorConfigTemplate = `# The coordinator. choir up runs it, or choir coordinator --config.
+const coordinatorConfigTemplate = `# Configuration of the coordinator, for choir up or choir coordinator --config.
 # docs/reference/configuration.md explains all keys.
 name: c1
 cluster: %q
@@ -33,7 +33,7 @@ dir: coordinator
 address: %q
 `
 
-// writeCoordinatorConfig writes the configuration unless it is there.
+// writeCoordinatorConfig writes the coordinator's configuration file if it does not exist.
 func (d *deployment) writeCoordinatorConfig() error {
 	if cli.Exists(d.folder.CoordinatorConfig()) {
 		return nil
@@ -57,7 +57,8 @@ func (d *deployment) writeCoordinatorConfig() error {
 		fmt.Appendf(nil, coordinatorConfigTemplate, cluster, address))
 }
 
-// clusterName makes a federation's name, which is like a host's, of a folder's.
+// clusterName turns a directory name into a federation name, which follows the rules for host
+// names.
 func clusterName(folder string) string {
 	const limit = 40
 	name := strings.Join(regexp.MustCompile(`[a-z0-9]+`).FindAllString(strings.ToLower(folder), -1),
@@ -65,16 +66,16 @@ func clusterName(folder string) string {
 	return cmp.Or(strings.TrimRight(name[:min(len(name), limit)], "-"), "chain")
 }
 
-// bootstrap makes the root key, the operator's context and the coordinator's directory, as far as
-// they are missing.
+// bootstrap creates the root key, the operator's context and the coordinator's directory, skipping
+// any that exist.
 func (d *deployment) bootstrap(cfg coordinator.Config, deps coordinator.Deps) error {
 	if coordinator.Furnished(cfg.Dir) {
 		return nil
 	}
 	if enrolled, _ := fs.Glob(os.DirFS(d.dir()), "nodes/*/identity"); len(enrolled) > 0 {
-		return usererr.WithHint(fmt.Errorf("the coordinator's directory %s is lost", cfg.Dir),
-			"put it back, or see docs/how-to/backup.md; to start anew, copy shops.yaml, schema.yaml "+
-				"and job.yaml into a new folder beside this one")
+		return usererr.WithHint(fmt.Errorf("the coordinator's data directory %s is missing", cfg.Dir),
+			"put the directory back, or see docs/how-to/backup.md; to start from scratch, copy "+
+				"shops.yaml, schema.yaml and job.yaml to a new directory next to this one")
 	}
 	if !cli.Exists(d.folder.RootKey()) && !cli.Exists(d.contextFile()) {
 		if err := d.makeRoot(cfg.Cluster); err != nil {
@@ -92,7 +93,7 @@ func (d *deployment) bootstrap(cfg coordinator.Config, deps coordinator.Deps) er
 			return err
 		}
 	}
-	if len(d.state.Shops) > 0 { // they were the nodes of an earlier federation
+	if len(d.state.Shops) > 0 { // these entries belong to an earlier federation
 		clear(d.state.Shops)
 		if err := d.saveState(); err != nil {
 			return err
@@ -101,7 +102,7 @@ func (d *deployment) bootstrap(cfg coordinator.Config, deps coordinator.Deps) er
 	if err := coordinator.Found(cfg, deps, root); err != nil {
 		return err
 	}
-	d.printf("federation %s is founded", cfg.Cluster)
+	d.printf("created federation %s", cfg.Cluster)
 	return nil
 }
 

@@ -26,10 +26,11 @@ import (
 
 const pollInterval = 100 * time.Millisecond
 
-const removedFormat = "coordinator %s was removed; the nodes use the others"
+const removedFormat = "coordinator %s was removed from the cluster; the nodes use the remaining " +
+	"coordinators"
 
-// startCoordinator founds the federation if it is new, and runs its coordinator. address and at
-// are the flags --address and --listen.
+// startCoordinator creates the federation if it does not exist, and starts its coordinator. The
+// parameters address and at are the values of --address and --listen.
 func (d *deployment) startCoordinator(ctx context.Context, address, at string) error {
 	if err := d.writeCoordinatorConfig(); err != nil {
 		return err
@@ -77,8 +78,8 @@ func (d *deployment) startCoordinator(ctx context.Context, address, at string) e
 	return d.saveState()
 }
 
-// listenAsCoordinator opens the coordinator's port. It takes another one only while no other
-// machine can know the old one.
+// listenAsCoordinator opens the coordinator's port. If the port is in use, it picks a free one, but
+// only if the federation has never been opened to other machines.
 func (d *deployment) listenAsCoordinator(cfg *coordinator.Config) (net.Listener, error) {
 	if !d.state.Opened && cfg.Listen == "" {
 		l, moved, err := listen(cfg.Address)
@@ -94,14 +95,15 @@ func (d *deployment) listenAsCoordinator(cfg *coordinator.Config) (net.Listener,
 		return nil, usererr.WithHint(err, "stop the program that uses the port, or choose another one "+
 			"with --address; machines that have joined then need a new invitation")
 	case err != nil:
-		return nil, usererr.WithHint(err, "give --address an address of this machine, and a port above "+
-			"1023; behind NAT, add --listen :"+port)
+		return nil, usererr.WithHint(err, "set --address to an address of this machine with a port "+
+			"above 1023; behind NAT, add --listen :"+port)
 	}
 	return l, nil
 }
 
-// dialLocally makes the parts of this process reach the coordinator where it listens, by whichever
-// of its addresses they know it. So they follow a move, and need neither name server nor proxy.
+// dialLocally sets d.dial so that the components in this process connect directly to the
+// coordinator's listener, whichever of its current or past addresses they dial. They therefore keep
+// working after an address change, and need neither DNS nor a proxy.
 func (d *deployment) dialLocally(was, address string, listens net.Addr) {
 	d.address = address
 	known := append(slices.Clone(d.state.Addresses), was, address)
@@ -120,8 +122,8 @@ func (d *deployment) dialLocally(was, address string, listens net.Addr) {
 	}
 }
 
-// finishAddressChange waits until the federation knows the coordinator's new address, and only then
-// writes it into the configuration.
+// finishAddressChange waits until the federation has recorded the coordinator's new address, and
+// only then writes that address to the configuration file.
 func (d *deployment) finishAddressChange(
 	ctx context.Context, was string, cfg coordinator.Config,
 ) error {
@@ -131,17 +133,18 @@ func (d *deployment) finishAddressChange(
 	}
 	opened := d.state.Opened
 	d.state.Opened = before.Opened
-	if err := d.saveState(); err != nil { // nodes may learn the address from now on
+	if err := d.saveState(); err != nil { // save now, as nodes may learn the new address from here on
 		return err
 	}
 	f, err := d.operatorClient(ctx)
 	if err != nil {
 		return err
 	}
-	// Other coordinators can answer before this one has refused to start at the new address.
+	// In a cluster, another coordinator may respond before this one has refused to start at the new
+	// address.
 	if len(f.Addresses) > 1 && cfg.Address != was {
-		return fmt.Errorf("coordinator %s cannot move to %s; only a federation's sole coordinator "+
-			"can move", cfg.Name, cfg.Address)
+		return fmt.Errorf("coordinator %s cannot move to %s; the address can change only if the "+
+			"federation has a single coordinator", cfg.Name, cfg.Address)
 	}
 	err = setKeys(d.folder.CoordinatorConfig(),
 		map[string]string{"address": cfg.Address, "listen": cfg.Listen})
@@ -150,13 +153,15 @@ func (d *deployment) finishAddressChange(
 	}
 	d.printf("the coordinator is now at %s", cfg.Address)
 	if before.Opened {
-		d.printf("machines that have joined need a new invitation to find it: choir invite NAME")
+		d.printf("machines that have already joined need a new invitation with this address; run choir " +
+			"invite NAME")
 	}
 	d.state.Opened = opened
 	return d.saveState()
 }
 
-// operatorClient returns the client of the folder's context, once the coordinators can decide.
+// operatorClient returns a client for the operator context in the deployment's directory. It waits
+// until a majority of the coordinators is available.
 func (d *deployment) operatorClient(ctx context.Context) (*client.Federation, error) {
 	if d.operator != nil {
 		return d.operator, nil
@@ -184,7 +189,7 @@ func (d *deployment) operatorClient(ctx context.Context) (*client.Federation, er
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-slow.C:
-			d.printf("waiting for a majority of the coordinators; start the others, or see %s",
+			d.printf("waiting for a majority of the coordinators; start the other coordinators, or see %s",
 				d.folder.Path("logs", "coordinator.log"))
 			d.signalStarted()
 		case <-time.After(pollInterval):
@@ -192,8 +197,9 @@ func (d *deployment) operatorClient(ctx context.Context) (*client.Federation, er
 	}
 }
 
-// isReady reports whether the federation knows where its coordinator is. One that is alone must
-// also have adopted its protocol, or a job would get older defaults.
+// isReady reports whether the federation has recorded the coordinator's current address. A single
+// coordinator must also have switched to the current protocol version; otherwise a new job would
+// get the defaults of an older version.
 func (d *deployment) isReady(s *choirv1.StatusReply, addresses []string) bool {
 	return len(addresses) > 1 || len(addresses) == 1 &&
 		(d.address == "" || addresses[0] == d.address && s.Protocol >= protocol.Current)
@@ -206,7 +212,7 @@ func addressesOf(s *choirv1.StatusReply) (addresses []string) {
 	return addresses
 }
 
-// newToken makes a token for one node.
+// newToken creates a join token for one node.
 func newToken(ctx context.Context, f *client.Federation, life time.Duration) (string, error) {
 	reply, err := f.Operators().CreateToken(ctx, &choirv1.CreateTokenRequest{
 		LifetimeMs: uint64(life.Milliseconds()), Role: string(seal.RoleNode)})

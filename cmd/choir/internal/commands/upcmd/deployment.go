@@ -23,35 +23,36 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// deployment is the federation of one folder while choir up runs it.
+// deployment is the run-time state of the federation that choir up runs from one directory.
 type deployment struct {
 	t         *cli.Terminal
 	version   cli.Version
 	folder    upfolder.Folder
 	shopsFile shopsfile.File
-	shops     []*shop // all that are listed, also those whose nodes do not run
+	shops     []*shop // all shops in shops.yaml, running or not
 	job       *jobfile.Submission
-	privacy   fedavg.Privacy // that job.yaml asks for
-	// why job.yaml is no valid job with that privacy; job then lacks it, and is never submitted
+	privacy   fedavg.Privacy // the privacy settings in job.yaml
+	// jobErr is set if job.yaml is invalid with those privacy settings. In that case, job is loaded
+	// without them and is never submitted.
 	jobErr        error
-	jobOnDisk     appliedJob // the job as its files have it now
-	model         string     // the job's
+	jobOnDisk     appliedJob // name and digest of the job's current files
+	model         string     // name of the job's model
 	schema        *schemas.Schema
 	state         upState
 	supervisor    supervisor
-	signalStarted func() // lets the commands go on that wait for the start
+	signalStarted func() // unblocks commands that wait for start-up
 
-	address  string             // of the coordinator, as others know it
-	dial     rpc.Dialer         // takes the shortest way to that coordinator
-	operator *client.Federation // nil until a coordinator has answered
+	address  string             // the coordinator's advertised address
+	dial     rpc.Dialer         // connects directly to the local coordinator
+	operator *client.Federation // nil until a coordinator has responded
 }
 
-// openDeployment reads the shops that choir try has listed. It changes nothing.
+// openDeployment reads the shops.yaml that choir try wrote to dir. It modifies no files.
 func openDeployment(dir string, t *cli.Terminal, version cli.Version) (*deployment, error) {
 	for _, name := range []string{"CHOIR_NAME", "CHOIR_ADDRESS"} {
 		if os.Getenv(name) != "" {
-			return nil, usererr.Usage(name+" is set, and would apply to all parts of the federation",
-				"unset it")
+			return nil, usererr.Usage(name+" is set, and would apply to the coordinator and to every node",
+				"unset the environment variable")
 		}
 	}
 	d := &deployment{t: t, version: version, folder: upfolder.Folder(dir)}
@@ -59,8 +60,8 @@ func openDeployment(dir string, t *cli.Terminal, version cli.Version) (*deployme
 		d.folder = upfolder.Folder(shortPath(cmp.Or(string(upfolder.Nearest()), ".")))
 	}
 	if !cli.Exists(d.folder.Path(shopsfile.Name)) {
-		return nil, usererr.WithHint(fmt.Errorf("there is no %s", d.folder.Path(shopsfile.Name)),
-			"name the folder that choir try has written: choir try FILE... --label COLUMN --out chain, "+
+		return nil, usererr.WithHint(fmt.Errorf("%s does not exist", d.folder.Path(shopsfile.Name)),
+			"pass a directory created by choir try: run choir try FILE... --label COLUMN --out chain, "+
 				"then choir up chain")
 	}
 	listed, err := shopsfile.ReadFile(d.dir())
@@ -84,7 +85,8 @@ func (d *deployment) shopNames() (names []string) {
 
 func (d *deployment) dir() string { return string(d.folder) }
 
-// folderSuffix returns ", in FOLDER" for a hint's command, or nothing if the user is there.
+// folderSuffix returns ", in DIR" for a hint that says where to run a command. It returns "" if the
+// deployment is in the working directory.
 func (d *deployment) folderSuffix() string {
 	if filepath.Clean(d.dir()) == "." {
 		return ""
@@ -92,16 +94,17 @@ func (d *deployment) folderSuffix() string {
 	return ", in " + cli.ShellQuote(d.dir())
 }
 
-// shortPath returns a path as seen from the working directory.
+// shortPath returns path relative to the working directory, if possible.
 func shortPath(path string) string {
-	here, _ := os.Getwd() // without it, the path stays
+	here, _ := os.Getwd() // on error, path is returned unchanged
 	if short, err := filepath.Rel(here, path); err == nil {
 		return short
 	}
 	return path
 }
 
-// gitignoreText keeps keys and rows out of git.
+// gitignoreText keeps keys and data out of git. Do not change its first line, which ignoreInGit
+// looks for in existing files.
 const gitignoreText = `# Keys and rows, which choir up keeps out of git.
 /context/
 /coordinator/
@@ -121,7 +124,8 @@ const gitignoreText = `# Keys and rows, which choir up keeps out of git.
 *.xlsx
 `
 
-// prepareFolder needs the folder's lock.
+// prepareFolder writes .gitignore, loads up.json and creates the subdirectories. The caller must
+// hold the directory's lock.
 func (d *deployment) prepareFolder() (err error) {
 	if err := ignoreInGit(d.folder.Path(".gitignore"), gitignoreText); err != nil {
 		return err
@@ -133,7 +137,7 @@ func (d *deployment) prepareFolder() (err error) {
 		osfile.MkdirAll(d.folder.Path("logs")))
 }
 
-// ignoreInGit appends lines to a .gitignore, unless it has the first of them.
+// ignoreInGit appends lines to a .gitignore file, unless the file already contains the first line.
 func ignoreInGit(path, lines string) error {
 	text, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -152,7 +156,7 @@ func (d *deployment) printf(format string, args ...any) {
 	fmt.Fprintf(d.t.Err, format+"\n", args...)
 }
 
-// warn prints an error that does not end the command.
+// warn prints a non-fatal error and its hint.
 func (d *deployment) warn(err error) {
 	d.printf("choir: warning: %s", format.ShowBidi([]byte(err.Error())))
 	if hint := hintOf(err); hint != "" {

@@ -22,7 +22,8 @@ import (
 	"choir.example/node"
 )
 
-// example is a prediction for made-up values. No shop's row is printed, because output gets logged.
+// example is a sample prediction for synthetic input values. It never uses a shop's real rows,
+// because the output may be logged.
 type example struct {
 	Inputs  []tensor `json:"inputs"`
 	Outputs []tensor `json:"outputs"`
@@ -36,19 +37,21 @@ type tensor struct {
 	Data     []any  `json:"data"`
 }
 
-// maxExampleInputs is how many inputs an example has, beside the required ones.
+// maxExampleInputs is the maximum number of inputs in an example. Required inputs are included even
+// beyond this limit.
 const maxExampleInputs = 4
 
-// exampleOwner is the made-up customer of an example. A node remembers each prediction, and one
-// without an owner would make every erasure partial.
+// exampleOwner is the fictitious customer ID of an example. A node stores each prediction, and a
+// prediction without a customer would make every later erasure count as partial.
 const exampleOwner = "example"
 
-// predictExample asks a node's prediction server. schema is the job's, and table the node's. It
-// returns nil if no values can be made up.
+// predictExample requests a sample prediction from a node's HTTP server. schema is the job's
+// schema, and table is the schema of the node's table. It returns nil if it cannot generate input
+// values.
 func predictExample(
 	ctx context.Context, file localnode.File, model string, schema, table *schemas.Schema,
 ) (*example, error) {
-	if file.Certificate != "" { // the owner has set up a server for others
+	if file.Certificate != "" { // the node owner has configured TLS for other clients
 		return nil, nil
 	}
 	address := urlOf(file) + "/v2/models/" + url.PathEscape(model)
@@ -66,7 +69,7 @@ func predictExample(
 			e.Inputs = append(e.Inputs, tensor{c.Name, known.Inputs[i].Datatype, []int{1}, []any{value}})
 		}
 	}
-	if len(e.Inputs) == 0 && !schema.Gathers() { // a recommender needs only the owner
+	if len(e.Inputs) == 0 && !schema.Gathers() { // a recommender needs only the customer ID
 		return nil, nil
 	}
 	e.Inputs = append(e.Inputs, exampleOwnerInputs(table)...)
@@ -76,8 +79,8 @@ func predictExample(
 	return e, nil
 }
 
-// exampleOwnerInputs returns an input for each owner column. A node takes these also if the release
-// does not know them.
+// exampleOwnerInputs returns an input for each owner column. A node accepts these inputs even if
+// the release's schema does not have them.
 func exampleOwnerInputs(schema *schemas.Schema) (inputs []tensor) {
 	for _, c := range schema.Columns {
 		switch {
@@ -93,7 +96,7 @@ func exampleOwnerInputs(schema *schemas.Schema) (inputs []tensor) {
 	return inputs
 }
 
-// exampleValue returns a value that a column takes, or nil if the example does better without.
+// exampleValue returns a valid value for a column, or nil if the example should omit the column.
 func exampleValue(c schemas.Column, datatype string) any {
 	switch {
 	case datatype == "BOOL":
@@ -109,14 +112,15 @@ func exampleValue(c schemas.Column, datatype string) any {
 	case datatype == "BYTES" || c.Kind != schemas.Numeric && c.Kind != schemas.ID:
 		return nil
 	}
-	low := c.Min + (c.Max-c.Min)/4 // drafted ranges leave room above
+	low := c.Min + (c.Max-c.Min)/4 // inferred ranges have headroom at the top
 	if c.Max-c.Min >= 4 || c.Kind == schemas.ID {
 		return math.Round(low)
 	}
 	return low
 }
 
-// postPrediction posts body to a node's prediction server. Without a body it gets the address.
+// postPrediction posts body to a node's prediction server and stores the decoded JSON response in
+// the last argument. If body is nil, it sends a GET request instead.
 func postPrediction(
 	ctx context.Context, file localnode.File, address string, body, into any,
 ) error {
@@ -139,7 +143,7 @@ func postPrediction(
 	if err == nil {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
-	reply, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req) // never through a proxy
+	reply, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req) // never use a proxy
 	if err != nil {
 		return err
 	}
@@ -148,11 +152,11 @@ func postPrediction(
 		return json.NewDecoder(reply.Body).Decode(into)
 	}
 	errorReply := node.ErrorReply{Error: reply.Status}
-	_ = json.NewDecoder(reply.Body).Decode(&errorReply) // otherwise the status says it
+	_ = json.NewDecoder(reply.Body).Decode(&errorReply) // on failure, report the HTTP status
 	return errorReply.Err()
 }
 
-// command returns the command that asks for the example.
+// command returns the choir predict command line that reproduces the example.
 func (e *example) command(model string) string {
 	line := "choir predict " + model
 	for _, in := range e.Inputs {
@@ -161,12 +165,13 @@ func (e *example) command(model string) string {
 	return format.OneLine(line)
 }
 
-// formatOutputs returns the outputs in one line, each with its first few values.
+// formatOutputs formats the outputs on one line, showing the first few values of each.
 func (e *example) formatOutputs() string {
 	const maxShown = 3
 	var parts []string
 	for _, out := range e.Outputs {
-		if out.Name == "probabilities" || len(out.Data) == 0 { // they mean nothing without the labels
+		// probabilities are meaningless without class names
+		if out.Name == "probabilities" || len(out.Data) == 0 {
 			continue
 		}
 		part := out.Name

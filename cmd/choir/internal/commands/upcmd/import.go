@@ -24,9 +24,10 @@ import (
 	"choir.example/node/store"
 )
 
-// importRows gives each node the schema and its shop's file, as far as it has not had them. The
-// shops in reimport get their files in any case. A refused file ends the first start, because the
-// first model should know all shops. Later it is a warning, because the others must go on serving.
+// importRows applies the schema to each node and imports the shop's file, unless that has been done
+// already. The files of the shops in reimport are always imported. On the first start, a rejected
+// file is fatal, because the first model should be trained on all shops. On later starts it is only
+// a warning, because the other nodes must keep serving.
 func (d *deployment) importRows(ctx context.Context, reimport []string) error {
 	var refused, missing []string
 	first, loaded := d.state.Job.Name == "", 0
@@ -56,14 +57,16 @@ func (d *deployment) importRows(ctx context.Context, reimport []string) error {
 		refused = append(refused, missing...)
 	}
 	if len(refused) > 0 && first {
-		return usererr.WithHint(fmt.Errorf("no rows of %s", strings.Join(refused, ", ")),
-			"mend the file or the shop's line in "+d.folder.Path(shopsfile.Name)+", where flags go "+
-				"under read, as in read: {skip_bad: 10}; then run the same command again")
+		return usererr.WithHint(fmt.Errorf("could not import the rows of %s",
+			strings.Join(refused, ", ")),
+			"correct the file, or the shop's entry in "+d.folder.Path(shopsfile.Name)+
+				" (format options go under read, as in read: {skip_bad: 10}); then run the same command again")
 	}
 	return nil
 }
 
-// warnAboutHashedTexts names the running nodes with rows that the job's encoder cannot read.
+// warnAboutHashedTexts warns about running nodes that store some texts only as hashes, which the
+// job's encoder cannot read.
 func (d *deployment) warnAboutHashedTexts() {
 	if !vectors.NeedsEncoder(d.schema) {
 		return
@@ -77,16 +80,17 @@ func (d *deployment) warnAboutHashedTexts() {
 			if texts.Table != d.schema.Name || texts.HashedRows == 0 {
 				continue
 			}
-			err := fmt.Errorf("node %s has only hashes of %s in %s, which the encoder cannot read",
+			err := fmt.Errorf("node %s stores only hashes of %s in %s; the encoder needs the original text",
 				s.Name, strings.Join(texts.HashedColumns, ", "), format.Count(texts.HashedRows, "row"))
-			d.warn(usererr.WithHint(err, fmt.Sprintf("import their files again%s: choir data import "+
-				"--node %s FILE", d.folderSuffix(), s.Name)))
+			d.warn(usererr.WithHint(err, fmt.Sprintf("import the files with those rows again%s: choir "+
+				"data import --node %s FILE", d.folderSuffix(), s.Name)))
 		}
 	}
 }
 
-// warnAboutUnlistedValues reports the rows of combined files that belong to no shop. It reads each
-// file once, with a shop that has not failed, unless the last start found no such rows in it.
+// warnAboutUnlistedValues warns about rows in combined files that belong to no shop. It reads each
+// file once, through a shop that has not failed. It skips a file if the previous start found no
+// such rows, and neither the file nor shops.yaml has changed.
 func (d *deployment) warnAboutUnlistedValues(ctx context.Context, failed []string) error {
 	listed, err := json.Marshal(d.shopsFile)
 	if err != nil {
@@ -99,7 +103,7 @@ func (d *deployment) warnAboutUnlistedValues(ctx context.Context, failed []strin
 		}
 		seen[s.File] = true
 		file, err := digestOf(s.File)
-		if err != nil { // importIfNew has reported it
+		if err != nil { // importIfNew has already reported the error
 			continue
 		}
 		digest := fmt.Sprintf("%x", sha256.Sum256(append([]byte(file), listed...)))
@@ -136,23 +140,24 @@ func (d *deployment) syncTable(ctx context.Context, s *shop, reimport bool) erro
 	}
 	if had.Schema != schema {
 		if err := setSchema(ctx, d.t, d.nodeFlag(s), d.job.SchemaFile, nil); err != nil {
-			return fmt.Errorf("its table does not take %s: %w", d.job.SchemaFile, err)
+			return fmt.Errorf("cannot apply %s to the shop's table: %w", d.job.SchemaFile, err)
 		}
 		if had.Schema != "" {
-			d.printf("node %s has the edited schema", s.Name)
+			d.printf("applied the edited schema to node %s", s.Name)
 		}
 		had.Schema = schema
 		if err := d.saveImportState(s, had); err != nil {
 			return err
 		}
 	}
-	if had.Lost && !reimport { // rows would keep a restore out
+	if had.Lost && !reimport { // importing rows would block a restore
 		return nil
 	}
 	return d.importIfNew(ctx, s, had, reimport)
 }
 
-// importIfNew imports a shop's file if it is known to be new. An old file would undo later changes.
+// importIfNew imports a shop's file if the file is known to be new. Importing an old file again
+// would undo later changes to its rows.
 func (d *deployment) importIfNew(
 	ctx context.Context, s *shop, had importState, reimport bool,
 ) error {
@@ -161,20 +166,21 @@ func (d *deployment) importIfNew(
 	same := file == had.fileDigest()
 	switch {
 	case errors.Is(err, os.ErrNotExist) && had.Rows != "" && !reimport:
-		d.printf("node %s keeps its rows; %s is gone", s.Name, s.File)
+		d.printf("node %s keeps its imported rows, although %s no longer exists", s.Name, s.File)
 		return nil
 	case errors.Is(err, os.ErrNotExist):
-		return usererr.WithHint(fmt.Errorf("read its file: %w", err),
-			fmt.Sprintf("put the file there, or "+
-				"correct its path in %s; then restart choir up", d.folder.Path(shopsfile.Name)))
+		return usererr.WithHint(fmt.Errorf("read data file: %w", err),
+			fmt.Sprintf("put the file back, or correct its path in %s; then restart choir up",
+				d.folder.Path(shopsfile.Name)))
 	case err != nil:
-		return usererr.FileError("its file", err)
+		return usererr.FileError("data file", err)
 	case reimport, same && s.Read != had.Read && !s.initial.hasLaterImport(had.Rows):
 		err = d.importFile(ctx, s, had.optionsFor(file, s.Read), s.Rows)
 	case same:
 		return d.applyEdits(ctx, s, had)
 	case slices.Contains(s.initial.files, rows) && (had.Rows == unknownRows || s.Read == had.Read):
-		d.printf("node %s has imported %s before; --reimport %[1]s imports it again", s.Name, s.File)
+		d.printf("node %s has already imported %s; use --reimport %[1]s to import it again",
+			s.Name, s.File)
 	case had.Rows == unknownRows:
 		d.warn(d.unknownFileWarning(s))
 	default:
@@ -191,13 +197,14 @@ func (d *deployment) importIfNew(
 	return d.saveImportState(s, had)
 }
 
-// applyEdits follows changes of a shop's line in shops.yaml when its file has not changed. It
-// imports only the rows of added values, because the others may have been corrected since.
+// applyEdits applies changes to a shop's entry in shops.yaml when the shop's file is unchanged. It
+// imports only the rows of newly listed values, because the other rows may have been corrected
+// since their import.
 func (d *deployment) applyEdits(ctx context.Context, s *shop, had importState) error {
 	now, old := had, had.Imported
 	now.Read = s.Read
 	switch {
-	case old == nil: // the node has had the whole file
+	case old == nil: // the node has already imported the whole file
 	case s.Rows == nil || s.Rows.Column != old.Column:
 		d.warn(d.editedKeyWarning(s, "rows"))
 		now.Imported = s.Rows
@@ -223,25 +230,26 @@ func (d *deployment) applyEdits(ctx context.Context, s *shop, had importState) e
 	return d.saveImportState(s, now)
 }
 
-// editedKeyWarning is the warning about a changed key in shops.yaml that leaves stored rows as they
-// are.
+// editedKeyWarning returns the warning that a changed key in shops.yaml does not affect the rows
+// that are already stored.
 func (d *deployment) editedKeyWarning(s *shop, key string) error {
-	err := fmt.Errorf("shop %s: %s has changed in %s, but %s is not imported again, because that "+
-		"could undo later imports", s.Name, key, shopsfile.Name, s.File)
+	err := fmt.Errorf("shop %s: the key %s has changed in %s, but %s was not imported again, "+
+		"because that could undo later imports", s.Name, key, shopsfile.Name, s.File)
 	return usererr.WithHint(err, fmt.Sprintf("to import it again, restart with: choir up %s --reimport "+
 		"%s; then repeat the later imports", cli.ShellQuote(d.dir()), s.Name))
 }
 
-// hasLaterImport reports whether the table's newest file is another than the one with a digest.
+// hasLaterImport reports whether the file most recently imported into the table differs from the
+// file with the given digest.
 func (s nodeContents) hasLaterImport(digest string) bool {
 	return len(s.files) > 0 && s.files[len(s.files)-1] != digest
 }
 
-// fileDigest returns the digest of the file alone.
+// fileDigest returns the digest of the file's contents, without the row filter.
 func (had importState) fileDigest() string { return cmp.Or(had.File, had.Rows) }
 
-// optionsFor returns how to read the file with a digest. as_is vouches for one file, so it
-// must not switch off the checks of all later exports.
+// optionsFor returns the read options for the file with the given digest. The as_is option approves
+// one specific file, so it must not disable data validation for later exports.
 func (had importState) optionsFor(file string, read dialects.Options) dialects.Options {
 	read.AsIs = read.AsIs && (!had.Read.AsIs || file == had.fileDigest())
 	return read
@@ -256,7 +264,7 @@ func (d *deployment) nodeFlag(s *shop) localnode.Flag {
 	return localnode.Flag{Config: d.folder.NodeConfig(s.Name)}
 }
 
-// importCommand returns the import of the rows that a filter selects in a shop's file.
+// importCommand returns a command that imports the rows of a shop's file that match a filter.
 func (d *deployment) importCommand(
 	s *shop, read dialects.Options, rows *readers.Filter,
 ) *tableimport.Command {
@@ -271,23 +279,24 @@ func (d *deployment) importFile(
 ) error {
 	err := d.importCommand(s, read, rows).Run(ctx, stderrTerminal(d.t))
 	if errors.Is(err, store.ErrOverlap) {
-		return usererr.WithHint(err, fmt.Sprintf("nothing was imported, because without a key those rows "+
-			"would count twice. If the file replaces an earlier one, find that with choir data list "+
-			"--node %s, and run choir data delete --node %[1]s ID and choir data import --node %[1]s FILE",
+		return usererr.WithHint(err, fmt.Sprintf("nothing was imported, because the table has no key "+
+			"and those rows would be duplicated. If the file replaces an earlier one, find the earlier "+
+			"import with choir data list --node %s, then run choir data delete --node %[1]s ID and choir "+
+			"data import --node %[1]s FILE",
 			s.Name))
 	}
 	return err
 }
 
-// stderrTerminal returns a terminal on which a command's results are messages.
+// stderrTerminal returns a copy of t that sends standard output to standard error.
 func stderrTerminal(t *cli.Terminal) *cli.Terminal {
 	stderr := *t
 	stderr.Out = t.Err
 	return &stderr
 }
 
-// setSchema gives a node's table the schema in a file, as an import does. A table that has no rows
-// also gets the dialect, unless that is nil.
+// setSchema applies the schema file at path to a node's table, as an import would. If the table is
+// empty and dialect is not nil, it also sets the table's format options.
 func setSchema(
 	ctx context.Context, t *cli.Terminal, flag localnode.Flag, path string, dialect *dialects.Dialect,
 ) (err error) {

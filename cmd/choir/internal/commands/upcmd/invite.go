@@ -25,30 +25,33 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// invitation is the file that choir invite writes and choir join reads, in JSON.
+// invitation is the JSON file that choir invite writes and choir join reads.
 type invitation struct {
-	Name    string           `json:"name"` // of the node
+	Name    string           `json:"name"` // name of the invited node
 	Token   string           `json:"token"`
 	Job     string           `json:"job"`
 	Model   string           `json:"model"`
-	Schema  string           `json:"schema"` // the text of its file
+	Schema  string           `json:"schema"` // contents of the schema file
 	Dialect dialects.Dialect `json:"spelling"`
 }
 
-// InviteCommand is `choir invite`.
+// InviteCommand implements `choir invite`.
 type InviteCommand struct {
 	cli.OutputFlag
-	Name   string        `arg:"" help:"The name of the new machine's node." identifier:""`
-	Like   string        `help:"The shop whose files are written like the new one's. Default: the first that runs." placeholder:"SHOP" identifier:""`
+	Name   string        `arg:"" help:"Name of the node on the new machine." identifier:""`
+	Like   string        `help:"Copy the format options of this shop, whose files look like the new shop's. Default: the first running shop." placeholder:"SHOP" identifier:""`
 	Expiry time.Duration `help:"How long the invitation is valid, at most 30d." default:"7d" aliases:"expires"`
 	Out    string        `help:"The file to write. Default: NAME.invite." placeholder:"FILE"`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (InviteCommand) Help() string {
-	return `Run it in the folder of choir up, while that runs with --address. The file has a token
-for one machine, the schema, and how the shops write numbers and dates. It holds no rows. Anybody
-who has it can join, so send it by a way you trust. On that machine, run choir join with it.
+	return `Writes an invitation file that lets one more machine join the federation. Run this command in the
+directory of choir up, while choir up is running with --address. Then copy the file to the new
+machine and run choir join there.
+
+The file contains a join token, the schema and the format options, such as the number and date
+formats. It contains no rows. Anyone who has the file can join, so send it over a trusted channel.
 
 Example: choir invite east`
 }
@@ -59,13 +62,14 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.Usage("name "+err.Error(), "")
 	}
 	if c.Expiry < time.Millisecond || c.Expiry > 30*24*time.Hour {
-		return usererr.Usage(fmt.Sprintf("--expiry is %v, want more than 0 and at most 30d", c.Expiry),
+		return usererr.Usage(fmt.Sprintf("--expiry is %v; expected more than 0 and at most 30d",
+			c.Expiry),
 			"")
 	}
 	out := cmp.Or(c.Out, c.Name+".invite")
 	if _, err := readInvitation(out); err != nil && cli.Exists(out) {
-		return usererr.WithHint(fmt.Errorf("%s exists, and is no invitation", out),
-			"name another file with --out")
+		return usererr.WithHint(fmt.Errorf("%s already exists and is not an invitation", out),
+			"choose another file with --out")
 	}
 	d, err := c.openDeployment(ctx, t)
 	if err != nil {
@@ -92,13 +96,14 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.printInstructions(t, out, inv)
 }
 
-// openDeployment returns the running federation around the working directory, if others can reach
-// it.
+// openDeployment returns the running federation whose directory contains the working directory. It
+// returns an error if other machines cannot reach the federation.
 func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*deployment, error) {
 	folder := upfolder.Nearest()
 	if folder == "" {
-		return nil, usererr.WithHint(errors.New("this is not the folder of choir up"),
-			"change to it; in other federations, choir token create admits a node")
+		return nil, usererr.WithHint(errors.New("the working directory is not a choir up directory"),
+			"change to the directory of choir up; if you do not use choir up, add nodes with choir "+
+				"token create")
 	}
 	d, err := openDeployment(string(folder), t, "")
 	if err != nil {
@@ -116,7 +121,8 @@ func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*d
 	}
 	if !d.state.Opened {
 		return nil, usererr.WithHint(errors.New("no other machine can reach this federation"),
-			"stop choir up with Ctrl-C, start it with choir up --address HOST:PORT, and invite again")
+			"stop choir up with Ctrl-C, restart it with choir up --address HOST:PORT, and run choir "+
+				"invite again")
 	}
 	return d, nil
 }
@@ -127,8 +133,9 @@ func (c *InviteCommand) newInvitation(
 ) (inv invitation, err error) {
 	for _, s := range d.shops {
 		if strings.EqualFold(s.Name, c.Name) {
-			return inv, usererr.WithHint(fmt.Errorf("shop %s has its node on this machine", s.Name),
-				"names are not reused, so invite another, such as "+s.Name+"-2; see docs/how-to/grow.md")
+			return inv, usererr.WithHint(fmt.Errorf("shop %s already has a node on this machine", s.Name),
+				"node names cannot be reused, so choose another name, "+
+					"such as "+s.Name+"-2; see docs/how-to/grow.md")
 		}
 	}
 	names := d.shopNames()
@@ -148,7 +155,8 @@ func (c *InviteCommand) newInvitation(
 	return inv, err
 }
 
-// firstRunningShop returns the first shop whose node runs and has the table, or "".
+// firstRunningShop returns the name of the first shop whose node is running and has the job's
+// table. It returns "" if there is none.
 func (d *deployment) firstRunningShop(ctx context.Context) string {
 	for _, s := range d.shops {
 		if _, err := d.tableOf(ctx, s.Name); err == nil {
@@ -158,7 +166,7 @@ func (d *deployment) firstRunningShop(ctx context.Context) string {
 	return ""
 }
 
-// tableOf asks a shop's running node for its table.
+// tableOf requests the description of the job's table from a shop's running node.
 func (d *deployment) tableOf(ctx context.Context, shop string) (store.Table, error) {
 	file, err := localnode.ReadConfig(d.folder.NodeConfig(shop))
 	if err != nil {
@@ -180,20 +188,22 @@ func (d *deployment) tableOf(ctx context.Context, shop string) (store.Table, err
 func (c *InviteCommand) printInstructions(t *cli.Terminal, out string, inv invitation) error {
 	token, err := seal.ParseToken(inv.Token)
 	if err != nil {
-		return fmt.Errorf("the coordinator's answer: %w", err)
+		return fmt.Errorf("parse the coordinator's response: %w", err)
 	}
 	if !slices.ContainsFunc(token.Addresses, func(a string) bool { return !isLoopback(a) }) {
-		fmt.Fprintf(t.Err, "choir: warning: only this machine can reach %s\nhint: for others, start "+
-			"choir up with another --address, and invite again\n", token.Addresses[0])
+		fmt.Fprintf(t.Err, "choir: warning: only this machine can reach %s\nhint: to invite another "+
+			"machine, restart choir up with an --address that it can reach, and run choir invite again\n",
+			token.Addresses[0])
 	}
 	expires := token.Expires.UTC().Format(time.RFC3339)
 	return c.PrintResult(t, t.Out, map[string]any{"name": c.Name, "file": out, "id": token.ID,
 		"expires": expires, "addresses": token.Addresses},
-		"%s admits one machine until %s; send it by a way you trust, and run there:\n"+
-			"  choir join %s [FILE OF ROWS]", out, expires, cli.ShellQuote(filepath.Base(out)))
+		"%s lets one machine join until %s. Send it over a trusted channel, and run this on the new "+
+			"machine:\n  choir join %s [DATA FILE]", out, expires, cli.ShellQuote(filepath.Base(out)))
 }
 
-// maxInvitationBytes is the largest file in bytes. Schemas may list many ids.
+// maxInvitationBytes is the maximum size of an invitation file. It is large because a schema may
+// list many IDs.
 const maxInvitationBytes = 16 << 20
 
 func readInvitation(path string) (inv invitation, err error) {
@@ -203,12 +213,13 @@ func readInvitation(path string) (inv invitation, err error) {
 	}
 	defer file.Close()
 	err = json.NewDecoder(io.LimitReader(file, maxInvitationBytes)).Decode(&inv)
-	// The names get into paths, a unit for systemd, and commands that people paste.
+	// Validate the names, because they end up in paths, in a systemd unit, and in commands that
+	// users paste.
 	err = cmp.Or(err, setting.CheckName(inv.Name), setting.CheckName(inv.Job),
 		setting.CheckName(inv.Model))
 	if err != nil || !strings.HasPrefix(inv.Token, "choir-token-") || inv.Schema == "" {
-		return inv, usererr.WithHint(fmt.Errorf("%s is no invitation, or is damaged", path),
-			"choir invite writes one; for a bare token, use choir node --join-file")
+		return inv, usererr.WithHint(fmt.Errorf("%s is not an invitation, or is damaged", path),
+			"create an invitation with choir invite; to join with a plain token, use choir node --join-file")
 	}
 	return inv, nil
 }

@@ -32,14 +32,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// stallTimeout is how long a start waits for something that makes no progress, before it says so.
+// stallTimeout is how long start-up waits for a step that makes no progress before it reports the
+// stall.
 const stallTimeout = 15 * time.Second
 
-const progressInterval = 3 * time.Second // between lines of progress
+const progressInterval = 3 * time.Second // minimum time between progress lines
 
-// readJob reads job.yaml and its schema. A single shop trains alone, unless the file forbids that.
-// If only the file's protection is invalid, a federation that exists starts all the same, so that
-// it serves and its job can be paused.
+// readJob reads job.yaml and its schema. If there is only one shop, minimum_cohort defaults to 1.
+// If only the privacy settings are invalid, an existing federation still starts, so that it keeps
+// serving predictions and its job can be paused.
 func (d *deployment) readJob(ctx context.Context) (err error) {
 	path := d.folder.Path(shopsfile.Job)
 	adapt := func(j *job.Description) {
@@ -64,10 +65,11 @@ func (d *deployment) readJob(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		d.privacy = settings.Privacy // with its defaults, and the epsilon of its noise
+		d.privacy = settings.Privacy // with defaults filled in and epsilon derived from the noise
 	}
 	if d.job.SchemaFile == "" {
-		return usererr.WithHint(fmt.Errorf("%s: schema is missing", path), "write schema: schema.yaml")
+		return usererr.WithHint(fmt.Errorf("%s: the key schema is missing", path),
+			"add the line schema: schema.yaml")
 	}
 	d.model = d.job.Spec.Model
 	if d.schema, err = rowsfile.ReadTableSchema(d.job.SchemaFile); err != nil {
@@ -88,9 +90,9 @@ func (d *deployment) hasSingleNode() bool {
 	return len(d.shops) == 1 && yamlfile.Position(path, "minimum_cohort") == path
 }
 
-// updateBeforeStart applies an edit of the job before the nodes start, so that a run that is due
-// has the new settings. It does not wait for other coordinators, and leaves it to train to report a
-// refusal.
+// updateBeforeStart applies edits to job.yaml before the nodes start, so that a run that is due
+// uses the new settings. It does nothing if there are other coordinators to wait for. It ignores
+// errors, because train retries the update and reports them.
 func (d *deployment) updateBeforeStart(ctx context.Context) {
 	if d.state.Job.Name != d.jobOnDisk.Name || d.state.Job == d.jobOnDisk {
 		return
@@ -103,8 +105,8 @@ func (d *deployment) updateBeforeStart(ctx context.Context) {
 	}
 }
 
-// train brings the job up to date with its file, and follows it until the nodes serve or something
-// needs a person. It returns how the job stands, in words.
+// train submits or updates the job from its file. It then follows the job until all nodes serve the
+// model or the user has to intervene. It returns a description of the job's status.
 func (d *deployment) train(ctx context.Context) (jobStatus string, err error) {
 	f, err := d.operatorClient(ctx)
 	if err != nil {
@@ -112,11 +114,11 @@ func (d *deployment) train(ctx context.Context) (jobStatus string, err error) {
 	}
 	name, minCohort := d.job.Spec.Name, d.job.Spec.MinimumCohort
 	if err := d.applyJob(ctx, f); err != nil {
-		return "", fmt.Errorf("%s is not applied: %w", d.folder.Path(shopsfile.Job), err)
+		return "", fmt.Errorf("cannot apply %s: %w", d.folder.Path(shopsfile.Job), err)
 	}
 	last, since, lastPrinted, lastEmbeddingNote := "", time.Now(), time.Time{}, time.Time{}
 	leftOut := func(s *choirv1.JobStatus) int {
-		if vectors.NeedsEncoder(d.schema) { // nodes are left out until they have the encoder
+		if vectors.NeedsEncoder(d.schema) { // exclusions are temporary while nodes fetch the encoder
 			return 0
 		}
 		return len(s.LeftOut)
@@ -134,9 +136,10 @@ func (d *deployment) train(ctx context.Context) (jobStatus string, err error) {
 		case s == nil:
 		case len(d.nodesNotServing()) == 0:
 			return describeJob(s), nil
-		case failed && !retried && lastPrinted.IsZero() && !s.UpdatePending: // the cause may be gone by now
+		// retry once; the cause may be fixed by now
+		case failed && !retried && lastPrinted.IsZero() && !s.UpdatePending:
 			retried = true
-			d.printf("job %s has failed, and tries again: %s", name, reasonpb.Of(s))
+			d.printf("retrying job %s, which failed earlier: %s", name, reasonpb.Of(s))
 			_, err := f.Operators().ControlJob(ctx,
 				&choirv1.ControlJobRequest{Name: name, Action: state.ActionContinue})
 			if err != nil {
@@ -145,8 +148,8 @@ func (d *deployment) train(ctx context.Context) (jobStatus string, err error) {
 			since = time.Now()
 		case failed && s.Release == 0 && (!lastPrinted.IsZero() || time.Since(since) > stallTimeout):
 			return "", usererr.WithHint(fmt.Errorf("job %s: %s", name, reasonpb.Of(s)), "edit "+
-				d.folder.Path(shopsfile.Job)+" or the rows, and run the same command again; "+
-				d.folder.Path("logs")+" has the logs")
+				d.folder.Path(shopsfile.Job)+" or correct the data, and run the same command again; "+
+				d.folder.Path("logs")+" contains the logs")
 		case awaitsEmbeddings(s):
 			since = time.Now()
 			if time.Since(lastEmbeddingNote) > progressInterval {
@@ -179,7 +182,7 @@ func (d *deployment) applyJob(ctx context.Context, f *client.Federation) error {
 	present, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
 	switch {
 	case status.Code(err) == codes.NotFound:
-		d.state.Job = now // before, so that a start that is killed takes it for no edit
+		d.state.Job = now // save first, so that a crash after submitting does not look like an edit
 		if err := d.saveState(); err != nil {
 			return err
 		}
@@ -211,13 +214,13 @@ func (d *deployment) submit(ctx context.Context, f *client.Federation, earlier s
 	if err := d.job.Submit(ctx, f, d.t.Err); err != nil {
 		return err
 	}
-	d.printf("job %s is submitted", name)
+	d.printf("submitted job %s", name)
 	if d.hasSingleNode() {
-		d.printf("its only shop trains alone, with minimum_cohort: 1; further shops go into %s, or "+
-			"join with choir invite", shopsfile.Name)
+		d.printf("there is only one shop, so the job uses minimum_cohort: 1; add more shops to %s, or "+
+			"add machines with choir invite", shopsfile.Name)
 	}
 	if earlier != "" && earlier != name {
-		d.printf("the earlier job still exists; choir job stop %s ends it", earlier)
+		d.printf("the previous job still exists; stop it with choir job stop %s", earlier)
 	}
 	return nil
 }
@@ -226,47 +229,48 @@ func (d *deployment) update(
 	ctx context.Context, f *client.Federation, to *choirv1.JobStatus,
 ) error {
 	if to.Spec == nil {
-		return usererr.WithHint(fmt.Errorf("job %s does not recur, so it cannot change", to.Name),
-			fmt.Sprintf("to train anew, give the job another name, and write model: %s", d.model))
+		return usererr.WithHint(fmt.Errorf("job %s is not a recurring job, so it cannot be updated",
+			to.Name),
+			fmt.Sprintf("to train from scratch, rename the job in its file and set model: %s", d.model))
 	}
 	reply, err := d.job.Replace(ctx, f, to, false, false, d.t.Err)
 	if err != nil {
 		return usererr.WithHint(err, cmp.Or(hintOf(err),
-			fmt.Sprintf("undo the edit, or try it with flags: "+
-				"choir job update %s %s", to.Name, shopsfile.Job)))
+			fmt.Sprintf("undo the edit, or apply it manually with the flags of choir job update %s %s",
+				to.Name, shopsfile.Job)))
 	}
 	if len(reply.Update.GetChanges()) > 0 {
-		d.printf("job %s is updated for its next run:", to.Name)
+		d.printf("updated job %s; these changes apply from its next run:", to.Name)
 	}
 	for _, c := range reply.Update.GetChanges() {
 		d.printf("  %s", format.OneLine(c.Key+": "+c.How))
 	}
-	// The summary says what an update waits for.
+	// If the update is waiting for something, the summary reports that instead.
 	if reply.Update.GetWaits() == "" && len(reply.Update.GetChanges()) > 0 && d.canStartEarly() {
-		d.printf("choir job continue %s begins that run now", to.Name)
+		d.printf("to start that run now, run choir job continue %s", to.Name)
 	}
 	return nil
 }
 
-// canStartEarly reports whether choir job continue can begin the job's next run early. A private
-// or masked job keeps its calendar.
+// canStartEarly reports whether choir job continue can start the job's next run early. Private and
+// masked jobs always keep to their schedule.
 func (d *deployment) canStartEarly() bool {
 	return d.job.Spec.EveryMs > 0 && !jobspec.Declare(d.job.Spec).Guarded()
 }
 
-// awaitsEmbeddings reports whether a job waits for nodes that fetch its encoder or encode their
-// texts. That ends by itself, but may take long.
+// awaitsEmbeddings reports whether a job is waiting for nodes to fetch its encoder or encode their
+// texts. This needs no intervention, but may take a long time.
 func awaitsEmbeddings(s *choirv1.JobStatus) bool {
 	return reasonpb.Of(s).Is(reasons.AwaitsEncoder)
 }
 
-// hasOpenRound reports whether a job has a round under way.
+// hasOpenRound reports whether a job has a round in progress.
 func hasOpenRound(s *choirv1.JobStatus) bool {
 	return slices.ContainsFunc(s.Rounds,
 		func(r *choirv1.RoundStatus) bool { return r.State == "open" || r.State == "cut" })
 }
 
-// describeStep says where a job is. It may be nil.
+// describeStep describes a job's current round, or its state if it has no rounds. s may be nil.
 func describeStep(s *choirv1.JobStatus) string {
 	rounds := s.GetRounds()
 	if len(rounds) == 0 {
@@ -280,21 +284,21 @@ func describeStep(s *choirv1.JobStatus) string {
 	return step + " with " + format.Count(r.Invited, "node")
 }
 
-// describeJob says what a job does, and when it trains again.
+// describeJob describes a job's state, the time of its next run, and any excluded nodes.
 func describeJob(s *choirv1.JobStatus) string {
 	text := s.State
 	if s.Reason != "" {
 		text += " (" + reasonpb.Of(s).String() + ")"
 	}
 	if waits := s.Update.GetWaits(); waits != "" && !strings.Contains(text, waits) {
-		text += "; its update waits " + waits
+		text += "; the job update waits " + waits
 	}
 	next := time.UnixMilli(s.NextRunMs).UTC().Format("2006-01-02 15:04 MST")
 	if s.NextRunMs > 0 && !strings.Contains(text, next) {
 		text += "; next run at " + next
 	}
 	for _, n := range s.LeftOut[:min(len(s.LeftOut), view.MaxNamedNodes)] {
-		text += "; " + n.Node + " is left out: " + reasonpb.Of(n).String()
+		text += "; " + n.Node + " is excluded: " + reasonpb.Of(n).String()
 	}
 	return format.OneLine(text)
 }

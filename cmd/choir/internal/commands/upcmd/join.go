@@ -28,40 +28,46 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// JoinCommand is `choir join`.
+// JoinCommand implements `choir join`.
 type JoinCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Invitation string `arg:"" help:"The file that choir invite has written."`
-	File       string `arg:"" optional:"" help:"A file of this shop's rows, to import at once."`
-	Dir        string `help:"The folder for the node's configuration, keys and rows. Default: the node's name, beside the invitation." placeholder:"DIR"`
+	Invitation string `arg:"" help:"The invitation file from choir invite."`
+	File       string `arg:"" optional:"" help:"A data file of this shop, to import right away."`
+	Dir        string `help:"Directory for the node's configuration, keys and data. Default: a directory named after the node, next to the invitation." placeholder:"DIR"`
 	rowsfile.Flags
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (JoinCommand) Help() string {
-	return `Enrols this machine, makes its table, and runs its node until Ctrl-C. The same command
-goes on where it was. The node serves the present release at once, and its rows count from the job's
-next run, which choir job continue begins at once in the folder of choir up. choir data import and
-choir predict need no flags on this machine.
+	return `Enrols this machine in a federation, creates its table, and runs its node until you press Ctrl-C.
+Run the same command again to restart the node. On this machine, choir data import and
+choir predict then find the node without any flags.
 
-The table expects numbers and dates as the inviting shops write them. If this shop's differ, give
-the flags here, with its first file; the table remembers them. The command also writes a unit for
-systemd, and says how to install it.
+The node serves the current release right away. Its rows are used for training from the job's next
+run. To start that run early, run choir job continue in the directory of choir up.
+
+The table expects the same number and date formats as the inviting shops. If this shop's formats
+differ, pass the format options here together with its first file; the table stores them for later
+imports.
+
+The command also writes a systemd unit and prints how to install it.
 
 Example: choir join east.invite east.csv`
 }
 
-// Run enrols this machine and runs its node until ctx ends.
+// Run enrols this machine and runs its node until ctx is cancelled.
 func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if c.File == "" && c.Flags != (rowsfile.Flags{}) {
-		return usererr.Usage("flags about rows need a file of rows", "give them to choir data import")
+		return usererr.Usage("format options require a data file",
+			"add the file to this command, or pass the options to choir data import later")
 	}
 	inv, err := readInvitation(c.Invitation)
 	if err != nil {
 		return err
 	}
-	_ = osfile.Restrict(c.Invitation) // mail does not keep its mode; enrolling uses it up anyway
+	// email loses the file mode; best effort, as the token is single-use
+	_ = osfile.Restrict(c.Invitation)
 	dir, err := filepath.Abs(cmp.Or(c.Dir, filepath.Join(filepath.Dir(c.Invitation), inv.Name)))
 	if err != nil {
 		return err
@@ -83,10 +89,11 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	return err
 }
 
-// errLeft ends choir join, because choir node leave waits for the node's directory.
+// errLeft makes choir join exit after the node has left the federation, because choir node leave
+// waits for the node's directory to be unlocked.
 var errLeft = errors.New("the node has left")
 
-// member is a machine that has joined by an invitation.
+// member is a machine that joins the federation with an invitation.
 type member struct {
 	t *cli.Terminal
 	invitation
@@ -98,7 +105,7 @@ type member struct {
 
 func (m *member) configPath() string { return filepath.Join(m.dir, "node.yaml") }
 
-// start enrols the node unless it is enrolled, and runs it.
+// start enrols the node if necessary, and starts it.
 func (m *member) start(ctx context.Context, version cli.Version) error {
 	token, err := daemon.ReadToken(m.Token)
 	if err != nil {
@@ -142,10 +149,11 @@ func (m *member) start(ctx context.Context, version cli.Version) error {
 	}
 }
 
-// prepareFolder writes the configuration unless it is there, and reads it.
+// prepareFolder creates the node's directory and configuration file if they do not exist, and reads
+// the configuration.
 func (m *member) prepareFolder(ctx context.Context) (err error) {
 	if err := osfile.MkdirAll(m.dir); err != nil {
-		return usererr.WithHint(err, "name another folder with --dir")
+		return usererr.WithHint(err, "choose another directory with --dir")
 	}
 	err = ignoreInGit(filepath.Join(m.dir, ".gitignore"),
 		"# Keys and rows, which choir join keeps out of git.\n/node/\n")
@@ -163,8 +171,8 @@ func (m *member) prepareFolder(ctx context.Context) (err error) {
 		return err
 	}
 	if m.config.Name != m.Name {
-		return usererr.WithHint(fmt.Errorf("%s belongs to node %s, and the invitation is for %s", m.dir,
-			m.config.Name, m.Name), "name another folder with --dir")
+		return usererr.WithHint(fmt.Errorf("%s belongs to node %s, but the invitation is for %s", m.dir,
+			m.config.Name, m.Name), "choose another directory with --dir")
 	}
 	if err := checkStopped(ctx, m.config); err != nil {
 		return fmt.Errorf("node %s: %w", m.Name, err)
@@ -172,26 +180,28 @@ func (m *member) prepareFolder(ctx context.Context) (err error) {
 	return nil
 }
 
-// joinError gives an error of enrolment the cure for a machine that was invited.
+// joinError adds a hint to an enrolment error. The hints refer to invitations instead of tokens.
 func joinError(err error) error {
 	switch {
 	case rpc.HasCode(err, codes.AlreadyExists):
-		return usererr.WithHint(err, "if this machine has joined before, name its folder with --dir; "+
-			"otherwise ask for an invitation with another name, because names are not reused")
+		return usererr.WithHint(err, "if this machine has joined before, pass its directory with "+
+			"--dir; otherwise ask for an invitation with another name, because node names cannot be reused")
 	case errors.Is(err, seal.ErrForeign):
 		return daemon.EnrolError(err)
 	case errors.Is(err, seal.ErrUnfitToken) || rpc.HasCode(err, codes.PermissionDenied):
-		return usererr.WithHint(err, "an invitation admits one machine, for some days; ask for a new one: "+
-			"choir invite NAME. If this machine has joined before, name its folder with --dir")
+		return usererr.WithHint(err, "an invitation expires and works for only one machine; ask the "+
+			"operator to run choir invite NAME again. If this machine has joined before, pass its "+
+			"directory with --dir")
 	}
 	return daemon.EnrolError(err)
 }
 
-// invitedSchemaFile is the copy of the schema that the table got from an invitation. It is not
-// called schema.yaml, because the folder may have its owner's file of that name.
+// invitedSchemaFile is the local copy of the invitation's schema. It is not called schema.yaml,
+// because the user may already have a file of that name in the directory.
 const invitedSchemaFile = "invited-schema.yaml"
 
-// fillTable sets the invitation's schema, unless it has done so before, and imports the file.
+// fillTable applies the invitation's schema if it has not been applied yet, and imports the data
+// file.
 func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 	flag := localnode.Flag{Config: m.configPath()}
 	path := filepath.Join(m.dir, invitedSchemaFile)
@@ -214,13 +224,14 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 	rows := tableimport.Command{Flag: flag, File: c.File, Flags: c.Flags, RefuseOverlap: true}
 	err := rows.Run(ctx, stderrTerminal(m.t))
 	if errors.Is(err, store.ErrOverlap) {
-		return usererr.WithHint(err, "nothing was imported; join without the file, and see choir data list")
+		return usererr.WithHint(err, "nothing was imported; run choir join without the data file, and "+
+			"check the earlier imports with choir data list")
 	}
 	return err
 }
 
-// dialect returns the invitation's without what the flags say otherwise, so that the table
-// remembers the flags at once.
+// dialect returns the invitation's format options d without those that the flags override, so that
+// the table adopts the flags' values on the first import.
 func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 	if c.Separator != "" || c.Numbers != "" || c.DecimalComma {
 		d.Separator, d.Numbers = "", ""
@@ -237,12 +248,12 @@ func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 	return &d
 }
 
-// saveDefaultNode makes the node the one that this user's commands mean. It returns the flag that
-// they need if they mean another.
+// saveDefaultNode makes the node the default for this user's commands. If those commands would
+// still select another node, it returns the --config flag that selects this one.
 func (c *JoinCommand) saveDefaultNode(m *member) (flag string) {
 	flag = " --config " + cli.ShellQuote(m.configPath())
 	if folder, err := upfolder.Find(); err != nil || folder != "" && c.Context == "" {
-		return flag // there commands mean the folder's shops
+		return flag // in a choir up directory, commands default to its shops
 	}
 	if err := localnode.RememberConfig(c.ContextFlag, m.configPath()); err != nil {
 		return flag
@@ -263,15 +274,14 @@ func (c *JoinCommand) printSummary(m *member) error {
 	}
 	dialect := ""
 	if flags := m.Dialect.String(); flags != "" && c.File == "" {
-		dialect = "Its first file is expected to be written as: " + flags + "\n"
+		dialect = "The first file is expected to have these format options: " + flags + "\n"
 	}
 	return c.PrintResult(m.t, m.t.Out, map[string]any{"name": m.Name, "config": m.configPath(),
 		"url": urlOf(m.config), "model": m.Model, "unit": unit},
-		"\nNode %s has joined, and answers at %s. Its keys and rows are in %s.\n%s"+
-			"\nThis runs until Ctrl-C. In a second terminal:\n"+
-			"  choir data import%s FILE\n  choir predict%[5]s %s FILE > scored.csv\n"+
-			"\nIts rows count from the job's next run. To begin that now, in the folder of choir up:\n"+
-			"  choir job continue %[7]s\n"+
-			"\nTo make it a service, press Ctrl-C, and %[8]s",
+		"\nNode %s has joined, and serves predictions at %s. Its keys and data are in %s.\n%s\nThe "+
+			"node runs until you press Ctrl-C. In a second terminal, you can run:\n  choir data import%s "+
+			"FILE\n  choir predict%[5]s %s FILE > scored.csv\n\nThe node's rows are used for training "+
+			"from the job's next run. To start that run now, run this in the directory of choir up:\n  "+
+			"choir job continue %[7]s\n\nTo run the node as a service, press Ctrl-C, and %[8]s",
 		m.Name, urlOf(m.config), m.dir, dialect, flag, m.Model, m.Job, install)
 }

@@ -52,7 +52,8 @@ func (m *member) openLog() (*slog.Logger, error) {
 	return slog.New(slog.NewMultiHandler(log.Handler(), warnings)), nil
 }
 
-// observer reports the node's progress, and closes started once the node runs.
+// observer returns callbacks that print the node's progress, and that close started once the node
+// is running.
 func (m *member) observer(started chan<- struct{}) node.Observer {
 	return node.Observer{
 		Started: func() {

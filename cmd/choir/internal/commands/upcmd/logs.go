@@ -9,10 +9,11 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// maxLogBytes is the size in bytes from which a log is set aside, in place of the one before.
+// maxLogBytes is the size at which a log file is rotated. Only one old file is kept.
 const maxLogBytes = 16 << 20
 
-// openLog opens the log of a part. Its file is closed when all parts have ended.
+// openLog opens the log of the coordinator or a node. The file is closed after all components have
+// stopped.
 func (d *deployment) openLog(name string, keys daemon.LogKeys) (*slog.Logger, error) {
 	return d.supervisor.openLog(d.folder.Path("logs", name+".log"), keys)
 }
@@ -27,7 +28,7 @@ func (p *supervisor) openLog(path string, keys daemon.LogKeys) (*slog.Logger, er
 	return log, err
 }
 
-// logFile appends to a file, and renames it to NAME.old when it is full.
+// logFile appends to a file, and renames it to NAME.old when it reaches the size limit.
 type logFile struct {
 	path  string
 	limit int64 // in bytes
@@ -45,8 +46,8 @@ func (l *logFile) Write(line []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if info, err := l.file.Stat(); l.file == nil || err == nil && info.Size() >= l.limit {
-		_ = l.file.Close()                       // Windows renames no open file
-		_ = osfile.Rename(l.path, l.path+".old") // otherwise the next line tries again
+		_ = l.file.Close()                       // Windows cannot rename an open file
+		_ = osfile.Rename(l.path, l.path+".old") // on failure, the next write retries
 		if err := l.open(); err != nil {
 			return 0, err
 		}

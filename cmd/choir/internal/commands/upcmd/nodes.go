@@ -25,14 +25,15 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-const nodeConfigTemplate = `# A shop's node. choir %s runs it, or choir node --config.
+const nodeConfigTemplate = `# Configuration of a shop's node, for choir %s or choir node --config.
 # docs/reference/configuration.md explains all keys.
 name: %q
 dir: %q
 http: %q
 `
 
-// writeNodeConfig writes a node's configuration unless it is there. by is the command's name.
+// writeNodeConfig writes a node's configuration file if it does not exist. by is the command to
+// mention in the file's header, "up" or "join".
 func writeNodeConfig(path, by, name, dir string) error {
 	if cli.Exists(path) {
 		return nil
@@ -44,7 +45,8 @@ func writeNodeConfig(path, by, name, dir string) error {
 	return seal.WriteFile(path, fmt.Appendf(nil, nodeConfigTemplate, by, name, dir, address))
 }
 
-// openNode opens a node and its port. If the port has been taken, the configuration gets another.
+// openNode opens a node and its HTTP port. If the port is in use, it picks a free one and saves it
+// in the configuration file.
 func openNode(
 	path string, file *localnode.File, deps node.Deps, stderr io.Writer,
 ) (n *node.Node, err error) {
@@ -67,19 +69,20 @@ func openNode(
 	if err := setKeys(path, map[string]string{"http": file.HTTP}); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
-	fmt.Fprintf(stderr, "node %s now answers at %s, because %s is taken\n", file.Name, file.HTTP, was)
+	fmt.Fprintf(stderr, "node %s now listens on %s, because %s is in use\n", file.Name, file.HTTP, was)
 	return n, nil
 }
 
-// checkStopped returns an error if another process runs a node.
+// checkStopped returns an error if the node is already running in another process.
 func checkStopped(ctx context.Context, file localnode.File) error {
 	if _, err := node.Control(ctx, file.Dir); err == nil {
-		return usererr.WithHint(errors.New("another process runs it already"), "stop that one first")
+		return usererr.WithHint(errors.New("the node is already running in "+
+			"another process"), "stop that process first")
 	}
 	return nil
 }
 
-// startNodes runs the nodes that are ready, and waits until each answers or has failed.
+// startNodes starts the nodes that are ready, and waits until each has started or failed.
 func (d *deployment) startNodes(ctx context.Context) error {
 	settled := make(chan struct{}, len(d.shops))
 	var runs []func(context.Context) error
@@ -111,12 +114,12 @@ func (d *deployment) startNodes(ctx context.Context) error {
 	return d.checkAnyRunning()
 }
 
-// runNode runs a shop's node. It closes the node as soon as that ends, because choir node leave
-// waits for its directory.
+// runNode runs a shop's node. It closes the node as soon as the node stops, because choir node
+// leave waits for the node's directory to be unlocked.
 func (d *deployment) runNode(ctx context.Context, s *shop, n *node.Node) error {
 	err := n.Run(ctx)
 	s.setNode(nil)
-	_ = n.Close() // what it has stored is durable already
+	_ = n.Close() // the node's data is already durable
 	switch {
 	case ctx.Err() != nil:
 		return nil
@@ -125,11 +128,11 @@ func (d *deployment) runNode(ctx context.Context, s *shop, n *node.Node) error {
 		return nil
 	}
 	d.warn(usererr.WithHint(fmt.Errorf("node %s has stopped: %w", s.Name, err),
-		"fix that, and restart choir up"))
+		"fix the problem and restart choir up"))
 	return d.checkAnyRunning()
 }
 
-// warnAboutUnlistedNodes names the nodes whose shops are gone from shops.yaml.
+// warnAboutUnlistedNodes warns about nodes whose shops have been removed from shops.yaml.
 func (d *deployment) warnAboutUnlistedNodes() {
 	configs, _ := fs.Glob(os.DirFS(d.folder.Path("nodes")), "*.yaml") // the pattern is well-formed
 	for _, config := range configs {
@@ -137,14 +140,14 @@ func (d *deployment) warnAboutUnlistedNodes() {
 		left, _ := node.HasLeft(d.folder.Path("nodes", name))
 		if !slices.Contains(d.shopNames(), name) && left == nil &&
 			cli.Exists(d.folder.Path("nodes", name)) {
-			d.printf("node %s is not started, because %s does not list it; its rows stay in %s", name,
+			d.printf("node %s was not started, because %s does not list it; its rows remain in %s", name,
 				shopsfile.Name, d.folder.Path("nodes", name))
 		}
 	}
 }
 
-// enrolNodes enrols the nodes that are new, or whose certificates have expired. It warns about
-// those that cannot start.
+// enrolNodes enrols new nodes and nodes whose certificates have expired. It warns about nodes that
+// cannot start.
 func (d *deployment) enrolNodes(ctx context.Context) error {
 	d.warnAboutUnlistedNodes()
 	for _, s := range d.shops {
@@ -167,7 +170,7 @@ func (d *deployment) prepareNode(ctx context.Context, s *shop) error {
 		return err
 	}
 	cfg := s.config.Config()
-	cfg.HTTP, cfg.GRPC, cfg.Health = "", "", "" // it is only looked at
+	cfg.HTTP, cfg.GRPC, cfg.Health = "", "", "" // open no ports; the node is only inspected
 	n, err := node.New(cfg, s.deps)
 	had := d.state.Shops[s.Name]
 	switch {
@@ -177,24 +180,26 @@ func (d *deployment) prepareNode(ctx context.Context, s *shop) error {
 		}
 		return d.enrol(ctx, s)
 	case errors.Is(err, node.ErrNotEnrolled):
-		return d.lostNodeError(s, fmt.Errorf("its directory or identity is missing: %s", cfg.Dir))
+		return d.lostNodeError(s, fmt.Errorf("the node's directory or identity is missing: %s", cfg.Dir))
 	case errors.Is(err, seal.ErrKeyLost):
-		return d.lostNodeError(s, fmt.Errorf("its keys in %s are lost", filepath.Join(cfg.Dir, "keys")))
+		return d.lostNodeError(s, fmt.Errorf("the node's keys are missing from %s",
+			filepath.Join(cfg.Dir, "keys")))
 	case err != nil:
 		return err
 	}
-	status, _ := n.Status() // an error is about other fields
+	status, _ := n.Status() // errors affect only fields that are not used here
 	s.initial = contentsOf(n, status, d.schema.Name)
 	if err := n.Close(); err != nil || clock.Now().Before(status.CertificateExpires) {
 		return err
 	}
-	if err := d.enrol(ctx, s); err != nil && ctx.Err() == nil { // it can still answer predictions
+	// only warn, as the node can still serve predictions
+	if err := d.enrol(ctx, s); err != nil && ctx.Err() == nil {
 		d.warn(fmt.Errorf("the certificate of node %s has expired: %w", s.Name, err))
 	}
 	return ctx.Err()
 }
 
-// loadNodeConfig writes a node's configuration unless it is there, and reads it.
+// loadNodeConfig writes a node's configuration file if it does not exist, and reads it.
 func (d *deployment) loadNodeConfig(ctx context.Context, s *shop) (err error) {
 	path := d.folder.NodeConfig(s.Name)
 	if err := writeNodeConfig(path, "up", s.Name, s.Name); err != nil {
@@ -215,7 +220,8 @@ func (d *deployment) loadNodeConfig(ctx context.Context, s *shop) (err error) {
 	return err
 }
 
-// localTokenLifetime is for tokens that never leave this process.
+// localTokenLifetime is the lifetime of the join tokens for local nodes, which never leave this
+// process.
 const localTokenLifetime = 10 * time.Minute
 
 func (d *deployment) enrol(ctx context.Context, s *shop) error {
@@ -238,7 +244,8 @@ func (d *deployment) enrol(ctx context.Context, s *shop) error {
 	return err
 }
 
-// servedRelease returns the version of the job's model that a shop's node serves, 0 if none.
+// servedRelease returns the release of the job's model that a shop's node serves, or 0 if it serves
+// none.
 func (d *deployment) servedRelease(s *shop) uint64 {
 	if status := s.status(); status != nil {
 		for _, m := range status.Models {
@@ -250,7 +257,7 @@ func (d *deployment) servedRelease(s *shop) uint64 {
 	return 0
 }
 
-// nodesNotServing names the running nodes that do not serve the job's model.
+// nodesNotServing returns the names of the running nodes that do not serve the job's model.
 func (d *deployment) nodesNotServing() (names []string) {
 	for _, s := range d.runningShops() {
 		if d.servedRelease(s) == 0 {

@@ -16,8 +16,8 @@ const (
 	anyPort  = loopback + ":0"
 )
 
-// listen opens a port. If it is taken and on the address that choir up chooses its own ports on, it
-// opens a free one instead.
+// listen listens on address. If the port is in use and the host is 127.0.0.1, where choir up
+// assigns ports itself, it listens on a free port instead and sets moved.
 func listen(address string) (l net.Listener, moved bool, err error) {
 	l, err = net.Listen("tcp", address)
 	if host, _, _ := net.SplitHostPort(address); !sockets.IsInUse(err) || host != loopback {
@@ -27,7 +27,7 @@ func listen(address string) (l net.Listener, moved bool, err error) {
 	return l, true, err
 }
 
-// freeAddress returns a port on loopback that was free a moment ago.
+// freeAddress returns a loopback address with a port that was free at the time of the call.
 func freeAddress() (string, error) {
 	l, err := net.Listen("tcp", anyPort)
 	if err != nil {
@@ -42,8 +42,8 @@ func isLoopback(address string) bool {
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
-// listenAddressFor returns the key listen for an address. A host name gets all interfaces, because
-// many machines resolve their own name to loopback.
+// listenAddressFor returns the coordinator's listen setting for an advertised address. For a host
+// name it selects all interfaces, because many machines resolve their own name to loopback.
 func listenAddressFor(address string) string {
 	host, port, _ := net.SplitHostPort(address)
 	if isLoopback(address) || net.ParseIP(host) != nil {

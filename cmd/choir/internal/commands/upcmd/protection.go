@@ -16,16 +16,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A job must not go on training with less protection than job.yaml asks for. So choir up pauses it,
-// whether or not the file can be applied. Its last release is still served.
+// A job must never keep training with weaker privacy protection than job.yaml specifies. choir up
+// therefore pauses such a job, whether or not the file can be applied. Nodes keep serving the job's
+// last release.
 
-// protectionGap is protection that job.yaml asks for and a job lacks. It is zero if there is none.
+// protectionGap describes privacy protection that job.yaml specifies but a submitted job lacks. The
+// zero value means that nothing is missing.
 type protectionGap struct {
 	what        string
-	needsNewJob bool // no update can add it
+	needsNewJob bool // a job update cannot add this protection
 }
 
-// gapBetween compares the privacy settings that a job has with those that are wanted.
+// gapBetween returns the protection that want specifies and has lacks.
 func gapBetween(has, want fedavg.Privacy) protectionGap {
 	const rounding = 0.999 // epsilon may have been computed from the noise
 	hasMasks, wantMasks := mechanism.MasksOf(has), mechanism.MasksOf(want)
@@ -42,9 +44,9 @@ func gapBetween(has, want fedavg.Privacy) protectionGap {
 	switch {
 	case !wantMasks.On:
 	case !hasMasks.On:
-		return protectionGap{what: "masked updates"}
+		return protectionGap{what: "secure aggregation"}
 	case wantMasks.HideAmong > hasMasks.HideAmong, wantMasks.Colluders > hasMasks.Colluders:
-		return protectionGap{what: "higher thresholds for masks"}
+		return protectionGap{what: "higher secure aggregation thresholds"}
 	}
 	return protectionGap{}
 }
@@ -53,7 +55,7 @@ func (d *deployment) requiresProtection() bool {
 	return d.privacy.Protects() || mechanism.MasksOf(d.privacy).On
 }
 
-// gapOf compares a job with job.yaml. The status must come from GetJob.
+// gapOf returns the protection that a job lacks compared with job.yaml. s must come from GetJob.
 func (d *deployment) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 	has, err := jobspec.Settings(&choirv1.JobSpec{Name: s.Name, Algorithm: s.Algorithm})
 	if err != nil {
@@ -61,14 +63,15 @@ func (d *deployment) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 	}
 	gap := gapBetween(has.Privacy, d.privacy)
 	if s.Name == d.jobOnDisk.Name && d.state.Job == d.jobOnDisk && s.Update != nil &&
-		s.Update.Waits == "" && !gap.needsNewJob { // its next round has the file's settings
+		s.Update.Waits == "" && !gap.needsNewJob { // the job's next round will use the file's settings
 		return protectionGap{}, nil
 	}
 	return gap, nil
 }
 
-// pauseBeforeStart pauses weaker jobs before a run that is due can begin. Without a majority of the
-// coordinators no round opens either, so it does not wait long, and leaves errors to train.
+// pauseBeforeStart pauses under-protected jobs before a run that is due can start. It uses a short
+// timeout, because no round can open while a majority of the coordinators is unavailable. It
+// ignores errors, because train retries and reports them.
 func (d *deployment) pauseBeforeStart(ctx context.Context) {
 	if d.state.Job == d.jobOnDisk || !d.requiresProtection() {
 		return
@@ -80,8 +83,9 @@ func (d *deployment) pauseBeforeStart(ctx context.Context) {
 	}
 }
 
-// pauseWeakerJobs pauses the jobs that job.yaml stands for, if they protect less than it asks for:
-// the job of its name, that of its earlier name, and recurring jobs of its model.
+// pauseWeakerJobs pauses the jobs that correspond to job.yaml and have weaker protection than it
+// specifies. The corresponding jobs are those with the file's current or previous job name, and
+// recurring jobs that train the same model.
 func (d *deployment) pauseWeakerJobs(ctx context.Context, f *client.Federation) error {
 	if !d.requiresProtection() {
 		return nil
@@ -94,8 +98,9 @@ func (d *deployment) pauseWeakerJobs(ctx context.Context, f *client.Federation) 
 		switch listed.State {
 		case state.JobQueued, state.JobRunning, state.JobResting:
 			if err := d.pauseIfWeaker(ctx, f, listed.Name); err != nil {
-				return usererr.WithHint(client.JobError(listed.Name, err), "job "+listed.Name+" may still "+
-					"train with less protection; pause it with choir job pause "+listed.Name)
+				return usererr.WithHint(client.JobError(listed.Name, err), "job "+listed.Name+
+					" may still be training with weaker privacy protection; pause it with choir "+
+					"job pause "+listed.Name)
 			}
 		}
 	}
@@ -117,29 +122,31 @@ func (d *deployment) pauseIfWeaker(ctx context.Context, f *client.Federation, na
 	_, err = f.Operators().ControlJob(ctx,
 		&choirv1.ControlJobRequest{Name: name, Action: state.ActionPause, ForProtection: true})
 	if err == nil {
-		d.printf("choir: warning: job %s is paused, because it lacks the %s that %s asks for; nodes "+
-			"keep serving its last release", name, gap.what, shopsfile.Job)
+		d.printf("choir: warning: paused job %s, because it lacks the %s that %s specifies; nodes keep "+
+			"serving its last release", name, gap.what, shopsfile.Job)
 	}
 	return err
 }
 
-// newJobError is the error for protection that no update can give a job.
+// newJobError returns the error for protection that cannot be added to an existing job.
 func (d *deployment) newJobError(gap protectionGap) error {
-	err := fmt.Errorf("job %s cannot get %s after it has started", d.jobOnDisk.Name, gap.what)
-	return usererr.WithHint(err, fmt.Sprintf("write %s in %s, and restart choir up; %s",
+	err := fmt.Errorf("job %s has already started, so it cannot switch to %s",
+		d.jobOnDisk.Name, gap.what)
+	return usererr.WithHint(err, fmt.Sprintf("set %s in %s, and restart choir up; %s",
 		d.newJobKeys(),
 		shopsfile.Job, d.revertHint()))
 }
 
-// invalidProtectionError is the error for a job.yaml whose protection does not fit its other keys.
+// invalidProtectionError returns the error for a job.yaml whose privacy settings conflict with its
+// other settings.
 func (d *deployment) invalidProtectionError() error {
 	steps := cmp.Or(hintOf(d.jobErr), "correct the file")
 	if d.privacy.Protects() && d.job.Spec.EveryMs > 0 {
-		steps = "a private job that recurs needs window: 30d and a file of public rows as validation; " +
-			"without every it trains once, and needs neither"
+		steps = "a recurring private job needs a window, such as window: 30d, and a file of public " +
+			"rows under validation; if you remove the key every, the job trains once and needs neither"
 	}
 	if d.privacy.Protects() && d.jobOnDisk.Name == d.state.Job.Name {
-		steps += ". It must also be a new job: write " + d.newJobKeys()
+		steps += ". The job must also be submitted under a new name: set " + d.newJobKeys()
 	}
 	return usererr.WithHint(d.jobErr, steps+". Then restart choir up; "+d.revertHint())
 }
@@ -149,6 +156,6 @@ func (d *deployment) newJobKeys() string {
 }
 
 func (d *deployment) revertHint() string {
-	return "to go on as before, undo the edit and run choir job resume " +
+	return "to continue as before, undo the edit and run choir job resume " +
 		cmp.Or(d.state.Job.Name, d.jobOnDisk.Name)
 }

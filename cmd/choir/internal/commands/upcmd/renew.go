@@ -14,7 +14,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// renewDaily keeps the operator's certificate valid in a folder whose choir up never stops.
+// renewDaily checks the operator's certificate once a day, so that it stays valid even if choir up
+// is never restarted.
 func (d *deployment) renewDaily(ctx context.Context) error {
 	for pause.For(ctx, 24*time.Hour) == nil {
 		if err := d.renewOperator(); err != nil {
@@ -24,8 +25,9 @@ func (d *deployment) renewDaily(ctx context.Context) error {
 	return nil
 }
 
-// renewOperator renews the context's certificate if it ends soon and the root key is at hand.
-// Otherwise opening the context says how to renew it.
+// renewOperator renews the operator's certificate if it expires soon and the root key is available.
+// If the key is not available, the user is told how to renew the certificate when the context is
+// opened.
 func (d *deployment) renewOperator() error {
 	path := filepath.Join(d.folder.Context(), "operator.crt")
 	chain, err := client.ReadPEM(path, "CERTIFICATE")
@@ -51,7 +53,7 @@ func (d *deployment) renewOperator() error {
 	if err != nil {
 		return fmt.Errorf("renew %s: %w", path, err)
 	}
-	d.printf("the certificate of operator %s is renewed", id.Name)
+	d.printf("renewed the certificate of operator %s", id.Name)
 	return errors.Join(client.WritePEM(path, "CERTIFICATE", chain...),
 		client.SaveIssued(f.Dir, chain[0]))
 }

@@ -13,26 +13,26 @@ import (
 	"choir.example/node"
 )
 
-// shop is a shop with its node. A shop that fails or leaves never stops the others.
+// shop is a shop and its node. If one shop's node fails or leaves, the other nodes keep running.
 type shop struct {
 	shopsfile.Shop
 	config  localnode.File
 	deps    node.Deps
-	ready   bool         // its node is enrolled, and can be opened
-	initial nodeContents // what its node had before this start
+	ready   bool         // the node is enrolled and can be opened
+	initial nodeContents // the node's contents before it was started
 
 	mu   sync.Mutex // guards node
-	node *node.Node // nil unless it runs
+	node *node.Node // nil unless the node is running
 }
 
-// status returns nil unless the shop's node runs.
+// status returns the status of the shop's node, or nil if the node is not running.
 func (s *shop) status() *node.Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.node == nil {
 		return nil
 	}
-	status, _ := s.node.Status() // an error is about other fields
+	status, _ := s.node.Status() // errors affect only fields that callers do not use
 	return status
 }
 
@@ -48,43 +48,46 @@ func (s *shop) setNode(n *node.Node) {
 	s.node = n
 }
 
-// runningShops returns the shops whose nodes run.
+// runningShops returns the shops whose nodes are running.
 func (d *deployment) runningShops() []*shop {
 	return slices.DeleteFunc(slices.Clone(d.shops), func(s *shop) bool { return !s.isRunning() })
 }
 
-// checkAnyRunning returns an error if no node runs here, and no other machine needs the
+// checkAnyRunning returns an error if no local node is running and no other machine needs the
 // coordinator.
 func (d *deployment) checkAnyRunning() error {
 	if len(d.runningShops()) > 0 || d.state.Opened {
 		return nil
 	}
-	return usererr.WithHint(errors.New("no shop's node runs"), "follow the hints above")
+	return usererr.WithHint(errors.New("no node is running"), "follow the hints above")
 }
 
-// warnShopNotStarted says why a shop's node is not started.
+// warnShopNotStarted prints why a shop's node was not started.
 func (d *deployment) warnShopNotStarted(s *shop, err error) {
 	if hintOf(err) == "" {
-		err = usererr.WithHint(err, fmt.Sprintf("fix that and restart choir up, or %s", d.removalHint(s)))
+		err = usererr.WithHint(err, fmt.Sprintf("fix the problem and restart choir up, or %s",
+			d.removalHint(s)))
 	}
-	d.warn(fmt.Errorf("node %s is not started: %w", s.Name, err))
+	d.warn(fmt.Errorf("node %s was not started: %w", s.Name, err))
 }
 
-// removalHint says how to take a shop out of the folder.
+// removalHint returns instructions for removing a shop from shops.yaml.
 func (d *deployment) removalHint(s *shop) string {
 	text := fmt.Sprintf("remove %s from %s", s.Name, d.folder.Path(shopsfile.Name))
 	if s.Rows != nil {
-		text += ", and list its values there under ignore"
+		text += ", and add its values to the ignore list in that file"
 	}
 	return text
 }
 
-// lostNodeError is the error for a node whose directory or keys are gone.
+// lostNodeError adds recovery instructions to the error for a node whose directory or keys are
+// missing.
 func (d *deployment) lostNodeError(s *shop, err error) error {
-	return usererr.WithHint(err, fmt.Sprintf("replace %s with a copy of it, and restart choir up. "+
-		"Without a copy, rename the shop in %s, because names are not reused; restart choir up, and "+
-		"run choir cluster revoke %s. The new node has only the shop's file, and knows no erasures; "+
-		"docs/how-to/recover-up.md restores a backup", s.config.Dir, d.folder.Path(shopsfile.Name),
+	return usererr.WithHint(err, fmt.Sprintf("restore %s from a copy and restart choir up. If you "+
+		"have no copy, rename the shop in %s (node names cannot be reused), restart choir up, and run "+
+		"choir cluster revoke %s. The new node starts with only the shop's file and has no record of "+
+		"earlier erasures; to restore a backup, see docs/how-to/recover-up.md",
+		s.config.Dir, d.folder.Path(shopsfile.Name),
 		s.Name))
 }
 
@@ -100,20 +103,20 @@ func (d *deployment) checkNotLeft(s *shop) error {
 		if left.KeepRows {
 			keep = " --keep-rows"
 		}
-		hint = fmt.Sprintf("finish that with choir node leave --node %s --yes%s; then %s", s.Name,
+		hint = fmt.Sprintf("finish leaving with choir node leave --node %s --yes%s; then %s", s.Name,
 			keep, hint)
 	}
-	return usererr.WithHint(errors.New("it has left the federation"), hint)
+	return usererr.WithHint(errors.New("the node has left the federation"), hint)
 }
 
-// warnAboutRevoked names the running nodes that the federation has revoked.
+// warnAboutRevoked warns about running nodes that the federation has revoked.
 func (d *deployment) warnAboutRevoked(ctx context.Context) {
-	if d.operator == nil { // the start has said why
+	if d.operator == nil { // start-up has already reported why
 		return
 	}
 	nodes, err := d.operator.Nodes(ctx)
 	if err != nil {
-		d.warn(fmt.Errorf("look for revoked nodes: %w", err))
+		d.warn(fmt.Errorf("check for revoked nodes: %w", err))
 	}
 	revoked := map[string]bool{}
 	for _, n := range nodes {
@@ -121,9 +124,9 @@ func (d *deployment) warnAboutRevoked(ctx context.Context) {
 	}
 	for _, s := range d.runningShops() {
 		if revoked[s.Name] {
-			err := fmt.Errorf("node %s is revoked: it neither trains nor gets new releases", s.Name)
-			d.warn(usererr.WithHint(err, d.removalHint(s)+"; or give it a new name there, and move its rows "+
-				"as docs/how-to/recover-up.md says"))
+			err := fmt.Errorf("node %s is revoked, so it no longer trains or receives new releases", s.Name)
+			d.warn(usererr.WithHint(err, d.removalHint(s)+"; or rename the shop in that file, and move "+
+				"its rows as described in docs/how-to/recover-up.md"))
 		}
 	}
 }

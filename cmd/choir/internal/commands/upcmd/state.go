@@ -19,33 +19,41 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// upState is up.json: what earlier starts have done, where the parts themselves cannot tell.
-// Without the file a start applies the schema and the job again, but imports into no used table.
+// upState is the content of up.json. It records what earlier runs of choir up have done, where this
+// cannot be derived from the coordinator or the nodes. If the file is missing, choir up applies the
+// schema and the job again, but does not import into tables that have already been used.
 type upState struct {
-	// the coordinator's addresses so far, which nodes may still know it by
+	// Addresses lists every address that the coordinator has had. Nodes may still use old ones.
 	Addresses []string `json:"addresses"`
-	// whether --address has fixed the port, on which other machines may depend
+	// Opened is true once --address has been used. The port is then fixed, because other machines
+	// may depend on it.
 	Opened bool                   `json:"opened,omitempty"`
 	Shops  map[string]importState `json:"shops"`
 	Job    appliedJob             `json:"job"`
-	// digests of the combined files in which shops.yaml lists every value, each with that list
+	// Checked identifies the combined files in which every row belongs to a value that shops.yaml
+	// lists. Each entry is a digest of the file together with shops.yaml.
 	Checked []string `json:"checked,omitempty"`
 }
 
-// importState has the digests of the files that a shop's node has last taken. A shop gets its entry
-// before its node enrols, so an enrolled node without one means that up.json was lost.
+// importState holds the digests of the schema and the data file that were last applied to a shop's
+// node. The entry is created before the node enrols, so an enrolled node without an entry means
+// that up.json was lost.
 type importState struct {
-	Schema string           `json:"schema"`
-	Rows   string           `json:"rows"`          // as in the table's list of imports, so with the filter
-	Read   dialects.Options `json:"read,omitzero"` // as shops.yaml had it for those rows
-	// For a combined file: the digest of the file alone, and all values whose rows were imported.
+	Schema string `json:"schema"`
+	// includes the row filter, as in the table's list of imports
+	Rows string `json:"rows"`
+	// the options in shops.yaml at the time of the import
+	Read dialects.Options `json:"read,omitzero"`
+	// For a combined file, File is the digest without the row filter, and Imported lists all values
+	// whose rows have been imported.
 	File     string          `json:"file,omitempty"`
 	Imported *readers.Filter `json:"imported,omitempty"`
-	// the table was lost, and waits for a restore or an import
+	// Lost is true if the table was lost and has not yet been restored or refilled by an import.
 	Lost bool `json:"lost,omitempty"`
 }
 
-// unknownRows is importState.Rows if up.json was lost after the node had taken rows.
+// unknownRows is the value of importState.Rows if up.json was lost after the node had imported
+// rows.
 const unknownRows = "unknown"
 
 // appliedJob is the job that was last submitted or updated, with the digest of its files.
@@ -64,7 +72,7 @@ func readState(folder upfolder.Folder) (p upState, err error) {
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return p, usererr.WithHint(fmt.Errorf("read %s: %w", path, err),
-			"remove the file; choir up makes it again")
+			"delete the file; choir up will recreate it")
 	}
 	if p.Shops == nil {
 		p.Shops = map[string]importState{}
@@ -80,7 +88,7 @@ func (d *deployment) saveState() error {
 	return seal.WriteFile(d.folder.Path(stateFile), append(text, '\n'))
 }
 
-// digestOf returns the SHA-256 of a file, or of the names and contents of a folder's files.
+// digestOf returns the SHA-256 of a file, or of the names and contents of the files in a directory.
 func digestOf(path string) (string, error) {
 	sum := sha256.New()
 	root, err := filepath.EvalSymlinks(path)

@@ -13,31 +13,32 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// summary is what choir up prints when the start is done.
+// summary is the output that choir up prints when start-up is complete.
 type summary struct {
 	Folder      string     `json:"folder"`
-	Coordinator string     `json:"coordinator,omitempty"` // its address
-	Console     string     `json:"console,omitempty"`     // a URL that works once
+	Coordinator string     `json:"coordinator,omitempty"` // the coordinator's address
+	Console     string     `json:"console,omitempty"`     // a single-use URL
 	Model       string     `json:"model"`
-	Job         string     `json:"job,omitempty"` // how it stands
+	Job         string     `json:"job,omitempty"` // description of the job's status
 	Nodes       []nodeLine `json:"nodes"`
-	NotStarted  []string   `json:"not_started,omitempty"` // shops whose nodes do not run here
+	NotStarted  []string   `json:"not_started,omitempty"` // shops whose nodes are not running
 	Prediction  *example   `json:"prediction,omitempty"`
-	RootKey     string     `json:"root_key,omitempty"` // absent once it has been taken away
+	// path; omitted once the key has been moved away
+	RootKey string `json:"root_key,omitempty"`
 
 	opened         bool
 	combined       bool   // the shops share one file
-	continuableJob string // the job, if choir job continue can begin its next run
+	continuableJob string // job name, if choir job continue can start its next run
 }
 
 type nodeLine struct {
 	Name    string `json:"name"`
 	URL     string `json:"url,omitempty"`
 	Rows    int    `json:"rows"`
-	Release uint64 `json:"release"` // that it serves; 0: none
+	Release uint64 `json:"release"` // the release that the node serves; 0 means none
 }
 
-// summarise starts the console, and asks for a first prediction.
+// summarise starts the console, requests a sample prediction and returns the summary.
 func (d *deployment) summarise(ctx context.Context, jobStatus string) summary {
 	sum := summary{Folder: d.dir(), Coordinator: d.address, Model: d.model, Job: jobStatus,
 		Nodes: []nodeLine{}, opened: d.state.Opened, combined: d.shopsFile.Column() != ""}
@@ -64,7 +65,7 @@ func (d *deployment) summarise(ctx context.Context, jobStatus string) summary {
 		if len(sum.Nodes) == 0 && line.Release > 0 {
 			sum.Prediction, err = predictExample(ctx, s.config, d.model, d.schema, d.schemaAt(s))
 			if err != nil {
-				d.warn(fmt.Errorf("no first prediction: %w", err))
+				d.warn(fmt.Errorf("the sample prediction failed: %w", err))
 			}
 		}
 		sum.Nodes = append(sum.Nodes, line)
@@ -72,11 +73,12 @@ func (d *deployment) summarise(ctx context.Context, jobStatus string) summary {
 	return sum
 }
 
-// schemaAt returns the schema of a shop's table, which may have an owner that the job's lacks.
+// schemaAt returns the schema of a shop's table, which may have an owner column that the job's
+// schema lacks.
 func (d *deployment) schemaAt(s *shop) *schemas.Schema {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.node == nil { // it has just left or failed
+	if s.node == nil { // the node has just left or failed
 		return d.schema
 	}
 	table, err := s.node.Tables().Find(d.schema.Name)
@@ -97,7 +99,7 @@ func urlOf(file localnode.File) string {
 }
 
 func (d *deployment) startConsole(ctx context.Context) (url string, err error) {
-	if d.operator == nil { // the start has said why
+	if d.operator == nil { // start-up has already reported why
 		return "", nil
 	}
 	p := console.New(d.operator)
@@ -120,9 +122,9 @@ func (s summary) print(t *cli.Terminal, asJSON bool) error {
 	b.WriteString("\n")
 	s.printNodes(&b)
 	b.WriteString("\n")
-	reach := "this machine only; --address HOST:PORT opens it"
+	reach := "this machine only; use --address HOST:PORT to accept others"
 	if s.opened {
-		reach = "choir invite NAME adds a machine"
+		reach = "add a machine with choir invite NAME"
 	}
 	if s.Job != "" {
 		fmt.Fprintf(&b, "job          %s\n", s.Job)
@@ -134,13 +136,14 @@ func (s summary) print(t *cli.Terminal, asJSON bool) error {
 		fmt.Fprintf(&b, "console      %s\n", s.Console)
 	}
 	if s.RootKey != "" {
-		fmt.Fprintf(&b, "root key     %s, with its passphrase in %s beside it\n"+
-			"             Whoever has both controls the federation. Daily work needs neither, so move\n"+
-			"             them to a drive that you lock away: mv %s DRIVE\n", s.RootKey, passphraseFile,
+		fmt.Fprintf(&b, "root key     %s (its passphrase is in %s, in the same directory)\n"+
+			"             Anyone who has both files controls the federation. Daily work needs neither, "+
+			"so\n             move them to a drive that you keep locked away: mv %s DRIVE\n",
+			s.RootKey, passphraseFile,
 			cli.ShellQuote(filepath.Join(s.Folder, "root."))+"*")
 	}
 	if s.Prediction != nil {
-		fmt.Fprintf(&b, "\nA first prediction, for made-up values:\n  %s\n  %s\n",
+		fmt.Fprintf(&b, "\nA sample prediction, for synthetic input values:\n  %s\n  %s\n",
 			s.Prediction.command(s.Model), s.Prediction.formatOutputs())
 	}
 	s.printNext(&b)
@@ -160,18 +163,18 @@ func (s summary) printNodes(b *bytes.Buffer) {
 	for _, name := range s.NotStarted {
 		tab.Add(name, "", "not started; see the warning above", "")
 	}
-	_ = tab.Print(b, "") // a buffer does not fail
+	_ = tab.Print(b, "") // writing to a buffer cannot fail
 }
 
 func (s summary) printNext(b *bytes.Buffer) {
-	b.WriteString("\nThis runs until Ctrl-C. In a second terminal:\n")
+	b.WriteString("\nThe federation runs until you press Ctrl-C. In a second terminal, you can run:\n")
 	if dir, err := filepath.Abs(s.Folder); err == nil {
 		fmt.Fprintf(b, "  cd %s\n", cli.ShellQuote(dir))
 	}
 	if len(s.Nodes) > 0 {
 		node := " --node " + s.Nodes[0].Name
 		predictAt, importAt := "", node
-		if len(s.NotStarted) > 0 { // the default shop may be among them
+		if len(s.NotStarted) > 0 { // the default shop may not be running
 			predictAt = node
 		}
 		if s.combined {
@@ -182,6 +185,6 @@ func (s summary) printNext(b *bytes.Buffer) {
 	}
 	b.WriteString("  choir status\n")
 	if s.continuableJob != "" {
-		fmt.Fprintf(b, "  choir job continue %s    # begins the next run now\n", s.continuableJob)
+		fmt.Fprintf(b, "  choir job continue %s    # start the next training run now\n", s.continuableJob)
 	}
 }

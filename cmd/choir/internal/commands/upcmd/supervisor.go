@@ -7,15 +7,17 @@ import (
 	"sync"
 )
 
-// supervisor are the coordinator, the nodes and the console of one process. If one fails, all end.
+// supervisor runs the components of one process: the coordinator, the nodes and the console. If a
+// component fails, the supervisor stops all of them.
 type supervisor struct {
 	fail    context.CancelCauseFunc
-	stops   []func() // each ends a part, and waits for it
+	stops   []func() // each stops a component and waits for it to exit
 	closers []io.Closer
 }
 
-// run calls start, and waits until ctx ends or a part fails. Then it ends the parts, the newest
-// first, so that nodes can still say goodbye to their coordinator. It returns nil if ctx ended.
+// run calls start, and waits until ctx is cancelled or a component fails. It then stops the
+// components in reverse order, so that nodes can still notify their coordinator. It returns nil if
+// ctx was cancelled.
 func (p *supervisor) run(ctx context.Context, start func(context.Context) error) error {
 	running, fail := context.WithCancelCause(ctx)
 	p.fail = fail
@@ -27,7 +29,7 @@ func (p *supervisor) run(ctx context.Context, start func(context.Context) error)
 		stop()
 	}
 	for _, c := range p.closers {
-		_ = c.Close() // logs, and ports that their part may have closed
+		_ = c.Close() // log files, and listeners that may already be closed
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -35,7 +37,7 @@ func (p *supervisor) run(ctx context.Context, start func(context.Context) error)
 	return context.Cause(running)
 }
 
-// spawn starts parts that end together.
+// spawn starts a group of components that will be stopped together.
 func (p *supervisor) spawn(ctx context.Context, runs ...func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup

@@ -14,12 +14,14 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// unitTemplate runs a node as the user who joined, so that this user's commands go on reaching it.
+// unitTemplate is the systemd unit that choir join writes. It runs the node as the user who joined,
+// so that this user's commands can still reach the node.
 //
-// It has the restrictions of deploy/systemd/choir-node.service, except those that need a user of
-// its own (RemoveIPC, PrivateUsers, a hidden home), and those that break a trainer, which is a
-// child of the node here: MemoryDenyWriteExecute forbids just-in-time compilers, and PrivateDevices
-// and ProtectClock hide GPUs. PyTorch lists network interfaces through AF_NETLINK.
+// It has the sandboxing options of deploy/systemd/choir-node.service, with two exceptions. It omits
+// the options that need a dedicated user (RemoveIPC, PrivateUsers, a hidden home directory). It
+// also omits those that would break a trainer, which here is a child process of the node:
+// MemoryDenyWriteExecute forbids just-in-time compilers, and PrivateDevices and ProtectClock hide
+// GPUs. AF_NETLINK is allowed because PyTorch uses it to list network interfaces.
 const unitTemplate = `# Written by choir join.
 [Unit]
 Description=choir node %s (federated learning)
@@ -32,7 +34,7 @@ Type=exec
 User=%d
 ExecStart=%s node --config %s
 ExecReload=/bin/kill -HUP $MAINPID
-# HTTPS_PROXY and the like. Only root may read that file; anyone may read this one.
+# Proxy settings such as HTTPS_PROXY go in a file that only root can read, unlike this unit.
 EnvironmentFile=%s
 Restart=always
 RestartSec=5
@@ -41,7 +43,7 @@ IOWeight=50
 LimitCORE=0
 UMask=0077
 
-# The node and its trainer can write only here. Add other folders with systemctl edit.
+# The node and its trainer can write only here. Add other directories with systemctl edit.
 ReadWritePaths=%s
 ProtectSystem=strict
 ProtectHome=read-only
@@ -71,23 +73,24 @@ SystemCallErrorNumber=EPERM
 WantedBy=multi-user.target
 `
 
-// writeUnit writes a unit for systemd, if this system may have that, and returns the steps that
-// make the node a service.
+// writeUnit writes a systemd unit on Linux. On every system, it returns instructions for running
+// the node as a service.
 func (m *member) writeUnit() (path, steps string, err error) {
 	program, err := os.Executable()
 	if err != nil {
 		return "", "", err
 	}
 	if runtime.GOOS != "linux" {
-		return "", fmt.Sprintf("let the system run this when it starts:\n  %s node --config %s",
+		return "", fmt.Sprintf("configure the system to run this command at start-up:\n  %s node "+
+			"--config %s",
 			cli.ShellQuote(program), cli.ShellQuote(m.configPath())), nil
 	}
-	// systemd reads the environment file as root, so it gets a copy that the node cannot replace.
+	// systemd reads the environment file as root, so install a copy that the node cannot replace.
 	name, steps := "choir-node-"+m.Name, "run:\n"
 	installed := "/etc/choir/" + name + ".env"
-	environmentFile := "-" + installed // optional
+	environmentFile := "-" + installed // the "-" makes the file optional
 	if variables := proxyVariables(); variables != "" {
-		own := filepath.Join(m.config.Dir, "proxy.env") // beside the keys, and so kept out of git
+		own := filepath.Join(m.config.Dir, "proxy.env") // stored with the keys, so git ignores it
 		if err := seal.WriteFile(own, []byte(variables)); err != nil {
 			return "", "", err
 		}
@@ -112,14 +115,14 @@ func (m *member) unit(program, environmentFile string, uid int) []byte {
 	if !privateTmp {
 		folders = append(folders, "/tmp", "/var/tmp")
 	}
-	// Trainers keep pretrained weights and compiled kernels in the cache. The service has no
-	// XDG_CACHE_HOME.
+	// Trainers store pretrained weights and compiled kernels in the user's cache directory. The
+	// service has no XDG_CACHE_HOME, so that directory is ~/.cache.
 	home, err := os.UserHomeDir()
 	if err == nil {
 		folders = append(folders, filepath.Join(home, ".cache"))
 	}
 	capabilities := ""
-	if uid == 0 { // after sudo choir join, the folder may lie in another user's home
+	if uid == 0 { // after sudo choir join, the directory may be in another user's home
 		capabilities = "CAP_DAC_OVERRIDE CAP_NET_BIND_SERVICE"
 	}
 	return fmt.Appendf(nil, unitTemplate, m.Name, uid, quoteUnitArg(program),
@@ -129,13 +132,14 @@ func (m *member) unit(program, environmentFile string, uid int) []byte {
 
 // isTemporary reports whether PrivateTmp would hide a path.
 func isTemporary(path string) bool {
-	resolved, _ := filepath.EvalSymlinks(path) // empty if it does not exist
+	resolved, _ := filepath.EvalSymlinks(path) // empty if the path does not exist
 	return slices.ContainsFunc([]string{path + "/", resolved + "/"}, func(p string) bool {
 		return strings.HasPrefix(p, "/tmp/") || strings.HasPrefix(p, "/var/tmp/")
 	})
 }
 
-// proxyVariables returns the proxy settings of this process, as the lines of an EnvironmentFile.
+// proxyVariables returns this process's proxy environment variables in systemd's EnvironmentFile
+// format.
 func proxyVariables() (lines string) {
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`")
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy",
@@ -147,13 +151,14 @@ func proxyVariables() (lines string) {
 	return lines
 }
 
-// quoteUnitArg quotes a word of a command line in a unit.
+// quoteUnitArg quotes a command-line argument for a systemd unit.
 func quoteUnitArg(text string) string {
 	return strings.NewReplacer("%", "%%", "$", "$$").Replace(strconv.Quote(text))
 }
 
-// quoteUnitPaths quotes a list of paths in a unit, each as one that may be missing. Such a list has
-// no escape for control characters, so a folder with one in its name is replaced by its parent.
+// quoteUnitPaths quotes a list of paths for a systemd unit, and marks each path as optional. Such a
+// list cannot escape control characters, so a directory whose name contains one is replaced by its
+// parent.
 func quoteUnitPaths(paths []string) string {
 	escape := strings.NewReplacer("%", "%%", `\`, `\\`, `"`, `\"`)
 	var words []string

@@ -1,8 +1,10 @@
-// Package upcmd is `choir up`, which runs a whole federation in the folder that choir try has
-// written, and `choir invite` and `choir join`, which add other machines to it.
+// Package upcmd implements `choir up`, which runs a whole federation from the directory that choir
+// try wrote. It also implements `choir invite` and `choir join`, which add other machines to that
+// federation.
 //
-// The coordinator and the nodes are the deployed ones, in one process, so none outlives it. Each
-// step of a start looks at what is there and does only the rest, so a start may be killed anywhere.
+// The coordinator and the nodes are the same as in any other deployment, but they run in one
+// process, so none of them outlives the command. Every start-up step is idempotent, so choir up can
+// be killed at any point and restarted.
 package upcmd
 
 import (
@@ -18,36 +20,39 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Command is `choir up`.
+// Command implements `choir up`.
 type Command struct {
 	cli.OutputFlag
-	Dir     string `arg:"" optional:"" help:"The folder that choir try has written. Default: the one that you are in."`
-	Address string `help:"Open the coordinator to other machines, which reach this one at HOST:PORT. Later starts remember it." placeholder:"HOST:PORT"`
-	Listen  string `help:"With --address: where to listen, behind NAT or in a container. Default: that address; for a host name, its port on all interfaces." placeholder:"HOST:PORT"`
+	Dir     string `arg:"" optional:"" help:"The directory that choir try wrote. Default: the working directory, or its nearest parent with a shops.yaml."`
+	Address string `help:"Accept other machines, which reach this machine at HOST:PORT. The address is saved for later starts." placeholder:"HOST:PORT"`
+	Listen  string `help:"With --address: the local address to listen on, if this machine is behind NAT or in a container. Default: the same as --address; for a host name, its port on all interfaces." placeholder:"HOST:PORT"`
 
-	Reimport []string `help:"Import this shop's file again, for example after its rows are lost. Its rows replace stored ones with the same key." placeholder:"SHOP" identifier:""`
+	Reimport []string `help:"Import this shop's file again, for example after its rows were lost. The file's rows replace stored rows with the same key." placeholder:"SHOP" identifier:""`
 }
 
-// Help is the text of --help.
+// Help returns the detailed text for --help.
 func (Command) Help() string {
-	return `Starts a coordinator and a node for each shop in shops.yaml, imports their files,
-trains job.yaml, and serves its model. It runs until Ctrl-C, so type further commands in a second
-terminal. Inside the folder they need no flags. A script may put it into the background:
-choir predict waits for it.
+	return `Runs a complete federation on this machine. The command starts a coordinator and one node for each
+shop in shops.yaml, imports the shops' files, trains the job in job.yaml, and serves the model.
 
-The same command goes on where it was. It then imports the files that have changed, adds new shops,
-and applies edits of shops.yaml, schema.yaml and job.yaml. New rows and settings count from the
-job's next run, which choir job continue NAME begins at once. If job.yaml asks for more protection
-than the job has, the job is paused. With -o json it prints one object when the start is done.
-docs/how-to/grow.md adds other machines.
+It runs until you press Ctrl-C, so enter further commands in a second terminal. Inside the
+directory, they find the federation without any flags. A script can run choir up in the background;
+choir predict waits until it has started. With -o json, choir up prints one object when start-up is
+complete.
 
-A shop that is damaged or has left gets a warning, and the others serve; see
-docs/how-to/recover-up.md. The folder may be moved, but a copy does not start beside its original.
+Run the same command again to resume. It then imports files that have changed, adds new shops, and
+applies your edits to shops.yaml, schema.yaml and job.yaml. New rows and settings take effect in the
+job's next run; choir job continue NAME starts that run right away. If job.yaml specifies stronger
+privacy protection than the existing job has, the job is paused.
+
+If a shop's node is damaged or has left the federation, choir up prints a warning and the other
+nodes keep serving; see docs/how-to/recover-up.md. You can move the directory, but a copy of it does
+not start while the original exists. To add other machines, see docs/how-to/grow.md.
 
 Example: choir up chain`
 }
 
-// Run runs the folder's federation until ctx ends.
+// Run runs the directory's federation until ctx is cancelled.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if err := c.checkFlags(); err != nil {
 		return err
@@ -70,20 +75,20 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 		return err
 	}
 	defer unlock()
-	if err := d.readJob(ctx); err != nil { // under the lock: public rows may take long to read
+	if err := d.readJob(ctx); err != nil { // lock first, as reading public rows may be slow
 		return err
 	}
 	d.signalStarted = started
 	err = d.supervisor.run(ctx, func(ctx context.Context) error { return c.start(ctx, d) })
 	if err == nil {
-		fmt.Fprintf(t.Err, "stopped; choir up %s goes on from here\n", cli.ShellQuote(d.dir()))
+		fmt.Fprintf(t.Err, "stopped; run choir up %s to resume\n", cli.ShellQuote(d.dir()))
 	}
 	return err
 }
 
 func (c *Command) checkFlags() error {
 	if c.Listen != "" && c.Address == "" {
-		return usererr.Usage("--listen goes with --address", "")
+		return usererr.Usage("--listen requires --address", "")
 	}
 	if c.Address == "" {
 		return nil
@@ -93,12 +98,14 @@ func (c *Command) checkFlags() error {
 	cfg.Address, cfg.Listen = c.Address, c.Listen
 	if cause, is := errors.AsType[*setting.Error](cfg.Validate()); is {
 		return usererr.Usage("--"+strings.ToLower(cause.Path)+cause.Err.Error(),
-			"give the name or address at which other machines reach this one, such as hq.example:7100")
+			"use the host name or IP address at which other machines reach this machine, such as "+
+				"hq.example:7100")
 	}
 	return nil
 }
 
-// start brings the federation from wherever it was to served answers.
+// start performs all remaining start-up steps, until the nodes serve predictions, and prints the
+// summary.
 func (c *Command) start(ctx context.Context, d *deployment) error {
 	if err := d.prepareFolder(); err != nil {
 		return err
@@ -113,8 +120,8 @@ func (c *Command) start(ctx context.Context, d *deployment) error {
 	if err := d.enrolNodes(ctx); err != nil {
 		return err
 	}
-	// The nodes start last, because a run of the job may be due, and should have the new rows and
-	// settings.
+	// Import before starting the nodes: a run of the job may be due, and it should use the new rows
+	// and settings.
 	if err := d.importRows(ctx, c.Reimport); err != nil {
 		return err
 	}
@@ -123,7 +130,7 @@ func (c *Command) start(ctx context.Context, d *deployment) error {
 		return err
 	}
 	d.warnAboutHashedTexts()
-	if len(d.nodesNotServing()) == 0 { // predictions need no coordinator
+	if len(d.nodesNotServing()) == 0 { // serving predictions does not need the coordinator
 		d.signalStarted()
 	}
 	jobStatus, err := d.train(ctx)
@@ -133,8 +140,8 @@ func (c *Command) start(ctx context.Context, d *deployment) error {
 		d.warn(err)
 	}
 	if notServing := d.nodesNotServing(); len(notServing) > 0 {
-		d.printf("choir: warning: %s does not serve %s yet; see choir job show %s and choir node status "+
-			"--node %[1]s", notServing[0], d.model, d.jobOnDisk.Name)
+		d.printf("choir: warning: node %s is not serving %s yet; see choir job show %s and choir node "+
+			"status --node %[1]s", notServing[0], d.model, d.jobOnDisk.Name)
 	}
 	d.warnAboutRevoked(ctx)
 	d.supervisor.spawn(ctx, d.renewDaily)
