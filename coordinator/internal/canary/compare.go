@@ -11,60 +11,62 @@ import (
 )
 
 const (
-	minOutcomeNodes   = 2   // fewest nodes over which accuracy is reported
-	minRequests       = 100 // fewest requests for a comparison
-	minOutcomes       = 50  // fewest known outcomes for a comparison
-	minEvents         = 5   // fewest failed requests or wrong predictions for a comparison
-	latencyPercentile = 95  // of the response times; the latency that is compared
-	// A canary may take this many times as long, because machines differ, and in any case up to
-	// latencyAllowance.
+	minOutcomeNodes   = 2   // minimum number of nodes for reporting accuracy
+	minRequests       = 100 // minimum number of requests for a comparison
+	minOutcomes       = 50  // minimum number of predictions with feedback for a comparison
+	minEvents         = 5   // minimum number of failures or wrong predictions to be worse
+	latencyPercentile = 95  // the percentile of response times that is compared
+	// Because machines differ, a canary counts as slower only if its latency exceeds both
+	// latencyFactor times that of the previous release and latencyAllowance.
 	latencyFactor    = 2
 	latencyAllowance = 10 * time.Millisecond
-	// Shares of requests and predictions differ by chance. A canary is worse if the difference is
-	// above this many standard errors, which chance alone gives once in 44 times.
+	// Failure and error rates vary at random. A canary is worse only if its rate is higher by more
+	// than minZScore standard errors, which happens at random once in 44 comparisons.
 	minZScore = 2
 )
 
-// Verdict says whether a canary may go to all nodes.
+// Verdict is the result of comparing a canary with the previous release. The canary may be promoted
+// to all nodes if every field is empty.
 type Verdict struct {
-	Worse   string // which metric is worse, and by how much; empty if none is
-	Unknown string // why it cannot be told yet; empty if it can
-	NoData  string // why nodes send no counts to compare; empty if they may
+	Worse   string // which metric is worse and by how much; empty if no metric is worse
+	Unknown string // why there is not enough data yet; empty if there is enough
+	NoData  string // why nodes cannot send serving metrics; empty if they can
 }
 
-// Compare compares the sums of a canary with those of the release before, over the same time. If
-// neither has any outcome, it leaves accuracy out: many applications never send feedback.
+// Compare compares the serving metrics of a canary with those of the previous release over the same
+// period. It skips accuracy if neither release has received feedback, because many applications
+// never send any.
 func Compare(canary, before *choirv1.ServingSum) Verdict {
 	switch {
 	case canary.Requests < minRequests:
-		return unknown("the nodes that have it answered %d requests, and %d are needed to tell",
+		return unknown("the nodes with the canary have served %d requests; at least %d are needed",
 			canary.Requests, minRequests)
 	case before.Requests < minRequests:
-		return unknown("the nodes that keep the release before answered %d requests, and %d are "+
-			"needed to compare",
+		return unknown("the nodes with the previous release have served %d requests; at least %d "+
+			"are needed",
 			before.Requests, minRequests)
 	case higher(canary.Failed, canary.Requests, before.Failed, before.Requests):
-		return worse("%s of its requests failed, and %s with the release before",
+		return worse("%s of the canary's requests failed, against %s with the previous release",
 			percent(canary.Failed, canary.Requests), percent(before.Failed, before.Requests))
 	case canary.Examples >= minOutcomes && before.Examples >= minOutcomes &&
 		higher(canary.Examples-canary.Correct, canary.Examples,
 			before.Examples-before.Correct, before.Examples):
 		now, was := format.MetricPair(float64(canary.Correct)/float64(canary.Examples),
 			float64(before.Correct)/float64(before.Examples))
-		return worse("its accuracy was %s, against %s with the previous release", now, was)
+		return worse("the canary's accuracy was %s, against %s with the previous release", now, was)
 	case before.LatencyUs > 0 && canary.LatencyUs > latencyFactor*before.LatencyUs &&
 		micros(canary.LatencyUs) > latencyAllowance:
-		return worse("%d%% of its answers took up to %v, and %v with the release before",
+		return worse("the canary's p%d latency was %v, against %v with the previous release",
 			latencyPercentile, micros(canary.LatencyUs), micros(before.LatencyUs))
 	case canary.Examples == 0 && before.Examples == 0:
 		return Verdict{}
 	case canary.Examples < minOutcomes:
-		return unknown("%d outcomes of its predictions are known on %d or more nodes, and %d are "+
-			"needed to tell",
+		return unknown("the canary has feedback on %d predictions (counted once %d or more nodes have "+
+			"feedback); at least %d are needed",
 			canary.Examples, minOutcomeNodes, minOutcomes)
 	case before.Examples < minOutcomes:
-		return unknown("%d outcomes of the release before are known on %d or more nodes, and %d are "+
-			"needed to compare",
+		return unknown("the previous release has feedback on %d predictions (counted once %d or more "+
+			"nodes have feedback); at least %d are needed",
 			before.Examples, minOutcomeNodes, minOutcomes)
 	}
 	return Verdict{}
@@ -78,7 +80,7 @@ func unknown(format string, args ...any) Verdict {
 	return Verdict{Unknown: fmt.Sprintf(format, args...)}
 }
 
-// higher reports whether a events in n trials are significantly more than b in m.
+// higher reports whether the rate a/n is significantly higher than the rate b/m.
 func higher(a, n, b, m int64) bool {
 	return a >= minEvents && eval.ProportionHigher(a, n, b, m, minZScore)
 }

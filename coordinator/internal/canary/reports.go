@@ -1,7 +1,7 @@
-// Package canary evaluates releases that some nodes got before the others. Nodes report how their
-// release of a model performs, and each coordinator keeps the last report of each node. Sum adds up
-// the reports of all coordinators, and Compare tests whether the canary is worse than the previous
-// release.
+// Package canary evaluates canaries, which are releases that only some nodes serve at first. Nodes
+// report serving metrics for their release of a model, and each coordinator keeps every node's
+// latest report in Reports. Sum adds up the reports from all coordinators, and Compare tests
+// whether the canary is worse than the previous release.
 package canary
 
 import (
@@ -15,15 +15,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Reports keeps the last report of each node to this coordinator.
+// Reports holds the latest serving report that each node has sent to this coordinator.
 type Reports struct {
 	mu      sync.Mutex // guards byModel
 	byModel map[string]*trial
 }
 
-// trial has the reports about one canary.
+// trial holds the reports about one canary.
 type trial struct {
-	version uint64 // of the canary
+	version uint64 // the canary's release number
 	byNode  map[string]report
 }
 
@@ -32,7 +32,7 @@ type report struct {
 	at      time.Time
 }
 
-// Running lists the canaries that are not promoted yet.
+// Running lists the canaries that have not been promoted yet.
 func Running(s *state.State) (refs []*choirv1.ReleaseRef) {
 	for _, model := range slices.Sorted(maps.Keys(s.Releases)) {
 		if r, ok := s.Newest(model); ok && r.IsCanary() {
@@ -42,7 +42,8 @@ func Running(s *state.State) (refs []*choirv1.ReleaseRef) {
 	return refs
 }
 
-// Record keeps what a node reports about running canaries. It ignores numbers that cannot be true.
+// Record stores a node's reports about running canaries. It ignores reports whose counts are
+// inconsistent or out of range.
 func (r *Reports) Record(s *state.State, node string, received []*choirv1.Serving, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -63,7 +64,7 @@ func (r *Reports) Record(s *state.State, node string, received []*choirv1.Servin
 	}
 }
 
-// Of returns the reports about a canary.
+// Of returns each node's latest report about the canary ref.
 func (r *Reports) Of(ref *choirv1.ReleaseRef, now time.Time) (out []*choirv1.NodeServing) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,10 +79,10 @@ func (r *Reports) Of(ref *choirv1.ReleaseRef, now time.Time) (out []*choirv1.Nod
 	return out
 }
 
-// maxCount bounds each number of a report, so that their sums over all nodes cannot overflow.
+// maxCount limits each number in a report, so that sums over all nodes cannot overflow.
 const maxCount = 1 << 40
 
-// plausible reports whether the numbers of a report fit together.
+// plausible reports whether the numbers in a report are in range and consistent with each other.
 func plausible(x *choirv1.Serving) bool {
 	var answers int64
 	for _, n := range x.Latency {
@@ -97,7 +98,7 @@ func plausible(x *choirv1.Serving) bool {
 		x.Loss >= 0 && x.Loss <= maxCount
 }
 
-// lastReports returns the last report of each node.
+// lastReports returns the latest report of each node.
 func lastReports(reports []*choirv1.NodeServing) map[string]*choirv1.NodeServing {
 	last := map[string]*choirv1.NodeServing{}
 	for _, x := range reports {
@@ -108,7 +109,7 @@ func lastReports(reports []*choirv1.NodeServing) map[string]*choirv1.NodeServing
 	return last
 }
 
-// Sum adds up the last report of each node that serves a release.
+// Sum adds up the latest reports of the nodes that serve the given release.
 func Sum(reports []*choirv1.NodeServing, version uint64) *choirv1.ServingSum {
 	sum, times, outcomeNodes := &choirv1.ServingSum{}, make([]int64, latency.NumBuckets), 0
 	for _, x := range lastReports(reports) {
@@ -129,7 +130,7 @@ func Sum(reports []*choirv1.NodeServing, version uint64) *choirv1.ServingSum {
 		sum.Correct += own.Correct
 		sum.Loss += own.Loss
 	}
-	if outcomeNodes < minOutcomeNodes { // the sum would tell what one node's predictions were worth
+	if outcomeNodes < minOutcomeNodes { // the sum would reveal a single node's accuracy
 		sum.Examples, sum.Correct, sum.Loss = 0, 0, 0
 	}
 	sum.LatencyUs = uint64(latency.Percentile(times, latencyPercentile) / time.Microsecond)

@@ -10,14 +10,14 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// spooledEnvelope is a complete envelope in the spool. Its file stays as it is until release is
-// called.
+// spooledEnvelope is a completely received envelope in the spool. Its file is neither modified nor
+// deleted until release is called.
 type spooledEnvelope struct {
 	spool *spool
 	part  *partialUpload
 }
 
-// hold returns the envelope, all of which has arrived.
+// hold returns a reference to the envelope, which must have been received completely.
 func (w *spoolWriter) hold() (*spooledEnvelope, error) {
 	w.part.writing.Lock()
 	defer w.part.writing.Unlock()
@@ -39,20 +39,20 @@ func (e *spooledEnvelope) release() {
 
 func (e *spooledEnvelope) size() int64 { return e.part.size }
 
-// SpoolError says that the spool's disk failed, which is no fault of a node.
+// SpoolError reports a failure of the disk that holds the spool. The sending node is not at fault.
 type SpoolError struct{ error }
 
 func (e *SpoolError) Error() string { return "read spooled update: " + e.error.Error() }
 func (e *SpoolError) Unwrap() error { return e.error }
 
-// read lets f read the envelope. If the disk fails, it returns a *SpoolError in place of what f
-// made of that.
+// read calls f with a reader for the envelope. If reading from disk fails, it returns a *SpoolError
+// instead of f's error.
 func (e *spooledEnvelope) read(f func(io.Reader) error) error {
 	file, err := osfile.Open(e.part.path)
 	if err != nil {
 		return &SpoolError{err}
 	}
-	defer file.Close() // only read
+	defer file.Close() // the file was only read, so the error is irrelevant
 	r := &envelopeFile{file: file, left: e.size()}
 	err = f(r)
 	if r.err != nil {
@@ -76,7 +76,7 @@ func (e *spooledEnvelope) digest() ([sha256.Size]byte, error) {
 	return [sha256.Size]byte(h.Sum(nil)), err
 }
 
-// envelopeFile reads a file of a known size, and remembers an error.
+// envelopeFile reads a file of known size and records any read error.
 type envelopeFile struct {
 	file *os.File
 	left int64
@@ -90,7 +90,7 @@ func (f *envelopeFile) Read(b []byte) (int, error) {
 	n, err := f.file.Read(b[:min(int64(len(b)), f.left)])
 	f.left -= int64(n)
 	if errors.Is(err, io.EOF) {
-		err = fmt.Errorf("its file lacks %d bytes", f.left)
+		err = fmt.Errorf("the file is %d bytes too short", f.left)
 	}
 	if err != nil {
 		f.err = err

@@ -1,15 +1,15 @@
-// Package intake receives the sealed updates of nodes and verifies them.
+// Package intake receives encrypted updates from nodes and verifies them.
 //
-// An upload (upload.go) is written to the spool (spool.go) from its first byte, so it needs no
-// memory and resumes after a cut. When its turn has come, the envelope is decrypted and checked
-// against the round that it answers (verify.go). The result is an Update, whose payload can be read
-// again until it is released.
+// An upload (upload.go) is streamed straight to the spool (spool.go), a directory of temporary
+// files, so it is not held in memory and can resume after a broken connection. When a slot is free,
+// the envelope is decrypted and checked against its round (verify.go). The result is an Update,
+// whose payload can be read repeatedly until Release is called.
 //
 //	u, err := in.Receive(stream, header, node, round, queue)
 //	defer u.Release()
 //	err = u.ReadPayload(add)
 //
-// The package adds nothing up and proposes no commands; package rounds does both.
+// Package rounds uses this package. It aggregates the updates and proposes the Raft commands.
 package intake
 
 import (
@@ -27,26 +27,27 @@ import (
 
 // Config configures an Intake.
 type Config struct {
-	Dir  string // of the spool
+	Dir  string // the spool directory
 	Gate *disk.Gate
-	Keys func() []*seal.EpochKey // that may open an envelope
+	Keys func() []*seal.EpochKey // returns the keys that can decrypt envelopes
 
-	MaxBytes     int64 // of an envelope
-	MaxVerifying int   // updates that are verified at once
+	MaxBytes     int64 // maximum size of an envelope
+	MaxVerifying int   // maximum number of updates verified concurrently
 
 	Progress Progress
-	// Reserve counts the bytes that a node is sending, and refuses too many.
+	// Reserve counts an upload towards the node's limit on bytes in transit. It returns an error if
+	// the limit is exceeded.
 	Reserve func(node string, bytes int64) (done func(), err error)
-	// CountBytes is called with the size of each envelope that has arrived whole.
+	// CountBytes is called with the size of each completely received envelope.
 	CountBytes func(bytes int)
 }
 
-// Progress hears how far uploads are, so that rounds wait for nodes on slow lines. Its methods are
-// called concurrently.
+// Progress is notified of upload progress, so that rounds can wait for nodes with slow connections.
+// Its methods are called concurrently.
 type Progress interface {
 	// NoteReceived is called after each chunk.
 	NoteReceived(node string, upload *choirv1.Progress)
-	// NoteWait is called when this coordinator makes an upload wait.
+	// NoteWait is called when this coordinator delays an upload because it is busy.
 	NoteWait(node string, upload *choirv1.Progress)
 }
 
@@ -54,23 +55,23 @@ type Progress interface {
 type Intake struct {
 	cfg           Config
 	spool         *spool
-	verifying     Slots        // one for each update being verified
-	verifiedCount atomic.Int64 // counts finished verifications, which shows that the queue moves
+	verifying     Slots        // holds one slot for each update being verified
+	verifiedCount atomic.Int64 // finished verifications; shows that the queue is advancing
 	budget        plaintextBudget
 }
 
-// Slots is a semaphore. Its capacity bounds a number of updates.
+// Slots is a semaphore that limits the number of updates in a processing stage.
 type Slots chan struct{}
 
-// Round is the round that an update must answer.
+// Round describes the round that an update is checked against.
 type Round struct {
-	State *state.State // has the keys of the nodes
+	State *state.State // provides the nodes' public keys
 	Job   string
 	Round *state.Round
 	Adder updatecodec.Adder // checks the payload's shape
 }
 
-// Open deletes what an earlier process left in the spool.
+// Open creates an Intake. It deletes any files that an earlier process left in the spool.
 func Open(cfg Config) (*Intake, error) {
 	s, err := openSpool(cfg.Dir, cfg.Gate, spoolQuota)
 	if err != nil {
@@ -80,17 +81,19 @@ func Open(cfg Config) (*Intake, error) {
 		budget: plaintextBudget{limit: maxPlaintextBytes}}, nil
 }
 
-// Receive reads the rest of a node's upload after its header, and verifies it. The update waits in
-// the spool for one of the queue's slots, and keeps that until it is released. A *RefusedError
-// means that the node is at fault.
+// Receive reads the part of a node's upload that follows the header h, and verifies the update. The
+// update stays in the spool until a slot in queue is free, and holds that slot until Release is
+// called. A *RefusedError means that the node is at fault.
 func (in *Intake) Receive(
 	stream choirv1.Nodes_UploadServer, h *choirv1.UploadHeader, node string, r Round, queue Slots,
 ) (*Update, error) {
 	if limit := in.envelopeLimit(r.Adder); h.Size == 0 || h.Size > uint64(limit) {
-		return nil, refuse(audit.ReasonShape, "envelope of %d bytes, want 1 to %d", h.Size, limit)
+		return nil, refuse(audit.ReasonShape, "the envelope has %d bytes; expected 1 to %d",
+			h.Size, limit)
 	}
 	if n := len(h.Envelope); n != 0 && n != sha256.Size {
-		return nil, refuse(audit.ReasonEncoding, "the envelope's digest has %d bytes", n)
+		return nil, refuse(audit.ReasonEncoding, "the envelope's digest has an invalid length of "+
+			"%d bytes", n)
 	}
 	done, err := in.cfg.Reserve(node, int64(h.Size))
 	if err != nil {
@@ -104,21 +107,21 @@ func (in *Intake) Receive(
 	})
 }
 
-// envelopeLimit returns the largest envelope that a round accepts: its largest payload, with room
-// for signatures and age's framing.
+// envelopeLimit returns the maximum envelope size for a round: the maximum payload size plus an
+// allowance for signatures and the framing of the age encryption format.
 func (in *Intake) envelopeLimit(adder updatecodec.Adder) int64 {
 	n := adder.Limit() + 4<<10
 	return min(n+n/256, in.cfg.MaxBytes)
 }
 
-// Drop deletes what a node has sent for an attempt, so that it cannot resume. An update that is not
-// released yet stays readable.
+// Drop deletes what a node has uploaded for an attempt, so that the upload cannot resume. An Update
+// stays readable until its Release method is called.
 func (in *Intake) Drop(id attempt.ID, node string) { in.spool.drop(sender{id, node}) }
 
-// DropAttempt is Drop for all nodes.
+// DropAttempt is like Drop but applies to all nodes.
 func (in *Intake) DropAttempt(id attempt.ID) { in.spool.dropAttempt(id) }
 
-// SetMemory replaces the bound on the bytes of all payloads in memory.
+// SetMemory sets the limit on the total size of the payloads cached in memory.
 func (in *Intake) SetMemory(bytes int64) {
 	in.budget.mu.Lock()
 	defer in.budget.mu.Unlock()

@@ -22,71 +22,73 @@ import (
 )
 
 const (
-	spoolQuota       = 4 << 30          // bytes; the largest envelope has a quarter of that
+	spoolQuota       = 4 << 30          // bytes; four times the maximum envelope size
 	partialUploadTTL = 15 * time.Minute // a partial upload expires this long after its stream ended
-	slowAfter        = 10 * time.Second // an upload that is incomplete after this time is slow
-	quotaRetry       = 5 * time.Second  // how long a node waits when the quota is used up
+	slowAfter        = 10 * time.Second // an upload still incomplete after this time counts as slow
+	quotaRetry       = 5 * time.Second  // how long a node waits before a retry if the spool is full
 )
 
-// spool keeps envelopes on disk from their first byte until their batch is committed. So an upload
-// needs no memory while it arrives, and resumes after a cut. Spooled updates have no receipt yet:
-// the next start deletes them, and the nodes send again.
+// spool stores envelopes on disk from their first byte until their batch is committed. An upload
+// therefore needs no memory while it arrives and can resume after a broken connection. Spooled
+// updates have no receipt yet, so they are deleted at startup and the nodes resend them.
 //
-// Each upload reserves its whole size of the quota. Slow uploads are sure of only half of the
-// quota, so that they cannot keep fast ones out.
+// Each upload reserves its full size in the quota. Slow uploads are guaranteed only half of the
+// quota, so that they cannot block fast uploads.
 type spool struct {
 	*disk.Gate
 	dir   string
 	quota int64 // bytes
 
-	mu       sync.Mutex // guards the fields below, and those of the partials
+	mu       sync.Mutex // guards the fields below and those of each partialUpload
 	partials map[sender][]*partialUpload
-	used     int64           // of the quota
-	evicted  map[sender]bool // known to be slow
+	used     int64           // bytes of the quota in use
+	evicted  map[sender]bool // senders whose upload was evicted for being slow
 }
 
-// sender is a node in an attempt.
+// sender identifies a node within an attempt.
 type sender struct {
 	id   attempt.ID
 	node string
 }
 
-// partialUpload is an envelope that has arrived in part or whole.
+// partialUpload is an envelope that has been partly or completely received.
 type partialUpload struct {
 	sender
-	digest         string // SHA-256 of the envelope; empty: the upload cannot resume
+	digest         string // SHA-256 of the envelope; empty if the upload cannot resume
 	path           string
 	size, received int64
 	slowFrom       time.Time
-	writer         *spoolWriter // nil between streams
-	expiry         *time.Timer  // runs between streams
-	holders        int          // of the complete envelope, which does not change while there are any
-	removed        bool         // its file goes with the last holder
+	writer         *spoolWriter // nil while no stream is attached
+	expiry         *time.Timer  // runs while no stream is attached
+	holders        int          // open spooledEnvelopes; the file is immutable while positive
+	removed        bool         // the file is deleted when holders drops to 0
 
-	writing sync.Mutex // is held during a write, so that none follows the next stream's; before mu
+	// writing is held during a write, so that a stale stream cannot write after the stream that
+	// replaced it. Lock it before spool.mu.
+	writing sync.Mutex
 }
 
-// spoolWriter is one stream's access to a partial.
+// spoolWriter writes the chunks of one stream to a partialUpload.
 type spoolWriter struct {
 	spool  *spool
 	part   *partialUpload
 	file   *os.File
-	offset int64       // of the next chunk
-	stop   func(error) // ends the stream
-	lost   error       // why the stream no longer has the partial; guarded by spool.mu
+	offset int64       // file offset of the next chunk
+	stop   func(error) // cancels the stream
+	lost   error       // why the stream was detached from part; guarded by spool.mu
 }
 
 func openSpool(dir string, g *disk.Gate, quota int64) (*spool, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make spool: %w", err)
+		return nil, fmt.Errorf("create spool directory: %w", err)
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("read spool: %w", err)
+		return nil, fmt.Errorf("read spool directory: %w", err)
 	}
 	for _, e := range entries {
 		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
-			return nil, fmt.Errorf("sweep spool: %w", err)
+			return nil, fmt.Errorf("clean up spool directory: %w", err)
 		}
 	}
 	return &spool{Gate: g, dir: dir, quota: quota, partials: map[sender][]*partialUpload{},
@@ -94,12 +96,13 @@ func openSpool(dir string, g *disk.Gate, quota int64) (*spool, error) {
 }
 
 var (
-	errQuotaFull = rpc.RetryAfterError(quotaRetry, "upload: the quota for partial uploads is used up")
-	errTakenOver = status.Error(codes.Aborted, "upload: another stream continues it")
+	errQuotaFull = rpc.RetryAfterError(quotaRetry,
+		"upload: the coordinator's quota for partial uploads is used up")
+	errTakenOver = status.Error(codes.Aborted, "upload: another stream has taken over this upload")
 )
 
-// begin starts an upload, or resumes it if the header asks for that. The spool calls stop when the
-// stream must end. The caller calls end.
+// begin starts an upload, or resumes one if the header requests it. The spool calls stop to cancel
+// the stream. The caller must call end on the returned writer.
 func (s *spool) begin(
 	from sender, h *choirv1.UploadHeader, stop func(error),
 ) (*spoolWriter, error) {
@@ -116,19 +119,19 @@ func (s *spool) begin(
 		p.received = 0
 	}
 	w := &spoolWriter{spool: s, part: p, offset: p.received, stop: stop}
-	p.detach(errTakenOver) // the earlier stream's connection may have broken unnoticed
+	p.detach(errTakenOver) // the previous stream's connection may have broken unnoticed
 	p.writer = w
 	w.file, err = osfile.OpenFile(p.path, os.O_RDWR|os.O_CREATE)
 	s.mu.Unlock()
 	if err != nil {
 		w.end(false)
-		return nil, fmt.Errorf("spool update: %w", err)
+		return nil, fmt.Errorf("write update to spool: %w", err)
 	}
 	return w, nil
 }
 
-// partialFor returns a sender's partial of an envelope. A new one replaces those that the sender
-// has abandoned. s.mu must be held.
+// partialFor returns the sender's partial upload of an envelope, creating it if necessary. A new
+// upload replaces the sender's abandoned uploads. s.mu must be held.
 func (s *spool) partialFor(
 	from sender, digest string, size int64, resume bool,
 ) (*partialUpload, error) {
@@ -152,8 +155,9 @@ func (s *spool) partialFor(
 	return p, nil
 }
 
-// reserveQuota reports whether an upload fits the quota. For one that is not known to be slow, it
-// evicts slow uploads beyond their half, the least advanced first. s.mu must be held.
+// reserveQuota reports whether an upload fits in the quota. Unless the upload is known to be slow,
+// it frees space by evicting slow uploads that exceed their half of the quota, starting with those
+// that have received the fewest bytes. s.mu must be held.
 func (s *spool) reserveQuota(size int64, isSlow bool) bool {
 	if !isSlow && s.used+size <= s.quota {
 		return true
@@ -173,7 +177,7 @@ func (s *spool) reserveQuota(size int64, isSlow bool) bool {
 	return s.used+size <= s.quota
 }
 
-// slow returns the slow uploads, least advanced first, and their size. s.mu must be held.
+// slow returns the slow uploads, sorted by bytes received, and their total size. s.mu must be held.
 func (s *spool) slow() (slow []*partialUpload, size int64) {
 	now := time.Now()
 	for _, all := range s.partials {
@@ -187,7 +191,7 @@ func (s *spool) slow() (slow []*partialUpload, size int64) {
 	return slow, size
 }
 
-// detach ends a partial's stream, or stops its expiry.
+// detach cancels the upload's stream or stops its expiry timer, whichever is active.
 func (p *partialUpload) detach(why error) {
 	if p.writer != nil {
 		p.writer.lost = why
@@ -199,7 +203,7 @@ func (p *partialUpload) detach(why error) {
 	p.writer, p.expiry = nil, nil
 }
 
-// remove deletes a partial. s.mu must be held.
+// remove removes a partial upload from the spool. s.mu must be held.
 func (s *spool) remove(p *partialUpload, why error) {
 	p.detach(why)
 	rest := slices.DeleteFunc(s.partials[p.sender], func(o *partialUpload) bool { return o == p })
@@ -211,18 +215,19 @@ func (s *spool) remove(p *partialUpload, why error) {
 	s.free(p)
 }
 
-// free deletes the file of a partial that is removed and has no holder. s.mu must be held.
+// free deletes an upload's file if the upload has been removed and has no holders. s.mu must be
+// held.
 func (s *spool) free(p *partialUpload) {
 	if !p.removed || p.holders > 0 {
 		return
 	}
 	s.used -= p.size
 	if s.Check() == nil {
-		_ = os.Remove(p.path) // the next start deletes what remains
+		_ = os.Remove(p.path) // leftover files are deleted at the next startup
 	}
 }
 
-// drop deletes what a sender has left. A partial with a stream goes when that ends.
+// drop deletes a sender's uploads. An upload with an active stream is deleted when the stream ends.
 func (s *spool) drop(from sender) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -238,7 +243,7 @@ func (s *spool) dropLocked(from sender) {
 	}
 }
 
-// dropAttempt is drop for all senders of an attempt.
+// dropAttempt is like drop but applies to all senders in an attempt.
 func (s *spool) dropAttempt(key attempt.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -264,7 +269,7 @@ func (w *spoolWriter) write(chunk []byte) error {
 		return lost
 	}
 	if _, err := w.file.WriteAt(chunk, w.offset); err != nil {
-		return fmt.Errorf("spool update: %w", err)
+		return fmt.Errorf("write update to spool: %w", err)
 	}
 	w.offset += int64(len(chunk))
 	w.spool.mu.Lock()
@@ -275,9 +280,10 @@ func (w *spoolWriter) write(chunk []byte) error {
 	return nil
 }
 
-// end ends the stream's access. With keep, an upload that can resume stays until it expires.
+// end detaches the stream from its upload. If keep is true, a resumable upload stays in the spool
+// until it expires.
 func (w *spoolWriter) end(keep bool) {
-	_ = w.file.Close() // nothing has to be durable
+	_ = w.file.Close() // spooled data need not be durable
 	s, p := w.spool, w.part
 	s.mu.Lock()
 	defer s.mu.Unlock()

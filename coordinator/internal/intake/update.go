@@ -12,28 +12,28 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Update is an update that passed every check on receipt. It holds no vectors: ReadPayload reads
-// them again.
+// Update is a received update that has passed all checks. It does not hold the decoded vectors; use
+// ReadPayload to read them.
 type Update struct {
 	Node     string
 	Weight   int64
 	Digest   state.Digest
-	Plain    []byte // the payload, if it is small; otherwise the envelope is decrypted again
+	Plain    []byte // the cached payload; if nil, each read decrypts the envelope again
 	SealedTo func(recipients []string) bool
-	Dropped  chan struct{} // closed by the holder if it gives up; the node sends again
+	Dropped  chan struct{} // closed by the holder if it discards the update; the node then resends it
 
-	// These are zero in an update that did not come through Receive.
-	envelope *spooledEnvelope // as received
-	size     int64            // of the payload
+	// The remaining fields are set only in an update returned by Receive.
+	envelope *spooledEnvelope // the encrypted update as received
+	size     int64            // payload size in bytes
 	keys     func() []*seal.EpochKey
-	budget   *plaintextBudget // from which Plain is taken
-	queue    Slots            // in which it has a slot
+	budget   *plaintextBudget // the memory budget that Plain counts against
+	queue    Slots            // the queue in which the update holds a slot
 }
 
-// HasContent reports whether the update has a payload or an envelope, and not only a digest.
+// HasContent reports whether the update has a payload or an envelope, rather than only a digest.
 func (u *Update) HasContent() bool { return u.Plain != nil || u.envelope != nil }
 
-// PayloadSize returns the number of bytes that ReadPayload gives.
+// PayloadSize returns the size in bytes of the payload that ReadPayload reads.
 func (u *Update) PayloadSize() int64 { return max(u.size, int64(len(u.Plain))) }
 
 // EnvelopeSize returns the number of bytes that WriteEnvelope writes.
@@ -42,17 +42,17 @@ func (u *Update) EnvelopeSize() int64 { return u.envelope.size() }
 // WriteEnvelope writes the envelope as it was received.
 func (u *Update) WriteEnvelope(w io.Writer) error { return u.envelope.copyTo(w) }
 
-// maxPlaintextBytes bounds the payloads, of all jobs, that stay in memory until their batch is
-// committed. One may take an eighth of it.
+// maxPlaintextBytes limits the total size, over all jobs, of the payloads that are cached in memory
+// until their batch is committed. A single payload may use at most an eighth of it.
 const maxPlaintextBytes = 64 << 20
 
-// plaintextBudget counts the bytes of these payloads.
+// plaintextBudget tracks the total size of the payloads cached in memory.
 type plaintextBudget struct {
 	mu          sync.Mutex
 	used, limit int64
 }
 
-// acquire reports whether a payload may be kept, and then counts it.
+// acquire reserves size bytes for caching a payload and reports whether it succeeded.
 func (b *plaintextBudget) acquire(size int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -69,7 +69,8 @@ func (b *plaintextBudget) release(size int) {
 	b.used -= int64(size)
 }
 
-// cachingReader returns a reader that also keeps the payload in Plain, if the budget allows.
+// cachingReader wraps read so that it also caches the payload in Plain, if the memory budget
+// allows.
 func (u *Update) cachingReader(read PayloadReader) PayloadReader {
 	return func(r io.Reader, size int64) (*fedavg.Payload, error) {
 		u.size = size
@@ -84,7 +85,8 @@ func (u *Update) cachingReader(read PayloadReader) PayloadReader {
 	}
 }
 
-// DropPlaintext frees the payload in memory, if the update came through Receive.
+// DropPlaintext frees the cached payload. It does nothing unless the update was returned by
+// Receive.
 func (u *Update) DropPlaintext() {
 	if u.budget != nil {
 		u.budget.release(len(u.Plain))
@@ -93,7 +95,8 @@ func (u *Update) DropPlaintext() {
 	}
 }
 
-// Release frees the update's memory, its hold on the envelope and its slot. Call it once.
+// Release frees the update's cached payload, its spooled envelope and its queue slot. Call it
+// exactly once.
 func (u *Update) Release() {
 	if u.envelope != nil {
 		u.DropPlaintext()
@@ -102,8 +105,9 @@ func (u *Update) Release() {
 	}
 }
 
-// ReadPayload lets f read the update's payload again. An error may come after f has read all of it,
-// as only then the digest shows that the disk has given back the same bytes.
+// ReadPayload calls f with a reader for the update's payload. It may return an error even after f
+// has read everything, because the digest that detects disk corruption can be checked only at the
+// end.
 func (u *Update) ReadPayload(f func(r io.Reader, size int64) error) error {
 	if u.Plain != nil {
 		return f(bytes.NewBuffer(u.Plain), int64(len(u.Plain)))
@@ -116,7 +120,7 @@ func (u *Update) ReadPayload(f func(r io.Reader, size int64) error) error {
 		failure := f(in, in.Size)
 		signed, err := in.Finish()
 		if err == nil && signed.Digest != u.Digest {
-			err = errors.New("it is not the update that was verified")
+			err = errors.New("the file no longer matches the update that was verified")
 		}
 		if err != nil {
 			return &SpoolError{err}

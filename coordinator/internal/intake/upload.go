@@ -18,12 +18,13 @@ import (
 )
 
 const (
-	// how long an upload may pause between chunks: the largest takes that long at 35 kbit/s
+	// chunkTimeout is the maximum time between two chunks of an upload. A chunk of the maximum size
+	// takes this long at 35 kbit/s.
 	chunkTimeout         = time.Minute
-	queuedNoticeInterval = 3 * time.Second // how often a node hears that its update waits for its turn
+	queuedNoticeInterval = 3 * time.Second // how often a node is notified that its update is queued
 )
 
-// upload is the stream of one update.
+// upload is the gRPC stream on which a node sends one update.
 type upload struct {
 	intake *Intake
 	stream choirv1.Nodes_UploadServer
@@ -31,7 +32,8 @@ type upload struct {
 	node   string
 }
 
-// take spools the envelope, waits for a slot in the queue and a turn to verify, and verifies it.
+// take writes the envelope to the spool, waits for a slot in queue and for a verification slot, and
+// then verifies the envelope.
 func (u *upload) take(
 	queue Slots, verify func(*spooledEnvelope) (*Update, error),
 ) (*Update, error) {
@@ -69,7 +71,7 @@ func (u *upload) progress(done int64) *choirv1.Progress {
 		Done: uint64(done), Total: u.header.Size}
 }
 
-// receive spools the rest of the envelope, and acknowledges each chunk.
+// receive writes the rest of the envelope to the spool and acknowledges each chunk.
 func (u *upload) receive(ctx context.Context, w *spoolWriter) error {
 	if u.header.Resume {
 		offset := &choirv1.UploadReply_Offset{Offset: uint64(w.offset)}
@@ -88,7 +90,7 @@ func (u *upload) receive(ctx context.Context, w *spoolWriter) error {
 		}
 		chunk := m.GetChunk()
 		if len(chunk) == 0 || len(chunk) > rpc.ChunkBytes || w.offset+int64(len(chunk)) > size {
-			return refuse(audit.ReasonEncoding, "chunk of %d bytes after %d of %d", len(chunk),
+			return refuse(audit.ReasonEncoding, "invalid chunk of %d bytes at offset %d of %d", len(chunk),
 				w.offset, size)
 		}
 		if err := w.write(chunk); err != nil {
@@ -103,8 +105,9 @@ func (u *upload) receive(ctx context.Context, w *spoolWriter) error {
 	return nil
 }
 
-// acquireSlot takes a slot. Meanwhile it tells the node to wait, but only while the queue moves:
-// from a coordinator that is stuck, the node should move on.
+// acquireSlot blocks until it gets a slot in p. While blocked, it periodically sends the node a
+// wait notice, but only if the queue is advancing: if this coordinator is stuck, the node should
+// switch to another one.
 func (u *upload) acquireSlot(ctx context.Context, p Slots) error {
 	tick := time.NewTicker(queuedNoticeInterval)
 	defer tick.Stop()
@@ -117,7 +120,7 @@ func (u *upload) acquireSlot(ctx context.Context, p Slots) error {
 		case <-tick.C:
 		}
 		now := u.intake.verifiedCount.Load()
-		if now == before || len(u.header.Envelope) == 0 { // older nodes do not know the reply
+		if now == before || len(u.header.Envelope) == 0 { // older nodes do not support wait notices
 			continue
 		}
 		before = now
@@ -129,7 +132,8 @@ func (u *upload) acquireSlot(ctx context.Context, p Slots) error {
 	}
 }
 
-// open verifies the envelope when its turn has come. The result holds it.
+// open waits for a verification slot and verifies the envelope. The returned update holds a
+// reference to the envelope.
 func (u *upload) open(
 	ctx context.Context, w *spoolWriter, resumed bool, verify func(*spooledEnvelope) (*Update, error),
 ) (verified *Update, err error) {
@@ -153,16 +157,17 @@ func (u *upload) open(
 	return verified, err
 }
 
-// checkDigest checks an envelope that came in several streams against its announced digest.
+// checkDigest checks the envelope of a resumed upload against the digest in the header.
 func (u *upload) checkDigest(envelope *spooledEnvelope) error {
 	digest, err := envelope.digest()
 	if err == nil && digest != [sha256.Size]byte(u.header.Envelope) {
-		return status.Error(codes.DataLoss, "upload: its parts do not fit together; send again")
+		return status.Error(codes.DataLoss, "upload: the resumed upload does not match its digest; "+
+			"send the update again")
 	}
 	return err
 }
 
-// timedUpload is an upload whose next message must arrive in time, so that a stalled one ends.
+// timedUpload reads an upload with a timeout on each message, so that a stalled upload fails.
 type timedUpload struct {
 	messages chan received
 	timeout  time.Duration
@@ -173,14 +178,15 @@ type received struct {
 	err error
 }
 
-// newTimedUpload reads the given number of bytes, one chunk ahead. Its goroutine ends after them,
-// or with the stream, when the handler returns.
+// newTimedUpload starts a goroutine that reads the given number of bytes from stream, one chunk
+// ahead of the caller. The goroutine exits after the last byte, or when the RPC handler returns and
+// the stream ends.
 func newTimedUpload(
 	stream choirv1.Nodes_UploadServer, bytes int64, within time.Duration,
 ) *timedUpload {
 	p := &timedUpload{messages: make(chan received), timeout: within}
 	go func() {
-		var last, spare []byte // the reader is done with a chunk when it takes the next
+		var last, spare []byte // a chunk's buffer is reused once the caller takes the next chunk
 		for bytes > 0 {
 			m := &choirv1.UploadRequest{Body: &choirv1.UploadRequest_Chunk{Chunk: spare[:0]}}
 			err := stream.RecvMsg(m)
@@ -199,7 +205,7 @@ func newTimedUpload(
 	return p
 }
 
-// next returns the next message. It is valid until the next call.
+// next returns the next message, which is valid only until the following call.
 func (p *timedUpload) next(ctx context.Context) (*choirv1.UploadRequest, error) {
 	timer := time.NewTimer(p.timeout)
 	defer timer.Stop()
@@ -209,7 +215,8 @@ func (p *timedUpload) next(ctx context.Context) (*choirv1.UploadRequest, error) 
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	case <-timer.C:
-		return nil, status.Errorf(codes.DeadlineExceeded, "upload: nothing came for %v; send again",
+		return nil, status.Errorf(codes.DeadlineExceeded,
+			"upload: no data arrived for %v; send the update again",
 			p.timeout)
 	}
 }

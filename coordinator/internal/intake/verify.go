@@ -14,11 +14,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// RefusedError says that a node's update is wrong. Sending it again does not help.
+// RefusedError reports that a node's update was rejected as invalid. Resending it will not help.
 type RefusedError struct {
 	Reason        string // one of the audit package's incident reasons
-	Err           error  // for the node
-	First, Second []byte // digests of two updates that conflict
+	Err           error  // the error that is returned to the node
+	First, Second []byte // digests of the two updates, if the node sent conflicting ones
 }
 
 func (e *RefusedError) Error() string { return e.Err.Error() }
@@ -28,14 +28,14 @@ func refuse(reason, format string, args ...any) error {
 	return &RefusedError{Reason: reason, Err: fmt.Errorf(format, args...)}
 }
 
-// PayloadReader reads a payload as updatecodec.Adder's Scan does.
+// PayloadReader is a function that parses a payload, such as the Scan method of updatecodec.Adder.
 type PayloadReader func(r io.Reader, size int64) (*fedavg.Payload, error)
 
-// openedUpdate is an update that its node has signed.
+// openedUpdate is a decrypted update whose signatures have been verified.
 type openedUpdate struct {
 	payload *fedavg.Payload
 	signed  *seal.SignedUpdate
-	invalid error // why it must not enter a sum
+	invalid error // non-nil if the payload is invalid and must not be aggregated
 }
 
 // ReadEnvelope decrypts an envelope from a stored batch, passes its payload to read, and verifies
@@ -50,8 +50,8 @@ func ReadEnvelope(
 	return u.payload.Node, u.signed.Digest, nil
 }
 
-// openEnvelope decrypts an envelope, passes its payload to read, and verifies both signatures of
-// the node that it names.
+// openEnvelope decrypts an envelope, passes its payload to read, and verifies both of its
+// signatures against the key of the node named in the payload.
 func openEnvelope(
 	s *state.State, keys []*seal.EpochKey, envelope io.Reader, size int64, read PayloadReader,
 ) (u openedUpdate, err error) {
@@ -69,7 +69,7 @@ func openEnvelope(
 	}
 	node, ok := s.Nodes[p.Node]
 	if !ok {
-		return u, refuse(audit.ReasonSignature, "the update names node %q, which is not enrolled",
+		return u, refuse(audit.ReasonSignature, "the update is from node %q, which is not enrolled",
 			p.Node)
 	}
 	if err := u.signed.Verify(ed25519.PublicKey(node.Key)); err != nil {
@@ -78,8 +78,7 @@ func openEnvelope(
 	return u, nil
 }
 
-// verify checks a received envelope, to its last byte, against the round that it answers. It adds
-// nothing to any sum.
+// verify checks an entire received envelope against the round r. It does not aggregate the update.
 func (in *Intake) verify(
 	r Round, node string, h *choirv1.UploadHeader, envelope *spooledEnvelope,
 ) (*Update, error) {
@@ -103,26 +102,28 @@ func (in *Intake) verify(
 	return u, nil
 }
 
-// checkRound refuses an update that is not the node's answer to the round.
+// checkRound returns an error unless the update is the given node's update for round r.
 func (u openedUpdate) checkRound(
 	s *state.State, job string, r *state.Round, node string, h *choirv1.UploadHeader,
 ) error {
 	switch p := u.payload; {
 	case p.Node != node:
-		return refuse(audit.ReasonSignature, "node %s sent an update of node %s", node, p.Node)
+		return refuse(audit.ReasonSignature, "node %s sent an update that belongs to node %s",
+			node, p.Node)
 	case !bytes.Equal(u.signed.Digest[:], h.Update):
-		return refuse(audit.ReasonEncoding, "the update's digest is not the announced one")
+		return refuse(audit.ReasonEncoding, "the update's digest does not match the digest in the "+
+			"upload header")
 	case p.Cluster != s.Cluster:
-		return refuse(audit.ReasonReplay, "the update is of federation %q, not %q", p.Cluster,
+		return refuse(audit.ReasonReplay, "the update is for federation %q, not %q", p.Cluster,
 			s.Cluster)
 	case p.Job != job || p.Round != r.Number || p.Attempt != r.Attempt:
 		return refuse(audit.ReasonReplay,
-			"the update answers round %d attempt %d of job %q, not round %d attempt %d of job %q",
+			"the update is for round %d attempt %d of job %q, not round %d attempt %d of job %q",
 			p.Round, p.Attempt, p.Job, r.Number, r.Attempt, job)
 	case p.Plan != r.Plan:
-		return refuse(audit.ReasonReplay, "the update answers another plan of the round")
+		return refuse(audit.ReasonReplay, "the update was computed for a different round plan")
 	case p.Model != r.Start():
-		return refuse(audit.ReasonReplay, "the update started from another model than the round's")
+		return refuse(audit.ReasonReplay, "the update was not computed from the round's starting model")
 	case u.invalid != nil:
 		return refuse(audit.ReasonShape, "%w", u.invalid)
 	}

@@ -7,7 +7,8 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// markBroken makes the nodes that a job has found broken unfit for it. j may be nil.
+// markBroken marks the nodes that computed incorrect masks in job j as unfit for that job. j may be
+// nil.
 func (all Statuses) markBroken(j *state.Job) {
 	if j == nil {
 		return
@@ -20,16 +21,16 @@ func (all Statuses) markBroken(j *state.Job) {
 	}
 }
 
-// whyBroken says why a job leaves out a broken node, and the cure.
+// whyBroken explains why a job excludes a node that computed incorrect masks, and how to fix it.
 func whyBroken(j *state.Job, node string) string {
-	const fault = "it computes wrong masks; check its hardware and install the program again, then "
+	const fault = "the node computes incorrect masks; check its hardware and reinstall choir, then "
 	again := fmt.Sprintf("stop and continue job %s", j.Name)
 	switch {
 	case j.Final != "":
 		return fault + "submit a new job"
 	case !j.Whole([]string{node}):
-		return fault + again + ". Its fixed group waits for it; to go on without it, revoke it and " +
-			"submit a new job"
+		return fault + again + ". The node's fixed set is waiting for it; to proceed without the node, " +
+			"revoke it and submit a new job"
 	}
 	return fault + again
 }

@@ -17,22 +17,24 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The conditions of a large fleet have megabytes, so sightings carry only their digests. Whoever
-// wants them fetches those that it lacks, from the coordinator that each node polled last.
+// A condition is a node's health report. The conditions of a large fleet add up to megabytes, so
+// coordinators exchange only their digests in sightings. A coordinator fetches a missing condition
+// on demand from the coordinator that the node polled last.
 
 const (
-	conditionPageBytes = 1 << 20 // an answer to a peer ends after so many
-	conditionPageNodes = 2048    // the most that one request names
-	// firstConditionTimeout is how long a node may poll before it tells its first condition.
+	conditionPageBytes = 1 << 20 // a response to a peer ends once it reaches this size
+	conditionPageNodes = 2048    // maximum number of nodes in one request
+	// firstConditionTimeout is how long a node may poll without sending its first condition.
 	firstConditionTimeout = 4 * MaxPoll
-	// A node that has called for so long without confirming its condition has moved to an older
-	// coordinator. The condition is out of date then.
+	// If a node keeps calling for longer than maxUnconfirmedAge without confirming its condition,
+	// it has switched to a coordinator of an older version, and the stored condition is stale.
 	maxUnconfirmedAge = time.Hour
 )
 
-// Condition is a node's clean condition, encoded. It never changes. The zero value is none.
+// Condition is a node's sanitised, encoded health report, which covers its machine, imports and
+// served models. It is immutable. The zero value means that there is no report.
 type Condition struct {
-	digest  uint64 // never 0, unless there is none
+	digest  uint64 // 0 only in the zero Condition
 	encoded []byte
 }
 
@@ -41,8 +43,9 @@ func conditionOf(encoded []byte) Condition {
 	return Condition{binary.BigEndian.Uint64(sum[:]) | 1, encoded}
 }
 
-// sanitizedCondition returns a condition from another coordinator, whose program may allow more
-// than this one. It keeps the digest by which that coordinator knows it.
+// sanitizedCondition sanitises a condition received from another coordinator, whose version may
+// have looser limits. It keeps the digest of the original encoding, which that coordinator uses to
+// identify the condition.
 func sanitizedCondition(encoded []byte) Condition {
 	c := conditionOf(encoded)
 	if reported := c.Decode(); reported != nil {
@@ -52,11 +55,13 @@ func sanitizedCondition(encoded []byte) Condition {
 }
 
 func encodeSanitized(reported *choirv1.Condition) []byte {
-	encoded, _ := proto.Marshal(livequality.Sanitize(reported)) // its texts are valid UTF-8
+	// cannot fail: sanitised strings are valid UTF-8
+	encoded, _ := proto.Marshal(livequality.Sanitize(reported))
 	return encoded
 }
 
-// Decode returns a copy that the caller owns, or nil if there is none.
+// Decode returns a decoded copy of the condition that the caller may modify. It returns nil for the
+// zero Condition.
 func (c Condition) Decode() *choirv1.Condition {
 	out := &choirv1.Condition{}
 	if c.digest == 0 || proto.Unmarshal(c.encoded, out) != nil {
@@ -65,21 +70,23 @@ func (c Condition) Decode() *choirv1.Condition {
 	return out
 }
 
-// conditionRef says which condition a coordinator has of a node.
+// conditionRef identifies the version of a node's condition that a coordinator holds.
 type conditionRef struct {
 	digest uint64
-	ago    time.Duration // since the poll that brought or confirmed it; 0 if there was no poll
-	at     string        // the coordinator; empty for this one
+	ago    time.Duration // time since a poll sent or confirmed the condition; 0 if none did
+	at     string        // name of the coordinator; empty for this coordinator
 }
 
 func (h conditionRef) isNewer(than conditionRef) bool {
 	return h.ago > 0 && (than.ago == 0 || h.ago < than.ago)
 }
 
-// NoteCondition records the condition in a poll. Call it before NoteReport; like that, it ignores a
-// poll that the node has given up. A node leaves out a condition that the same connection has
-// carried, and tells none before its first reply. One that begins anew and still tells none after
-// that has been downgraded.
+// NoteCondition records the condition in a node's poll. Call it before NoteReport. Both methods
+// ignore a poll that the node has cancelled.
+//
+// A node omits its condition if it has already sent it on the same connection, and sends none
+// before it has received its first reply. If a node reconnects or changes version and then sends no
+// condition within firstConditionTimeout, it has been downgraded, and its condition is cleared.
 func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.PollRequest) {
 	var reported Condition
 	if req.Condition != nil {
@@ -110,7 +117,8 @@ func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.
 	r.condition, r.confirmed, r.reconnected, r.awaited = reported, now, false, time.Time{}
 }
 
-// LocalConditions returns what a peer asks for: the conditions of the first nodes, about a page.
+// LocalConditions returns the conditions that a peer has requested. It returns one page, which may
+// cover only the first entries of nodes.
 func (p *Tracker) LocalConditions(nodes []string) (page []*choirv1.NodeCondition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -128,8 +136,8 @@ func (p *Tracker) LocalConditions(nodes []string) (page []*choirv1.NodeCondition
 	return page
 }
 
-// Conditions returns the newest condition of each node in a fleet that is not revoked. If a
-// coordinator stops answering meanwhile, an older condition stands in.
+// Conditions returns the latest condition of each node in fleet, except for revoked nodes. If a
+// coordinator stops responding during the call, an older condition is used instead.
 func (p *Tracker) Conditions(
 	ctx context.Context, s *state.State, fleet Statuses,
 ) map[string]Condition {
@@ -151,8 +159,8 @@ func (p *Tracker) Conditions(
 	return all
 }
 
-// cachedConditions returns the best that needs no call, and by coordinator the nodes of which it
-// has a newer condition.
+// cachedConditions returns the latest conditions that are available without an RPC. lacking maps
+// each coordinator to the nodes for which it holds a newer condition.
 func (p *Tracker) cachedConditions(
 	s *state.State, fleet Statuses,
 ) (all map[string]Condition, lacking map[string][]string) {

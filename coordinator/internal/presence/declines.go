@@ -20,15 +20,15 @@ import (
 )
 
 const (
-	maxText  = 200 // longest text of a node that is kept, in bytes
-	maxCause = 320 // largest code with arguments that is kept, in bytes
-	// MaxDeclines is the most declines in one poll or in one answer to a peer.
+	maxText  = 200 // maximum length of a text from a node, in bytes
+	maxCause = 320 // maximum size of a reason code with its arguments, in bytes
+	// MaxDeclines is the maximum number of declines in one poll or in one response to a peer.
 	MaxDeclines = 64
 )
 
-// Declines remembers which nodes told this coordinator that they declined a task: the latest
-// decline of each node and job. The reasons appear in the text with which a round is abandoned. A
-// round does not wait for nodes that declined.
+// Declines records the tasks that nodes have declined at this coordinator. It keeps the latest
+// decline for each node and job. A round does not wait for nodes that declined, and their reasons
+// appear in the message if the round is abandoned.
 type Declines struct {
 	mu      sync.Mutex // guards the fields below
 	jobs    map[string]map[string]decline
@@ -42,11 +42,11 @@ func newDeclines() Declines {
 type decline struct {
 	id          attempt.ID
 	reason      *reasons.Reason
-	unmasked    bool // the node has helped to unmask the round before
-	consecutive int  // tasks of the job that it has declined, with this one
+	unmasked    bool // the node has already helped to unmask this round
+	consecutive int  // the job's tasks that the node has declined in a row, including this one
 }
 
-// Note records what a node declined, for jobs that have not ended.
+// Note records the tasks that a node has declined. It ignores jobs that have ended.
 func (d *Declines) Note(s *state.State, node string, reported []*choirv1.Decline) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -87,7 +87,8 @@ func (d *Declines) Nodes(key attempt.ID) (nodes []string) {
 	return nodes
 }
 
-// unmasked lists the nodes that declined an attempt because they have unmasked its round before.
+// unmasked lists the nodes that declined an attempt because they have already helped to unmask the
+// same round.
 func (d *Declines) unmasked(key attempt.ID) (nodes []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -99,7 +100,7 @@ func (d *Declines) unmasked(key attempt.ID) (nodes []string) {
 	return nodes
 }
 
-// reasons lists the declines of an attempt, by node.
+// reasons lists up to MaxDeclines declines of an attempt, sorted by node name.
 func (d *Declines) reasons(key attempt.ID) (out []*choirv1.NodeDecline) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -111,14 +112,14 @@ func (d *Declines) reasons(key attempt.ID) (out []*choirv1.NodeDecline) {
 	return out
 }
 
-// NodeDecline returns the message that says why a node does not take part.
+// NodeDecline builds the protobuf message that explains why a node does not participate.
 func NodeDecline(node string, why *reasons.Reason) *choirv1.NodeDecline {
 	d := &choirv1.NodeDecline{Node: node}
 	d.Reason, d.Cause = reasonpb.Encode(why)
 	return d
 }
 
-// sanitize returns a node's reason in a form that is safe to print and record. It ignores a cause
+// sanitize returns a node's reason in a form that is safe to print and store. It ignores a cause
 // that is too large or not printable.
 func sanitize(sentence string, cause *choirv1.Reason) *reasons.Reason {
 	if proto.Size(cause) > maxCause || !isPrintable(cause) {
@@ -136,7 +137,8 @@ func isPrintable(m *choirv1.Reason) bool {
 		!slices.ContainsFunc(m.GetArgs(), func(a *choirv1.Reason) bool { return !isPrintable(a) })
 }
 
-// printable makes a foreign text safe to print and record: one line of limited length.
+// printable makes untrusted text safe to print and store by reducing it to one line of at most
+// maxText bytes.
 func printable(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -147,8 +149,8 @@ func printable(text string) string {
 	return strings.ToValidUTF8(text, "")
 }
 
-// Declined returns the nodes that declined an attempt, as any coordinator heard it, with their
-// reasons. Another coordinator sends only MaxDeclines reasons; its further nodes have nil.
+// Declined returns the nodes that declined an attempt at any coordinator, with their reasons. Each
+// peer sends at most MaxDeclines reasons; the reason is nil for its remaining nodes.
 func (p *Tracker) Declined(
 	ctx context.Context, s *state.State, id attempt.ID,
 ) map[string]*reasons.Reason {
@@ -174,8 +176,8 @@ func (p *Tracker) Declined(
 	return declined
 }
 
-// WhyDeclined describes why nodes declined an attempt, as any coordinator heard it. The most
-// frequent reasons come first. It is nil if no node declined.
+// WhyDeclined summarises why nodes declined an attempt at any coordinator, with the most frequent
+// reasons first. It returns nil if no node declined.
 func (p *Tracker) WhyDeclined(
 	ctx context.Context, s *state.State, id attempt.ID,
 ) *reasons.Reason {
@@ -184,7 +186,7 @@ func (p *Tracker) WhyDeclined(
 		&choirv1.PresenceRequest{Declined: id.Key()}) {
 		all = append(all, reply.Declined...)
 	}
-	nodes, why := map[string][]string{}, map[string]*reasons.Reason{} // by text
+	nodes, why := map[string][]string{}, map[string]*reasons.Reason{} // keyed by reason text
 	for _, d := range all {
 		reason := sanitize(d.Reason, d.Cause)
 		if text := reason.String(); !slices.Contains(nodes[text], d.Node) {
@@ -220,8 +222,8 @@ func (d *Declines) DeclinedFunc(
 	return func(node string) bool { return declined[node] || s.Nodes[node].Revoked }
 }
 
-// Unmasked lists the nodes that told any coordinator that they have unmasked an attempt's round
-// before. A node may be listed twice.
+// Unmasked lists the nodes that have reported to any coordinator that they already helped to unmask
+// the attempt's round. The list may contain duplicates.
 func (p *Tracker) Unmasked(ctx context.Context, s *state.State, id attempt.ID) []string {
 	nodes := p.Declines.unmasked(id)
 	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,

@@ -8,19 +8,19 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// minConsecutiveDeclines in a row mean that a node takes no part in a job. Fewer happen in ordinary
-// life.
+// minConsecutiveDeclines is the number of consecutive declines after which a node counts as not
+// participating in a job. Fewer declines are common in normal operation.
 const minConsecutiveDeclines = 3
 
-// Declining counts the nodes that are present here, but take part in none of the running jobs that
-// may invite them: they say that they are unfit, or have declined their last three tasks. It asks
-// no other coordinator.
+// Declining counts the nodes that are connected to this coordinator but participate in none of the
+// running jobs that may invite them, because they report being unfit or have declined their last
+// three tasks. It does not contact other coordinators.
 func (p *Tracker) Declining(s *state.State) int {
-	refused := p.Declines.persistent(s) // jobs, by node
+	refused := p.Declines.persistent(s) // job names, keyed by node
 	p.mu.Lock()
 	for node, r := range p.nodes {
 		for job, why := range r.unfit {
-			if !why.Spent && !why.Preparing { // the owner has planned the one, and the other ends
+			if !why.Spent && !why.Preparing { // a spent budget is intended, and preparing is temporary
 				refused[node] = append(refused[node], job)
 			}
 		}
@@ -50,8 +50,8 @@ func (p *Tracker) Declining(s *state.State) int {
 	return len(wanted)
 }
 
-// persistent returns for each node the jobs whose last minConsecutiveDeclines tasks it has
-// declined. A task of an attempt that is still open does not speak against that.
+// persistent returns, for each node, the jobs whose last minConsecutiveDeclines tasks the node has
+// declined. An invitation to an attempt that is still open does not break the streak.
 func (d *Declines) persistent(s *state.State) map[string][]string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -68,8 +68,8 @@ func (d *Declines) persistent(s *state.State) map[string][]string {
 	return out
 }
 
-// countWith returns how many tasks in a row a node has declined, with the one of an attempt. The
-// receiver is its decline before that, or zero.
+// countWith returns the number of consecutive tasks that a node has declined, including the task of
+// attempt id. d is the node's previous decline, or the zero value.
 func (d decline) countWith(j *state.Job, node string, id attempt.ID) int {
 	switch {
 	case d.id == id:
@@ -80,7 +80,8 @@ func (d decline) countWith(j *state.Job, node string, id attempt.ID) int {
 	return 1
 }
 
-// isLatest reports whether no attempt but one has invited the node after that of the decline.
+// isLatest reports whether the declined attempt is the latest one that invited the node. It ignores
+// the attempt given as the last argument.
 func (d decline) isLatest(j *state.Job, node string, but attempt.ID) bool {
 	for _, r := range slices.Backward(j.Rounds) {
 		if id := idOf(j, r); id == d.id {
@@ -92,7 +93,7 @@ func (d decline) isLatest(j *state.Job, node string, but attempt.ID) bool {
 	return false
 }
 
-// idOf returns the zero ID for nil.
+// idOf returns the ID of attempt r of job j, or the zero ID if r is nil.
 func idOf(j *state.Job, r *state.Round) attempt.ID {
 	if r == nil {
 		return attempt.ID{}

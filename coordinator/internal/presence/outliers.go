@@ -10,7 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Most odd columns that are kept of a node's report, and most odd nodes in a job's status.
+// Limits on the number of outlier columns kept from a node's report, and on the number of outlier
+// nodes in a job's status.
 const maxOutlierColumns, maxOddNodes = 16, 64
 
 // sanitizeOutliers returns a copy of bounded size that is safe to print.
@@ -23,8 +24,9 @@ func sanitizeOutliers(reported []*choirv1.OddColumn) (clean []*choirv1.OddColumn
 	return clean
 }
 
-// OutlierNodes returns the members that have told any coordinator that their numbers are far from a
-// job's statistics, by name. A masked or private job has none, whatever nodes say.
+// OutlierNodes returns the nodes, sorted by name, that have reported to any coordinator that their
+// numeric columns differ greatly from the job's statistics. It always returns nil for a masked or
+// private job.
 func (p *Tracker) OutlierNodes(
 	ctx context.Context, s *state.State, j *state.Job,
 ) []*choirv1.OddNode {
@@ -42,12 +44,13 @@ func (p *Tracker) OutlierNodes(
 	}
 	parsed, err := schemas.ParseSchema(schema)
 	if err != nil {
-		return nil // no node has worked for such a job
+		return nil // no node can have trained a job with an invalid schema
 	}
 	return all.outliers(j.Name, parsed)
 }
 
-// outliers takes only the columns of numbers that the schema has, each once.
+// outliers returns the nodes that report outlier columns for a job. It keeps only numeric columns
+// of the schema and removes duplicates.
 func (s Statuses) outliers(job string, schema *schemas.Schema) (nodes []*choirv1.OddNode) {
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		node, reported := &choirv1.OddNode{Node: name}, sanitizeOutliers(s[name].Report.GetOddColumns())

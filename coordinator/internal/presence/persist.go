@@ -14,30 +14,32 @@ import (
 )
 
 const (
-	seenFile     = "seen"      // sealed file with the time of each node's last call
-	reportsFile  = "reports"   // sealed file with each node's report
-	saveInterval = time.Minute // how often they are written
+	seenFile     = "seen"      // encrypted file with the time of each node's last call
+	reportsFile  = "reports"   // encrypted file with each node's report
+	saveInterval = time.Minute // how often the two files are written
 )
 
-// SaveLoop saves regularly, and at the end, when nodes were last heard. Without that, the
-// few nodes that call first after a full restart would look like the whole fleet.
+// SaveLoop saves the nodes' last-seen times, reports and conditions periodically, and once more
+// when ctx is cancelled. Without the saved times, the first few nodes to call after all
+// coordinators have restarted would look like the whole fleet.
 func (p *Tracker) SaveLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		pause.For(ctx, saveInterval)
 		err := cmp.Or(p.Save(), p.saveConditions(ctx.Err() != nil))
 		if err != nil && !errors.Is(err, disk.ErrKilled) {
-			p.cfg.Log.Warn("the times of the nodes' last calls were not saved", "error", err)
+			p.cfg.Log.Warn("cannot save the nodes' last-seen times", "error", err)
 		}
 	}
 }
 
-// Save saves when nodes were last heard, and what they reported.
+// Save writes each node's last-seen time and latest report to disk.
 func (p *Tracker) Save() error {
 	return cmp.Or(p.save(seenFile, p.lastSeenTimes(p.cfg.Now())),
 		p.save(reportsFile, p.reports()))
 }
 
-// file returns one of the tracker's files. Both are sealed under one key.
+// file returns the tracker's file with the given name. All of its files are encrypted with the same
+// key.
 func (p *Tracker) file(name string) sealedfile.File {
 	return sealedfile.In(p.cfg.Dir, name, p.cfg.Box.Sub("seen"))
 }
@@ -46,17 +48,17 @@ func (p *Tracker) save(name string, v any) error {
 	return p.cfg.Gate.Write(func() error { return p.file(name).WriteJSON(v) })
 }
 
-// Load reads the files of Save. A damaged file does not prevent the start, as nodes
-// will call again.
+// Load reads the files written by Save and SaveLoop. It only logs a warning for a damaged file,
+// because the nodes will call again.
 func (p *Tracker) Load() {
 	times, reports := map[string]time.Time{}, map[string]savedReport{}
 	if err := cmp.Or(p.load(seenFile, &times), p.load(reportsFile, &reports)); err != nil {
-		p.cfg.Log.Warn("the times of the nodes' last calls cannot be read", "error", err)
+		p.cfg.Log.Warn("cannot read the nodes' saved last-seen times", "error", err)
 	}
 	p.restoreLastSeen(times)
 	p.restoreReports(reports)
 	if err := p.loadConditions(); err != nil {
-		p.cfg.Log.Warn("the nodes' conditions cannot be read", "error", err)
+		p.cfg.Log.Warn("cannot read the nodes' saved health reports", "error", err)
 	}
 }
 
@@ -67,7 +69,7 @@ func (p *Tracker) load(name string, into any) error {
 	return nil
 }
 
-// lastSeenTimes returns when each node was last heard.
+// lastSeenTimes returns the time at which each node was last seen.
 func (p *Tracker) lastSeenTimes(now time.Time) map[string]time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,7 +83,8 @@ func (p *Tracker) lastSeenTimes(now time.Time) map[string]time.Time {
 	return out
 }
 
-// restoreLastSeen adds times from an earlier process. Those nodes are absent until they call.
+// restoreLastSeen loads the last-seen times saved by an earlier process. These nodes count as
+// absent until they call.
 func (p *Tracker) restoreLastSeen(times map[string]time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,12 +94,12 @@ func (p *Tracker) restoreLastSeen(times map[string]time.Time) {
 	}
 }
 
-// savedReport is what a node's last poll said about it.
+// savedReport is the stored form of what a node reported in its last poll.
 type savedReport struct {
 	Protocol  uint32
 	Expires   int64
 	Report    *choirv1.NodeReport `json:",omitempty"`
-	Confirmed time.Time           `json:",omitzero"` // as in record
+	Confirmed time.Time           `json:",omitzero"` // see record.confirmed
 }
 
 func (p *Tracker) reports() map[string]savedReport {
@@ -109,7 +112,8 @@ func (p *Tracker) reports() map[string]savedReport {
 	return out
 }
 
-// restoreReports adds reports from an earlier process to the nodes that recall has added.
+// restoreReports loads the reports saved by an earlier process. Call it after restoreLastSeen,
+// which adds the nodes.
 func (p *Tracker) restoreReports(reports map[string]savedReport) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,15 +9,17 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Nodes send their conditions again after a restart, so the file matters only for those that are
-// off. It may therefore lag: the larger it is, the more rarely it is written.
+// Nodes resend their conditions after a coordinator restarts, so the conditions file matters only
+// for nodes that are offline. It may therefore be out of date: the larger the file, the less often
+// it is written.
 const (
 	conditionsFile      = "conditions"
 	savedBytesPerMinute = 64 << 10
 	maxSaveInterval     = 3 * time.Hour
 )
 
-// saveConditions writes the conditions if one has changed, and if that is due or the end has come.
+// saveConditions writes the conditions file if a condition has changed and either the save interval
+// has elapsed or final is true.
 func (p *Tracker) saveConditions(final bool) error {
 	changed := p.conditionsToSave(final)
 	if changed == nil {
@@ -35,7 +37,7 @@ func (p *Tracker) saveConditions(final bool) error {
 	return err
 }
 
-// conditionsToSave returns nil if nothing is to be written now.
+// conditionsToSave returns all conditions, or nil if no write is due.
 func (p *Tracker) conditionsToSave(final bool) *choirv1.PresenceReply {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,7 +55,8 @@ func (p *Tracker) conditionsToSave(final bool) *choirv1.PresenceReply {
 	return all
 }
 
-// loadConditions adds conditions from an earlier process to the nodes that recall has added.
+// loadConditions loads the conditions saved by an earlier process. Call it after restoreLastSeen,
+// which adds the nodes.
 func (p *Tracker) loadConditions() error {
 	saved := &choirv1.PresenceReply{}
 	plain, _, err := p.file(conditionsFile).Read()

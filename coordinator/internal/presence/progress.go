@@ -11,14 +11,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// taskProgress is how far a node is with its latest task, as one coordinator knows it.
+// taskProgress is a node's progress on its latest task, as seen by this coordinator.
 type taskProgress struct {
-	last     *choirv1.Progress // nil before the first task; never changed in place
+	last     *choirv1.Progress // nil before the first task; replaced, never modified in place
 	advanced time.Time
-	received uint64 // most bytes of the update that this coordinator has had
+	received uint64 // highest number of update bytes received by this coordinator
 }
 
-// begin starts anew if the attempt is another than before.
+// begin resets the progress if key names a different attempt than the last one.
 func (t *taskProgress) begin(key *choirv1.RoundKey, now time.Time) {
 	if t.last == nil || attempt.Of(t.last.Key) != attempt.Of(key) {
 		own := &choirv1.RoundKey{Job: printable(key.GetJob()), Round: key.GetRound(),
@@ -35,8 +35,8 @@ func (t *taskProgress) set(p *choirv1.Progress, advanced bool, now time.Time) {
 	}
 }
 
-// recordPoll records what a node says in a poll. A node that computes advances as long as it says
-// so. Whether an upload advances, the receiving coordinator knows.
+// recordPoll records the progress that a node reports in a poll. A node that reports computing
+// always counts as advancing. Upload progress is measured by the receiving coordinator instead.
 func (t *taskProgress) recordPoll(p *choirv1.Progress, now time.Time) {
 	t.begin(p.Key, now)
 	switch same := p.Stage == t.last.Stage; p.Stage {
@@ -51,7 +51,7 @@ func (t *taskProgress) recordPoll(p *choirv1.Progress, now time.Time) {
 	}
 }
 
-// at returns the progress and the time since it advanced.
+// at returns the progress and the time since it last advanced.
 func (t *taskProgress) at(now time.Time) (*choirv1.Progress, time.Duration) {
 	if t.last == nil {
 		return nil, 0
@@ -59,7 +59,7 @@ func (t *taskProgress) at(now time.Time) (*choirv1.Progress, time.Duration) {
 	return t.last, max(now.Sub(t.advanced), 0)
 }
 
-// NoteReceived records a chunk of an upload. Bytes that came before are no progress.
+// NoteReceived records the arrival of an upload chunk. Resent bytes do not count as progress.
 func (p *Tracker) NoteReceived(node string, upload *choirv1.Progress) {
 	now := p.cfg.Now()
 	p.mu.Lock()
@@ -70,7 +70,8 @@ func (p *Tracker) NoteReceived(node string, upload *choirv1.Progress) {
 	t.received = max(t.received, upload.Done)
 }
 
-// NoteWait records that this coordinator makes an upload wait. That is not held against the node.
+// NoteWait records that this coordinator is delaying an upload. The delay does not count as the
+// node stalling.
 func (p *Tracker) NoteWait(node string, upload *choirv1.Progress) {
 	now := p.cfg.Now()
 	p.mu.Lock()
@@ -81,11 +82,12 @@ func (p *Tracker) NoteWait(node string, upload *choirv1.Progress) {
 	t.received = upload.Done
 }
 
-// maxSlowNodes is the most slow nodes that a status names.
+// maxSlowNodes is the maximum number of slow nodes listed in a job's status.
 const maxSlowNodes = 16
 
-// Slow returns the least advanced of the silent nodes for which an attempt waits, and the number of
-// all. The attempt has been open for the given time. Slow changes silent.
+// Slow returns the least advanced of the nodes that an attempt is still waiting for, and the total
+// number of such nodes. open is how long the attempt has been open, and silent lists the invited
+// nodes that have not responded. Slow modifies silent.
 func (p *Tracker) Slow(
 	ctx context.Context, s *state.State, id attempt.ID, open time.Duration, silent []string,
 ) (slow []*choirv1.SlowNode, all uint32) {
@@ -93,7 +95,8 @@ func (p *Tracker) Slow(
 	for _, node := range slices.DeleteFunc(silent, p.Declines.DeclinedFunc(s, id, view.declined)) {
 		one := view.nodes[node]
 		reported := &choirv1.SlowNode{Node: node, Away: one.Left && !one.Resting}
-		if at := attempt.Of(one.Progress.GetKey()); at.Job != id.Job || at == id { // not an earlier round
+		// ignore progress from an earlier attempt of this job
+		if at := attempt.Of(one.Progress.GetKey()); at.Job != id.Job || at == id {
 			reported.Progress, reported.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
 		}
 		slow = append(slow, reported)

@@ -9,12 +9,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxModels is the most models that are kept of a node's report.
+// maxModels is the maximum number of models kept from a node's report.
 const maxModels = 64
 
-// NoteReport records when a node's certificate expires and, unless it is nil, the node's report.
-// It ignores a poll that the node has given up: the next poll may have been handled first, and its
-// report is newer.
+// NoteReport records when a node's certificate expires and, if report is not nil, the node's
+// report. It ignores a poll that the node has cancelled, because the next poll, which has a newer
+// report, may already have been handled.
 func (p *Tracker) NoteReport(
 	poll context.Context, node string, report *choirv1.NodeReport, expires time.Time,
 ) {
@@ -27,7 +27,7 @@ func (p *Tracker) NoteReport(
 	r.expires = expires.UnixMilli()
 	if report != nil {
 		r.report = sanitizeReport(report)
-	} else if !protocol.NodeReports.In(r.protocol) { // it may have been downgraded
+	} else if !protocol.NodeReports.In(r.protocol) { // the node may have been downgraded
 		r.report = nil
 	}
 }

@@ -9,14 +9,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// responseTimes records how long each node needed for its last update of a job, from the opening of
-// the round; in masked rounds, for its answer to each step.
+// responseTimes records how long each node took to send its last update for a job, measured from
+// the opening of the round. For masked rounds it records the response time of each step.
 type responseTimes struct {
 	mu    sync.Mutex // guards byJob
 	byJob map[string]map[responseKey]time.Duration
 }
 
-// timedStep names a step of one kind of round, as statistics take another time than training.
+// timedStep identifies a step in one kind of round. Kinds are timed separately because, for
+// example, statistics and training take different amounts of time.
 type timedStep struct {
 	job  string
 	kind choirv1.RoundKind
@@ -28,7 +29,8 @@ type responseKey struct {
 	node string
 }
 
-// note records the response time of some nodes, and forgets ended jobs.
+// note records the response time of the given nodes and deletes the entries of jobs that have
+// ended.
 func (p *responseTimes) note(s *state.State, step timedStep, nodes []string, needed time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -47,8 +49,8 @@ func (p *responseTimes) note(s *state.State, step timedStep, nodes []string, nee
 	}
 }
 
-// recordTimeout raises the response times of nodes that a round stopped waiting for, so that a node
-// that has become slower gets a longer chance next time.
+// recordTimeout raises the recorded response times of nodes that a round stopped waiting for, so
+// that a node that has become slower gets more time in the next round.
 func (p *responseTimes) recordTimeout(step timedStep, nodes []string, waited time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -59,8 +61,8 @@ func (p *responseTimes) recordTimeout(step timedStep, nodes []string, waited tim
 	}
 }
 
-// waitLimit returns how long a round waits for nodes, from its opening: a few times the slowest
-// one's last response time, and at most the round's duration. It returns the duration if a node's
+// waitLimit returns how long after its opening a round waits for the given nodes: waitFactor times
+// the slowest node's last response time, but at most duration. It returns duration if any node's
 // response time is unknown.
 func (p *responseTimes) waitLimit(
 	step timedStep, nodes []string, duration time.Duration,
@@ -78,7 +80,7 @@ func (p *responseTimes) waitLimit(
 	return min(limit, duration)
 }
 
-// of returns a node's last response time, 0 if it is unknown.
+// of returns a node's last response time, or 0 if it is unknown.
 func (p *responseTimes) of(step timedStep, node string) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,34 +8,34 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Status is what coordinators know of a node from its calls.
+// Status is the state of a node, as derived from its calls to the coordinators.
 type Status struct {
 	Ago      time.Duration   // time since its last call ended; 0 during a call
-	Protocol uint32          // newest protocol version that it speaks
-	Working  string          // job whose task it has and has not answered
-	Left     bool            // it said goodbye, or did not reconnect in time
-	Resting  bool            // it is connected, but takes no tasks now, as outside its hours
-	Unfit    *reasons.Reason // why it cannot take part in the job in question
-	Spent    bool            // the reason is that its own privacy budget ran out during the job
-	Restored bool            // an earlier process heard it, this one did not
+	Protocol uint32          // newest protocol version that the node supports
+	Working  string          // the job whose task the node has received but not completed
+	Left     bool            // the node announced that it is leaving, or did not reconnect in time
+	Resting  bool            // connected but not accepting tasks, e.g. outside training hours
+	Unfit    *reasons.Reason // why the node cannot participate in the surveyed job, or nil
+	Spent    bool            // Unfit is set because the node's privacy budget ran out during the job
+	Restored bool            // loaded from disk; the node has not called since the restart
 
-	Preparing bool // Unfit ends by itself
+	Preparing bool // Unfit is temporary: the node is still preparing for the job
 
-	unfitTerms string // digest of the job's terms that Unfit is about; empty if unknown
+	unfitTerms string // digest of the job terms that Unfit refers to; empty if unknown
 
-	Report    *choirv1.NodeReport // its latest; nil before protocol 3
-	Expires   int64               // end of its certificate, Unix milliseconds; 0 if unknown
-	reportAgo time.Duration       // since the poll that told both
+	Report    *choirv1.NodeReport // the node's latest report; nil before protocol 3
+	Expires   int64               // certificate expiry in Unix milliseconds; 0 if unknown
+	reportAgo time.Duration       // time since the poll that provided Report and Expires
 	condition conditionRef
 
-	Progress *choirv1.Progress // with its latest task; nil if unknown
-	Stalled  time.Duration     // time since that advanced
+	Progress *choirv1.Progress // progress on the node's latest task; nil if unknown
+	Stalled  time.Duration     // time since Progress last advanced
 }
 
 // Present reports whether the node can be given a task soon.
 func (s Status) Present() bool { return !s.Left && s.Ago <= Window }
 
-// Statuses are what coordinators know of the nodes, by name.
+// Statuses maps node names to their status.
 type Statuses map[string]Status
 
 // Present reports whether a node can be given a task soon.
@@ -44,8 +44,9 @@ func (s Statuses) Present(node string) bool {
 	return known && one.Present()
 }
 
-// merge merges what another coordinator knows of a node. The most recent call counts. But a node
-// may poll one coordinator and upload to another, so each may know what the other does not.
+// merge adds another coordinator's status of a node. The status with the most recent call wins.
+// Progress, reports and conditions are merged separately, because a node may poll one coordinator
+// and upload to another.
 func (s Statuses) merge(node string, other Status) {
 	own, known := s[node]
 	if !known || other.Ago < own.Ago || other.Ago == own.Ago && own.Left {
@@ -64,8 +65,9 @@ func (s Statuses) merge(node string, other Status) {
 	s[node] = own
 }
 
-// hasNewerProgress reports whether a status has later progress than another. That a node got
-// the same task again says less than how far it was.
+// hasNewerProgress reports whether s has more recent progress than the other status. Within one
+// attempt, actual progress takes precedence over a record that the node merely received the task
+// again.
 func (s Status) hasNewerProgress(than Status) bool {
 	if s.Progress == nil || than.Progress == nil {
 		return s.Progress != nil

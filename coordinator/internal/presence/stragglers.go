@@ -11,56 +11,59 @@ import (
 )
 
 // A node may stall for waitFactor times as long as it has worked on the attempt, within these
-// bounds. The longer ones hold while the minimum cohort is missing; they let a router reboot.
+// bounds. The longer bounds apply until the minimum cohort has responded; they allow time for a
+// router to reboot.
 const (
 	minStall, maxStall                 = 3 * time.Second, time.Minute
 	minStallIfNeeded, maxStallIfNeeded = 30 * time.Second, 5 * time.Minute
 )
 
 const (
-	// minWait is the least time that a round waits for a node, however fast it was before.
+	// minWait is the minimum time that a round waits for a node, however fast the node was before.
 	minWait    = 2 * time.Second
 	waitFactor = 4 // a round waits this many times a node's last response time
 )
 
-// Step describes one step of an attempt, which waits for answers of nodes.
+// Step describes one step of an attempt, in which the leader waits for nodes to respond.
 type Step struct {
 	Attempt attempt.ID
 	Kind    choirv1.RoundKind
-	Step    choirv1.Step // unspecified in a plain round, which has only one
-	// Adopted says that the nodes are in groups but have yet to do the task, as in the step keys.
+	Step    choirv1.Step // unspecified in an unmasked round, which has only one step
+	// Adopted is true if the round reuses groups that were prepared in the previous round. The
+	// nodes have yet to compute their updates, so the step is timed like STEP_KEYS.
 	Adopted bool
-	// Timed says that the step began under this leader, so response times can be measured.
+	// Timed is true if the step started under this leader, so that response times can be measured.
 	Timed bool
 
 	Nodes         int // number of nodes
 	MinimumCohort int
-	Duration      time.Duration // the job's
+	Duration      time.Duration // the job's round duration
 }
 
-// StepWaiter decides for which nodes a step goes on waiting. Its times count from the attempt's
-// opening, or from the beginning of a masked round's step. Only one goroutine may use it.
+// StepWaiter decides which nodes a step keeps waiting for. Its times are measured from the opening
+// of the attempt or, in a masked round, from the start of the step. It is not safe for concurrent
+// use.
 type StepWaiter struct {
 	cohortView
 	tracker   *Tracker
 	key       attempt.ID
 	step      timedStep
-	timed     bool          // see Step
-	busy      time.Duration // how long coordinators may need for a call of each invited node
-	duration  time.Duration // the job's
-	grouped   bool          // the nodes have done the task, and are in groups
-	adopted   bool          // they are in groups before they have done it
-	allNeeded bool          // they are no more than the minimum cohort
+	timed     bool          // see Step.Timed
+	busy      time.Duration // time that coordinators may need to handle one call per invited node
+	duration  time.Duration // the job's round duration
+	grouped   bool          // the nodes have computed their updates and are in groups
+	adopted   bool          // see Step.Adopted
+	allNeeded bool          // every node is needed to reach the minimum cohort
 
 	jobs      map[string]*state.Job
-	open      time.Duration // now
-	seenAt    time.Duration // of the view
+	open      time.Duration // time since the step started
+	seenAt    time.Duration // when cohortView was last refreshed
 	lastBatch time.Duration
-	enough    bool          // the minimum cohort has answered
-	enoughAt  time.Duration // since then
+	enough    bool          // the minimum cohort has responded
+	enoughAt  time.Duration // when enough became true
 }
 
-// BeginStep begins the waiting for a step.
+// BeginStep returns a StepWaiter for a step that is starting.
 func (p *Tracker) BeginStep(s Step) *StepWaiter {
 	if s.Adopted {
 		s.Step = choirv1.Step_STEP_KEYS
@@ -73,8 +76,8 @@ func (p *Tracker) BeginStep(s Step) *StepWaiter {
 	}
 }
 
-// Note records the time since the step began, the nodes whose answers have just arrived, and
-// whether the minimum cohort has answered.
+// Note records the time since the step started (open), the nodes whose responses have just arrived,
+// and whether the minimum cohort has responded (enough).
 func (p *StepWaiter) Note(s *state.State, open time.Duration, arrived []string, enough bool) {
 	p.jobs, p.open = s.Jobs, open
 	if len(arrived) > 0 {
@@ -94,8 +97,9 @@ func (p *StepWaiter) Lost(s *state.State) func(node string) bool {
 	return func(node string) bool { return refuses(node) || p.isGone(node) }
 }
 
-// ShouldStop reports whether the step should stop waiting for some nodes: the time that they
-// usually need is over, and none makes progress. If so, they get more time in the next round.
+// ShouldStop reports whether the step should stop waiting for the given nodes, because their usual
+// response time has passed and none of them is making progress. In that case it also gives them
+// more time in the next round.
 func (p *StepWaiter) ShouldStop(nodes []string) bool {
 	if p.open <= p.limit(nodes) || p.shouldExtend(nodes) {
 		return false
@@ -104,8 +108,8 @@ func (p *StepWaiter) ShouldStop(nodes []string) bool {
 	return true
 }
 
-// Refresh asks all coordinators about the nodes. The attempt has been open for the given time, and
-// the step began at the given moment.
+// Refresh fetches the status of the nodes from all coordinators. open is how long the attempt has
+// been open, and began is when the step started.
 func (p *StepWaiter) Refresh(
 	ctx context.Context, s *state.State, open time.Duration, began time.Time,
 ) {
@@ -119,22 +123,23 @@ func (p *StepWaiter) limit(nodes []string) time.Duration {
 		return p.duration
 	}
 	longest := p.duration
-	if p.grouped && p.step.step != choirv1.Step_STEP_INPUT { // a few kilobytes, and no work
+	// these steps send a few kilobytes and need no training
+	if p.grouped && p.step.step != choirv1.Step_STEP_INPUT {
 		longest = min(longest, maxStall)
 	}
 	if !p.enough {
 		return longest
 	}
 	limit := p.tracker.responseTimes.waitLimit(p.step, nodes, longest)
-	// A member's work is lost if it is left out, so it gets time to find another coordinator.
+	// Excluding a group member wastes its work, so allow it time to find another coordinator.
 	if p.grouped || p.adopted {
 		limit = min(max(limit, minWait+MoveTime), longest)
 	}
 	return limit
 }
 
-// setView takes a new view. It remembers progress that the view lacks, because the coordinator that
-// knew of it may have failed.
+// setView replaces the view of the cohort. It keeps progress that is missing from the new view,
+// because the coordinator that observed that progress may have failed.
 func (p *StepWaiter) setView(v cohortView, at time.Duration) {
 	for name, old := range p.nodes {
 		one := v.nodes[name]
@@ -147,13 +152,14 @@ func (p *StepWaiter) setView(v cohortView, at time.Duration) {
 	p.cohortView, p.seenAt = v, at
 }
 
-// isHung reports whether a node's trainer takes far longer than before.
+// isHung reports whether a node's external trainer is taking far longer than it did last time.
 func (p *StepWaiter) isHung(node string) bool {
 	last := p.tracker.responseTimes.of(p.step, node)
 	return last > 0 && p.open > max(waitFactor*last, maxStallIfNeeded)
 }
 
-// shouldExtend reports whether the attempt should go on for some nodes beyond the usual time.
+// shouldExtend reports whether the attempt should keep waiting for the given nodes beyond their
+// usual response time.
 func (p *StepWaiter) shouldExtend(nodes []string) bool {
 	return p.open-p.lastBatch < p.busy || slices.ContainsFunc(nodes, p.isProgressing)
 }
@@ -163,13 +169,15 @@ func (p *StepWaiter) isGone(node string) bool {
 	return p.nodes[node].Left && !p.isProgressing(node)
 }
 
-// isProgressing reports whether a node has made progress lately. While the minimum cohort is
-// missing, work for another job counts, and so does an external trainer, which may hang. A member
-// of a group has had nothing to do before the step, and may have taken up another job meanwhile.
+// isProgressing reports whether a node has made progress recently. Until the minimum cohort has
+// responded, work on another job also counts as progress, and so does running an external trainer,
+// even though it may have hung. A group member is idle between steps, so it may have started on
+// another job in the meantime.
 func (p *StepWaiter) isProgressing(node string) bool {
 	one := p.nodes[node]
-	// A line may be cut before a member of an adopted group has told of its progress. Another attempt
-	// would have to wait for that member, too, and all would work again.
+	// A member of an adopted group may lose its connection before it has reported any progress.
+	// Keep waiting: a new attempt would need that member too, and every node would have to repeat
+	// its work.
 	if p.adopted && p.allNeeded && p.open < minStallIfNeeded {
 		return true
 	}
@@ -177,7 +185,8 @@ func (p *StepWaiter) isProgressing(node string) bool {
 		return false
 	}
 	own := attempt.Of(one.Progress.Key) == p.key
-	// A query has no next round for a busy node, and must not cost a node its place in another round.
+	// Wait for a busy node if either job is a query. A query has no next round that the node could
+	// join, and running a query must not make the node miss another job's round.
 	if !own && !one.Left && p.open < p.duration && one.Stalled < minStallIfNeeded &&
 		(p.jobs[p.key.Job].IsQuery() || p.jobs[one.Progress.Key.GetJob()].IsQuery()) {
 		return true
@@ -187,7 +196,8 @@ func (p *StepWaiter) isProgressing(node string) bool {
 	}
 	earned := waitFactor * (p.open - one.Stalled)
 	switch stage := one.Progress.Stage; {
-	case own && p.enough && p.grouped && one.Stalled > p.open: // that was an earlier step
+	// the progress was made in an earlier step
+	case own && p.enough && p.grouped && one.Stalled > p.open:
 		return false
 	case !own && p.enough && p.grouped && !one.Left:
 		return p.open < p.duration && one.Stalled < minStallIfNeeded

@@ -11,16 +11,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Peers asks the other coordinators. It returns their replies by name, and does not wait for a
-// coordinator that hangs.
+// Peers sends a request to the other coordinators. AskResponsive returns their replies keyed by
+// coordinator name, and does not wait for unresponsive coordinators.
 type Peers interface {
 	AskResponsive(
 		ctx context.Context, voters []state.Coordinator, req *choirv1.PresenceRequest,
 	) map[string]*choirv1.PresenceReply
 }
 
-// Survey asks all coordinators which nodes they heard within a time and which cannot take part
-// in a job.
+// Survey returns the status of the nodes that any coordinator has seen within the given time,
+// including whether each node can participate in job.
 func (p *Tracker) Survey(
 	ctx context.Context, s *state.State, job string, within time.Duration,
 ) Statuses {
@@ -34,8 +34,9 @@ func (p *Tracker) Survey(
 	return all
 }
 
-// dropOutdated drops what nodes hold against a job as it was before an update, which may have cured
-// the cause. They are invited once more, and judge anew. j may be nil.
+// dropOutdated clears the reasons for being unfit that refer to the job's terms before an update,
+// because the update may have removed the cause. Such nodes are invited again and check the new
+// terms. j may be nil.
 func (s Statuses) dropOutdated(j *state.Job) {
 	for node, one := range s {
 		if j != nil && one.unfitTerms != "" && one.unfitTerms != string(j.Terms[:]) {
@@ -45,7 +46,7 @@ func (s Statuses) dropOutdated(j *state.Job) {
 	}
 }
 
-// PresentNodes returns the present nodes and the newest protocol version that each speaks.
+// PresentNodes returns the present nodes and the newest protocol version that each supports.
 func (p *Tracker) PresentNodes(ctx context.Context, s *state.State) map[string]uint32 {
 	out := map[string]uint32{}
 	for name, one := range p.Survey(ctx, s, "", 0) {
@@ -56,7 +57,7 @@ func (p *Tracker) PresentNodes(ctx context.Context, s *state.State) map[string]u
 	return out
 }
 
-// Fleet asks all coordinators for every node that they remember, with its report.
+// Fleet returns the status and report of every node that any coordinator has seen within Retention.
 func (p *Tracker) Fleet(ctx context.Context, s *state.State) Statuses {
 	all := p.Recent(p.cfg.Now(), Retention, "")
 	for peer, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
@@ -66,15 +67,16 @@ func (p *Tracker) Fleet(ctx context.Context, s *state.State) Statuses {
 	return all
 }
 
-// cohortView is what coordinators know of the nodes of an open attempt.
+// cohortView is the coordinators' combined view of the nodes in an open attempt.
 type cohortView struct {
-	declined []string // at other coordinators
+	declined []string // nodes that declined at other coordinators
 	nodes    Statuses
 }
 
-// surveyCohort asks the other coordinators which nodes declined an open attempt, how far the others
-// are, and which have left since it opened. Calls from before the attempt do not count: the node
-// may have got its task from a coordinator that is gone.
+// surveyCohort collects from all coordinators which nodes have declined an open attempt, the
+// progress of the remaining nodes, and which nodes have left since the attempt opened. A node last
+// seen before the attempt opened does not count as having left, because it may have received its
+// task from a coordinator that has since failed.
 func (p *Tracker) surveyCohort(
 	ctx context.Context, s *state.State, id attempt.ID, open time.Duration,
 ) cohortView {
@@ -95,7 +97,8 @@ func (p *Tracker) surveyCohort(
 	return v
 }
 
-// FillReply adds to a reply what another coordinator asks about nodes and their declines.
+// FillReply fills in reply with the node statuses and declines that another coordinator requests in
+// req.
 func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.PresenceReply) {
 	if req.Declined != nil {
 		id := attempt.Of(req.Declined)
@@ -105,7 +108,7 @@ func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.Presenc
 	within := time.Duration(req.SeenMs) * time.Millisecond
 	for name, one := range p.Recent(p.cfg.Now(), within, req.Job) {
 		if req.Declined != nil && one.Restored {
-			continue // an earlier process heard the node, so that says nothing about this attempt
+			continue // the node was last seen before a restart, which is irrelevant to this attempt
 		}
 		reported := &choirv1.Sighting{
 			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
@@ -125,12 +128,12 @@ func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.Presenc
 		}
 		reply.Sightings = append(reply.Sightings, reported)
 		if one.Present() {
-			reply.Nodes = append(reply.Nodes, name) // older coordinators read this
+			reply.Nodes = append(reply.Nodes, name) // older coordinators read only this field
 		}
 	}
 }
 
-// mergeReply merges everything that another coordinator knows.
+// mergeReply merges all node statuses from another coordinator's reply into s.
 func (s Statuses) mergeReply(peer string, reply *choirv1.PresenceReply) {
 	for _, x := range reply.Sightings {
 		s.merge(x.Node, Status{

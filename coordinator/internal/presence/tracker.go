@@ -1,15 +1,16 @@
-// Package presence knows which nodes are there, and how long a round should wait for them.
+// Package presence tracks which nodes are online and decides how long a round should wait for them.
 //
-// A Tracker records what one coordinator hears from nodes: calls, connections, progress, reports
-// and declined tasks. Its surveys merge that with what the other coordinators heard; the one that
-// heard a node last knows best. A Patience decides for which nodes one step of a round still waits.
+// A Tracker records what one coordinator receives from nodes: calls, connections, progress, reports
+// and declined tasks. Survey merges these records with those of the other coordinators, preferring
+// the coordinator that saw each node most recently. A StepWaiter decides which nodes one step of a
+// round keeps waiting for.
 //
-//	defer tracker.BeginCall(node)()     // in each call of a node
+//	defer tracker.BeginCall(node)()       // in each call from a node
 //	all := tracker.Survey(ctx, s, job, 0) // before a round
 //	all.Present(node)
 //
-// Nothing here is agreed between coordinators, and the package proposes no commands. Package rounds
-// decides whom a round invites.
+// None of this state is replicated, and the package proposes no Raft commands. Package rounds uses
+// it to decide which nodes to invite.
 package presence
 
 import (
@@ -27,19 +28,20 @@ import (
 )
 
 const (
-	// MaxPoll is the longest time that a coordinator holds a node's poll.
+	// MaxPoll is the maximum time that a coordinator keeps a node's long poll open.
 	MaxPoll = 30 * time.Second
 	// Window is how long a node counts as present after its last call, while it is connected.
 	Window = MaxPoll + 15*time.Second
-	// ReturnWindow is how long a node counts as present after its last connection ended, as it may be
-	// changing coordinators. A slow line adds returnTrips round trips.
+	// ReturnWindow is how long a node counts as present after its last connection has closed,
+	// because it may be switching coordinators. returnTrips network round trips are added to allow
+	// for slow connections.
 	ReturnWindow = 2 * time.Second
 	returnTrips  = 5
 	// MoveTime is the time within which a node finds another coordinator.
 	MoveTime = 3 * time.Second
-	// Retention is how long a coordinator remembers a node.
+	// Retention is how long a coordinator keeps its record of a node after the node's last call.
 	Retention = 365 * 24 * time.Hour
-	// gRPC closes a connection without calls after this time, even if the node is alive.
+	// gRPC closes an idle connection after idleClose, even if the node is still running.
 	idleClose = 30 * time.Minute
 )
 
@@ -48,63 +50,64 @@ type Config struct {
 	Log   *slog.Logger
 	Now   func() time.Time
 	Peers Peers
-	// Experiment says that stopped nodes are started again. No node then counts as gone, and a round
-	// waits for the job's whole duration.
+	// Experiment is true in simulations, where stopped nodes are always restarted. No node then
+	// counts as gone, and a round waits for the job's full round duration.
 	Experiment bool
 
-	// Save writes into Dir through Gate, and seals with Box.
+	// Save encrypts its files with Box and writes them to Dir through Gate.
 	Dir  string
 	Gate *disk.Gate
 	Box  *seal.Box
 }
 
-// Tracker remembers what this coordinator hears from nodes. It is safe for concurrent use.
+// Tracker records the calls, connections and reports that this coordinator receives from nodes. It
+// is safe for concurrent use.
 type Tracker struct {
 	cfg           Config
 	Declines      Declines
 	failures      trainerFailures
 	responseTimes responseTimes
-	connections   atomic.Int64 // of all nodes
+	connections   atomic.Int64 // open connections, summed over all nodes
 
 	mu        sync.Mutex // guards the fields below
 	nodes     map[string]*nodeRecord
-	merged    map[string]Condition // what Conditions returned last
-	unsaved   bool                 // a condition has changed since they were saved
+	merged    map[string]Condition // cached result of the last call to Conditions
+	unsaved   bool                 // a condition has changed since the last save
 	savedAt   time.Time
-	savePause time.Duration // until they are saved again
+	savePause time.Duration // minimum time between two saves of the conditions
 }
 
-// New returns a Tracker that knows no node. Load adds those of an earlier process.
+// New returns an empty Tracker. Call Load to restore the nodes saved by an earlier process.
 func New(cfg Config) *Tracker {
 	return &Tracker{cfg: cfg, Declines: newDeclines(), nodes: map[string]*nodeRecord{}}
 }
 
-// nodeRecord is what a Tracker keeps of a node.
+// nodeRecord holds a Tracker's state for one node.
 type nodeRecord struct {
-	calls     int       // calls under way
-	exchanges int       // those of them that belong to masked rounds
+	calls     int       // calls in progress
+	exchanges int       // calls in progress that are steps of masked rounds
 	open      int       // open connections
-	last      time.Time // end of the last call
-	ended     time.Time // end of the last connection
+	last      time.Time // when the last call ended
+	ended     time.Time // when the last connection closed
 	protocol  uint32
 	working   string
-	leaving   bool                      // it said goodbye, or takes no tasks now
-	resting   bool                      // its last poll said that it takes no tasks now
-	restored  bool                      // an earlier process heard it, this one did not
-	unfit     map[string]*choirv1.Unfit // by job: why it cannot take part
+	leaving   bool                      // the node is leaving, or is not accepting tasks
+	resting   bool                      // the node's last poll reported that it is not accepting tasks
+	restored  bool                      // loaded from disk; no call since the restart
+	unfit     map[string]*choirv1.Unfit // why the node cannot participate, keyed by job
 	report    *choirv1.NodeReport
-	expires   int64         // as in Status
+	expires   int64         // see Status.Expires
 	polled    time.Time     // start of the last poll
-	roundTrip time.Duration // of its line
+	roundTrip time.Duration // round-trip time of the node's connection
 	task      taskProgress
 
 	condition   Condition
-	confirmed   time.Time // of the last poll that brought it, or left it as it is
-	reconnected bool      // all its connections have ended since it told that
-	awaited     time.Time // since when it has polled anew without any; zero if it has not
+	confirmed   time.Time // time of the last poll that sent or confirmed condition
+	reconnected bool      // the node has reconnected since it sent condition
+	awaited     time.Time // when a restarted node first polled without a condition, or zero
 }
 
-// recordOf returns a node's record. p.mu must be held.
+// recordOf returns a node's record, creating it if necessary. p.mu must be held.
 func (p *Tracker) recordOf(node string) *nodeRecord {
 	r := p.nodes[node]
 	if r == nil {
@@ -114,7 +117,7 @@ func (p *Tracker) recordOf(node string) *nodeRecord {
 	return r
 }
 
-// BeginCall records that a node's call begins. The returned function records its end.
+// BeginCall records the start of a call from a node. Call done when the call ends.
 func (p *Tracker) BeginCall(node string) (done func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,14 +132,14 @@ func (p *Tracker) BeginCall(node string) (done func()) {
 	}
 }
 
-// BeginExchange is BeginCall for a step of a masked round. A node that takes no new tasks still
-// answers these, so it counts as present until the call ends.
+// BeginExchange is like BeginCall but for a step of a masked round. A node that accepts no new
+// tasks still completes these steps, so it counts as present until the call ends.
 func (p *Tracker) BeginExchange(node string) (done func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.recordOf(node)
 	r.calls, r.exchanges, r.restored = r.calls+1, r.exchanges+1, false
-	// it may have polled only elsewhere
+	// The node may have reported its protocol version only to another coordinator.
 	r.protocol = max(r.protocol, protocol.SecureAggregation.Version())
 	return func() {
 		p.mu.Lock()
@@ -145,7 +148,7 @@ func (p *Tracker) BeginExchange(node string) (done func()) {
 	}
 }
 
-// NotePoll records what a node says about itself in a poll.
+// NotePoll records the status that a node reports in a poll.
 func (p *Tracker) NotePoll(node string, req *choirv1.PollRequest) {
 	now := p.cfg.Now()
 	p.mu.Lock()
@@ -169,7 +172,7 @@ func (p *Tracker) NotePoll(node string, req *choirv1.PollRequest) {
 	}
 }
 
-// NoteTask records that a node got a task.
+// NoteTask records that a node has received a task.
 func (p *Tracker) NoteTask(node string, key *choirv1.RoundKey) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,15 +183,15 @@ func (p *Tracker) NoteTask(node string, key *choirv1.RoundKey) {
 	}
 }
 
-// NodeLoad is the time that one node may cost a busy coordinator in a round.
+// NodeLoad is an estimate of the time that a busy coordinator spends on each node in a round.
 const NodeLoad = 5 * time.Millisecond
 
-// WorstCaseLatency returns how long an answer may take if all connected nodes call at once.
+// WorstCaseLatency returns how long a response may take if all connected nodes call at once.
 func (p *Tracker) WorstCaseLatency() time.Duration {
 	return time.Duration(p.connections.Load()) * NodeLoad
 }
 
-// NoteConnection records that a node's connection begins or ends.
+// NoteConnection records that a node has opened or closed a connection.
 func (p *Tracker) NoteConnection(node string, connected bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -204,8 +207,8 @@ func (p *Tracker) NoteConnection(node string, connected bool) {
 	r.ended = p.cfg.Now()
 }
 
-// Recent returns the nodes heard within a time, which is at least the presence window, and whether
-// they can take part in a job.
+// Recent returns the status of the nodes that this coordinator has seen within the given time or
+// Window, whichever is longer, including whether each node can participate in job.
 func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Statuses {
 	p.mu.Lock()
 	defer p.mu.Unlock()

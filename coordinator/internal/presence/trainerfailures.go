@@ -12,25 +12,26 @@ import (
 )
 
 const (
-	failureRetention = time.Hour // how long a trainer's last lines stay in memory
-	maxFailures      = 8         // nodes of a job whose lines are kept
-	maxFailureLines  = 11        // ten of output, and the error
+	failureRetention = time.Hour // how long a failed trainer's output stays in memory
+	maxFailures      = 8         // maximum number of nodes per job whose output is kept
+	maxFailureLines  = 11        // ten lines of output plus the error message
 )
 
-// trainerFailures has the last lines of failed trainers. They may hold rows, so nothing may save or
-// log them.
+// trainerFailures holds the last output lines of external trainers that failed. The lines may
+// contain private rows, so they must never be saved or logged.
 type trainerFailures struct {
 	mu   sync.Mutex // guards jobs
 	jobs map[string]*jobFailures
 }
 
 type jobFailures struct {
-	latest []*choirv1.TrainerFailure // the oldest first; they never change
-	expiry *time.Timer               // fires when the oldest is due, or earlier
+	latest []*choirv1.TrainerFailure // oldest first; the elements are immutable
+	expiry *time.Timer               // fires no later than when the oldest failure expires
 }
 
-// NoteTrainerFailures keeps the lines that a node sends with its declines. The job may have ended,
-// because the declines of other nodes can end it.
+// NoteTrainerFailures stores the trainer output that a node sends with its declines. It also
+// accepts output for jobs that have ended, because other nodes' declines may already have ended the
+// job.
 func (p *Tracker) NoteTrainerFailures(s *state.State, node string, reported []*choirv1.Decline) {
 	for _, d := range reported[:min(len(reported), MaxDeclines)] {
 		if len(d.TrainerLines) > 0 && s.Jobs[d.Key.GetJob()] != nil {
@@ -53,7 +54,7 @@ func (p *Tracker) keepFailure(job string, f *choirv1.TrainerFailure) {
 	all.jobs[job].latest = withFailure(all.jobs[job].latest, f)
 }
 
-// expire forgets a job's old failures, and sets the timer for the next one.
+// expire deletes a job's expired failures and sets the timer for the next expiry.
 func (p *Tracker) expire(job string) {
 	all := &p.failures
 	all.mu.Lock()
@@ -61,7 +62,7 @@ func (p *Tracker) expire(job string) {
 	of := all.jobs[job]
 	for ; len(of.latest) > 0; of.latest = slices.Delete(of.latest, 0, 1) {
 		age := p.cfg.Now().Sub(time.UnixMilli(of.latest[0].HeardMs))
-		if age >= 0 && age < failureRetention { // a clock that was set back prolongs nothing
+		if age >= 0 && age < failureRetention { // setting the clock back must not extend retention
 			of.expiry.Reset(failureRetention - age)
 			return
 		}
@@ -69,15 +70,16 @@ func (p *Tracker) expire(job string) {
 	delete(all.jobs, job)
 }
 
-// withFailure adds a bounded and printable copy of f to a list that is ordered by time. The list
-// keeps the latest failure of each node, for maxFailures nodes.
+// withFailure adds a truncated, printable copy of f to a list that is sorted by time. The list
+// keeps only the latest failure of each node, for at most maxFailures nodes.
 func withFailure(
 	list []*choirv1.TrainerFailure, f *choirv1.TrainerFailure,
 ) []*choirv1.TrainerFailure {
 	clean := &choirv1.TrainerFailure{Node: printable(f.Node), Round: f.Round, HeardMs: f.HeardMs}
 	for _, line := range f.Lines[max(0, len(f.Lines)-maxFailureLines):] {
 		line = strings.ToValidUTF8(line[:min(len(line), maxText)], "")
-		clean.Lines = append(clean.Lines, strings.Clone(printable(line))) // frees a long line
+		// copy, so that a long original can be freed
+		clean.Lines = append(clean.Lines, strings.Clone(printable(line)))
 	}
 	var older, newer []*choirv1.TrainerFailure
 	for _, other := range list {
@@ -94,7 +96,7 @@ func withFailure(
 	return slices.Delete(list, 0, max(0, len(list)-maxFailures))
 }
 
-// LocalTrainerFailures returns the failures in a job that this coordinator has heard of.
+// LocalTrainerFailures returns a job's trainer failures that were reported to this coordinator.
 func (p *Tracker) LocalTrainerFailures(job string) []*choirv1.TrainerFailure {
 	p.failures.mu.Lock()
 	defer p.failures.mu.Unlock()
@@ -104,7 +106,7 @@ func (p *Tracker) LocalTrainerFailures(job string) []*choirv1.TrainerFailure {
 	return nil
 }
 
-// TrainerFailures returns the latest failures in a job that any coordinator has heard of.
+// TrainerFailures returns a job's latest trainer failures that were reported to any coordinator.
 func (p *Tracker) TrainerFailures(
 	ctx context.Context, s *state.State, job string,
 ) []*choirv1.TrainerFailure {

@@ -33,7 +33,7 @@ func abandonf(format string, args ...any) *abandonError {
 
 func (e *abandonError) Error() string { return "abandon: " + e.reason.String() }
 
-// abandonReason returns the reason of a round that err has ended.
+// abandonReason returns the reason to record for a round that failed with err.
 func abandonReason(err error) *reasons.Reason {
 	if a, ok := errors.AsType[*abandonError](err); ok {
 		return a.reason
@@ -41,8 +41,9 @@ func abandonReason(err error) *reasons.Reason {
 	return reasons.Plain(err.Error())
 }
 
-// encodeReason returns the fields of a command for a reason. It keeps to the log's limits, because
-// a refused reason would leave the round open. Older coordinators stop at a cause.
+// encodeReason converts a reason to the Reason and Cause fields of a command. It enforces the Raft
+// log's size limit, because a rejected command would leave the round open. It omits the cause if
+// older coordinators are present, because they would stop on reading it.
 func encodeReason(s *state.State, r *reasons.Reason) (string, *choirv1.Reason) {
 	text, cause := reasonpb.Encode(r)
 	if !protocol.ReasonCodes.In(s.Speaks()) || max(len(text), proto.Size(cause)) > state.MaxReason {

@@ -15,14 +15,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// An aggregation is the leader's part in turning the updates of one attempt into their sum, plain
-// or masked. Its methods go on from the step that the log has reached.
+// An aggregation implements the leader's side of summing the updates of one attempt, masked or
+// unmasked. Its methods resume from the step that the Raft log has reached.
 type aggregation interface {
-	// collect returns when the round can be cut.
+	// collect blocks until the round can be cut, that is, closed to further updates.
 	collect(ctx context.Context) error
-	// prepare adds to the cut what the nodes have prepared for the next round.
+	// prepare adds to the CutRound command any groups that the nodes have prepared for the next
+	// round.
 	prepare(ctx context.Context, c *choirv1.CutRound) error
-	// combine charges a round that is cut, and only then returns its sum.
+	// combine charges the privacy budget for a round that has been cut, and only then returns the
+	// sum of its updates.
 	combine(ctx context.Context) (*roundUpdates, error)
 }
 
@@ -36,42 +38,44 @@ func (rs *Rounds) aggregationOf(job string, r *state.Round) aggregation {
 	return plainAggregation{a}
 }
 
-// leaderAttempt is an attempt that this coordinator leads.
+// leaderAttempt is an attempt that this coordinator runs as the leader.
 type leaderAttempt struct {
 	*Rounds
 	job      string
-	initial  *state.Round // as it was when this leader took it up
+	initial  *state.Round // the attempt's state when this leader started running it
 	spec     *choirv1.JobSpec
 	declared jobspec.Declared
 }
 
 func (a leaderAttempt) key() *choirv1.RoundKey { return a.initial.Key(a.job) }
 
-// current returns the attempt as the log has it now.
+// current returns the latest replicated state of the attempt.
 func (a leaderAttempt) current() *state.Round {
 	if r := a.Latest(a.job, a.initial); r != nil {
 		return r
 	}
-	return a.initial // a later leader has deleted the job; the log refuses what follows
+	return a.initial // a later leader has deleted the job; further commands will be rejected
 }
 
-// charge commits the charge, whose fields about groups the caller sets.
+// charge commits the Charge command c. The caller fills in the fields that describe masking groups.
 func (a leaderAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
 	c.Key, c.Mechanism, c.Term = a.key(), a.declared.Protection.Noise, a.initial.Term
 	return a.ProposeAsLeader(ctx, &choirv1.Command{Body: &choirv1.Command_Charge{Charge: c}})
 }
 
-// tooFewError abandons an attempt that misses the minimum cohort. have says what it has.
+// tooFewError returns the error that abandons an attempt with fewer nodes than the minimum cohort.
+// have describes what was received, such as "2 of 5 updates".
 func (a leaderAttempt) tooFewError(ctx context.Context, have string) *abandonError {
 	why := reasons.New(reasons.TooFewUpdates, have, a.spec.MinimumCohort)
 	return &abandonError{reasons.Join(why,
 		a.presence.WhyDeclined(ctx, a.Replica.State(), attempt.Of(a.key())))}
 }
 
-// plainAggregation adds updates that coordinators can read.
+// plainAggregation sums unmasked updates, which coordinators can decrypt individually.
 type plainAggregation struct{ leaderAttempt }
 
-// collect waits until the goal is reached, no node is left to wait for, or the time is over.
+// collect waits until the goal is reached, there are no more nodes to wait for, or the round times
+// out.
 func (p plainAggregation) collect(ctx context.Context) error {
 	r := p.current()
 	if r.Phase != state.PhaseOpen {
@@ -104,7 +108,7 @@ func accepted(r *state.Round, node string) bool {
 	return ok
 }
 
-// combine merges the committed batches and charges the round.
+// combine merges the committed batches and charges the privacy budget for the round.
 func (p plainAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 	s, r := p.Replica.State(), p.current()
 	all, err := p.merge(ctx, s, s.Jobs[p.job], r, p.takeLocalSums(ctx, attempt.Of(p.key())))
@@ -114,16 +118,16 @@ func (p plainAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 	return all, err
 }
 
-// roundUpdates are the updates of a round after its cut.
+// roundUpdates holds the aggregated updates of a round that has been cut.
 type roundUpdates struct {
 	sum    *fedavg.Sum
-	digest [32]byte       // of the sum; store sets it
-	byNode []fedavg.Named // by name, if the algorithm needs each update
-	// by group of a masked round: whether it is in the sum
+	digest [32]byte       // digest of sum; set by store
+	byNode []fedavg.Named // individual updates sorted by node, if the algorithm needs them
+	// counted is true for each group of a masked round that is included in sum.
 	counted      []bool
-	steps        []int32 // of the adaptive codec, that follow from a masked round's sums
-	underflowPPM uint32  // see underflowPPM
-	// fixed sets whose evaluations are in the sum
+	steps        []int32 // adaptive codec's quantisation steps, derived from a masked round's sums
+	underflowPPM uint32  // see the function underflowPPM
+	// sets lists the fixed sets whose evaluations are included in sum.
 	sets []*choirv1.SetEvaluation
 }
 
@@ -156,7 +160,8 @@ func (rs *Rounds) merge(
 	return all, nil
 }
 
-// adder returns what checks and adds the updates of a round that takes them.
+// adder returns the Adder that validates and sums the updates of a round. The round must be ready
+// to accept updates.
 func (rs *Rounds) adder(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
 ) (updatecodec.Adder, error) {

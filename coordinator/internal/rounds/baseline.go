@@ -10,8 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// FirstBaseline says how the served release fits a new recurring job. If the job names no start
-// and can start from that release, it writes that into the specification.
+// FirstBaseline checks whether a new recurring job can be compared with, and start from, the
+// release that is currently served. If the job can start from that release and spec names no
+// starting model, FirstBaseline sets the release as the starting model in spec.
 func (rs *Rounds) FirstBaseline(
 	ctx context.Context, spec *choirv1.JobSpec,
 ) (*choirv1.Baseline, error) {
@@ -36,10 +37,12 @@ func (rs *Rounds) FirstBaseline(
 	return b, nil
 }
 
-// baseline says how the served release fits a recurring job, nil if there is none. If the job can
-// start from it, it stores the release's parameters and statistics as a model of the job. Only an
-// updated job is compared with a release of an older schema. A private job is not compared with a
-// release that is not private, unless it names one as its start.
+// baseline checks whether a recurring job can be compared with, and start from, the served release.
+// It returns nil if no release is served. If the job can start from the release, baseline stores
+// the release's parameters and statistics as a model of the job.
+//
+// Only an updated job is compared with a release that has an older schema. A private job is not
+// compared with a non-private release, unless the job names such a release as its starting model.
 func (rs *Rounds) baseline(
 	ctx context.Context, p *ParsedJob, updated bool,
 ) (*choirv1.Baseline, error) {
@@ -59,11 +62,11 @@ func (rs *Rounds) baseline(
 	}
 	sameSchema := p.Schema == nil && m.Schema == nil || schemaDifference(p.Schema, m.Schema) == ""
 	sameNetwork := sameParameters(p.Network, m.Network)
-	// a trainer runs only its own architecture
+	// An external trainer can run only its own architecture.
 	native := capability.Check(capability.Part{Needs: capability.Native},
 		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil
 	b.Comparable = (sameSchema || updated && p.hasOutgrown(m)) && (sameNetwork || native)
-	if p.Network.Repeats() != m.Network.Repeats() { // they are measured on different purchases
+	if p.Network.Repeats() != m.Network.Repeats() { // their metrics cover different purchases
 		b.Comparable = false
 	}
 	if grown, err := m.CarryOver(p.Schema, p.Network); err == nil && grown != m {

@@ -11,28 +11,29 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// A batch is stored on a quorum before a log entry names it. It holds either the sealed envelopes
-// as received or their exact sum, whichever is smaller. The sum is sealed to the voters' epoch
-// keys, so only a voter can open it, and only until its key is destroyed.
+// A batch is stored on a quorum before a Raft log entry refers to it. It holds either the encrypted
+// envelopes as received or their exact sum, whichever is smaller. The sum is encrypted to the
+// voters' epoch keys, so only a voter can decrypt it, and only until its key is destroyed.
 //
-// Every voter must be able to open the envelopes. A node that does not know a new coordinator yet
-// seals its update only to the others; such a batch is stored as a sum. If the algorithm needs each
-// update, the batch holds the envelopes, or the payloads sealed again. The sum of masked updates
-// is always smaller than their envelopes.
+// Every voter must be able to decrypt the envelopes. A node that has not yet learnt of a new
+// coordinator encrypts its update only to the other coordinators; a batch with such an update is
+// stored as a sum. If the algorithm needs individual updates, the batch holds the envelopes or the
+// re-encrypted payloads. The sum of masked updates is always smaller than their envelopes.
 const (
 	batchEnvelopes = 1
 	batchPartial   = 2
 	batchPayloads  = 3
 )
 
-// batchBody writes a batch in pieces. It may do so more than once.
+// batchBody streams the content of a batch to a writer. write may be called more than once.
 type batchBody struct {
-	maxSize int64 // bytes, at most
+	maxSize int64 // upper bound on the bytes written
 	write   func(io.Writer) error
 }
 
-// newBatchBody returns the smaller form that the epoch recipients of all voters can open.
-// sumSize is the size of the sum's encoding. each says that the algorithm needs each update.
+// newBatchBody returns the smallest form of a batch that all recipients (the voters' epoch keys)
+// can decrypt. sumSize is the encoded size of sum. each is true if the algorithm needs individual
+// updates.
 func newBatchBody(
 	updates []*intake.Update, sum updatecodec.Sum, sumSize int64, each bool, recipients []string,
 ) batchBody {
@@ -48,8 +49,8 @@ func newBatchBody(
 	})
 }
 
-// envelopesSize returns the approximate size of all envelopes, and whether every recipient can open
-// them.
+// envelopesSize returns the approximate total size of the envelopes, and reports whether every
+// recipient can decrypt all of them.
 func envelopesSize(updates []*intake.Update, recipients []string) (size int64, open bool) {
 	for _, u := range updates {
 		if !u.SealedTo(recipients) {
@@ -76,7 +77,7 @@ func writeEnvelopes(w io.Writer, updates []*intake.Update) error {
 	return nil
 }
 
-// payloadsBody returns the payloads, sealed again.
+// payloadsBody returns a batch that holds the payloads, re-encrypted to the recipients.
 func payloadsBody(updates []*intake.Update, recipients []string) batchBody {
 	count := varint(int64(len(updates)))
 	total := int64(len(count))
@@ -96,18 +97,18 @@ func payloadsBody(updates []*intake.Update, recipients []string) batchBody {
 	})
 }
 
-// sealedBody returns a batch whose content, of size bytes, is sealed to the recipients.
+// sealedBody returns a batch whose content, size bytes long, is encrypted to the recipients.
 func sealedBody(form, size int64, recipients []string, content func(io.Writer) error) batchBody {
 	return batchBody{size + size/4096 + 200*int64(len(recipients)+1), func(w io.Writer) error {
 		if _, err := w.Write(varint(form)); err != nil {
 			return err
 		}
 		if err := seal.WriteSealed(w, recipients, size, content); err != nil {
-			return fmt.Errorf("seal batch: %w", err)
+			return fmt.Errorf("encrypt batch: %w", err)
 		}
 		return nil
 	}}
 }
 
-// varint is a Uint of package canon.
+// varint encodes n in the same way as a Uint in package canon.
 func varint(n int64) []byte { return binary.AppendUvarint(nil, uint64(n)) }

@@ -14,20 +14,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A private job ends early when too few nodes can pay for another round. The log knows the
-// federation's cap; nodes report their owners' limits in their polls.
+// A private job ends early when too few nodes have enough privacy budget for another round. The
+// federation's cap is in the replicated state; nodes report their owners' limits in their polls.
 
-// budgetError says why a job's privacy budget allows no further round.
+// budgetError reports that a job's privacy budget does not allow another round.
 type budgetError struct{ reason string }
 
 func (e *budgetError) Error() string { return e.reason }
 
-// Today returns a state as it judges rounds that open now: the day decides the windows of jobs.
+// Today returns the state s as of the current day. The day determines which window of periods a
+// private job's new rounds read.
 func (rs *Rounds) Today(s *state.State) *state.State { return s.On(dp.DayOf(rs.Config.Now())) }
 
-// checkBudgets returns a budgetError if budgets ran out in the middle of a job, and the other nodes
-// are too few. A node that is away counts if it was heard lately. So does any other at first,
-// because it may be coming from a coordinator that died.
+// checkBudgets returns a budgetError if some nodes' privacy budgets have run out in the middle of a
+// job and too few other nodes remain. An absent node counts as remaining if it was seen recently.
+// Until waited reaches presence.Window, unseen nodes count too, because they may be switching from
+// a failed coordinator.
 func checkBudgets(
 	s *state.State, j *state.Job, spec *choirv1.JobSpec, all presence.Statuses, waited time.Duration,
 ) error {
@@ -46,8 +48,8 @@ func checkBudgets(
 	if spent == 0 || able >= int(spec.MinimumCohort) {
 		return nil
 	}
-	return &budgetError{fmt.Sprintf("the privacy budget is spent: %d of %d nodes cannot pay for "+
-		"round %d, %d can take part, and the minimum cohort is %d",
+	return &budgetError{fmt.Sprintf("the privacy budget is spent: %d of %d nodes have too little "+
+		"left for round %d, %d can participate, and the minimum cohort is %d",
 		spent, len(eligible), j.Passed()+1, able, spec.MinimumCohort)}
 }
 
@@ -63,8 +65,9 @@ func (rs *Rounds) invitedExhaustedNode(
 	return slices.ContainsFunc(r.Cohort, func(name string) bool { return all[name].Spent })
 }
 
-// endExhausted ends a job whose privacy budget is spent. Its last model stands, and is released if
-// it is new. A recurring job waits instead: its spent days leave the window.
+// endExhausted ends a job whose privacy budget is spent. The job keeps its last model, which is
+// released if it is new. A recurring job waits instead, because the days whose budget is spent will
+// eventually leave its window.
 func (rs *Rounds) endExhausted(ctx context.Context, term uint64, job, reason string) error {
 	s := rs.Replica.State()
 	switch j := s.Jobs[job]; {

@@ -17,23 +17,23 @@ import (
 )
 
 // Collector collects the verified updates that this coordinator receives for one attempt, and
-// commits them in batches. Each coordinator has its own collector; the log brings their batches
-// together.
+// commits them in batches. Each coordinator has its own Collector, and all of them commit their
+// batches to the same Raft log.
 type Collector struct {
 	rounds   *Rounds
 	key      attempt.ID
 	adder    updatecodec.Adder
-	keepEach bool          // batches keep each update, not their sum
-	queue    intake.Slots  // for verified updates; more wait in the spool
-	busy     chan struct{} // is full while it holds a sum
-	expected int           // number of updates, see expectedUpdates
+	keepEach bool          // batches hold individual updates rather than their sum
+	queue    intake.Slots  // limits verified updates; further uploads wait in the spool
+	busy     chan struct{} // full while the collector holds a sum in memory
+	expected int           // expected number of updates; see expectedUpdates
 
 	mu        sync.Mutex // guards the fields below
-	receiving int        // uploads that are not verified yet
+	receiving int        // uploads that have not been verified yet
 	pending   []*intake.Update
-	taken     map[string]*intake.Update // by node: pending, being committed, or committed here
-	ended     bool                      // no batch follows
-	wake      chan struct{}             // signals a change; buffers one
+	taken     map[string]*intake.Update // this collector's pending and committed updates, by node
+	ended     bool                      // no more batches will be committed
+	wake      chan struct{}             // signals a change; has a buffer of one
 }
 
 // Collector returns this coordinator's collector for an attempt. It starts one if there is none.
@@ -68,7 +68,8 @@ func (k *Collector) signal() {
 	}
 }
 
-// BeginUpload records that an upload begins. A batch waits for uploads under way, up to its delay.
+// BeginUpload records the start of an upload. A batch waits for uploads in progress until the batch
+// delay expires.
 func (k *Collector) BeginUpload() {
 	k.mu.Lock()
 	k.receiving++
@@ -83,8 +84,9 @@ func (k *Collector) EndUpload() {
 	k.signal()
 }
 
-// Add puts a verified, spooled update into the next batch. If the same update is there already, Add
-// returns that one. A different update of the same node is refused and recorded as an incident.
+// Add puts a verified, spooled update into the next batch. If the collector already has the same
+// update, Add returns the existing one. A different update from the same node is rejected with an
+// *intake.RefusedError, which the caller records as an incident.
 func (k *Collector) Add(u *intake.Update) (*intake.Update, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -108,14 +110,15 @@ func (k *Collector) Add(u *intake.Update) (*intake.Update, error) {
 	return u, nil
 }
 
-// Pending returns how many updates wait for the next batch.
+// Pending returns the number of updates that are waiting for the next batch.
 func (k *Collector) Pending() int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return len(k.pending)
 }
 
-// InMemory returns how many updates are still in memory. Committed ones leave only their digest.
+// InMemory returns the number of updates whose content is still held. Only the digest of a
+// committed update is kept.
 func (k *Collector) InMemory() (n int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -146,7 +149,7 @@ func (k *Collector) run(ctx context.Context) {
 		}
 		var g errgroup.Group
 		g.SetLimit(k.rounds.PartialSums.capacity(k.adder))
-		for _, batch := range groups { // masks cancel only within a group
+		for _, batch := range groups { // one batch per group, because masks cancel only within a group
 			g.Go(func() error {
 				k.settle(ctx, batch, k.commit(ctx, batch, ahead))
 				return nil
@@ -157,7 +160,7 @@ func (k *Collector) run(ctx context.Context) {
 	}
 }
 
-// end gives up the updates that came too late for a batch.
+// end discards the updates that arrived too late for a batch.
 func (k *Collector) end() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -168,11 +171,12 @@ func (k *Collector) end() {
 	}
 }
 
-// settle forgets the updates of a batch that was committed or given up. Of a committed update it
-// keeps the digest. Nodes whose updates were given up are told to send again.
+// settle releases the updates of a batch that was committed or has failed with err. It keeps the
+// digest of each committed update. The nodes of a failed batch are asked to resend their updates.
 func (k *Collector) settle(ctx context.Context, batch []*intake.Update, err error) {
 	if err != nil && ctx.Err() == nil {
-		k.rounds.Config.Log.Warn("batch not committed", "job", k.key.Job, "round", k.key.Round,
+		k.rounds.Config.Log.Warn("cannot commit a batch of updates",
+			"job", k.key.Job, "round", k.key.Round,
 			"attempt", k.key.Number, "updates", len(batch), "error", err)
 	}
 	k.mu.Lock()
@@ -194,13 +198,19 @@ func (k *Collector) settle(ctx context.Context, batch []*intake.Update, err erro
 	}
 }
 
-// batchIdleDelay is how long a batch waits for another upload to begin when none is under way here.
+// batchIdleDelay is how long a batch waits for another upload to start while this coordinator has
+// none in progress.
 const batchIdleDelay = 20 * time.Millisecond
 
-// nextBatch waits for the next batch, and meanwhile adds it up. A batch is ready when it has
-// BatchUpdates updates, when it completes the round or this coordinator's usual part of it, when
-// its first update has waited for BatchDelay, or when no upload is under way here for
-// batchIdleDelay. Large updates wait longer. ok is false when the attempt no longer collects.
+// nextBatch waits for the next batch, summing its updates into ahead as they arrive. A batch is
+// ready when any of the following is true:
+//
+//   - It has BatchUpdates updates.
+//   - It completes the round, or this coordinator's usual share of the round.
+//   - Its first update has waited for BatchDelay.
+//   - This coordinator has had no upload in progress for batchIdleDelay.
+//
+// The delays are longer for large updates. ok is false once the attempt no longer accepts updates.
 func (k *Collector) nextBatch(
 	ctx context.Context, ahead *presum,
 ) (batch []*intake.Update, ok bool) {
@@ -249,7 +259,7 @@ func (k *Collector) nextBatch(
 	}
 }
 
-// cutBatch returns the pending updates as a batch, up to BatchUpdates.
+// cutBatch removes up to BatchUpdates pending updates and returns them as a batch.
 func (k *Collector) cutBatch() []*intake.Update {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -266,7 +276,8 @@ func (k *Collector) reachesGoal(n int) bool {
 	return r == nil || r.Phase != state.PhaseOpen || int(r.Count)+n >= int(r.Goal)
 }
 
-// take removes up to n updates from the front. k.mu must be held.
+// take removes and returns the first n pending updates, or all of them if there are fewer. k.mu
+// must be held.
 func (k *Collector) take(n int) []*intake.Update {
 	n = min(n, len(k.pending))
 	batch := slices.Clone(k.pending[:n])

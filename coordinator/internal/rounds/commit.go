@@ -17,12 +17,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// commit adds up a batch, stores it on a quorum and proposes it. If the log refuses nodes that are
-// already counted, commit begins again without them. It survives changes of leader until the
-// attempt is over.
+// commit sums a batch, stores it on a quorum and proposes it to the Raft log. If the proposal is
+// rejected because some nodes have already been counted, commit starts again without them. It
+// retries across leader changes until the attempt is over.
 //
-// The sum is this batch's alone until the log has accepted it. So an update that fails while it is
-// read again spoils nothing that counts.
+// The sum contains only this batch until the log has accepted it. An update that fails to be reread
+// therefore cannot corrupt a committed sum.
 func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead presum) error {
 	if ahead.sum == nil && !k.isOpen() {
 		return k.staleError()
@@ -35,7 +35,7 @@ func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead pr
 	}
 	kept, id := PartialSum{Sum: ahead.sum, bytes: k.adder.SumBytes()}, spareBatchID
 	defer func() {
-		if k.isActive() { // otherwise nobody would take the sum
+		if k.isActive() { // the sum of a finished attempt would never be used
 			sums.Add(k.key, id, kept)
 		}
 	}()
@@ -67,7 +67,7 @@ func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead pr
 	return nil
 }
 
-// isActive reports whether the attempt is not over, according to this replica.
+// isActive reports whether the attempt is still in progress, according to this replica.
 func (k *Collector) isActive() bool {
 	r := k.key.In(k.rounds.Replica.State())
 	return r != nil && !r.Over()
@@ -77,7 +77,7 @@ func (k *Collector) staleError() error {
 	return fmt.Errorf("round %d: %w", k.key.Round, state.ErrStale)
 }
 
-// sumBatch adds the updates of a batch to a sum, one after the other.
+// sumBatch adds the updates of a batch to sum, one at a time.
 func (k *Collector) sumBatch(
 	ctx context.Context, sum updatecodec.Sum, batch []*intake.Update,
 ) error {
@@ -96,7 +96,8 @@ func (k *Collector) sumBatch(
 	return nil
 }
 
-// checkEquivocation records an incident if a node's update differs from the counted one.
+// checkEquivocation records an incident if u differs from the update that was already counted for
+// the same node.
 func (k *Collector) checkEquivocation(u *intake.Update) {
 	if r := k.key.In(k.rounds.Replica.State()); r != nil {
 		if a, ok := r.Accepted[u.Node]; ok && a.Update != u.Digest {
@@ -105,8 +106,8 @@ func (k *Collector) checkEquivocation(u *intake.Update) {
 	}
 }
 
-// propose proposes one batch until its outcome is known. It returns the batch's blob and the digest
-// of its sum.
+// propose stores and proposes one batch, retrying until the outcome is known. It returns the
+// batch's blob ID and the digest of its sum.
 func (k *Collector) propose(
 	ctx context.Context, batch []*intake.Update, sum updatecodec.Sum,
 ) (id, digest state.Digest, err error) {
@@ -128,7 +129,8 @@ func (k *Collector) propose(
 	var unreadable error
 	err = k.rounds.Retry(ctx, func() (err error) {
 		id, cmd.Holders, err = k.store(ctx, body, id)
-		if _, ok := errors.AsType[*intake.SpoolError](err); ok { // trying again does not mend it
+		// a retry cannot fix an unreadable spool file
+		if _, ok := errors.AsType[*intake.SpoolError](err); ok {
 			unreadable = err
 			return nil
 		}
@@ -141,8 +143,9 @@ func (k *Collector) propose(
 	return id, digest, errors.Join(err, unreadable)
 }
 
-// store stores a batch on a quorum. Sealing gives other bytes each time, so a batch that an earlier
-// try has left on this disk is copied from there. It thus keeps its id, and counts once.
+// store stores a batch on a quorum. Encryption produces different bytes each time, so if an earlier
+// try left the batch on this disk, store sends that copy. The batch thus keeps its ID and is
+// counted only once.
 func (k *Collector) store(
 	ctx context.Context, body batchBody, earlier state.Digest,
 ) (state.Digest, []string, error) {
@@ -162,7 +165,7 @@ func (k *Collector) store(
 	return cmp.Or(state.Digest(id), earlier), holders, err
 }
 
-// accept proposes a stored batch once.
+// accept proposes a stored batch, without retrying.
 func (k *Collector) accept(ctx context.Context, cmd *choirv1.AcceptBatch) error {
 	err := k.rounds.Propose(ctx,
 		&choirv1.Command{Body: &choirv1.Command_AcceptBatch{AcceptBatch: cmd}})
@@ -183,8 +186,8 @@ func (k *Collector) isCommitted(id [32]byte) bool {
 	return r != nil && slices.ContainsFunc(r.Batches, func(b state.Batch) bool { return b.ID == id })
 }
 
-// recipients returns the epoch recipients of a round's batches, in order of the coordinators'
-// names.
+// recipients returns the epoch public keys to which a round's batches are encrypted, sorted by
+// coordinator name.
 func recipients(s *state.State, r *state.Round) []string {
 	var out []string
 	for _, k := range s.RoundKeys(r) {

@@ -23,15 +23,17 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// ErrEncoder matches errors for which an encoder or the job that names it is at fault.
-var ErrEncoder = errors.New("bad encoder")
+// ErrEncoder matches errors caused by an invalid text encoder, or by a job that refers to an
+// encoder incorrectly.
+var ErrEncoder = errors.New("invalid encoder")
 
 func badEncoder(format string, args ...any) error {
 	return usererr.WithKind(fmt.Errorf(format, args...), ErrEncoder)
 }
 
-// CheckEncoders refuses a new job unless a majority has each of its encoders, as its schema
-// describes them. It passes a job that it cannot parse, which other checks refuse.
+// CheckEncoders rejects a new job unless each of its text encoders matches the schema and is stored
+// on a majority of the coordinators. It accepts a job that it cannot parse, because other checks
+// reject such a job.
 func (rs *Rounds) CheckEncoders(ctx context.Context, spec *choirv1.JobSpec) error {
 	if spec == nil || jobspec.IsQuery(spec) {
 		return nil
@@ -41,25 +43,26 @@ func (rs *Rounds) CheckEncoders(ctx context.Context, spec *choirv1.JobSpec) erro
 	for c := range vectors.Columns(schema) {
 		i := slices.IndexFunc(named, func(e jobspec.Encoder) bool { return e.Column == c.Name })
 		if i < 0 {
-			return badEncoder("column %s names the encoder %s without its digest; "+
-				"choir job submit fetches the encoder, and fills that in", c.Name, c.Encoder)
+			return badEncoder("column %s names the encoder %s but not its digest; use choir job submit, "+
+				"which downloads the encoder and fills in the digest", c.Name, c.Encoder)
 		}
 		switch dim, err := rs.HoldEncoder(ctx, named[i].Blob); {
 		case errors.Is(err, blobs.ErrMissing):
-			return badEncoder("column %s: the coordinators do not have the encoder %s with digest %s; "+
-				"choir job submit sends it", c.Name, c.Encoder, c.Digest)
+			return badEncoder("column %s: the coordinators do not have the encoder %s with digest %s; use "+
+				"choir job submit, which uploads it", c.Name, c.Encoder, c.Digest)
 		case err != nil:
 			return fmt.Errorf("column %s: %w", c.Name, err)
 		case dim != c.Dim:
-			return badEncoder("column %s: dim is %d, and the vectors of %s have %d numbers", c.Name,
+			return badEncoder("column %s: dim is %d, but the encoder %s produces vectors with %d dimensions",
+				c.Name,
 				c.Dim, c.Encoder, dim)
 		}
 	}
 	return nil
 }
 
-// HoldEncoder verifies an encoder that some coordinator has, brings it to a majority, and returns
-// the length of its vectors.
+// HoldEncoder verifies an encoder that is stored on at least one coordinator, replicates it to a
+// majority, and returns the dimension of its vectors.
 func (rs *Rounds) HoldEncoder(ctx context.Context, id state.Digest) (dim int, err error) {
 	err = rs.withEncoder(ctx, id, func(e *textencoder.Encoder) error {
 		dim = e.Width()
@@ -71,7 +74,7 @@ func (rs *Rounds) HoldEncoder(ctx context.Context, id state.Digest) (dim int, er
 	return dim, rs.blobs.Replicate(ctx, id)
 }
 
-// withEncoder reads an encoder into memory for one call of use.
+// withEncoder loads an encoder into memory for the duration of one call to use.
 func (rs *Rounds) withEncoder(
 	ctx context.Context, id state.Digest, use func(*textencoder.Encoder) error,
 ) error {
@@ -89,18 +92,20 @@ func (rs *Rounds) withEncoder(
 	return use(e)
 }
 
-// CheckEncoder refuses an encoder's file that this coordinator cannot hold in memory.
+// CheckEncoder returns an error if an encoder file of the given size does not fit in this
+// coordinator's memory.
 func (m *Memory) CheckEncoder(bytes int64) error {
 	if m.limit == 0 || baseMemory+bytes <= m.limit {
 		return nil
 	}
-	return fmt.Errorf("it needs about %s on a coordinator, and %s has %s; give it more (the key "+
-		"memory sets the figure), or use a smaller encoder", memory.FormatSize(baseMemory+bytes),
+	return fmt.Errorf("the encoder needs about %s of memory on a coordinator, but %s has %s; give "+
+		"the coordinator more memory (its memory setting declares the amount), or use a smaller encoder",
+		memory.FormatSize(baseMemory+bytes),
 		m.jobs.blobs.Self, memory.FormatSize(m.limit))
 }
 
-// publicVectors keeps the vectors of public sets while a job that has not ended names them, so that
-// a leader encodes each text once.
+// publicVectors caches the text embeddings of public datasets while an unfinished job refers to
+// them, so that a leader encodes each text only once.
 type publicVectors struct {
 	mu    sync.Mutex // guards byKey
 	byKey map[vectorsKey]*setVectors
@@ -112,8 +117,8 @@ type vectorsKey struct {
 }
 
 type setVectors struct {
-	mu    sync.Mutex          // held while byRow is made or read
-	byRow []textvalue.Rounded // nil for a text that is missing, or not encoded yet
+	mu    sync.Mutex          // held while byRow is computed or read
+	byRow []textvalue.Rounded // an entry is nil if the text is missing or not yet encoded
 }
 
 func (p *publicVectors) of(key vectorsKey) *setVectors {
@@ -128,7 +133,7 @@ func (p *publicVectors) of(key vectorsKey) *setVectors {
 	return p.byKey[key]
 }
 
-// prune drops the vectors that no job will ask for.
+// prune deletes the cached vectors that no unfinished job needs.
 func (p *publicVectors) prune(s *state.State) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -147,7 +152,7 @@ func (p *publicVectors) prune(s *state.State) {
 	})
 }
 
-// putVectors replaces the texts in the rows of a public set by their vectors.
+// putVectors replaces the texts in the rows of a public dataset with their embedding vectors.
 func (rs *Rounds) putVectors(
 	ctx context.Context, spec *choirv1.JobSpec, set state.Digest, s *schemas.Schema,
 	rows []schemas.Row,
@@ -187,14 +192,15 @@ func (rs *Rounds) putColumn(
 	return err
 }
 
-// encode calls one for some rows, on half of the processors.
+// encode loads the encoder and calls the function one for each of the rows, in parallel on half of
+// the processors.
 func (rs *Rounds) encode(
 	ctx context.Context, e jobspec.Encoder, rows []int, one func(with *textencoder.Encoder, row int),
 ) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	rs.Config.Log.Info("encoding public texts", "encoder", e.Name, "texts", len(rows))
+	rs.Config.Log.Info("encoding the texts of a public dataset", "encoder", e.Name, "texts", len(rows))
 	err := rs.withEncoder(ctx, e.Blob, func(with *textencoder.Encoder) error {
 		var group errgroup.Group
 		group.SetLimit(max(runtime.GOMAXPROCS(0)/2, 1))
@@ -210,7 +216,7 @@ func (rs *Rounds) encode(
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		return abandonf("the encoder %s is lost: %v", e.Name, err)
+		return abandonf("cannot load the encoder %s: %v", e.Name, err)
 	}
 	return nil
 }

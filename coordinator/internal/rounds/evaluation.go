@@ -23,9 +23,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// publishedEvaluation returns the public sum of one evaluation. It is empty if fewer than minCohort
-// nodes had examples, as their results would not hide each other. A private job never reaches that
-// number.
+// publishedEvaluation returns the summed evaluation at index i in the form that may be published.
+// The result has no metrics if fewer than minCohort nodes had examples, because such a sum would
+// reveal too much about individual nodes. In a private job it never has metrics.
 func publishedEvaluation(sum *fedavg.Sum, i int, minCohort int64) *choirv1.EvaluationSum {
 	out := &choirv1.EvaluationSum{}
 	if sum.Evaluated[i] >= minCohort {
@@ -35,7 +35,8 @@ func publishedEvaluation(sum *fedavg.Sum, i int, minCohort int64) *choirv1.Evalu
 	return out
 }
 
-// publishedMetrics returns the means of the trainers' own metrics, each under the same condition.
+// publishedMetrics returns the means of the custom metrics that external trainers report. It omits
+// any metric that fewer than minCohort nodes reported.
 func publishedMetrics(sums []trainermetrics.Metric, minCohort int64) (means []*choirv1.Figure) {
 	for _, m := range sums {
 		if m.Nodes >= minCohort && len(means) < trainermetrics.MaxInUpdate {
@@ -52,8 +53,8 @@ func evaluationSum(nodes int64, e model.Evaluation) *choirv1.EvaluationSum {
 	}
 }
 
-// evaluatePublic measures the candidates on public or synthetic rows and writes into the
-// command which round's model to release.
+// evaluatePublic evaluates the release candidates on public or synthetic rows, and records in cmd
+// which round's model to release.
 func (rs *Rounds) evaluatePublic(
 	ctx context.Context, j *state.Job, p *ParsedJob, cmd *choirv1.PublishRelease,
 ) error {
@@ -95,7 +96,7 @@ func (rs *Rounds) evaluatePublic(
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {
 		cmd.Served = vs[i].Evaluation
 	}
-	last, best := vs[:n], vs[n:len(vs)/n*n] // without the served model at the end
+	last, best := vs[:n], vs[n:len(vs)/n*n] // excludes the served model, which comes last
 	cmd.Validation, cmd.Round, cmd.Variants = p.spec.Validation, j.Trained, last
 	if len(best) > 0 && p.better(best[0], last[0]) {
 		cmd.Round, cmd.Variants = j.Best.Round, best
@@ -103,8 +104,8 @@ func (rs *Rounds) evaluatePublic(
 	return nil
 }
 
-// meanRatio returns a private model's mean answer over the mean label of the job's public rows, in
-// millionths; 0 if there is no such figure.
+// meanRatio returns the ratio of a private model's mean prediction to the mean label of the job's
+// public validation rows, in millionths. It returns 0 if the ratio does not apply or is undefined.
 func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (uint32, error) {
 	if !p.Declared.Privacy.Protects() || p.Declared.Synthetic ||
 		!protocol.MeanRatios.In(rs.Replica.State().Speaks()) ||
@@ -130,8 +131,8 @@ func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (
 	return uint32(min(max(math.Round(ratio*1e6), 1), math.MaxUint32)), nil
 }
 
-// publicEvaluator returns the function that evaluates a candidate by a predictor of it: on the
-// job's public validation set, or else on synthetic rows.
+// publicEvaluator returns a function that evaluates a candidate model, given its predictor, on the
+// job's public validation set or, if the job has none, on synthetic rows.
 func (rs *Rounds) publicEvaluator(
 	ctx context.Context, j *state.Job, p *ParsedJob,
 ) (func(*model.Model, task.Predictor) (model.Evaluation, error), error) {
@@ -147,7 +148,8 @@ func (rs *Rounds) publicEvaluator(
 				return model.Evaluation{}, err
 			}
 			x, y := x, y
-			if m.Schema.Inputs() != float.Schema.Inputs() { // the student of a model with raw inputs
+			// m was distilled from a model that takes raw inputs
+			if m.Schema.Inputs() != float.Schema.Inputs() {
 				if _, x, y, err = float.Statistics.Standardised(x, y); err != nil {
 					return model.Evaluation{}, err
 				}
@@ -173,7 +175,8 @@ func (rs *Rounds) publicEvaluator(
 			return task.EvaluateByBatch(t, predictor, m.Network.Outputs(), m.Statistics, rows,
 				owned.Before(rows)...), nil
 		}
-		own, err := rs.LoadModel(ctx, j.Model) // m is the served model, from before an update
+		// m is the served model, from before the job's schema was updated
+		own, err := rs.LoadModel(ctx, j.Model)
 		if err != nil {
 			return e, err
 		}
@@ -185,7 +188,7 @@ func (rs *Rounds) publicEvaluator(
 	}, nil
 }
 
-// better reports whether variant a did better than b on a public set.
+// better reports whether variant a scored better than variant b on a public dataset.
 func (p *ParsedJob) better(a, b *choirv1.Variant) bool {
 	point := func(e *choirv1.EvaluationSum) stopping.Point {
 		sum := &model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,

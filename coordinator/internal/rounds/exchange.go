@@ -19,8 +19,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Any coordinator takes the small messages of masked rounds. It verifies a message, relays it to
-// the leader, and replies from its own log and blobs once the next step has begun.
+// Any coordinator accepts the small protocol messages of masked rounds. It verifies a message,
+// relays it to the leader, and replies from its own replica and blob store once the next step has
+// started.
 
 const (
 	stepKeys    = choirv1.Step_STEP_KEYS
@@ -30,21 +31,23 @@ const (
 	stepUnmask  = choirv1.Step_STEP_UNMASK
 )
 
-// maxExchangeBytes bounds a message, with room for sealing it to the coordinators.
+// maxExchangeBytes is the maximum size of a message, including the overhead of encrypting it to the
+// coordinators.
 const maxExchangeBytes = secagg.MaxMessage + 4<<10
 
-// CheckExchange refuses a request that is wrong whatever its round is. Errors of this file have
-// gRPC codes.
+// CheckExchange rejects a request that is invalid regardless of the state of its round. Like all
+// errors in this file, its errors carry gRPC status codes.
 func CheckExchange(req *choirv1.ExchangeRequest) error {
 	switch n := len(req.GetMessage()); {
 	case req.GetKey() == nil || req.Step < stepKeys || req.Step > stepProbe:
 		return status.Error(codes.InvalidArgument, "exchange: the round or the step is missing")
 	case req.Ahead && req.Step != stepKeys && req.Step != stepShares:
-		return status.Error(codes.InvalidArgument, "exchange: only keys and shares are sent ahead")
+		return status.Error(codes.InvalidArgument, "exchange: only keys and shares can be sent in "+
+			"advance for the next round")
 	case n > maxExchangeBytes || (n == 0) != (req.Step == stepInput) ||
 		req.Step == stepProbe && n != secagg.ProbeSize:
 		return status.Errorf(codes.InvalidArgument,
-			"exchange: the step %s takes no message of %d bytes", stepName(req.Step), n)
+			"exchange: step %s does not accept a message of %d bytes", stepName(req.Step), n)
 	}
 	return nil
 }
@@ -54,8 +57,8 @@ func stepName(step choirv1.Step) string {
 		stepConfirm: "confirm", stepUnmask: "unmask", stepProbe: "probe"}[step]
 }
 
-// AcceptingStep returns the step of its round in which the leader takes a request's message. It is
-// unspecified for shares that were sent ahead, which wait for the next round.
+// AcceptingStep returns the step that the round must be in for the leader to accept the message in
+// req. It returns STEP_UNSPECIFIED for shares sent in advance, which are kept for the next round.
 func AcceptingStep(req *choirv1.ExchangeRequest) choirv1.Step {
 	switch {
 	case req.Ahead && req.Step == stepKeys:
@@ -68,8 +71,9 @@ func AcceptingStep(req *choirv1.ExchangeRequest) choirv1.Step {
 	return req.Step
 }
 
-// Reply returns what follows a node's request in a masked round: the next step's question, or the
-// end. It returns nil while the round has not passed the request's step.
+// Reply returns the response to a node's request in a masked round: either the input for the next
+// step, or notice that the round is over for the node. It returns nil until the round has moved
+// past the request's step.
 func (rs *Rounds) Reply(
 	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
 ) (*choirv1.ExchangeReply, error) {
@@ -103,13 +107,13 @@ func (rs *Rounds) Reply(
 	return reply, nil
 }
 
-// whyUncounted says why a masked round does not count a node. It is empty if the round does, or
-// still may.
+// whyUncounted explains why a masked round does not count a node's update. It returns "" if the
+// round has counted the update or may still do so.
 func whyUncounted(r *state.Round, node string) string {
 	group, i, placed := r.Masks.Place(node)
 	switch {
 	case r.Over() && r.Incidents[node] == audit.ReasonWrongMasks:
-		return "the node computes wrong masks; check its hardware, and install the program again"
+		return "the node computes incorrect masks; check its hardware and reinstall choir"
 	case r.Phase == state.PhaseAbandoned:
 		return "abandoned: " + r.Reason
 	case r.Accepted == nil:
@@ -119,23 +123,24 @@ func whyUncounted(r *state.Round, node string) string {
 	case r.Masks.Step == stepKeys:
 		return ""
 	case !placed:
-		return "the groups were fixed without the node"
+		return "the masking groups were formed without the node"
 	}
 	switch g, step := r.Masks.Groups[group], r.Masks.Step; {
 	case step >= stepInput && g.Sharers == 0, step >= stepConfirm && !g.Viable,
 		step >= stepUnmask && !g.Confirmed:
-		return "too few of the node's group answered"
+		return "too few members of the node's group responded"
 	case step >= stepInput && !secagg.Set(g.Sharers).Has(i):
-		return "the node's shares came too late"
+		return "the node's secret shares arrived too late"
 	case step >= stepConfirm && !secagg.Set(g.Survivors).Has(i):
-		return "closed without the node's update"
+		return "the round closed without the node's update"
 	case r.Over() && !g.Counted:
-		return "the node's group was not unmasked"
+		return "the sum of the node's group was not unmasked"
 	}
 	return ""
 }
 
-// request returns what a step asks of a member. The round has reached that step.
+// request returns the message that a group member needs in order to perform a step. The round must
+// have reached that step.
 func (u *maskedSetup) request(
 	ctx context.Context, r *state.Round, node string, step choirv1.Step,
 ) ([]byte, error) {
@@ -163,8 +168,8 @@ func (u *maskedSetup) request(
 	return g.Certificate(confirmations)
 }
 
-// Deliver verifies a node's message for the round's present step, and hands it to the leader. It
-// reports whether the leader has it. ctx should end with the leader's reign.
+// Deliver verifies a node's message for the round's current step and passes it to the leader. It
+// reports whether the leader received the message. ctx should be cancelled when the leader changes.
 func (rs *Rounds) Deliver(
 	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
 ) (delivered bool, err error) {
@@ -190,8 +195,8 @@ func (rs *Rounds) Deliver(
 	return err == nil, nil
 }
 
-// Receive verifies a message that another coordinator has relayed, and keeps it. A message that the
-// round no longer needs is dropped.
+// Receive verifies and stores a message that another coordinator has relayed. It drops a message
+// that the round no longer needs.
 func (rs *Rounds) Receive(ctx context.Context, node string, req *choirv1.ExchangeRequest) error {
 	if err := CheckExchange(req); err != nil {
 		return err
@@ -200,9 +205,11 @@ func (rs *Rounds) Receive(ctx context.Context, node string, req *choirv1.Exchang
 	r := s.Jobs[req.Key.Job].Find(req.Key.Round, req.Key.Attempt)
 	switch {
 	case r == nil || r.Masks != nil && !r.Over() && r.Masks.Step < AcceptingStep(req):
-		return status.Error(codes.Unavailable, "relay: this coordinator has not heard of the step")
+		return status.Error(codes.Unavailable, "relay: this coordinator has not reached that step of "+
+			"the round yet")
 	case r.Masks == nil || req.Step == stepInput:
-		return status.Error(codes.InvalidArgument, "relay: the round takes no such message")
+		return status.Error(codes.InvalidArgument, "relay: the round does not accept this kind "+
+			"of message")
 	case r.Over() || r.Masks.Step > AcceptingStep(req) || whyUncounted(r, node) != "":
 		return nil
 	}
@@ -213,7 +220,7 @@ func (rs *Rounds) Receive(ctx context.Context, node string, req *choirv1.Exchang
 	return err
 }
 
-// storeMessage puts a message into the mailbox, unless its attempt has ended meanwhile.
+// storeMessage puts a message into the mailbox, unless its attempt has ended in the meantime.
 func (rs *Rounds) storeMessage(job string, r *state.Round, node string, l nodeMessage) {
 	if l.probe {
 		node = probeSlot(node)
@@ -224,8 +231,8 @@ func (rs *Rounds) storeMessage(job string, r *state.Round, node string, l nodeMe
 	}
 }
 
-// verifyMessage verifies a node's message for the round's present step, in which the node takes
-// part.
+// verifyMessage verifies a node's message for the round's current step. The node must be a
+// participant in that step.
 func (rs *Rounds) verifyMessage(
 	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
 ) (l nodeMessage, err error) {
@@ -240,7 +247,8 @@ func (rs *Rounds) verifyMessage(
 		work := u.work
 		if req.Ahead {
 			if u.next().key == nil {
-				return l, status.Error(codes.InvalidArgument, "exchange: the round prepares no other")
+				return l, status.Error(codes.InvalidArgument,
+					"exchange: this round does not accept keys for the next round")
 			}
 			work = u.next().work
 		}
@@ -251,10 +259,12 @@ func (rs *Rounds) verifyMessage(
 		return u.readProbe(ctx, r, node, req.Message)
 	case stepUnmask:
 		l.message, wrong = rs.epochs.Unseal(req.Message)
-		// It came after the round began, or after the node's last roster.
+		// This coordinator joined after the round started, or after the node last fetched the
+		// roster.
 		if !rs.CanDecrypt(s, r) || errors.Is(wrong, seal.ErrRecipient) {
 			return l, status.Errorf(codes.Unavailable,
-				"exchange: the shares are not sealed to coordinator %s; send to another", rs.Name)
+				"exchange: the shares are not encrypted to coordinator %s; send them to another coordinator",
+				rs.Name)
 		}
 	}
 	if wrong == nil && req.Step != stepKeys {
@@ -275,7 +285,7 @@ func (rs *Rounds) verifyMessage(
 	return l, nil
 }
 
-// checker returns the check of a member's message for the round's present step.
+// checker returns a function that validates a group member's message for the round's current step.
 func (u *maskedSetup) checker(
 	ctx context.Context, r *state.Round, node string,
 ) (func(msg []byte) error, error) {
@@ -295,14 +305,15 @@ func (u *maskedSetup) checker(
 	return func(msg []byte) error { return v.CheckAnswer(member, survivors, msg) }, nil
 }
 
-// CanDecrypt reports whether what nodes send in a round is sealed to this coordinator.
+// CanDecrypt reports whether the nodes' messages in round r are encrypted to this coordinator.
 func (rs *Rounds) CanDecrypt(s *state.State, r *state.Round) bool {
 	return slices.ContainsFunc(s.RoundKeys(r),
 		func(k state.NamedKey) bool { return k.Coordinator == rs.Name })
 }
 
-// NoteDeclines records what a node declined. If it blames a peer's sealed shares, the log names
-// both, as nobody else can tell which of them is broken.
+// NoteDeclines records the tasks that a node has declined. If the node reports that a peer's
+// encrypted shares are invalid, an incident is recorded for both nodes, because nobody else can
+// determine which of them is faulty.
 func (rs *Rounds) NoteDeclines(s *state.State, node string, declines []*choirv1.Decline) {
 	rs.presence.Declines.Note(s, node, declines)
 	for _, d := range declines[:min(len(declines), presence.MaxDeclines)] {

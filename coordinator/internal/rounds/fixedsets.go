@@ -12,12 +12,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A masked job sums its evaluations and statistics over fixed sets of nodes. The state has the
-// rules. The leader forms the sets.
+// A masked job sums its evaluations and statistics over fixed sets of nodes. Package state enforces
+// the rules for these sets, and the leader forms them.
 
-// planSets reports whether a job's next round begins its fixed sets, and returns the free nodes
-// that it may invite. Older nodes give no evaluations for a set. So if they are too few for a set
-// of their own, they stay out of the rounds in which they would join another.
+// planSets reports whether a job's next round is the first to use fixed sets, and returns the free
+// nodes that the round may invite. Nodes with an older protocol cannot contribute to a set's
+// evaluation. If there are too few of them to form their own set, they are excluded from rounds in
+// which they would join a set of newer nodes.
 func planSets(
 	s *state.State, j *state.Job, all presence.Statuses, nodes selection,
 ) (begins bool, free []string) {
@@ -41,7 +42,8 @@ func planSets(
 	return j.Grouping == 0, free
 }
 
-// nextWholeSets returns the fixed sets that take part in a job's next round only whole.
+// nextWholeSets returns the fixed sets that can participate in a job's next round only if all their
+// members do.
 func nextWholeSets(j *state.Job) [][]string {
 	if len(j.Fixed) == 0 {
 		return nil
@@ -50,8 +52,8 @@ func nextWholeSets(j *state.Job) [][]string {
 	return j.WholeIn(kind, key.GetRound())
 }
 
-// barredSuccessors returns the successors of members, if the job's next round takes only whole
-// sets.
+// barredSuccessors returns the nodes that have taken over the rows of a fixed set's member and so
+// cannot be invited. It returns nil unless the job's next round requires complete sets.
 func barredSuccessors(s *state.State, j *state.Job) map[string]bool {
 	if len(nextWholeSets(j)) == 0 {
 		return nil
@@ -59,7 +61,8 @@ func barredSuccessors(s *state.State, j *state.Job) map[string]bool {
 	return s.Successors(j)
 }
 
-// formGroups forms the groups and sets of the round, or of the next one, which is of the same kind.
+// formGroups forms the masking groups and fixed sets for this round, or for the next round if that
+// is of the same kind.
 func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcement) (k fixedKeys) {
 	s := m.Replica.State()
 	j, terms, own := s.Jobs[m.job], updatecodec.Terms(m.declared.Masks), m.initial.Masks
@@ -81,8 +84,9 @@ func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcemen
 	return k
 }
 
-// evaluates reports whether a round that has reached its goal need not wait for more keys. The
-// first nodes to answer may break most sets, so it waits until half of the goal is in whole ones.
+// evaluates reports whether a round that has reached its goal has enough keys for an evaluation.
+// The first nodes to respond may leave most fixed sets incomplete, so the round waits until
+// complete sets contain half of the goal.
 func (m maskedAggregation) evaluates(
 	r *state.Round, k fixedKeys, nodes []*secagg.Announcement,
 ) bool {
@@ -99,7 +103,8 @@ func (m maskedAggregation) evaluates(
 	return !r.Masks.Apart() || inSets >= want || validating < want
 }
 
-// setsOf returns the sets within each group of a round whose sharers are fixed.
+// setsOf returns the fixed sets within each group of a round. The round's sharers must have been
+// committed.
 func setsOf(r *state.Round) [][]secagg.Set {
 	sets := make([][]secagg.Set, len(r.Masks.Groups))
 	for i, g := range r.Masks.Groups {
@@ -110,7 +115,8 @@ func setsOf(r *state.Round) [][]secagg.Set {
 	return sets
 }
 
-// setWithin returns the set within its group in which a sharer masks its evaluation, 0 for none.
+// setWithin returns the fixed set within which a node masks its evaluation, as a bitmask of its
+// group's members. It returns 0 if the node is in no set.
 func setWithin(r *state.Round, node string) uint64 {
 	group, member, _ := r.Masks.Place(node)
 	for _, set := range r.Masks.Groups[group].Sets {
@@ -121,7 +127,8 @@ func setWithin(r *state.Round, node string) uint64 {
 	return 0
 }
 
-// noteSets remembers the sets whose evaluations are in a group's sum. The caller holds mu.
+// noteSets records the fixed sets whose evaluations are included in a group's sum. u.mu must be
+// held.
 func (u *unmasking) noteSets(group int, sum *fedavg.Sum, whole []updatecodec.SetSum) {
 	if own := u.round.Masks; own.Whole {
 		whole = []updatecodec.SetSum{{Members: secagg.Set(own.Groups[group].Survivors), Sum: sum}}

@@ -10,20 +10,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// explainSets records why a round whose evaluations are apart has none, if so.
+// explainSets records the reason if a round that sums evaluations over fixed sets has produced no
+// evaluation.
 func (u *unmasking) explainSets() {
 	j := u.Replica.State().Jobs[u.job]
 	u.reports.edit(u.job, func(r *stepReport) {
 		r.Evaluations, r.silenced = "", false
 		if j != nil && len(j.Fixed) > 0 && u.all.sum.Evaluated[0] < u.declared.LeastEvaluated {
 			why, absence := u.whyUnevaluated(j, r.validates)
-			r.Evaluations = fmt.Sprintf("round %d has no evaluation, as %s", u.round.Number, why)
+			r.Evaluations = fmt.Sprintf("round %d has no evaluation because %s", u.round.Number, why)
 			r.silenced = !absence
 		}
 	})
 }
 
-// whyUnevaluated names the nodes that have silenced the sets of the round's cohort.
+// whyUnevaluated explains why the fixed sets in the round's cohort produced no evaluation, and
+// names the nodes responsible. absence is true if the cause is that members were missing.
 func (u *unmasking) whyUnevaluated(
 	j *state.Job, validates map[string]bool,
 ) (why string, absence bool) {
@@ -44,55 +46,59 @@ func (u *unmasking) whyUnevaluated(
 	})
 	switch {
 	case len(missing) > 0:
-		return fmt.Sprintf("the job's fixed sets lack %s; %s", firstNames(missing), regroupFix(j)), true
+		return fmt.Sprintf("the job's fixed sets are missing %s; %s",
+			firstNames(missing), regroupFix(j)), true
 	case len(without) > 0:
-		return fmt.Sprintf("a fixed set needs one from each member, and %s had none; import "+
-			"validation rows there, or upgrade an older program", firstNames(without)), false
+		return fmt.Sprintf("a fixed set needs an evaluation from every member, and %s had none; import "+
+			"validation rows on those nodes, or upgrade them if they run an older version of choir",
+			firstNames(without)), false
 	case len(u.withheld) > 0:
-		return fmt.Sprintf("a fixed set needs one from each member, and %s withheld theirs; the "+
-				"node's log has the reason and the cure", firstNames(slices.Sorted(slices.Values(u.withheld)))),
+		return fmt.Sprintf("a fixed set needs an evaluation from every member, and %s withheld theirs; "+
+				"see those nodes' logs for the reason and the fix",
+				firstNames(slices.Sorted(slices.Values(u.withheld)))),
 			false
 	}
-	return "its whole sets have fewer nodes than minimum_cohort", false
+	return "its complete fixed sets have fewer nodes than minimum_cohort", false
 }
 
 func regroupFix(j *state.Job) string {
-	return "start these nodes, or if they are gone for good, see choir job regroup " + j.Name
+	return "start these nodes or, if they are permanently gone, see choir job regroup " + j.Name
 }
 
-// WithoutSet names the present nodes that get no fixed set of a job unless somebody acts. Those
-// that are left out need another cure.
+// WithoutSet returns status notes about the present nodes that will not get a fixed set in job j
+// without an operator's action. It skips the nodes in leftOut, which are excluded for other reasons
+// and need a different fix.
 func WithoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (notes []string) {
 	newcomers, moved, exposed := withoutSet(s, j, all, leftOut)
-	const note = "no fixed set has %s, so evaluations, statistics, counts and trees lack their " +
-		"rows; %s"
+	const note = "no fixed set contains %s, so evaluations, statistics, counts and trees do not " +
+		"include their rows; %s"
 	regroup := " choir job regroup " + j.Name
 	if len(moved) > 0 {
 		notes = append(notes,
-			fmt.Sprintf(note, firstNames(moved), "a member's successor gets a set only by"+regroup))
+			fmt.Sprintf(note, firstNames(moved), "a node that replaces a set's member gets a set "+
+				"only after"+regroup))
 	}
 	if len(exposed) > 0 {
 		notes = append(notes, fmt.Sprintf(note, firstNames(exposed),
-			fmt.Sprintf("the other nodes' plain "+
-				"reports could be subtracted from a shared sum, so add nodes until %d that have sent none "+
-				"can form a set", j.SmallestSet())))
+			fmt.Sprintf("the other nodes' unmasked reports could be subtracted from a shared sum, so add "+
+				"nodes until %d that have sent no unmasked reports can form a set", j.SmallestSet())))
 	}
 	if len(newcomers) > 0 {
-		fix := fmt.Sprintf("add nodes until %d can form a set, or see", j.SmallestSet())
+		fix := fmt.Sprintf("add nodes until there are %d to form a new set, or see", j.SmallestSet())
 		if slices.ContainsFunc(newcomers,
 			func(n string) bool { return !protocol.FixedSets.In(all[n].Protocol) }) {
-			fix = "upgrade the older programs among them, and then " + fix
+			fix = "upgrade those that run an older version of choir, then " + fix
 		}
 		notes = append(notes, fmt.Sprintf(note, firstNames(newcomers), fix+regroup))
 	}
 	return notes
 }
 
-// withoutSet returns the nodes of WithoutSet: newcomers that are too few for a set of their own,
-// successors of members, and nodes that the others' plain reports would expose in any set. A
-// regrouping helps only the first two kinds.
+// withoutSet returns the nodes that WithoutSet reports: new nodes that are too few to form their
+// own set, nodes that replace a set's member, and nodes whose values the other nodes' unmasked
+// reports would expose in any set. Regrouping helps only the first two kinds.
 func withoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (newcomers, moved, exposed []string) {

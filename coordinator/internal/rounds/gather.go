@@ -16,28 +16,31 @@ import (
 // surveyInterval is how often the leader asks the other coordinators which nodes declined or left.
 const surveyInterval = 500 * time.Millisecond
 
-// A stepRequest is what one step of a round asks of some nodes.
+// A stepRequest describes which nodes one step of a round waits for, and when it has enough
+// responses.
 type stepRequest struct {
-	step     choirv1.Step // unspecified in a plain round, which has only one
+	step     choirv1.Step // unspecified in an unmasked round, which has only one step
 	nodes    []string
-	fresh    bool // the step began under this leader, so response times mean something
-	adopted  bool // the nodes are in groups, but have yet to do the task, as in the step keys
+	fresh    bool // the step started under this leader, so response times are valid
+	adopted  bool // see presence.Step.Adopted
 	answered func(r *state.Round, node string) bool
-	// evaluate returns the nodes for which the step waits, and whether the round could go on without
-	// them. silent are the nodes without an answer, and pending those of them that may still send
-	// one.
+	// evaluate returns the nodes that the step still waits for, and reports whether the round could
+	// continue without them. silent lists the nodes that have not responded, and pending the subset
+	// that may still respond.
 	evaluate func(r *state.Round, silent, pending []string) (awaited []string, enough bool)
-	timeout  time.Duration // limit of the waiting in place of the job's; 0: none
+	timeout  time.Duration // overrides the job's time limit unless it is 0
 }
 
-// gatherResult is how the waiting for a question ended.
+// gatherResult describes how the wait for a step's responses ended.
 type gatherResult struct {
-	within string                 // says how long it took, if time ended it
+	// after a timeout, a message suffix such as " in 30s"; otherwise empty
+	within string
 	lost   func(node string) bool // reports whether a node has declined or left
 }
 
-// gather waits for answers: as long as nodes usually take, and then for those that make progress,
-// up to the job's limit. The time starts again under a new leader.
+// gather waits for the nodes' responses to one step. It waits for their usual response time, and
+// then for as long as they make progress, up to the job's time limit. The clock restarts under a
+// new leader.
 func (rs *Rounds) gather(
 	ctx context.Context, job string, r *state.Round, q stepRequest,
 ) (gatherResult, error) {
@@ -96,7 +99,8 @@ func (rs *Rounds) gather(
 	}
 }
 
-// partition separates the matching nodes from the others, which reuse the memory of all.
+// partition splits all into the nodes that do not match and those that do. others reuses the memory
+// of all.
 func partition(all []string, matches func(string) bool) (others, matching []string) {
 	others = slices.DeleteFunc(all, func(node string) bool {
 		is := matches(node)
@@ -108,7 +112,8 @@ func partition(all []string, matches func(string) bool) (others, matching []stri
 	return others, matching
 }
 
-// openFor returns for how long this leader has waited in an attempt whose step began at some time.
+// openFor returns how long this leader has been waiting in an attempt whose current step started at
+// began.
 func (rs *Rounds) openFor(key *choirv1.RoundKey, began time.Time) time.Duration {
 	open := time.Since(began)
 	if o := rs.Openings.Of(key); !o.At.IsZero() && o.term == rs.Replica.Term() {
@@ -117,6 +122,6 @@ func (rs *Rounds) openFor(key *choirv1.RoundKey, began time.Time) time.Duration 
 	return open
 }
 
-// MaxAttemptDuration bounds an attempt of a job that names no duration. A line of 64 kbit/s carries
-// 57 MB in that time.
+// MaxAttemptDuration is the time limit for an attempt of a job that does not specify a duration. A
+// 64 kbit/s connection transfers 57 MB in this time.
 const MaxAttemptDuration = 2 * time.Hour

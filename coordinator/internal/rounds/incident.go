@@ -13,7 +13,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// incidents puts the offences of nodes into the log.
+// incidents records nodes' protocol violations in the audit log.
 type incidents struct {
 	log      *slog.Logger
 	proposer *cluster.Proposer
@@ -23,8 +23,8 @@ type incidents struct {
 	recording map[offence]bool
 }
 
-// record commits an incident in the background, so the node's answer does not wait for the log. It
-// skips incidents that the log already holds or would not record.
+// record commits an incident in the background, so that the response to the node is not delayed. It
+// skips incidents that the audit log already contains or would not record.
 func (in *incidents) record(key attempt.ID, node, reason string, first, second []byte) {
 	o := offence{key, node, reason}
 	in.mu.Lock()
@@ -43,7 +43,8 @@ func (in *incidents) record(key attempt.ID, node, reason string, first, second [
 				Node: node, Reason: reason, First: first, Second: second,
 			}}}, nil)
 		if err != nil && ctx.Err() == nil {
-			in.log.Warn("incident not recorded", "node", node, "reason", reason, "error", err)
+			in.log.Warn("cannot record an incident in the audit log",
+				"node", node, "reason", reason, "error", err)
 		}
 		in.mu.Lock()
 		delete(in.recording, o)
@@ -51,14 +52,15 @@ func (in *incidents) record(key attempt.ID, node, reason string, first, second [
 	})
 }
 
-// offence is the reason for refusing a node's update in an attempt.
+// offence identifies a node's protocol violation in one attempt.
 type offence struct {
 	id           attempt.ID
 	node, reason string
 }
 
-// isNewOffence reports whether the log would record an offence. It records a node's first one in
-// the job's last attempt, and then only graver ones, such as two different updates (equivocation).
+// isNewOffence reports whether the audit log would record an offence. The log records a node's
+// first offence in the job's latest attempt, and after that only more serious ones, such as sending
+// two different updates (equivocation).
 func isNewOffence(s *state.State, o offence) bool {
 	j, ok := s.Jobs[o.id.Job]
 	if !ok {

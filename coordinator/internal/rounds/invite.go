@@ -18,37 +18,40 @@ import (
 )
 
 const (
-	// default percentage of recently seen nodes that a round without a goal needs
+	// defaultPresentPercent is the default percentage of recently seen nodes that must be present
+	// before a round without a goal opens.
 	defaultPresentPercent = 50
-	DefaultSeenWindow     = state.DefaultSeen // default age limit of recently seen nodes
+	DefaultSeenWindow     = state.DefaultSeen // default for SeenWindow
 )
 
-// SeenWindow returns how long ago a recently seen node may have been heard.
+// SeenWindow returns how long after its last call a node still counts as recently seen for a job.
 func SeenWindow(job *choirv1.JobSpec) time.Duration {
 	return cmp.Or(time.Duration(job.SeenMs)*time.Millisecond, DefaultSeenWindow)
 }
 
-// selection describes the nodes that a job's next round can have.
+// selection describes the nodes that are available for a job's next round.
 type selection struct {
-	free []string // can be invited now, sorted by name
-	need int      // least number of free nodes
-	// expected within moments: took part in the last round, or the job has only begun
+	free []string // nodes that can be invited now, sorted by name
+	need int      // minimum number of free nodes to open the round
+	// coming counts the absent nodes that are expected shortly, because they participated in the
+	// last round or because the job has only just started.
 	coming   int
-	seen     int // heard recently and able to take part if present
+	seen     int // recently seen nodes that could participate if present
 	excluded []*choirv1.NodeDecline
-	// present nodes that still prepare for the job's encoder, and those that could be invited
+	// preparing counts the present nodes that are still fetching the job's encoder or encoding
+	// their texts. ready counts the nodes that could be invited.
 	preparing, ready int
 }
 
-// enough reports whether a round can open after waiting this long. It waits for nodes that are
-// coming, but not for nodes that are away.
+// enough reports whether a round can open, given how long it has waited. A round waits for nodes
+// that are expected shortly, but not for other absent nodes.
 func (n *selection) enough(job *choirv1.JobSpec, waited time.Duration) bool {
 	full := job.Goal > 0 && len(n.free) >= int(job.Goal)
 	return len(n.free) >= n.need &&
 		(full || n.coming == 0 || waited >= time.Duration(job.WaitMs)*time.Millisecond)
 }
 
-// selection classifies the nodes that a job may invite by what the coordinators know of them.
+// selection classifies the nodes that a job may invite according to their status.
 func (rs *Rounds) selection(
 	s *state.State, j *state.Job, job *choirv1.JobSpec, key *choirv1.RoundKey, all presence.Statuses,
 	waited time.Duration,
@@ -58,7 +61,7 @@ func (rs *Rounds) selection(
 	eligible := slices.DeleteFunc(rs.eligible(s, j, job, key),
 		func(n string) bool { return barred[n] })
 	last, tried := lastClosed(j), failedEarlier(j, key.Round)
-	var again []string // can be invited, but sent no update in an earlier attempt
+	var again []string // nodes that can be invited but sent no update in an earlier attempt
 	for _, name := range eligible {
 		one, known := all[name]
 		if reason := exclusionReason(job, one); known && reason != nil {
@@ -79,9 +82,9 @@ func (rs *Rounds) selection(
 			if isExpectedSoon(last, name, known, waited) {
 				out.coming++
 			}
-		case one.Working == job.Name: // still at an earlier round
+		case one.Working == job.Name: // still working on an earlier round
 			if j.Current().Adopted() && key.Attempt > j.Past+1 && waited < presence.MoveTime {
-				out.coming++ // it is about to hear that the adopted groups have failed
+				out.coming++ // the node is about to learn that the adopted groups have failed
 			}
 		case tried[name]:
 			again = append(again, name)
@@ -97,7 +100,7 @@ func (rs *Rounds) selection(
 		out.need = max(out.need, requiredPresent(job, out.seen))
 	}
 	whole := countInWholeGroups(j, out.free, func(string) bool { return true })
-	// Nodes that had to prepare have not failed.
+	// Nodes that missed the last attempt because they were preparing can be invited again.
 	prepared := j.Forgiven+1 == key.Attempt && len(state.EncoderBlobs(job)) > 0
 	if (len(out.free) < out.need || whole < int(job.MinimumCohort) || prepared) &&
 		waited >= retryDelay(j, key.Attempt-j.Past) {
@@ -107,14 +110,15 @@ func (rs *Rounds) selection(
 	return out
 }
 
-// countInWholeGroups counts how many of some sorted nodes a round could use. Without fixed groups
-// these are all able nodes. With fixed groups they are the members of complete groups, and the
-// newcomers if they are enough for a group.
+// countInWholeGroups returns how many of the given nodes a round could use. nodes must be sorted.
+// Without fixed sets, it counts every node for which able is true. With fixed sets, it counts the
+// members of complete sets, plus the new nodes if there are enough of them to form a set.
 func countInWholeGroups(j *state.Job, nodes []string, able func(node string) bool) int {
 	return countInWhole(nextWholeSets(j), j.SmallestSet(), nodes, able)
 }
 
-// countInWhole is countInWholeGroups for given groups, and the smallest size of a new one.
+// countInWhole is like countInWholeGroups but takes the fixed sets and the minimum size of a new
+// set as arguments.
 func countInWhole(fixed [][]string, smallest int, nodes []string, able func(string) bool) (n int) {
 	there := func(node string) bool {
 		_, listed := slices.BinarySearch(nodes, node)
@@ -134,9 +138,9 @@ func countInWhole(fixed [][]string, smallest int, nodes []string, able func(stri
 	return n + newcomers
 }
 
-// retryDelay returns how long a repeated attempt waits for other nodes before it invites those
-// again that sent no update. With fixed groups attempts have no limit, so the pause grows to 15
-// minutes.
+// retryDelay returns how long a repeated attempt waits for other nodes before it reinvites the
+// nodes that sent no update. With fixed sets the number of attempts is unlimited, so the delay
+// grows to 15 minutes.
 func retryDelay(j *state.Job, attempt uint32) time.Duration {
 	n := time.Duration(min(attempt, 20))
 	if len(nextWholeSets(j)) > 0 {
@@ -168,20 +172,21 @@ func lastClosed(j *state.Job) *state.Round {
 	return nil
 }
 
-// failedEarlier returns the nodes that sent no update in an abandoned attempt at a round. Attempts
-// from before a restore do not count.
+// failedEarlier returns the nodes that sent no update in an abandoned attempt at the given round.
+// It ignores attempts from before a restore.
 func failedEarlier(j *state.Job, number uint64) map[string]bool {
 	tried := map[string]bool{}
 	for _, r := range slices.Backward(j.Rounds) {
 		if r.Number != number || r.Phase != state.PhaseAbandoned || r.Attempt <= j.Past {
 			break
 		}
-		if r.Adopted() { // its nodes get a chance with fresh keys
+		if r.Adopted() { // its nodes get another try with fresh keys
 			break
 		}
 		whole := len(j.WholeIn(r.Kind, r.Number)) > 0
 		for _, name := range r.Cohort {
-			// Fixed groups are tried without limit, so one that fails after the cut must pause, too.
+			// Fixed sets are retried indefinitely, so a failure after the cut must also cause a
+			// backoff.
 			if _, counted := r.Accepted[name]; !counted || whole && r.CutAt > 0 {
 				tried[name] = true
 			}
@@ -190,9 +195,9 @@ func failedEarlier(j *state.Job, number uint64) map[string]bool {
 	return tried
 }
 
-// isExpectedSoon reports whether an absent node may call within moments. A node of the last round
-// may be moving away from a dead coordinator. Before the job's first round, a node that was never
-// heard may be starting.
+// isExpectedSoon reports whether an absent node is likely to call shortly. A node from the last
+// round may be switching away from a failed coordinator. Before the job's first round, a node that
+// has never been seen may be starting up.
 func isExpectedSoon(last *state.Round, node string, known bool, waited time.Duration) bool {
 	if last == nil {
 		return !known
@@ -201,7 +206,7 @@ func isExpectedSoon(last *state.Round, node string, known bool, waited time.Dura
 	return counted && waited < presence.MoveTime
 }
 
-// logExcluded logs which nodes a job does not invite, and why, when that changes.
+// logExcluded logs which nodes a job excludes and why, whenever that changes.
 func (rs *Rounds) logExcluded(s *state.State, job string, nodes []*choirv1.NodeDecline) {
 	var texts []string
 	for _, n := range nodes[:min(len(nodes), presence.MaxDeclines)] {
@@ -214,11 +219,13 @@ func (rs *Rounds) logExcluded(s *state.State, job string, nodes []*choirv1.NodeD
 	rs.leftOut[job] = text
 	rs.mu.Unlock()
 	if !same && text != "" {
-		rs.Config.Log.Info("nodes are left out of a job", "job", job, "nodes", len(nodes), "why", text)
+		rs.Config.Log.Info("some nodes are excluded from a job",
+			"job", job, "nodes", len(nodes), "why", text)
 	}
 }
 
-// bitmap returns a bit for each name of the roster, set if the name is in names.
+// bitmap returns one bit for each name in roster. A bit is set if the name is also in names, which
+// must be sorted.
 func bitmap(roster, names []string) []byte {
 	out := make([]byte, (len(roster)+7)/8)
 	for i, name := range roster {
@@ -229,23 +236,24 @@ func bitmap(roster, names []string) []byte {
 	return out
 }
 
-// survey asks the coordinators about the nodes for a job's next round.
+// survey collects the status of the nodes from all coordinators for a job's next round.
 func (rs *Rounds) survey(
 	ctx context.Context, s *state.State, j *state.Job, job *choirv1.JobSpec,
 ) presence.Statuses {
 	within := SeenWindow(job)
 	if lastClosed(j) == nil {
-		within = presence.Retention // separates absent nodes from new ones
+		within = presence.Retention // distinguishes absent nodes from nodes that were never seen
 	}
 	return rs.Survey(ctx, s, j, within)
 }
 
-// CheckProtocol returns an error if a node's program is too old for a job. speaks is 0 for an
-// absent node, which passes.
+// CheckProtocol returns an error if a node's version of choir is too old for a job. speaks is the
+// node's protocol version, or 0 for an absent node, which passes the check.
 func CheckProtocol(spec *choirv1.JobSpec, speaks uint32) error {
 	if speaks == 0 || speaks >= protocol.Of(spec.Protocol) {
 		return nil
 	}
-	return fmt.Errorf("its program speaks protocol %d, and the job needs %d: upgrade it", speaks,
+	return fmt.Errorf("the node supports protocol %d, but the job needs protocol %d; upgrade choir "+
+		"on the node", speaks,
 		spec.Protocol)
 }

@@ -11,14 +11,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// HasWork reports whether a job has work for the leader. An open round is always finished; a new
-// one begins only while the job runs.
+// HasWork reports whether a job has work for the leader. An open round is always completed; a new
+// round starts only while the job is running.
 func HasWork(j *state.Job) bool {
 	return j.Active() != nil || !j.Ended() && j.State == state.JobRunning && !j.Stopping
 }
 
-// RunJob runs a job's rounds and then its release while this coordinator leads. It returns when the
-// job ends, pauses or stops.
+// RunJob runs a job's rounds and then publishes its release, for as long as this coordinator is the
+// leader. It returns when the job ends, pauses or stops.
 func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 	log, lastLogged := rs.Config.Log.With("job", job), ""
 	defer func() { rs.vectors.prune(rs.Replica.State()) }()
@@ -35,10 +35,10 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 		case rs.updateIsDue(ctx, rs.Replica.State(), j):
 			err = rs.ProposeAsLeader(ctx, state.BeginUpdate(job, rs.Config.Now().UnixMilli(), term))
 		case j.Wakes > 0:
-			rs.vectors.prune(rs.Replica.State()) // an update may have replaced a set
+			rs.vectors.prune(rs.Replica.State()) // a job update may have replaced a public dataset
 			err = rs.awaitNextRun(ctx, term, j)
 		case tooLarge != nil && (more || j.Active() != nil || jobspec.Publishes(spec)):
-			err = abandon(tooLarge) // the job fails, and an operator can continue it
+			err = abandon(tooLarge) // the job fails; an operator can continue it later
 		case more || j.Active() != nil:
 			err = rs.round(ctx, term, job)
 			if spent := (*budgetError)(nil); errors.As(err, &spent) {
@@ -48,10 +48,10 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 			err = rs.publish(ctx, term, job, "")
 		case j.IsQuery():
 			err = rs.ProposeAsLeader(ctx,
-				rs.endJob(job, state.JobFinished, reasons.Plain("it is answered"), term))
+				rs.endJob(job, state.JobFinished, reasons.Plain("the query is complete"), term))
 		default:
 			err = rs.ProposeAsLeader(ctx,
-				rs.endJob(job, state.JobFinished, reasons.Plain("it makes no release"), term))
+				rs.endJob(job, state.JobFinished, reasons.Plain("the job does not publish a release"), term))
 		}
 		if err == nil || ctx.Err() != nil || errors.Is(err, state.ErrStale) {
 			lastLogged = ""
@@ -72,8 +72,8 @@ func (rs *Rounds) endJob(job, end string, reason *reasons.Reason, term uint64) *
 	return &choirv1.Command{Body: &choirv1.Command_EndJob{EndJob: c}}
 }
 
-// handleFailure abandons the active round, or ends the job, if the error is final. Otherwise it
-// pauses before the next attempt.
+// handleFailure handles an error from running a job. If the error is permanent, it abandons the
+// active round or ends the job. Otherwise it waits briefly before the caller retries.
 func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, cause error) {
 	var err error
 	s := rs.Today(rs.Replica.State())
@@ -81,7 +81,7 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 	var reason *abandonError
 	switch {
 	case errors.Is(cause, state.ErrBudget) && HasWork(s.Jobs[job]) && s.BudgetSpent(s.Jobs[job]) != "":
-		// another job took the rest of the budget; endExhausted comes next
+		// Another job used up the remaining budget. The next iteration calls endExhausted.
 	case r != nil && errors.As(cause, &reason):
 		c := &choirv1.AbandonRound{Key: r.Key(job), Term: r.Term,
 			Spent: rs.invitedExhaustedNode(ctx, s, job, r), TimeMs: rs.failureTime(s, job)}
@@ -93,7 +93,7 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 		}
 		err = rs.ProposeAsLeader(ctx,
 			&choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: c}})
-	case r == nil && errors.Is(cause, state.ErrBudget): // this ends a recurring job, too
+	case r == nil && errors.Is(cause, state.ErrBudget): // this ends even a recurring job
 		err = rs.ProposeAsLeader(ctx, rs.endJob(job, state.JobFailed, abandonReason(cause), term))
 	case r == nil && errors.As(cause, &reason):
 		end := rs.endJob(job, state.JobFailed, abandonReason(cause), term)
@@ -103,6 +103,6 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 		err = rs.Replica.WaitForChange(ctx, 200*time.Millisecond)
 	}
 	if err != nil && ctx.Err() == nil {
-		rs.Config.Log.Warn("failure of a round not recorded", "job", job, "error", err)
+		rs.Config.Log.Warn("cannot record the failure of a round", "job", job, "error", err)
 	}
 }

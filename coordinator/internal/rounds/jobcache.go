@@ -13,11 +13,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// jobCache parses each running job once.
+// jobCache caches the parsed specification of each running job.
 type jobCache struct {
 	config *Config
-	state  func() *state.State // the latest applied
-	blobs  *blobs.Store        // has the schemas that are too large for the log
+	state  func() *state.State // returns the latest applied state
+	blobs  *blobs.Store        // holds the schemas that are too large for the Raft log
 
 	mu    sync.Mutex // guards byJob
 	byJob map[string]*cachedJob
@@ -31,8 +31,8 @@ type cachedJob struct {
 	err    error
 }
 
-// get parses a job's specification. The first call for a job may fetch its schema from
-// another coordinator; concurrent calls share that work.
+// get returns a job's parsed specification. The first call for a job may fetch its schema from
+// another coordinator; concurrent calls wait for that result.
 func (c *jobCache) get(j *state.Job) (*ParsedJob, error) {
 	c.mu.Lock()
 	known, ok := c.byJob[j.Name]
@@ -59,17 +59,19 @@ func (c *jobCache) get(j *state.Job) (*ParsedJob, error) {
 	return known.parsed, nil
 }
 
-// schemaTimeout limits the fetch of a schema. Several calls wait for it, so none can cancel it.
+// schemaTimeout is the time limit for fetching a schema. The fetch does not use a caller's context,
+// because several callers may be waiting for it.
 const schemaTimeout = 20 * time.Second
 
-// parseWithSchema parses a specification from the log.
+// parseWithSchema parses a specification from the Raft log, first fetching its schema if that is
+// stored as a blob.
 func (c *jobCache) parseWithSchema(spec *choirv1.JobSpec) (*ParsedJob, error) {
 	if jobspec.IsOutline(spec) {
 		ctx, cancel := context.WithTimeout(context.Background(), schemaTimeout)
 		defer cancel()
 		schema, err := c.blobs.Get(ctx, state.Digest(spec.SchemaBlob))
 		if err != nil {
-			return nil, abandonf("schema %x is lost: %v", spec.SchemaBlob, err)
+			return nil, abandonf("cannot load schema %x: %v", spec.SchemaBlob, err)
 		}
 		jobspec.Fill(spec, schema)
 	}

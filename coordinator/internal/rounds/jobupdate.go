@@ -16,8 +16,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PrepareUpdate compares an update with its job. It writes into the command what follows, and into
-// its specification what the job was given at its submission.
+// PrepareUpdate validates an update to job j and completes the command cmd. It records in cmd
+// whether the update changes the model's shape or renews the statistics, and copies the starting
+// model that the job was submitted with into cmd.Spec.
 func (rs *Rounds) PrepareUpdate(
 	ctx context.Context, j *state.Job, cmd *choirv1.SubmitJob, req *choirv1.SubmitJobRequest,
 ) error {
@@ -32,7 +33,8 @@ func (rs *Rounds) PrepareUpdate(
 	if err := cmp.Or(was.checkSameTask(now), was.checkShape(now)); err != nil {
 		return err
 	}
-	if !was.Declared.Guarded() && now.Declared.NeedsSets() { // the switch cannot be undone
+	// enabling secure aggregation cannot be undone
+	if !was.Declared.Guarded() && now.Declared.NeedsSets() {
 		if why := whyNoSet(rs.Replica.State(), j, now.spec); why != "" {
 			return errors.New(why + "; " + FixForNoSet)
 		}
@@ -45,7 +47,7 @@ func (rs *Rounds) PrepareUpdate(
 	if err != nil {
 		return err
 	}
-	if len(changes) > 0 && !req.Narrow { // without changes it withdraws a pending update
+	if len(changes) > 0 && !req.Narrow { // an update without changes withdraws a pending update
 		if err := rs.checkNotNarrower(ctx, j, now); err != nil {
 			return err
 		}
@@ -60,15 +62,16 @@ func (rs *Rounds) PrepareUpdate(
 		cmd.Reshapes && (len(b.GetStart()) == 0 || !b.Comparable)
 	cmd.Renews = now.Declared.Guarded() && now.Schema != nil &&
 		(j.MayRenew() || req.RenewStatistics || mustRenew)
-	if len(changes) == 0 && cmd.Renews == j.Renews { // however another program has encoded it
+	// reuse the stored spec, which another version may have encoded differently
+	if len(changes) == 0 && cmd.Renews == j.Renews {
 		cmd.Spec = j.MustSpec()
 		cmd.Spec.Rounds = cmd.Spec.EveryRounds
 	}
 	return nil
 }
 
-// checkNotNarrower refuses an update whose schema lacks a part of the one that the job is to run
-// with. Most likely the job's file still names the schema from before an earlier update.
+// checkNotNarrower rejects an update whose schema omits part of the job's latest schema. The usual
+// cause is that the job file still names the schema from before an earlier update.
 func (rs *Rounds) checkNotNarrower(ctx context.Context, j *state.Job, next *ParsedJob) error {
 	specs := j.Specs()
 	spec := specs[len(specs)-1]
@@ -80,11 +83,11 @@ func (rs *Rounds) checkNotNarrower(ctx context.Context, j *state.Job, next *Pars
 	if lost == "" {
 		return err
 	}
-	return fmt.Errorf("its schema would lose %s; if an earlier update gave it a grown schema, name "+
-		"that in the job's file; if you mean it, add --narrow", lost)
+	return fmt.Errorf("the job's schema would lose %s; if an earlier update extended the schema, "+
+		"name the extended schema in the job file; if the removal is intended, add --narrow", lost)
 }
 
-// loadSchema gives a specification its schema, if that is a blob.
+// loadSchema fills in the schema of spec if it is stored as a separate blob.
 func (rs *Rounds) loadSchema(ctx context.Context, spec *choirv1.JobSpec) error {
 	if !jobspec.IsOutline(spec) {
 		return nil
@@ -97,51 +100,56 @@ func (rs *Rounds) loadSchema(ctx context.Context, spec *choirv1.JobSpec) error {
 	return nil
 }
 
-const newJobHint = "submit a job of another name"
+const newJobHint = "submit a new job with a different name"
 
-// checkSameTask refuses an update that asks another question, or of other rows.
+// checkSameTask rejects an update that changes the job's table, label or unit, or that adds or
+// removes its schema.
 func (p *ParsedJob) checkSameTask(next *ParsedJob) error {
 	was, now := p.Schema, next.Schema
 	switch {
 	case was == nil && now == nil:
 	case was == nil || now == nil:
-		return errors.New("a job cannot gain or lose its schema; " + newJobHint)
+		return errors.New("an update cannot add or remove a job's schema; " + newJobHint)
 	case was.Name != now.Name:
-		return fmt.Errorf("its table is %s, and the schema's name is %s; write name: %s in the "+
-			"schema, or %s", was.Name, now.Name, was.Name, newJobHint)
+		return fmt.Errorf("the job's table is %s, but the new schema is named %s; write name: %s in "+
+			"the schema, or %s", was.Name, now.Name, was.Name, newJobHint)
 	case was.Label != now.Label || was.LabelColumn().Kind != now.LabelColumn().Kind:
-		return fmt.Errorf("its label is %s (%s) and not %s (%s); for another label, %s", was.Label,
+		return fmt.Errorf("the job's label is %s (%s), not %s (%s); to predict a different label, %s",
+			was.Label,
 			was.LabelColumn().Kind, now.Label, now.LabelColumn().Kind, newJobHint)
 	case was.Unit != now.Unit:
-		return fmt.Errorf("its schema's unit is %s and not %s; keep it, or %s", was.Unit, now.Unit,
+		return fmt.Errorf("the job's schema has the unit %s, not %s; keep the unit, or %s",
+			was.Unit, now.Unit,
 			newJobHint)
 	}
 	return nil
 }
 
-// checkShape refuses models that no update can give a job.
+// checkShape rejects changes to the model's architecture that an update is not allowed to make.
 func (p *ParsedJob) checkShape(next *ParsedJob) error {
 	trainer := p.Declared.Family.Has(capability.Trainer) ||
 		next.Declared.Family.Has(capability.Trainer)
 	was, now := p.Network.Architecture().LeafRows, next.Network.Architecture().LeafRows
 	switch {
 	case trainer && encoded(p.Network.Spec()) != encoded(next.Network.Spec()):
-		return errors.New("a trainer's model keeps its tensors, its inputs and its classes, because " +
-			"only a new job can start from a file; " + newJobHint + ", with the same model")
+		return errors.New("an update cannot change the tensors, inputs or classes of an external " +
+			"trainer's model, because only a new job can start from " +
+			"a file; " + newJobHint + " and the same model name")
 	case p.Declared.FixedGroups && next.Declared.FixedGroups && now < was:
-		return fmt.Errorf("architecture.leaf_rows %d would let masks hide fewer rows than %d; "+
-			"keep it, or %s", now, was, newJobHint)
+		return fmt.Errorf("architecture.leaf_rows %d would let secure aggregation hide fewer rows than "+
+			"the current %d; keep the current value, or %s", now, was, newJobHint)
 	}
 	return nil
 }
 
-// keepStart gives an update the start of its job. It names the first weights only while they fit.
+// keepStart copies the starting model of the original job, was, into the update p. It keeps the
+// initial weights only if they still fit the architecture.
 func (p *ParsedJob) keepStart(was *ParsedJob) error {
 	named, own := p.spec.Start, was.spec.Start
 	if named != nil && (named.Model != own.GetModel() ||
 		named.Version != 0 && named.Version != own.GetVersion()) {
-		return errors.New("start is only for a job's first run, and later ones go on from the served " +
-			"release; leave it out, and choose that release with choir model rollback")
+		return errors.New("start applies only to a job's first run, and later runs continue from the " +
+			"served release; remove start, and select the release with choir model rollback")
 	}
 	p.spec.Start, p.spec.StartModel, p.spec.StartStatistics = own, nil, nil
 	if sameParameters(p.Network, was.Network) {
@@ -159,13 +167,14 @@ func (p *ParsedJob) reshapedBy(next *ParsedJob) bool {
 		was.Unseen != now.Unseen || was.Alert != now.Alert || was.Unsure != now.Unsure)
 }
 
-// hasOutgrown reports whether the job can be compared with a model of an older schema.
+// hasOutgrown reports whether the job's models can be compared with m, a model that has an older
+// schema.
 func (p *ParsedJob) hasOutgrown(m *model.Model) bool {
 	return p.Schema != nil && m.Schema != nil && review.Comparable(p.Schema, m.Schema)
 }
 
-// updateBegins returns when a job's pending update takes effect, in Unix milliseconds. It is 0 if
-// there is none, if it waits for something, or while a run is under way.
+// updateBegins returns when a job's pending update takes effect, in Unix milliseconds. It returns 0
+// if there is no pending update, if the update is blocked, or while a run is in progress.
 func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job) int64 {
 	if j.Update == nil || !j.BetweenRuns() || rs.whyUpdateWaits(ctx, s, j) != "" {
 		return 0
@@ -177,18 +186,19 @@ func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job
 		return now
 	case j.Declared().Privacy.Protects():
 		return j.Wakes
-	case j.Wakes <= j.Ending.Time: // an operator has asked for the run now, whatever the period
+	// an operator has requested an immediate run, regardless of the interval
+	case j.Wakes <= j.Ending.Time:
 		return now
 	case trial, j.Ending.Failed+j.Ending.Held > 0, j.Why().Is(reasons.OnHold),
 		s.HeldByRecall(j):
-		// the update may be the cure
+		// Apply the update at once, because it may fix the problem.
 		return now
 	}
 	return max(j.Wakes-int64(j.MustSpec().EveryMs)+int64(j.Update.MustSpec().EveryMs), 1)
 }
 
-// NextRun returns when a resting job trains again, in Unix milliseconds. A pending update may move
-// that time. It is 0 if the job does not rest.
+// NextRun returns when an idle recurring job starts its next run, in Unix milliseconds. A pending
+// update may change that time. It returns 0 if the job is not idle.
 func (rs *Rounds) NextRun(ctx context.Context, s *state.State, j *state.Job) int64 {
 	if j.Shown() != state.JobResting {
 		return 0
@@ -202,8 +212,8 @@ func (rs *Rounds) updateIsDue(ctx context.Context, s *state.State, j *state.Job)
 	return at > 0 && at <= rs.Config.Now().UnixMilli()
 }
 
-// whyUpdateWaits is State.WhyUpdateWaits with what only the leader knows: too few of the job's
-// nodes may be able to do the update's first run.
+// whyUpdateWaits extends State.WhyUpdateWaits with a check that needs the nodes' live status: too
+// few of the job's nodes may be new enough for the first run after the update.
 func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.Job) string {
 	if why := s.WhyUpdateWaits(j); why != "" || !j.BetweenRuns() || !j.UpdateNeedsPlan() {
 		return why
@@ -213,13 +223,15 @@ func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.J
 	if !dependsOnNodes(s, spec, older) {
 		return ""
 	}
-	return "for nodes that can do its first run; upgrade " + firstNames(older)
+	return "for nodes that support its first run; upgrade " + firstNames(older)
 }
 
-// isHeldByUpdate reports whether a job opens no round until its update has taken effect.
+// isHeldByUpdate reports whether a job must not open a round until its pending update has taken
+// effect.
 func isHeldByUpdate(j *state.Job) bool { return j.Update.Binds() || j.Update.AwaitsRegrouping() }
 
-// WhyHeldByUpdate says that a job stands still while its update waits, if it does.
+// WhyHeldByUpdate explains why a job is blocked by its pending update. It returns "" if the job is
+// not blocked.
 func (rs *Rounds) WhyHeldByUpdate(ctx context.Context, s *state.State, j *state.Job) string {
 	if !isHeldByUpdate(j) || !HasWork(j) || j.Active() != nil {
 		return ""
@@ -229,12 +241,14 @@ func (rs *Rounds) WhyHeldByUpdate(ctx context.Context, s *state.State, j *state.
 	case why == "":
 		return ""
 	case j.Update.AwaitsRegrouping():
-		return "its switch to masks waits " + why
+		return "the job's switch to secure aggregation waits " + why
 	}
-	return "opens no further round: an approved update narrows its terms, and waits " + why
+	return "no further round opens, because an approved update restricts the job terms " +
+		"and waits " + why
 }
 
-// DescribeUpdate says what a job's pending update changes, and when. It is empty if there is none.
+// DescribeUpdate describes what a job's pending update changes and when it takes effect. The result
+// is empty if no update is pending.
 func (rs *Rounds) DescribeUpdate(
 	ctx context.Context, s *state.State, j *state.Job,
 ) (*choirv1.JobUpdate, error) {
@@ -253,9 +267,9 @@ func (rs *Rounds) DescribeUpdate(
 		return nil, err
 	}
 	if j.Update.Renews && !j.MayRenew() {
-		how := "the job may gather its statistics again"
+		how := "the job may collect its statistics again"
 		if !j.Declared().Privacy.Protects() {
-			how += ", read windows of the newest rows, and run trials"
+			how += ", train on recent rows only, and run trials"
 		}
 		out.Changes = append(out.Changes, &choirv1.JobChange{Key: "terms", How: how})
 	}
@@ -263,8 +277,9 @@ func (rs *Rounds) DescribeUpdate(
 	return out, nil
 }
 
-// PreviewUpdate adds to a description how the update's first run will begin, as things stand. It
-// reads the served model.
+// PreviewUpdate adds to out how the first run after the update would start in the current state:
+// whether it replaces the served release, and whether it trains from scratch. It loads the served
+// model.
 func (rs *Rounds) PreviewUpdate(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobUpdate,
 ) error {

@@ -5,10 +5,11 @@ import (
 	"sync"
 )
 
-// lazy makes a value when it is first needed, and again after an error. The zero value is ready.
+// lazy builds a value on first use and caches it. If building fails, the next call tries again. The
+// zero value is ready to use.
 type lazy[T any] struct {
 	once  sync.Once
-	turn  chan struct{} // a lock that a context can give up; guards the fields below
+	turn  chan struct{} // a mutex whose wait can be cancelled; guards the fields below
 	built bool
 	value T
 }

@@ -17,18 +17,21 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Before protocol V4 the log named model files without their weights. Coordinators add those of the
-// files that they still have. A file that is gone is recognised in a copy of it: under its old
-// name, the copy has the digest that the log holds.
+// Before protocol V4, the audit log recorded the digest of each model file but not the digest of
+// its weights. Coordinators backfill the weights digests for the files that they still have. A
+// deleted file can still be matched to a copy: re-encoded with the old metadata, the copy has the
+// file digest that is in the log.
 
 const (
-	maxWeightsPerCommand = 256 // files in one command
-	// A command that was made just before protocol V4 came into force may be applied this much later.
+	maxWeightsPerCommand = 256 // maximum number of files in one command
+	// lateCommandGrace is how long after the switch to protocol V4 a command that was created
+	// before the switch may still be applied.
 	lateCommandGrace = time.Minute
 )
 
-// BackfillWeights adds the weights of older model files to the log. The leader calls it once
-// protocol V4 is in force. It returns when it has read all files that it should have.
+// BackfillWeights records the weights digests of older model files in the audit log. The leader
+// calls it once protocol V4 is active. It retries until it has read every file that should still
+// exist.
 func (rs *Rounds) BackfillWeights(ctx context.Context) {
 	for wait := lateCommandGrace; ctx.Err() == nil; wait = min(4*wait, 24*time.Hour) {
 		err := rs.backfillWeights(ctx)
@@ -36,7 +39,7 @@ func (rs *Rounds) BackfillWeights(ctx context.Context) {
 			return
 		}
 		if err != nil && ctx.Err() == nil {
-			rs.Config.Log.Warn("the weights of older models are not all recorded yet", "error", err)
+			rs.Config.Log.Warn("cannot yet record the weights digests of all older models", "error", err)
 		}
 		pause.For(ctx, wait)
 	}
@@ -91,8 +94,9 @@ func (rs *Rounds) recordWeights(ctx context.Context, all []*choirv1.FileWeights)
 	return nil
 }
 
-// matchLegacyFiles records which older files an operator's file is a copy of. It returns the order
-// that recalled the file's weights, nil if none did.
+// matchLegacyFiles records the weights digest of each older model file that an operator's uploaded
+// file is a copy of. It returns the recall order that covers these weights, or nil if there is
+// none.
 func (rs *Rounds) matchLegacyFiles(
 	ctx context.Context, m *model.Model, file []byte,
 ) (*audit.Order, error) {
@@ -103,7 +107,7 @@ func (rs *Rounds) matchLegacyFiles(
 	s := rs.Replica.State()
 	older, recall := legacyFiles(s), s.RecallOfWeights(weights)
 	if !protocol.WeightDigests.In(s.Speaks()) {
-		// the log takes no weights yet, so only recalls matter
+		// The log cannot record weights digests yet, so only recalled files need to be matched.
 		maps.DeleteFunc(older, func(id state.Digest, _ legacyFile) bool { return s.RecallOf(id) == nil })
 	}
 	var found []*choirv1.FileWeights
@@ -119,14 +123,14 @@ func (rs *Rounds) matchLegacyFiles(
 	return recall, rs.recordWeights(ctx, found)
 }
 
-// legacyFile is a model file whose weights the log lacks.
+// legacyFile is a model file whose weights digest is not in the audit log.
 type legacyFile struct {
 	job    string
-	pushed bool // an operator gave it
+	pushed bool // the file was uploaded by an operator
 }
 
-// legacyFiles looks through the whole log for models of training rounds, operators' files and
-// published variants without their weights.
+// legacyFiles scans the whole audit log for model files that have no weights digest. It covers the
+// models of training rounds, files uploaded by operators, and published variants.
 func legacyFiles(s *state.State) map[state.Digest]legacyFile {
 	kinds := []audit.Kind{audit.KindRoundClosed, audit.KindStartModel, audit.KindReleased,
 		audit.KindWeights}
@@ -138,10 +142,11 @@ func legacyFiles(s *state.State) map[state.Digest]legacyFile {
 	}
 	for i := range s.Log.Size() {
 		raw := s.Log.Record(i)
-		if !slices.Contains(kinds, audit.Kind(raw[1])) { // follows the version; both are below 128
+		// the kind follows the version; each is a one-byte varint
+		if !slices.Contains(kinds, audit.Kind(raw[1])) {
 			continue
 		}
-		record, _ := audit.Decode(raw) // Apply has encoded it
+		record, _ := audit.Decode(raw) // cannot fail: Apply encoded the record
 		switch r := record.(type) {
 		case *audit.RoundClosed:
 			if r.Round > 0 {
@@ -167,7 +172,7 @@ func legacyFiles(s *state.State) map[state.Digest]legacyFile {
 	return files
 }
 
-// keptModels returns the model files that some coordinator should have.
+// keptModels returns the model files that should still exist on at least one coordinator.
 func keptModels(s *state.State) map[state.Digest]bool {
 	kept := map[state.Digest]bool{}
 	for _, j := range s.Jobs {
@@ -188,15 +193,16 @@ func keptModels(s *state.State) map[state.Digest]bool {
 	return kept
 }
 
-// modelMetadata is what a job writes into a model file, beside what it has learnt.
+// modelMetadata holds the fields that a job writes into a model file in addition to the trained
+// parameters.
 type modelMetadata struct {
 	name, unseen string
 	thresholds   model.Thresholds
-	job          string // only in a trainer's model
+	job          string // set only in an external trainer's model
 }
 
-// matchingFiles returns those older files that differ from a model only by their caption and the
-// name of their variant.
+// matchingFiles returns the files in older that differ from model m only in their metadata and
+// variant name.
 func matchingFiles(
 	s *state.State, m model.Model, older map[state.Digest]legacyFile,
 ) (ids []state.Digest) {
@@ -209,7 +215,7 @@ func matchingFiles(
 			m.External.Job = c.job
 		}
 		for _, m.Variant = range []string{model.VariantFloat32, model.VariantStudent} {
-			file, err := m.Encode() // fails if the caption does not fit the model
+			file, err := m.Encode() // fails if the metadata is invalid for this model
 			id := state.Digest(blob.ID(file))
 			if _, ok := older[id]; ok && err == nil && !slices.Contains(ids, id) {
 				ids = append(ids, id)
@@ -219,8 +225,9 @@ func matchingFiles(
 	return ids
 }
 
-// candidateMetadata returns what the jobs of older files may have written into a model. The
-// settings of a deleted job are gone, so the model's own, and none, stand in for them.
+// candidateMetadata returns the metadata that the jobs of the older files may have written into a
+// model. The settings of a deleted job are no longer available, so for such a job it tries both the
+// model's own settings and empty settings.
 func candidateMetadata(
 	s *state.State, m *model.Model, older map[state.Digest]legacyFile,
 ) map[modelMetadata]bool {
@@ -243,7 +250,7 @@ func candidateMetadata(
 				thresholds: model.Thresholds{Alert: spec.Alert, Unsure: spec.Unsure}}}
 		}
 		for _, c := range tries {
-			if m.Schema == nil { // such a file has no name
+			if m.Schema == nil { // a model without a schema has no name
 				c = modelMetadata{}
 			}
 			if m.External != nil {

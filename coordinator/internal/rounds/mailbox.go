@@ -8,31 +8,31 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// mailbox holds the nodes' messages for the present step of each masked round, one for each node.
-// It is only in the leader's memory: coordinators relay the messages again to the next leader. The
-// zero value is empty.
+// mailbox holds the nodes' messages for the current step of each masked round, one per node. It
+// exists only in the leader's memory; after a leader change, coordinators relay the messages again.
+// The zero value is an empty mailbox.
 type mailbox struct {
-	notifier Notifier // told of each message
+	notifier Notifier // notified of each new message
 
 	mu    sync.Mutex // guards byJob
 	byJob map[string]*stepMessages
 }
 
 type stepMessages struct {
-	opened uint64 // raft index of the attempt
+	opened uint64 // Raft index at which the attempt opened
 	step   choirv1.Step
-	byNode map[string]nodeMessage // by node
+	byNode map[string]nodeMessage
 }
 
 // nodeMessage is a node's verified message.
 type nodeMessage struct {
-	message []byte               // in the step unmask it is opened, and secret
-	keys    *secagg.Announcement // in the step keys; in the step input, for the next round
-	probe   bool                 // it is a probe, which comes during the step unmask
+	message []byte               // in the unmask step, this is decrypted and secret
+	keys    *secagg.Announcement // set in the keys step; in the input step, keys for the next round
+	probe   bool                 // the message is a probe, sent during the unmask step
 }
 
-// put keeps a message for a round's present step, and drops those of earlier steps. It replaces the
-// node's earlier message, as a node that restarted has new keys.
+// put stores a message for a round's current step and drops the messages of earlier steps. It
+// replaces any earlier message from the same node, because a node that has restarted has new keys.
 func (m *mailbox) put(job string, r *state.Round, node string, l nodeMessage) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -54,7 +54,7 @@ func (b *stepMessages) belongsTo(r *state.Round) bool {
 	return b != nil && b.opened == r.Opened && b.step == r.Masks.Step
 }
 
-// get returns a node's message for a round's present step.
+// get returns a node's message for a round's current step.
 func (m *mailbox) get(job string, r *state.Round, node string) (l nodeMessage, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -64,7 +64,7 @@ func (m *mailbox) get(job string, r *state.Round, node string) (l nodeMessage, o
 	return l, ok
 }
 
-// of returns the messages of a group's members for a round's present step.
+// of returns the messages of a group's members for a round's current step.
 func (m *mailbox) of(job string, r *state.Round, group int) secagg.Messages {
 	members := r.Masks.Groups[group].Members
 	all := make(secagg.Messages, len(members))
@@ -75,7 +75,7 @@ func (m *mailbox) of(job string, r *state.Round, group int) secagg.Messages {
 	return all
 }
 
-// drop forgets the messages of an attempt.
+// drop deletes the messages of an attempt.
 func (m *mailbox) drop(job string, r *state.Round) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -14,14 +14,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maskedAggregation adds updates that only their group's sum reveals (privacy/secagg). Each step
-// ends with a command; until then its messages are in the mailbox.
+// maskedAggregation sums updates with secure aggregation (package privacy/secagg), which reveals
+// only the sum of each group. Each step ends by committing a command; until then, the step's
+// messages are kept in the mailbox.
 type maskedAggregation struct {
 	leaderAttempt
 	setup *maskedSetup
 }
 
-// collect runs the steps keys, shares and input.
+// collect runs the keys, shares and input steps.
 func (m maskedAggregation) collect(ctx context.Context) error {
 	steps := []func(context.Context, *state.Round) error{
 		stepKeys: m.fixGroups, stepShares: m.fixSharers, stepInput: m.awaitInput}
@@ -35,7 +36,7 @@ func (m maskedAggregation) collect(ctx context.Context) error {
 	return nil
 }
 
-// combine runs the steps confirm and unmask.
+// combine runs the confirm and unmask steps.
 func (m maskedAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 	if r := m.current(); r.Phase == state.PhaseCut {
 		m.Replica.AnnounceCommit()
@@ -46,7 +47,8 @@ func (m maskedAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 	return m.unmask(ctx, m.current())
 }
 
-// commit ends a step. Other coordinators hold calls that wait for that.
+// commit commits the command that ends a step. It announces the commit at once, because other
+// coordinators are holding node requests that wait for it.
 func (m maskedAggregation) commit(ctx context.Context, cmd *choirv1.Command) error {
 	err := m.ProposeAsLeader(ctx, cmd)
 	if err == nil {
@@ -55,7 +57,7 @@ func (m maskedAggregation) commit(ctx context.Context, cmd *choirv1.Command) err
 	return err
 }
 
-// gatherStep gathers the answers to the round's present step.
+// gatherStep waits for the nodes' responses to the round's current step.
 func (m maskedAggregation) gatherStep(
 	ctx context.Context, r *state.Round, q stepRequest,
 ) (gatherResult, error) {
@@ -68,7 +70,8 @@ func (m maskedAggregation) gatherStep(
 		}
 	}
 	switch {
-	case r.Adopted() && q.step == stepShares: // they were sent ahead, and are only relayed now
+	// the shares were sent in advance and only need to be relayed
+	case r.Adopted() && q.step == stepShares:
 		q.fresh, q.timeout = false, wrongShareGrace+time.Duration(len(q.nodes))*presence.NodeLoad
 	case r.Adopted() && q.step == stepInput:
 		q.adopted = true
@@ -77,7 +80,8 @@ func (m maskedAggregation) gatherStep(
 	return m.gather(ctx, m.job, r, q)
 }
 
-// fixGroups waits for keys until the groups reach the goal, and commits the groups.
+// fixGroups waits for nodes' keys until the groups that can be formed reach the round's goal, and
+// then commits the groups.
 func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error {
 	minCohort, enough := int(m.spec.MinimumCohort), false
 	end, err := m.gatherStep(ctx, r, stepRequest{nodes: r.Cohort,
@@ -89,7 +93,7 @@ func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error 
 			refuses := m.presence.Declines.DeclinedFunc(m.Replica.State(), attempt.Of(m.key()), nil)
 			nodes := m.announcedKeys(r, refuses)
 			if len(nodes) < minCohort || enough && len(nodes) < int(r.Goal) {
-				return pending, enough // arranging costs more than counting
+				return pending, enough // too few keys, so skip the expensive grouping
 			}
 			k := m.formGroups(m.setup.work, nodes)
 			enough = countMembers(k.roster) >= minCohort
@@ -107,7 +111,8 @@ func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error 
 	k := m.formGroups(m.setup.work, m.announcedKeys(r, end.lost))
 	m.reports.recordLeftOut(m.job, k.leftOut)
 	if n := countMembers(k.roster); n < minCohort {
-		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("%d of %d nodes in groups%s%s", n, r.Goal,
+		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("%d of %d nodes placed in masking groups%s%s",
+			n, r.Goal,
 			end.within,
 			firstLeftOut(k.leftOut)))
 	}
@@ -121,7 +126,7 @@ func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error 
 	return m.commit(ctx, &choirv1.Command{Body: &choirv1.Command_FixGroups{FixGroups: c}})
 }
 
-// announcedKeys returns the keys in the mailbox, except those of nodes that are lost.
+// announcedKeys returns the keys in the mailbox, except those of nodes for which lost is true.
 func (m maskedAggregation) announcedKeys(
 	r *state.Round, lost func(string) bool,
 ) (nodes []*secagg.Announcement) {
@@ -133,7 +138,7 @@ func (m maskedAggregation) announcedKeys(
 	return nodes
 }
 
-// fixedSets returns the job's fixed sets, if the round takes them only whole.
+// fixedSets returns the job's fixed sets if the round requires complete sets, and nil otherwise.
 func (m maskedAggregation) fixedSets() [][]string {
 	return m.Replica.State().Jobs[m.job].WholeIn(m.initial.Kind, m.initial.Number)
 }
@@ -149,10 +154,10 @@ func firstLeftOut(nodes []secagg.LeftOut) string {
 	if len(nodes) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" (%d left out; %s: %s)", len(nodes), nodes[0].Name, nodes[0].Reason)
+	return fmt.Sprintf(" (%d excluded; %s: %s)", len(nodes), nodes[0].Name, nodes[0].Reason)
 }
 
-// groupsOf describes a roster's groups to the log.
+// groupsOf returns the FixGroups command that describes the groups in k.
 func groupsOf(r *state.Round, k fixedKeys) *choirv1.FixGroups {
 	c := &choirv1.FixGroups{Unit: int64(k.roster.Unit), GroupOf: make([]uint32, len(r.Cohort))}
 	for number, g := range k.roster.Groups {
@@ -171,8 +176,8 @@ func groupsOf(r *state.Round, k fixedKeys) *choirv1.FixGroups {
 	return c
 }
 
-// fixSharers waits for the members' sealed shares, and commits those of the groups that have
-// enough.
+// fixSharers waits for the members' encrypted secret shares, and commits the shares of each group
+// in which enough members sent them.
 func (m maskedAggregation) fixSharers(ctx context.Context, r *state.Round) error {
 	end, err := m.gatherGroups(ctx, r, m.requiredReplies(r), 0)
 	if err != nil {
@@ -180,7 +185,8 @@ func (m maskedAggregation) fixSharers(ctx context.Context, r *state.Round) error
 	}
 	shares, n := m.completeGroups(r, end.lost)
 	if n < int(m.spec.MinimumCohort) {
-		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("shares of %d of %d nodes in groups that have enough%s", n,
+		return m.tooFewBeforeCharge(ctx, fmt.Sprintf(
+			"secret shares from %d of %d nodes in groups with enough shares%s", n,
 			r.Masks.Totals().Members, end.within))
 	}
 	id, err := m.storeUncached(ctx, secagg.EncodeMessages(shares))
@@ -202,8 +208,9 @@ func (m maskedAggregation) fixSharers(ctx context.Context, r *state.Round) error
 	return err
 }
 
-// completeGroups returns the messages of the groups that have enough from nodes that are not lost,
-// and their number. Other groups have nil.
+// completeGroups returns the messages of each group that has enough of them, ignoring nodes for
+// which lost is true, and the total number of these messages. The entries of the other groups are
+// nil.
 func (m maskedAggregation) completeGroups(
 	r *state.Round, lost func(string) bool,
 ) (groups []secagg.Messages, n int) {
@@ -230,17 +237,19 @@ func (m maskedAggregation) awaitInput(ctx context.Context, r *state.Round) error
 		return err
 	}
 	if t := m.current().Masks.Totals(); t.Viable < m.spec.MinimumCohort {
-		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("%d of %d updates%s, %d of them in groups that have enough",
+		return m.tooFewBeforeCharge(ctx, fmt.Sprintf(
+			"%d of %d updates%s, %d of them in groups with enough updates to be unmasked",
 			t.Survivors, t.Sharers, end.within, t.Viable))
 	}
 	return nil
 }
 
-// confirm waits until enough survivors of each group have signed who survived, and charges those
-// groups.
+// confirm waits until enough survivors in each group have signed the list of survivors, and then
+// charges the privacy budget for those groups.
 func (m maskedAggregation) confirm(ctx context.Context, r *state.Round) error {
 	if !m.CanDecrypt(m.Replica.State(), r) {
-		return abandonf("the leader came after the round began, and cannot open its updates")
+		return abandonf("the leader joined after the round started and cannot decrypt the " +
+			"round's updates")
 	}
 	end, err := m.gatherGroups(ctx, r, m.requiredReplies(r), 0)
 	if err == nil {
@@ -249,7 +258,8 @@ func (m maskedAggregation) confirm(ctx context.Context, r *state.Round) error {
 	if err != nil {
 		return err
 	}
-	signed, _ := m.completeGroups(r, func(string) bool { return false }) // a signature stays valid
+	// a signature stays valid after its node has left
+	signed, _ := m.completeGroups(r, func(string) bool { return false })
 	confirmed, n := make([]bool, len(signed)), 0
 	for group, messages := range signed {
 		if confirmed[group] = messages != nil; confirmed[group] {
@@ -257,7 +267,8 @@ func (m maskedAggregation) confirm(ctx context.Context, r *state.Round) error {
 		}
 	}
 	if n < int(m.spec.MinimumCohort) {
-		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("%d of %d updates in groups that confirmed%s",
+		return m.tooFewBeforeCharge(ctx, fmt.Sprintf(
+			"%d of %d updates in groups that confirmed their survivors%s",
 			n, r.Count,
 			end.within))
 	}
@@ -271,7 +282,7 @@ func (m maskedAggregation) confirm(ctx context.Context, r *state.Round) error {
 	return err
 }
 
-// expectedMembers returns the members of a group of whom a step wants an answer.
+// expectedMembers returns the members of a group that are expected to respond in a step.
 func expectedMembers(g *state.Group, step choirv1.Step) []string {
 	switch {
 	case step == stepShares:
@@ -284,8 +295,9 @@ func expectedMembers(g *state.Group, step choirv1.Step) []string {
 	return nil
 }
 
-// requiredReplies returns how many answers each group needs in the round's present step, or 0 if it
-// is left out. A fixed group needs the shares and updates of all its members.
+// requiredReplies returns the number of responses that each group needs in the round's current
+// step, or 0 for a group that has dropped out. A group that is a fixed set needs shares and updates
+// from all its members.
 func (m maskedAggregation) requiredReplies(r *state.Round) []int {
 	fixed := map[string]bool{}
 	for _, names := range m.fixedSets() {
@@ -305,8 +317,9 @@ func (m maskedAggregation) requiredReplies(r *state.Round) []int {
 	return needs
 }
 
-// gatherGroups waits for the number of answers that each group needs, but not for groups that
-// cannot reach it. Before the cut it then waits for stragglers, as each is one more update.
+// gatherGroups waits until each group has the number of responses that it needs, skipping groups
+// that cannot reach that number. Before the cut it also waits for stragglers, because each of them
+// adds an update.
 func (m maskedAggregation) gatherGroups(
 	ctx context.Context, r *state.Round, needs []int, limit time.Duration,
 ) (gatherResult, error) {
@@ -318,7 +331,8 @@ func (m maskedAggregation) gatherGroups(
 		}
 	}
 	q.evaluate = func(_ *state.Round, silent, pending []string) (awaited []string, enough bool) {
-		var missing, lost []string // of groups that can reach their need, and of the others
+		// nodes without a response in viable and non-viable groups, respectively
+		var missing, lost []string
 		enough = true
 		isSilent, isPending, viable := setOf(silent), setOf(pending), 0
 		for i, names := range asked {
@@ -352,8 +366,9 @@ func setOf(names []string) map[string]bool {
 	return set
 }
 
-// tooFewBeforeCharge abandons an attempt that misses the minimum cohort before its charge. A job
-// with fixed groups waits for them, so the attempt does not count.
+// tooFewBeforeCharge returns the error that abandons an attempt that falls below the minimum cohort
+// before its budget is charged. A round that requires complete fixed sets waits for them, so the
+// attempt does not count as a failure.
 func (m maskedAggregation) tooFewBeforeCharge(ctx context.Context, have string) error {
 	err := m.tooFewError(ctx, have+m.missingClause())
 	if len(m.fixedSets()) > 0 {
@@ -362,7 +377,8 @@ func (m maskedAggregation) tooFewBeforeCharge(ctx context.Context, have string) 
 	return err
 }
 
-// missingClause names the nodes whose answers the last step lacked.
+// missingClause returns a message suffix that names the nodes that did not respond in the last
+// step.
 func (m maskedAggregation) missingClause() string {
 	nodes := m.MaskingReport(m.job).GetMissing()
 	if len(nodes) == 0 {
@@ -371,7 +387,8 @@ func (m maskedAggregation) missingClause() string {
 	return " (missing: " + firstNames(nodes) + ")"
 }
 
-// firstNames names the first few nodes.
+// firstNames formats the first eight node names as a list, followed by the number of remaining
+// nodes.
 func firstNames(nodes []string) string {
 	const limit = 8
 	if len(nodes) > limit {
@@ -380,8 +397,9 @@ func firstNames(nodes []string) string {
 	return strings.Join(nodes, ", ")
 }
 
-// checkUnused skips a round that some node has helped to unmask before a restore lost it. A second
-// sum, without that node, would reveal its update.
+// checkUnused returns an error that skips the round if a node has already helped to unmask it and a
+// restore from backup then lost that result. A second sum without that node would reveal the node's
+// update.
 func (m maskedAggregation) checkUnused(ctx context.Context) error {
 	s := m.Replica.State()
 	if j := s.Jobs[m.job]; j == nil || j.Past == 0 {
@@ -394,5 +412,6 @@ func (m maskedAggregation) checkUnused(ctx context.Context) error {
 	}
 	slices.Sort(used)
 	return &uncountedError{skip: true, abandonError: abandonf(
-		"it was unmasked before the restore, by %s", firstNames(slices.Compact(used)))}
+		"the round was already unmasked before the restore, according to %s",
+		firstNames(slices.Compact(used)))}
 }

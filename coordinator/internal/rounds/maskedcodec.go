@@ -5,7 +5,7 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// adaptSteps lets the next round's steps follow the sum of a group. The caller holds mu.
+// adaptSteps adapts the next round's quantisation steps to the sum of one group. u.mu must be held.
 func (u *unmasking) adaptSteps(group int, sum *fedavg.Sum) error {
 	e, err := u.setup.encodingOf(u.round)
 	if err != nil {
@@ -20,9 +20,11 @@ func (u *unmasking) adaptSteps(group int, sum *fedavg.Sum) error {
 	return nil
 }
 
-// overflowError voids a round in which a group's sum outgrew its narrow ring. To go on with the
-// other groups would leave out just the largest updates.
+// overflowError returns the error that voids a round in which a group's sum overflowed the narrow
+// modulus used for compression. Continuing with the other groups would drop precisely the largest
+// updates.
 func overflowError(group int) error {
 	return &uncountedError{wrapped: true, abandonError: abandonf(
-		"group %d: %v, as its updates grew; the next round is exact", group+1, secagg.ErrWrapped)}
+		"group %d: %v because its updates grew; the next round uses the exact encoding",
+		group+1, secagg.ErrWrapped)}
 }

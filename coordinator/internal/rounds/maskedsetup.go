@@ -14,14 +14,14 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// maskedSetup is what the committed steps of a masked attempt have fixed. Each of its blobs is read
-// and decoded once, when the first call needs it. Its methods take the round at a step that has the
-// blob.
+// maskedSetup caches the data that the committed steps of a masked attempt have established. Each
+// blob is read and decoded once, on first use. The round passed to a method must have reached the
+// step that commits the blob which the method reads.
 type maskedSetup struct {
 	rounds *Rounds
 	job    *state.Job
-	opened uint64   // raft index of the attempt
-	work   [32]byte // over which nodes sign their keys
+	opened uint64   // Raft index at which the attempt opened
+	work   [32]byte // digest of the task, which nodes sign together with their keys
 	next   func() nextAttempt
 
 	keys, ahead           lazy[fixedKeys]
@@ -29,11 +29,11 @@ type maskedSetup struct {
 	adder                 lazy[*updatecodec.Masked]
 }
 
-// fixedKeys is the blob of FixGroups.
+// fixedKeys is the content of the blob that a FixGroups command refers to.
 type fixedKeys struct {
 	roster  *secagg.Roster
 	leftOut []secagg.LeftOut
-	sets    [][]secagg.Set // within each group, if the round's evaluations are apart
+	sets    [][]secagg.Set // fixed sets in each group, if evaluations are summed separately
 }
 
 // maskedSetups holds the setup of each job's open masked attempt. The zero value is empty.
@@ -42,7 +42,7 @@ type maskedSetups struct {
 	byJob map[string]*maskedSetup
 }
 
-// setupOf returns the setup of a round of the state.
+// setupOf returns the maskedSetup of round r, which must be a round in state s.
 func (rs *Rounds) setupOf(s *state.State, job string, r *state.Round) *maskedSetup {
 	rs.setups.mu.Lock()
 	defer rs.setups.mu.Unlock()
@@ -90,7 +90,7 @@ func (k fixedKeys) encode() []byte {
 	return w.Buf
 }
 
-// readKeys reads what encode wrote.
+// readKeys loads and decodes a blob that was written by fixedKeys.encode.
 func (rs *Rounds) readKeys(ctx context.Context, id state.Digest) (k fixedKeys, err error) {
 	body, err := rs.blobs.Get(ctx, id)
 	if err != nil {
@@ -123,7 +123,7 @@ func (u *maskedSetup) fixedKeys(ctx context.Context, r *state.Round) (fixedKeys,
 			k.roster = k.roster.Adopt(u.work)
 		}
 		if !slices.EqualFunc(k.roster.Groups, r.Masks.Groups, sameMembers) {
-			return k, errors.New("the groups' keys are not those of the committed groups")
+			return k, errors.New("the stored keys do not match the committed groups")
 		}
 		return k, nil
 	})
@@ -142,9 +142,10 @@ func (u *maskedSetup) group(ctx context.Context, r *state.Round, group int) (*se
 	return k.roster.Groups[group], nil
 }
 
-// whyLeftOut returns a clause on why the groups could not take a node, if that is known.
+// whyLeftOut returns a message suffix that explains why a node was not placed in a group, or "" if
+// the reason is unknown.
 func (u *maskedSetup) whyLeftOut(ctx context.Context, r *state.Round, node string) string {
-	k, _ := u.fixedKeys(ctx, r) // without the blob the node gets no reason
+	k, _ := u.fixedKeys(ctx, r) // if the blob is unreadable, the node simply gets no reason
 	for _, l := range k.leftOut {
 		if l.Name == node {
 			return ": " + l.Reason
@@ -177,7 +178,7 @@ func (u *maskedSetup) messages(
 		return secagg.DecodeMessages(body)
 	})
 	if err == nil && group >= len(all) {
-		err = fmt.Errorf("it has only %d groups", len(all))
+		err = fmt.Errorf("the blob has only %d groups", len(all))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the nodes' messages in blob %v: %w", id, err)
@@ -185,7 +186,7 @@ func (u *maskedSetup) messages(
 	return all[group], nil
 }
 
-// maskedAdder returns what checks and adds the sharers' updates.
+// maskedAdder returns the Adder that validates and sums the sharers' masked updates.
 func (u *maskedSetup) maskedAdder(
 	ctx context.Context, r *state.Round,
 ) (*updatecodec.Masked, error) {

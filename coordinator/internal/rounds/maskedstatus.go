@@ -14,8 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maskingReports holds what this coordinator knew of each job's masked rounds when it last led. The
-// zero value is empty.
+// maskingReports holds the status of each job's masked rounds, as recorded when this coordinator
+// was last the leader. The zero value is empty.
 type maskingReports struct {
 	mu    sync.Mutex // guards byJob
 	byJob map[string]*stepReport
@@ -23,12 +23,15 @@ type maskingReports struct {
 
 type stepReport struct {
 	*choirv1.MaskingReport
-	began     time.Time       // of the step
-	validates map[string]bool // as each node announced with its latest keys
-	silenced  bool            // Evaluations is about present nodes, and holds until the next training round
+	began time.Time // when the step started
+	// whether each node has validation rows, as announced with its latest keys
+	validates map[string]bool
+	// Evaluations blames nodes that were present; keep it until the next training round
+	silenced bool
 }
 
-// edit changes a job's report. Lists are replaced, never changed in place.
+// edit calls change with a job's report. change must replace slices rather than modify them in
+// place.
 func (m *maskingReports) edit(job string, change func(*stepReport)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -41,7 +44,8 @@ func (m *maskingReports) edit(job string, change func(*stepReport)) {
 	change(m.byJob[job])
 }
 
-// begin records that the leader waits for a round's step, and forgets deleted jobs.
+// begin records that the leader has started waiting for a step of a round. It also removes the
+// reports of deleted jobs.
 func (m *maskingReports) begin(
 	s *state.State, key *choirv1.RoundKey, step choirv1.Step, term uint64, now time.Time,
 ) {
@@ -51,12 +55,12 @@ func (m *maskingReports) begin(
 	})
 }
 
-// recordMissing records whose answers the step lacks.
+// recordMissing records the nodes that have not responded in the current step.
 func (m *maskingReports) recordMissing(job string, nodes []string) {
 	m.edit(job, func(r *stepReport) { r.Missing = slices.Clone(nodes) })
 }
 
-// recordLeftOut records the nodes that the groups could not take.
+// recordLeftOut records the nodes that could not be placed in a group.
 func (m *maskingReports) recordLeftOut(job string, nodes []secagg.LeftOut) {
 	m.edit(job, func(r *stepReport) {
 		r.LeftOut = nil
@@ -66,7 +70,8 @@ func (m *maskingReports) recordLeftOut(job string, nodes []secagg.LeftOut) {
 	})
 }
 
-// MaskingReport returns what this coordinator knows of a job's masked rounds, or nil.
+// MaskingReport returns the status that this coordinator has recorded for a job's masked rounds, or
+// nil if it has none.
 func (rs *Rounds) MaskingReport(job string) *choirv1.MaskingReport {
 	rs.reports.mu.Lock()
 	defer rs.reports.mu.Unlock()
@@ -80,7 +85,7 @@ func (rs *Rounds) MaskingReport(job string) *choirv1.MaskingReport {
 		Evaluations: r.Evaluations}
 }
 
-// explainZeros records why groups send zeros in place of their evaluations, if any do.
+// explainZeros records the reason if any groups send zeros instead of their evaluations.
 func (m maskedAggregation) explainZeros(ctx context.Context, r *state.Round) {
 	k, err := m.setup.fixedKeys(ctx, r)
 	if err != nil || r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || r.Masks.Apart() {
@@ -92,9 +97,10 @@ func (m maskedAggregation) explainZeros(ctx context.Context, r *state.Round) {
 		if !g.Evaluates(sharers) && slices.ContainsFunc(g.Members,
 			func(m secagg.Member) bool { return m.Evaluated }) && sharers != 0 {
 			blind++
-			text = fmt.Sprintf("evaluations of %d of %d groups are zeros: too few of their nodes have "+
-				"validation rows to hide each other; any %d nodes of a group must include %d "+
-				"that have some", blind, len(k.roster.Groups), g.Threshold(), g.HideAmong+g.Colluders)
+			text = fmt.Sprintf("%d of %d groups send zeros instead of evaluations, because too few of "+
+				"their nodes have validation rows to conceal individual results; any %d nodes of a group "+
+				"must include %d that have validation rows",
+				blind, len(k.roster.Groups), g.Threshold(), g.HideAmong+g.Colluders)
 		}
 	}
 	m.reports.edit(m.job, func(r *stepReport) {
@@ -104,7 +110,7 @@ func (m maskedAggregation) explainZeros(ctx context.Context, r *state.Round) {
 	})
 }
 
-// MaskingStatus describes the groups of a round. It is nil for a plain round.
+// MaskingStatus describes the masking groups of a round. It returns nil for an unmasked round.
 func MaskingStatus(r *state.Round) *choirv1.MaskingStatus {
 	if r.Masks == nil {
 		return nil

@@ -12,14 +12,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// ProposeAsLeader is the proposer's, but the command carries a measurement if it can.
+// ProposeAsLeader is like Proposer.ProposeAsLeader but first attaches time and traffic measurements
+// to the command, where applicable.
 func (rs *Rounds) ProposeAsLeader(ctx context.Context, cmd *choirv1.Command) error {
 	rs.Measure(ctx, cmd)
 	return rs.Proposer.ProposeAsLeader(ctx, cmd)
 }
 
-// Measure adds the time and the traffic so far to a command that begins or ends a round or a job's
-// work. It asks the other coordinators only if no round may follow, whose plan would ask them.
+// Measure attaches the current time and the traffic so far to a command that starts or ends a round
+// or a job's work. It fetches the other coordinators' traffic only if there may be no further
+// round, because planning a round fetches it anyway.
 func (rs *Rounds) Measure(ctx context.Context, cmd *choirv1.Command) {
 	s, job := rs.Replica.State(), tally.JobOf(cmd)
 	if job == "" || rs.meter.Of(job) == nil || s.Jobs[job] == nil {
@@ -36,17 +38,19 @@ func (rs *Rounds) Measure(ctx context.Context, cmd *choirv1.Command) {
 	m.Traffic = rs.meter.Readings(job)
 	if r := j.Active(); r != nil && (cmd.GetCloseRound() != nil || cmd.GetAbandonRound() != nil) {
 		m.Steps, m.Straggler = rs.waits.of(attempt.Of(r.Key(job)))
-		if r.Term != rs.Replica.Term() { // this leader has seen only a part
+		if r.Term != rs.Replica.Term() { // an earlier leader ran some of the steps
 			m.Steps = nil
 		}
 	}
 	cmd.Measurement = m
-	if _, err := state.Encode(cmd); err != nil { // a command of the largest size does without
+	// drop the measurement if it makes the command too large
+	if _, err := state.Encode(cmd); err != nil {
 		cmd.Measurement = nil
 	}
 }
 
-// Usage describes the times and bytes of a job's present or last run, and of all its runs.
+// Usage returns the time and traffic of a job's current or last run, and the totals over all its
+// runs.
 func Usage(j *state.Job, now time.Time) (run, total *choirv1.Usage) {
 	return j.Tally.Messages(now.UnixMilli(), HasWork(j) && j.Wakes == 0)
 }
@@ -64,7 +68,7 @@ type attemptWaits struct {
 	straggler *choirv1.Straggler
 }
 
-// add records a wait that has ended.
+// add records how long the leader waited for one step of an attempt.
 func (w *waitTimes) add(
 	id attempt.ID, step choirv1.Step, took time.Duration, last *choirv1.Straggler,
 ) {
@@ -91,7 +95,8 @@ func (w *waitTimes) add(
 	}
 }
 
-// of returns a copy of an attempt's waits. They stay, as its end may be proposed again.
+// of returns a copy of an attempt's wait times. It does not delete them, because the command that
+// ends the attempt may be proposed again.
 func (w *waitTimes) of(id attempt.ID) (steps []*choirv1.StepTime, last *choirv1.Straggler) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -105,7 +110,7 @@ func (w *waitTimes) of(id attempt.ID) (steps []*choirv1.StepTime, last *choirv1.
 	return steps, a.straggler
 }
 
-// forget drops the waits of an attempt that is over.
+// forget deletes the wait times of an attempt that is over.
 func (w *waitTimes) forget(id attempt.ID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -114,16 +119,16 @@ func (w *waitTimes) forget(id attempt.ID) {
 	}
 }
 
-// stragglerTracker follows a step, to tell for whom it waited last.
+// stragglerTracker determines which nodes a step waited for last.
 type stragglerTracker struct {
-	asked  int           // nodes of the step
-	node   string        // one of the last nodes
-	nodes  int           // their number
-	missed bool          // they have not answered
-	since  time.Duration // from the step's beginning until only they were left
+	asked  int           // number of nodes in the step
+	node   string        // one of the stragglers
+	nodes  int           // number of stragglers
+	missed bool          // the stragglers have not responded
+	since  time.Duration // time into the step at which only the stragglers remained
 }
 
-// note takes the nodes that have just answered, and those for which the step still waits.
+// note records the nodes that have just responded and the nodes that the step is still waiting for.
 func (l *stragglerTracker) note(open time.Duration, arrived, awaited []string) {
 	switch {
 	case len(awaited) > 0:
@@ -136,7 +141,8 @@ func (l *stragglerTracker) note(open time.Duration, arrived, awaited []string) {
 	}
 }
 
-// straggler returns nil if the step did not wait, or all its nodes answered in one batch.
+// straggler describes the nodes that the step waited for last. It returns nil if the step did not
+// wait, or if all its nodes responded in one batch.
 func (l *stragglerTracker) straggler(took time.Duration) *choirv1.Straggler {
 	if l.nodes == 0 || l.nodes > 1 && !l.missed && (l.nodes == l.asked || l.since == 0) {
 		return nil

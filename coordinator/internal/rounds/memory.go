@@ -14,18 +14,19 @@ import (
 )
 
 const (
-	// baseMemory is what a coordinator needs without models, with room for its garbage.
+	// baseMemory is the memory that a coordinator needs without any models, including headroom for
+	// garbage collection.
 	baseMemory = 64 << 20
-	// cacheMemory is the most that it keeps of small blobs and sums, which save it reading them again.
+	// cacheMemory is the maximum memory used to cache small blobs and partial sums.
 	cacheMemory = 128 << 20
 )
 
-// Memory estimates what jobs need on this coordinator. It refuses jobs that are too large, and
-// makes the steps of large jobs take turns.
+// Memory estimates how much memory jobs need on this coordinator. It rejects jobs that are too
+// large, and limits how many steps of large jobs run concurrently.
 type Memory struct {
-	limit int64 // bytes; 0 if that is not known
+	limit int64 // bytes; 0 if unknown
 	jobs  *jobCache
-	steps *semaphore.Weighted // bytes of the steps under way
+	steps *semaphore.Weighted // bytes reserved by the steps in progress
 }
 
 func newMemory(limit int64, jobs *jobCache) *Memory {
@@ -34,13 +35,14 @@ func newMemory(limit int64, jobs *jobCache) *Memory {
 	return m
 }
 
-// memoryNeed is the memory that a job takes on a coordinator.
+// memoryNeed is the memory that a job needs on a coordinator.
 type memoryNeed struct {
-	bytes   int64 // beside the program
-	updates int   // that are in memory at once; 0 if only their sum is
+	bytes   int64 // in addition to baseMemory
+	updates int   // updates held in memory at once; 0 if only their sum is held
 }
 
-// needOf estimates a job's need. file is the size of its model's file, 0 if that is not known.
+// needOf estimates the memory that a job needs. file is the size of its model file, or 0 if
+// unknown.
 func (m *Memory) needOf(p *ParsedJob, file int64) memoryNeed {
 	if p.Query != nil {
 		return memoryNeed{bytes: 2 * p.Query.Memory()}
@@ -57,8 +59,8 @@ func (m *Memory) needOf(p *ParsedJob, file int64) memoryNeed {
 	return memoryNeed{bytes + min(2*bytes, cacheMemory), updates}
 }
 
-// checkNeed returns an error with the figures and the cures if a need exceeds this coordinator's
-// memory.
+// checkNeed returns an error if n exceeds this coordinator's memory. The error states both sizes
+// and how to fix the problem.
 func (m *Memory) checkNeed(n memoryNeed) error {
 	has := m.limit
 	if has == 0 || baseMemory+n.bytes <= has {
@@ -66,16 +68,17 @@ func (m *Memory) checkNeed(n memoryNeed) error {
 	}
 	fix := "train a smaller model"
 	if n.updates > 0 {
-		fix = fmt.Sprintf("lower goal, as the rule holds all %d updates", n.updates)
+		fix = fmt.Sprintf("reduce the job's goal, because the aggregation rule keeps all %d updates "+
+			"in memory", n.updates)
 	}
-	return fmt.Errorf("the job needs about %s on a coordinator, and %s has %s; give it more "+
-		"(the key memory sets the figure), or %s",
+	return fmt.Errorf("the job needs about %s of memory on a coordinator, but %s has %s; give the "+
+		"coordinator more memory (its memory setting declares the amount), or %s",
 		memory.FormatSize(baseMemory+n.bytes), m.jobs.blobs.Self, memory.FormatSize(has), fix)
 }
 
-// Check refuses a new job that is too large for this coordinator, and returns what it needs.
-// file is the size of its first model, 0 if it has none. It passes a job that it cannot parse,
-// which other checks refuse.
+// Check returns the memory that a new job needs, and an error if this coordinator has too little.
+// file is the size of the job's starting model, or 0 if it has none. Check accepts a job that it
+// cannot parse, because other checks reject such a job.
 func (m *Memory) Check(spec *choirv1.JobSpec, file int64) (bytes int64, err error) {
 	if spec == nil {
 		return 0, nil
@@ -88,29 +91,29 @@ func (m *Memory) Check(spec *choirv1.JobSpec, file int64) (bytes int64, err erro
 	return baseMemory + n.bytes, m.checkNeed(n)
 }
 
-// Fits is Check for a job in the log. Another coordinator may have accepted it, or this one
-// when it had more memory.
+// Fits is like Check but for an existing job, which may have been accepted by another coordinator,
+// or by this one when it had more memory.
 func (m *Memory) Fits(j *state.Job) error { return m.checkNeed(m.jobNeed(j)) }
 
 func (m *Memory) jobNeed(j *state.Job) memoryNeed {
 	p, err := m.jobs.get(j)
 	if err != nil {
-		return memoryNeed{} // its round says why
+		return memoryNeed{} // the job's next round reports the error
 	}
 	return m.needOf(p, m.jobs.blobs.Size(j.Model))
 }
 
-// isLarge reports whether a job's model is so large that each copy counts.
+// isLarge reports whether a job's model is so large that every copy of it in memory matters.
 func (m *Memory) isLarge(job string) bool {
 	j := m.jobs.state().Jobs[job]
 	return j != nil && m.jobNeed(j).bytes >= cacheMemory+4*memory.LargeBytes
 }
 
-// reserve waits until a job's step fits beside those of other jobs. done frees the step's garbage
-// before the next one begins.
+// reserve waits until there is enough memory to run a job's step alongside the steps of other jobs.
+// done frees the step's garbage and then releases the reservation.
 func (m *Memory) reserve(ctx context.Context, job string) (done func(), err error) {
 	j := m.jobs.state().Jobs[job]
-	if j == nil || !m.isLarge(job) { // small jobs wait for nobody
+	if j == nil || !m.isLarge(job) { // small jobs never wait
 		return func() {}, nil
 	}
 	share := min(m.jobNeed(j).bytes, m.stepBudget())
@@ -123,5 +126,5 @@ func (m *Memory) reserve(ctx context.Context, job string) (done func(), err erro
 	}, nil
 }
 
-// stepBudget is the memory that the steps of all jobs share.
+// stepBudget returns the memory that is shared by the steps of all jobs.
 func (m *Memory) stepBudget() int64 { return max(m.limit-baseMemory, 0) }

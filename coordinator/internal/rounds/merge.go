@@ -17,9 +17,10 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// addBatches adds up committed batches of one group, in the memory of a sum in own if there is one.
-// It reads the batches that own lacks from their blobs, in pieces, and checks them against the log.
-// If each is not nil, it gets every payload, and a batch that holds only a sum is refused.
+// addBatches sums the committed batches of one group. own holds the partial sums that this
+// coordinator already has in memory; one of them is reused for the result. The other batches are
+// streamed from their blobs and checked against the Raft log. If each is not nil, it is called with
+// every payload, and a batch that holds only a sum is an error.
 func (rs *Rounds) addBatches(
 	ctx context.Context, s *state.State, r *state.Round, adder updatecodec.Adder,
 	batches []state.Batch,
@@ -57,7 +58,7 @@ func (rs *Rounds) addBatches(
 	return m.sum, nil
 }
 
-// merger adds stored batches to a sum. After an error that sum is discarded.
+// merger adds stored batches to a sum. The sum must be discarded after an error.
 type merger struct {
 	rounds    *Rounds
 	state     *state.State
@@ -65,16 +66,16 @@ type merger struct {
 	adder     updatecodec.Adder
 	onPayload func(payload []byte) error // may be nil
 	sum       updatecodec.Sum
-	scratch   updatecodec.Sum // for one batch at a time; nil until it is needed
+	scratch   updatecodec.Sum // holds one batch at a time; allocated on first use
 }
 
-var errSumMismatch = errors.New("it does not hold the sum that was committed")
+var errSumMismatch = errors.New("the batch does not match the committed sum")
 
 // addStored adds a batch from its blob.
 func (m *merger) addStored(ctx context.Context, b state.Batch) error {
 	blob, err := m.rounds.blobs.Open(ctx, b.ID)
 	if err != nil {
-		return fmt.Errorf("batch %v is lost: %w", b.ID, err)
+		return fmt.Errorf("cannot load batch %v: %w", b.ID, err)
 	}
 	defer blob.Close()
 	if err := m.add(canon.NewStream(blob, blob.Size(), 0), b); err != nil {
@@ -83,7 +84,7 @@ func (m *merger) addStored(ctx context.Context, b state.Batch) error {
 	return nil
 }
 
-// add adds a batch of any form.
+// add adds a stored batch in any of the batch formats.
 func (m *merger) add(r *canon.Reader, b state.Batch) (err error) {
 	weight, count := m.sum.Weight()+b.Weight, m.sum.Count()+int64(len(b.Nodes))
 	switch form := r.Uint(); {
@@ -99,7 +100,7 @@ func (m *merger) add(r *canon.Reader, b state.Batch) (err error) {
 			return m.addSum(plain, size, b)
 		})
 	default:
-		err = fmt.Errorf("form %d is not known, or not what the algorithm needs", form)
+		err = fmt.Errorf("batch format %d is unknown or does not suit the algorithm", form)
 	}
 	if err == nil {
 		err = r.Close()
@@ -110,7 +111,7 @@ func (m *merger) add(r *canon.Reader, b state.Batch) (err error) {
 	return err
 }
 
-// readSealed lets f read the sealed Bytes that follow.
+// readSealed decrypts the next length-prefixed byte string in r and passes the plaintext to f.
 func (m *merger) readSealed(r *canon.Reader, f func(plain io.Reader, size int64) error) error {
 	plain, err := seal.OpenPieces(r, int64(r.Len(1)), m.rounds.epochs.All()...)
 	if err != nil {
@@ -120,7 +121,7 @@ func (m *merger) readSealed(r *canon.Reader, f func(plain io.Reader, size int64)
 	return cmp.Or(plain.Close(), err)
 }
 
-// addSum adds the encoded sum of a batch.
+// addSum adds a batch that is stored as an encoded sum.
 func (m *merger) addSum(r io.Reader, size int64, b state.Batch) error {
 	h := fedavg.SumHash()
 	if err := m.sum.MergeFrom(io.TeeReader(r, h), size); err != nil {
@@ -132,8 +133,8 @@ func (m *merger) addSum(r io.Reader, size int64, b state.Batch) error {
 	return nil
 }
 
-// updateReader passes the payload in the next size bytes to read. It returns the update's node and
-// digest.
+// updateReader reads one update from the next size bytes of r and passes its payload to read. It
+// returns the update's node and digest.
 type updateReader func(
 	r io.Reader, size int64, read intake.PayloadReader,
 ) (string, state.Digest, error)
@@ -144,8 +145,8 @@ func (m *merger) readEnvelope(
 	return intake.ReadEnvelope(m.state, m.rounds.epochs.All(), r, size, read)
 }
 
-// readBarePayload reads a payload that a coordinator verified and sealed again. Its accepted digest
-// covers what the node signed.
+// readBarePayload reads a payload that a coordinator has verified and re-encrypted. It needs no
+// signature, because the accepted digest in the Raft log covers what the node signed.
 func readBarePayload(
 	r io.Reader, size int64, read intake.PayloadReader,
 ) (node string, digest state.Digest, err error) {
@@ -157,9 +158,9 @@ func readBarePayload(
 	return p.Node, state.Digest(h.Sum(nil)), nil
 }
 
-// addUpdates adds a list of updates, which must be exactly those that the log has accepted in the
-// batch. That fixes their sum. Its digest is compared, too, unless this would take a second sum
-// for which there is no room.
+// addUpdates adds a list of updates, which must be exactly those that the Raft log has accepted for
+// the batch. This check alone determines the sum. The sum's digest is compared as well, unless that
+// would require a second sum that does not fit in memory.
 func (m *merger) addUpdates(r *canon.Reader, b state.Batch, next updateReader) error {
 	into, missing := m.sumFor(), slices.Clone(b.Nodes)
 	for n := r.Len(1); n > 0; n-- {
@@ -173,7 +174,7 @@ func (m *merger) addUpdates(r *canon.Reader, b state.Batch, next updateReader) e
 		}
 		i := slices.Index(missing, node)
 		if i < 0 || m.round.Accepted[node].Update != digest {
-			return fmt.Errorf("it holds an update of node %s that was not accepted", node)
+			return fmt.Errorf("the batch contains an update from node %s that was not accepted", node)
 		}
 		missing = slices.Delete(missing, i, i+1)
 	}
@@ -204,7 +205,8 @@ func (m *merger) sumFor() updatecodec.Sum {
 	return m.scratch
 }
 
-// addingReader returns a reader that adds payloads to a sum, and hands them to m.each.
+// addingReader returns a reader that adds each payload to sum and passes it to m.onPayload, if that
+// is set.
 func (m *merger) addingReader(sum updatecodec.Sum) intake.PayloadReader {
 	if m.onPayload == nil {
 		return sum.AddFrom

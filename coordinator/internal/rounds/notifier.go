@@ -8,13 +8,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Notifier wakes the polls that a coordinator holds. The zero value is ready.
+// Notifier wakes up the long polls that are waiting at a coordinator. The zero value is ready to
+// use.
 type Notifier struct {
 	mu   sync.Mutex // guards next
 	next chan struct{}
 }
 
-// Changed returns a channel that the next Notify closes. Call it before looking for changes.
+// Changed returns a channel that is closed by the next call to Notify. Call it before checking for
+// changes.
 func (n *Notifier) Changed() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -24,7 +26,7 @@ func (n *Notifier) Changed() <-chan struct{} {
 	return n.next
 }
 
-// Notify wakes all who wait.
+// Notify wakes up all waiters.
 func (n *Notifier) Notify() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -34,27 +36,28 @@ func (n *Notifier) Notify() {
 	}
 }
 
-// ShouldNotify reports whether a change of the state can end a poll or an exchange. Batches and
-// enrolments cannot, and in a large fleet they are nearly all changes.
+// ShouldNotify reports whether a state change may complete a waiting poll or exchange. Committed
+// batches and enrolments cannot, and they make up nearly all changes in a large fleet.
 func ShouldNotify(old, now *state.State) bool {
 	sameRound := func(a, b *state.Job) bool {
 		return a.Attempts() == b.Attempts() && isCollecting(a) == isCollecting(b) &&
 			maskedStep(a) == maskedStep(b) && failedGroups(a) == failedGroups(b)
 	}
-	sameList := func(a, b []state.Release) bool { // states share what has not changed
+	sameList := func(a, b []state.Release) bool { // successive states share unchanged slices
 		return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 	}
 	return len(old.Orders) != len(now.Orders) || !maps.EqualFunc(old.Jobs, now.Jobs, sameRound) ||
 		!maps.EqualFunc(old.Releases, now.Releases, sameList)
 }
 
-// isCollecting reports whether a job has a round that takes updates.
+// isCollecting reports whether a job has a round that is accepting updates.
 func isCollecting(j *state.Job) bool {
 	r := j.Active()
 	return r != nil && r.Phase == state.PhaseOpen && !j.Ended()
 }
 
-// maskedStep returns the step of a job's open masked round, if it has one.
+// maskedStep returns the current step of a job's active masked round, or STEP_UNSPECIFIED if there
+// is no such round.
 func maskedStep(j *state.Job) choirv1.Step {
 	if r := j.Active(); r != nil && r.Masks != nil {
 		return r.Masks.Step

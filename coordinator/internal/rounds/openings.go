@@ -9,19 +9,21 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Openings remembers when this coordinator saw each job's open attempt, and under which leader. A
-// new leader starts the attempt's time again.
+// Openings records when, and in which Raft term, this coordinator saw each job's current attempt
+// open. An attempt's clock restarts under a new leader.
 type Openings struct {
 	mu    sync.Mutex // guards byJob
 	byJob map[string]Opening
 }
 
+// Opening records when this coordinator saw an attempt open.
 type Opening struct {
 	id   attempt.ID
 	At   time.Time
 	term uint64
 }
 
+// Note records that the attempt key was seen to open at the given time and in the given Raft term.
 func (o *Openings) Note(key *choirv1.RoundKey, now time.Time, term uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -31,13 +33,15 @@ func (o *Openings) Note(key *choirv1.RoundKey, now time.Time, term uint64) {
 	o.byJob[key.Job] = Opening{attempt.Of(key), now, term}
 }
 
+// Forget deletes the record of a job's attempt.
 func (o *Openings) Forget(job string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.byJob, job)
 }
 
-// Of returns when an attempt was seen to open, or a zero Opening.
+// Of returns when this coordinator saw an attempt open, or the zero Opening if it has no record of
+// the attempt.
 func (o *Openings) Of(key *choirv1.RoundKey) Opening {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -47,12 +51,13 @@ func (o *Openings) Of(key *choirv1.RoundKey) Opening {
 	return Opening{}
 }
 
-// RemainingMs returns how many milliseconds a node that speaks a protocol version has at most for
-// an attempt. It returns at least 1, as 0 means unknown.
+// RemainingMs returns the maximum number of milliseconds that a node has left for an attempt.
+// speaks is the node's protocol version. The result is at least 1, because 0 means unknown.
 func (rs *Rounds) RemainingMs(job *choirv1.JobSpec, key *choirv1.RoundKey, speaks uint32) uint64 {
 	whole := job.DurationMs
 	if protocol.ExtendedAttempts.In(speaks) {
-		// an older node would not hear that the attempt is over
+		// Only newer nodes get the extended limit: an older node would not notice that the attempt
+		// has ended early.
 		whole = max(whole, job.LongestMs)
 	}
 	open := rs.Openings.Of(key)

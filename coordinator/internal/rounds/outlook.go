@@ -14,37 +14,40 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Outlook says when a running job trains next, and what keeps it or its nodes from training. It
-// leaves out what ends by itself, such as a node's preparation, its rest or its other work. Lists
-// of nodes are sorted.
+// Outlook describes when a running job trains next, and what prevents the job or its nodes from
+// training. It omits temporary causes, such as a node that is preparing, outside its training hours
+// or busy with another job. All lists of nodes are sorted.
 type Outlook struct {
-	NextRun int64 // as Rounds.NextRun
+	NextRun int64 // see Rounds.NextRun
 
-	// Excluded has the nodes that cannot train for the job, or do not, with their public reasons.
-	// A spent privacy budget is planned, and does not count.
+	// Excluded lists the nodes that cannot train for the job or repeatedly fail to, with the
+	// reasons that they have disclosed. It omits nodes whose privacy budget is spent, because that
+	// is intended.
 	Excluded []*choirv1.NodeDecline
-	// WithoutSet has the other nodes that get no fixed set unless an operator regroups the job.
+	// WithoutSet lists the nodes, other than those in Excluded, that get no fixed set unless an
+	// operator regroups the job.
 	WithoutSet []string
-	// Exposed has the nodes that get no set even then, because the other nodes' plain reports could
-	// be subtracted from its sum.
+	// Exposed lists the nodes that get no fixed set even after regrouping, because the other nodes'
+	// unmasked reports could be subtracted from the set's sum.
 	Exposed []string
 
-	// Available nodes can take part in the next round, which needs Needed. Both are 0 if the job
-	// waits for no round, as while it rests.
+	// Available is the number of nodes that can participate in the next round, and Needed is the
+	// number that the round requires. Both are 0 if no round is pending, for example between the
+	// runs of a recurring job.
 	Available, Needed int
-	// WholeSets says that Available counts only the members of complete fixed sets, which the
-	// next round or the run's evaluation needs.
+	// WholeSets is true if Available counts only the members of complete fixed sets, because the
+	// next round or the run's evaluation requires complete sets.
 	WholeSets bool
-	// Missing has the nodes that the job may invite, but that are away or cannot take part.
+	// Missing lists the nodes that the job may invite but that are offline or cannot participate.
 	Missing []string
 
 	Budget string // why the privacy budget allows no further round
-	Update string // as Rounds.WhyHeldByUpdate
-	Quorum string // as Rounds.WhyNoQuorum
-	NoSet  string // why a masked job's nodes can form no first set
+	Update string // see Rounds.WhyHeldByUpdate
+	Quorum string // see Rounds.WhyNoQuorum
+	NoSet  string // why a masked job's nodes cannot form a first fixed set
 }
 
-// Outlook asks all coordinators about a running job's nodes.
+// Outlook returns the Outlook of a running job. It fetches the nodes' status from all coordinators.
 func (rs *Rounds) Outlook(ctx context.Context, s *state.State, j *state.Job) Outlook {
 	spec, today := j.MustSpec(), rs.Today(s)
 	all := rs.Survey(ctx, s, j, SeenWindow(spec))
@@ -75,12 +78,14 @@ func (rs *Rounds) excluded(
 	return out
 }
 
-// A node is failing if the job's last training rounds have all invited it, and none has its
-// update. One such round is normal, as when the node is stopped.
+// A node is failing if it was invited to each of the job's last two or three training rounds and
+// contributed an update to none. Missing a single round is normal, for example when the node is
+// stopped.
 const minMissedRounds, maxMissedRounds = 2, 3
 
-// failing returns the failing nodes with their reasons. Unlike unfit nodes, they are invited again
-// and again. A job with a goal does not wait for all, so there only a node that declines counts.
+// failing returns the failing nodes with their reasons. Unlike unfit nodes, they keep being
+// invited. A job with a goal does not wait for all invited nodes, so in such a job a node counts as
+// failing only if it declines.
 func (rs *Rounds) failing(
 	ctx context.Context, s *state.State, j *state.Job,
 ) map[string]*reasons.Reason {
@@ -103,21 +108,21 @@ func (rs *Rounds) failing(
 	if len(nodes) == 0 {
 		return nil
 	}
-	// Coordinators keep only a node's latest decline, which may be of a later round.
+	// Coordinators keep only a node's latest decline, which may belong to a later round.
 	declined := rs.presence.Declined(ctx, s, attempt.Of(last[0].Key(j.Name)))
 	maps.Copy(declined, rs.presence.Declined(ctx, s, attempt.Of(j.Current().Key(j.Name))))
 	failing, waitsForAll := map[string]*reasons.Reason{}, j.MustSpec().Goal == 0
 	for _, name := range nodes {
 		if why, ok := declined[name]; ok || waitsForAll {
 			failing[name] = cmp.Or(why,
-				reasons.Plain("it sent no update in the last training rounds"))
+				reasons.Plain("the node sent no update in the last few training rounds"))
 		}
 	}
 	return failing
 }
 
-// countNodes sets Available, Needed, WholeSets and Missing. A masked job trains without complete
-// sets, but it cannot evaluate its model, and so cannot release it.
+// countNodes sets Available, Needed, WholeSets and Missing. A masked job can train without complete
+// fixed sets, but it then cannot evaluate its model and therefore cannot release it.
 func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses) {
 	spec := j.MustSpec()
 	_, kind, more := j.Next(spec)
@@ -128,7 +133,8 @@ func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses
 		hasBudget, _ := s.Nodes[name].Budget(spec, kind)
 		fit := exclusionReason(spec, one) == nil || one.Preparing
 		able := fit && hasBudget && overBudget(s, spec, name) == ""
-		busy := addCompetingJobs(s, "", map[string]bool{}, worksFor(name)) // for any job
+		// the node is working on some job
+		busy := addCompetingJobs(s, "", map[string]bool{}, worksFor(name))
 		if able && heard {
 			seen++
 		}

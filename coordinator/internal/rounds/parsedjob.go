@@ -17,14 +17,15 @@ import (
 type ParsedJob struct {
 	jobspec.Job
 	spec *choirv1.JobSpec
-	// number of public rows that FLTrust trains on; 0 means all
+	// rootSize is the number of public rows that FLTrust trains on; 0 means all.
 	rootSize int
 }
 
-// ParsedJob returns a job of the log, parsed. The first call for a job may fetch its schema.
+// ParsedJob returns the parsed specification of an existing job. The first call for a job may fetch
+// its schema.
 func (rs *Rounds) ParsedJob(j *state.Job) (*ParsedJob, error) { return rs.jobs.get(j) }
 
-// ParseJob parses a specification.
+// ParseJob parses a job specification and checks that coordinators can run it.
 func ParseJob(spec *choirv1.JobSpec, cfg *Config) (p *ParsedJob, err error) {
 	p = &ParsedJob{spec: spec}
 	if p.Job, err = jobspec.Parse(spec, cfg.Algorithm); err != nil {
@@ -42,7 +43,8 @@ func ParseJob(spec *choirv1.JobSpec, cfg *Config) (p *ParsedJob, err error) {
 	return p, err
 }
 
-// encoderFix is a further cure for a private job that needs public rows only for its hashed texts.
+// encoderFix returns an additional hint for a private job that needs public rows only because it
+// has hashed text columns. It returns "" for other jobs.
 func (p *ParsedJob) encoderFix() string {
 	s := p.Schema
 	if s == nil || s.Image != nil || p.spec.EveryMs > 0 ||
@@ -50,33 +52,34 @@ func (p *ParsedJob) encoderFix() string {
 			func(c schemas.Column) bool { return c.Kind == schemas.Sequence }) {
 		return ""
 	}
-	return "; texts need no public rows if their column has a pretrained encoder, such as " +
-		"encoder: sentence-transformers/all-MiniLM-L6-v2"
+	return "; a text column needs no public rows if it has a pretrained encoder, such as encoder: " +
+		"sentence-transformers/all-MiniLM-L6-v2"
 }
 
-// checkSupported refuses algorithms that coordinators cannot run outside experiments.
+// checkSupported rejects algorithm settings that coordinators cannot run outside experiments.
 func (p *ParsedJob) checkSupported(cfg *Config) error {
 	_, asynchronous := p.Strategy.(fedavg.Asynchronous)
 	switch {
 	case asynchronous:
-		return errors.New("strategy: it is asynchronous; coordinators only train in rounds")
+		return errors.New("strategy: asynchronous strategies are not supported, because coordinators " +
+			"train only in rounds")
 	case p.Strategy.Needs().Public && len(p.Public) == 0 && len(p.spec.Public) == 0:
-		return errors.New("strategy: it looks at public inputs; name a file of rows as public")
+		return errors.New("strategy: this strategy needs public rows; set public to a file of rows")
 	case p.Trusts() && cfg.Trusted == nil && len(p.spec.Public) == 0:
-		return errors.New("robust: the rule needs public rows for its trusted update; " +
-			"name a file of rows as public")
+		return errors.New("robust: this rule needs public rows to compute its trusted update; set " +
+			"public to a file of rows")
 	case p.Declared.Synthetic && jobspec.Publishes(p.spec) && !jobspec.SamplesFeatures(p.spec):
-		return errors.New("validation: nodes of a private job evaluate nothing, and nobody can " +
-			"make up texts, histories or images; name a file of public rows as validation, " +
-			"or set publish: none" + p.encoderFix())
+		return errors.New("validation: nodes do not evaluate models in a private job, and synthetic " +
+			"rows cannot be generated for texts, histories or images; set validation to a file of public " +
+			"rows, or set publish: none" + p.encoderFix())
 	case jobspec.SpecifiesStudent(p.spec) && len(p.spec.Public) == 0 &&
 		!jobspec.SynthesisesRows(p.spec):
-		return errors.New("student: it learns from rows, and nobody can make up texts, histories " +
-			"or images; name a file of rows as public, or leave student out")
+		return errors.New("student: distillation needs rows, and synthetic rows cannot be generated " +
+			"for texts, histories or images; set public to a file of rows, or remove student")
 	case len(p.spec.Public) > 0 && !p.Strategy.Needs().Public && !p.Trusts() &&
 		!jobspec.DistilsOnPublic(p.spec):
-		return errors.New("public: neither the strategy nor the rule looks at public rows; " +
-			"want feddf or fltrust, or no public")
+		return errors.New("public: neither the strategy nor the robust rule uses public rows; use " +
+			"feddf or fltrust, or remove public")
 	}
 	return nil
 }
@@ -95,7 +98,7 @@ func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
 	return p.forRound(r).ShapeOf(r.Kind, r.Number, len(r.Candidates))
 }
 
-// forRound returns the job for a round.
+// forRound returns the job with the quantisation steps and review settings of round r applied.
 func (p *ParsedJob) forRound(r *state.Round) jobspec.Job {
 	return p.WithSteps(r.Steps).WithReview(len(r.Reviewed), r.AgainstServed)
 }
@@ -108,7 +111,7 @@ func (p *ParsedJob) firstModel(t *schemas.Statistics, given *model.Model) *model
 // variants returns the names of the variants that a release of the job has.
 func (p *ParsedJob) variants() []string { return p.Declared.Variants(p.spec) }
 
-// PerUpdate reports whether a round's batches keep each update instead of their sum.
+// PerUpdate reports whether a round's batches hold individual updates instead of their sum.
 func (p *ParsedJob) PerUpdate(r *state.Round) bool {
 	return r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && p.Each()
 }

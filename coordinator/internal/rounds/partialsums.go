@@ -9,16 +9,16 @@ import (
 	"choir.example/internal/job/updatecodec"
 )
 
-// PartialSums holds the sums of the batches that this coordinator committed, so that a leader need
-// not read its own batches back. After a restart, and for batches of other coordinators, the leader
-// reads the blob instead.
+// PartialSums caches the sums of the batches that this coordinator has committed, so that a leader
+// need not reload its own batches. After a restart, and for other coordinators' batches, the leader
+// reads the blobs instead.
 type PartialSums struct {
 	mu    sync.Mutex // guards the fields below
-	limit int        // bytes of an attempt's sums
+	limit int        // maximum total size of an attempt's sums, in bytes
 	byJob map[string]*attemptPartials
 }
 
-// attemptPartials are the batches of a job's latest attempt, within the limit.
+// attemptPartials holds as many batch sums of a job's latest attempt as fit in the limit.
 type attemptPartials struct {
 	key     attempt.ID
 	bytes   int
@@ -29,15 +29,15 @@ type attemptPartials struct {
 type PartialSum struct {
 	Sum    updatecodec.Sum
 	Digest state.Digest
-	bytes  int // of memory
+	bytes  int // memory used by Sum
 }
 
-// spareBatchID is the batch id of a sum that is kept only to reuse its memory.
+// spareBatchID is the batch ID of a sum that is kept only so that its memory can be reused.
 var spareBatchID state.Digest
 
-// maxPartialSumBytes bounds the sums of an attempt in memory, unless one alone is larger. It fits
-// eight batches of a model with a million parameters, at eight bytes each. Further batches are read
-// back from their blobs.
+// maxPartialSumBytes limits the memory for an attempt's cached sums, although one sum is always
+// allowed. It fits eight batches of a model with a million parameters, at eight bytes each. Further
+// batches are reloaded from their blobs.
 const maxPartialSumBytes = 64 << 20
 
 // capacity returns how many sums of a round may be in memory at once.
@@ -47,7 +47,7 @@ func (p *PartialSums) capacity(adder updatecodec.Adder) int {
 	return max(1, p.limit/max(1, adder.SumBytes()))
 }
 
-// Add keeps the sum of a committed batch if there is room. p then owns the sum.
+// Add caches the sum of a committed batch if it fits in the limit. p takes ownership of the sum.
 func (p *PartialSums) Add(key attempt.ID, batch state.Digest, one PartialSum) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,8 +64,8 @@ func (p *PartialSums) Add(key attempt.ID, batch state.Digest, one PartialSum) {
 	known.batches[batch] = one
 }
 
-// empty returns an empty sum for the next batch. If there is no room for one more, it gives up a
-// sum that it keeps, whose batch is then read back.
+// empty returns an empty sum for the next batch. If another sum would exceed the limit, it evicts
+// and reuses a cached sum, whose batch must then be reloaded from its blob.
 func (p *PartialSums) empty(key attempt.ID, adder updatecodec.Adder) updatecodec.Sum {
 	if sum := p.evict(key, adder.SumBytes()); sum != nil {
 		sum.Clear()
@@ -92,7 +92,7 @@ func (p *PartialSums) evict(key attempt.ID, bytes int) updatecodec.Sum {
 	return nil
 }
 
-// Take removes and returns the sums of an attempt, by batch.
+// Take removes and returns the cached sums of an attempt, keyed by batch ID.
 func (p *PartialSums) Take(key attempt.ID) map[state.Digest]PartialSum {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -104,8 +104,8 @@ func (p *PartialSums) Take(key attempt.ID) map[state.Digest]PartialSum {
 	return known.batches
 }
 
-// takeLocalSums takes the sums of an attempt that is cut. If there is room for only one, it first
-// waits until the collector has given that back.
+// takeLocalSums removes and returns the cached sums of an attempt that has been cut. If only one
+// sum fits in memory, it first waits until the collector has finished with that sum.
 func (rs *Rounds) takeLocalSums(ctx context.Context, key attempt.ID) map[state.Digest]PartialSum {
 	rs.mu.Lock()
 	k := rs.collectors[key]

@@ -11,27 +11,27 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Participation counts each node's training rounds from the audit log. Each call continues where
-// the last one stopped.
+// Participation counts the training rounds of each node by reading the audit log. Each call to
+// Counts continues from the last record read.
 type Participation struct {
 	mu       sync.Mutex               // guards the fields below
-	read     uint64                   // number of records
-	enrolled map[string]uint64        // by node: record of its first enrolment
-	counted  map[attempt.ID][]string  // nodes of training rounds that are still open
-	closed   map[string]*closedRounds // by the jobs' condition on nodes
+	read     uint64                   // number of records read so far
+	enrolled map[string]uint64        // index of each node's first enrolment record
+	counted  map[attempt.ID][]string  // accepted nodes of each training round that is still open
+	closed   map[string]*closedRounds // keyed by the job's where filter on nodes
 }
 
-// closedRounds are the log records of closed training rounds of jobs with the same condition on
-// nodes, in order.
+// closedRounds holds the record indexes, in order, of the closed training rounds of all jobs that
+// have the same where filter on nodes.
 type closedRounds struct {
 	spec         *choirv1.JobSpec
 	records      []uint64
-	participated map[string]uint64 // by node: rounds with its update
+	participated map[string]uint64 // number of rounds that included each node's update
 }
 
-// Counts returns two numbers for each node: the training rounds that it took part in, and those
-// that it could have joined since its enrolment. The second includes the first, even if the node
-// was revoked or got other labels since.
+// Counts returns two numbers for each node: the training rounds in which it participated (took),
+// and the rounds that it could have joined since its enrolment (all). The second number includes
+// the first, even if the node has since been revoked or relabelled.
 func (t *Participation) Counts(s *state.State) (took, all map[string]uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -61,7 +61,7 @@ func (t *Participation) Counts(s *state.State) (took, all map[string]uint64, err
 	return took, all, nil
 }
 
-// countRecord counts one record.
+// countRecord updates the counts with one audit record.
 func (t *Participation) countRecord(s *state.State, r audit.Record) {
 	switch r := r.(type) {
 	case *audit.Enrolled:
@@ -101,7 +101,7 @@ func (t *Participation) close(s *state.State, key attempt.ID) {
 	delete(t.counted, key)
 	j, ok := s.Jobs[key.Job]
 	if !ok {
-		return // the job was deleted, so nobody knows which nodes it could invite
+		return // the job was deleted, so its eligible nodes are unknown
 	}
 	spec := j.MustSpec()
 	if t.closed[formatWhere(spec)] == nil {

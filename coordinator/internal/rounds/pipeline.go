@@ -15,23 +15,24 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Nodes prepare the next round beside the present one, so that it needs three exchanges in a row
-// and not five. They send its keys during the step input, and the cut names its groups. Their
-// shares then wait in held calls. If the next round draws the same cohort, it opens at the step
-// shares and finds them there. Any other round begins with fresh keys.
+// Masked rounds are pipelined: nodes prepare the next round during the current one, which cuts the
+// sequential exchanges per round from five to three. They send the next round's keys during the
+// input step, and the cut commits its groups. Their shares then wait in long-running calls. If the
+// next round draws the same cohort, it adopts these groups and opens at the shares step, with the
+// shares already available. Otherwise it starts with fresh keys.
 
-// adoptionWindow is how long after a cut its groups may be adopted. Later, a node has more likely
-// restarted or imported rows.
+// adoptionWindow is how long after a cut the next round may adopt the prepared groups. After that,
+// a node is more likely to have restarted or imported rows.
 const adoptionWindow = time.Minute
 
-// nextKeysTimeout is how long the cut waits for such keys. They leave a node before its update, but
-// a small update may overtake them.
+// nextKeysTimeout is how long the cut waits for the next round's keys. A node sends them before its
+// update, but a small update may arrive first.
 const nextKeysTimeout = 20 * time.Millisecond
 
-// nextAttempt is the attempt that a round prepares.
+// nextAttempt identifies the attempt that nodes prepare during the current round.
 type nextAttempt struct {
 	key  *choirv1.RoundKey // nil if there is none
-	work [32]byte          // over which nodes sign their keys for it
+	work [32]byte          // digest that nodes sign together with their keys for that attempt
 }
 
 // Next returns the attempt that the nodes of an open round should prepare, or nil.
@@ -42,9 +43,12 @@ func (rs *Rounds) Next(s *state.State, job string, r *state.Round) *choirv1.Roun
 	return rs.setupOf(s, job, r).next().key
 }
 
-// nextOf names no attempt if it would hardly adopt the keys. Nor does it in a private job, where an
-// attempt that fails for a stale setup would cost budget, or in an experiment, which draws who
-// leaves in which step. Without a schema, a trainer tells its weight only after each training.
+// nextOf returns the attempt to prepare during round r. It returns the zero value in these cases:
+//
+//   - The next round is unlikely to adopt the keys.
+//   - The job is private, so an attempt that fails because of a stale setup would spend budget.
+//   - The job is an experiment, which chooses at random which nodes leave in which step.
+//   - The job has no schema, so its trainer reports its weight only after training.
 func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nextAttempt) {
 	spec := j.MustSpec()
 	sampled := r.Fleet > state.MaxMasked || spec.Goal > 0 && spec.Goal < r.Fleet
@@ -53,11 +57,11 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 		return next
 	}
 	p, err := rs.ParsedJob(j)
-	if err != nil { // the round itself reports it
+	if err != nil { // the round itself reports the error
 		return next
 	}
 	isTally := func(number uint64) bool { return p.Round(r.Kind, number, 0).Tally != nil }
-	if isTally(r.Number) != isTally(r.Number+1) { // nodes announce other weights for a tally
+	if isTally(r.Number) != isTally(r.Number+1) { // nodes announce different weights in a tally round
 		return next
 	}
 	next.key = &choirv1.RoundKey{Job: j.Name, Round: r.Number + 1, Attempt: j.Past + 1}
@@ -65,8 +69,8 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 	return next
 }
 
-// prepare adds the next round's groups to the cut, if the whole cohort has survived, has sent keys
-// for it, and finds room in them.
+// prepare adds the next round's groups to the cut, provided that every node in the cohort has
+// delivered its update, has sent keys for the next round, and can be placed in a group.
 func (m maskedAggregation) prepare(ctx context.Context, c *choirv1.CutRound) error {
 	r := m.current()
 	if m.setup.next().key == nil || len(r.Accepted) < len(r.Cohort) {
@@ -85,7 +89,8 @@ func (m maskedAggregation) prepare(ctx context.Context, c *choirv1.CutRound) err
 	return err
 }
 
-// awaitNextKeys returns the whole cohort's keys for the next round, or nil.
+// awaitNextKeys returns the whole cohort's keys for the next round, or nil if they do not all
+// arrive in time.
 func (m maskedAggregation) awaitNextKeys(
 	ctx context.Context, r *state.Round,
 ) []*secagg.Announcement {
@@ -106,12 +111,13 @@ func (m maskedAggregation) awaitNextKeys(
 
 func (plainAggregation) prepare(context.Context, *choirv1.CutRound) error { return nil }
 
-// sinceNextGroups returns how long ago a round's cut named groups for the next.
+// sinceNextGroups returns how long ago the cut of round r committed groups for the next round.
 func (rs *Rounds) sinceNextGroups(r *state.Round) time.Duration {
 	return rs.Config.Now().Sub(time.UnixMilli(r.Masks.AheadAt))
 }
 
-// adopt adds to a plan the groups that were prepared for it, if the log would take them.
+// adopt adds the groups that the previous round prepared to an OpenRound command, if the state
+// machine would accept them.
 func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 	s := rs.Replica.State()
 	j := s.Jobs[open.Key.Job]
@@ -123,13 +129,15 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 		return
 	}
 	if cmp.Or(j.Shadow.Blob, j.Model) == last.Start() {
-		return // nodes without sets withhold a second evaluation of a model, but have announced one
+		// nodes without fixed sets would withhold a second evaluation of the same model, although
+		// they have announced one
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
 	k, err := rs.readKeys(ctx, last.Masks.Ahead)
 	if err != nil || !k.roster.SignedFor(jobspec.PreparedKeysDigest(TaskOf(s, j, last), open.Key)) {
-		return // the blob is deleted, or the job was changed
+		return // the blob was deleted, or the job was changed
 	}
 	open.Adopt = groupsOf(last, k)
 	addShares(open.Adopt, s, j.Name, k)
@@ -139,8 +147,9 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 	}
 }
 
-// Adopter turns a request that a node made ahead, during round r, into an ordinary one of the round
-// that has adopted the keys. It returns any other request as it is.
+// Adopter converts a request that a node sent in advance, during round r, into an ordinary request
+// of the round that has adopted the keys, and returns that round with it. For any other request it
+// returns r and req unchanged.
 func Adopter(
 	j *state.Job, r *state.Round, req *choirv1.ExchangeRequest,
 ) (*state.Round, *choirv1.ExchangeRequest) {
@@ -154,18 +163,19 @@ func Adopter(
 	return next, &choirv1.ExchangeRequest{Key: next.Key(j.Name), Step: req.Step, Message: req.Message}
 }
 
-// replyAhead is Reply for a request that was made ahead, and that no round has adopted.
+// replyAhead implements Reply for a request that was sent in advance and that no round has adopted.
 func (rs *Rounds) replyAhead(
 	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
 ) (*choirv1.ExchangeReply, error) {
 	over := &choirv1.ExchangeReply{Step: req.Step, Over: true,
-		Reason: "the next round begins with fresh keys"}
+		Reason: "the next round starts with fresh keys"}
 	switch j := s.Jobs[req.Key.Job]; {
 	case whyUncounted(r, node) != "" || j.Current() != r:
 		return over, nil
 	case r.Phase == state.PhaseOpen && rs.Next(s, j.Name, r) != nil:
 		return nil, nil
-	case r.Masks.Ahead.IsZero() || rs.sinceNextGroups(r) > 2*adoptionWindow: // clocks differ
+	// doubled to allow for clock skew
+	case r.Masks.Ahead.IsZero() || rs.sinceNextGroups(r) > 2*adoptionWindow:
 		return over, nil
 	case req.Step == stepShares:
 		return nil, nil

@@ -13,9 +13,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// plan waits until enough nodes are present for the job's next round and plans it. Everything
-// random or chosen is fixed here: the clock and the seeds have no influence later. A round's seed
-// derives from the job's seed and the round's number, so every attempt has the same seed.
+// plan waits until enough nodes are present for the job's next round, and returns the command that
+// opens it. All random and time-dependent choices are made here, so the rest of the round is
+// deterministic. A round's seed is derived from the job's seed and the round number, so every
+// attempt uses the same seed.
 func (rs *Rounds) plan(
 	ctx context.Context, term uint64, name string,
 ) (*choirv1.OpenRound, error) {
@@ -24,7 +25,7 @@ func (rs *Rounds) plan(
 		s := rs.Today(rs.Replica.State())
 		j := s.Jobs[name]
 		if !HasWork(j) {
-			return nil, fmt.Errorf("plan job %s, which does not run: %w", name, state.ErrStale)
+			return nil, fmt.Errorf("plan job %s, which is not running: %w", name, state.ErrStale)
 		}
 		job := j.MustSpec()
 		key, kind, ok := j.Next(job)
@@ -74,10 +75,12 @@ func (rs *Rounds) plan(
 				}
 			}
 			if err := rs.dryRunOpen(s, open); err == nil || !errors.Is(err, state.ErrCohort) {
-				return open, nil // the log refuses a round that can never open, so the reason is recorded
+				// propose even a round that can never open, so that its rejection records the
+				// reason
+				return open, nil
 			}
-			// Other rounds may still spend or return their reserved budget. Wait for that without a log
-			// entry.
+			// Other rounds may yet spend or release their reserved budget. Wait for them without
+			// writing a log entry.
 		}
 		if j.IsQuery() && waited > queryCohortTimeout {
 			return nil, &abandonError{whyQueryNotOpened(nodes)}
@@ -88,8 +91,8 @@ func (rs *Rounds) plan(
 	}
 }
 
-// sealable reports whether some coordinator has an epoch key to which nodes can seal updates. After
-// a restore, running jobs wait for the first key.
+// sealable reports whether at least one coordinator has an epoch key to which nodes can encrypt
+// updates. After a restore, running jobs wait for the first such key.
 func sealable(s *state.State) bool {
 	return slices.ContainsFunc(s.Coordinators,
 		func(c state.Coordinator) bool { return c.Epoch.Recipient != "" })
@@ -117,8 +120,8 @@ func (rs *Rounds) startingModel(ctx context.Context, j *state.Job) ([]byte, erro
 	return id[:], nil
 }
 
-// eligible returns the nodes that a round may invite. An experiment may reduce them to the present
-// ones.
+// eligible returns the nodes that a round may invite. In an experiment, Config.Available may
+// restrict them further.
 func (rs *Rounds) eligible(
 	s *state.State, j *state.Job, job *choirv1.JobSpec, key *choirv1.RoundKey,
 ) []string {
@@ -131,7 +134,7 @@ func (rs *Rounds) eligible(
 	return names
 }
 
-// storeInitialModel stores the first model of a job without a statistics round.
+// storeInitialModel creates and stores the initial model of a job that has no statistics round.
 func (rs *Rounds) storeInitialModel(ctx context.Context, j *state.Job) (state.Digest, error) {
 	p, err := rs.ParsedJob(j)
 	if err != nil {

@@ -12,25 +12,26 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// A node learns of a job's encoder from its first task. It declines that, and says in its polls
-// that it prepares, until it has the encoder and its texts are encoded. Rounds take moments, so
-// without waiting the fastest nodes would train the model alone.
+// A node learns about a job's text encoder from its first task. It declines that task, and reports
+// in its polls that it is preparing until it has fetched the encoder and encoded its texts. Rounds
+// are short, so if the job did not wait, only the fastest nodes would train the model.
 
 const (
-	// preparingWait is how long a job waits for all nodes that prepare. Afterwards they count as
-	// absent ones do.
+	// preparingWait is how long a job waits for preparing nodes. After that, they are treated as
+	// absent.
 	preparingWait = 10 * time.Minute
-	// A job waits only while one node in so many prepares, so that newcomers do not stop a large fleet.
+	// A job waits only while at least one in preparingShare nodes is preparing, so that a few new
+	// nodes do not stall a large fleet.
 	preparingShare = 10
 )
 
-// preparations remembers since when nodes prepare for each job. The zero value is ready.
+// preparations records when nodes started preparing for each job. The zero value is ready to use.
 type preparations struct {
 	mu    sync.Mutex // guards since
 	since map[string]time.Time
 }
 
-// shouldWait reports whether a job's next round waits for the nodes that prepare.
+// shouldWait reports whether a job's next round should wait for preparing nodes.
 func (p *preparations) shouldWait(job string, nodes selection, now time.Time) bool {
 	if nodes.preparing == 0 {
 		p.forget(job)
@@ -54,13 +55,14 @@ func (p *preparations) forget(job string) {
 	delete(p.since, job)
 }
 
-// isPreparing reports whether a node is about to take part in a job with an encoder.
+// isPreparing reports whether a node is still fetching a job's encoder or encoding its texts.
 func isPreparing(j *state.Job, one presence.Status) bool {
 	return one.Preparing && one.Unfit != nil && len(state.EncoderBlobs(j.MustSpec())) > 0
 }
 
-// invitedPreparingNodes reports whether an attempt is forgiven, because invited nodes were not
-// ready. An honest node is invited in vain once; a lying one must not keep the job from failing.
+// invitedPreparingNodes reports whether an attempt invited nodes that were still preparing, in
+// which case it does not count as a failure. An honest node causes this only once, so the number of
+// such attempts is limited: a Byzantine node must not be able to keep the job from failing.
 func (rs *Rounds) invitedPreparingNodes(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
 ) bool {
@@ -69,7 +71,8 @@ func (rs *Rounds) invitedPreparingNodes(
 		len(state.EncoderBlobs(spec)) == 0 {
 		return false
 	}
-	// A node that is ready by now no longer says so in its polls.
+	// Check the declines too, because a node that has since become ready no longer reports that it
+	// is preparing.
 	all, why := rs.survey(ctx, s, j, spec), rs.presence.Declined(ctx, s, attempt.Of(r.Key(j.Name)))
 	return slices.ContainsFunc(r.Cohort, func(node string) bool {
 		return all[node].Preparing || why[node].Is(reasons.FetchesEncoder) ||

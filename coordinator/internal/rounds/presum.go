@@ -10,18 +10,20 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// A batch costs about as much as three of its updates: its sum is hashed, sealed and stored, and
-// later merged. So large updates wait longer for company, and are added up while they wait.
+// The overhead of a batch is about the cost of three updates, because its sum is hashed, encrypted,
+// stored and later merged. Large updates therefore wait longer for a batch to fill, and are summed
+// while they wait.
 
-// presum is the sum of the first updates of the next batch. Its collector is busy meanwhile.
+// presum is the running sum of the first updates of the next batch. The collector's busy channel is
+// full while it exists.
 type presum struct {
 	sum   updatecodec.Sum
 	added []*intake.Update
-	stuck bool // an update could not be added; commit finds that again, and reports it
+	stuck bool // an update could not be added; commit hits the same error and reports it
 }
 
-// presumNext adds one more pending update to the head start, and reports whether there was one.
-// Masked updates get none, since each of their groups has a sum.
+// presumNext adds the next pending update to h and reports whether it added one. Masked updates are
+// not summed in advance, because each group has its own sum.
 func (k *Collector) presumNext(ctx context.Context, h *presum) bool {
 	k.mu.Lock()
 	var next []*intake.Update
@@ -44,29 +46,32 @@ func (k *Collector) presumNext(ctx context.Context, h *presum) bool {
 	h.added = append(h.added, next[0])
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.keepEach { // its batch will not read it again
+	if !k.keepEach { // the batch will not read the payload again
 		next[0].DropPlaintext()
 	}
 	return true
 }
 
-// remaining returns the updates of a batch that are not in the sum.
+// remaining returns the updates of a batch that have not been added to the sum yet.
 func (h presum) remaining(batch []*intake.Update) []*intake.Update {
 	return slices.DeleteFunc(slices.Clone(batch),
 		func(u *intake.Update) bool { return slices.Contains(h.added, u) })
 }
 
 const (
-	// batchDelayRate is the bytes of an update for each second that its batch waits longer.
+	// batchDelayRate scales the extra delay with the update size: a batch waits one more second per
+	// batchDelayRate bytes.
 	batchDelayRate = 10 << 20
-	// maxExtraDelay leaves time for the commit before a node takes its upload elsewhere.
+	// maxExtraDelay caps the extra delay, so that the batch is committed before a node switches to
+	// another coordinator.
 	maxExtraDelay = 3 * time.Second
-	// commitMargin is the end of an attempt, in which no batch waits longer.
+	// commitMargin is the time before an attempt's deadline during which batches get no extra
+	// delay.
 	commitMargin = 5 * time.Second
 )
 
-// extraDelay returns how much longer than usual the pending updates wait for others. k.mu must be
-// held.
+// extraDelay returns how much longer than usual the pending updates wait for more updates. k.mu
+// must be held.
 func (k *Collector) extraDelay() time.Duration {
 	if len(k.taken) >= k.expected {
 		return 0
@@ -75,7 +80,8 @@ func (k *Collector) extraDelay() time.Duration {
 	return min(wait.Truncate(batchIdleDelay), maxExtraDelay)
 }
 
-// slack returns how much longer a batch may wait, and still count before the deadline.
+// slack returns how much longer a batch can wait and still be committed before the attempt's
+// deadline.
 func (k *Collector) slack() time.Duration {
 	j, ok := k.rounds.Replica.State().Jobs[k.key.Job]
 	if !ok {
@@ -85,8 +91,9 @@ func (k *Collector) slack() time.Duration {
 	return max(time.Duration(left)*time.Millisecond-commitMargin, 0)
 }
 
-// expectedUpdates estimates how many updates this coordinator gets in the attempt: as many as in
-// the attempt before, because nodes stay with a coordinator. Without one it takes an equal share.
+// expectedUpdates estimates how many updates this coordinator will receive in the attempt. Nodes
+// tend to stay with one coordinator, so the estimate is the number received in the previous attempt
+// or, if there was none, an equal share of the goal.
 func (k *Collector) expectedUpdates() (n int) {
 	s := k.rounds.Replica.State()
 	r := k.key.In(s)

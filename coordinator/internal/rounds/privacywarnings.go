@@ -11,8 +11,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PrivacyWarnings tell whoever has just submitted a job what its protection does not cover, and
-// what it can reveal together with the federation's other jobs. j may be nil.
+// PrivacyWarnings returns the warnings for a newly submitted job: what its privacy protection does
+// not cover, and what it can reveal in combination with the federation's other jobs. j may be nil.
 func PrivacyWarnings(s *state.State, j *state.Job) []string {
 	switch {
 	case j == nil || j.IsQuery():
@@ -32,10 +32,11 @@ func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (al
 		all = append(all, fmt.Sprintf("the job starts from release %d of %s, which is not private; "+
 			"epsilon does not cover what that release has learnt", spec.Start.Version, spec.Start.Model))
 	case spec.Start == nil && len(spec.StartModel) > 0:
-		all = append(all, "epsilon does not cover what the job's first weights have learnt")
+		all = append(all, "epsilon does not cover what the job's initial weights have already learnt")
 	case isServed && !s.IsPrivate(served):
-		all = append(all, fmt.Sprintf("release %d of %s is not private, so the job neither starts from "+
-			"it nor has to beat it; nodes serve it until the job's first release replaces it",
+		all = append(all, fmt.Sprintf("release %d of %s is not private, so the job does not start from "+
+			"it and does not have to outperform it; nodes keep serving it until the job's first release "+
+			"replaces it",
 			served.Version, served.Model))
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
@@ -43,7 +44,7 @@ func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (al
 		if o.State == state.JobRunning && !o.IsQuery() && !o.Declared().Privacy.Protects() &&
 			(o.MustSpec().Model == spec.Model || o.Table == j.Table && j.Table != "") {
 			all = append(all, fmt.Sprintf("job %s still trains on the same rows or model without "+
-				"differential privacy; choir job stop %[1]s ends it", name))
+				"differential privacy; to stop it, run choir job stop %[1]s", name))
 		}
 	}
 	return all
@@ -51,7 +52,7 @@ func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (al
 
 func maskedJobWarnings(s *state.State, j *state.Job) []string {
 	if why := s.WhySetsUnfit(j); why != "" {
-		return []string{"the job opens no round: " + why + "; see choir job regroup " + j.Name}
+		return []string{"the job cannot open a round: " + why + "; see choir job regroup " + j.Name}
 	}
 	if why := whyNoSet(s, j, j.MustSpec()); why != "" {
 		return []string{why + "; " + FixForNoSet}
@@ -60,17 +61,19 @@ func maskedJobWarnings(s *state.State, j *state.Job) []string {
 	if len(plain) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s have reported on the same rows without masks. Coordinators can "+
-		"subtract such reports, also later ones, from masked sums, which can reveal the label totals, "+
-		"evaluations and statistics of other nodes. Those get a fixed set only if they are at least %d",
+	return []string{fmt.Sprintf("%s have sent unmasked reports about the same rows. Coordinators "+
+		"can subtract such reports, including future ones, from masked sums, which can reveal the "+
+		"label totals, evaluations and statistics of the other nodes. The other nodes get a fixed set "+
+		"only if there are at least %d of them",
 		firstNames(plain), j.SmallestSet())}
 }
 
-// FixForNoSet says what to do if no fixed set can form.
-const FixForNoSet = "add nodes, or let the new ones take part in one plain run first"
+// FixForNoSet is the hint that is shown when the nodes cannot form any fixed set.
+const FixForNoSet = "add nodes, or first let the new nodes participate in one unmasked run"
 
-// whyNoSet says why the enrolled nodes could form no fixed set if a job had this masked
-// specification, because too few have sent plain reports and too few have not. Else it is empty.
+// whyNoSet explains why the enrolled nodes could not form a fixed set if job j used the masked
+// specification spec. This happens if too few nodes have sent unmasked reports and too few have
+// not. It returns "" otherwise.
 func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 	plain := s.PlainReporters(j)
 	smallest := max(secagg.MinGroup, jobspec.Declare(spec).Masks.LeastSum())
@@ -78,11 +81,13 @@ func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 	if len(plain) == 0 || max(len(hidden), len(seen)) >= smallest {
 		return ""
 	}
-	return fmt.Sprintf("masks need %d nodes that have all trained without masks, or %[1]d that have "+
-		"not, and the job has %d and %d", smallest, len(seen), len(hidden))
+	return fmt.Sprintf("secure aggregation needs either %d nodes that have all trained without it "+
+		"or %[1]d nodes that never have, but the job has %d and %d, respectively",
+		smallest, len(seen), len(hidden))
 }
 
-// PlainJobWarnings warn if a plain job can be subtracted from the masked sums on its table.
+// PlainJobWarnings returns a warning if an unmasked job's reports could be subtracted from masked
+// sums over the same table.
 func PlainJobWarnings(s *state.State, j *state.Job) []string {
 	if j.Declared().Guarded() {
 		return nil
@@ -94,8 +99,8 @@ func PlainJobWarnings(s *state.State, j *state.Job) []string {
 		return nil
 	}
 	slices.Sort(hidden)
-	return []string{fmt.Sprintf("so far %s have reported on these rows only with masks. Coordinators "+
-		"can subtract this job's plain reports from the masked sums, and so work out the label totals, "+
-		"evaluations and statistics even of a node that declines it. That cannot be undone; choir job "+
-		"stop %s ends the job", firstNames(hidden), j.Name)}
+	return []string{fmt.Sprintf("so far, %s have reported on these rows only with secure "+
+		"aggregation. Coordinators can subtract this job's unmasked reports from the masked sums and "+
+		"so derive the label totals, evaluations and statistics even of a node that declines this job. "+
+		"This cannot be undone; to stop the job, run choir job stop %s", firstNames(hidden), j.Name)}
 }

@@ -13,12 +13,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// When a group's sum has failed, its survivors take one more step: they mask zeros, and the leader
-// names those whose result is wrong. The round itself stays at the step unmask.
+// When a group's sum fails its check, the group's survivors perform an extra probe step: each masks
+// a vector of zeros, and the leader identifies the nodes whose result is wrong. The round itself
+// remains in the unmask step.
 
 const (
 	stepProbe = choirv1.Step_STEP_PROBE
-	// longest wait for probes. A node that misses it is probed again when its next sum fails.
+	// probeWait is the maximum wait for probes. A node that misses it is probed again the next time
+	// its group's sum fails.
 	probeWait = 30 * time.Second
 )
 
@@ -28,7 +30,8 @@ func groupFailed(r *state.Round, node string) bool {
 	return placed && r.Masks.Groups[group].Failed
 }
 
-// failedGroups counts the groups of a job's open round whose survivors are asked for probes.
+// failedGroups counts the groups in a job's active round whose sums failed their check, and whose
+// survivors must therefore send probes.
 func failedGroups(j *state.Job) (n int) {
 	if r := j.Active(); r != nil && r.Masks != nil {
 		for _, g := range r.Masks.Groups {
@@ -40,10 +43,11 @@ func failedGroups(j *state.Job) (n int) {
 	return n
 }
 
-// probeSlot is where the mailbox has a node's probe, beside its shares. No node has such a name.
+// probeSlot returns the mailbox key for a node's probe, which is stored alongside its shares. The
+// key is not a valid node name.
 func probeSlot(node string) string { return "probe of " + node }
 
-// readProbe verifies that a probe is a survivor's own.
+// readProbe verifies that a probe comes from the given surviving node.
 func (u *maskedSetup) readProbe(
 	ctx context.Context, r *state.Round, node string, msg []byte,
 ) (nodeMessage, error) {
@@ -60,7 +64,8 @@ func (u *maskedSetup) readProbe(
 	return nodeMessage{message: msg, probe: true}, nil
 }
 
-// probe waits for the probes of the groups whose sums have failed, and records who masks wrongly.
+// probe waits for the probes of the groups whose sums have failed, and records an incident for each
+// node that computed incorrect masks.
 func (m maskedAggregation) probe(ctx context.Context) error {
 	r := m.current()
 	q := stepRequest{step: stepProbe, timeout: probeWait,
@@ -77,7 +82,7 @@ func (m maskedAggregation) probe(ctx context.Context) error {
 	if len(q.nodes) == 0 {
 		return nil
 	}
-	m.Replica.AnnounceCommit() // other coordinators hold the survivors' calls
+	m.Replica.AnnounceCommit() // the survivors' calls are waiting at other coordinators
 	if _, err := m.gather(ctx, m.job, r, q); err != nil {
 		return err
 	}
@@ -96,7 +101,9 @@ func (m maskedAggregation) probe(ctx context.Context) error {
 	return nil
 }
 
-// wrongMaskers judges the probes that a group has sent. The round goes on if they cannot be judged.
+// wrongMaskers checks a group's probes and returns the members that computed incorrect masks. If
+// the probes cannot be checked, it logs a warning and returns the empty set, so that the round
+// continues.
 func (m maskedAggregation) wrongMaskers(
 	ctx context.Context, r *state.Round, group int,
 ) (wrong secagg.Set) {
@@ -112,18 +119,19 @@ func (m maskedAggregation) wrongMaskers(
 		wrong, err = adder.View(group).WrongMaskers(probes)
 	}
 	if err != nil {
-		log.Warn("probes not judged", "error", err)
+		log.Warn("cannot check the mask probes", "error", err)
 		return 0
 	}
-	log.Info("masks probed", "answers", probes.Senders().Len(),
+	log.Info("checked the mask probes", "answers", probes.Senders().Len(),
 		"wrong", r.Masks.Groups[group].Names(uint64(wrong)))
 	return wrong
 }
 
-// brokenClause names the nodes that a job has found broken.
+// brokenClause returns a message suffix that names the nodes that computed incorrect masks in a
+// job.
 func brokenClause(j *state.Job) string {
 	if j == nil || len(j.Broken) == 0 {
 		return ""
 	}
-	return " (wrong masks: " + firstNames(j.Broken) + ")"
+	return " (incorrect masks from " + firstNames(j.Broken) + ")"
 }

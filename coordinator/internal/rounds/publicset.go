@@ -14,14 +14,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PublicSet is a CSV file with the job's schema whose rows its coordinators may see. The validation
-// set measures releases. FedDF distils on the public set, and FLTrust trains on it.
+// PublicSet is a CSV file that has the job's schema and contains rows that the coordinators are
+// allowed to see. A job may have two: the validation set, on which releases are evaluated, and the
+// public set, which FedDF uses for distillation and FLTrust for training.
 type PublicSet struct {
-	field string // key in the job's specification
+	field string // "validation" or "public", as in the job specification
 	CSV   []byte
 }
 
-// TakePublicSets returns the sets in a request and writes their ids into the job's specification.
+// TakePublicSets returns the public datasets in a request and writes their blob IDs into the job's
+// specification.
 func TakePublicSets(req *choirv1.SubmitJobRequest) (sets []PublicSet, err error) {
 	if req.Spec == nil {
 		return nil, nil // state.CheckSpec reports this
@@ -32,7 +34,8 @@ func TakePublicSets(req *choirv1.SubmitJobRequest) (sets []PublicSet, err error)
 	}{{PublicSet{"validation", req.Validation}, &req.Spec.Validation},
 		{PublicSet{"public", req.Public}, &req.Spec.Public}} {
 		if len(*s.id) > 0 {
-			return nil, fmt.Errorf("the specification names a %s set; send the set itself with it", s.field)
+			return nil, fmt.Errorf("the specification refers to a %s set by its digest; send the set "+
+				"itself with the request instead", s.field)
 		}
 		if len(s.CSV) > 0 {
 			id := blob.ID(s.CSV)
@@ -43,8 +46,8 @@ func TakePublicSets(req *choirv1.SubmitJobRequest) (sets []PublicSet, err error)
 	return sets, nil
 }
 
-// CheckPublicSets parses a job and reads its sets once, so that a bad row is reported before
-// training.
+// CheckPublicSets parses a job and reads its public datasets, so that an invalid row is reported
+// before training starts.
 func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error {
 	p, err := ParseJob(spec, &rs.Config)
 	if err != nil {
@@ -52,36 +55,40 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 	}
 	for _, s := range sets {
 		if p.Schema == nil {
-			return fmt.Errorf("%s: rows are of a schema, and the job has none", s.field)
+			return fmt.Errorf("%s: a file of rows requires a schema, but the job has none", s.field)
 		}
 		rows, err := s.rows(p.Schema, spec)
 		switch {
 		case err != nil:
 			return err
 		case len(rows) == 0:
-			return fmt.Errorf("%s: no rows", s.field)
+			return fmt.Errorf("%s: the file has no rows", s.field)
 		case s.field == "public" && p.rootSize > len(rows):
-			return fmt.Errorf("robust: root is %d, and public has %d rows; omit root to use them all",
+			return fmt.Errorf("robust: root is %d, but public has only %d rows; omit root to use "+
+				"all of them",
 				p.rootSize, len(rows))
 		}
 	}
 	return nil
 }
 
-// rows reads the set. In a job of no rounds only a student reads public rows, without labels.
+// rows parses the dataset. In a job with no training rounds, the public set is used only for
+// distillation and needs no labels.
 func (s PublicSet) rows(
 	schema *schemas.Schema, spec *choirv1.JobSpec,
 ) (rows []schemas.Row, err error) {
-	// numbers in a set have a decimal point, whatever format the original file used
-	how := readers.CSV{Numbers: dialects.NumbersPoint, AsIs: true, // its submitter has judged it
+	// Numbers in a set always use a decimal point, whatever the format of the original file.
+	// the submitter has already validated the data
+	how := readers.CSV{Numbers: dialects.NumbersPoint, AsIs: true,
 		Unlabelled: s.field == "public" && spec.GetRounds() == 0}
 	limit := jobspec.MaxPublicRows(schema)
 	_, err = how.Read(bytes.NewReader(s.CSV), s.field, schema, func(_ int, row schemas.Row) error {
 		if len(rows) == limit && schema.ImageInput() == "" {
-			return fmt.Errorf("coordinators take at most %d rows with such texts; give fewer", limit)
+			return fmt.Errorf("coordinators accept at most %d rows with these text columns; use fewer rows",
+				limit)
 		}
 		if len(rows) == limit {
-			return fmt.Errorf("coordinators take at most %d images of this size; give fewer", limit)
+			return fmt.Errorf("coordinators accept at most %d images of this size; use fewer images", limit)
 		}
 		rows = append(rows, row)
 		return nil
@@ -89,13 +96,14 @@ func (s PublicSet) rows(
 	return rows, err
 }
 
-// publicRows fetches a set and returns its rows, with vectors where a column has an encoder.
+// publicRows fetches a public dataset and returns its rows. Texts in columns that have an encoder
+// are replaced with their embedding vectors.
 func (rs *Rounds) publicRows(
 	ctx context.Context, field string, schema *schemas.Schema, spec *choirv1.JobSpec, id []byte,
 ) ([]schemas.Row, error) {
 	csv, err := rs.blobs.Get(ctx, state.Digest(id))
 	if err != nil {
-		return nil, abandonf("the %s set is lost: %v", field, err)
+		return nil, abandonf("cannot load the %s set: %v", field, err)
 	}
 	rows, err := PublicSet{field, csv}.rows(schema, spec)
 	if err != nil {
@@ -104,7 +112,8 @@ func (rs *Rounds) publicRows(
 	return rows, rs.putVectors(ctx, spec, state.Digest(id), schema, rows)
 }
 
-// publicExamples returns a job's public rows as the model sees them, or nothing if it has none.
+// publicExamples returns a job's public rows as model inputs and labels, or nil if the job has no
+// public set.
 func (rs *Rounds) publicExamples(
 	ctx context.Context, j *state.Job, p *ParsedJob,
 ) (x, y []float32, err error) {
@@ -117,7 +126,7 @@ func (rs *Rounds) publicExamples(
 	}
 	body, err := rs.blobs.Get(ctx, j.Statistics)
 	if err != nil {
-		return nil, nil, abandonf("statistics %v are lost: %v", j.Statistics, err)
+		return nil, nil, abandonf("cannot load statistics %v: %v", j.Statistics, err)
 	}
 	t, err := schemas.DecodeStatistics(p.Schema, body)
 	if err != nil {
@@ -127,7 +136,7 @@ func (rs *Rounds) publicExamples(
 	return x, y, nil
 }
 
-// rootDataset returns the first public examples, as many as FLTrust trains on.
+// rootDataset returns FLTrust's root dataset: the first rootSize public examples.
 func (p *ParsedJob) rootDataset(x, y []float32) ([]float32, []float32) {
 	if p.rootSize == 0 || p.rootSize >= len(y) {
 		return x, y

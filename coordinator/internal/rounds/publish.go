@@ -10,9 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// candidates returns the models that a job may release: the variants of the last round's model, and
-// those of the best round's if the job wants the best and it differs. The served model follows if
-// the job has trained further from it.
+// candidates returns the models that a job may release: the variants of the last round's model and,
+// if the job releases its best round and that model differs, the variants of the best round's
+// model. If the job continued training from the served model, that model comes last.
 func (rs *Rounds) candidates(ctx context.Context, job string) ([]*choirv1.Variant, error) {
 	j := rs.Replica.State().Jobs[job]
 	p, err := rs.ParsedJob(j)
@@ -33,7 +33,8 @@ func (rs *Rounds) candidates(ctx context.Context, job string) ([]*choirv1.Varian
 	return append(out, &choirv1.Variant{Name: state.VariantFloat32, Blob: j.Served[:]}), nil
 }
 
-// withBest adds the variants of the best round's model to those of the last one's.
+// withBest appends the variants of the best round's model to out, which holds those of the last
+// round's model.
 func (rs *Rounds) withBest(
 	ctx context.Context, p *ParsedJob, j *state.Job, out []*choirv1.Variant,
 ) ([]*choirv1.Variant, error) {
@@ -45,8 +46,8 @@ func (rs *Rounds) withBest(
 		return nil, err
 	}
 	for i := range best {
-		// models that compress to the same variant are equally good, and the log takes a candidate only
-		// once
+		// Models that compress to the same variant are equally good, and the state machine rejects
+		// duplicate candidates.
 		if bytes.Equal(best[i].Blob, out[i].Blob) {
 			return out, nil
 		}
@@ -54,9 +55,10 @@ func (rs *Rounds) withBest(
 	return append(out, best...), nil
 }
 
-// publish commits the release of a job whose rounds are closed. Only digests and sums go into the
-// log, which decides by exact integers whether a variant passes its gate.
-// spent says why a private job ends early, if it does.
+// publish commits the release of a job whose rounds have all closed. Only digests and sums go into
+// the Raft log; the state machine uses exact integer arithmetic to decide whether each variant
+// passes its quality gate. spent is the reason if a private job is ending early, and empty
+// otherwise.
 func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) error {
 	s := rs.Replica.State()
 	j := s.Jobs[job]
@@ -83,7 +85,7 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 		for i, id := range winner.Variants {
 			file, err := rs.blobs.Open(ctx, id)
 			if err != nil {
-				return abandonf("variant %s is lost: %v", names[i], err)
+				return abandonf("cannot load variant %s: %v", names[i], err)
 			}
 			file.Close()
 			cmd.Variants = append(cmd.Variants,

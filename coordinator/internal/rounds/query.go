@@ -19,28 +19,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// queryCohortTimeout is how long a query waits for its minimum cohort to be present. A person
-// waits, too.
+// queryCohortTimeout is how long a query waits for its minimum cohort to be present. It is short
+// because a user is waiting for the result.
 const queryCohortTimeout = 10 * time.Second
 
-// whyQueryNotOpened says why a query has opened no round.
+// whyQueryNotOpened explains why a query could not open its round.
 func whyQueryNotOpened(nodes selection) *reasons.Reason {
 	parts := []*reasons.Reason{reasons.New(reasons.QueryCohort,
-		format.Count(len(nodes.free), "node")+" can be asked", nodes.need)}
+		format.Count(len(nodes.free), "node")+" can be queried", nodes.need)}
 	for _, n := range nodes.excluded[:min(len(nodes.excluded), 3)] {
 		parts = append(parts, reasons.New(reasons.NodeLeftOut, n.Node, reasonpb.Of(n)))
 	}
 	return reasons.Join(parts...)
 }
 
-// tooFewAnswers is tooFewError for a query.
+// tooFewAnswers is like tooFewError but for a query.
 func (a leaderAttempt) tooFewAnswers(ctx context.Context, n uint32, within string) *abandonError {
-	have := format.Count(n, "node") + " answered" + within
+	have := format.Count(n, "node") + " responded" + within
 	return &abandonError{reasons.Join(reasons.New(reasons.QueryCohort, have, a.spec.MinimumCohort),
 		a.presence.WhyDeclined(ctx, a.Replica.State(), attempt.Of(a.key())))}
 }
 
-// storeQueryResult turns the sum of a query's round into its answer, and stores that.
+// storeQueryResult computes a query's result from the sum of its round and stores it.
 func (rs *Rounds) storeQueryResult(
 	ctx context.Context, p *ParsedJob, r *state.Round, sum *fedavg.Sum,
 ) (state.Digest, error) {
@@ -52,7 +52,7 @@ func (rs *Rounds) storeQueryResult(
 	s := rs.Replica.State()
 	declined := rs.presence.Declined(ctx, s, attempt.Of(r.Key(p.spec.Name)))
 	all := rs.presence.Survey(ctx, s, p.spec.Name, presence.Retention)
-	silent := map[string][]string{} // by reason
+	silent := map[string][]string{} // nodes that did not respond, keyed by reason
 	for _, node := range s.Eligible(p.spec) {
 		if !accepted(r, node) {
 			why := whyNoReply(p.spec, r, node, declined, all)
@@ -74,19 +74,20 @@ func whyNoReply(
 	all presence.Statuses,
 ) string {
 	if reason, ok := declined[node]; ok {
-		return cmp.Or(reason.String(), "it declined; choir node status on its machine says why")
+		return cmp.Or(reason.String(), "the node declined; run choir node status on its machine "+
+			"to see why")
 	}
 	switch one := all[node]; {
 	case exclusionReason(spec, one) != nil:
 		return exclusionReason(spec, one).String()
 	case r.Incidents[node] != "":
-		return "its answer was refused: " + r.Incidents[node]
+		return "the node's response was rejected: " + r.Incidents[node]
 	case one.Resting:
-		return "it rests: it is outside its hours, or on battery"
+		return "the node is outside its training hours or on battery power"
 	case r.Invites(node):
-		return "no answer came in time"
+		return "the node did not respond in time"
 	case all.Present(node) && r.Attempt > 1:
-		return "it sent no answer in an earlier attempt"
+		return "the node did not respond in an earlier attempt"
 	}
-	return "it was away"
+	return "the node was offline"
 }

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Ingest receives, verifies and spools one update, and gives it to the collector.
+// Ingest receives, spools and verifies one update, and passes it to the attempt's Collector.
 func (rs *Rounds) Ingest(
 	stream choirv1.Nodes_UploadServer, s *state.State, key attempt.ID, node string,
 	h *choirv1.UploadHeader,
@@ -46,8 +46,8 @@ func (rs *Rounds) Ingest(
 	return added, err
 }
 
-// RecordConflict receives an update that differs from the counted one. If the node really signed
-// both, that is an incident.
+// RecordConflict receives an update that differs from the one already counted for the node. If the
+// node really signed both, it records an incident.
 func (rs *Rounds) RecordConflict(
 	stream choirv1.Nodes_UploadServer, s *state.State, key attempt.ID, node string,
 	h *choirv1.UploadHeader,
@@ -70,8 +70,8 @@ func (rs *Rounds) RecordConflict(
 	return nil
 }
 
-// Reject returns the error for a node whose upload failed. It also records an incident if the
-// update was refused.
+// Reject converts the error of a failed upload into the gRPC error for the node. If the update was
+// invalid, it also records an incident.
 func (rs *Rounds) Reject(key attempt.ID, node string, err error) error {
 	var r *intake.RefusedError
 	if !errors.As(err, &r) {
@@ -81,7 +81,7 @@ func (rs *Rounds) Reject(key attempt.ID, node string, err error) error {
 		return status.Errorf(codes.Unavailable, "upload: %v", err)
 	}
 	rs.Config.CountUpdates("refused", 1)
-	rs.Config.Log.Warn("update refused", "node", node, "job", key.Job, "round", key.Round, "reason",
+	rs.Config.Log.Warn("update rejected", "node", node, "job", key.Job, "round", key.Round, "reason",
 		r.Reason, "error", r.Err)
 	rs.incidents.record(key, node, r.Reason, r.First, r.Second)
 	return status.Errorf(codes.InvalidArgument, "node %s, round %d: %v", node, key.Round, r.Err)

@@ -15,12 +15,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// scheduleCheckInterval is how often the leader checks whether a job's rest is over, as the clock
-// may be changed meanwhile.
+// scheduleCheckInterval is how often the leader checks whether a job's next run is due. It polls
+// because the system clock may be changed in the meantime.
 const scheduleCheckInterval = time.Second
 
-// awaitNextRun waits, and starts a resting job's next run when this coordinator's clock says so, or
-// at once if its last run calls for a trial.
+// awaitNextRun starts an idle job's next run if it is due by this coordinator's clock, or if the
+// last run calls for a trial. Otherwise it waits briefly and returns.
 func (rs *Rounds) awaitNextRun(ctx context.Context, term uint64, j *state.Job) error {
 	s, now := rs.Replica.State(), rs.Config.Now().UnixMilli()
 	plan, ok := rs.trialOf(ctx, s, j, now)
@@ -45,8 +45,8 @@ func (rs *Rounds) awaitNextRun(ctx context.Context, term uint64, j *state.Job) e
 	return rs.ProposeAsLeader(ctx, cmd)
 }
 
-// WhyCannotRun says why a resting job would start no run if one were due now. It is empty if the
-// job would start one, or does not rest. It reads the served model.
+// WhyCannotRun explains why an idle job would not start a run even if one were due now. It returns
+// "" if the job would start one, or is not idle. It loads the served model.
 func (rs *Rounds) WhyCannotRun(ctx context.Context, s *state.State, j *state.Job) (string, error) {
 	if j.Shown() != state.JobResting || rs.updateBegins(ctx, s, j) > 0 {
 		return "", nil
@@ -58,7 +58,7 @@ func (rs *Rounds) WhyCannotRun(ctx context.Context, s *state.State, j *state.Job
 	if err != nil {
 		return "", err
 	}
-	const term = 1 // any will do, since the result is discarded
+	const term = 1 // any term works, because the result is discarded
 	cmd := state.Again(j.Name, j.Wakes, term)
 	if cmd.GetControlJob().Baseline, err = rs.baseline(ctx, p, j.Updated != nil); err != nil {
 		return "", err
@@ -74,7 +74,8 @@ func (rs *Rounds) WhyCannotRun(ctx context.Context, s *state.State, j *state.Job
 	return next.Jobs[j.Name].Why().String(), nil
 }
 
-// trialOf returns the plan of a trial that cuts a job's rest short, if it needs one.
+// trialOf returns the plan of a trial that an idle job should run before its next scheduled run,
+// and reports whether there is one.
 func (rs *Rounds) trialOf(
 	ctx context.Context, s *state.State, j *state.Job, now int64,
 ) (review.Plan, bool) {
@@ -93,33 +94,35 @@ func (rs *Rounds) scheduledPlan(
 		return review.Plan{}
 	}
 	plan, _ := review.Next(s.PastOf(j), now, true)
-	plan.Trial, plan.Why = false, cmp.Or(plan.Why, review.Due) // so it is never the zero plan
+	plan.Trial, plan.Why = false, cmp.Or(plan.Why, review.Due) // ensures a non-zero plan
 	return plan
 }
 
-// mayPlan reports whether a job's next run may have another plan than the zero one. Sums over
-// windows can be subtracted like renewed statistics, so a masked job needs the same term for both.
+// mayPlan reports whether a job's next run may have a non-zero plan, such as training on a window
+// of recent rows. Sums over different windows can be subtracted from each other, just like renewed
+// statistics, so a masked job needs the same approval in its job terms for both.
 func (rs *Rounds) mayPlan(ctx context.Context, s *state.State, j *state.Job) bool {
 	spec := j.MustSpec()
 	return s.RunsByPlan(j) && j.MayRenew() && !skipsPlansFor(s, spec,
 		olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec))))
 }
 
-// skipsPlansFor reports whether a job does without plans, so that its older nodes go on taking
-// part. Once it has forgotten rows, a run on all of them would undo that. Then it leaves those
-// nodes out if it can.
+// skipsPlansFor reports whether a job runs without plans so that its older nodes can keep
+// participating. If the served release was trained on recent rows only, a run on all rows would
+// undo that, so the job excludes the older nodes instead, if enough other nodes remain.
 func skipsPlansFor(s *state.State, spec *choirv1.JobSpec, older []string) bool {
 	served, _ := s.Baseline(spec)
 	return len(older) > 0 && (served.Train == review.Window{} || dependsOnNodes(s, spec, older))
 }
 
-// dependsOnNodes reports whether too few of a job's nodes are left without some.
+// dependsOnNodes reports whether a job would have too few nodes without the given ones.
 func dependsOnNodes(s *state.State, spec *choirv1.JobSpec, nodes []string) bool {
 	others := len(s.Eligible(spec)) - len(nodes)
 	return len(nodes) > 0 && others < max(len(nodes), int(spec.MinimumCohort))
 }
 
-// olderNodes returns the nodes that could take part in a job, but know no plans.
+// olderNodes returns the nodes that could participate in a job but whose protocol version does not
+// support run plans.
 func olderNodes(s *state.State, spec *choirv1.JobSpec, all presence.Statuses) []string {
 	return slices.DeleteFunc(s.Eligible(spec), func(name string) bool {
 		one := all[name]
@@ -128,8 +131,9 @@ func olderNodes(s *state.State, spec *choirv1.JobSpec, all presence.Statuses) []
 	})
 }
 
-// CheckPlan returns an error if a node's program is too old for a job's present run. It would read
-// all its rows, and count the rounds from the job's first. speaks is 0 for an absent node.
+// CheckPlan returns an error if a node's version of choir is too old for a job's current run. Such
+// a node would ignore the run's plan: it would read all its rows and count rounds from the start of
+// the job. speaks is the node's protocol version, or 0 for an absent node.
 func CheckPlan(j *state.Job, speaks uint32) error {
 	if j.Began == 0 {
 		return nil
@@ -137,7 +141,8 @@ func CheckPlan(j *state.Job, speaks uint32) error {
 	return CheckProtocol(&choirv1.JobSpec{Protocol: protocol.RunPlans.Version()}, speaks)
 }
 
-// Survey asks the coordinators about the nodes of a job that were heard within a time.
+// Survey collects from all coordinators the status of the nodes seen within the given time. It
+// marks nodes that are too old for the job's current run as unfit.
 func (rs *Rounds) Survey(
 	ctx context.Context, s *state.State, j *state.Job, within time.Duration,
 ) presence.Statuses {
@@ -151,7 +156,7 @@ func (rs *Rounds) Survey(
 	return all
 }
 
-// DescribeRun adds a recurring job's plan to its status, and when it trains next.
+// DescribeRun adds a recurring job's plan and the time of its next run to its status.
 func (rs *Rounds) DescribeRun(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
@@ -161,14 +166,15 @@ func (rs *Rounds) DescribeRun(
 	}
 	if plan, ok := rs.trialOf(ctx, s, j, rs.Config.Now().UnixMilli()); ok {
 		out.State = state.JobRunning
-		out.Reason, out.Cause = reasonpb.Encode(reasons.Plain("a trial begins: " + plan.Why))
+		out.Reason, out.Cause = reasonpb.Encode(reasons.Plain("a trial is starting: " + plan.Why))
 	} else {
 		out.NextRunMs = rs.NextRun(ctx, s, j)
 	}
 }
 
-// WhyUnplanned says why a recurring job does not follow the newest rows, and the cure. It returns
-// nothing if the job does, or never can.
+// WhyUnplanned returns status notes that explain why a recurring job cannot adapt to the newest
+// rows, or cannot do so on all nodes, and how to fix that. It returns nil if there is no such
+// problem, or if the job does not support run plans at all.
 func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string {
 	spec := j.MustSpec()
 	switch {
@@ -176,24 +182,26 @@ func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string 
 		return nil
 	case spec.EveryMs > 0 && len(spec.Validation) > 0 && len(spec.Schema) > 0 &&
 		!j.Declared().Privacy.Protects():
-		return []string{"it is judged on its public validation rows and not by the nodes, so it " +
-			"trains on all rows, keeps its statistics and does not count what its schema leaves out; " +
-			"to follow the newest rows, take validation out of its file and run choir job update " +
+		return []string{"the job is evaluated on its public validation rows rather than by the nodes, " +
+			"so it trains on all rows, keeps its statistics and does not count values that its schema " +
+			"omits; to adapt to the newest rows, remove validation from the job file and run choir " +
+			"job update " +
 			j.Name + " FILE"}
 	case !s.RunsByPlan(j):
 		return nil
 	case !j.MayRenew():
-		return []string{"its terms allow no new statistics, windows or trials, so it trains on all " +
-			"rows and keeps its first statistics; allow them with choir job update " + j.Name +
+		return []string{"the job terms do not allow new statistics, windows of recent rows or trials, " +
+			"so the job trains on all rows and keeps its initial statistics; to allow them, run choir " +
+			"job update " + j.Name +
 			" FILE --renew-statistics"}
 	}
 	switch older := olderNodes(s, spec, all); {
 	case skipsPlansFor(s, spec, older):
-		return []string{"it trains on all rows and keeps its statistics, because some nodes are too " +
-			"old to do otherwise; upgrade " + firstNames(older)}
+		return []string{"the job trains on all rows and keeps its statistics, because some nodes run a " +
+			"version of choir that supports nothing else; upgrade " + firstNames(older)}
 	case len(older) > 0:
-		return []string{"it learns from the newest rows only, and leaves out nodes that are too old " +
-			"for that; upgrade " + firstNames(older)}
+		return []string{"the job trains on recent rows only, and excludes nodes whose version of choir " +
+			"does not support that; upgrade " + firstNames(older)}
 	}
 	return nil
 }

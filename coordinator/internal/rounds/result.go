@@ -12,18 +12,19 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// roundResult holds the blobs that a round made. A field is zero if the round makes no such blob.
+// roundResult holds the IDs of the blobs that a round produced. A field is zero if the round
+// produces no such blob.
 type roundResult struct {
 	model, statistics, strategy state.Digest
 	shadow                      *choirv1.Shadow
 }
 
-// storeResult makes and stores a round's result: the next model for a training round, or the
-// statistics and the initial model for a statistics round.
+// storeResult computes and stores a round's result: the next model for a training round, the
+// statistics and the initial model for a statistics round, or the result of a query.
 func (rs *Rounds) storeResult(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates,
 ) (m roundResult, err error) {
-	var background sync.WaitGroup // all nodes wait now, so a second processor is free
+	var background sync.WaitGroup // all nodes are waiting, so a second processor is free
 	background.Go(func() { all.digest = all.sum.Digest() })
 	defer background.Wait()
 	j := rs.Replica.State().Jobs[job]
@@ -46,8 +47,8 @@ func (rs *Rounds) storeResult(
 	return m, err
 }
 
-// storeStatistics makes and stores the federated statistics and the initial model. That has the
-// weights of start, unless start is zero.
+// storeStatistics computes and stores the federated statistics and the initial model. The initial
+// model takes its weights from the model start, unless start is zero.
 func (rs *Rounds) storeStatistics(
 	ctx context.Context, p *ParsedJob, start state.Digest, sum *fedavg.Sum,
 ) (m roundResult, err error) {
@@ -68,11 +69,11 @@ func (rs *Rounds) storeStatistics(
 	return m, err
 }
 
-// storeNextModel makes and stores the next model and the strategy's state.
+// storeNextModel computes and stores the next model and the strategy's state.
 func (rs *Rounds) storeNextModel(
 	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, all *roundUpdates,
 ) (m roundResult, err error) {
-	memory.Release(4 * p.Network.Size()) // what the sum was made of
+	memory.Release(4 * p.Network.Size()) // free the buffers used to build the sum
 	global, err := rs.LoadModel(ctx, r.Model)
 	if err != nil {
 		return m, err
@@ -85,7 +86,7 @@ func (rs *Rounds) storeNextModel(
 		return m, err
 	}
 	all.underflowPPM = roundUnderflow(p, r, all.sum)
-	if r.Masks == nil { // masked updates have no votes; unmasking found their steps
+	if r.Masks == nil { // masked updates carry no votes on the quantisation steps; unmask has set them
 		all.steps = p.WithSteps(r.Steps).NextSteps(r.Number, all.sum)
 	}
 	if m.model, err = rs.storeModel(ctx, global); err != nil || len(kept) == 0 {
@@ -95,7 +96,8 @@ func (rs *Rounds) storeNextModel(
 	return m, err
 }
 
-// nextModel combines a round's updates into the next model. It changes kept, the strategy's state.
+// nextModel combines a round's updates into the next global model. It modifies kept, the strategy's
+// state.
 func (rs *Rounds) nextModel(
 	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, global []float32,
 	kept [][]float32,
@@ -131,8 +133,8 @@ func (rs *Rounds) nextModel(
 	return next, nil
 }
 
-// stepFailed reports that no model could be made from an attempt's updates. It returns the error
-// that abandons the attempt.
+// stepFailed calls Config.StepFailed when an attempt's updates did not yield a model. It returns
+// the error that abandons the attempt.
 func (rs *Rounds) stepFailed(ctx context.Context, job string, r *state.Round, err error) error {
 	if f := rs.Config.StepFailed; f != nil && ctx.Err() == nil {
 		f(job, r, err)
@@ -140,7 +142,7 @@ func (rs *Rounds) stepFailed(ctx context.Context, job string, r *state.Round, er
 	return abandon(err)
 }
 
-// trustedUpdate returns the coordinators' own update.
+// trustedUpdate returns FLTrust's trusted update, which the coordinator computes itself.
 func (rs *Rounds) trustedUpdate(
 	ctx context.Context, a *fedavg.Algorithm, w fedavg.Work,
 ) (*fedavg.Update, error) {
@@ -163,12 +165,12 @@ func (rs *Rounds) strategyState(
 	}
 	body, err := rs.blobs.Get(ctx, id)
 	if err != nil {
-		return nil, abandonf("state %v of the strategy is lost: %v", id, err)
+		return nil, abandonf("cannot load strategy state %v: %v", id, err)
 	}
 	defer memory.Release(len(body))
 	kept, err := fedavg.DecodeState(body, len(p.FirstState()), p.Size())
 	if err != nil {
-		return nil, abandonf("state %v of the strategy: %v", id, err)
+		return nil, abandonf("decode strategy state %v: %v", id, err)
 	}
 	return kept, nil
 }

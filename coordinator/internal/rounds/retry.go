@@ -7,8 +7,9 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// failureTime returns the time for a command that may make a job fail, from which a recurring job
-// then rests. It is 0 for other jobs, and as long as older coordinators would refuse it.
+// failureTime returns the timestamp for a command that may make a job fail. A recurring job
+// schedules its retry from this time. It returns 0 for other jobs, and while older coordinators
+// would reject the field.
 func (rs *Rounds) failureTime(s *state.State, job string) int64 {
 	j := s.Jobs[job]
 	if j == nil || j.MustSpec().EveryMs == 0 || !protocol.RunOutcomes.In(s.Speaks()) {
@@ -17,7 +18,8 @@ func (rs *Rounds) failureTime(s *state.State, job string) int64 {
 	return rs.Config.Now().UnixMilli()
 }
 
-// WhyNoQuorum says why a job whose last run had too few judges rests on, empty if it does not.
+// WhyNoQuorum explains why a job stays idle after too few nodes evaluated its last run. It returns
+// "" if that is not the case.
 func (rs *Rounds) WhyNoQuorum(ctx context.Context, s *state.State, j *state.Job) string {
 	if j.Shown() != state.JobResting || j.Ending.Outcome != state.RunHeld {
 		return ""

@@ -10,9 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// reviewed returns the candidates that a planned evaluation round reviews. An older node sends no
-// review, which counts as zeros in a plain round. Under masks its update would have another length
-// than its peers', so a round that may invite one goes without.
+// reviewed returns the candidates that nodes will review, that is, compare row by row, in a planned
+// evaluation round. An older node sends no review, which counts as zeros in an unmasked round. In a
+// masked round its update would differ in length from its peers', so a masked round that may invite
+// an older node has no review.
 func (rs *Rounds) reviewed(ctx context.Context, plan *choirv1.OpenRound) []uint32 {
 	s := rs.Replica.State()
 	j := s.Jobs[plan.Key.Job]
@@ -38,7 +39,8 @@ func (rs *Rounds) reviewed(ctx context.Context, plan *choirv1.OpenRound) []uint3
 	return reviewed
 }
 
-// reviewOf returns the review in a round's sum, or nil if it has none that may be published.
+// reviewOf extracts the review from a round's sum. It returns nil if there is no review that may be
+// published.
 func (rs *Rounds) reviewOf(
 	j *state.Job, r *state.Round, sum *fedavg.Sum,
 ) (*choirv1.Review, error) {
@@ -60,7 +62,8 @@ func (rs *Rounds) reviewOf(
 	return read.Message(), nil
 }
 
-// addDistances adds to a round's published evaluations the distances that came with its review.
+// addDistances copies into a round's published evaluations the distances between each variant's
+// predictions and the float32 model's, which nodes send with the review.
 func (rs *Rounds) addDistances(
 	j *state.Job, r *state.Round, sum *fedavg.Sum, to []*choirv1.EvaluationSum,
 ) error {

@@ -11,19 +11,19 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// round runs one attempt at one round of a job, from the step that the log has reached: a new
-// leader calls the same function and skips the committed steps. Statistics, training and evaluation
-// rounds differ only in their payload.
+// round runs one attempt at one round of a job, starting from the step that the Raft log has
+// reached. A new leader calls the same function and skips the committed steps. Statistics, training
+// and evaluation rounds differ only in their payload.
 func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
-	r, err := rs.open(ctx, term, job) // 1 plan, 2 open; 3 invite: nodes learn of it from their polls
+	r, err := rs.open(ctx, term, job) // steps 1-3: plan, open, and invite nodes through their polls
 	if err != nil {
 		return err
 	}
-	updates := rs.aggregationOf(job, r)          // plain or masked
-	if err := updates.collect(ctx); err != nil { // 4: every coordinator ingests; the leader waits
+	updates := rs.aggregationOf(job, r)          // masked or unmasked
+	if err := updates.collect(ctx); err != nil { // step 4: wait while all coordinators receive updates
 		return err
 	}
-	if err := rs.cut(ctx, job, r, updates); err != nil { // 5
+	if err := rs.cut(ctx, job, r, updates); err != nil { // step 5: stop accepting updates
 		return err
 	}
 	done, err := rs.Memory.reserve(ctx, job)
@@ -31,16 +31,16 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 		return err
 	}
 	defer done()
-	// 6: merge what was committed, charge before anything is made from it
+	// Step 6: merge the committed batches, and charge the privacy budget before the sum is used.
 	counted, err := updates.combine(ctx)
 	if err != nil {
 		return err
 	}
-	made, err := rs.storeResult(ctx, job, r, counted) // 7
+	made, err := rs.storeResult(ctx, job, r, counted) // step 7: compute and store the result
 	if err != nil {
 		return err
 	}
-	return rs.close(ctx, job, r, counted, made) // 8
+	return rs.close(ctx, job, r, counted, made) // step 8: commit the result
 }
 
 // open returns the job's active round, or plans and opens one.
@@ -67,7 +67,7 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 		&choirv1.Command{Body: &choirv1.Command_OpenRound{OpenRound: plan}}); err != nil {
 		return nil, err
 	}
-	rs.Replica.AnnounceCommit() // other coordinators hold polls of invited nodes
+	rs.Replica.AnnounceCommit() // invited nodes' polls are waiting at other coordinators
 	r := rs.Replica.State().Jobs[job].Active()
 	if r == nil {
 		return nil, fmt.Errorf("open round %d of job %s: %w", plan.Key.Round, job, state.ErrStale)
@@ -75,12 +75,12 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 	return r, nil
 }
 
-// Latest returns the latest applied version of a round.
+// Latest returns the latest applied state of round r, or nil if the round no longer exists.
 func (rs *Rounds) Latest(job string, r *state.Round) *state.Round {
 	return rs.Replica.State().Jobs[job].Find(r.Number, r.Attempt)
 }
 
-// cut ends collection. Only updates committed before this log entry count.
+// cut ends the collection of updates. Only updates committed before this log entry count.
 func (rs *Rounds) cut(ctx context.Context, job string, r *state.Round, a aggregation) error {
 	if rs.Latest(job, r).Phase != state.PhaseOpen {
 		return nil
@@ -92,7 +92,7 @@ func (rs *Rounds) cut(ctx context.Context, job string, r *state.Round, a aggrega
 	return rs.ProposeAsLeader(ctx, &choirv1.Command{Body: &choirv1.Command_CutRound{CutRound: c}})
 }
 
-// close commits the round's result. The same step adds its record to the audit log.
+// close commits the round's result, which also appends the round's record to the audit log.
 func (rs *Rounds) close(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates, m roundResult,
 ) error {
@@ -129,7 +129,7 @@ func (rs *Rounds) close(
 		cmd.Sets = all.sets
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && sum.Cut.Updates >= int64(spec.MinimumCohort) {
-		// fewer updates would not hide each other
+		// With fewer updates, the clipped share would reveal too much about individual nodes.
 		cmd.CutPpm = sum.CutMillionths()
 	}
 	return rs.ProposeAsLeader(ctx,

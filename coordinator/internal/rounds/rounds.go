@@ -1,13 +1,14 @@
-// Package rounds trains the jobs of a federation, round after round.
+// Package rounds runs the rounds of a federation's jobs. Package coordinator creates one Rounds
+// with New, calls RunJob for each job while it is the leader, and passes node requests to Ingest,
+// Deliver and Reply.
 //
-// A round is one function, (*Rounds).round in round.go, which the leader runs for each job
-// (job.go). Every coordinator takes verified updates from package intake (receive.go) and commits
-// them in batches (collect.go, commit.go, batch.go), which the leader adds up (merge.go). Package
-// presence says which nodes are there, and how long to wait for them. Decisions go into the shared
-// log through cluster.Proposer; package state says what they do. Masked rounds have more steps
-// (masked.go, unmask.go), whose messages any coordinator relays to the leader (exchange.go).
-//
-// Package coordinator uses it and answers the calls of nodes and operators.
+// The leader runs each job (job.go) by calling (*Rounds).round (round.go) once per attempt. Every
+// coordinator receives verified updates from package intake (receive.go) and commits them in
+// batches (collect.go, commit.go, batch.go), which the leader sums (merge.go). Package presence
+// tracks which nodes are online and how long to wait for them. Decisions are proposed to the Raft
+// log through cluster.Proposer and applied by package state. Masked rounds, which use secure
+// aggregation, have additional steps (masked.go, unmask.go), whose messages any coordinator relays
+// to the leader (exchange.go).
 package rounds
 
 import (
@@ -36,29 +37,32 @@ import (
 type Config struct {
 	Log          *slog.Logger
 	Now          func() time.Time
-	BatchUpdates int           // most updates in one batch
-	BatchDelay   time.Duration // longest time that an update waits for others
+	BatchUpdates int           // maximum number of updates in one batch
+	BatchDelay   time.Duration // maximum time that an update waits for its batch to fill
 
-	Algorithm jobspec.Builder // nil: the algorithm of the job's specification
-	// Available decides which nodes are present in an experiment. It is nil otherwise.
+	Algorithm jobspec.Builder // overrides the algorithm in the job's specification; may be nil
+	// Available reports whether a node is present in a round of an experiment. It is nil outside
+	// experiments.
 	Available func(job string, round uint64, node string) bool
-	// Trusted returns the coordinators' own update. If it is nil, they train on the job's public rows.
+	// Trusted returns FLTrust's trusted update. If it is nil, the leader computes the update by
+	// training on the job's public rows.
 	Trusted func(ctx context.Context, w fedavg.Work) (*fedavg.Update, error)
-	// StepFailed is called when no model could be made from an attempt's updates; may be nil.
+	// StepFailed, if not nil, is called when an attempt's updates do not yield a model.
 	StepFailed func(job string, r *state.Round, err error)
-	// Shared is called on the leader when a masked round's sharers are fixed; may be nil.
+	// Shared, if not nil, is called on the leader once a masked round's secret shares have been
+	// committed.
 	Shared func(job string, r *state.Round, roster *secagg.Roster, shares []secagg.Messages)
-	// Answered is called for each verified answer of the step unmask; may be nil.
+	// Answered, if not nil, is called for each verified response in the unmask step.
 	Answered func(job string, r *state.Round, node string, answer []byte)
-	Memory   int64 // bytes that the coordinator may use; 0 if that is not known
+	Memory   int64 // bytes that the coordinator may use; 0 if unknown
 
-	// Spooled is called for each verified update; may be nil.
+	// Spooled, if not nil, is called for each verified update.
 	Spooled func(job string, r *state.Round, node string)
 	// CountUpdates counts updates by outcome: "committed", "given_up" or "refused".
 	CountUpdates func(outcome string, updates int)
 }
 
-// Deps are the parts of its coordinator that Rounds uses.
+// Deps holds the coordinator's components that Rounds depends on.
 type Deps struct {
 	Proposer *cluster.Proposer
 	Blobs    *blobs.Store
@@ -70,12 +74,12 @@ type Deps struct {
 }
 
 // Rounds runs the rounds of a federation's jobs. Every coordinator receives updates from nodes. The
-// leader also plans rounds and makes the next model.
+// leader also plans rounds and computes the next model.
 type Rounds struct {
 	*cluster.Proposer
 	Config   Config
 	blobs    *blobs.Store
-	epochs   *keyring.Keyring // decrypt what nodes seal to this coordinator
+	epochs   *keyring.Keyring // decrypts what nodes encrypt to this coordinator
 	tasks    *tasks.Group
 	presence *presence.Tracker
 	intake   *intake.Intake
@@ -93,16 +97,16 @@ type Rounds struct {
 	vectors      publicVectors
 	preparations preparations
 	waits        waitTimes
-	diskFailed   func(error) // logs, at a limited rate, that the disk takes no blob
+	diskFailed   func(error) // logs a failure to write a blob, rate-limited
 
-	lastStored atomic.Pointer[knownWeights] // the model that this coordinator stored last
+	lastStored atomic.Pointer[knownWeights] // digests of the model that was stored last
 
 	mu         sync.Mutex // guards the fields below
 	collectors map[attempt.ID]*Collector
-	leftOut    map[string]string // by job: the nodes left out, as last logged
+	leftOut    map[string]string // each job's excluded nodes, as last logged
 }
 
-// New returns the rounds of a coordinator. It starts nothing.
+// New returns the Rounds of a coordinator. It starts no goroutines.
 func New(cfg Config, deps Deps) *Rounds {
 	rs := &Rounds{
 		Proposer: deps.Proposer, Config: cfg, blobs: deps.Blobs, epochs: deps.Epochs, tasks: deps.Tasks,
@@ -111,7 +115,8 @@ func New(cfg Config, deps Deps) *Rounds {
 		incidents: incidents{log: cfg.Log, proposer: deps.Proposer, tasks: deps.Tasks,
 			recording: map[offence]bool{}},
 		diskFailed: disk.RateLimitedError(cfg.Log,
-			"the disk takes no model, so this coordinator does not lead; is the disk full?"),
+			"cannot write a model to disk, so this coordinator is giving up leadership; check whether the "+
+				"disk is full"),
 		collectors: map[attempt.ID]*Collector{}, leftOut: map[string]string{},
 	}
 	rs.jobs = jobCache{config: &rs.Config, state: rs.Replica.State, blobs: rs.blobs,
@@ -120,8 +125,8 @@ func New(cfg Config, deps Deps) *Rounds {
 	return rs
 }
 
-// SetMemory replaces the bounds on the payloads and on an attempt's sums in memory. With low
-// bounds, tests run small models through the code for large ones.
+// SetMemory sets the memory limits for cached payloads and for an attempt's partial sums. Tests use
+// low limits to run small models through the code paths for large models.
 func (rs *Rounds) SetMemory(bytes int) {
 	rs.intake.SetMemory(int64(bytes))
 	rs.PartialSums.mu.Lock()
@@ -129,7 +134,7 @@ func (rs *Rounds) SetMemory(bytes int) {
 	rs.PartialSums.limit = bytes
 }
 
-// Forget drops what this coordinator holds in memory for an attempt that is over.
+// Forget releases everything that this coordinator holds in memory for an attempt that is over.
 func (rs *Rounds) Forget(job string, r *state.Round) {
 	rs.PartialSums.Take(attempt.Of(r.Key(job)))
 	rs.mailbox.drop(job, r)

@@ -13,8 +13,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// storeShadow moves what a round trained from toward the model that it made, and stores the result
-// and the difference. It returns nil if the next round trains from that model itself.
+// storeShadow updates the shadow model, an approximation of the global model that nodes train from
+// and download as small differences. It moves the round's starting model towards the new model,
+// made, and stores both the result and the difference. It returns nil if the next round trains from
+// the exact model instead.
 func (rs *Rounds) storeShadow(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {
@@ -26,8 +28,9 @@ func (rs *Rounds) storeShadow(
 	}
 	defer memory.Release(4 * p.Network.Size())
 	file, err := rs.mutableBlob(ctx, r.Start())
-	if err != nil { // nodes will fetch the model whole, and a new shadow begins there
-		rs.Config.Log.Warn("the shadow of the model is lost", "job", p.spec.Name, "error", err)
+	if err != nil { // nodes will download the full model, which starts a new shadow
+		rs.Config.Log.Warn("cannot load the shadow model; nodes will download the full model",
+			"job", p.spec.Name, "error", err)
 		return nil, ctx.Err()
 	}
 	exact, err := rs.blobs.Get(ctx, made)
@@ -38,7 +41,7 @@ func (rs *Rounds) storeShadow(
 	if !ok {
 		return nil, nil
 	}
-	id, err := rs.storeUncached(ctx, file) // few nodes need it whole
+	id, err := rs.storeUncached(ctx, file) // few nodes download the full shadow
 	if err != nil {
 		return nil, err
 	}
@@ -47,8 +50,8 @@ func (rs *Rounds) storeShadow(
 		Difference: link[:], DifferenceBytes: uint64(len(difference))}, err
 }
 
-// storeEdits stores the difference from a round's model to the one that it made, which is its own
-// shadow.
+// storeEdits stores the exact difference between a round's starting model and the new model, made.
+// The new model serves as its own shadow.
 func (rs *Rounds) storeEdits(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {
@@ -66,7 +69,7 @@ func (rs *Rounds) storeEdits(
 		Difference: link[:], DifferenceBytes: uint64(len(difference))}, err
 }
 
-// mutableBlob returns a blob that the caller may change.
+// mutableBlob returns a copy of a blob that the caller may modify.
 func (rs *Rounds) mutableBlob(ctx context.Context, id state.Digest) ([]byte, error) {
 	if body, err := rs.blobs.ReadLocal(id); err == nil {
 		return body, nil

@@ -13,8 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Describe adds to a job's status what its open round waits for and, if its rounds are masked, what
-// the leader knows of them.
+// Describe adds to a job's status what its open round is waiting for and, for masked rounds, the
+// leader's report on them.
 func (rs *Rounds) Describe(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
@@ -50,20 +50,21 @@ func (rs *Rounds) Describe(
 	if r.Masks.Step == stepKeys || r.Masks.Step == stepInput {
 		out.Slow, out.SlowNodes = rs.slowNodes(ctx, s, j.Name, r, report.Missing)
 	}
-	why := fmt.Sprintf("round %d waits in the step %s for %s", r.Number, stepName(report.Step),
+	why := fmt.Sprintf("round %d is waiting in step %s for %s", r.Number, stepName(report.Step),
 		firstNames(report.Missing))
 	if r.Masks.Step == stepUnmask && !j.Outlasts(r) {
-		why += "; its sum must not be repeated, so start these nodes, or end the job " +
-			"for good: choir job stop " + j.Name
+		why += "; the round's sum must not be computed twice, so either start these nodes or end the " +
+			"job permanently with choir job stop " + j.Name
 	}
 	out.Reason, out.Cause = reasonpb.Encode(reasons.Plain(why))
 }
 
-// slowAfter is the age of an attempt from which the nodes that it waits for count as slow.
+// slowAfter is how long an attempt must have been open before the nodes that it is waiting for
+// count as slow.
 const slowAfter = 5 * time.Second
 
-// slowNodes returns the least advanced of the silent nodes for which an open round waits, and the
-// number of all. It changes silent.
+// slowNodes returns the least advanced of the nodes that an open round is still waiting for, and
+// the total number of such nodes. It modifies silent, the list of nodes that have not responded.
 func (rs *Rounds) slowNodes(
 	ctx context.Context, s *state.State, job string, r *state.Round, silent []string,
 ) (slow []*choirv1.SlowNode, all uint32) {

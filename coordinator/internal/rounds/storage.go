@@ -13,9 +13,9 @@ import (
 	"choir.example/model"
 )
 
-// StoreBlob stores bytes on a quorum, keeps them in memory for the nodes, and returns their id. A
-// leader whose own disk refuses them hands leadership to another coordinator, which continues from
-// the log.
+// StoreBlob stores body on a quorum, caches it in memory for nodes to download, and returns its ID.
+// If the leader cannot write to its own disk, it transfers leadership to another coordinator, which
+// resumes from the Raft log.
 func (rs *Rounds) StoreBlob(ctx context.Context, body []byte) (state.Digest, error) {
 	id, err := rs.storeUncached(ctx, body)
 	if err == nil {
@@ -24,14 +24,15 @@ func (rs *Rounds) StoreBlob(ctx context.Context, body []byte) (state.Digest, err
 	return id, err
 }
 
-// storeUncached is StoreBlob for bytes that no node fetches.
+// storeUncached is like StoreBlob but skips the cache. It is for blobs that nodes do not usually
+// download.
 func (rs *Rounds) storeUncached(ctx context.Context, body []byte) (id state.Digest, err error) {
 	err = rs.Retry(ctx, func() error {
 		raw, _, err := rs.blobs.PutQuorum(ctx, body)
 		id = raw
 		if own := (*blobs.LocalDiskError)(nil); errors.As(err, &own) {
 			rs.diskFailed(err)
-			_ = rs.Replica.StepDown() // a lone voter has no successor and tries again
+			_ = rs.Replica.StepDown() // if this is the only voter, it stays leader and retries
 		}
 		return err
 	})
@@ -40,7 +41,7 @@ func (rs *Rounds) storeUncached(ctx context.Context, body []byte) (id state.Dige
 
 // storeModel encodes a model and stores it on a quorum.
 func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest, error) {
-	memory.Release(4 * len(m.Params)) // what it was made of
+	memory.Release(4 * len(m.Params)) // free the buffers used to compute the model
 	defer memory.Release(4 * len(m.Params))
 	body, err := encode(m)
 	if err != nil {
@@ -63,7 +64,7 @@ func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest,
 	return last.blob, err
 }
 
-// encode is m.Encode, and faster for a large external model.
+// encode is equivalent to m.Encode but is faster for a large external model.
 func encode(m *model.Model) ([]byte, error) {
 	if m.External == nil {
 		return m.Encode()
@@ -84,12 +85,12 @@ func encode(m *model.Model) ([]byte, error) {
 func (rs *Rounds) LoadModel(ctx context.Context, id state.Digest) (*model.Model, error) {
 	body, err := rs.blobs.Get(ctx, id)
 	if err != nil {
-		return nil, abandonf("model %v is lost: %v", id, err)
+		return nil, abandonf("cannot load model %v: %v", id, err)
 	}
 	defer memory.Release(len(body))
 	m, err := model.DecodeAny(body)
 	if err != nil {
-		return nil, abandonf("model %v: %v", id, err)
+		return nil, abandonf("decode model %v: %v", id, err)
 	}
 	return m, nil
 }

@@ -8,16 +8,17 @@ import (
 	"choir.example/model"
 )
 
-// Gates use syntheticRows rows, or fewer if those have more than syntheticValues features and
-// outputs.
+// Quality gates use syntheticRows synthetic rows, or fewer if their features and outputs would
+// total more than syntheticValues values.
 const (
 	syntheticRows   = 20_000
 	syntheticValues = 1 << 24
 )
 
-// syntheticExamples draws rows from a model's statistics, and labels from its answers. Figures on
-// them tell how far a variant strays from that model, not how good either is. They cost no privacy,
-// because they follow from the model's file alone.
+// syntheticExamples samples rows from a model's statistics, and labels from the model's
+// predictions. Metrics on these rows measure how far a variant deviates from the model, not how
+// accurate either is. They spend no privacy budget, because they are derived from the model file
+// alone.
 func syntheticExamples(m *model.Model, seed uint64) (x, y []float32) {
 	outputs := m.Network.Outputs()
 	y = make([]float32, min(syntheticRows, 1+syntheticValues/(m.Schema.Features()+outputs)))
@@ -39,8 +40,9 @@ func syntheticExamples(m *model.Model, seed uint64) (x, y []float32) {
 	return x, y
 }
 
-// residualDeviation estimates the deviation of a standardised label around the first of each row's
-// answers. It is at least .1: gates are relative to the model's error, so there must be one.
+// residualDeviation estimates the standard deviation of a standardised label around the model's
+// prediction, which is the first output of each row. The result is at least 0.1, because quality
+// gates are relative to the model's error, which must therefore be non-zero.
 func residualDeviation(answers []float32, outputs int) float64 {
 	squares := 0.0
 	for i := 0; i < len(answers); i += outputs {
@@ -49,7 +51,7 @@ func residualDeviation(answers []float32, outputs int) float64 {
 	return math.Sqrt(max(1-squares/float64(len(answers)/outputs), .01))
 }
 
-// drawClass draws a class from the softmax of the logits, as the largest after Gumbel noise.
+// drawClass samples a class from the softmax of the logits, using the Gumbel-max trick.
 func drawClass(logits []float32, rng *rand.Rand) float32 {
 	class, top := 0, math.Inf(-1)
 	for k, z := range logits {

@@ -5,7 +5,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// TaskOf returns the part of a round's task that is the same for all nodes and at all times.
+// TaskOf returns the fields of a round's task that are the same for all nodes and do not change
+// over time.
 func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	t := &choirv1.Task{Key: r.Key(j.Name), Kind: r.Kind, Plan: r.Plan[:], Job: j.MustSpec(),
 		Seed: r.Seed, Cluster: s.Cluster, Steps: r.Steps, Day: r.Day, Began: j.Began,
@@ -32,16 +33,17 @@ func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	return t
 }
 
-// IsGrouped reports whether a round is masked and its groups are fixed.
+// IsGrouped reports whether a round is masked and its groups have been committed.
 func IsGrouped(r *state.Round) bool { return r.Masks != nil && r.Masks.Step > stepKeys }
 
-// IsPreparing reports whether a round is masked and does not take updates yet.
+// IsPreparing reports whether a round is masked and does not accept updates yet.
 func IsPreparing(r *state.Round) bool {
 	return r != nil && r.Masks != nil && !r.Over() && r.Masks.Step < stepInput
 }
 
-// KeepsUpdate reports whether a round that is over keeps a node's update, if it accepted one. Of a
-// masked round without details it is known only if the round kept all.
+// KeepsUpdate reports whether a finished round's result includes a node's update, assuming that the
+// round accepted one. If the per-node details of a masked round have been pruned, it returns true
+// only if the round included all accepted updates.
 func KeepsUpdate(r *state.Round, node string) bool {
 	if r.Masks != nil && r.Accepted != nil {
 		return r.Counts(node)

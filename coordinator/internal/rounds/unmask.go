@@ -22,29 +22,32 @@ import (
 )
 
 const (
-	// how long a group with a wrong share waits for one more answer; enough for 64 kbit/s
+	// wrongShareGrace is how long a group that received an invalid share waits for one more
+	// response. It is long enough for a 64 kbit/s connection.
 	wrongShareGrace = 10 * time.Second
-	// how often a round that waits tries again to read what a group needs
+	// readRetry is how often a waiting round retries reading the blobs that a group needs.
 	readRetry = 5 * time.Second
 )
 
-// unmasking is the progress of a charged round's groups.
+// unmasking tracks the progress of unmasking the groups of a round whose budget has been charged.
 type unmasking struct {
 	maskedAggregation
 	round     *state.Round
-	localSums map[state.Digest]PartialSum // sums of batches; each is used once
+	localSums map[state.Digest]PartialSum // cached batch sums; each is used only once
 
-	mu        sync.Mutex // guards own and the fields below while groups are unmasked
-	needs     []int      // answers with which each group is tried next; 0: it is counted, or has failed
+	mu sync.Mutex // guards localSums and the fields below while groups are unmasked
+	// responses needed for each group's next try; 0 if it is unmasked or has failed
+	needs     []int
 	all       roundUpdates
-	needsMore bool  // a wrong share has raised a group's need
+	needsMore bool  // a group needs another response because a share was invalid
 	cause     error // why a group failed
 
-	withheld []string // survivors that gave their set no evaluation
+	withheld []string // survivors that sent no evaluation for their fixed set
 }
 
-// unmask gathers the survivors' shares and returns the sum of the groups that they unmask. If these
-// miss the minimum cohort, the round is void; but if that would end the job, it waits for more.
+// unmask collects the survivors' secret shares and returns the total of the groups that could be
+// unmasked. If these groups have fewer updates than the minimum cohort, the round is void. If a
+// void round would end the job, unmask waits for more shares instead.
 func (m maskedAggregation) unmask(ctx context.Context, r *state.Round) (*roundUpdates, error) {
 	if err := m.transferLeadership(ctx, r); err != nil {
 		return nil, err
@@ -78,13 +81,13 @@ func (m maskedAggregation) unmask(ctx context.Context, r *state.Round) (*roundUp
 	if r.Masks.Apart() {
 		u.explainSets()
 	}
-	slices.SortStableFunc(u.all.sets, // groups were unmasked in any order
+	slices.SortStableFunc(u.all.sets, // groups finish unmasking in arbitrary order
 		func(a, b *choirv1.SetEvaluation) int { return cmp.Compare(a.Group, b.Group) })
 	return &u.all, nil
 }
 
-// transferLeadership gives up the lead if the round's shares are sealed only to other coordinators,
-// and one of them answers.
+// transferLeadership hands leadership to another coordinator if this one cannot decrypt the round's
+// shares and a coordinator that can is reachable.
 func (m maskedAggregation) transferLeadership(ctx context.Context, r *state.Round) error {
 	s := m.Replica.State()
 	if m.CanDecrypt(s, r) {
@@ -93,15 +96,16 @@ func (m maskedAggregation) transferLeadership(ctx context.Context, r *state.Roun
 	for _, k := range s.RoundKeys(r) {
 		v, _ := s.Coordinator(k.Coordinator)
 		if _, alive := m.Peers.Applied(ctx, v); alive {
-			return errors.Join(fmt.Errorf("%s must lead, as it can open the round's shares", v.Name),
+			return errors.Join(fmt.Errorf("%s must become the leader, because it can decrypt the "+
+				"round's shares", v.Name),
 				m.Replica.TransferLeadership(ctx, v))
 		}
 	}
 	return nil
 }
 
-// wait unmasks groups as their answers come, until the minimum cohort is there, can no longer be
-// reached, or the job is to stop.
+// wait unmasks groups as their responses arrive. It returns when the minimum cohort is reached,
+// when it can no longer be reached, or when the job ends or is being stopped.
 func (u *unmasking) wait(ctx context.Context) error {
 	again := time.NewTicker(readRetry)
 	defer again.Stop()
@@ -126,7 +130,8 @@ func (u *unmasking) wait(ctx context.Context) error {
 	}
 }
 
-// count returns how many updates are unmasked, and how many still may be.
+// count returns the number of updates that have been unmasked, and the number that may yet be
+// unmasked.
 func (u *unmasking) count() (counted, open int) {
 	for i, g := range u.round.Masks.Groups {
 		switch n := secagg.Set(g.Survivors).Len(); {
@@ -139,7 +144,7 @@ func (u *unmasking) count() (counted, open int) {
 	return counted, open
 }
 
-// missing lists the survivors without an answer in the groups that are still masked.
+// missing lists the survivors that have not responded in the groups that are still masked.
 func (u *unmasking) missing() (nodes []string) {
 	for i, g := range u.round.Masks.Groups {
 		if u.needs[i] > 0 {
@@ -150,12 +155,12 @@ func (u *unmasking) missing() (nodes []string) {
 	return nodes
 }
 
-// tryGroups unmasks the groups that have their answers, one on each processor.
+// tryGroups unmasks the groups that have enough responses, in parallel on all processors.
 func (u *unmasking) tryGroups(ctx context.Context) error {
 	u.needsMore = false
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(runtime.GOMAXPROCS(0))
-	if u.Memory.isLarge(u.job) { // each group has sums of its own
+	if u.Memory.isLarge(u.job) { // each group being unmasked needs memory for its own sums
 		work.SetLimit(1)
 	}
 	for group, need := range slices.Clone(u.needs) {
@@ -166,7 +171,7 @@ func (u *unmasking) tryGroups(ctx context.Context) error {
 	return work.Wait()
 }
 
-// tryGroup adds a group to the sum, or notes why it cannot.
+// tryGroup unmasks a group and adds it to the sum, or records why that failed.
 func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Messages) error {
 	sum, sets, faults, failure := u.unmaskGroup(ctx, group, answers)
 	if ctx.Err() != nil {
@@ -194,18 +199,20 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 		return u.all.sum.Merge(sum)
 	case few && uint64(answers.Senders()) != u.round.Masks.Groups[group].Survivors:
 		u.needs[group], u.needsMore = answers.Senders().Len()+1, true
-	default: // a blob that cannot be read now may come back
+	default: // a blob that is unreadable now may become readable later
 		u.cause = fmt.Errorf("group %d: %w", group+1, failure)
 		if bad || few {
 			u.needs[group] = 0
 		}
-		u.Config.Log.Warn("group not unmasked", "job", u.job, "round", u.round.Number, "error", u.cause)
+		u.Config.Log.Warn("cannot unmask a group",
+			"job", u.job, "round", u.round.Number, "error", u.cause)
 	}
 	return nil
 }
 
-// unmaskGroup merges a group's batches and removes the masks. If the round's evaluations are apart,
-// the sum has those of the group's whole sets, which are returned too.
+// unmaskGroup merges a group's batches and removes the masks. If the round sums evaluations
+// separately over fixed sets, the returned sum contains the evaluations of the group's complete
+// sets, and the sums of these sets are returned as well.
 func (u *unmasking) unmaskGroup(
 	ctx context.Context, group int, answers secagg.Messages,
 ) (*fedavg.Sum, []updatecodec.SetSum, []secagg.Fault, error) {
@@ -245,7 +252,8 @@ func (u *unmasking) unmaskGroup(
 	return total, sets, faults, nil
 }
 
-// blame records the members that sent wrong shares, and that a group's sum is bad.
+// blame records an incident for each member that sent invalid shares and, if bad is true, one for
+// the group's invalid sum.
 func (u *unmasking) blame(ctx context.Context, group int, faults []secagg.Fault, bad bool) error {
 	members := u.round.Masks.Groups[group].Members
 	var incidents []*choirv1.RecordIncident

@@ -10,10 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// storeVariants makes the variants of a model and stores them on a quorum. They derive only from
-// the committed model, the job's seed and its public rows. The student trains on synthetic rows,
-// drawn from the schema and the federated statistics, or on public ones, and never sees a private
-// row.
+// storeVariants builds the variants of a model and stores them on a quorum. They are derived only
+// from the committed model, the job's seed and its public rows. The student model is distilled on
+// public rows, or on synthetic rows sampled from the schema and the federated statistics; it never
+// sees a private row.
 func (rs *Rounds) storeVariants(
 	ctx context.Context, j *state.Job, p *ParsedJob, id state.Digest,
 ) ([]*choirv1.Variant, error) {
@@ -33,7 +33,7 @@ func (rs *Rounds) storeVariants(
 	}
 	var out []*choirv1.Variant
 	for _, name := range p.variants() {
-		memory.Release(4 * len(c.Float.Params)) // the variant before
+		memory.Release(4 * len(c.Float.Params)) // free the previous variant
 		m, err := c.Build(ctx, name)
 		if err := ctx.Err(); err != nil {
 			return nil, err

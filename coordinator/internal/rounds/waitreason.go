@@ -15,10 +15,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// WaitReasonInterval is how often a person who watches a job gets a new text on what it waits for.
+// WaitReasonInterval is how often a client that watches a job receives an update on what the job is
+// waiting for.
 const WaitReasonInterval = 2 * time.Second
 
-// LeftOut lists the present nodes that a job does not invite.
+// LeftOut lists the present nodes that a job does not invite, with the reasons.
 func LeftOut(
 	s *state.State, spec *choirv1.JobSpec, all presence.Statuses,
 ) (out []*choirv1.NodeDecline) {
@@ -31,22 +32,24 @@ func LeftOut(
 	return out
 }
 
-// overBudget says why a node cannot pay for a job's next training round, empty if it can.
+// overBudget explains why a node has too little privacy budget for a job's next training round. It
+// returns "" if the node has enough.
 func overBudget(s *state.State, spec *choirv1.JobSpec, node string) string {
 	j := s.Jobs[spec.Name]
 	if j == nil || j.Passed() >= spec.Rounds {
 		return ""
 	}
 	if r := j.Active(); r != nil && r.Number == j.Passed()+1 && r.Invites(node) {
-		return "" // it has paid; with shared noise the ledger would price a further attempt
+		return "" // already charged; with shared noise the ledger would count a second attempt
 	}
 	if limit := s.Ledger.Refuses(j.Name, node, j.Passed()+1); limit != "" {
-		return "another round would pass " + limit
+		return "another round would exceed " + limit
 	}
 	return ""
 }
 
-// WaitsForNodes reports whether a job continues as soon as there are nodes for its next round.
+// WaitsForNodes reports whether a job will continue as soon as there are enough nodes for its next
+// round.
 func WaitsForNodes(j *state.Job) bool {
 	_, _, more := nextRoundKind(j)
 	return more
@@ -63,19 +66,21 @@ func nextRoundKind(j *state.Job) (spec *choirv1.JobSpec, kind choirv1.RoundKind,
 	return spec, kind, more
 }
 
-// availability counts the nodes for a job's next round and names the jobs that keep others busy.
+// availability counts the nodes for a job's next round by state, and names the other jobs that are
+// using some of them.
 type availability struct {
 	eligible      int
 	present       int
 	free          int // present nodes with unreserved budget
 	reserved      int // present nodes whose remaining budget is all reserved
-	resting       int // nodes that take no tasks now, as outside their hours
-	busyElsewhere int // absent nodes that owe an update to an open round of another job
-	// nodes that still work for an earlier round of this job; not counted as present
+	resting       int // nodes that are not accepting tasks, e.g. outside their training hours
+	busyElsewhere int // absent nodes that are working on an open round of another job
+	// late counts the nodes that are still working on an earlier round of this job. They are not
+	// included in present.
 	late      int
-	leftOut   int // nodes that call but cannot take part
-	seen      int // eligible nodes that were heard recently
-	preparing int // of those left out: nodes that will take part
+	leftOut   int // nodes that are online but cannot participate
+	seen      int // eligible nodes that were seen recently
+	preparing int // nodes in leftOut that can participate once they have prepared
 
 	reservingJobs, busyJobs map[string]bool // names of the other jobs
 }
@@ -125,17 +130,18 @@ func countAvailability(
 	return a
 }
 
-// working describes the nodes that work for other jobs, rest, or are still at an earlier round.
+// working returns a message suffix that counts the nodes that are busy with other jobs, not
+// accepting tasks, or still working on an earlier round.
 func (a *availability) working() string {
 	text := ""
 	if a.busyElsewhere > 0 {
-		text = fmt.Sprintf(", away at work for %s: %d", joinNames(a.busyJobs), a.busyElsewhere)
+		text = fmt.Sprintf(", busy with %s: %d", joinNames(a.busyJobs), a.busyElsewhere)
 	}
 	if a.resting > 0 {
-		text += fmt.Sprintf(", resting: %d", a.resting)
+		text += fmt.Sprintf(", not accepting tasks: %d", a.resting)
 	}
 	if a.late > 0 {
-		text += fmt.Sprintf(", still at an earlier round: %d", a.late)
+		text += fmt.Sprintf(", still working on an earlier round: %d", a.late)
 	}
 	return text
 }
@@ -144,15 +150,15 @@ func joinNames(names map[string]bool) string {
 	return strings.Join(slices.Sorted(maps.Keys(names)), ", ")
 }
 
-// worksFor selects the open rounds that wait for a node. A node does one task at a time and may
-// make no calls meanwhile.
+// worksFor returns a predicate that matches the open rounds that are waiting for a node. A node
+// runs one task at a time and may make no calls while it does.
 func worksFor(node string) func(*state.Round) bool {
 	return func(r *state.Round) bool {
 		return r.Wants(node) && !accepted(r, node)
 	}
 }
 
-// reserves selects the rounds that have reserved some of a node's budget.
+// reserves returns a predicate that matches the rounds that have reserved some of a node's budget.
 func reserves(node string) func(*state.Round) bool {
 	return func(r *state.Round) bool {
 		return r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && r.Phase != state.PhaseCharged &&
@@ -160,8 +166,8 @@ func reserves(node string) func(*state.Round) bool {
 	}
 }
 
-// addCompetingJobs adds to the set the other jobs whose active round matches. It reports whether
-// there is one.
+// addCompetingJobs adds to the set every job, other than the named one, whose active round
+// satisfies matches. It reports whether it found any.
 func addCompetingJobs(
 	s *state.State, job string, to map[string]bool, matches func(*state.Round) bool,
 ) (any bool) {
@@ -173,7 +179,8 @@ func addCompetingJobs(
 	return any
 }
 
-// WaitReason says what a job's next round lacks. It is nil if the round lacks nothing.
+// WaitReason explains what a job's next round is waiting for. It returns nil if the round is not
+// waiting for anything.
 func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Reason {
 	spec, kind, more := nextRoundKind(j)
 	spent := s.BudgetSpent(j)
@@ -181,7 +188,7 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 		return ApprovalReason(s, j, dp.Day(s.Day).Start())
 	}
 	if why := s.WhySetsUnfit(j); why != "" {
-		return reasons.Plain("opens no round: " + why + "; see choir job regroup " + j.Name)
+		return reasons.Plain("cannot open a round: " + why + "; see choir job regroup " + j.Name)
 	}
 	if spent != "" {
 		return reasons.New(reasons.AwaitsWindow, spent)
@@ -191,10 +198,10 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	if want == 0 {
 		want = requiredPresent(spec, a.seen)
 	}
-	there := fmt.Sprintf("%d of the %d that may take part%s are present", a.present, a.eligible,
+	there := fmt.Sprintf("%d of the %d eligible nodes%s are present", a.present, a.eligible,
 		formatWhere(spec))
 	if a.leftOut > 0 {
-		there += fmt.Sprintf(", %d more cannot take part", a.leftOut)
+		there += fmt.Sprintf(", %d more cannot participate", a.leftOut)
 	}
 	barred := barredSuccessors(s, j)
 	able := func(node string) bool {
@@ -206,10 +213,11 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	case a.preparing > 0:
 		return reasons.New(reasons.AwaitsEncoder, a.present, a.preparing)
 	case len(nextWholeSets(j)) > 0 && countInWholeGroups(j, s.Eligible(spec), able) < minCohort:
-		lack = fmt.Sprintf("%s; the job's groups are fixed, and take part only whole; %s",
+		lack = fmt.Sprintf("%s; the job's groups are fixed sets, which participate only if all their "+
+			"members are present; %s",
 			firstNames(j.Missing(able)), regroupFix(j))
 	case a.present < minCohort:
-		lack = fmt.Sprintf("%s%s, the minimum cohort is %d", there, a.working(), minCohort)
+		lack = fmt.Sprintf("%s%s; the minimum cohort is %d", there, a.working(), minCohort)
 	case a.free < minCohort && a.reserved > 0:
 		return reasons.New(reasons.AwaitsBudget, there, a.free, joinNames(a.reservingJobs),
 			a.reserved, minCohort)
@@ -217,7 +225,7 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 		lack = fmt.Sprintf("%s%s, with budget left: %d; the minimum cohort is %d", there,
 			a.working(), a.free, minCohort)
 	case a.present < want && spec.Goal == 0:
-		lack = fmt.Sprintf("%s%s, and %d are needed, of the %d heard lately", there, a.working(),
+		lack = fmt.Sprintf("%s%s; the round needs %d of the %d nodes seen recently", there, a.working(),
 			want, a.seen)
 	case a.present < want:
 		return reasons.New(reasons.AwaitsGoal, time.Duration(spec.WaitMs)*time.Millisecond,
@@ -228,7 +236,7 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	return reasons.New(reasons.AwaitsNodes, lack)
 }
 
-// formatWhere returns a job's condition on nodes, as its file states it.
+// formatWhere formats a job's where filter on nodes, in the syntax of the job file.
 func formatWhere(spec *choirv1.JobSpec) string {
 	var all []string
 	for _, m := range spec.Where {
@@ -240,10 +248,11 @@ func formatWhere(spec *choirv1.JobSpec) string {
 	return " (" + strings.Join(all, ", ") + ")"
 }
 
-// ApprovalReason says that a job's next round or release waits for an officer, if it does.
+// ApprovalReason returns a reason if a job's next round or release is waiting for an officer, and
+// nil otherwise.
 func ApprovalReason(s *state.State, j *state.Job, now time.Time) *reasons.Reason {
 	if why := s.LacksMasks(j); why != "" && WaitsForNodes(j) {
-		return reasons.Plain("opens no further round: " + why)
+		return reasons.Plain("cannot open another round: " + why)
 	}
 	why, because := s.WhyUnapproved(j, now), ""
 	if j.Active() != nil || !HasWork(j) || j.Wakes > 0 || why == "" {

@@ -20,18 +20,19 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// StartFromRelease prepares a new job that trains on from a release: it stores the job's first
-// model and the release's statistics, and writes their ids into the specification. It refuses a
-// release of another schema or architecture, except for a recommender whose catalogue has grown.
+// StartFromRelease prepares a new job that continues training from a release (a warm start). It
+// stores the job's starting model and the release's statistics, and writes their blob IDs into
+// spec. It rejects a release with a different schema or architecture, except for a recommender
+// whose catalogue has grown.
 func (rs *Rounds) StartFromRelease(ctx context.Context, spec *choirv1.JobSpec) error {
 	if len(spec.GetStartModel())+len(spec.GetStartStatistics()) > 0 {
-		return errors.New("start_model and start_statistics are filled in by the coordinator; " +
-			"name a release in start")
+		return errors.New("start_model and start_statistics are set by the coordinator; use start to " +
+			"name a release instead")
 	}
 	if spec.GetStart() == nil {
 		return jobspec.Declare(spec).Check(capability.Part{Key: "architecture", Needs: capability.Native,
-			Name:    "a job without a first model",
-			Instead: "name the file that it starts from, as in {name: external, model: FILE}"})
+			Name:    "a job without a starting model",
+			Instead: "name the file that the job starts from, as in {name: external, model: FILE}"})
 	}
 	s := rs.Replica.State()
 	rel, err := startRelease(s, spec.Start)
@@ -47,11 +48,13 @@ func (rs *Rounds) StartFromRelease(ctx context.Context, spec *choirv1.JobSpec) e
 	return setting.In("start", rs.startFrom(ctx, spec, m, named, architectureOf(s.Jobs[rel.Job])))
 }
 
-// StartFromFile is StartFromRelease for a model file that an operator sent. Nodes that serve a
-// release of the model must be able to replace it by this one.
+// StartFromFile is like StartFromRelease but for a model file that an operator has uploaded. If
+// nodes already serve a release of the model, the file's schema must cover that release's schema,
+// so that they can switch to it.
 func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file []byte) error {
 	if spec == nil || spec.Start != nil || len(spec.StartModel)+len(spec.StartStatistics) > 0 {
-		return errors.New("a job that starts from a file names no other model in its specification")
+		return errors.New("a job that starts from a file cannot also name another starting model in " +
+			"its specification")
 	}
 	m, err := model.DecodeAny(file)
 	if err == nil {
@@ -64,8 +67,8 @@ func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file
 		return fmt.Errorf("model file: %w", err)
 	}
 	if m.Quantised != nil {
-		return fmt.Errorf("the model file holds %s weights; send the float32 model that they were "+
-			"made from",
+		return fmt.Errorf("the model file contains %s weights; send the float32 model from which they "+
+			"were quantised",
 			m.Variant)
 	}
 	if served, ok := rs.Replica.State().Newest(spec.Model); ok && !served.Deleted {
@@ -74,37 +77,38 @@ func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file
 			return err
 		}
 		if old.Schema != nil && !m.Schema.Covers(old.Schema) {
-			return fmt.Errorf("the model file is for another schema than release %d of %s, which nodes "+
-				"serve: %s",
+			return fmt.Errorf("the model file has a different schema from release %d of %s, which nodes "+
+				"currently serve: %s",
 				served.Version, served.Model, schemaDifference(m.Schema, old.Schema))
 		}
 	}
 	return rs.startFrom(ctx, spec, m, "the model file", "")
 }
 
-// checkNotRecalled refuses a file with recalled weights, whatever its name.
+// checkNotRecalled rejects a model file whose weights have been recalled, even if it has been
+// renamed.
 func (rs *Rounds) checkNotRecalled(ctx context.Context, m *model.Model, file []byte) error {
 	o, err := rs.matchLegacyFiles(ctx, m, file)
 	if o != nil {
-		return fmt.Errorf("%s, which has this model", state.WhyRecalled(o))
+		return fmt.Errorf("%s, which contains this model", state.WhyRecalled(o))
 	}
 	return err
 }
 
-// startExternal stores the tensors that an external model starts from. It has no statistics yet.
+// startExternal stores the initial tensors of an external model, which has no statistics yet.
 func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *model.Model) error {
 	if err := capability.Check(family.Part(m.Network.Family()), jobspec.WithoutSchema); err != nil {
-		return fmt.Errorf("model file: %w: it has no schema: %w", model.ErrFormat, err)
+		return fmt.Errorf("model file: %w: the model has no schema: %w", model.ErrFormat, err)
 	}
 	p, err := ParseJob(spec, &rs.Config)
 	if err != nil {
 		return err
 	}
 	if encoded(p.Network.Spec()) != encoded(m.Network.Spec()) {
-		return errors.New("the model file has another architecture than the job")
+		return errors.New("the model file has a different architecture from the job")
 	}
 	if err := p.checkImported(m); err != nil {
-		return fmt.Errorf("the model file: %w", err)
+		return fmt.Errorf("model file: %w", err)
 	}
 	m.External.Job = spec.Name
 	start, err := rs.storeModel(ctx, m)
@@ -112,8 +116,8 @@ func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *m
 	return err
 }
 
-// startFrom stores a model as a job's first one. architecture says what would do for the job's, and
-// may be empty.
+// startFrom stores m as a job's starting model. named describes m in error messages. architecture
+// is an optional hint, appended to errors, that names the architecture which the job should use.
 func (rs *Rounds) startFrom(
 	ctx context.Context, spec *choirv1.JobSpec, m *model.Model, named, architecture string,
 ) error {
@@ -122,16 +126,16 @@ func (rs *Rounds) startFrom(
 		return err
 	}
 	if m, err = m.CarryOver(p.Schema, p.Network); err != nil {
-		return fmt.Errorf("%s has another architecture than the job: %w%s", named, err, architecture)
+		return fmt.Errorf("%s has a different architecture from the job: %w%s", named, err, architecture)
 	}
 	if why := schemaDifference(p.Schema, m.Schema); why != "" {
-		return fmt.Errorf("%s is of another schema than the job: %s", named, why)
+		return fmt.Errorf("%s has a different schema from the job: %s", named, why)
 	}
 	if inputs := m.Schema.Inputs(); inputs != p.Schema.Inputs() {
-		return fmt.Errorf("%s has other inputs than the job; want inputs: %s", named, inputs)
+		return fmt.Errorf("%s has different inputs from the job; expected inputs: %s", named, inputs)
 	}
 	if !sameParameters(p.Network, m.Network) {
-		return fmt.Errorf("%s has another architecture than the job%s", named, architecture)
+		return fmt.Errorf("%s has a different architecture from the job%s", named, architecture)
 	}
 	if err := p.checkImported(m); err != nil {
 		return fmt.Errorf("%s: %w", named, err)
@@ -149,15 +153,17 @@ func (rs *Rounds) startFrom(
 	return nil
 }
 
-// requireProtocolFor raises a job's protocol to one that reads the statistics that it starts with.
-// No key of a specification shows a model's own values for gaps, which their version 3 adds.
+// requireProtocolFor raises a job's protocol version, if necessary, so that its nodes can read the
+// statistics that it starts with. Version 3 of the statistics format adds a model's own imputation
+// values, which cannot be detected from the job's specification.
 func requireProtocolFor(spec *choirv1.JobSpec, statistics *schemas.Statistics) {
 	if canon.NewReader(statistics.Encode()).Uint() >= 3 {
 		spec.Protocol = max(spec.Protocol, protocol.ImputationValues.Version())
 	}
 }
 
-// checkImported refuses a first model that could not give the variants of an imported job.
+// checkImported rejects the starting model of an imported job if the job's variants cannot be built
+// from it.
 func (p *ParsedJob) checkImported(first *model.Model) error {
 	if !p.spec.Imported {
 		return nil
@@ -165,13 +171,13 @@ func (p *ParsedJob) checkImported(first *model.Model) error {
 	m := *first
 	m.Schema = p.Schema
 	if _, err := m.Native(); err != nil {
-		return fmt.Errorf("the job wants variants, but %w; submit it with the coordinators' version "+
-			"of choir", err)
+		return fmt.Errorf("the job requests variants, but %w; submit the job with the same version of "+
+			"choir as the coordinators run", err)
 	}
 	return nil
 }
 
-// startRelease returns the release to start from. Version 0 is the newest that was published.
+// startRelease returns the release to start from. Version 0 selects the newest published release.
 func startRelease(s *state.State, ref *choirv1.ReleaseRef) (state.Release, error) {
 	rel, ok := s.Release(ref.Model, ref.Version)
 	if ref.Version == 0 {
@@ -185,7 +191,7 @@ func startRelease(s *state.State, ref *choirv1.ReleaseRef) (state.Release, error
 	case rel.Recalled > 0:
 		return rel, fmt.Errorf("release %d of %s was recalled", rel.Version, rel.Model)
 	case rel.Deleted:
-		return rel, fmt.Errorf("the files of release %d of %s are deleted", rel.Version, rel.Model)
+		return rel, fmt.Errorf("the files of release %d of %s have been deleted", rel.Version, rel.Model)
 	case !rel.Variants[0].Published:
 		return rel, fmt.Errorf("release %d of %s was not published: %s", rel.Version, rel.Model,
 			rel.Variants[0].Reason)
@@ -193,17 +199,18 @@ func startRelease(s *state.State, ref *choirv1.ReleaseRef) (state.Release, error
 	return rel, nil
 }
 
-// schemaDifference names the first difference between two schemas, empty if there is none.
+// schemaDifference describes the first difference between two schemas. It returns "" if they are
+// equal.
 func schemaDifference(a, b *schemas.Schema) string {
 	switch {
 	case a == nil || b == nil:
-		return "there is none"
+		return "a schema is missing"
 	case bytes.Equal(a.Encode(), b.Encode()):
 		return ""
 	}
 	for i := range min(len(a.Columns), len(b.Columns)) {
 		if x, y := encoded(a.Columns[i]), encoded(b.Columns[i]); x != y {
-			if len(x)+len(y) > 2000 { // the text must fit into a status of gRPC
+			if len(x)+len(y) > 2000 { // the text must fit in a gRPC status
 				return fmt.Sprintf("column %s with %d listed values differs from %s with %d",
 					a.Columns[i].Name, len(a.Columns[i].Categories),
 					b.Columns[i].Name, len(b.Columns[i].Categories))
@@ -215,8 +222,9 @@ func schemaDifference(a, b *schemas.Schema) string {
 		len(b.Columns))
 }
 
-// sameParameters reports whether two architectures are equal, except in what is frozen, and in
-// the least size of new leaves. So a masked job can continue the trees of a plain one.
+// sameParameters reports whether two architectures are equal, ignoring which layers are frozen and
+// the minimum size of new leaves. This allows a masked job to continue the trees of an unmasked
+// job.
 func sameParameters(a, b *model.Network) bool {
 	shape := func(n *model.Network) string {
 		s := n.Spec()
@@ -230,7 +238,8 @@ func sameParameters(a, b *model.Network) bool {
 	return shape(a) == shape(b)
 }
 
-// architectureOf names the architecture that a job trained, empty if it is deleted or updated.
+// architectureOf returns an error suffix that names the architecture which a job trained. It
+// returns "" if the job has been deleted or updated.
 func architectureOf(j *state.Job) string {
 	if j == nil || j.Updated != nil {
 		return ""
@@ -239,13 +248,13 @@ func architectureOf(j *state.Job) string {
 	if err != nil {
 		return ""
 	}
-	return "; want architecture: " + encoded(s.Architecture)
+	return "; expected architecture: " + encoded(s.Architecture)
 }
 
 func encoded(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // plain numbers and texts
+		panic(err) // cannot happen: v contains only numbers and strings
 	}
 	return string(b)
 }

@@ -18,9 +18,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Weights returns the weights of stored model files, for a command that names them. It leaves out
-// files whose weights the state has, and those that it cannot read. The result is nil if none is
-// left, and before protocol V4.
+// Weights returns the weights digests of stored model files, to attach to a command that refers to
+// these files. It skips files whose digest is already in the state and files that it cannot read.
+// It returns nil if no file remains, or before protocol V4.
 func (rs *Rounds) Weights(ctx context.Context, blobs ...[]byte) *choirv1.Weights {
 	s := rs.Replica.State()
 	if !protocol.WeightDigests.In(s.Speaks()) {
@@ -35,7 +35,7 @@ func (rs *Rounds) Weights(ctx context.Context, blobs ...[]byte) *choirv1.Weights
 		if err == nil {
 			files = append(files, &choirv1.FileWeights{Blob: id, Weights: weights[:]})
 		} else if ctx.Err() == nil {
-			rs.Config.Log.Warn("the weights of a model are not recorded", "blob", state.Digest(id),
+			rs.Config.Log.Warn("cannot record the weights digest of a model", "blob", state.Digest(id),
 				"error", err)
 		}
 	}
@@ -45,7 +45,7 @@ func (rs *Rounds) Weights(ctx context.Context, blobs ...[]byte) *choirv1.Weights
 	return &choirv1.Weights{Files: files}
 }
 
-// knownWeights are those of a file, computed while it was in memory.
+// knownWeights caches the weights digest of a model file, computed while the file was in memory.
 type knownWeights struct{ blob, weights state.Digest }
 
 func (rs *Rounds) storedWeights(ctx context.Context, id state.Digest) (state.Digest, error) {
@@ -60,9 +60,10 @@ func (rs *Rounds) storedWeights(ctx context.Context, id state.Digest) (state.Dig
 	return weightsDigest(file, file.Size())
 }
 
-// weightsDigest identifies the weights in a safetensors file: the SHA-256 of "choir/weights/v1" and
-// the sorted SHA-256 of each tensor's bytes. Neither the metadata count, nor the names and order of
-// the tensors. The file is never whole in memory.
+// weightsDigest returns a digest that identifies the weights in a safetensors file: the SHA-256 of
+// "choir/weights/v1" followed by the sorted SHA-256 digests of each tensor's bytes. It does not
+// depend on the metadata or on the names and order of the tensors. The file is streamed, not loaded
+// into memory.
 func weightsDigest(file io.ReaderAt, size int64) (state.Digest, error) {
 	tensors, err := tensorsIn(file, size)
 	if err != nil {
@@ -80,7 +81,7 @@ func weightsDigest(file io.ReaderAt, size int64) (state.Digest, error) {
 	return sha256.Sum256(append([]byte("choir/weights/v1"), bytes.Join(sums, nil)...)), nil
 }
 
-// tensorsIn returns readers of the tensors of a safetensors file, in the file's order.
+// tensorsIn returns a reader for each tensor of a safetensors file, in file order.
 func tensorsIn(file io.ReaderAt, size int64) (tensors []io.Reader, _ error) {
 	type tensor struct {
 		At [2]int64 `json:"data_offsets"`
@@ -89,7 +90,7 @@ func tensorsIn(file io.ReaderAt, size int64) (tensors []io.Reader, _ error) {
 	var header map[string]tensor
 	r := io.NewSectionReader(file, 0, size)
 	if binary.Read(r, binary.LittleEndian, &length) != nil || length < 0 || length > size-8 {
-		return nil, errors.New("no safetensors file")
+		return nil, errors.New("not a safetensors file")
 	}
 	if err := json.NewDecoder(io.LimitReader(r, length)).Decode(&header); err != nil {
 		return nil, fmt.Errorf("safetensors header: %w", err)
@@ -99,7 +100,7 @@ func tensorsIn(file io.ReaderAt, size int64) (tensors []io.Reader, _ error) {
 	for _, t := range slices.SortedFunc(maps.Values(header),
 		func(a, b tensor) int { return cmp.Compare(a.At[0], b.At[0]) }) {
 		if t.At[0] < 0 || t.At[1] < t.At[0] || t.At[1] > size-start {
-			return nil, errors.New("a tensor lies outside its file")
+			return nil, errors.New("a tensor's offsets lie outside the file")
 		}
 		tensors = append(tensors, io.NewSectionReader(file, start+t.At[0], t.At[1]-t.At[0]))
 	}

@@ -12,8 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// addShares tells the log the largest part that a member can be of each group's sum, or of the sum
-// of a set within it.
+// addShares records in c, for each group, the largest share that a single member can contribute to
+// the group's sum or to the sum of a fixed set within the group.
 func addShares(c *choirv1.FixGroups, s *state.State, job string, k fixedKeys) {
 	j := s.Jobs[job]
 	if j == nil || !protocol.WeightShares.In(s.Speaks()) {
@@ -36,8 +36,10 @@ func addShares(c *choirv1.FixGroups, s *state.State, job string, k fixedKeys) {
 	}
 }
 
-// shareOf returns the share of the heaviest member of a sum that has so many honest others. Only
-// a tally announces more than the cap, and that tells nothing about its rows.
+// shareOf returns the largest share that the member with the highest weight can have of a sum that
+// includes the given number of other honest members. The share is unknown if that weight exceeds
+// weightCap: only tally rounds announce such weights, which say nothing about a node's number of
+// rows.
 func shareOf(members []secagg.Member, honest int, weightCap int64) *choirv1.Share {
 	members = slices.SortedStableFunc(slices.Values(members),
 		func(a, b secagg.Member) int { return cmp.Compare(b.Weight, a.Weight) })

@@ -1,6 +1,6 @@
-// Package tasks runs background goroutines that end together. Package coordinator owns the group;
-// package rounds and the blob store start work in it. It neither restarts tasks nor collects
-// errors.
+// Package tasks runs a group of background goroutines that share one context and stop together.
+// Package coordinator owns the Group; package rounds and the blob store start goroutines in it with
+// Spawn. The package neither restarts goroutines nor collects their errors.
 package tasks
 
 import (
@@ -22,7 +22,8 @@ func (g *Group) Begin(ctx context.Context) {
 	g.ctx = ctx
 }
 
-// Spawn runs f, unless the group has not begun or its context has ended.
+// Spawn runs f in a new goroutine. It does nothing before Begin has been called or after the
+// context has been cancelled.
 func (g *Group) Spawn(f func(ctx context.Context)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -33,7 +34,8 @@ func (g *Group) Spawn(f func(ctx context.Context)) {
 	g.wg.Go(func() { f(ctx) })
 }
 
-// Wait waits for all goroutines. Their context must have ended, so that no more start.
+// Wait waits for all goroutines to return. The context must have been cancelled first, so that no
+// new goroutines start.
 func (g *Group) Wait() {
 	g.mu.Lock()
 	g.ctx = nil
